@@ -17,6 +17,7 @@ export interface RolePeersOptions {
   readonly sourceNodes: () => string | null;
   /** sites that have pulled from here */
   readonly followers: () => Promise<readonly Follower[]>;
+  readonly storeFollower: (follower: Follower & { readonly route: PeerRoute }) => Promise<void>;
   /** how to log in at a site of this tenant, the likeliest first; none when no credential is known */
   readonly routesTo: (address: string) => Promise<readonly PeerRoute[]>;
   readonly knownEpoch: () => RoleEpoch;
@@ -42,6 +43,14 @@ export class RolePeers implements Peers {
 
   async followers(): Promise<readonly Follower[]> {
     return (await this.#options.followers()).map(({ site, address }) => ({ site, address }));
+  }
+
+  async expectFollower(follower: Follower): Promise<void> {
+    const { followers, routesTo, storeFollower } = this.#options;
+    // What a site has told of itself at a login is the better way there.
+    if ((await followers()).some(({ site }) => site === follower.site)) return;
+    const [route] = await routesTo(follower.address);
+    if (route !== undefined) await storeFollower({ ...follower, route });
   }
 
   async control(address: string, request: ControlRequest): Promise<ControlReply> {

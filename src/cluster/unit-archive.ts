@@ -177,7 +177,7 @@ export class UnitArchive implements ArchiveFence {
       site: head.owner?.siteId ?? '',
       operationId: head.owner?.operationId ?? null,
       openings: openingsOf(head),
-      log: begin === null || end === null ? null : { begin: begin.lsn, end: end.lsn },
+      log: begin === null || end === null ? null : { begin: begin.lsn, end },
     };
   }
 

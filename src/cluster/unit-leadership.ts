@@ -90,7 +90,6 @@ export class UnitLeadership implements Leadership {
         address: null,
         certainty: 'opened',
         openings: head === null ? [] : openingsOf(head),
-        inherited: false,
       });
     };
 
@@ -125,7 +124,6 @@ export class UnitLeadership implements Leadership {
           address: null,
           certainty: 'claimed',
           openings,
-          inherited: false,
         }),
     });
     const local = new UnitLocalTenant({ replica, term, pull });
@@ -145,6 +143,7 @@ export class UnitLeadership implements Leadership {
           source: () => pull.source?.service ?? null,
           sourceNodes: () => pull.sourceNodes,
           followers,
+          storeFollower: follower => term.race(store.rememberFollower(record.id, follower)),
           routesTo: routesToSite,
           knownEpoch,
           connectMs: () => settings.probeMs,
@@ -272,7 +271,6 @@ export class UnitLeadership implements Leadership {
           address: peer.address,
           certainty: 'opened',
           openings: [],
-          inherited: false,
         }),
       peerSeen: async (peer, credential) => {
         host.siteNames.learn(peer.site, peer.cluster);

@@ -22,7 +22,7 @@ import {
 } from './row.ts';
 import { describe } from './description.ts';
 import { answerNotice } from './fence-notice.ts';
-import { vouch } from './restart-check.ts';
+import { confirmSeal, vouch } from './restart-check.ts';
 import { beginReopen } from './rollback.ts';
 import { beginSeal } from './switchover-to-standby.ts';
 import { change, claimLost, load, refuseFenced, rowChanged } from './transition.ts';
@@ -72,6 +72,7 @@ function* seal(context: RoleContext, request: Request<'seal'>): Procedure<Contro
   }
   const sealed = row.sealed;
   if (sealed?.operationId !== operationId || isUnfinished(row)) throw rowChanged(row);
+  yield* confirmSeal(context, sealed);
   // Whoever can not claim in the chain that decides is granted the seal, and the claim made for it.
   const needsGrant =
     sealed.arbiter === 'network'
@@ -87,6 +88,7 @@ function* grant(context: RoleContext, request: Request<'grant'>): Procedure<Cont
   const row = yield* load(context);
   refuseFenced(context, row);
   if (row.sealed?.operationId !== request.operationId) throw cancelledHere(row, request.operationId);
+  yield* confirmSeal(context, row.sealed);
   return { kind: 'sealed', seal: yield* grantTo(context, row.sealed, request.target) };
 }
 
@@ -178,10 +180,10 @@ function* follow(context: RoleContext, request: Request<'follow'>): Procedure<Co
   // The caller's login showed its epoch a moment before: that sign is what this request is about, no newer one.
   if (row.fenced !== null || (seen !== null && seen.epoch > request.epoch)) refuseFenced(context, row);
   const { epoch, site, address, openings } = request;
-  const sign: EpochSign = { epoch, site, address, certainty: 'opened', openings, inherited: true };
+  const sign: EpochSign = { epoch, site, address, certainty: 'opened', openings };
   if (epoch < row.epoch) throw staleEpoch({ ...row, epoch }, { epoch: row.epoch, site: row.site });
   if (holdsWrites(row)) {
-    const after = yield* heedEpoch(context, { ...sign, inherited: false });
+    const after = yield* heedEpoch(context, sign);
     refuseFenced(context, after);
     throw rowChanged(after);
   }

@@ -8,13 +8,14 @@
 import { assert, must, unreachable } from '../base/assert.ts';
 import { ObError } from '../base/errors.ts';
 import { roleEffectsMax, roleProceduresMax } from '../base/limits.ts';
-import type { WallMicros } from '../base/scalars.ts';
+import type { RoleEpoch, WallMicros } from '../base/scalars.ts';
 import { commandName, type CommandResult, type RoleCommand, runCommand } from './commands.ts';
 import { handleControl, needsLane } from './control-handlers.ts';
 import type { ControlReply, ControlRequest } from './control-ops.ts';
 import { confirmEpoch, unconfirmed } from './restart-check.ts';
-import { completeFence, heedEpoch, mustStop, staleEpoch } from './fence.ts';
+import { completeFence, heedEpoch, mustStop, staleEpoch, wroteHistory } from './fence.ts';
 import { asksHeirFirst, notifyOldPrimary, owesNotice } from './fence-notice.ts';
+import { lacksLineage, recoverLineage } from './lineage.ts';
 import { runOperation } from './operation.ts';
 import { findPrimary, followPrimary, reachPrimary, searches } from './primary-search.ts';
 import {
@@ -89,9 +90,11 @@ export class RoleCore {
   #openAnyway = false;
   /** why the restart check lets nobody write yet; null when it is done, or was not needed */
   #unconfirmed: ObError | null;
-  #notifying = false;
-  /** under way, and the epoch whose primary was looked for last */
-  #searching = false;
+  /** the epoch that this site started in, until its restart check has passed */
+  #uncheckedEpoch: RoleEpoch | null;
+  /** what a site does by itself and is under way, each at most once */
+  readonly #errands = new Set<string>();
+  /** the epoch whose primary was looked for last */
   #searchedEpoch = 0;
   #lane: Running | null = null;
   /** the restarted site is finding out what it is */
@@ -113,7 +116,9 @@ export class RoleCore {
   constructor(options: { readonly row: RoleRow; readonly settings: RoleSettings; readonly now: WallMicros }) {
     this.#row = options.row;
     this.#now = options.now;
-    const { role, tenant } = options.row;
+    const { role, tenant, epoch } = options.row;
+    const mayOpen = wroteHistory(options.row) || isUnfinished(options.row);
+    this.#uncheckedEpoch = mayOpen && options.settings.restartFencing === 'strict' ? epoch : null;
     this.#unconfirmed = role === 'PRIMARY' ? unconfirmed(tenant, ['restart check']) : null;
     this.#context = {
       settings: options.settings,
@@ -122,6 +127,10 @@ export class RoleCore {
       fencing: () => this.#fencing,
       openAnyway: () => this.#openAnyway,
       unconfirmed: () => this.#unconfirmed,
+      owesRestartCheck: () => this.#uncheckedEpoch === this.#row.epoch,
+      restartCheckPassed: () => {
+        this.#uncheckedEpoch = null;
+      },
       learn: row => this.#learn(row),
       progress: report => this.#progress(report),
       stepStart: (operationId, step, begins) => {
@@ -206,7 +215,7 @@ export class RoleCore {
   #control(token: number, request: ControlRequest): void {
     if (request.op === 'fence-notice' && !asksHeirFirst(this.#row, request)) {
       const { epoch, site, address, openings } = request;
-      this.#stopAtOnce({ epoch, site, address, openings, certainty: 'opened', inherited: false });
+      this.#stopAtOnce({ epoch, site, address, openings, certainty: 'opened' });
     }
     const procedure = handleControl(this.#context, request);
     const id = 'operationId' in request ? request.operationId : '';
@@ -251,13 +260,8 @@ export class RoleCore {
   }
 
   #epochSeen(sign: EpochSign): void {
-    const known = this.#row.openings;
-    const newStart =
-      sign.inherited && sign.openings.some(({ epoch }) => !known.some(each => each.epoch === epoch));
-    if (!newStart) {
-      if (sign.epoch < this.#row.epoch || this.#fencing?.epoch === sign.epoch) return;
-      if (sign.epoch === this.#row.epoch && !mustStop(this.#row, sign)) return;
-    }
+    if (sign.epoch < this.#row.epoch || this.#fencing?.epoch === sign.epoch) return;
+    if (sign.epoch === this.#row.epoch && !mustStop(this.#row, sign)) return;
     this.#stopAtOnce(sign);
     this.#start('heed-epoch', this.#heed(sign));
   }
@@ -408,51 +412,41 @@ export class RoleCore {
         this.#outputs.push({ kind: 'reply', token, outcome: { kind: 'ok', value: outcome.value } });
       }
     }
-    this.#startNotices();
     if (running.name === 'boot') this.#booting = false;
-    this.#startSearch();
+    this.#errands.delete(running.name);
+    this.#startErrands();
     this.#letIn();
   }
 
-  #startNotices(): void {
+  #startErrands(): void {
     const row = this.#row;
-    if (this.#notifying || !owesNotice(row) || isUnfinished(row)) return;
-    this.#notifying = true;
+    if (owesNotice(row) && !isUnfinished(row)) this.#startErrand('notify-old-primary', this.#notify());
+    if (this.#booting) return;
+    // At every start, for an address may be another by then, and at every new epoch.
+    if (row.epoch > this.#searchedEpoch && searches(row)) this.#startErrand('find-primary', this.#search());
+    if (lacksLineage(row)) this.#startErrand('recover-lineage', recoverLineage(this.#context));
+  }
+
+  #startErrand(name: string, procedure: Procedure<undefined>): void {
+    if (this.#errands.has(name)) return;
+    this.#errands.add(name);
     // Refused while too much is under way: the next procedure that ends begins it.
-    if (this.#start('notify-old-primary', this.#notify()) === null) this.#notifying = false;
+    if (this.#start(name, procedure) === null) this.#errands.delete(name);
   }
 
   *#notify(): Procedure<undefined> {
-    try {
-      const newer = yield* notifyOldPrimary(this.#context);
-      if (newer !== null) this.#epochSeen(newer);
-    } finally {
-      this.#notifying = false;
-    }
-    return undefined;
-  }
-
-  /** At every start, for an address may be another by then, and at every new epoch. */
-  #startSearch(): void {
-    const row = this.#row;
-    if (this.#searching || this.#booting || row.epoch <= this.#searchedEpoch || !searches(row)) return;
-    this.#searching = true;
-    if (this.#start('find-primary', this.#search()) === null) this.#searching = false;
+    const newer = yield* notifyOldPrimary(this.#context);
+    if (newer !== null) this.#epochSeen(newer);
   }
 
   *#search(): Procedure<undefined> {
     const { epoch } = this.#row;
-    try {
-      const succession = yield* findPrimary(this.#context);
-      if (searches(this.#row)) this.#searchedEpoch = epoch;
-      if (succession === null || !(yield* reachPrimary(this.#context, succession))) return undefined;
-      while (this.#lane !== null) yield* call('timer', 'sleep', this.#context.settings.fenceRetryMs);
-      const procedure = followPrimary(this.#context, succession);
-      this.#enterLane({ name: 'follow the new primary', token: 0, procedure });
-    } finally {
-      this.#searching = false;
-    }
-    return undefined;
+    const succession = yield* findPrimary(this.#context);
+    if (searches(this.#row)) this.#searchedEpoch = epoch;
+    if (succession === null || !(yield* reachPrimary(this.#context, succession))) return;
+    while (this.#lane !== null) yield* call('timer', 'sleep', this.#context.settings.fenceRetryMs);
+    const procedure = followPrimary(this.#context, succession);
+    this.#enterLane({ name: 'follow the new primary', token: 0, procedure });
   }
 
   #isWaiting(running: Running): boolean {

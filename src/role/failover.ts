@@ -14,6 +14,7 @@ import { decide } from './opening.ts';
 import type { ChainHead, EpochClaim, LocalObservation } from './ports.ts';
 import { call, type Procedure, type RoleContext } from './procedure.ts';
 import {
+  handedTo,
   type LossCertificate,
   newOperation,
   type RoleOperation,
@@ -100,7 +101,7 @@ function* checkActivation(context: RoleContext, order: ActivateOrder): Procedure
   const address = found?.address ?? addresses[0] ?? null;
   const site = found?.description.site ?? row.operation?.peer?.site ?? 'unknown';
   const source = address === null ? null : { site, address };
-  return { source: knownPrimary(row) ?? source, local, detail };
+  return { source: row.sealed?.target ?? knownPrimary(row) ?? source, local, detail };
 }
 
 /** Neither the source answers nor the primary that this site has heard of. */
@@ -186,10 +187,10 @@ function* takeArchived(
   for (let tries = 0; ; tries += 1) {
     const { end, applyProblem, isHeldBack, pullProblem } = before;
     // Behind a gap in the archive nothing can be taken; what can not be applied is refused for that.
-    if (end.lsn >= log.end || end.lsn < log.begin || isHeldBack || applyProblem !== null) return;
+    if (end.lsn >= log.end.lsn || end.lsn < log.begin || isHeldBack || applyProblem !== null) return;
     if (tries === archivedLogTries) {
       const why = pullProblem === null ? '' : `: ${pullProblem}`;
-      throw new ObError('OBS_ROLE_ARCHIVE_AHEAD', { archive, archived: log.end, end: end.lsn, why });
+      throw new ObError('OBS_ROLE_ARCHIVE_AHEAD', { archive, archived: log.end.lsn, end: end.lsn, why });
     }
     yield* call('timer', 'sleep', archivedLogFirstMs * 2 ** tries);
     const now = yield* call('local', 'observe');
@@ -280,6 +281,8 @@ function* checkAndRecord(context: RoleContext, before: RoleRow, order: ActivateO
       switchoverStatus: 'PREPARE FLASHBACK',
       recoveryUntilScn: local.end.scn,
       sealed: null,
+      // The heir of a seal may have opened under the next epoch, and must not win a tie when it returns.
+      ceded: handedTo(row, row.site) === null ? row.ceded : roleEpoch(Math.max(row.ceded, row.epoch + 1)),
       // A switchover that got stuck, and a seal of our own, are given up for good.
       cancelled: cancelledBy(row),
     }),

@@ -7,7 +7,7 @@
  */
 import { isObError, ObError } from '../base/errors.ts';
 import type { ControlReply, ControlRequest } from './control-ops.ts';
-import { completeCertificate, heedEpoch } from './fence.ts';
+import { completeCertificate, heedEpoch, wroteHistory } from './fence.ts';
 import { call, type EpochSign, type Procedure, type RoleContext } from './procedure.ts';
 import { knownPrimary, searches } from './primary-search.ts';
 import { forkPoint, handedTo, holdsWrites, type RoleRow, supersedes } from './row.ts';
@@ -58,7 +58,7 @@ export function* notifyOldPrimary(context: RoleContext): Procedure<EpochSign | n
     // A standby hears of a newer primary from its source.
     if (reply?.kind === 'superseded' && holdsWrites(row) && supersedes(reply, row)) {
       const { epoch, site, address, openings } = reply;
-      return { epoch, site, address, openings, certainty: 'opened', inherited: false };
+      return { epoch, site, address, openings, certainty: 'opened' };
     }
     if (reply?.kind === 'fenced' || reply?.kind === 'noted') {
       try {
@@ -119,12 +119,26 @@ export function* answerNotice(context: RoleContext, notice: Notice): Procedure<C
   if (answer?.kind === 'superseded') return answer;
   if (heirFirst) row = yield* heedNotice(context, notice);
   if (holdsWrites(row) || row.epoch > notice.epoch) return superseded(context, row);
+  if (row.epoch === notice.epoch && wroteHistory(row)) return answerTie(context, row, notice);
   return answer?.kind === 'fenced' ? answer : ownAnswer(row, notice, next);
+}
+
+/**
+ * A primary of the sender's own epoch that is sealed, and could not yield. Its history may be opened again, here or by its heir: unless
+ * it wins the tie the sender has to ask until that is decided.
+ */
+function answerTie(context: RoleContext, row: RoleRow, notice: Notice): ControlReply {
+  if (row.site > notice.site) return superseded(context, row);
+  throw new ObError('OBS_ROLE_OPERATION_UNFINISHED', {
+    status: row.switchoverStatus,
+    operation: row.operation?.id ?? row.sealed?.operationId,
+    step: row.step ?? 'S6',
+  });
 }
 
 const heedNotice = (context: RoleContext, notice: Notice): Procedure<RoleRow> => {
   const { epoch, site, address, openings } = notice;
-  return heedEpoch(context, { epoch, site, address, openings, certainty: 'opened', inherited: false });
+  return heedEpoch(context, { epoch, site, address, openings, certainty: 'opened' });
 };
 
 const superseded = (context: RoleContext, { epoch, site, openings }: RoleRow): ControlReply => ({
@@ -139,6 +153,10 @@ const superseded = (context: RoleContext, { epoch, site, openings }: RoleRow): C
 function* nextOf(context: RoleContext, row: RoleRow, notice: Notice): Procedure<string | null> {
   const heir = handedTo(row, notice.site);
   if (heir !== null || row.fenced !== null) return heir?.address ?? null;
+  const { passedOver = null } = row;
+  if (passedOver !== null && passedOver.sealEpoch >= notice.oldEpoch && passedOver.site !== notice.site) {
+    return passedOver.address;
+  }
   const [source] = yield* call('peers', 'sourceAddresses');
   if (source !== undefined) return source === notice.address ? null : source;
   const opener = row.primary?.site ?? row.openings.at(-1)?.site;

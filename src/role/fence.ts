@@ -18,17 +18,17 @@ import {
   learnedOpenings,
   type LogSuffix,
   type LossCertificate,
+  type PassedOver,
   type RoleRow,
   type SiteAddress,
   supersedes,
   withCancelled,
-  withOpening,
 } from './row.ts';
 import { describePeer, describeSource } from './seal-search.ts';
 import { change, load, rowChanged } from './transition.ts';
 
 /** The site wrote the history of its epoch, so that its log may hold what a newer primary never had. */
-const wroteHistory = (row: RoleRow): boolean =>
+export const wroteHistory = (row: RoleRow): boolean =>
   row.fenced === null &&
   (holdsWrites(row) ||
     row.sealed !== null ||
@@ -47,9 +47,7 @@ export function* heedEpoch(context: RoleContext, seen: EpochSign): Procedure<Rol
   // Asked for first: what this log held before anything of the newer epoch can have come.
   const { end } = yield* call('local', 'observe');
   const row = yield* load(context);
-  if (!supersedes(seen, row) && row.fenced === null) {
-    return seen.inherited && !holdsWrites(row) ? yield* followEpoch(context, seen, end) : row;
-  }
+  if (!supersedes(seen, row) && row.fenced === null) return row;
   const sign = yield* completeSign(context, seen);
   if (row.fenced !== null) return yield* completeFence(context, sign);
   if (holdsWrites(row)) return yield* fence(context, sign);
@@ -225,13 +223,11 @@ function* followEpoch(context: RoleContext, sign: EpochSign, end: LogPosition): 
       if (holdsWrites(row)) throw rowChanged(row);
     },
     row => {
-      if (row.epoch >= sign.epoch) {
-        return { ...row, openings: sign.openings.reduce(withOpening, row.openings) };
-      }
+      if (row.epoch >= sign.epoch) return row;
       const { operation } = row;
       const cut = forkPoint(sign.openings, row.epoch);
-      // A log that is past that point may have forked there (the pull finds out): then nothing of the list is its own.
-      const ahead = !sign.inherited && (cut === null || end.lsn > cut.lsn);
+      // A log that is past that point may have forked there: it has no list until `recoverLineage` has proved one.
+      const ahead = cut === null || end.lsn > cut.lsn;
       const openings = ahead ? [] : learnedOpenings(row.openings, sign.openings, sign.epoch);
       const seen = { ...row, openings, epoch: sign.epoch };
       if (operation === null || operation.kind === 'undo' || operation.kind === 'undo-activate') return seen;
@@ -244,16 +240,18 @@ function* followEpoch(context: RoleContext, sign: EpochSign, end: LogPosition): 
   );
 }
 
-/** A sealed primary whose successor opened: its seal has been used, or somebody failed over past it. */
+/** A sealed primary whose successor opened: its seal has been used, or somebody failed over past it or beside it. */
 function* settleSealed(context: RoleContext, sign: EpochSign): Procedure<RoleRow> {
   const { sealed, opening, epoch } = context.row();
+  if (sign.epoch === epoch) {
+    return supersedes(sign, context.row()) ? yield* fence(context, sign) : context.row();
+  }
   const cut = forkPoint(sign.openings, sealed?.epoch ?? opening?.epoch ?? epoch);
   const continued =
-    (sign.inherited && sign.openings.length > 0) ||
-    (cut !== null &&
-      sealed !== null &&
-      cut.lsn === sealed.position.lsn &&
-      cut.checksum === sealed.position.checksum);
+    cut !== null &&
+    sealed !== null &&
+    cut.lsn === sealed.position.lsn &&
+    cut.checksum === sealed.position.checksum;
   if (continued) return yield* releaseSeal(context, sign);
   if (cut === null) return context.row();
   return yield* fence(context, sign);
@@ -273,11 +271,19 @@ export function* releaseSeal(context: RoleContext, sign: EpochSign): Procedure<R
       epoch: sign.epoch > row.epoch ? sign.epoch : row.epoch,
       openings: learnedOpenings(row.openings, sign.openings, sign.epoch),
       primary: successorOf(row, sign),
+      passedOver: passedOverBy(row, sign),
       sealed: null,
       operation: null,
       step: null,
     }),
   );
+}
+
+/** The site that had the right to open on the seal, where a failover of another one began there. */
+function passedOverBy({ sealed, passedOver }: RoleRow, sign: EpochSign): PassedOver | null {
+  if (sealed === null || sealed.target === null) return passedOver ?? null;
+  const opener = sign.openings.find(({ epoch }) => epoch > sealed.epoch)?.site;
+  return opener === sealed.target.site ? null : { ...sealed.target, sealEpoch: sealed.epoch };
 }
 
 /** Who opened on the seal: needed until this site follows it, which may take long. The sign may be another site's word. */

@@ -88,6 +88,8 @@ export interface Peers {
   sourceAddresses(): Promise<readonly string[]>;
   /** Every site that pulls from this tenant, or ever did and was not forgotten. */
   followers(): Promise<readonly Follower[]>;
+  /** Counts the restore source among those from now on, durably, before it has pulled. A repeat changes nothing. */
+  expectFollower(follower: Follower): Promise<void>;
   /** One request over an authenticated connection. Rejects with kind `unavailable` when no answer came: it may have been done. */
   control(address: string, request: ControlRequest): Promise<ControlReply>;
 }
@@ -105,7 +107,7 @@ export interface ChainHead extends EpochClaim {
   /** where each epoch of the chain began, as far as it tells */
   readonly openings: readonly EpochStart[];
   /** the newest log that can be read there without a gap; null when there is none */
-  readonly log: { readonly begin: Lsn; readonly end: Lsn } | null;
+  readonly log: { readonly begin: Lsn; readonly end: LogPosition } | null;
 }
 
 /** The chain this site can claim an epoch in: that of its restore source's LOCATION, else of its own archive dest. */

@@ -44,10 +44,12 @@ export function* findPrimary(context: RoleContext): Procedure<Succession | null>
       if (addresses.length === 0) return null;
       const told = found?.description.primary ?? null;
       if (found !== null && told !== null && told.epoch >= context.row().epoch) {
-        const before = context.row().primary?.site;
-        yield* remember(context, told);
+        const { primary: before, leaving } = context.row();
+        const { site: source } = found.description;
         const { address } = told;
-        const handedOn = before === found.description.site && told.site !== before && address !== null;
+        const wasPrimary = before?.site === source || leaving === source;
+        const handedOn = wasPrimary && told.site !== source && address !== null;
+        yield* remember(context, told, handedOn ? source : null);
         return handedOn ? { source: found.address, primary: { ...told, address } } : null;
       }
     } catch (error) {
@@ -58,7 +60,8 @@ export function* findPrimary(context: RoleContext): Procedure<Succession | null>
   return null;
 }
 
-const pause = (context: RoleContext, tries: number): Procedure<void> =>
+/** The longer, the more often it was in vain. */
+export const pause = (context: RoleContext, tries: number): Procedure<void> =>
   call('timer', 'sleep', context.settings.fenceRetryMs * Math.min(tries, pauseFactorMax));
 
 /** Resolves when the new primary has answered this site: true. False when there is another one, or this is no standby at rest. */
@@ -79,22 +82,23 @@ export function* followPrimary(
 ): Procedure<ControlReply> {
   const row = yield* load(context);
   const sources = yield* call('peers', 'sourceAddresses');
+  if (!searches(row) || row.epoch !== primary.epoch) return { kind: 'noted' };
   // An operator may have chosen another source meanwhile.
-  if (!searches(row) || row.epoch !== primary.epoch || !sources.includes(source)) return { kind: 'noted' };
-  yield* call('local', 'follow', primary.address);
-  return { kind: 'following' };
+  if (sources.includes(source)) yield* call('local', 'follow', primary.address);
+  yield* remember(context, primary, null);
+  return { kind: 'noted' };
 }
 
-function* remember(context: RoleContext, told: KnownPrimary): Procedure<void> {
+function* remember(context: RoleContext, told: KnownPrimary, leaving: string | null): Procedure<void> {
   const { epoch, site, address } = told;
-  const known = context.row().primary;
-  if (known?.epoch === epoch && known.site === site && known.address === address) return;
+  const { primary: known, leaving: left = null } = context.row();
+  if (known?.epoch === epoch && known.site === site && known.address === address && left === leaving) return;
   yield* change(
     context,
     row => {
       if (!searches(row)) throw rowChanged(row);
     },
-    row => ({ ...row, primary: (row.primary?.epoch ?? 0) > epoch ? row.primary : told }),
+    row => ((row.primary?.epoch ?? 0) > epoch ? row : { ...row, primary: told, leaving }),
   );
 }
 

@@ -54,11 +54,6 @@ export interface EpochSign {
   readonly certainty: 'opened' | 'claimed';
   /** the epochs of the newer history as far as they were told; empty when not */
   readonly openings: readonly EpochStart[];
-  /**
-   * `openings` were read from the log this site follows: its own log is a prefix of the newer history. Without openings it
-   * says nothing
-   */
-  readonly inherited: boolean;
 }
 
 export interface RoleSettings {
@@ -83,6 +78,9 @@ export interface RoleContext {
   openAnyway(): boolean;
   /** why the restart check does not let a primary serve yet; null when it is done or was not needed */
   unconfirmed(): ObError | null;
+  /** this site was away as a primary, or in a role change, of its present epoch, and has not been told since that nobody was promoted */
+  owesRestartCheck(): boolean;
+  restartCheckPassed(): void;
   learn(row: RoleRow): void;
   progress(report: StepReport): void;
   /** when the step of that operation began: now if it begins, else what was said then */

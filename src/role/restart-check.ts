@@ -11,12 +11,12 @@ import { controlTextLengthMax, roleProbesMax } from '../base/limits.ts';
 import type { RoleEpoch } from '../base/scalars.ts';
 import type { ControlReply, ControlRequest, SilentSite, SiteDescription } from './control-ops.ts';
 import { describe } from './description.ts';
-import { heedEpoch } from './fence.ts';
-import type { Follower } from './ports.ts';
+import { heedEpoch, staleEpoch } from './fence.ts';
+import type { ChainHead, Follower } from './ports.ts';
 import { call, type Procedure, type RoleContext } from './procedure.ts';
-import { holdsWrites, type RoleRow, supersedes } from './row.ts';
+import { holdsWrites, type RoleRow, type SealRecord, supersedes } from './row.ts';
 import { primaryToldBy, refuseOtherTenant, unexpected } from './seal-search.ts';
-import { load } from './transition.ts';
+import { claimLost, load } from './transition.ts';
 
 /** Who did not answer, or may be primary; or `newer`: there is a newer epoch, and this site has taken note of it. */
 type Heard = 'newer' | readonly Doubt[];
@@ -26,7 +26,12 @@ type Doubt = SilentSite & { readonly isAhead?: true };
 
 /** Waits until everybody has answered. Returns false when a newer epoch turned up meanwhile. */
 export function* confirmEpoch(context: RoleContext, waiting: (refusal: ObError) => void): Procedure<boolean> {
-  if (context.settings.restartFencing === 'off') return true;
+  const isConfirmed = context.settings.restartFencing === 'off' || (yield* awaitAnswers(context, waiting));
+  if (isConfirmed) context.restartCheckPassed();
+  return isConfirmed;
+}
+
+function* awaitAnswers(context: RoleContext, waiting: (refusal: ObError) => void): Procedure<boolean> {
   const { epoch: asked } = context.row();
   for (;;) {
     const { fenced, epoch } = context.row();
@@ -40,6 +45,43 @@ export function* confirmEpoch(context: RoleContext, waiting: (refusal: ObError) 
     waiting(refusalFor(context, archive, sites));
     yield* call('timer', 'sleep', context.settings.fenceRetryMs);
   }
+}
+
+/**
+ * The same for a primary that was sealed when it stopped, before it opens again or lets another site open. Somebody waits for the
+ * answer, so everybody is asked once. Throws OBS_ROLE_SEAL_UNCONFIRMED, or what says that there is a newer epoch.
+ */
+export function* confirmSeal(context: RoleContext, seal: SealRecord): Procedure<void> {
+  if (!context.owesRestartCheck()) return;
+  const before = context.row();
+  const sites = yield* askFollowers(context, seal.epoch, []);
+  if (sites === 'newer') {
+    const { epoch, fenced, primary } = context.row();
+    throw staleEpoch(before, { epoch, site: (fenced?.by ?? primary)?.site ?? 'unknown' });
+  }
+  const silent = [
+    ...(yield* askArchiveAbout(context, seal)),
+    ...sites.map(each => silentText(context, each)),
+  ];
+  if (silent.length > 0) {
+    throw new ObError('OBS_ROLE_SEAL_UNCONFIRMED', { tenant: before.tenant, waiting: silent.join('; ') });
+  }
+  context.restartCheckPassed();
+}
+
+/** A claim on the seal itself is part of the switchover: the chain settles it when the next one is made. */
+function* askArchiveAbout(context: RoleContext, seal: SealRecord): Procedure<readonly string[]> {
+  const archive = yield* call('archive', 'configured');
+  if (archive === null) return [];
+  let head: ChainHead;
+  try {
+    head = yield* call('archive', 'head');
+  } catch (error) {
+    if (!isObError(error)) throw error;
+    return [`archive ${archive}: ${error.message}`];
+  }
+  if (head.epoch > seal.epoch && head.operationId !== seal.operationId) throw claimLost(context.row(), head);
+  return [];
 }
 
 /** Told first is what an operator must know before giving up on anybody. */
@@ -70,7 +112,7 @@ function* askArchive(context: RoleContext): Procedure<'newer' | readonly string[
   try {
     const head = yield* call('archive', 'head');
     if (!supersedes(head, context.row())) return [];
-    yield* heedEpoch(context, { ...head, address: null, certainty: 'claimed', inherited: false });
+    yield* heedEpoch(context, { ...head, address: null, certainty: 'claimed' });
     return 'newer';
   } catch (error) {
     if (!isObError(error)) throw error;
@@ -121,7 +163,7 @@ function* askFollower(
         address: opener.address,
       };
       const { openings } = opener.description;
-      yield* heedEpoch(context, { ...sign, certainty: 'opened', openings, inherited: false });
+      yield* heedEpoch(context, { ...sign, certainty: 'opened', openings });
       // A site that is fenced already keeps the epoch that did it: then the newer one is named.
       return context.row().epoch >= epoch ? 'newer' : [itself];
     }

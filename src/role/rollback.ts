@@ -24,6 +24,7 @@ import {
 import { roleSteps } from './steps.ts';
 import { heedEpoch } from './fence.ts';
 import { beginUndoActivate } from './failover-rollback.ts';
+import { confirmSeal } from './restart-check.ts';
 import { describePeer, primaryToldBy, unexpected } from './seal-search.ts';
 import {
   advance,
@@ -78,6 +79,7 @@ function sealToTakeBack(row: RoleRow): { readonly seal: SealRecord; readonly pub
 export function* beginReopen(context: RoleContext, targetCancelled: boolean): Procedure<RoleRow> {
   const { seal, published } = sealToTakeBack(context.row());
   const consent = yield* askConsent(context, seal, published, targetCancelled);
+  yield* confirmSeal(context, seal);
   const guard = (row: RoleRow): void => {
     refuseFenced(context, row);
     const now = sealToTakeBack(row);
@@ -146,7 +148,7 @@ function* learnSuccessor(context: RoleContext, address: string): Procedure<void>
     const opener = yield* primaryToldBy(context, target);
     const { epoch, site, openings } = opener.description;
     const sign = { epoch, site, address: opener.address, openings } as const;
-    yield* heedEpoch(context, { ...sign, certainty: 'opened', inherited: false });
+    yield* heedEpoch(context, { ...sign, certainty: 'opened' });
   } catch (error) {
     if (!isObError(error)) throw error;
   }
@@ -179,6 +181,15 @@ export function* claimAndReopen(context: RoleContext, row: RoleRow): Procedure<R
       operation: operation.id,
       why: `archive ${seal.archiveName} decides, and is not configured any more`,
     });
+  }
+  try {
+    // The consent may be from before a restart.
+    yield* confirmSeal(context, seal);
+  } catch (error) {
+    if (isObError(error, 'OBS_ROLE_CLAIM_LOST') && operation.consent === 'archive') {
+      yield* sealAgain(context, row, seal);
+    }
+    throw error;
   }
   const claimed =
     archive === null

@@ -100,6 +100,11 @@ export function handedTo({ sealed, fenced }: RoleRow, asking: string): SiteAddre
   return heir?.site === asking ? null : heir;
 }
 
+/** An heir of this site whose seal a failover went past. It may have opened all the same: that failover has to hear from it. */
+export interface PassedOver extends SiteAddress {
+  readonly sealEpoch: RoleEpoch;
+}
+
 /** Where the history of an epoch starts: everything before belongs to the epochs before it. */
 export interface EpochStart {
   readonly epoch: RoleEpoch;
@@ -226,7 +231,7 @@ export interface RoleRow {
   readonly fenced: FencedRecord | null;
   /** operations that may never open or seal here, newest last, bounded */
   readonly cancelled: readonly string[];
-  /** epochs up to here are left to a site that this one let open again; a failover goes above them */
+  /** epochs up to here are left to a site that this one let open, or open again; a failover goes above them */
   readonly ceded: RoleEpoch;
   readonly recoveryUntilScn: Scn;
   readonly certificate: LossCertificate | null;
@@ -236,6 +241,10 @@ export interface RoleRow {
   readonly unfenced: SiteAddress | null;
   /** the primary that this standby last heard of; it need not be the site that it follows */
   readonly primary: KnownPrimary | null;
+  /** the source that handed its role on, until this standby has moved to the primary; absent in older rows */
+  readonly leaving?: string | null;
+  /** absent in older rows */
+  readonly passedOver?: PassedOver | null;
 }
 
 interface TenantIdentity {
@@ -342,5 +351,6 @@ export function supersedes(
   row: RoleRow,
 ): boolean {
   if (theirs.epoch !== row.epoch) return theirs.epoch > row.epoch;
-  return holdsWrites(row) && theirs.site > row.site;
+  // A seal that nobody was granted is still its primary's to give up.
+  return (holdsWrites(row) || row.sealed?.target === null) && theirs.site > row.site;
 }

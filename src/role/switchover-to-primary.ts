@@ -232,6 +232,11 @@ export function* claimAndDecide(context: RoleContext, row: RoleRow): Procedure<R
     if (answer.kind === 'lost') throw claimLost(row, answer.to);
     details.push(`claimed in ${archive}`);
   }
+  // It knows the other standbys, and may be promoted itself: a restart here has to ask it, whether it follows yet or not.
+  const { peer } = operation;
+  if (peer !== null && peer.address !== null) {
+    yield* call('peers', 'expectFollower', { site: peer.site, address: peer.address });
+  }
   return yield* decide(context, row, {
     event: 'opened',
     epoch,
@@ -258,7 +263,9 @@ function* obtainGrant(
   seal: SealRecord,
   peer: SiteAddress | null,
 ): Procedure<string> {
-  if (seal.arbiter === 'network' && seal.target?.site === row.site) return `granted by ${seal.site}`;
+  const isGranted = seal.arbiter === 'network' && seal.target?.site === row.site;
+  // A site that has been away may have been given up for dead: it asks whether its grant still stands.
+  if (isGranted && !context.owesRestartCheck()) return `granted by ${seal.site}`;
   const address = peer?.address ?? null;
   if (address === null) throw new ObError('OBS_ROLE_NO_SOURCE', { tenant: row.tenant });
   const target = { site: row.site, address: context.settings.address };

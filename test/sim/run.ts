@@ -1,5 +1,5 @@
 /**
- * Runs log simulations from the command line:
+ * Runs simulations from the command line:
  *
  *   npm run sim -- --seed 7            one seed, with the trace of what happens
  *   npm run sim -- --seeds 1..1000     or --hours 4 (from `--from`, default 1)
@@ -9,8 +9,11 @@
  *   npm run sim -- --unmuffled …       no messages are lost by their kind (`group/muffling.ts`)
  *
  * Worlds: `group` (one log stream on several nodes), `arbitration` (the same with two or four replicas and an arbiter) and
- * `sites` (a primary and a standby with a log of one member each); all, by turns, unless `--swarm` names one. `--until-failure` stops at the first failing seed; `--jobs 2` shares the
- * seeds among processes. A failing seed prints its replay line; the last line is a summary in JSON.
+ * `sites` (a primary and a standby with a log of one member each); all, by turns, unless `--swarm` names one. The role manager
+ * on three sites has two more, which run only when named: `switchovers` and `failovers`.
+ *
+ * `--until-failure` stops at the first failing seed; `--jobs 2` shares the seeds among processes.
+ * A failing seed prints its replay line; the last line is a summary in JSON.
  */
 import { fork } from 'node:child_process';
 import { join } from 'node:path';
@@ -20,6 +23,7 @@ import { GroupWorld } from './group/world.ts';
 import { LogWorld } from './log-world.ts';
 import { proveMutants } from './mutants.ts';
 import { runVariant, type SwarmName } from './mutation.ts';
+import { runRandom } from './role/random-run.ts';
 import { variants } from './variants.ts';
 
 const { values } = parseArgs({
@@ -55,23 +59,30 @@ const { values } = parseArgs({
 
 type Totals = Record<string, number>;
 
-const swarms: readonly SwarmName[] = (() => {
+type Swarm = SwarmName | 'switchovers' | 'failovers';
+
+const isOfLog = (swarm: Swarm): swarm is SwarmName => swarm !== 'switchovers' && swarm !== 'failovers';
+
+const swarms: readonly Swarm[] = (() => {
   switch (values.swarm) {
     case undefined:
       return ['group', 'sites', 'arbitration'];
     case 'group':
     case 'sites':
     case 'arbitration':
+    case 'switchovers':
+    case 'failovers':
       return [values.swarm];
     default:
-      throw new Error(`--swarm is group, sites or arbitration, not ${values.swarm}`);
+      throw new Error(`--swarm is group, sites, arbitration, switchovers or failovers, not ${values.swarm}`);
   }
 })();
 const jobs = Number(values.jobs);
 
-if (values.mutants)
+if (values.mutants) {
+  if (!swarms.every(isOfLog)) throw new Error('the mutants of roles are proved by role-random.test.ts');
   process.exitCode = (await proveMutants({ only: values.only, swarms }, Math.max(2, jobs))) ? 0 : 1;
-else if (values.explore) process.exitCode = await explore();
+} else if (values.explore) process.exitCode = await explore();
 else if (values.variant !== undefined) await runOther(values.variant);
 else if (jobs > 1) await share();
 else await runSeeds();
@@ -147,14 +158,19 @@ function range(): readonly [number, number] {
   return [from ?? 1, to ?? from ?? 1];
 }
 
-async function runOne(swarm: SwarmName, seed: number, isTraced: boolean): Promise<Totals> {
+async function runOne(swarm: Swarm, seed: number, isTraced: boolean): Promise<Totals> {
+  const trace = isTraced ? (line: string) => console.log(line) : undefined;
+  if (!isOfLog(swarm)) {
+    runRandom({ seed, failover: swarm === 'failovers', trace });
+    return {};
+  }
   if (swarm === 'sites') {
     if (isTraced) process.env['OBSTANDBY_SIM_TRACE'] = '1';
     const { hash: _, seed: __, ...counts } = await new LogWorld(seed, LogStream.open).run(seed);
     return counts;
   }
   const alter = values.unmuffled ? { muffling: null } : {};
-  const world = new GroupWorld(seed, isTraced ? line => console.log(line) : undefined, alter, swarm);
+  const world = new GroupWorld(seed, trace, alter, swarm);
   const { hash: _, seed: __, ...counts } = await world.run();
   return counts;
 }

@@ -2,10 +2,8 @@
 import { expect, test } from 'vitest';
 import { checkAll, checkAtRest } from '../sim/role/invariants/all.ts';
 import { runRandom } from '../sim/role/random-run.ts';
-import { command } from '../sim/role/scenario.ts';
+import { command, freshCommand, primaries, refusalOf, restart, runUntil } from '../sim/role/scenario.ts';
 import { World } from '../sim/role/world.ts';
-
-const primaries = (world: World): string[] => world.primaries().map(site => site.name);
 
 function joined(world: World): void {
   world.cut.clear();
@@ -48,11 +46,6 @@ test('a failover that loses the tie against the new primary stops, and knows wha
   checkAtRest(world);
   expect(world.site('B').row.fenced?.suffix?.transactions).toBe(written);
 });
-
-const refusalOf = (world: World, token: number): string | null => {
-  const outcome = world.replies.get(token);
-  return outcome?.kind === 'failed' ? outcome.error.code : null;
-};
 
 test('after a switchover the other standbys follow the new primary, as soon as they reach it', () => {
   const world = new World({ sites: 3, transport: 'network', check: checkAll });
@@ -120,3 +113,50 @@ test('a standby of a standby is not promoted beside the primary it has heard of,
 test('the random runs in which the third site was promoted beside the new primary end with one', () => {
   for (const seed of [224, 232, 236, 912, 1408, 2348]) runRandom({ seed, failover: true });
 });
+
+test('a notice that is sent again still counts what the heir of the old primary wrote', () => {
+  const world = new World({ sites: 3, transport: 'network', check: checkAll });
+  world.command('B', freshCommand(world, 'switchover'));
+  runUntil(world, () => world.site('B').row.step === 'O4');
+  world.crash('A');
+  command(world, 'C', 'activate');
+  // Neither the answer to the first notice arrives, nor the report of the heir.
+  world.cut.add('A>C').add('B>C');
+  restart(world, 'A');
+  expect(world.site('A').row.sealed).toBeNull();
+  joined(world);
+  const lost = world.acknowledged.filter(({ site }) => site === 'B');
+  expect(lost).not.toEqual([]);
+  expect(world.site('C').row.certificate?.lostTransactions).toBe(lost.length);
+});
+
+test('a standby that restarts before it has reached the new primary moves there all the same, once', () => {
+  const world = new World({ sites: 3, transport: 'network', check: checkAll });
+  const c = world.site('C');
+  world.cut.add('C>B');
+  command(world, 'B', 'switchover');
+  world.crash('C');
+  world.cut.clear();
+  restart(world, 'C');
+  expect(c.restoreSource).toBe('B:2882');
+
+  c.restoreSource = 'A:2882';
+  world.crash('C');
+  restart(world, 'C');
+  expect(c.restoreSource).toBe('A:2882');
+});
+
+test.each([
+  ['B', 'C'],
+  ['C', 'B'],
+])(
+  'the tie between %s, which is sealed by now, and the failover of %s is settled as any other',
+  (next, late) => {
+    const world = twoPrimaries(next, late);
+    command(world, next, 'switchover-to-standby');
+    joined(world);
+    command(world, next, 'rollback');
+    expect(primaries(world)).toEqual(['C']);
+    checkAtRest(world);
+  },
+);

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import { must } from '../../src/base/assert.ts';
 import { checkAll } from '../sim/role/invariants/all.ts';
-import { command } from '../sim/role/scenario.ts';
+import { command, primaries } from '../sim/role/scenario.ts';
 import { World, type WorldOptions } from '../sim/role/world.ts';
 
 const refusalOf = (world: World, token: number): string | null => {
@@ -49,8 +49,6 @@ function withReader(options: Partial<WorldOptions> = {}): World {
   world.settle();
   return world;
 }
-
-const primaries = (world: World): string[] => world.primaries().map(site => site.name);
 
 test('a seal that went to a standby over the network is nothing to open on for one that reads the archive', () => {
   const world = withReader();

@@ -82,6 +82,7 @@ class SlowSite {
     local: this.#local,
     peers: {
       sourceAddresses: () => Promise.resolve([]),
+      expectFollower: () => Promise.resolve(),
       followers: () => Promise.resolve([]),
       control: () => Promise.reject(new ObError('OBS_PEER_ERROR', { code: 'X', message: 'nobody' })),
     },
@@ -131,7 +132,6 @@ const newer = {
   address: null,
   certainty: 'opened',
   openings: [],
-  inherited: false,
 } as const;
 
 test('a new tenant opens its log, then its engine, under epoch 1', async () => {

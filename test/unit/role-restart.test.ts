@@ -8,16 +8,8 @@ import { RoleCore, type RoleInput } from '../../src/role/core.ts';
 import { newPrimaryRow } from '../../src/role/row.ts';
 import { checkAll, checkAtRest } from '../sim/role/invariants/all.ts';
 import { runRandom } from '../sim/role/random-run.ts';
-import { command } from '../sim/role/scenario.ts';
+import { command, primaries, restart } from '../sim/role/scenario.ts';
 import { World } from '../sim/role/world.ts';
-
-const primaries = (world: World): string[] => world.primaries().map(site => site.name);
-
-function restart(world: World, ...names: string[]): void {
-  for (const name of names) world.start(name);
-  world.wake();
-  world.settle();
-}
 
 function writeAndShip(world: World, writes: number): void {
   for (let count = 0; count < writes; count += 1) world.write();

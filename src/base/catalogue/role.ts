@@ -13,6 +13,12 @@ export const roleErrors = {
       'tenant {tenant} takes no writes yet: nobody has confirmed that no newer primary exists ({waiting})',
     hint: 'Start the named sites or the archive. A site that will not come back: obstandby standby forget TENANT --site SITE, here and at each site that it is said to follow. If you are sure that nobody was promoted: obstandby tenant open TENANT.',
   },
+  OBS_ROLE_SEAL_UNCONFIRMED: {
+    kind: 'unavailable',
+    message:
+      'tenant {tenant} stays sealed: its primary has restarted, and nobody has confirmed that no newer primary exists ({waiting})',
+    hint: 'Start the named sites or the archive, then give the command again. A site that will not come back: obstandby standby forget TENANT --site SITE, at the sealed site and at each site that it is said to follow. If you are sure that nobody was promoted: start the sealed site once with role.restartFencing: off.',
+  },
   OBS_ROLE_DATA_OLDER: {
     kind: 'unavailable',
     message:

@@ -7,12 +7,14 @@ import type { RoleCommand } from '../../../src/role/commands.ts';
 import { isUnfinished } from '../../../src/role/row.ts';
 import { checkAll, checkAtRest } from './invariants/all.ts';
 import { command, freshCommand } from './scenario.ts';
+import { tracer } from './trace.ts';
 import { type Mutant, World } from './world.ts';
 
 export interface RandomRun {
   readonly seed: number;
   readonly failover: boolean;
   readonly mutant?: Mutant;
+  readonly trace?: ((line: string) => void) | undefined;
 }
 
 /** Small integer generator (mulberry32): the same on every machine. */
@@ -51,11 +53,15 @@ export function runRandom(run: RandomRun): string {
     lostClaim: random() < 0.5 ? random() * 0.7 : 0,
     command: 0.02 + random() * 0.1,
   };
+  const trace = run.trace === undefined ? undefined : tracer(run.trace);
   const world = new World({
     sites: 3,
     transport: pick(['network', 'network', 'both', 'archive', 'one archive']),
     random,
-    check: checkAll,
+    check: each => {
+      trace?.(each);
+      checkAll(each);
+    },
     ...(run.mutant === undefined ? {} : { mutant: run.mutant }),
   });
   world.writeBudget = 1_000;
@@ -68,7 +74,7 @@ export function runRandom(run: RandomRun): string {
     if (random() < 0.03) world.cut.clear();
     if (random() < faults.media) world.chain.up = false;
     if (random() < 0.03) world.chain.up = true;
-    if (random() < faults.command) giveCommand(world, promoted, pick);
+    if (random() < faults.command) giveCommand(world, promoted, run.seed % 3 === 0, pick);
     if (random() < 0.1) world.wake();
     world.event();
   }
@@ -77,7 +83,12 @@ export function runRandom(run: RandomRun): string {
   return JSON.stringify(world.sites.map(site => [site.row, site.end, site.log.length]));
 }
 
-function giveCommand(world: World, promoted: 'B' | 'C' | null, pick: <T>(values: readonly T[]) => T): void {
+function giveCommand(
+  world: World,
+  promoted: 'B' | 'C' | null,
+  sealsByHand: boolean,
+  pick: <T>(values: readonly T[]) => T,
+): void {
   if (promoted === null) {
     world.command(pick(world.sites).name, freshCommand(world, pick(planned)));
     return;
@@ -86,6 +97,7 @@ function giveCommand(world: World, promoted: 'B' | 'C' | null, pick: <T>(values:
   const site = pick(['A', 'B', promoted]);
   const kinds: readonly RoleCommand['kind'][] = [
     ...(site === 'B' ? planned : (['resume', 'rollback'] as const)),
+    ...(site === 'A' && sealsByHand ? (['switchover-to-standby'] as const) : []),
     ...(site === promoted ? (['activate', 'activate'] as const) : []),
   ];
   world.command(site, freshCommand(world, pick(kinds)));

@@ -2,6 +2,7 @@
  * Switchover scenarios for the exhaustive crash tests: run a form of switchover, stop a site at one chosen effect, start it
  * again, then finish in one of the ways an operator has.
  */
+import { assert } from '../../../src/base/assert.ts';
 import type { RoleCommand } from '../../../src/role/commands.ts';
 import { isUnfinished } from '../../../src/role/row.ts';
 import { checkAll, checkAtRest } from './invariants/all.ts';
@@ -140,4 +141,24 @@ function finish(world: World, recovery: Exclude<Recovery, 'B never returns'>, fo
     }
     world.write();
   }
+}
+
+export const primaries = (world: World): string[] => world.primaries().map(site => site.name);
+
+/** Starts those sites, and lets everybody who waits try again. */
+export function restart(world: World, ...names: string[]): void {
+  for (const name of names) world.start(name);
+  world.wake();
+  world.settle();
+}
+
+/** Stops at the first event after which it holds. */
+export function runUntil(world: World, holds: () => boolean): void {
+  while (!holds()) assert(world.event(), 'the world gets there before it rests');
+}
+
+/** The code that a command failed with; null when it did not. */
+export function refusalOf(world: World, token: number): string | null {
+  const outcome = world.replies.get(token);
+  return outcome?.kind === 'failed' ? outcome.error.code : null;
 }

@@ -34,6 +34,12 @@ const hash = (previous: number, entry: ModelEntry): number => {
   return value;
 };
 
+export const endOf = (log: readonly ModelEntry[]): LogPosition => ({
+  lsn: lsn(log.length),
+  scn: scn(log.at(-1)?.scn ?? 0),
+  checksum: log.reduce(hash, 0),
+});
+
 export class ModelSite {
   readonly name: string;
   /** a test may give a site another one */

@@ -22,7 +22,7 @@ import {
   type SealRecord,
   supersedes,
 } from '../../../src/role/row.ts';
-import { ModelSite, type ModelEntry, type PendingEffect } from './site.ts';
+import { endOf, ModelSite, type ModelEntry, type PendingEffect } from './site.ts';
 
 const chainName = 'file:///archive';
 
@@ -409,6 +409,9 @@ export class World {
         return [site.restoreSource, site.sourceNodes].filter(address => address !== null);
       case 'peers.followers':
         return [...site.followers].map(address => ({ site: this.at(address)?.name ?? '', address }));
+      case 'peers.expectFollower':
+        site.followers.add(effect.parameters[0].address);
+        return undefined;
       case 'peers.control': {
         const [address, request] = effect.parameters;
         const target = this.at(address);
@@ -430,7 +433,7 @@ export class World {
         return {
           ...this.head(),
           openings: this.#openings(),
-          log: { begin: lsn(0), end: lsn(this.chain.log.length) },
+          log: { begin: lsn(0), end: endOf(this.chain.log) },
         };
       case 'archive.claim': {
         this.#media();
@@ -472,10 +475,11 @@ export class World {
     return { kind: 'claimed' };
   }
 
-  /** Without a cut the epoch began where the one before was sealed. */
+  /** Log behind the cut is nobody's past. Without a cut the epoch began where the one before was sealed. */
   #keepClaim(claim: EpochClaim, cut: LogPosition | null): void {
     const { claims, seal } = this.chain;
     const start = cut ?? (seal?.epoch === this.head().epoch ? seal.position : null);
+    if (cut !== null) this.chain.log = this.chain.log.slice(0, cut.lsn);
     claims.push(start === null ? claim : { ...claim, start });
   }
 
@@ -510,7 +514,7 @@ export class World {
     const head = this.head();
     if (supersedes(head, site.row)) {
       const openings = this.#openings();
-      this.epochSeen(site, { ...head, address: null, certainty: 'claimed', openings, inherited: false });
+      this.epochSeen(site, { ...head, address: null, certainty: 'claimed', openings });
       return false;
     }
     if (this.chain.log.length === site.log.length && head.epoch === site.row.epoch) return false;
@@ -526,7 +530,7 @@ export class World {
   /** The puller: takes all that the source has, if it continues this log. */
   #pull(site: ModelSite): boolean {
     if (!site.up || !site.pulling || site.mode !== 'RAW_WRITE' || site.restoreSource === null) return false;
-    if (site.restoreSource === 'archive') return this.chain.up && this.#copy(site, this.chain.log);
+    if (site.restoreSource === 'archive') return this.#pullArchive(site);
     const source = this.at(site.restoreSource);
     if (source === undefined || source === site || !this.connected(site, source)) return false;
     source.followers.add(site.address);
@@ -536,18 +540,32 @@ export class World {
       if (source.row.step === 'F4' && this.#refusedPulls.has(login)) return false;
       this.#refusedPulls.add(login);
       const sign = { epoch: site.row.epoch, site: site.name, address: site.address };
-      this.epochSeen(source, { ...sign, certainty: 'opened', openings: site.row.openings, inherited: false });
+      this.epochSeen(source, { ...sign, certainty: 'opened', openings: site.row.openings });
       return false;
     }
     if (source.row.epoch > site.row.epoch) {
       // All that the login to a source tells is its epoch.
       const sign = { epoch: source.row.epoch, site: '', address: null };
-      this.epochSeen(site, { ...sign, certainty: 'opened', openings: [], inherited: false });
+      this.epochSeen(site, { ...sign, certainty: 'opened', openings: [] });
     }
     if (site.row.fenced !== null) return false;
     if ((source.core?.view().logRefused ?? null) !== null) return false;
     site.contact = { end: { lsn: source.end.lsn, scn: source.end.scn }, time: this.now };
     return this.#copy(site, source.log);
+  }
+
+  /** An archive tells its epoch with log that is read there, and that log may be written first. */
+  #pullArchive(site: ModelSite): boolean {
+    const { epoch, site: owner } = this.head();
+    if (!this.chain.up || epoch < site.row.epoch || !this.#copy(site, this.chain.log)) return false;
+    this.epochSeen(site, {
+      epoch,
+      site: owner,
+      address: null,
+      certainty: 'opened',
+      openings: this.#openings(),
+    });
+    return true;
   }
 
   /** A source whose log is another one from some place on gives none. */
@@ -567,19 +585,7 @@ export class World {
     const taken = random === undefined ? from.length : 3;
     for (const entry of from.slice(site.log.length, site.log.length + taken)) {
       if (entry.scn > site.row.recoveryUntilScn) return true;
-      const cut = site.end;
       site.append(entry);
-      if (site.restoreSource === 'archive' && entry.kind === 'role' && entry.entry.event !== 'sealed') {
-        const { epoch, site: opener } = entry.entry;
-        this.epochSeen(site, {
-          epoch,
-          site: opener,
-          address: null,
-          certainty: 'opened',
-          openings: [{ epoch, site: opener, cut }],
-          inherited: true,
-        });
-      }
     }
     return true;
   }

@@ -30,6 +30,7 @@ test('a site that takes the login and answers no request is there', async () => 
     link: new PeerLink({ host, localTenant: 'shop', incarnation: null }),
     source: () => route,
     sourceNodes: () => null,
+    storeFollower: () => Promise.resolve(),
     followers: () => Promise.resolve([]),
     routesTo: () => Promise.resolve([route]),
     knownEpoch: () => roleEpoch(1),

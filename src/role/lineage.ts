@@ -1,0 +1,71 @@
+/**
+ * How a standby gets the list of its log's epochs back. It drops that list when it hears of an epoch and can not tell whether
+ * its log went past that one's start: the answer was lost, or the new log came first. Without it, its own failover could not say
+ * where the histories parted, and a primary that returns with an older copy of its data would not know it for one of its own.
+ *
+ * Never: takes a list on its source's word. This log must pass through a place, checksum included, that was written under the
+ * list's last epoch; a log that forked before never does (W6).
+ */
+import { isObError } from '../base/errors.ts';
+import type { LogPosition } from '../base/log-access.ts';
+import { pause, searches } from './primary-search.ts';
+import { call, type Procedure, type RoleContext } from './procedure.ts';
+import type { EpochStart, RoleRow } from './row.ts';
+import { describeSource } from './seal-search.ts';
+import { change, rowChanged } from './transition.ts';
+
+/** The epochs of a source's log, and where that log ended when it told them. */
+interface Lineage {
+  readonly openings: readonly EpochStart[];
+  readonly end: LogPosition;
+}
+
+/** A standby at rest that does not know where its own epoch began. */
+export const lacksLineage = (row: RoleRow): boolean =>
+  searches(row) && !row.openings.some(({ epoch }) => epoch === row.epoch);
+
+/** Goes on, ever more slowly, for as long as the list is missing. */
+export function* recoverLineage(context: RoleContext): Procedure<undefined> {
+  // Kept until this log has got there: under load a standby is never at its source's newest end.
+  let awaited: Lineage | null = null;
+  for (let tries = 1; lacksLineage(context.row()); tries += 1) {
+    try {
+      if (awaited === null || !reachesEpoch(awaited, context.row())) awaited = yield* askLineage(context);
+      if (awaited !== null && (yield* call('local', 'observe')).end.lsn >= awaited.end.lsn) {
+        const told = awaited;
+        awaited = null;
+        if (yield* call('local', 'holds', told.end)) return yield* adopt(context, told);
+      }
+    } catch (error) {
+      if (!isObError(error)) throw error;
+    }
+    yield* pause(context, tries);
+  }
+}
+
+/** Its end was written under the epoch of that row. */
+function reachesEpoch({ openings, end }: Lineage, row: RoleRow): boolean {
+  const last = openings.at(-1);
+  return last?.epoch === row.epoch && end.lsn > last.cut.lsn;
+}
+
+function* askLineage(context: RoleContext): Procedure<Lineage | null> {
+  const { found } = yield* describeSource(context);
+  // A fenced site lists the epochs of the history that left it behind.
+  if (found?.description.fencedBy === null && reachesEpoch(found.description, context.row())) {
+    return found.description;
+  }
+  if ((yield* call('archive', 'configured')) === null) return null;
+  const { openings, log } = yield* call('archive', 'head');
+  return log === null ? null : { openings, end: log.end };
+}
+
+function* adopt(context: RoleContext, told: Lineage): Procedure<undefined> {
+  yield* change(
+    context,
+    row => {
+      if (!lacksLineage(row) || !reachesEpoch(told, row)) throw rowChanged(row);
+    },
+    row => ({ ...row, openings: told.openings }),
+  );
+}
