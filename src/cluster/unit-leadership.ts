@@ -29,7 +29,13 @@ import { openingsOf, UnitArchive } from './unit-archive.ts';
 import type { UnitHost } from './unit-host.ts';
 
 /** What any site that may replicate can ask or tell; the rest changes roles. */
-const openOps: ReadonlySet<string> = new Set(['describe', 'vouch', 'fence-notice', 'report-suffix']);
+const openOps: ReadonlySet<string> = new Set([
+  'describe',
+  'vouch',
+  'confirm',
+  'fence-notice',
+  'report-suffix',
+]);
 
 interface Parts {
   readonly role: RoleDriver;

@@ -43,6 +43,8 @@ export function* handleControl(context: RoleContext, request: ControlRequest): P
       return yield* seal(context, request);
     case 'grant':
       return yield* grant(context, request);
+    case 'confirm':
+      return { kind: 'sealed', seal: yield* standingSeal(context, request.operationId) };
     case 'cancel':
       return yield* cancel(context, request);
     case 'unseal':
@@ -85,11 +87,17 @@ function* seal(context: RoleContext, request: Request<'seal'>): Procedure<Contro
 }
 
 function* grant(context: RoleContext, request: Request<'grant'>): Procedure<ControlReply> {
+  const sealed = yield* standingSeal(context, request.operationId);
+  return { kind: 'sealed', seal: yield* grantTo(context, sealed, request.target) };
+}
+
+/** The seal of that operation, if it was not given up and no failover has gone past it. */
+function* standingSeal(context: RoleContext, operationId: string): Procedure<SealRecord> {
   const row = yield* load(context);
   refuseFenced(context, row);
-  if (row.sealed?.operationId !== request.operationId) throw cancelledHere(row, request.operationId);
+  if (row.sealed?.operationId !== operationId) throw cancelledHere(row, operationId);
   yield* confirmSeal(context, row.sealed);
-  return { kind: 'sealed', seal: yield* grantTo(context, row.sealed, request.target) };
+  return row.sealed;
 }
 
 /** Gives the right to open to one site, once. Where the archive decides, the chain is told first, in that site's name. */

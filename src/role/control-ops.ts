@@ -35,6 +35,8 @@ export type ControlRequest =
     }
   /** give the right to open on this seal to the caller, and to nobody else any more */
   | { readonly op: 'grant'; readonly operationId: string; readonly target: SiteAddress }
+  /** does this seal still stand: asked by a site that needs no grant, for the archive decides */
+  | { readonly op: 'confirm'; readonly operationId: string }
   /** never open on this seal: asked by the site that sealed, before it opens again */
   | { readonly op: 'cancel'; readonly operationId: string; readonly epoch: RoleEpoch }
   /** the caller has cancelled the operation for itself: open again under a new epoch */
@@ -141,6 +143,7 @@ const ops = [
   'vouch',
   'seal',
   'grant',
+  'confirm',
   'cancel',
   'unseal',
   'follow',
@@ -196,6 +199,8 @@ function readRequest(op: ControlOp, fields: JsonFields): ControlRequest {
       };
     case 'grant':
       return { op, operationId: fields.text('operationId'), target: fields.object('target', readSite) };
+    case 'confirm':
+      return { op, operationId: fields.text('operationId') };
     case 'cancel':
       return { op, operationId: fields.text('operationId'), epoch: readEpoch(fields) };
     case 'unseal':

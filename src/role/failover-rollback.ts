@@ -44,13 +44,19 @@ function* refuseClaimed(context: RoleContext, operation: RoleOperation): Procedu
   }
 }
 
+/** A failover that was forced past this site's own seal leaves the switchover as it found it, unless a newer epoch has ended that. */
+const withSealBack = (row: RoleRow, { seal }: RoleOperation): RoleRow =>
+  seal?.epoch === row.epoch
+    ? { ...row, sealed: seal, cancelled: row.cancelled.filter(id => id !== seal.operationId) }
+    : row;
+
 /** V1: the log takes the source's bytes again. */
 export function* giveUpFailover(context: RoleContext, row: RoleRow): Procedure<RoleRow> {
   const { end } = yield* call('local', 'observe');
   yield* call('local', 'changeMode', 'RAW_WRITE', end.scn);
   const { operation } = current(row);
   const after = yield* finish(context, row, each => ({
-    ...each,
+    ...withSealBack(each, operation),
     switchoverStatus: 'NORMAL',
     recoveryUntilScn: operation.previousRecoveryUntilScn,
   }));

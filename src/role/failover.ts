@@ -14,7 +14,6 @@ import { decide } from './opening.ts';
 import type { ChainHead, EpochClaim, LocalObservation } from './ports.ts';
 import { call, type Procedure, type RoleContext } from './procedure.ts';
 import {
-  handedTo,
   type LossCertificate,
   newOperation,
   type RoleOperation,
@@ -264,6 +263,7 @@ function* checkAndRecord(context: RoleContext, before: RoleRow, order: ActivateO
   const operation: RoleOperation = {
     ...newOperation(order.operationId, 'activate', context.now()),
     peer: source,
+    seal: before.sealed,
     contact: { ...local.contact, end: laterOf(local.contact.end, local.end) },
     forced: order.force,
     previousRecoveryUntilScn: before.recoveryUntilScn,
@@ -274,7 +274,8 @@ function* checkAndRecord(context: RoleContext, before: RoleRow, order: ActivateO
     next: 'F2',
     guard: row => {
       refuseNoActivation(context, row, order.force);
-      if (row.epoch !== before.epoch) throw rowChanged(row);
+      if (row.epoch !== before.epoch || row.sealed?.target?.site !== before.sealed?.target?.site)
+        throw rowChanged(row);
     },
     build: row => ({
       ...row,
@@ -282,8 +283,8 @@ function* checkAndRecord(context: RoleContext, before: RoleRow, order: ActivateO
       recoveryUntilScn: local.end.scn,
       sealed: null,
       // The heir of a seal may have opened under the next epoch, and must not win a tie when it returns.
-      ceded: handedTo(row, row.site) === null ? row.ceded : roleEpoch(Math.max(row.ceded, row.epoch + 1)),
-      // A switchover that got stuck, and a seal of our own, are given up for good.
+      ceded: mayHaveHeir(row) ? roleEpoch(Math.max(row.ceded, row.epoch + 1)) : row.ceded,
+      // A switchover that got stuck, and a seal of our own, are given up; a rollback brings the seal back.
       cancelled: cancelledBy(row),
     }),
   });
@@ -302,6 +303,9 @@ export function* forceActivate(context: RoleContext, begun: RoleRow): Procedure<
     row => ({ ...row, operation: { ...operation, forced: true } }),
   );
 }
+
+const mayHaveHeir = ({ sealed }: RoleRow): boolean =>
+  sealed !== null && (sealed.target !== null || sealed.arbiter === 'archive');
 
 function cancelledBy(row: RoleRow): readonly string[] {
   const first = row.operation === null ? row.cancelled : withCancelled(row, row.operation.id);

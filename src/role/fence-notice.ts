@@ -177,7 +177,9 @@ function ownAnswer(row: RoleRow, notice: Notice, next: string | null): ControlRe
   if (fenced !== null) return { kind: 'fenced', ownEpoch: fenced.ownEpoch, suffix: fenced.suffix };
   // The primary of the old epoch, and a standby of the new one by now: its log did not go past the cut.
   const cut = forkPoint(notice.openings, notice.oldEpoch);
-  if (next !== null || cut === null || opening === null || opening.epoch < notice.oldEpoch) {
+  // An heir that was passed over, and has nothing to count, did not go on from here.
+  const wentOn = next !== null && next !== row.passedOver?.address;
+  if (wentOn || cut === null || opening === null || opening.epoch < notice.oldEpoch) {
     return { kind: 'noted' };
   }
   // One that was primary only after the failover says nothing about what was lost in it.

@@ -35,7 +35,7 @@ export function* decide(
     kind: operation.kind,
     cut: decision.cut,
     time: context.now(),
-    archiveBefore: operation.seal?.archiveName ?? null,
+    archiveBefore: operation.kind === 'activate' ? null : (operation.seal?.archiveName ?? null),
   };
   return yield* advance(
     context,

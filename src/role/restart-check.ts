@@ -13,6 +13,7 @@ import type { ControlReply, ControlRequest, SilentSite, SiteDescription } from '
 import { describe } from './description.ts';
 import { heedEpoch, staleEpoch } from './fence.ts';
 import type { ChainHead, Follower } from './ports.ts';
+import { primaryOf } from './primary-search.ts';
 import { call, type Procedure, type RoleContext } from './procedure.ts';
 import { holdsWrites, type RoleRow, type SealRecord, supersedes } from './row.ts';
 import { primaryToldBy, refuseOtherTenant, unexpected } from './seal-search.ts';
@@ -48,23 +49,27 @@ function* awaitAnswers(context: RoleContext, waiting: (refusal: ObError) => void
 }
 
 /**
- * The same for a primary that was sealed when it stopped, before it opens again or lets another site open. Somebody waits for the
+ * The same for either side of a switchover that a restart interrupted, before it opens or lets the other open. Somebody waits for the
  * answer, so everybody is asked once. Throws OBS_ROLE_SEAL_UNCONFIRMED, or what says that there is a newer epoch.
  */
 export function* confirmSeal(context: RoleContext, seal: SealRecord): Procedure<void> {
   if (!context.owesRestartCheck()) return;
   const before = context.row();
-  const sites = yield* askFollowers(context, seal.epoch, []);
-  if (sites === 'newer') {
-    const { epoch, fenced, primary } = context.row();
-    throw staleEpoch(before, { epoch, site: (fenced?.by ?? primary)?.site ?? 'unknown' });
+  const sites = yield* askFollowers(context, seal.epoch, [seal.site]);
+  const { epoch, fenced } = context.row();
+  if (sites === 'newer' || epoch > seal.epoch || fenced !== null) {
+    throw staleEpoch(before, { epoch, site: primaryOf(context, context.row())?.site ?? 'unknown' });
   }
   const silent = [
     ...(yield* askArchiveAbout(context, seal)),
     ...sites.map(each => silentText(context, each)),
   ];
   if (silent.length > 0) {
-    throw new ObError('OBS_ROLE_SEAL_UNCONFIRMED', { tenant: before.tenant, waiting: silent.join('; ') });
+    throw new ObError('OBS_ROLE_SEAL_UNCONFIRMED', {
+      tenant: before.tenant,
+      site: before.site,
+      waiting: silent.join('; '),
+    });
   }
   context.restartCheckPassed();
 }
@@ -153,7 +158,9 @@ function* askFollower(
     const { epoch, site, opened, role, switchoverStatus } = reply.description;
     const row = context.row();
     // Two sites that opened under one epoch: the site ids say which of them stops.
-    const newer = epoch > asking || (holdsWrites(row) && opened?.epoch === asking);
+    const isRival = holdsWrites(row) && opened?.epoch === row.epoch;
+    // This site may have opened while the answer was on its way: its standbys then tell its own epoch.
+    const newer = isRival || epoch > Math.max(asking, row.epoch);
     if (newer && supersedes({ epoch, site }, row)) {
       const told = { address, description: reply.description };
       const opener = epoch > asking ? yield* primaryToldBy(context, told) : told;

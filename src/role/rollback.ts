@@ -78,8 +78,12 @@ function sealToTakeBack(row: RoleRow): { readonly seal: SealRecord; readonly pub
 /** R1, then the intent. `targetCancelled`: the site the seal was granted to asks for it itself. */
 export function* beginReopen(context: RoleContext, targetCancelled: boolean): Procedure<RoleRow> {
   const { seal, published } = sealToTakeBack(context.row());
+  // First, for a consent can not be given back.
+  if (published && context.owesRestartCheck()) {
+    if (!targetCancelled) yield* refuseSilentHeir(context, seal);
+    yield* confirmSeal(context, seal);
+  }
   const consent = yield* askConsent(context, seal, published, targetCancelled);
-  yield* confirmSeal(context, seal);
   const guard = (row: RoleRow): void => {
     refuseFenced(context, row);
     const now = sealToTakeBack(row);
@@ -108,6 +112,18 @@ export function* beginReopen(context: RoleContext, targetCancelled: boolean): Pr
       ...(consent === 'archive' ? {} : { cancelled: withCancelled(row, seal.operationId) }),
     }),
   });
+}
+
+/** Told apart from other silent sites: to forget this one would not help. */
+function* refuseSilentHeir(context: RoleContext, seal: SealRecord): Procedure<void> {
+  const { target } = seal;
+  if (target === null || target.address === null) return;
+  try {
+    yield* describePeer(context, target.address);
+  } catch (error) {
+    if (!isObError(error)) throw error;
+    throw unsafe(seal, target.site, error);
+  }
 }
 
 function* askConsent(

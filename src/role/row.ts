@@ -191,7 +191,7 @@ export interface RoleOperation {
   readonly kind: OperationKind;
   readonly startTime: WallMicros;
   readonly peer: SiteAddress | null;
-  /** the seal this operation makes, opens on, or takes back */
+  /** the seal this operation makes, opens on, takes back, or is forced past */
   readonly seal: SealRecord | null;
   /** failover: the position the log was cut at */
   readonly cut: LogPosition | null;

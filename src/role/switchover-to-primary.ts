@@ -12,6 +12,8 @@ import { roleEpoch, scnUnlimited } from '../base/scalars.ts';
 import { decide } from './opening.ts';
 import { call, type Procedure, type RoleContext } from './procedure.ts';
 import { newOperation, type RoleRow, type SealRecord, type SiteAddress } from './row.ts';
+import { confirmSeal } from './restart-check.ts';
+import { hearObjection, isJudge, obtainGrant } from './seal-grant.ts';
 import { describeSource, findSeal, unexpected } from './seal-search.ts';
 import {
   advance,
@@ -222,20 +224,20 @@ export function* claimAndDecide(context: RoleContext, row: RoleRow): Procedure<R
   const seal = must(operation.seal, 'seal to open on');
   const epoch = roleEpoch(seal.epoch + 1);
   const archive = yield* call('archive', 'configured');
+  const { peer } = operation;
   const details: string[] = [];
-  if (!(yield* isJudge(seal, archive))) {
-    details.push(yield* obtainGrant(context, row, seal, operation.peer));
+  if (yield* isJudge(seal, archive)) yield* hearObjection(seal, peer);
+  else details.push(yield* obtainGrant(context, row, seal, peer));
+  yield* confirmSeal(context, seal);
+  // It knows the other standbys, and may be promoted itself: a restart here has to ask it, whether it follows yet or not.
+  if (peer !== null && peer.address !== null) {
+    yield* call('peers', 'expectFollower', { site: peer.site, address: peer.address });
   }
   if (archive !== null) {
     const claim = { epoch, site: row.site, operationId: operation.id };
     const answer = yield* call('archive', 'claim', claim);
     if (answer.kind === 'lost') throw claimLost(row, answer.to);
     details.push(`claimed in ${archive}`);
-  }
-  // It knows the other standbys, and may be promoted itself: a restart here has to ask it, whether it follows yet or not.
-  const { peer } = operation;
-  if (peer !== null && peer.address !== null) {
-    yield* call('peers', 'expectFollower', { site: peer.site, address: peer.address });
   }
   return yield* decide(context, row, {
     event: 'opened',
@@ -245,40 +247,6 @@ export function* claimAndDecide(context: RoleContext, row: RoleRow): Procedure<R
     next: 'O6',
     detail: [`epoch ${epoch}`, ...details].join(', '),
   });
-}
-
-/**
- * The chain that this site claims in decides who opens on the seal: it holds the seal, or a claim on it. By its
- * name alone it could be another one: a directory of this machine, or a bucket of another endpoint.
- */
-function* isJudge(seal: SealRecord, archive: string | null): Procedure<boolean> {
-  if (archive === null || seal.arbiter === 'network' || seal.archiveName !== archive) return false;
-  if ((yield* call('archive', 'sealed'))?.operationId === seal.operationId) return true;
-  return (yield* call('archive', 'head')).operationId === seal.operationId;
-}
-
-function* obtainGrant(
-  context: RoleContext,
-  row: RoleRow,
-  seal: SealRecord,
-  peer: SiteAddress | null,
-): Procedure<string> {
-  const isGranted = seal.arbiter === 'network' && seal.target?.site === row.site;
-  // A site that has been away may have been given up for dead: it asks whether its grant still stands.
-  if (isGranted && !context.owesRestartCheck()) return `granted by ${seal.site}`;
-  const address = peer?.address ?? null;
-  if (address === null) throw new ObError('OBS_ROLE_NO_SOURCE', { tenant: row.tenant });
-  const target = { site: row.site, address: context.settings.address };
-  const reply = yield* call('peers', 'control', address, {
-    op: 'grant',
-    operationId: seal.operationId,
-    target,
-  });
-  if (reply.kind !== 'sealed') throw unexpected(address, reply.kind, 'sealed');
-  if (reply.seal.operationId !== seal.operationId || reply.seal.target?.site !== row.site) {
-    throw new ObError('OBS_ROLE_NOT_GRANTED', { operation: seal.operationId, site: reply.seal.target?.site });
-  }
-  return `granted by ${seal.site}`;
 }
 
 /** O8: the old primary follows. The switchover is done without it; what is left is said and can be resumed. */

@@ -7,6 +7,7 @@
 import { assert, must } from '../base/assert.ts';
 import { isObError, ObError } from '../base/errors.ts';
 import { call, type Procedure, type RoleContext } from './procedure.ts';
+import { confirmSeal } from './restart-check.ts';
 import { newOperation, type RoleOperation, type RoleRow, type SealRecord, type SiteAddress } from './row.ts';
 import {
   advance,
@@ -150,6 +151,8 @@ export function* archiveSeal(context: RoleContext, row: RoleRow): Procedure<Role
   }
   let detail = `seal written to ${seal.archiveName}`;
   try {
+    // Whoever finds it there may open on it.
+    yield* confirmSeal(context, seal);
     yield* call('archive', 'seal', seal);
   } catch (error) {
     // The chain went on without this site: what it holds is decided, and this site can not open again through it.

@@ -104,10 +104,7 @@ test('a rollback that it had begun is given up when the archive has the epoch of
 test.each(['O3', 'O4', 'O6', 'O7', 'O8'])(
   'its heir, given up for dead at %s, does not open beside it on coming back',
   step => {
-    const world = new World({ sites: 2, transport: 'network', check: checkAll });
-    world.command('B', freshCommand(world, 'switchover'));
-    runUntil(world, () => world.site('B').row.step === step);
-    world.crash('B');
+    const world = heirDeadAt(step);
     command(world, 'A', 'activate', true);
     world.cut.add('A>B').add('B>A');
     restart(world, 'B');
@@ -121,3 +118,99 @@ test.each(['O3', 'O4', 'O6', 'O7', 'O8'])(
     checkAtRest(world);
   },
 );
+
+/** A switchover to B, which dies at that step. */
+function heirDeadAt(step: string, sites = 2, transport: Transport = 'network'): World {
+  const world = new World({ sites, transport, check: checkAll });
+  world.command('B', freshCommand(world, 'switchover'));
+  runUntil(world, () => world.site('B').row.step === step);
+  world.crash('B');
+  return world;
+}
+
+test.each(['S5', 'S6'])('stopped at %s, it is asked also where the archive decides who opens', step => {
+  const world = new World({ sites: 3, transport: 'both', check: checkAll });
+  world.site('C').archiveName = null;
+  world.command('A', freshCommand(world, 'switchover-to-standby'));
+  runUntil(world, () => world.site('A').row.step === step);
+  failOverUnseen(world, 'C');
+  command(world, 'A', 'resume');
+  command(world, 'B', 'switchover-to-primary');
+  expect(primaries(world)).toEqual(['C']);
+  expect(world.chain.seal === null).toBe(step === 'S5');
+});
+
+test('an heir that has restarted asks the standbys that follow it', () => {
+  const world = heirDeadAt('O4', 3);
+  world.site('C').restoreSource = 'B:2882';
+  world.site('B').followers.add('C:2882');
+  world.cut.add('C>A').add('C>B');
+  command(world, 'C', 'activate');
+  restart(world, 'B');
+  expect(refusalOf(world, command(world, 'B', 'resume'))).toBe('OBS_ROLE_SEAL_UNCONFIRMED');
+  expect(primaries(world)).toEqual(['C']);
+});
+
+test('an heir that has restarted, and finds the old primary gone, is sent to a failover', () => {
+  const world = heirDeadAt('O4');
+  world.crash('A');
+  restart(world, 'B');
+  expect(refusalOf(world, command(world, 'B', 'resume'))).toBe('OBS_ROLE_GRANT_UNCONFIRMED');
+  command(world, 'B', 'activate');
+  expect(primaries(world)).toEqual(['B']);
+});
+
+test('a forced failover goes above the epoch that an heir may have claimed in a silent archive', () => {
+  const world = heirDeadAt('O8', 2, 'both');
+  world.chain.up = false;
+  command(world, 'A', 'activate', true);
+  world.chain.up = true;
+  restart(world, 'B');
+  expect(primaries(world)).toEqual(['A']);
+});
+
+test('a forced failover that is rolled back leaves the seal as it was', () => {
+  const world = heirDeadAt('O4');
+  world.command('A', freshCommand(world, 'activate', true));
+  runUntil(world, () => world.site('A').row.step === 'F3');
+  world.crash('A');
+  restart(world, 'A', 'B');
+  command(world, 'A', 'rollback');
+  command(world, 'B', 'resume');
+  expect(primaries(world)).toEqual(['B']);
+  checkAtRest(world);
+});
+
+test('a rollback that is refused for a silent site has not cancelled the heir', () => {
+  const world = heirDeadAt('O4', 3);
+  for (const name of ['A', 'C']) world.crash(name);
+  restart(world, 'A', 'B');
+  expect(refusalOf(world, command(world, 'A', 'rollback'))).toBe('OBS_ROLE_SEAL_UNCONFIRMED');
+  restart(world, 'C');
+  command(world, 'B', 'resume');
+  expect(primaries(world)).toEqual(['B']);
+});
+
+test('a failover past a seal whose heir never opened certifies that nothing was lost', () => {
+  const world = heirDeadAt('O4', 3);
+  world.crash('A');
+  command(world, 'C', 'activate');
+  restart(world, 'A', 'B');
+  expect(world.site('C').row.certificate?.lostTransactions).toBe(0);
+});
+
+test('a check that a rollback has overtaken does not take the new epoch of its own standby for a rival', () => {
+  const world = sealed(3);
+  const c = world.site('C');
+  world.crash('A');
+  restart(world, 'A');
+  const token = world.command('B', freshCommand(world, 'switchover-to-primary'));
+  runUntil(world, () => c.pending.some(({ effect }) => effect.kind === 'peers.followers'));
+  // The answer of C is slow.
+  const held = c.pending.splice(0);
+  command(world, 'A', 'rollback');
+  c.pending.push(...held);
+  restart(world);
+  expect(primaries(world)).toEqual(['A']);
+  expect(refusalOf(world, token)).not.toBeNull();
+});

@@ -16,8 +16,13 @@ export const roleErrors = {
   OBS_ROLE_SEAL_UNCONFIRMED: {
     kind: 'unavailable',
     message:
-      'tenant {tenant} stays sealed: its primary has restarted, and nobody has confirmed that no newer primary exists ({waiting})',
-    hint: 'Start the named sites or the archive, then give the command again. A site that will not come back: obstandby standby forget TENANT --site SITE, at the sealed site and at each site that it is said to follow. If you are sure that nobody was promoted: start the sealed site once with role.restartFencing: off.',
+      'tenant {tenant} stays sealed: site {site} has restarted in the switchover, and nobody has confirmed that no newer primary exists ({waiting})',
+    hint: 'Start the named sites or the archive, then give the command again. A site that will not come back: obstandby standby forget TENANT --site SITE, at the site that has restarted and at each site that it is said to follow. If you are sure that nobody was promoted: start that site once with role.restartFencing: off, which holds for all its tenants.',
+  },
+  OBS_ROLE_GRANT_UNCONFIRMED: {
+    kind: 'unavailable',
+    message: 'site {site}, which was primary, has to say that this site may open, and did not answer: {why}',
+    hint: 'Start that site, then obstandby resume TENANT. If it is gone for good: obstandby failover TENANT, here; its log is here up to the seal.',
   },
   OBS_ROLE_DATA_OLDER: {
     kind: 'unavailable',
