@@ -43,13 +43,16 @@ export class BenchLoad {
     return Math.floor((this.#seed / 2 ** 32) * bound);
   }
 
-  /** Digits in groups of eleven, as sysbench makes its texts. */
+  /**
+   * Digits in groups of eleven, as sysbench makes its texts. Decoded from bytes, as a client's are: a text that is added up
+   * is a chain of a hundred objects, and joining and collecting those would be measured with the update.
+   */
   text(length: number): string {
-    let text = '';
+    const bytes = Buffer.allocUnsafe(length);
     for (let index = 0; index < length; index++) {
-      text += index % 12 === 11 ? '-' : String(this.below(10));
+      bytes[index] = '0123456789-'.charCodeAt(index % 12 === 11 ? 10 : this.below(10));
     }
-    return text;
+    return bytes.toString('latin1');
   }
 
   row(id: number): Cell[] {
