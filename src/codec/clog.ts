@@ -17,7 +17,7 @@ import { assert } from '../base/assert.ts';
 import { groupBytesMax } from '../base/limits.ts';
 import type { LogChunk, LogPosition } from '../base/log-access.ts';
 import { type Lsn, lsn, type ProposalId, proposalId, type Scn, scn } from '../base/scalars.ts';
-import { chain, checksum, placedChecksum } from './checksum.ts';
+import { chain, chainRange, placedChecksum } from './checksum.ts';
 import { readU64, viewOf, writeU64 } from './u64.ts';
 
 export const groupHeaderBytes = 40;
@@ -72,7 +72,6 @@ const uncheckedBytes = 4;
 const placed = new Uint8Array(positionBytes + groupHeaderBytes);
 const placedView = new DataView(placed.buffer);
 const placedHeader = placed.subarray(positionBytes);
-const placedChecked = placed.subarray(0, placed.length - uncheckedBytes);
 const headerView = new DataView(placed.buffer, positionBytes);
 
 /** Writes the header of a group that starts at `at` into the first 40 bytes of `target`. */
@@ -89,7 +88,7 @@ export function encodeGroupHeader(target: Uint8Array, at: Lsn, header: GroupHead
   writeU64(view, 24, header.maxScn);
   view.setUint32(32, header.checksum, true);
   writeU64(placedView, 0, at);
-  view.setUint32(36, checksum(placedChecked), true);
+  view.setUint32(36, chainRange(0, placed, 0, placed.length - uncheckedBytes), true);
   target.set(placedHeader);
 }
 

@@ -5,9 +5,10 @@
 import { assert, must } from '../base/assert.ts';
 import type { EntryKind, LogPosition } from '../base/log-access.ts';
 import { type Lsn, lsn, type ProposalId, type Scn } from '../base/scalars.ts';
-import { chain } from './checksum.ts';
+import { chainRange } from './checksum.ts';
 import { encodeGroupHeader, groupHeaderBytes } from './clog.ts';
 import { entryHeadBytesMax, writeEntryHead } from './clog-entry.ts';
+import { allocateBytes } from './slab.ts';
 
 /** A body handed in as fragments, taken out piece by piece. */
 export class EntryBody {
@@ -77,9 +78,7 @@ export class GroupBuilder {
     assert(bytesMax >= groupHeaderBytes + entryHeadBytesMax, 'a group has room for an entry');
     this.#start = start;
     this.#bytesMax = bytesMax;
-    // Little groups share memory: one of its own would cost more than filling it.
-    const memory = Buffer.allocUnsafe(Math.min(bytesMax, Math.max(bytesHint, bufferBytesMin)));
-    this.#buffer = new Uint8Array(memory.buffer, memory.byteOffset, memory.length);
+    this.#buffer = allocateBytes(Math.min(bytesMax, Math.max(bytesHint, bufferBytesMin)));
     this.#maxScn = start.scn;
   }
 
@@ -129,7 +128,7 @@ export class GroupBuilder {
     const used = this.#buffer.subarray(0, this.#used);
     const generous = this.#buffer.length > Math.max(generousBytesMin, this.#used * 2);
     const bytes = generous ? new Uint8Array(used) : used;
-    const checksum = chain(this.#start.checksum, bytes.subarray(groupHeaderBytes));
+    const checksum = chainRange(this.#start.checksum, bytes, groupHeaderBytes, this.#used);
     encodeGroupHeader(bytes, this.#start.lsn, {
       padding: false,
       rawWrite: false,

@@ -77,3 +77,14 @@ test('writing the ranges over the previous image gives the next one, and nothing
     ),
   );
 });
+
+test('a second change is found at every distance from the first', () => {
+  for (const first of [0, 4]) {
+    for (let at = first + 8; at < 512; at++) {
+      const { previous, next } = images(512);
+      next[first] = 255;
+      next[at] = 255;
+      expect(find(next, previous).found.flat()).toEqual([first, first + 1, at, at + 1]);
+    }
+  }
+});

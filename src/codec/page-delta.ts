@@ -2,8 +2,7 @@
  * Finds the byte ranges in which two images of a page differ. Pure and allocation-free, because it runs for every
  * page of every commit.
  *
- * A page is mostly equal: pieces of it are first compared by the runtime's own memory comparison, which passes over
- * equal bytes several times as fast as a loop does. What is left is compared as 32-bit integers, eight at a time: never
+ * A page is mostly equal: that is passed over in 64-bit integers, and the rest compared as 32-bit integers. Never
  * as floats, for which -0 equals 0 and NaN differs from itself. Little-endian only, which the page self-test proves at start.
  */
 import { assert } from '../base/assert.ts';
@@ -11,8 +10,6 @@ import type { WordBuffer } from './word-buffer.ts';
 
 const wordBytes = 4;
 const wordsMax = 65_536 / wordBytes;
-/** Words compared at once while nothing differs; a range that crosses from one piece to the next is found whole. */
-const pieceWords = 256;
 
 export class DeltaRanges {
   /** pairs of byte offset and end of each range found, ascending; two ranges never touch */
@@ -30,37 +27,16 @@ export class DeltaRanges {
     const previous = before.words;
     assert(words % 8 === 0 && words <= wordsMax, 'a page is 512 to 65536 bytes');
     assert(nextAt + words <= next.length && previousAt + words <= previous.length, 'both images are whole');
+    assert(((nextAt | previousAt) & 1) === 0, 'both images begin at a double word');
     const bounds = this.bounds;
     const shift = previousAt - nextAt;
     const end = nextAt + words;
     let count = 0;
     let bytes = 0;
     let word = nextAt;
-    let pieceEnd = nextAt;
     for (;;) {
-      // At the beginning of a piece: pass over the equal ones.
-      while (word >= pieceEnd && word < end) {
-        const pieceFrom = word;
-        pieceEnd = Math.min(end, word + pieceWords);
-        if (isEqual(image, pieceFrom, before, pieceFrom + shift, pieceEnd - pieceFrom)) word = pieceEnd;
-      }
-      if (word >= end) break;
-      while (word + 8 <= pieceEnd) {
-        const old = word + shift;
-        const difference =
-          ((next[word] as number) ^ (previous[old] as number)) |
-          ((next[word + 1] as number) ^ (previous[old + 1] as number)) |
-          ((next[word + 2] as number) ^ (previous[old + 2] as number)) |
-          ((next[word + 3] as number) ^ (previous[old + 3] as number)) |
-          ((next[word + 4] as number) ^ (previous[old + 4] as number)) |
-          ((next[word + 5] as number) ^ (previous[old + 5] as number)) |
-          ((next[word + 6] as number) ^ (previous[old + 6] as number)) |
-          ((next[word + 7] as number) ^ (previous[old + 7] as number));
-        if (difference !== 0) break;
-        word += 8;
-      }
-      while (word < pieceEnd && next[word] === previous[word + shift]) word++;
-      if (word >= pieceEnd) continue;
+      word = firstDifference(image, before, word, end, shift);
+      if (word === end) break;
       const first = (next[word] as number) ^ (previous[word + shift] as number);
       const start = (word - nextAt) * wordBytes + leadingEqualBytes(first);
       let last = first;
@@ -82,14 +58,50 @@ export class DeltaRanges {
   }
 }
 
-const isEqual = (one: WordBuffer, at: number, other: WordBuffer, otherAt: number, words: number): boolean =>
-  one.bytes.compare(
-    other.bytes,
-    otherAt * wordBytes,
-    (otherAt + words) * wordBytes,
-    at * wordBytes,
-    (at + words) * wordBytes,
-  ) === 0;
+/** The first word in `[from, end)` of `image` that differs from the one `shift` further in `before`; `end` if none does. */
+function firstDifference(
+  image: WordBuffer,
+  before: WordBuffer,
+  from: number,
+  end: number,
+  shift: number,
+): number {
+  let word = from;
+  if (word < end && image.words[word] === before.words[word + shift]) {
+    word = 2 * skipEqual(image.doubleWords, before.doubleWords, (word + 1) >> 1, end >> 1, shift >> 1);
+  }
+  while (word < end && image.words[word] === before.words[word + shift]) word++;
+  return word;
+}
+
+/**
+ * Passes over equal double words, eight at a time. Compiled, it compares machine integers and makes no bigint; `| 0` spares
+ * each index its check for overflow.
+ */
+function skipEqual(
+  next: BigInt64Array,
+  previous: BigInt64Array,
+  from: number,
+  end: number,
+  shift: number,
+): number {
+  let at = from;
+  for (const last = end - 8; at <= last; at = (at + 8) | 0) {
+    const old = (at + shift) | 0;
+    if (
+      next[at] !== previous[old] ||
+      next[(at + 1) | 0] !== previous[(old + 1) | 0] ||
+      next[(at + 2) | 0] !== previous[(old + 2) | 0] ||
+      next[(at + 3) | 0] !== previous[(old + 3) | 0] ||
+      next[(at + 4) | 0] !== previous[(old + 4) | 0] ||
+      next[(at + 5) | 0] !== previous[(old + 5) | 0] ||
+      next[(at + 6) | 0] !== previous[(old + 6) | 0] ||
+      next[(at + 7) | 0] !== previous[(old + 7) | 0]
+    )
+      break;
+  }
+  return at;
+}
 
 /** Of a little-endian XOR that is not 0: bytes from the low (first) end that are 0. */
 const leadingEqualBytes = (difference: number): number => (31 - Math.clz32(difference & -difference)) >> 3;

@@ -130,7 +130,7 @@ test('the encoder logs a changed page as its ranges and a new one whole', () => 
   image[300] = 8;
   encoder.begin(pageBytes);
   expect(encoder.changedPage(5, inWords(image), 0, inWords(previous), 0)).toBe(true);
-  encoder.wholePage(7, image, 0);
+  encoder.wholePage(7, inWords(image), 0);
   const redo = decoded(join(encoder.finish(3, 9)));
   expect(plain(redo)).toEqual({
     pageBytes,
@@ -166,11 +166,11 @@ test('a big record comes in parts that decode as one, and the encoder keeps none
   const big = 65_536;
   const image = new Uint8Array(big);
   encoder.begin(big);
-  for (let pgno = 1; pgno <= 40; pgno++) encoder.wholePage(pgno, image.fill(pgno), 0);
+  for (let pgno = 1; pgno <= 40; pgno++) encoder.wholePage(pgno, inWords(image.fill(pgno)), 0);
   const parts = encoder.finish(1, 40);
   expect(parts.length).toBeGreaterThan(1);
   encoder.begin(pageBytes);
-  encoder.wholePage(1, new Uint8Array(pageBytes), 0);
+  encoder.wholePage(1, inWords(new Uint8Array(pageBytes)), 0);
   encoder.finish(1, 1);
   const body = new Uint8Array(parts.reduce((sum, part) => sum + part.length, 0));
   let at = 0;

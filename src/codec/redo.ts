@@ -13,10 +13,10 @@
  */
 import { assert } from '../base/assert.ts';
 import { redoPartBytesMax } from '../base/limits.ts';
-import { copyBytes } from './copy-bytes.ts';
 import { DeltaRanges } from './page-delta.ts';
+import { copyOf } from './slab.ts';
 import { type Cursor, readVarint, varintBytesMax, writeVarint } from './varint.ts';
-import type { WordBuffer } from './word-buffer.ts';
+import { copyBytes, type WordBuffer, wordBuffer } from './word-buffer.ts';
 
 const pageSizeExponentMin = 9;
 const pageSizeExponentMax = 16;
@@ -152,7 +152,8 @@ export function redoPages(redo: DecodedRedo): RedoPage[] {
  */
 export class RedoEncoder {
   readonly #ranges = new DeltaRanges();
-  readonly #out = Buffer.allocUnsafeSlow(redoPartBytesMax);
+  readonly #memory = wordBuffer(redoPartBytesMax);
+  readonly #out = this.#memory.bytes;
   readonly #header = new Uint8Array(headerBytesMax);
   #at = 0;
   #pageBytes = 0;
@@ -169,18 +170,18 @@ export class RedoEncoder {
   begin(pageBytes: number): void {
     const exponent = 31 - Math.clz32(pageBytes);
     assert(
-      exponent >= pageSizeExponentMin && exponent <= pageSizeExponentMax && pageBytes === 2 ** exponent,
+      exponent >= pageSizeExponentMin && exponent <= pageSizeExponentMax && pageBytes === 1 << exponent,
       'a page is 512 to 65536 bytes',
     );
     this.#pageBytes = pageBytes;
     this.#exponent = exponent;
     this.#pageCount = 0;
-    this.#parts = [];
+    if (this.#parts.length > 0) this.#parts = [];
     this.#at = headerBytesMax;
   }
 
   /** A page that is logged as it is, `image[at, at + pageBytes)`. */
-  wholePage(pgno: number, image: Uint8Array, at: number): void {
+  wholePage(pgno: number, image: WordBuffer, at: number): void {
     this.#makeRoom();
     this.#varint(pgno);
     this.#out[this.#at++] = 0;
@@ -204,7 +205,7 @@ export class RedoEncoder {
     const { count, bounds } = ranges;
     if (count === 0) return false;
     if (ranges.bytes + 2 * count >= this.#pageBytes) {
-      this.wholePage(pgno, image.bytes, at);
+      this.wholePage(pgno, image, at);
       return true;
     }
     this.#makeRoom();
@@ -216,7 +217,7 @@ export class RedoEncoder {
       const stop = bounds[index * 2 + 1] as number;
       this.#varint(start - end);
       this.#varint(stop - start);
-      this.#copy(image.bytes, at + start, stop - start);
+      this.#copy(image, at + start, stop - start);
       end = stop;
     }
     this.#pageCount++;
@@ -233,13 +234,11 @@ export class RedoEncoder {
     const first = parts[0];
     const target = first ?? this.#out;
     for (let index = 0; index < headerBytes; index++) target[room + index] = this.#header[index] as number;
-    if (first === undefined) parts.push(bodyOf(this.#out, room, this.#at));
-    else {
-      parts[0] = first.subarray(room);
-      if (this.#at > 0) parts.push(copyOf(this.#out, 0, this.#at));
-    }
-    this.#parts = [];
     this.#exponent = 0;
+    if (first === undefined) return [copyOf(this.#memory, room, this.#at)];
+    parts[0] = first.subarray(room);
+    if (this.#at > 0) parts.push(copyOf(this.#memory, 0, this.#at));
+    this.#parts = [];
     return parts;
   }
 
@@ -255,7 +254,7 @@ export class RedoEncoder {
   /** Room for one page in the worst case: its bytes, and ranges whose numbers take three bytes each. */
   #makeRoom(): void {
     if (this.#at + 4 * this.#pageBytes + 64 <= this.#out.length) return;
-    this.#parts.push(copyOf(this.#out, 0, this.#at));
+    this.#parts.push(copyOf(this.#memory, 0, this.#at));
     this.#at = 0;
   }
 
@@ -264,28 +263,11 @@ export class RedoEncoder {
     else this.#at = writeVarint(this.#out, this.#at, value);
   }
 
-  #copy(source: Uint8Array, from: number, length: number): void {
-    copyBytes(source, from, this.#out, this.#at, length);
+  #copy(source: WordBuffer, from: number, length: number): void {
+    copyBytes(source, from, this.#memory, this.#at, length);
     this.#at += length;
   }
 }
-
-const copyOf = (source: Uint8Array, from: number, to: number): Uint8Array<ArrayBuffer> => {
-  const copy = new Uint8Array(to - from);
-  copy.set(source.subarray(from, to));
-  return copy;
-};
-
-/** Bodies up to this size share memory; that of a larger one is its own, and may be handed to another thread. */
-const sharedBytesMax = 4_096;
-
-/** The same for a whole body: of a little one in memory shared with others, which costs a tenth to allocate. */
-const bodyOf = (source: Uint8Array, from: number, to: number): Uint8Array<ArrayBuffer> => {
-  if (to - from > sharedBytesMax) return copyOf(source, from, to);
-  const copy = Buffer.allocUnsafe(to - from);
-  copy.set(source.subarray(from, to));
-  return copy;
-};
 
 /** Encodes a record given in plain form; for tests and small tools. */
 export function encodeRedo(record: {

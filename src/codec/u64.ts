@@ -9,7 +9,7 @@ const two32 = 4_294_967_296;
 /** Writes a whole number of 0 to 2^53 − 1 at `offset`. */
 export function writeU64(view: DataView, offset: number, value: number): void {
   assert(Number.isSafeInteger(value) && value >= 0, 'a 64-bit field holds a whole number up to 2^53');
-  view.setUint32(offset, value % two32, true);
+  view.setUint32(offset, value >>> 0, true);
   view.setUint32(offset + 4, Math.floor(value / two32), true);
 }
 

@@ -19,7 +19,7 @@ export function writeVarint(target: Uint8Array, offset: number, value: number): 
   let at = offset;
   let rest = value;
   while (rest >= 128) {
-    target[at++] = (rest % 128) | 128;
+    target[at++] = (rest & 127) | 128;
     rest = Math.floor(rest / 128);
   }
   target[at++] = rest;

@@ -1,10 +1,44 @@
-/** Memory seen as bytes and as little-endian words. */
+/** Memory seen as bytes and as little-endian words. The views are made once: making one costs more than copying a row. */
 export interface WordBuffer {
+  readonly buffer: ArrayBuffer;
   readonly bytes: Buffer<ArrayBuffer>;
   readonly words: Int32Array<ArrayBuffer>;
+  readonly doubleWords: BigInt64Array<ArrayBuffer>;
+  /** for words at any offset */
+  readonly view: DataView<ArrayBuffer>;
 }
 
+/** `bytes` of zeros; a multiple of 8. */
 export function wordBuffer(bytes: number): WordBuffer {
   const memory = new ArrayBuffer(bytes);
-  return { bytes: Buffer.from(memory), words: new Int32Array(memory) };
+  return {
+    buffer: memory,
+    bytes: Buffer.from(memory),
+    words: new Int32Array(memory),
+    doubleWords: new BigInt64Array(memory),
+    view: new DataView(memory),
+  };
+}
+
+/** Up to this a loop is quicker than a call of the runtime's copy. */
+const shortCopyBytes = 384;
+
+/** Copies `source[from, from + length)` to `target[at, …)`, which is other memory. */
+export function copyBytes(
+  source: WordBuffer,
+  from: number,
+  target: WordBuffer,
+  at: number,
+  length: number,
+): void {
+  if (length > shortCopyBytes) {
+    target.bytes.set(source.bytes.subarray(from, from + length), at);
+    return;
+  }
+  const input = source.view;
+  const output = target.view;
+  let done = 0;
+  for (; done + 8 <= length; done += 8)
+    output.setBigInt64(at + done, input.getBigInt64(from + done, true), true);
+  for (; done < length; done++) output.setUint8(at + done, input.getUint8(from + done));
 }

@@ -7,7 +7,7 @@
  *
  * The database file is opened for reading only: while it is served, SQLite's checkpoints alone write to it.
  */
-import fs from 'node:fs';
+import fs, { readSync } from 'node:fs';
 import { assert } from '../../base/assert.ts';
 import { ObError } from '../../base/errors.ts';
 
@@ -41,7 +41,7 @@ export class DatabaseFiles {
       const shm = fs.openSync(`${path}-shm`, 'r+');
       fds.push(shm);
       const header = new Uint8Array(2);
-      const got = fs.readSync(database, header, 0, 2, 16);
+      const got = readSync(database, header, 0, 2, 16);
       assert(got === 2, 'a database in WAL mode has its first page in the file');
       const stored = (header[0] as number) * 256 + (header[1] as number);
       return new DatabaseFiles(path, stored === 1 ? 65_536 : stored, { database, wal, shm });
@@ -125,10 +125,10 @@ export class DatabaseFiles {
   #read(fd: number, suffix: string, into: Uint8Array, at: number, length: number, position: number): number {
     assert(this.#open, 'the files are open');
     try {
-      let got = fs.readSync(fd, into, at, length, position);
+      let got = readSync(fd, into, at, length, position);
       // A read may be cut by a signal or a size limit of the kernel: go on until the end of the file.
       while (got < length) {
-        const more = fs.readSync(fd, into, at + got, length - got, position + got);
+        const more = readSync(fd, into, at + got, length - got, position + got);
         if (more === 0) break;
         got += more;
       }

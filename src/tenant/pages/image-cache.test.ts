@@ -20,7 +20,7 @@ test('an image that is changed in place is the new image, whatever differs', () 
       const found = cache.find(key, 7);
       encoder.begin(pageBytes);
       encoder.changedPage(7, frames, 24, cache.memory, found);
-      cache.change(found, frames.bytes, 24, encoder.changes);
+      cache.change(found, frames, 24, encoder.changes);
       expect(cache.memory.bytes.compare(page, 0, pageBytes, found, found + pageBytes)).toBe(0);
     }),
   );

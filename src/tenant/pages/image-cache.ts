@@ -8,9 +8,8 @@
  */
 import { assert } from '../../base/assert.ts';
 import { imageCacheBytes } from '../../base/limits.ts';
-import { copyBytes } from '../../codec/copy-bytes.ts';
 import type { DeltaRanges } from '../../codec/page-delta.ts';
-import { type WordBuffer, wordBuffer } from '../../codec/word-buffer.ts';
+import { copyBytes, type WordBuffer, wordBuffer } from '../../codec/word-buffer.ts';
 
 /** Bigger pages are not kept. */
 const slotBytes = 4_096;
@@ -52,15 +51,14 @@ export class ImageCache {
   }
 
   /** Makes the image that `find` found at `found` the same as `image[at, …)`, which differs from it in `changes`. */
-  change(found: number, image: Uint8Array, at: number, changes: DeltaRanges): void {
+  change(found: number, image: WordBuffer, at: number, changes: DeltaRanges): void {
     const slot = found / slotBytes;
     this.#newest[slot >> 1] = slot & 1;
-    const { bytes } = this.memory;
     const { bounds, count } = changes;
     for (let index = 0; index < count; index++) {
       const start = bounds[index * 2] as number;
       const stop = bounds[index * 2 + 1] as number;
-      copyBytes(image, at + start, bytes, found + start, stop - start);
+      copyBytes(image, at + start, this.memory, found + start, stop - start);
     }
   }
 
@@ -73,5 +71,6 @@ export class ImageCache {
   }
 }
 
+/** A database's pages take the pairs in turn, from where its key says: they push none of their own out while there is room. */
 const pairOf = (key: number, pgno: number): number =>
-  Math.imul(pgno ^ Math.imul(key, 0x85_eb_ca_6b), 0x9e_37_79_b1) >>> (32 - pairBits);
+  (pgno + (Math.imul(key, 0x9e_37_79_b1) >>> (32 - pairBits))) & (slots / 2 - 1);

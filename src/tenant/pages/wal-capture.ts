@@ -257,11 +257,11 @@ export class WalCapture {
     const cached = old === 0 ? -1 : images.find(this.#imageKey, pgno);
     if (cached >= 0) {
       encoder.changedPage(pgno, frames, at, images.memory, cached);
-      images.change(cached, frames.bytes, at, encoder.changes);
+      images.change(cached, frames, at, encoder.changes);
       return;
     }
     if (old !== 0 && this.#readPrevious(pgno, old)) encoder.changedPage(pgno, frames, at, previous, 0);
-    else encoder.wholePage(pgno, frames.bytes, at);
+    else encoder.wholePage(pgno, frames, at);
     images.put(this.#imageKey, pgno, frames.bytes, at, this.#files.pageBytes);
   }
 
