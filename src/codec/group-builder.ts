@@ -8,7 +8,6 @@ import { type Lsn, lsn, type ProposalId, type Scn } from '../base/scalars.ts';
 import { chainRange } from './checksum.ts';
 import { encodeGroupHeader, groupHeaderBytes } from './clog.ts';
 import { entryHeadBytesMax, writeEntryHead } from './clog-entry.ts';
-import { allocateBytes } from './slab.ts';
 
 /** A body handed in as fragments, taken out piece by piece. */
 export class EntryBody {
@@ -78,7 +77,9 @@ export class GroupBuilder {
     assert(bytesMax >= groupHeaderBytes + entryHeadBytesMax, 'a group has room for an entry');
     this.#start = start;
     this.#bytesMax = bytesMax;
-    this.#buffer = allocateBytes(Math.min(bytesMax, Math.max(bytesHint, bufferBytesMin)));
+    // Little groups share memory: one of its own would cost more than filling it.
+    const memory = Buffer.allocUnsafe(Math.min(bytesMax, Math.max(bytesHint, bufferBytesMin)));
+    this.#buffer = new Uint8Array(memory.buffer, memory.byteOffset, memory.length);
     this.#maxScn = start.scn;
   }
 

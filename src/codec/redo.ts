@@ -14,7 +14,6 @@
 import { assert } from '../base/assert.ts';
 import { redoPartBytesMax } from '../base/limits.ts';
 import { DeltaRanges } from './page-delta.ts';
-import { copyOf } from './slab.ts';
 import { type Cursor, readVarint, varintBytesMax, writeVarint } from './varint.ts';
 import { copyBytes, type WordBuffer, wordBuffer } from './word-buffer.ts';
 
@@ -235,9 +234,9 @@ export class RedoEncoder {
     const target = first ?? this.#out;
     for (let index = 0; index < headerBytes; index++) target[room + index] = this.#header[index] as number;
     this.#exponent = 0;
-    if (first === undefined) return [copyOf(this.#memory, room, this.#at)];
+    if (first === undefined) return [bodyOf(this.#out, room, this.#at)];
     parts[0] = first.subarray(room);
-    if (this.#at > 0) parts.push(copyOf(this.#memory, 0, this.#at));
+    if (this.#at > 0) parts.push(copyOf(this.#out, 0, this.#at));
     this.#parts = [];
     return parts;
   }
@@ -254,7 +253,7 @@ export class RedoEncoder {
   /** Room for one page in the worst case: its bytes, and ranges whose numbers take three bytes each. */
   #makeRoom(): void {
     if (this.#at + 4 * this.#pageBytes + 64 <= this.#out.length) return;
-    this.#parts.push(copyOf(this.#memory, 0, this.#at));
+    this.#parts.push(copyOf(this.#out, 0, this.#at));
     this.#at = 0;
   }
 
@@ -268,6 +267,23 @@ export class RedoEncoder {
     this.#at += length;
   }
 }
+
+const copyOf = (source: Uint8Array, from: number, to: number): Uint8Array<ArrayBuffer> => {
+  const copy = new Uint8Array(to - from);
+  copy.set(source.subarray(from, to));
+  return copy;
+};
+
+/** Bodies up to this size share memory; that of a larger one is its own, and may be handed to another thread. */
+const sharedBytesMax = 4_096;
+
+/** The same for a whole body: of a little one in memory shared with others, which costs a tenth to allocate. */
+const bodyOf = (source: Uint8Array, from: number, to: number): Uint8Array<ArrayBuffer> => {
+  if (to - from > sharedBytesMax) return copyOf(source, from, to);
+  const copy = Buffer.allocUnsafe(to - from);
+  copy.set(source.subarray(from, to));
+  return copy;
+};
 
 /** Encodes a record given in plain form; for tests and small tools. */
 export function encodeRedo(record: {

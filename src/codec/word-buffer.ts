@@ -1,6 +1,5 @@
 /** Memory seen as bytes and as little-endian words. The views are made once: making one costs more than copying a row. */
 export interface WordBuffer {
-  readonly buffer: ArrayBuffer;
   readonly bytes: Buffer<ArrayBuffer>;
   readonly words: Int32Array<ArrayBuffer>;
   readonly doubleWords: BigInt64Array<ArrayBuffer>;
@@ -12,7 +11,6 @@ export interface WordBuffer {
 export function wordBuffer(bytes: number): WordBuffer {
   const memory = new ArrayBuffer(bytes);
   return {
-    buffer: memory,
     bytes: Buffer.from(memory),
     words: new Int32Array(memory),
     doubleWords: new BigInt64Array(memory),
