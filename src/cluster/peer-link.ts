@@ -72,8 +72,7 @@ export class PeerLink {
         refusal ??= error;
       }
     }
-    const why = 'no site of this tenant has a credential here';
-    throw refusal ?? new ObError('OBS_PEER_UNREACHABLE', { address, why });
+    throw refusal ?? noRouteTo(address);
   }
 
   /** The route as a source to pull from, with what it told of its nodes before, and who wants to hear of them. */
@@ -100,6 +99,9 @@ export class PeerLink {
     };
   }
 }
+
+export const noRouteTo = (address: string): ObError =>
+  new ObError('OBS_PEER_UNREACHABLE', { address, why: 'no site of this tenant has a credential here' });
 
 /** True when the route goes to the site at this address. */
 const leadsTo = (route: PeerRoute, address: string): boolean =>

@@ -8,7 +8,7 @@ import { isSilence } from '../base/silence.ts';
 import { type ControlReply, type ControlRequest, decodeControlReply } from '../role/control-ops.ts';
 import type { Follower, Peers } from '../role/ports.ts';
 import { siteAddressText } from '../standby/site-address.ts';
-import type { PeerLink, PeerRoute } from './peer-link.ts';
+import { noRouteTo, type PeerLink, type PeerRoute } from './peer-link.ts';
 
 export interface RolePeersOptions {
   readonly link: PeerLink;
@@ -50,7 +50,8 @@ export class RolePeers implements Peers {
     // What a site has told of itself at a login is the better way there.
     if ((await followers()).some(({ site }) => site === follower.site)) return;
     const [route] = await routesTo(follower.address);
-    if (route !== undefined) await storeFollower({ ...follower, route });
+    if (route === undefined) throw noRouteTo(follower.address);
+    await storeFollower({ ...follower, route });
   }
 
   async control(address: string, request: ControlRequest): Promise<ControlReply> {

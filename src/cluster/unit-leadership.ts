@@ -32,6 +32,7 @@ import type { UnitHost } from './unit-host.ts';
 const openOps: ReadonlySet<string> = new Set([
   'describe',
   'vouch',
+  'heir-notice',
   'confirm',
   'fence-notice',
   'report-suffix',

@@ -22,6 +22,7 @@ import {
 } from './row.ts';
 import { describe } from './description.ts';
 import { answerNotice } from './fence-notice.ts';
+import { heedHeir } from './heir-notice.ts';
 import { confirmSeal, vouch } from './restart-check.ts';
 import { beginReopen } from './rollback.ts';
 import { beginSeal } from './switchover-to-standby.ts';
@@ -39,6 +40,8 @@ export function* handleControl(context: RoleContext, request: ControlRequest): P
       return { kind: 'description', description: yield* describe(context) };
     case 'vouch':
       return yield* vouch(context, request);
+    case 'heir-notice':
+      return yield* heedHeir(context, request);
     case 'seal':
       return yield* seal(context, request);
     case 'grant':

@@ -9,6 +9,7 @@ import { lsn, type RoleEpoch, roleEpoch, scn } from '../base/scalars.ts';
 import { JsonFields } from './json-fields.ts';
 import type {
   EpochStart,
+  Heir,
   KnownPrimary,
   LogSuffix,
   SealRecord,
@@ -25,6 +26,8 @@ export type ControlRequest =
    * sites that somebody else asks
    */
   | { readonly op: 'vouch'; readonly epoch: RoleEpoch; readonly asked: readonly { readonly site: string }[] }
+  /** that site is about to begin a switchover. `told` are the sites that somebody else tells */
+  | { readonly op: 'heir-notice'; readonly heir: Heir; readonly told: readonly { readonly site: string }[] }
   /** first half of a switchover at the primary, for the caller */
   | {
       readonly op: 'seal';
@@ -113,6 +116,8 @@ export type ControlReply =
       readonly description: SiteDescription;
       readonly silent: readonly SilentSite[];
     }
+  /** `untold`: the sites behind this one that did not take the notice */
+  | { readonly kind: 'told'; readonly untold: readonly Pick<SilentSite, 'site' | 'address'>[] }
   | { readonly kind: 'sealed'; readonly seal: SealRecord }
   | { readonly kind: 'cancelled' }
   | { readonly kind: 'writable'; readonly epoch: RoleEpoch }
@@ -141,6 +146,7 @@ const statuses = [
 const ops = [
   'describe',
   'vouch',
+  'heir-notice',
   'seal',
   'grant',
   'confirm',
@@ -153,6 +159,7 @@ const ops = [
 const replyKinds = [
   'description',
   'vouched',
+  'told',
   'sealed',
   'cancelled',
   'writable',
@@ -188,6 +195,15 @@ function readRequest(op: ControlOp, fields: JsonFields): ControlRequest {
         op,
         epoch: readEpoch(fields),
         asked: fields.list('asked', roleSitesMax, each => ({ site: each.text('site') })),
+      };
+    case 'heir-notice':
+      return {
+        op,
+        heir: fields.object('heir', each => ({
+          ...readReachable(each),
+          sealEpoch: roleEpoch(each.whole('sealEpoch')),
+        })),
+        told: fields.list('told', roleSitesMax, each => ({ site: each.text('site') })),
       };
     case 'seal':
       return {
@@ -245,6 +261,8 @@ function readReply(kind: ControlReply['kind'], fields: JsonFields): ControlReply
         description: fields.object('description', readDescription),
         silent: fields.list('silent', roleProbesMax, readSilentSite),
       };
+    case 'told':
+      return { kind, untold: fields.list('untold', roleProbesMax, readReachable) };
     case 'sealed':
       return { kind, seal: fields.object('seal', readSealRecord) };
     case 'writable':
@@ -277,9 +295,13 @@ const readSite = (fields: JsonFields): SiteAddress => ({
   address: fields.textOrNull('address'),
 });
 
-const readSilentSite = (fields: JsonFields): SilentSite => ({
+const readReachable = (fields: JsonFields): Pick<SilentSite, 'site' | 'address'> => ({
   site: fields.text('site'),
   address: fields.text('address'),
+});
+
+const readSilentSite = (fields: JsonFields): SilentSite => ({
+  ...readReachable(fields),
   knownTo: fields.text('knownTo'),
   problem: fields.objectOrNull('problem', each => ({
     code: each.text('code'),

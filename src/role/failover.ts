@@ -6,10 +6,8 @@
  */
 import { must } from '../base/assert.ts';
 import { isObError, ObError } from '../base/errors.ts';
-import { archivedLogFirstMs, archivedLogTries, leaderAwaitedMs } from '../base/limits.ts';
+import { archivedLogFirstMs, archivedLogTries } from '../base/limits.ts';
 import { type RoleEpoch, roleEpoch } from '../base/scalars.ts';
-import { isLeaderless, isSilence } from '../base/silence.ts';
-import type { SiteDescription } from './control-ops.ts';
 import { decide } from './opening.ts';
 import type { ChainHead, EpochClaim, LocalObservation } from './ports.ts';
 import { call, type Procedure, type RoleContext } from './procedure.ts';
@@ -23,8 +21,9 @@ import {
   withCancelled,
 } from './row.ts';
 import { giveUpFailover } from './failover-rollback.ts';
-import { describePrimary, knownPrimary } from './primary-search.ts';
-import { describeSource, type FoundSource, type Search } from './seal-search.ts';
+import { refuseAlive } from './primary-probe.ts';
+import { knownPrimary } from './primary-search.ts';
+import { describeSource } from './seal-search.ts';
 import {
   advance,
   begin,
@@ -101,64 +100,6 @@ function* checkActivation(context: RoleContext, order: ActivateOrder): Procedure
   const site = found?.description.site ?? row.operation?.peer?.site ?? 'unknown';
   const source = address === null ? null : { site, address };
   return { source: row.sealed?.target ?? knownPrimary(row) ?? source, local, detail };
-}
-
-/** Neither the source answers nor the primary that this site has heard of. */
-function* refuseAlive(context: RoleContext): ReturnType<typeof describeSource> {
-  const source = yield* listen(context, () => describeSource(context));
-  yield* refuseServing(context, source.found);
-  const primary = yield* listen(context, () => describePrimary(context, source.addresses));
-  yield* refuseServing(context, primary.found);
-  return source;
-}
-
-/**
- * Asks until somebody answers for the site, or nobody does. While its servers have no leader one may come at any moment,
- * and serves without asking here if it heard the last one lately: that is waited for. A process that dies while it answers
- * says nothing when it is asked again; one that breaks off each time is alive.
- */
-function* listen<S extends Search>(context: RoleContext, search: () => Procedure<S>): Procedure<S> {
-  const { fenceRetryMs } = context.settings;
-  let mayBeDying = true;
-  for (let leftMs = leaderAwaitedMs; ; leftMs -= fenceRetryMs) {
-    const heard = yield* search();
-    const { failure } = heard;
-    if (failure === null || isSilence(failure)) return heard;
-    if (mayBeDying && failure.code === 'OBS_PEER_BROKE_OFF') mayBeDying = false;
-    else if (!isLeaderless(failure)) throw unclear(failure);
-    else if (leftMs <= 0) return heard;
-    yield* call('timer', 'sleep', fenceRetryMs);
-  }
-}
-
-const unclear = (failure: ObError): ObError =>
-  new ObError('OBS_ROLE_PRIMARY_UNCLEAR', { why: failure.message, advice: failure.hint }, failure);
-
-/** A site that answers may serve. It does not when it was stopped by an epoch that this site claimed and never opened. */
-function* refuseServing(context: RoleContext, found: FoundSource | null): Procedure<void> {
-  const row = context.row();
-  if (found === null || found.description.epoch < row.epoch) return;
-  const { site, role, epoch } = found.description;
-  const stopping = stoppedBy(found.description, row.site);
-  const neverOpened = stopping !== null && stopping !== row.opening?.epoch;
-  if (neverOpened && (yield* call('archive', 'configured')) !== null) {
-    const head = yield* call('archive', 'head');
-    if (head.site === row.site && head.epoch === stopping) return;
-  }
-  throw new ObError('OBS_ROLE_PRIMARY_ALIVE', { address: found.address, site, role, epoch });
-}
-
-/** The epoch that a site gave way to. Where its log ended before that began it is a standby already, of the one who claimed. */
-function stoppedBy(
-  { role, switchoverStatus, epoch, openings, fencedBy }: SiteDescription,
-  claimer: string,
-): RoleEpoch | null {
-  if (fencedBy !== null) return fencedBy.epoch;
-  const isWaiting =
-    role === 'STANDBY' &&
-    switchoverStatus === 'NORMAL' &&
-    openings.some(each => each.epoch === epoch && each.site === claimer);
-  return isWaiting ? epoch : null;
 }
 
 /**

@@ -10,7 +10,7 @@ import type { ControlReply } from './control-ops.ts';
 import type { Follower } from './ports.ts';
 import { call, type Procedure, type RoleContext } from './procedure.ts';
 import { holdsWrites, isUnfinished, type KnownPrimary, type RoleRow } from './row.ts';
-import { describePeer, describeSource, type Search } from './seal-search.ts';
+import { describeSite, describeSource, type Search } from './seal-search.ts';
 import { change, load, rowChanged } from './transition.ts';
 
 const pauseFactorMax = 60;
@@ -112,10 +112,5 @@ export const knownPrimary = ({ epoch, primary, site }: RoleRow): Follower | null
 export function* describePrimary(context: RoleContext, sources: readonly string[]): Procedure<Search> {
   const address = knownPrimary(context.row())?.address;
   if (address === undefined || sources.includes(address)) return { found: null, failure: null };
-  try {
-    return { found: { address, description: yield* describePeer(context, address) }, failure: null };
-  } catch (error) {
-    if (isObError(error)) return { found: null, failure: error };
-    throw error;
-  }
+  return yield* describeSite(context, address);
 }

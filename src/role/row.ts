@@ -51,6 +51,13 @@ export interface KnownPrimary extends SiteAddress {
   readonly epoch: RoleEpoch;
 }
 
+/** A site that said that it means to go on from the primary of `sealEpoch`, by a switchover. */
+export interface Heir {
+  readonly site: string;
+  readonly address: string;
+  readonly sealEpoch: RoleEpoch;
+}
+
 /** Who says which site may open after a seal: the sealing site, which grants it once, or the archive chain. */
 type SealArbiter = 'network' | 'archive';
 
@@ -245,6 +252,8 @@ export interface RoleRow {
   readonly leaving?: string | null;
   /** absent in older rows */
   readonly passedOver?: PassedOver | null;
+  /** the sites that gave notice of a switchover, bounded; absent until one did */
+  readonly heirs?: readonly Heir[];
 }
 
 interface TenantIdentity {

@@ -4,6 +4,7 @@
  * Never: trusts a grant that is from before this site's restart, nor opens against the word of a sealed site that answers (W1).
  */
 import { isObError, ObError } from '../base/errors.ts';
+import { leaderAwaitedMs } from '../base/limits.ts';
 import { isLeaderless, isSilence } from '../base/silence.ts';
 import type { ControlReply } from './control-ops.ts';
 import { call, type Procedure, type RoleContext } from './procedure.ts';
@@ -22,14 +23,24 @@ export function* isJudge(seal: SealRecord, archive: string | null): Procedure<bo
 
 /**
  * Where the chain decides, the sealed site need not be there. If it is, it may know of a standby that was promoted without
- * that chain: throws its refusal.
+ * that chain: throws its refusal. One that is electing its leader is there, and is waited for as a failover does.
  */
-export function* hearObjection({ operationId }: SealRecord, peer: SiteAddress | null): Procedure<void> {
+export function* hearObjection(
+  context: RoleContext,
+  { operationId }: SealRecord,
+  peer: SiteAddress | null,
+): Procedure<void> {
   if (peer === null || peer.address === null) return;
-  try {
-    yield* call('peers', 'control', peer.address, { op: 'confirm', operationId });
-  } catch (error) {
-    if (!isObError(error) || !(isSilence(error) || isLeaderless(error))) throw error;
+  const { fenceRetryMs } = context.settings;
+  for (let leftMs = leaderAwaitedMs; leftMs > 0; leftMs -= fenceRetryMs) {
+    try {
+      yield* call('peers', 'control', peer.address, { op: 'confirm', operationId });
+      return;
+    } catch (error) {
+      if (isObError(error) && isSilence(error)) return;
+      if (!isObError(error) || !isLeaderless(error)) throw error;
+    }
+    yield* call('timer', 'sleep', fenceRetryMs);
   }
 }
 

@@ -40,6 +40,16 @@ export function* describeSource(
   return { found: null, addresses, failure };
 }
 
+/** Asks the site at that address who it is. */
+export function* describeSite(context: RoleContext, address: string): Procedure<Search> {
+  try {
+    return { found: { address, description: yield* describePeer(context, address) }, failure: null };
+  } catch (error) {
+    if (isObError(error)) return { found: null, failure: error };
+    throw error;
+  }
+}
+
 /** One site's description of itself; refuses another tenant. */
 export function* describePeer(context: RoleContext, address: string): Procedure<SiteDescription> {
   const reply = yield* call('peers', 'control', address, { op: 'describe' });

@@ -9,6 +9,7 @@ import { must } from '../base/assert.ts';
 import { ObError } from '../base/errors.ts';
 import type { LogPosition } from '../base/log-access.ts';
 import { roleEpoch, scnUnlimited } from '../base/scalars.ts';
+import { announceHeir } from './heir-notice.ts';
 import { decide } from './opening.ts';
 import { call, type Procedure, type RoleContext } from './procedure.ts';
 import { newOperation, type RoleRow, type SealRecord, type SiteAddress } from './row.ts';
@@ -69,10 +70,11 @@ function* beginOnSeal(
   peer: SiteAddress | null,
   kind: 'to-primary' | 'switchover',
 ): Procedure<RoleRow> {
+  const untold = yield* announceHeir(context, peer, seal.epoch);
   return yield* begin(context, {
     operation: { ...newOperation(seal.operationId, kind, context.now()), seal, peer },
     checked: [
-      { step: 'O1', detail: '' },
+      { step: 'O1', detail: untold },
       ...(kind === 'to-primary'
         ? [{ step: 'O2' as const, detail: `sealed at LSN ${seal.position.lsn} by ${seal.site}` }]
         : []),
@@ -165,10 +167,12 @@ export function* beginSwitchover(context: RoleContext, operationId: string): Pro
   const plan = yield* checkSwitchover(context);
   if (plan.seal !== null) return yield* beginOnSeal(context, plan.seal, plan.peer, 'switchover');
   yield* catchUpBefore(context, plan);
+  // While the primary still serves: a standby that does not answer makes the command longer, not the gap in writes.
+  const untold = yield* announceHeir(context, plan.peer, context.row().epoch);
   return yield* begin(context, {
     operation: { ...newOperation(operationId, 'switchover', context.now()), peer: plan.peer },
     checked: [
-      { step: 'O1', detail: plan.finding },
+      { step: 'O1', detail: untold === '' ? plan.finding : `${plan.finding}; ${untold}` },
       { step: 'T0', detail: '' },
     ],
     next: 'T1',
@@ -226,7 +230,7 @@ export function* claimAndDecide(context: RoleContext, row: RoleRow): Procedure<R
   const archive = yield* call('archive', 'configured');
   const { peer } = operation;
   const details: string[] = [];
-  if (yield* isJudge(seal, archive)) yield* hearObjection(seal, peer);
+  if (yield* isJudge(seal, archive)) yield* hearObjection(context, seal, peer);
   else details.push(yield* obtainGrant(context, row, seal, peer));
   yield* confirmSeal(context, seal);
   // It knows the other standbys, and may be promoted itself: a restart here has to ask it, whether it follows yet or not.

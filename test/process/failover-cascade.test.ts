@@ -5,6 +5,7 @@
 import { expect, test } from 'vitest';
 import { LocalSite } from '../../src/client/local-site.ts';
 import type { LossCertificate } from '../../src/server/entry.ts';
+import { killedBy, restart } from '../support/role-kill.ts';
 import {
   codeCacheVariables,
   infoOf,
@@ -106,6 +107,28 @@ test('after a switchover the third site follows the new primary, and is not prom
       code: 'OBS_ROLE_PRIMARY_ALIVE',
     });
     expect(await isWritable(b)).toBe(true);
+  });
+});
+
+test('a third site is not promoted beside the heir of a primary that died in the switchover', {
+  timeout,
+}, async () => {
+  await withThreeSites(async ({ a, b, c }) => {
+    await a.kill();
+    await restart(a, 'S6');
+    await until('the primary serves again', () => isWritable(a), Boolean);
+    await killedBy(a, () => b.api.call('switchover', { name: tenant }));
+    // What it was told outlasts its process.
+    await c.kill();
+    await c.start();
+    await expect(c.api.call('failover', { name: tenant })).rejects.toMatchObject({
+      code: 'OBS_ROLE_HEIR_ALIVE',
+    });
+    await b.api.call('failover', { name: tenant });
+    await expect(c.api.call('failover', { name: tenant })).rejects.toMatchObject({
+      code: 'OBS_ROLE_HEIR_ALIVE',
+    });
+    expect(await Promise.all([b, c].map(site => isWritable(site)))).toEqual([true, false]);
   });
 });
 

@@ -16,9 +16,10 @@ function twoPrimaries(next: string, late: string): World {
   const world = new World({ sites: 3, transport: 'network', check: checkAll });
   world.write();
   world.settle();
-  world.cut.add(`${late}>A`);
+  world.cut.add(`${late}>A`).add(`A>${late}`);
   world.write();
   command(world, next, 'switchover');
+  world.cut.delete(`A>${late}`);
   world.write();
   command(world, late, 'activate');
   expect(primaries(world)).toEqual(['B', 'C']);
@@ -119,7 +120,7 @@ test('a notice that is sent again still counts what the heir of the old primary 
   world.command('B', freshCommand(world, 'switchover'));
   runUntil(world, () => world.site('B').row.step === 'O4');
   world.crash('A');
-  command(world, 'C', 'activate');
+  command(world, 'C', 'activate', true);
   // Neither the answer to the first notice arrives, nor the report of the heir.
   world.cut.add('A>C').add('B>C');
   restart(world, 'A');

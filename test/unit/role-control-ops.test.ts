@@ -41,6 +41,12 @@ const request: fc.Arbitrary<ControlRequest> = fc.oneof(
     target: site,
     archiveName: fc.option(text),
   }),
+  fc.record({
+    op: fc.constant('heir-notice' as const),
+    heir: fc.record({ site: text, address: text, sealEpoch: epoch }),
+    told: fc.array(fc.record({ site: text }), { maxLength: 5 }),
+  }),
+  fc.record({ op: fc.constant('confirm' as const), operationId: text }),
   fc.record({ op: fc.constant('grant' as const), operationId: text, target: site }),
   fc.record({ op: fc.constant('cancel' as const), operationId: text, epoch }),
   fc.record({ op: fc.constant('unseal' as const), operationId: text, site: text }),
@@ -92,6 +98,10 @@ const reply: fc.Arbitrary<ControlReply> = fc.oneof(
       }),
       { maxLength: 5 },
     ),
+  }),
+  fc.record({
+    kind: fc.constant('told' as const),
+    untold: fc.array(fc.record({ site: text, address: text }), { maxLength: 5 }),
   }),
   fc.record({ kind: fc.constant('sealed' as const), seal }),
   fc.record({ kind: fc.constant('writable' as const), epoch }),

@@ -5,7 +5,7 @@ import { isObError, ObError } from '../../src/base/errors.ts';
 import { lsn, scn, wallMicros } from '../../src/base/scalars.ts';
 import type { CommandResult, RoleCommand } from '../../src/role/commands.ts';
 import { isUnfinished } from '../../src/role/row.ts';
-import { command, freshCommand } from '../sim/role/scenario.ts';
+import { command, freshCommand, runUntil } from '../sim/role/scenario.ts';
 import { type Mutant, World } from '../sim/role/world.ts';
 import { SimRandom } from '../support/sim/random.ts';
 
@@ -124,6 +124,7 @@ test('a site that elects a leader is waited for, and then it is alive', () => {
   const leaderless = { tenant: 'shop', address: 'A', leader: 'not known' };
   world.refusals.set('A', new ObError('OBS_PEER_NOT_LEADER', leaderless));
   const token = world.command('B', activate(world, null));
+  runUntil(world, () => world.site('B').pending.some(({ effect }) => effect.kind === 'timer.sleep'));
   expect(world.replies.has(token)).toBe(false);
   world.refusals.clear();
   world.wake();

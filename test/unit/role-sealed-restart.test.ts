@@ -57,6 +57,7 @@ test('nor the site that it was sealed for, and that has not got its answer', () 
   const world = new World({ sites: 3, transport: 'network', check: checkAll });
   world.command('B', freshCommand(world, 'switchover'));
   runUntil(world, () => world.site('A').row.step === 'S6');
+  world.cut.add('C>B');
   failOverUnseen(world, 'C');
   expect(refusalOf(world, command(world, 'B', 'resume'))).toBe('OBS_ROLE_SEAL_UNCONFIRMED');
   expect(primaries(world)).toEqual(['C']);
@@ -213,4 +214,22 @@ test('a check that a rollback has overtaken does not take the new epoch of its o
   restart(world);
   expect(primaries(world)).toEqual(['A']);
   expect(refusalOf(world, token)).not.toBeNull();
+});
+
+test('where the archive decides, a sealed site that is electing a leader is waited for', () => {
+  const world = new World({ sites: 3, transport: 'both', check: checkAll });
+  const b = world.site('B');
+  world.site('C').archiveName = null;
+  world.command('B', freshCommand(world, 'switchover'));
+  runUntil(world, () => b.row.step === 'O4');
+  const slow = b.pending.splice(0);
+  world.cut.add('C>B');
+  failOverUnseen(world, 'C');
+  const leaderless = { tenant: 'shop', address: 'A', leader: 'not known' };
+  world.refusals.set('A', new ObError('OBS_PEER_NOT_LEADER', leaderless));
+  b.pending.push(...slow);
+  runUntil(world, () => b.writable || b.pending.some(({ effect }) => effect.kind === 'timer.sleep'));
+  world.refusals.clear();
+  restart(world);
+  expect(primaries(world)).toEqual(['C']);
 });

@@ -168,6 +168,12 @@ export const roleErrors = {
     message: 'the source at {address} answers: site {site}, {role}, epoch {epoch}',
     hint: 'Use obstandby switchover, which loses nothing. To promote in spite of it, add --force.',
   },
+  OBS_ROLE_HEIR_ALIVE: {
+    kind: 'invalid',
+    message:
+      'a switchover to site {site} was begun, and that site answers at {address}: {role}, {status}, epoch {epoch}',
+    hint: 'If that site is not primary yet, finish there: obstandby resume TENANT, or else obstandby failover TENANT. Then follow the new primary from here: obstandby standby source TENANT. To promote in spite of it, add --force.',
+  },
   OBS_ROLE_PRIMARY_UNCLEAR: {
     kind: 'invalid',
     message: 'the primary site answers, but does not say whether it is primary: {why}',

@@ -10,7 +10,8 @@ import { closeSites, connectOptions, openLog, serve, testTenant } from '../../su
 
 afterEach(closeSites);
 
-test('a site that takes the login and answers no request is there', async () => {
+/** The line to a site that takes a login, and answers no request. */
+async function lineToMuteSite({ hasRoute }: { readonly hasRoute: boolean }) {
   const tenant = testTenant(await openLog());
   tenant.control = () => new Promise(() => {});
   const { address } = await serve(tenant);
@@ -32,11 +33,23 @@ test('a site that takes the login and answers no request is there', async () => 
     sourceNodes: () => null,
     storeFollower: () => Promise.resolve(),
     followers: () => Promise.resolve([]),
-    routesTo: () => Promise.resolve([route]),
+    routesTo: () => Promise.resolve(hasRoute ? [route] : []),
     knownEpoch: () => roleEpoch(1),
     connectMs: () => 10_000,
     requestMs: () => 10,
   });
-  const asked = peers.control(addressText(address), { op: 'describe' });
+  return { peers, address: addressText(address) };
+}
+
+test('a site that takes the login and answers no request is there', async () => {
+  const { peers, address } = await lineToMuteSite({ hasRoute: true });
+  const asked = peers.control(address, { op: 'describe' });
   await expect(asked).rejects.toMatchObject({ code: 'OBS_PEER_BROKE_OFF' });
+});
+
+test('a site that there is no way to is not said to be counted among the followers', async () => {
+  const { peers, address } = await lineToMuteSite({ hasRoute: false });
+  await expect(peers.expectFollower({ site: 'a', address })).rejects.toMatchObject({
+    code: 'OBS_PEER_UNREACHABLE',
+  });
 });

@@ -1,0 +1,80 @@
+/**
+ * How the standbys that take no part in a switchover hear who is about to be primary. They know their source alone, and
+ * that is often switched off right after it has handed its role on: a failover there would find nobody who answers. So
+ * before a switchover is recorded its heir tells its source, which tells those that follow it, and they theirs.
+ *
+ * Never: gives anybody a right, or takes one. A notice only names one more site that a failover asks. Nor does a standby
+ * that can not be told stop a switchover: it is named in the journal.
+ */
+import { isObError } from '../base/errors.ts';
+import { roleProbesMax, roleSitesMax } from '../base/limits.ts';
+import type { RoleEpoch } from '../base/scalars.ts';
+import type { ControlReply, ControlRequest } from './control-ops.ts';
+import type { Follower } from './ports.ts';
+import { call, type Procedure, type RoleContext } from './procedure.ts';
+import type { Heir, RoleRow, SiteAddress } from './row.ts';
+import { unexpected } from './seal-search.ts';
+import { change, load } from './transition.ts';
+
+type HeirNotice = Extract<ControlRequest, { op: 'heir-notice' }>;
+
+/** Says that this site means to follow the primary of `sealEpoch`. Resolves with a line for the journal, empty if all heard it. */
+export function* announceHeir(
+  context: RoleContext,
+  source: SiteAddress | null,
+  sealEpoch: RoleEpoch,
+): Procedure<string> {
+  const { address } = context.settings;
+  if (address === null || source === null || source.address === null) return '';
+  const { site } = context.row();
+  const untold = yield* tell(
+    { site: source.site, address: source.address },
+    { op: 'heir-notice', heir: { site, address, sealEpoch }, told: [{ site }, { site: source.site }] },
+  );
+  const named = untold.map(each => `site ${each.site} at ${each.address}`);
+  return named.length === 0 ? '' : `not told of it: ${named.join(', ')}`;
+}
+
+/** Keeps the heir in the row, then hands the notice on to the followers that nobody else tells. */
+export function* heedHeir(context: RoleContext, notice: HeirNotice): Procedure<ControlReply> {
+  const { role, sealed } = yield* load(context);
+  // The site that hands its role on has the seal to go by.
+  if (role !== 'PRIMARY' && sealed === null) {
+    yield* change(
+      context,
+      () => {},
+      row => ({ ...row, heirs: withHeir(row, notice.heir) }),
+    );
+  }
+  const followers = (yield* call('peers', 'followers'))
+    .filter(({ site }) => !notice.told.some(each => each.site === site))
+    .slice(0, roleProbesMax);
+  const told = [...notice.told, ...followers.map(({ site }) => ({ site }))];
+  if (told.length > roleSitesMax) return { kind: 'told', untold: followers };
+  const untold: Follower[] = [];
+  for (const follower of followers) untold.push(...(yield* tell(follower, { ...notice, told })));
+  return { kind: 'told', untold: untold.slice(0, roleProbesMax) };
+}
+
+/** The sites that may have become primary unknown to this one: it has heard of no primary since their notice. */
+export const possibleHeirs = ({ heirs = [], primary, opening }: RoleRow): readonly Heir[] =>
+  heirs.filter(({ sealEpoch }) => sealEpoch >= Math.max(primary?.epoch ?? 0, opening?.epoch ?? 0));
+
+/** Several may try for one seal, and a notice may come after a later one of the same site. */
+function withHeir(row: RoleRow, heir: Heir): readonly Heir[] {
+  const known = possibleHeirs(row);
+  if (known.some(({ site, sealEpoch }) => site === heir.site && sealEpoch > heir.sealEpoch)) return known;
+  return [...known.filter(({ site }) => site !== heir.site), heir].slice(-roleProbesMax);
+}
+
+/** Resolves with those that did not take the notice: that site, or some behind it. */
+function* tell(site: Follower, notice: HeirNotice): Procedure<readonly Follower[]> {
+  try {
+    const reply = yield* call('peers', 'control', site.address, notice);
+    if (reply.kind !== 'told') throw unexpected(site.address, reply.kind, 'told');
+    return reply.untold;
+  } catch (error) {
+    if (!isObError(error)) throw error;
+    return [site];
+  }
+}
