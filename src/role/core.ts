@@ -14,7 +14,7 @@ import { handleControl, needsLane } from './control-handlers.ts';
 import type { ControlReply, ControlRequest } from './control-ops.ts';
 import { confirmEpoch, unconfirmed } from './restart-check.ts';
 import { completeFence, heedEpoch, mustStop, staleEpoch, wroteHistory } from './fence.ts';
-import { asksHeirFirst, notifyOldPrimary, owesNotice } from './fence-notice.ts';
+import { asksHeirFirst, type Notice, notifyOldPrimary, owesNotice } from './fence-notice.ts';
 import { lacksLineage, recoverLineage } from './lineage.ts';
 import { runOperation } from './operation.ts';
 import { findPrimary, followPrimary, reachPrimary, searches } from './primary-search.ts';
@@ -94,6 +94,8 @@ export class RoleCore {
   #uncheckedEpoch: RoleEpoch | null;
   /** what a site does by itself and is under way, each at most once */
   readonly #errands = new Set<string>();
+  /** of failovers, not answered yet; each is one of the procedures, and bounded with them */
+  readonly #notices = new Set<Notice>();
   /** the epoch whose primary was looked for last */
   #searchedEpoch = 0;
   #lane: Running | null = null;
@@ -213,14 +215,28 @@ export class RoleCore {
   }
 
   #control(token: number, request: ControlRequest): void {
-    if (request.op === 'fence-notice' && !asksHeirFirst(this.#row, request)) {
-      const { epoch, site, address, openings } = request;
-      this.#stopAtOnce({ epoch, site, address, openings, certainty: 'opened' });
-    }
-    const procedure = handleControl(this.#context, request);
+    const procedure =
+      request.op === 'fence-notice' ? this.#answerNotice(request) : handleControl(this.#context, request);
+    if (request.op === 'fence-notice') this.#stopFor(request);
     const id = 'operationId' in request ? request.operationId : '';
     if (needsLane(request)) this.#enterLane({ name: `${request.op} ${id}`, token, procedure });
     else this.#start(request.op, procedure, token);
+  }
+
+  /** A notice holds against every row until it is answered: a standby may decide to open meanwhile. */
+  *#answerNotice(notice: Notice): Procedure<ControlReply> {
+    this.#notices.add(notice);
+    try {
+      return yield* handleControl(this.#context, notice);
+    } finally {
+      this.#notices.delete(notice);
+    }
+  }
+
+  #stopFor(notice: Notice): void {
+    if (asksHeirFirst(this.#row, notice)) return;
+    const { epoch, site, address, openings } = notice;
+    this.#stopAtOnce({ epoch, site, address, openings, certainty: 'opened' });
   }
 
   /**
@@ -355,6 +371,7 @@ export class RoleCore {
     this.#row = row;
     // The doubt was about the epoch that it has lost; whatever it is promoted to later has been confirmed on the way.
     if (!holdsWrites(row)) this.#unconfirmed = null;
+    else for (const notice of this.#notices) this.#stopFor(notice);
     this.#outputs.push({ kind: 'changed' });
   }
 

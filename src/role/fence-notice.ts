@@ -13,7 +13,7 @@ import { knownPrimary, searches } from './primary-search.ts';
 import { forkPoint, handedTo, holdsWrites, type RoleRow, supersedes } from './row.ts';
 import { load } from './transition.ts';
 
-type Notice = Extract<ControlRequest, { op: 'fence-notice' }>;
+export type Notice = Extract<ControlRequest, { op: 'fence-notice' }>;
 
 /** A site that is fenced itself has no say about the old history any more. */
 export const owesNotice = (row: RoleRow): boolean =>

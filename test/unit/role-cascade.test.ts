@@ -161,3 +161,20 @@ test.each([
     checkAtRest(world);
   },
 );
+
+test('an heir that decides while it reads the notice of a failover does not open', () => {
+  const world = new World({ sites: 3, transport: 'network', check: checkAll });
+  const b = world.site('B');
+  world.command('B', freshCommand(world, 'switchover'));
+  runUntil(world, () => b.row.step === 'O4');
+  const switchover = b.pending.splice(0);
+  world.command('C', freshCommand(world, 'activate', true));
+  runUntil(world, () => b.pending.some(({ effect }) => effect.kind === 'local.observe'));
+  const notice = b.pending.splice(0, Infinity, ...switchover);
+  world.settle();
+  expect(b.row.epoch).toBe(2);
+  expect(primaries(world)).toEqual(['C']);
+  b.pending.push(...notice);
+  joined(world);
+  checkAtRest(world);
+});
