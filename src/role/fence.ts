@@ -83,7 +83,8 @@ function* completeSign(context: RoleContext, sign: EpochSign): Procedure<EpochSi
   }
 }
 
-function* fence(context: RoleContext, sign: EpochSign): Procedure<RoleRow> {
+/** Ends this site's history for a newer epoch. Whoever calls it has seen to it that no write is taken. */
+export function* fence(context: RoleContext, sign: EpochSign): Procedure<RoleRow> {
   yield* change(
     context,
     row => {

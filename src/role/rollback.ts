@@ -22,7 +22,7 @@ import {
   withCancelled,
 } from './row.ts';
 import { roleSteps } from './steps.ts';
-import { heedEpoch } from './fence.ts';
+import { fence, heedEpoch } from './fence.ts';
 import { beginUndoActivate } from './failover-rollback.ts';
 import { confirmSeal } from './restart-check.ts';
 import { describePeer, primaryToldBy, unexpected } from './seal-search.ts';
@@ -202,9 +202,7 @@ export function* claimAndReopen(context: RoleContext, row: RoleRow): Procedure<R
     // The consent may be from before a restart.
     yield* confirmSeal(context, seal);
   } catch (error) {
-    if (isObError(error, 'OBS_ROLE_CLAIM_LOST') && operation.consent === 'archive') {
-      yield* sealAgain(context, row, seal);
-    }
+    if (isObError(error, 'OBS_ROLE_CLAIM_LOST')) yield* giveWay(context, row, seal);
     throw error;
   }
   const claimed =
@@ -258,8 +256,18 @@ function* claimAgain(
     if (operation.consent === 'target') epoch = roleEpoch(Math.max(epoch, seal.epoch + 2));
     return { epoch, detail: `archive ${archive} did not answer, the archiver claims it` };
   }
-  if (!free) yield* sealAgain(context, row, seal);
+  yield* giveWay(context, row, seal);
   throw claimLost(row, lostTo);
+}
+
+/**
+ * The chain is another site's. Where nobody could open on the seal that is a failover, which may know this site by the archive
+ * alone and never send a notice: the claim stops it as it stops any primary.
+ */
+function* giveWay(context: RoleContext, row: RoleRow, seal: SealRecord): Procedure<void> {
+  if (current(row).operation.consent === 'archive') return yield* sealAgain(context, row, seal);
+  const head = yield* call('archive', 'head');
+  if (head.site !== row.site) yield* fence(context, { ...head, address: null, certainty: 'claimed' });
 }
 
 /**

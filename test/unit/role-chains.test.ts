@@ -53,7 +53,7 @@ function withReader(options: Partial<WorldOptions> = {}): World {
 test('a seal that went to a standby over the network is nothing to open on for one that reads the archive', () => {
   const world = withReader();
   expect(refusalOf(world, command(world, 'B', 'switchover'))).toBeNull();
-  expect(world.head()).toMatchObject({ epoch: 2, site: 'B' });
+  expect(world.chain.head()).toMatchObject({ epoch: 2, site: 'B' });
   expect(refusalOf(world, command(world, 'C', 'switchover-to-primary'))).toBe('OBS_ROLE_CLAIM_LOST');
   expect(primaries(world)).toEqual(['B']);
 });

@@ -13,7 +13,7 @@ function grantedAndLeft(): World {
   world.crash('B');
   world.start('B');
   world.settle();
-  expect(world.head()).toMatchObject({ epoch: 2, site: 'B' });
+  expect(world.chain.head()).toMatchObject({ epoch: 2, site: 'B' });
   return world;
 }
 
@@ -23,7 +23,7 @@ const serves = (world: World, name: string): void => {
   world.settle();
   world.write();
   expect(world.primaries().map(site => site.name)).toEqual([name]);
-  expect(world.head()).toMatchObject({ epoch: world.site(name).row.epoch, site: name });
+  expect(world.chain.head()).toMatchObject({ epoch: world.site(name).row.epoch, site: name });
 };
 
 for (const lost of ['second claim', 'every claim'] as const) {

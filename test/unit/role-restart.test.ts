@@ -42,7 +42,7 @@ test('an old primary that hears of a failover from the archive alone follows the
   writeAndShip(world, 1);
   world.crash('B');
   command(world, 'A', 'activate');
-  expect(world.head()).toMatchObject({ epoch: 3, site: 'A' });
+  expect(world.chain.head()).toMatchObject({ epoch: 3, site: 'A' });
 
   restart(world, 'B');
   writeAndShip(world, 1);

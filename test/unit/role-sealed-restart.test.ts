@@ -233,3 +233,23 @@ test('where the archive decides, a sealed site that is electing a leader is wait
   restart(world);
   expect(primaries(world)).toEqual(['C']);
 });
+
+test.each(['before', 'after'])(
+  'a rollback from S3 ends when a failover has the archive, begun %s a restart',
+  when => {
+    const world = new World({ sites: 2, transport: 'archive', check: checkAll });
+    const a = world.site('A');
+    world.command('A', freshCommand(world, 'switchover-to-standby'));
+    runUntil(world, () => a.row.step === 'S3');
+    world.crash('A');
+    restart(world, 'A');
+    command(world, 'B', 'activate');
+    world.command('A', freshCommand(world, 'rollback'));
+    runUntil(world, () => a.row.step === 'R2');
+    if (when === 'before') world.crash('A');
+    restart(world, 'A');
+    command(world, 'A', 'resume');
+    expect(a.row).toMatchObject({ role: 'STANDBY', switchoverStatus: 'NORMAL', epoch: 2 });
+    checkAtRest(world);
+  },
+);

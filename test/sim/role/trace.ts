@@ -11,7 +11,7 @@ export function tracer(say: (line: string) => void): (world: World) => void {
       said.set(subject, state);
       say(`${world.now / 1000} ${subject}: ${state}${besides}`);
     };
-    const { epoch, site } = world.head();
+    const { epoch, site } = world.chain.head();
     tell('transport', world.options.transport);
     tell('cut', [...world.cut].join(' ') || 'nothing');
     tell('archive', `${world.chain.up ? 'up' : 'down'}, epoch ${epoch} of ${site}`);

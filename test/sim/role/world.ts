@@ -4,7 +4,6 @@
  */
 import { assert, must } from '../../../src/base/assert.ts';
 import { ObError } from '../../../src/base/errors.ts';
-import type { LogPosition } from '../../../src/base/log-access.ts';
 import { lsn, roleEpoch, scn, type WallMicros, wallMicros } from '../../../src/base/scalars.ts';
 import type { CommandResult, RoleCommand } from '../../../src/role/commands.ts';
 import {
@@ -13,18 +12,11 @@ import {
   decodeControlRequest,
 } from '../../../src/role/control-ops.ts';
 import type { Outcome, RoleOutput } from '../../../src/role/core.ts';
-import type { ArchiveFence, EpochClaim } from '../../../src/role/ports.ts';
+import type { EpochClaim } from '../../../src/role/ports.ts';
 import type { EpochSign, RoleEffect } from '../../../src/role/procedure.ts';
-import {
-  type EpochStart,
-  newPrimaryRow,
-  newStandbyRow,
-  type SealRecord,
-  supersedes,
-} from '../../../src/role/row.ts';
+import { newPrimaryRow, newStandbyRow, type SealRecord, supersedes } from '../../../src/role/row.ts';
+import { archiveUnavailable, chainName, ModelChain } from './chain.ts';
 import { endOf, ModelSite, type ModelEntry, type PendingEffect } from './site.ts';
-
-const chainName = 'file:///archive';
 
 export interface Acknowledged {
   readonly id: number;
@@ -51,13 +43,6 @@ export interface WorldOptions {
   readonly check?: (world: World) => void;
 }
 
-type ClaimAnswer = Awaited<ReturnType<ArchiveFence['claim']>>;
-
-/** As an archive keeps it: `start` is absent where the chain can not tell where that epoch began. */
-interface KeptClaim extends EpochClaim {
-  readonly start?: LogPosition;
-}
-
 interface Call {
   readonly caller: ModelSite;
   readonly generation: number;
@@ -73,13 +58,7 @@ export class World {
   readonly options: WorldOptions;
   readonly acknowledged: Acknowledged[] = [];
   readonly replies = new Map<number, Outcome<CommandResult | ControlReply>>();
-  readonly chain: { readonly claims: KeptClaim[]; seal: SealRecord | null; log: ModelEntry[]; up: boolean } =
-    {
-      claims: [],
-      seal: null,
-      log: [],
-      up: true,
-    };
+  readonly chain = new ModelChain({ epoch: roleEpoch(1), site: 'A', operationId: null, start: emptyLog });
   /** pairs `a>b` that do not hear each other */
   readonly cut = new Set<string>();
   /** sites that reach their source and get no log from it */
@@ -130,7 +109,6 @@ export class World {
       });
       site.archiveName = archived && (index === 0 || options.transport !== 'one archive') ? chainName : null;
       this.sites.push(site);
-      this.chain.claims.splice(0, 1, { epoch: roleEpoch(1), site: 'A', operationId: null, start: emptyLog });
     }
     if (options.transport !== 'archive') {
       for (const site of this.sites.slice(1)) this.site('A').followers.add(site.address);
@@ -429,36 +407,36 @@ export class World {
       case 'archive.configured':
         return site.archiveName;
       case 'archive.head':
-        this.#media();
+        this.chain.mustAnswer();
         return {
-          ...this.head(),
-          openings: this.#openings(),
+          ...this.chain.head(),
+          openings: this.chain.openings(),
           log: { begin: lsn(0), end: endOf(this.chain.log) },
         };
       case 'archive.claim': {
-        this.#media();
+        this.chain.mustAnswer();
         const [claim] = effect.parameters;
-        const answer = this.#claim(claim, site.end);
+        const answer = this.chain.claim(claim, site.end);
         if (this.loseClaim?.(claim) === true) throw archiveUnavailable();
         return answer;
       }
       case 'archive.mustTakeSeal':
         return undefined;
       case 'archive.seal': {
-        this.#media();
+        this.chain.mustAnswer();
         const [record] = effect.parameters;
         if (this.chain.seal?.operationId === record.operationId) return undefined;
-        if (this.head().epoch > record.epoch) {
-          throw new ObError('OBS_ARCHIVE_FENCED', { dest: chainName, epoch: this.head().epoch });
+        if (this.chain.head().epoch > record.epoch) {
+          throw new ObError('OBS_ARCHIVE_FENCED', { dest: chainName, epoch: this.chain.head().epoch });
         }
         this.chain.log = [...site.log];
         this.chain.seal = JSON.parse(JSON.stringify(record)) as SealRecord;
         return undefined;
       }
       case 'archive.sealed':
-        this.#media();
+        this.chain.mustAnswer();
         // A chain keeps where the history ends, not who was to open on it.
-        return this.chain.seal !== null && this.chain.seal.epoch >= this.head().epoch - 1
+        return this.chain.seal !== null && this.chain.seal.epoch >= this.chain.head().epoch - 1
           ? { ...this.chain.seal, arbiter: 'archive', archiveName: site.archiveName, target: null }
           : null;
 
@@ -467,53 +445,20 @@ export class World {
     }
   }
 
-  #claim(claim: EpochClaim, cut: LogPosition): ClaimAnswer {
-    const head = this.head();
-    if (JSON.stringify(head) === JSON.stringify(claim)) return { kind: 'claimed' };
-    if (claim.epoch <= head.epoch) return { kind: 'lost', to: head };
-    this.#keepClaim(claim, cut);
-    return { kind: 'claimed' };
-  }
-
-  /** Log behind the cut is nobody's past. Without a cut the epoch began where the one before was sealed. */
-  #keepClaim(claim: EpochClaim, cut: LogPosition | null): void {
-    const { claims, seal } = this.chain;
-    const start = cut ?? (seal?.epoch === this.head().epoch ? seal.position : null);
-    if (cut !== null) this.chain.log = this.chain.log.slice(0, cut.lsn);
-    claims.push(start === null ? claim : { ...claim, start });
-  }
-
-  /** What lies before a start that is not known is told by nobody. */
-  #openings(): EpochStart[] {
-    const { claims } = this.chain;
-    return claims
-      .slice(claims.findLastIndex(({ start }) => start === undefined) + 1)
-      .map(({ epoch, site, start }) => ({ epoch, site, cut: must(start, 'start of a told epoch') }));
-  }
-
   #noteFailover(site: ModelSite): void {
     const { opening, epoch } = site.row;
     if (opening?.kind !== 'activate' || this.failover?.epoch === epoch) return;
     this.failedOver = true;
-    const claimed = site.archiveName !== null && this.head().epoch === epoch;
+    const claimed = site.archiveName !== null && this.chain.head().epoch === epoch;
     this.failover = { time: this.now, epoch, claimed };
-  }
-
-  head(): EpochClaim {
-    const { epoch, site, operationId } = must(this.chain.claims.at(-1), 'head of the chain');
-    return { epoch, site, operationId };
-  }
-
-  #media(): void {
-    if (!this.chain.up) throw archiveUnavailable();
   }
 
   /** The primary's archiver: ships what is committed, and learns that it is fenced. */
   #archive(site: ModelSite): boolean {
     if (!site.writable || site.archiveName === null || !this.chain.up) return false;
-    const head = this.head();
+    const head = this.chain.head();
     if (supersedes(head, site.row)) {
-      const openings = this.#openings();
+      const openings = this.chain.openings();
       this.epochSeen(site, { ...head, address: null, certainty: 'claimed', openings });
       return false;
     }
@@ -521,7 +466,7 @@ export class World {
     if (head.epoch < site.row.epoch) {
       const { epoch, opening } = site.row;
       const claim = { epoch, site: site.name, operationId: opening?.operationId ?? null };
-      this.#keepClaim(claim, opening?.kind === 'activate' ? opening.cut : null);
+      this.chain.keepClaim(claim, opening?.kind === 'activate' ? opening.cut : null);
     }
     this.chain.log = [...site.log];
     return true;
@@ -556,14 +501,14 @@ export class World {
 
   /** An archive tells its epoch with log that is read there, and that log may be written first. */
   #pullArchive(site: ModelSite): boolean {
-    const { epoch, site: owner } = this.head();
+    const { epoch, site: owner } = this.chain.head();
     if (!this.chain.up || epoch < site.row.epoch || !this.#copy(site, this.chain.log)) return false;
     this.epochSeen(site, {
       epoch,
       site: owner,
       address: null,
       certainty: 'opened',
-      openings: this.#openings(),
+      openings: this.chain.openings(),
     });
     return true;
   }
@@ -590,9 +535,6 @@ export class World {
     return true;
   }
 }
-
-const archiveUnavailable = (): ObError =>
-  new ObError('OBS_ARCHIVE_UNAVAILABLE', { dest: chainName, why: 'no answer' });
 
 const unavailable = (): ObError =>
   new ObError('OBS_PEER_TIMEOUT', { address: 'the site', what: 'anything', timeoutMs: 1 });

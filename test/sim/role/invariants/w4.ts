@@ -1,5 +1,13 @@
 /** W4: a completed loss certificate counts exactly the acknowledged writes of the old epoch that the new history lacks. */
+import type { ModelSite } from '../site.ts';
 import type { RoleInvariant } from './invariant.ts';
+
+/** An epoch that this site claimed and never opened has no writes: what its next failover loses is of the one before. */
+function lastWritten(site: ModelSite, epoch: number): number {
+  const isOwn = site.row.openings.some(each => each.epoch === epoch && each.site === site.name);
+  const isOpened = site.log.some(each => each.kind === 'role' && each.entry.epoch === epoch);
+  return isOwn && !isOpened ? lastWritten(site, epoch - 1) : epoch;
+}
 
 export const w4: RoleInvariant = {
   id: 'W4',
@@ -17,7 +25,7 @@ export const w4: RoleInvariant = {
       const lost = world.acknowledged.filter(
         ({ site: writer, epoch, id }) =>
           writer !== site.name &&
-          epoch >= certificate.oldEpoch &&
+          epoch >= lastWritten(site, certificate.oldEpoch) &&
           epoch <= certificate.newEpoch &&
           !kept.has(id),
       );
