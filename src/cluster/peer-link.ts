@@ -33,6 +33,7 @@ export interface PeerLinkOptions {
   readonly localTenant: string;
   /** null accepts any: a standby that is being created */
   readonly incarnation: string | null;
+  readonly isUnlisted?: true;
 }
 
 export class PeerLink {
@@ -40,6 +41,11 @@ export class PeerLink {
 
   constructor(options: PeerLinkOptions) {
     this.#options = options;
+  }
+
+  /** The same without an address of this site: a login that gives one is counted among the followers there, for good. */
+  unlisted(): PeerLink {
+    return new PeerLink({ ...this.#options, isUnlisted: true });
   }
 
   /** One login at the node of the route that leads the tenant. Throws OBS_PEER_*. */
@@ -81,7 +87,7 @@ export class PeerLink {
   }
 
   #identity(route: PeerRoute) {
-    const { host, localTenant, incarnation } = this.#options;
+    const { host, localTenant, incarnation, isUnlisted } = this.#options;
     return {
       net: host.net,
       clock: host.clock,
@@ -89,7 +95,7 @@ export class PeerLink {
       ...(host.peerTls === null ? {} : { tls: host.peerTls }),
       cluster: host.clusterName,
       site: host.siteId,
-      advertise: host.advertise(),
+      advertise: isUnlisted === true ? null : host.advertise(),
       localTenant,
       tenant: route.tenant,
       credential: route.credential,

@@ -56,7 +56,9 @@ export class RolePeers implements Peers {
 
   async control(address: string, request: ControlRequest): Promise<ControlReply> {
     const { link, knownEpoch, connectMs, requestMs, routesTo } = this.#options;
-    const { connection } = await link.login(address, await routesTo(address), knownEpoch(), connectMs());
+    // A primary that tells its standbys of its heir may be retired next: no restart check shall wait for it there.
+    const line = request.op === 'heir-notice' ? link.unlisted() : link;
+    const { connection } = await line.login(address, await routesTo(address), knownEpoch(), connectMs());
     try {
       const { op, ...body } = request;
       return decodeControlReply(await connection.control(op, body, requestMs()));

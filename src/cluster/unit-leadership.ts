@@ -10,6 +10,7 @@ import { isObError, ObError } from '../base/errors.ts';
 import { controlTextLengthMax, heardLeaderMs } from '../base/limits.ts';
 import type { RoleEpoch } from '../base/scalars.ts';
 import { RoleDriver } from '../role/driver.ts';
+import { wroteHistory } from '../role/fence.ts';
 import type { RoleView } from '../role/core.ts';
 import { isUnfinished, type RoleRow } from '../role/row.ts';
 import type { PeerTenant } from '../standby/network/peer-tenant.ts';
@@ -32,7 +33,6 @@ import type { UnitHost } from './unit-host.ts';
 const openOps: ReadonlySet<string> = new Set([
   'describe',
   'vouch',
-  'heir-notice',
   'confirm',
   'fence-notice',
   'report-suffix',
@@ -266,7 +266,9 @@ export class UnitLeadership implements Leadership {
       // The engine may be opened anew while this leadership lasts.
       openSnapshot: async () => replica.engine.snapshot(),
       control: async (op, body, peer) => {
-        if (!openOps.has(op) && !(await host.mayChangeRoles(replica.engine, peer.user))) {
+        // A notice is handed on with the credential that the standby pulls with; giving one is part of a switchover.
+        const isHandedOn = op === 'heir-notice' && !wroteHistory(role.view().row);
+        if (!openOps.has(op) && !isHandedOn && !(await host.mayChangeRoles(replica.engine, peer.user))) {
           throw new ObError('OBS_PEER_NOT_PRIVILEGED', { user: peer.user, tenant: record.name, op });
         }
         return role.control(op, body);

@@ -89,6 +89,8 @@ export interface SiteDescription {
   /** the last epoch this site itself opened under */
   readonly opened: { readonly epoch: RoleEpoch } | null;
   readonly fencedBy: { readonly epoch: RoleEpoch } | null;
+  /** the role change under way, if it was given up: nothing opens by it, though its rollback may wait for a dead site */
+  readonly undoing: string | null;
   /** this site, or the primary that it has heard of */
   readonly primary: KnownPrimary | null;
 }
@@ -342,6 +344,7 @@ const readDescription = (fields: JsonFields): SiteDescription => ({
   openings: fields.list('openings', roleOpeningsMax, readOpening),
   opened: fields.objectOrNull('opened', each => ({ epoch: readEpoch(each) })),
   fencedBy: fields.objectOrNull('fencedBy', each => ({ epoch: readEpoch(each) })),
+  undoing: fields.textOrNull('undoing'),
   primary: fields.objectOrNull('primary', each => ({ epoch: readEpoch(each), ...readSite(each) })),
 });
 

@@ -228,6 +228,11 @@ export class RoleCore {
     this.#notices.add(notice);
     try {
       return yield* handleControl(this.#context, notice);
+    } catch (error) {
+      // Its sender may never ask again: what has stopped this site in memory must get into the row.
+      if (this.#fencing !== null && error instanceof ObError)
+        this.#startErrand('heed-notice', this.#heed(this.#fencing));
+      throw error;
     } finally {
       this.#notices.delete(notice);
     }

@@ -17,6 +17,7 @@ export function* describe(context: RoleContext): Procedure<SiteDescription> {
     sealed: row.sealed,
     openings: row.openings,
     opened: row.opening === null ? null : { epoch: row.opening.epoch },
+    undoing: row.operation?.kind === 'undo' ? row.operation.id : null,
     primary: primaryOf(context, row),
     fencedBy: row.fenced === null ? null : { epoch: row.fenced.by.epoch },
   };

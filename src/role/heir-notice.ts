@@ -6,7 +6,7 @@
  * Never: gives anybody a right, or takes one. A notice only names one more site that a failover asks. Nor does a standby
  * that can not be told stop a switchover: it is named in the journal.
  */
-import { isObError } from '../base/errors.ts';
+import { isObError, ObError } from '../base/errors.ts';
 import { roleProbesMax, roleSitesMax } from '../base/limits.ts';
 import type { RoleEpoch } from '../base/scalars.ts';
 import type { ControlReply, ControlRequest } from './control-ops.ts';
@@ -32,12 +32,17 @@ export function* announceHeir(
     { op: 'heir-notice', heir: { site, address, sealEpoch }, told: [{ site }, { site: source.site }] },
   );
   const named = untold.map(each => `site ${each.site} at ${each.address}`);
-  return named.length === 0 ? '' : `not told of it: ${named.join(', ')}`;
+  return named.length === 0 ? '' : `not told of it: ${named.join(', ')}, and whoever follows there`;
 }
 
 /** Keeps the heir in the row, then hands the notice on to the followers that nobody else tells. */
 export function* heedHeir(context: RoleContext, notice: HeirNotice): Procedure<ControlReply> {
-  const { role, sealed } = yield* load(context);
+  const { role, sealed, epoch } = yield* load(context);
+  // This site may not have stored the newest epoch yet; an heir of one further ahead would be asked for ever.
+  if (notice.heir.sealEpoch > epoch + 1) {
+    const what = `it names an heir of epoch ${notice.heir.sealEpoch}, and this site is in epoch ${epoch}`;
+    throw new ObError('OBS_ROLE_REQUEST_INVALID', { where: 'request', what });
+  }
   // The site that hands its role on has the seal to go by.
   if (role !== 'PRIMARY' && sealed === null) {
     yield* change(
@@ -60,11 +65,13 @@ export function* heedHeir(context: RoleContext, notice: HeirNotice): Procedure<C
 export const possibleHeirs = ({ heirs = [], primary, opening }: RoleRow): readonly Heir[] =>
   heirs.filter(({ sealEpoch }) => sealEpoch >= Math.max(primary?.epoch ?? 0, opening?.epoch ?? 0));
 
-/** Several may try for one seal, and a notice may come after a later one of the same site. */
+/** Several may try for one seal: no notice takes the place of another. */
 function withHeir(row: RoleRow, heir: Heir): readonly Heir[] {
   const known = possibleHeirs(row);
-  if (known.some(({ site, sealEpoch }) => site === heir.site && sealEpoch > heir.sealEpoch)) return known;
-  return [...known.filter(({ site }) => site !== heir.site), heir].slice(-roleProbesMax);
+  const isKnown = known.some(
+    ({ address, sealEpoch }) => address === heir.address && sealEpoch >= heir.sealEpoch,
+  );
+  return isKnown ? known : [...known, heir].slice(-roleProbesMax);
 }
 
 /** Resolves with those that did not take the notice: that site, or some behind it. */

@@ -29,12 +29,14 @@ export function* refuseAlive(context: RoleContext): ReturnType<typeof describeSo
   return source;
 }
 
-/** An heir that gave its switchover up is a standby as any other; one that has opened since may have handed on in turn. */
+/** An heir that gave its switchover up is a standby as any other, unless it has been primary since or knows of a newer one. */
 function refuseInheriting(context: RoleContext, { address, description }: FoundSource): void {
-  const { site, role, switchoverStatus: status, epoch, opened, fencedBy } = description;
+  const { site, role, switchoverStatus: status, epoch, opened, fencedBy, undoing, primary } = description;
   const row = context.row();
   if (fencedBy !== null || epoch < row.epoch) return;
-  if (role === 'STANDBY' && status === 'NORMAL' && (opened?.epoch ?? 0) < row.epoch) return;
+  const isStandby = role === 'STANDBY' && (status === 'NORMAL' || undoing !== null);
+  const knowsNewer = primary !== null && primary.epoch > row.epoch && primary.site !== row.site;
+  if (isStandby && !knowsNewer && (opened?.epoch ?? 0) < row.epoch) return;
   throw new ObError('OBS_ROLE_HEIR_ALIVE', { address, site, role, status, epoch });
 }
 

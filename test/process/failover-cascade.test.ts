@@ -90,6 +90,7 @@ test('after a switchover the third site follows the new primary, and is not prom
   timeout,
 }, async () => {
   await withThreeSites(async ({ a, b, c }) => {
+    const { siteId: retired } = await a.api.facts();
     await b.api.call('switchover', { name: tenant });
     await until(
       'the third site follows the new primary',
@@ -107,6 +108,12 @@ test('after a switchover the third site follows the new primary, and is not prom
       code: 'OBS_ROLE_PRIMARY_ALIVE',
     });
     expect(await isWritable(b)).toBe(true);
+
+    // Telling the third site of the switchover has not made the old primary one that it must hear from.
+    await b.api.call('standby-forget', { name: tenant, site: retired });
+    await b.kill();
+    await b.start();
+    await until('the new primary serves again', () => isWritable(b), Boolean);
   });
 });
 

@@ -162,19 +162,34 @@ test.each([
   },
 );
 
-test('an heir that decides while it reads the notice of a failover does not open', () => {
+/** The heir B decides to open while the notice of a failover at C waits there for that effect. */
+function decidedOverNotice(waitsFor: string) {
   const world = new World({ sites: 3, transport: 'network', check: checkAll });
   const b = world.site('B');
   world.command('B', freshCommand(world, 'switchover'));
   runUntil(world, () => b.row.step === 'O4');
   const switchover = b.pending.splice(0);
   world.command('C', freshCommand(world, 'activate', true));
-  runUntil(world, () => b.pending.some(({ effect }) => effect.kind === 'local.observe'));
+  runUntil(world, () => b.pending.some(({ effect }) => effect.kind === waitsFor));
   const notice = b.pending.splice(0, Infinity, ...switchover);
   world.settle();
   expect(b.row.epoch).toBe(2);
+  return { world, b, notice };
+}
+
+test('an heir that decides while it reads the notice of a failover does not open', () => {
+  const { world, b, notice } = decidedOverNotice('local.observe');
   expect(primaries(world)).toEqual(['C']);
   b.pending.push(...notice);
   joined(world);
   checkAtRest(world);
+});
+
+test('an heir whose decision overtook a notice stores its fence though no other notice comes', () => {
+  const { world, b, notice } = decidedOverNotice('store.compareAndSet');
+  world.crash('C');
+  world.crash('A');
+  b.pending.push(...notice);
+  joined(world);
+  expect(b.row).toMatchObject({ role: 'STANDBY', switchoverStatus: 'NORMAL' });
 });

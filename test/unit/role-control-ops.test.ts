@@ -80,6 +80,7 @@ const description = fc.record({
   sealed: fc.option(seal),
   openings,
   opened: fc.option(fc.record({ epoch })),
+  undoing: fc.option(text),
   fencedBy: fc.option(fc.record({ epoch })),
   primary: fc.option(fc.record({ epoch, site: text, address: fc.option(text) })),
 });

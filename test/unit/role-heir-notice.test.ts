@@ -102,3 +102,27 @@ test('a standby that can not be told stops no switchover, and the journal names 
   expect(primaries(world)).toEqual(['B']);
   expect(world.site('B').journal.get('op-1/O1')?.detail).toContain('not told of it: site C at C:2882');
 });
+
+test('of two heirs of a dead primary, one fails over when the other has begun to roll back', () => {
+  const world = network();
+  world.command('C', freshCommand(world, 'switchover'));
+  runUntil(world, () => world.site('C').row.step === 'T1');
+  world.cut.add('C>A');
+  primaryDeadAt('T1', world).settle();
+  expect(refusalOf(world, command(world, 'C', 'activate'))).toBe('OBS_ROLE_HEIR_ALIVE');
+  command(world, 'B', 'rollback');
+  command(world, 'C', 'activate');
+  expect(primaries(world)).toEqual(['C']);
+});
+
+test('an heir that follows a newer primary by now speaks for that one', () => {
+  const world = network();
+  world.command('B', freshCommand(world, 'switchover'));
+  runUntil(world, () => world.site('B').row.step === 'O3');
+  world.cut.add('C>A');
+  world.crash('B');
+  restart(world, 'B');
+  command(world, 'B', 'rollback');
+  command(world, 'C', 'activate');
+  expect(primaries(world)).toEqual(['A']);
+});

@@ -172,7 +172,7 @@ export const roleErrors = {
     kind: 'invalid',
     message:
       'a switchover to site {site} was begun, and that site answers at {address}: {role}, {status}, epoch {epoch}',
-    hint: 'If that site is not primary yet, finish there: obstandby resume TENANT, or else obstandby failover TENANT. Then follow the new primary from here: obstandby standby source TENANT. To promote in spite of it, add --force.',
+    hint: 'If that site is not primary yet, finish there: obstandby resume TENANT, or else obstandby failover TENANT. Then follow the new primary from here: obstandby standby source TENANT. To promote this site instead, first run obstandby rollback TENANT there; or add --force.',
   },
   OBS_ROLE_PRIMARY_UNCLEAR: {
     kind: 'invalid',
