@@ -40,6 +40,8 @@ export interface ConfigRecord {
   readonly cuts: readonly LogCut[];
   /** the newest flashback that was left out for want of room */
   readonly cutsForgotten: ConfigVersion;
+  /** the mode version in which the last flashback was made; absent before the first, and in older records */
+  readonly cutModeVersion?: number;
 }
 
 /** Before every version. */
@@ -120,6 +122,7 @@ export function reviveRecord(value: unknown): ConfigRecord {
     sealed: raw['sealed'] === null ? null : revivePosition(raw['sealed']),
     cuts: reviveCuts(raw['cuts']),
     cutsForgotten: reviveVersion(raw['cutsForgotten']),
+    ...(raw['cutModeVersion'] === undefined ? {} : { cutModeVersion: reviveWhole(raw['cutModeVersion']) }),
   };
 }
 

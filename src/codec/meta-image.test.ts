@@ -27,6 +27,7 @@ const image: MetaImage = {
         version: { proposalId: proposalId(1), sequence: 1 },
       },
     ],
+    cutModeVersion: 2,
     cutsForgotten: { proposalId: proposalId(0), sequence: 0 },
   },
   cutApplied: { proposalId: proposalId(0), sequence: 0 },

@@ -34,3 +34,16 @@ export function missedCut(
   if (compareVersions(cutsForgotten, applied) > 0) return 'unknown';
   return cuts.find(({ version }) => compareVersions(version, applied) > 0)?.at ?? null;
 }
+
+/**
+ * The last cut, if the mode is still the one that it was made in and a log that ends at `end` goes on behind it. Nothing was
+ * ordered since, so that is no log of this record's: a replica that had made the cut with a few others got it back from a leader
+ * which never heard of the cut, and did not get to take that leader's record.
+ */
+export function overrunCut(
+  { cuts, cutModeVersion, modeVersion }: ConfigRecord,
+  end: LogPosition,
+): LogPosition | null {
+  const at = cuts.at(-1)?.at;
+  return at !== undefined && cutModeVersion === modeVersion && end.lsn > at.lsn ? at : null;
+}

@@ -213,7 +213,11 @@ export class LeaderRequests {
     this.#host.open({
       token,
       cut,
-      change: before => ({ ...before, ...withCut(before, cut, before.version) }),
+      change: before => ({
+        ...before,
+        ...withCut(before, cut, before.version),
+        cutModeVersion: before.modeVersion,
+      }),
       outcome: () => ({ kind: 'flashed-back', end: cut }),
     });
   }

@@ -24,7 +24,7 @@ import { type ConfigRecord, compareVersions, replicasOf } from '../codec/config-
 import type { PalfMessageOf } from '../codec/palf-message.ts';
 import type { PalfOutcome } from './effects.ts';
 import type { LogReadResult, Token } from './inputs.ts';
-import { lastCutVersion } from './flashback-cuts.ts';
+import { lastCutVersion, overrunCut } from './flashback-cuts.ts';
 import { leaseEnd } from './lease.ts';
 import { PeerProgress } from './peer-progress.ts';
 import { hasVoteQuorum, logQuorumValue, votersOf } from './quorum.ts';
@@ -41,9 +41,19 @@ export interface Opening {
   readonly outcome: (record: ConfigRecord, end: LogPosition) => PalfOutcome;
 }
 
+/**
+ * Where the log is cut as a term begins: for a flashback, or again for the one of its record. Followers take log behind a cut
+ * for proof that a quorum has made it. What the database holds is not cut (L7).
+ */
+function cutOfTerm({ config, log, meta }: Replica, opening: Opening | undefined): LogPosition | null {
+  if (opening !== undefined) return opening.cut;
+  const cut = overrunCut(config, log.tail);
+  return cut !== null && meta.wanted.checkpointLsn <= cut.lsn ? cut : null;
+}
+
 /** What may be told to be committed while a term is opened: nothing that it is going to cut off. */
-export const committedBefore = ({ log }: Replica, opening: Opening | undefined): Lsn =>
-  lsn(Math.min(log.committed.lsn, opening?.cut?.lsn ?? log.committed.lsn));
+export const committedBefore = (replica: Replica, opening: Opening | undefined): Lsn =>
+  lsn(Math.min(replica.log.committed.lsn, cutOfTerm(replica, opening)?.lsn ?? Infinity));
 
 /** What a candidate hands to the leader it becomes. */
 export interface ElectedLeader {
@@ -115,7 +125,7 @@ export class Leadership {
 
   // --- start ---
 
-  /** The first record becomes durable, with the cut of a flashback if the term was opened for one. */
+  /** The first record becomes durable, with the term's cut if it has one. */
   begin(): void {
     const { opening } = this.#elected;
     const { meta, cutter } = this.#replica;
@@ -145,8 +155,9 @@ export class Leadership {
         config: record,
         cutApplied: compareVersions(lastCut, cutApplied) > 0 ? lastCut : cutApplied,
       });
-    if (opening?.cut === null || opening === undefined) decide();
-    else cutter.begin({ to: opening.cut, flashback: true, decide, done: () => {} });
+    const cut = cutOfTerm(this.#replica, opening);
+    if (cut === null) decide();
+    else cutter.begin({ to: cut, flashback: true, decide, done: () => {} });
   }
 
   /** At the end of each step: a write ended, or the record became durable. */

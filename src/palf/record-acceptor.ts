@@ -19,7 +19,7 @@ import type { ConfigVersion, LogPosition } from '../base/log-access.ts';
 import { type Lsn, type MonoMs, monoMs, type NodeId, type ProposalId } from '../base/scalars.ts';
 import { type ConfigRecord, compareVersions, haveSameVoters, replicasOf } from '../codec/config-record.ts';
 import type { PalfMessageOf } from '../codec/palf-message.ts';
-import { lastCutVersion, missedCut } from './flashback-cuts.ts';
+import { lastCutVersion, missedCut, overrunCut } from './flashback-cuts.ts';
 import type { Receiver } from './receiver.ts';
 import type { Replica } from './replica.ts';
 
@@ -41,7 +41,7 @@ export class RecordAcceptor {
     if (order < 0) return;
     const takesPart = replicasOf(record).includes(self);
     if (order === 0 && (meta.wanted.accepted >= proposal || !takesPart)) return this.#confirm(from, message);
-    const cut = this.#dueCut(record);
+    const cut = this.#dueCut(record) ?? this.#cutAgain(message);
     if (cut === 'unknown' || (cut !== null && meta.wanted.checkpointLsn > cut.lsn))
       return this.#rebuild(from, message);
     if (cut === null) this.#receiver.madeCuts();
@@ -131,6 +131,12 @@ export class RecordAcceptor {
     const { meta, log } = this.#replica;
     // A log that was compared with the leader's to its end, such as a copy of it, has the cuts in it.
     return this.#receiver.compared >= log.tail.lsn ? null : missedCut(record, meta.wanted.cutApplied);
+  }
+
+  /** The leader began at a cut that was made here too, and log of another leader has come behind it since. */
+  #cutAgain({ record, start }: PalfMessageOf<'config'>): LogPosition | null {
+    const cut = overrunCut(record, this.#replica.log.tail);
+    return cut?.lsn === start.lsn ? cut : null;
   }
 
   #cutsOf(record: ConfigRecord): { readonly cutApplied: ConfigVersion } {

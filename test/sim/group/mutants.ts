@@ -526,8 +526,8 @@ export const groupMutants: readonly Mutant[] = [
     changes: [
       [
         'palf/leadership.ts',
-        'lsn(Math.min(log.committed.lsn, opening?.cut?.lsn ?? log.committed.lsn));',
-        'lsn(Math.max(log.committed.lsn, opening === null ? 1 : 0));',
+        'lsn(Math.min(replica.log.committed.lsn, cutOfTerm(replica, opening)?.lsn ?? Infinity));',
+        'lsn(Math.max(replica.log.committed.lsn, opening === null ? 1 : 0));',
       ],
     ],
     fromSeed: 545,

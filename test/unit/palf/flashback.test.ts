@@ -239,3 +239,38 @@ test('what a leader was told as a follower, before it cut the log, is not commit
   expect(leader.view.flushed.lsn).toBeGreaterThan(cut.lsn);
   expect(leader.view.committed).toEqual(cut);
 });
+
+test.for([1, 2])(
+  'a cut that %i of five made, who then took log of another leader, is made again when they lead',
+  count => {
+    const rig = new PalfRig(1, ['a', 'b', 'c', 'd', 'e']).bootAll();
+    const first = rig.elect();
+    const cut = rig.commit(first, 'common');
+    const end = commitMany(rig, first, 10, 'old history');
+    rig.settle(first);
+    const few = [first, firstFollower(rig, first)].slice(0, count);
+    const token = beginFlashback(rig, first, cut);
+    rig.isCut = (_, to, { kind }) => kind === 'config' && !few.some(({ id }) => id === to);
+    rig.until(() => few.every(node => node.end.lsn === cut.lsn && node.meta.truncateTo === null), 'the cut');
+    expect(first.replies.has(token)).toBe(false);
+    for (const node of few) rig.crash(node);
+
+    // The next leader knows nothing of it. Its log gets to everybody, its record to nobody.
+    rig.isCut = (_, __, { kind }) => kind === 'config';
+    const starts = () => rig.running.find(({ view }) => view.stage === 'starting');
+    rig.until(() => starts() !== undefined, 'another leader');
+    const second = must(starts(), 'leader');
+    for (const node of few) rig.boot(node);
+    rig.until(() => few.every(({ view }) => view.committed.lsn === end.lsn), 'its log behind the cut');
+    rig.crash(second);
+    // The flashback is still undecided, so that is not for ever either.
+    rig.committed.clear();
+
+    rig.isCut = () => false;
+    const last = rig.elect();
+    expect(few).toContain(last);
+    rig.run(500);
+    expect(rig.running.map(node => node.end)).toEqual([cut, cut, cut, cut]);
+    expect(rig.running.flatMap(node => node.rebuilds)).toEqual([]);
+  },
+);
