@@ -288,7 +288,7 @@ export class Elector {
       sentAt,
       accepted: meta.durable.accepted,
       end: log.flushed,
-      committed: log.committed,
+      committed: this.#replica.sureCommitted,
       cutApplied: meta.durable.cutApplied,
       ...health,
     });

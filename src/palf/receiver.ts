@@ -68,6 +68,12 @@ export class Receiver {
     return this.#matched;
   }
 
+  /** Log behind the own record's cut is called committed here, and was not seen to be this leader's. */
+  get isOverrun(): boolean {
+    const { log, sureCommitted } = this.#replica;
+    return Math.max(sureCommitted.lsn, this.#matched) < log.committed.lsn;
+  }
+
   /** The log up to `at` is the leader's, as the leader's own words show. */
   matchUpTo(at: Lsn): void {
     this.#matched = lsn(Math.max(this.#matched, at));
@@ -240,10 +246,17 @@ export class Receiver {
     if (this.#replica.log.committed.lsn < message.base.lsn) this.#askForCopy(from, message.base);
   }
 
-  /** Committed log that the leader does not have, and no flashback that says why: nothing but a copy brings them together. */
+  /**
+   * Committed log that the leader does not have. If it lies behind the own record's cut, it came from a leader that never heard of the
+   * cut, and goes once more; where no flashback says why, or the database holds it, nothing but a copy brings the two together.
+   */
   onParted(from: NodeId, { at, base }: PalfMessageOf<'parted'>): void {
-    const isSo = this.#hasMadeCuts && this.#takesLog && samePosition(at, this.#replica.log.committed);
-    if (!isSo) return;
+    const { log, meta, cutter, sureCommitted: sure } = this.#replica;
+    if (!this.#hasMadeCuts || !this.#takesLog || !samePosition(at, log.committed)) return;
+    if (this.isOverrun && meta.wanted.checkpointLsn <= sure.lsn) {
+      this.cutTo(sure.lsn);
+      return cutter.begin({ to: sure, flashback: true, decide: () => {}, done: () => this.tellEnd() });
+    }
     this.#foreign(from, 'a leader without what is committed here', at.lsn);
     this.#askForCopy(from, base);
   }

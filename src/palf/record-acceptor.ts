@@ -136,7 +136,8 @@ export class RecordAcceptor {
   /** The leader began at a cut that was made here too, and log of another leader has come behind it since. */
   #cutAgain({ record, start }: PalfMessageOf<'config'>): LogPosition | null {
     const cut = overrunCut(record, this.#replica.log.tail);
-    return cut?.lsn === start.lsn ? cut : null;
+    // What came from this leader has overtaken its record, and belongs to a later mode.
+    return cut?.lsn === start.lsn && this.#receiver.compared <= cut.lsn ? cut : null;
   }
 
   #cutsOf(record: ConfigRecord): { readonly cutApplied: ConfigVersion } {
@@ -164,6 +165,7 @@ export class RecordAcceptor {
     if (!isShared || Math.min(log.flushed.lsn, this.#receiver.matched) < Math.max(start.lsn, barrier))
       return this.#receiver.mismatch(from);
     const isNewLeader = meta.wanted.accepted < proposal;
+    if (isNewLeader && cut === null && this.#receiver.isOverrun) return this.#receiver.mismatch(from);
     const decide = () => {
       meta.change({
         config: record,

@@ -3,9 +3,11 @@
  * parts (`elector`, `receiver`, `record-acceptor`, `candidacy`, `leadership`) share it; `core.ts` puts them together.
  */
 import { assert, must } from '../base/assert.ts';
+import type { LogPosition } from '../base/log-access.ts';
 import { type MonoMs, monoMs, type NodeId, type ProposalId, proposalId } from '../base/scalars.ts';
 import type { ConfigRecord } from '../codec/config-record.ts';
 import type { LogHealth, PalfMessage } from '../codec/palf-message.ts';
+import { overrunCut } from './flashback-cuts.ts';
 import { LeasePromise, LongestWord } from './lease.ts';
 import { LogCutter } from './log-cutter.ts';
 import type { PalfInput } from './inputs.ts';
@@ -66,6 +68,11 @@ export class Replica {
 
   get config(): ConfigRecord {
     return this.meta.wanted.config;
+  }
+
+  /** What is committed whichever way an undecided flashback went: behind the own record's cut it may be another leader's log. */
+  get sureCommitted(): LogPosition {
+    return overrunCut(this.config, this.log.committed) ?? this.log.committed;
   }
 
   get isMember(): boolean {

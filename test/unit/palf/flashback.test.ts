@@ -8,25 +8,13 @@ import { decodeGroups, isProblem } from '../../../src/codec/clog.ts';
 import type { PalfMessage } from '../../../src/codec/palf-message.ts';
 import type { PalfOutcome } from '../../../src/palf/effects.ts';
 import { RawSource } from '../../sim/group/raw-source.ts';
+import { change, mode } from '../../support/palf-asks.ts';
 import { PalfRig, type RigNode } from '../../support/palf-rig.ts';
 
 const answer = (rig: PalfRig, node: RigNode, token: number): PalfOutcome => {
   rig.until(() => node.replies.has(token), 'an answer');
   return must(node.replies.get(token), 'answer');
 };
-
-const mode = (rig: PalfRig, node: RigNode, to: 'APPEND' | 'RAW_WRITE' | 'FLASHBACK'): PalfOutcome =>
-  answer(
-    rig,
-    node,
-    rig.ask(node, token => ({
-      kind: 'changeMode',
-      to,
-      expectedModeVersion: node.view.modeVersion,
-      referenceScn: scn(0),
-      token,
-    })),
-  );
 
 const beginFlashback = (rig: PalfRig, leader: RigNode, cut: LogPosition): number => {
   mode(rig, leader, 'RAW_WRITE');
@@ -134,48 +122,54 @@ test('a committed end that its leader does not have, and no flashback explains, 
   rig.until(() => away.rebuilds.length > 0, 'a need for a copy');
 });
 
-test('what a voter calls committed counts for a candidate without what a flashback cut off', () => {
-  const rig = new PalfRig(1, ['a', 'b', 'c', 'd', 'e']).bootAll();
-  const leader = rig.elect();
-  const cut = rig.commit(leader, 'common');
-  commitMany(rig, leader, 10, 'old history');
-  rig.settle(leader);
-  const [stands, third, fourth, away] = rig.followers(leader) as [RigNode, RigNode, RigNode, RigNode];
-  rig.crash(away);
-  flashBack(rig, leader, cut);
-  rig.commit(leader, 'new history');
-  rig.settle(leader).run(100);
-  const agreed = leader.view.committed.lsn;
-  // Two of five have more, and one of them the most: nothing of that is committed.
-  rig.isCut = (_, to, { kind }) => kind === 'push' && (to === third.id || to === fourth.id);
-  for (let count = 0; count < 12; count++) {
-    rig.propose(leader, 'two have it');
+test.for(['missed', 'made and overran'])(
+  'what a voter calls committed counts without what is behind a cut that it %s',
+  how => {
+    const rig = new PalfRig(1, ['a', 'b', 'c', 'd', 'e']).bootAll();
+    const leader = rig.elect();
+    const cut = rig.commit(leader, 'common');
+    commitMany(rig, leader, 10, 'old history');
+    rig.settle(leader);
+    const [stands, third, fourth, away] = rig.followers(leader) as [RigNode, RigNode, RigNode, RigNode];
+    rig.crash(away);
+    answer(rig, leader, beginFlashback(rig, leader, cut));
+    const { config, cutApplied } = leader.meta;
+    if (how !== 'missed') away.meta = { ...away.meta, config, cutApplied };
+    mode(rig, leader, 'APPEND');
+    rig.commit(leader, 'new history');
+    rig.settle(leader).run(100);
+    const agreed = leader.view.committed.lsn;
+    // Two of five have more, and one of them the most: nothing of that is committed.
+    rig.isCut = (_, to, { kind }) => kind === 'push' && (to === third.id || to === fourth.id);
+    for (let count = 0; count < 12; count++) {
+      rig.propose(leader, 'two have it');
+      rig.run(5);
+    }
+    rig.run(20);
+    rig.isCut = from => from === leader.id;
+    rig.propose(leader, 'one has it');
     rig.run(5);
-  }
-  rig.run(20);
-  rig.isCut = from => from === leader.id;
-  rig.propose(leader, 'one has it');
-  rig.run(5);
-  expect(leader.view.committed.lsn).toBe(agreed);
-  rig.boot(away);
-  // The candidate hears of the old leader's log, and of the one that was away, and gets as far as fetching.
-  const says = ['canvass', 'renew', 'push', 'config'];
-  rig.isCut = (from, to, { kind }: PalfMessage) =>
-    (says.includes(kind) && (from === leader.id || to === leader.id)) ||
-    (kind === 'prepare' && (from !== stands.id || to === third.id || to === fourth.id));
-  rig.until(() => stands.view.stage === 'fetching', 'a candidate that fetches');
-  rig.until(() => stands.view.stage === 'starting' || stands.view.stage === 'follower', 'the end of it');
-  expect(stands.view.committed.lsn).toBe(agreed);
-  // Others go on without any of them.
-  rig.crash(stands);
-  rig.crash(leader);
-  rig.isCut = () => false;
-  const next = rig.elect();
-  commitMany(rig, next, 2, 'another history');
-  rig.boot(stands);
-  rig.boot(leader);
-  rig.settle(next);
-});
+    expect(leader.view.committed.lsn).toBe(agreed);
+    rig.boot(away);
+    // The candidate hears of the old leader's log, and of the one that was away, and gets as far as fetching.
+    const says = ['canvass', 'renew', 'push', 'config'];
+    rig.isCut = (from, to, { kind }: PalfMessage) =>
+      (says.includes(kind) && (from === leader.id || to === leader.id)) ||
+      (kind === 'prepare' && (from !== stands.id || to === third.id || to === fourth.id));
+    rig.until(() => stands.view.stage === 'fetching', 'a candidate that fetches');
+    rig.until(() => stands.view.stage === 'starting' || stands.view.stage === 'follower', 'the end of it');
+    expect(stands.view.committed.lsn).toBe(agreed);
+    // Others go on without any of them.
+    rig.crash(stands);
+    rig.crash(leader);
+    rig.isCut = () => false;
+    const next = rig.elect();
+    commitMany(rig, next, 2, 'another history');
+    rig.boot(stands);
+    rig.boot(leader);
+    rig.settle(next);
+  },
+);
 
 test('a leader whose disk is slow to cut tells nobody that what it cuts off is committed', () => {
   const rig = new PalfRig(1, ['a', 'b', 'c']).bootAll();
@@ -240,32 +234,40 @@ test('what a leader was told as a follower, before it cut the log, is not commit
   expect(leader.view.committed).toEqual(cut);
 });
 
+/**
+ * Of five, the leader and `count - 1` others make a cut and crash. The next leader knows nothing of it: its log gets to those of them
+ * that `returning` picks, its record to nobody, and it crashes too.
+ */
+function overrunCut(rig: PalfRig, count: number, returning: (few: RigNode[]) => RigNode[]) {
+  const first = rig.elect();
+  const cut = rig.commit(first, 'common');
+  const end = commitMany(rig, first, 10, 'old history');
+  rig.settle(first);
+  const few = [first, firstFollower(rig, first)].slice(0, count);
+  const token = beginFlashback(rig, first, cut);
+  rig.isCut = (_, to, { kind }) => kind === 'config' && !few.some(({ id }) => id === to);
+  rig.until(() => few.every(node => node.end.lsn === cut.lsn && node.meta.truncateTo === null), 'the cut');
+  expect(first.replies.has(token)).toBe(false);
+  for (const node of few) rig.crash(node);
+
+  rig.isCut = (_, __, { kind }) => kind === 'config';
+  const starts = () => rig.running.find(({ view }) => view.stage === 'starting');
+  rig.until(() => starts() !== undefined, 'another leader');
+  const second = must(starts(), 'leader');
+  const overrun = returning(few);
+  for (const node of overrun) rig.boot(node);
+  rig.until(() => overrun.every(({ view }) => view.committed.lsn === end.lsn), 'its log behind the cut');
+  rig.crash(second);
+  // The flashback is still undecided, so that is not for ever either.
+  rig.committed.clear();
+  return { cut, few, second };
+}
+
 test.for([1, 2])(
   'a cut that %i of five made, who then took log of another leader, is made again when they lead',
   count => {
     const rig = new PalfRig(1, ['a', 'b', 'c', 'd', 'e']).bootAll();
-    const first = rig.elect();
-    const cut = rig.commit(first, 'common');
-    const end = commitMany(rig, first, 10, 'old history');
-    rig.settle(first);
-    const few = [first, firstFollower(rig, first)].slice(0, count);
-    const token = beginFlashback(rig, first, cut);
-    rig.isCut = (_, to, { kind }) => kind === 'config' && !few.some(({ id }) => id === to);
-    rig.until(() => few.every(node => node.end.lsn === cut.lsn && node.meta.truncateTo === null), 'the cut');
-    expect(first.replies.has(token)).toBe(false);
-    for (const node of few) rig.crash(node);
-
-    // The next leader knows nothing of it. Its log gets to everybody, its record to nobody.
-    rig.isCut = (_, __, { kind }) => kind === 'config';
-    const starts = () => rig.running.find(({ view }) => view.stage === 'starting');
-    rig.until(() => starts() !== undefined, 'another leader');
-    const second = must(starts(), 'leader');
-    for (const node of few) rig.boot(node);
-    rig.until(() => few.every(({ view }) => view.committed.lsn === end.lsn), 'its log behind the cut');
-    rig.crash(second);
-    // The flashback is still undecided, so that is not for ever either.
-    rig.committed.clear();
-
+    const { cut, few } = overrunCut(rig, count, all => all);
     rig.isCut = () => false;
     const last = rig.elect();
     expect(few).toContain(last);
@@ -274,3 +276,76 @@ test.for([1, 2])(
     expect(rig.running.flatMap(node => node.rebuilds)).toEqual([]);
   },
 );
+
+test.for([1, 2, 3])(
+  'a replica that overran its cut, and is back after the log went on, does not lead with what it has (seed %i)',
+  seed => {
+    const rig = new PalfRig(seed, ['a', 'b', 'c', 'd', 'e']).bootAll();
+    const { few, second } = overrunCut(rig, 2, all => all.slice(1));
+    const [first, overrun] = few as [RigNode, RigNode];
+    rig.isCut = (from, to) => from === overrun.id || to === overrun.id;
+    rig.boot(first);
+    expect(rig.elect()).toBe(first);
+    rig.boot(second);
+    rig.run(500);
+    mode(rig, first, 'APPEND');
+    rig.committed.clear();
+    const acknowledged = rig.commit(first, 'new history');
+    rig.settle(first);
+    // It hears the leader's record, and the leader dies before it can say that their logs have parted.
+    rig.isCut = (_, __, { kind }) => kind === 'parted';
+    rig.run(300);
+    rig.crash(first);
+    rig.isCut = () => false;
+    const next = rig.elect();
+    expect(next.groups.map(({ end }) => end)).toContainEqual(acknowledged);
+    rig.until(() => hasLogOf(next, overrun), 'the log of the leader');
+    expect(rig.running.flatMap(({ rebuilds }) => rebuilds)).toEqual([]);
+  },
+);
+
+test('a replica whose database holds the log that overran its cut asks for a copy', () => {
+  const rig = new PalfRig(1, ['a', 'b', 'c', 'd', 'e']).bootAll();
+  const { few } = overrunCut(rig, 2, all => all.slice(1));
+  const [first, overrun] = few as [RigNode, RigNode];
+  rig.isCut = (from, to) => from === overrun.id || to === overrun.id;
+  const { committed } = overrun.view;
+  rig.ask(overrun, token => ({ kind: 'advanceBase', base: committed, checkpointLsn: committed.lsn, token }));
+  rig.boot(first);
+  mode(rig, rig.elect(), 'APPEND');
+  rig.isCut = () => false;
+  rig.until(() => overrun.rebuilds.length > 0, 'a need for a copy');
+  expect(overrun.view.committed).toEqual(committed);
+});
+
+test('a record of the flashback mode that comes late cuts nothing that its own leader has sent since', () => {
+  const rig = new PalfRig(1, ['a', 'b', 'c'], ['learner']).bootAll();
+  const leader = rig.elect();
+  const cut = rig.commit(leader, 'common');
+  commitMany(rig, leader, 3, 'old history');
+  rig.settle(leader);
+  const cutOff = leader.groups.filter(({ end }) => end.lsn > cut.lsn).map(({ bytes }) => bytes);
+  answer(rig, leader, beginFlashback(rig, leader, cut));
+  rig.run(300);
+  const follower = firstFollower(rig, leader);
+  const late: PalfMessage[] = [];
+  rig.isCut = (_, to, message) => to === follower.id && message.kind === 'config' && late.push(message) > 0;
+  const learner = rig.node('learner');
+  change(rig, leader, { kind: 'remove', node: learner.id });
+  rig.crash(learner);
+  mode(rig, leader, 'RAW_WRITE');
+  const groups = decodeGroups(Buffer.concat(cutOff), cut);
+  if (isProblem(groups)) throw new Error(groups.what);
+  answer(
+    rig,
+    leader,
+    rig.ask(leader, token => ({ kind: 'rawWrite', start: cut, groups, token })),
+  );
+  rig.settle(leader);
+  expect(follower.end.lsn).toBeGreaterThan(cut.lsn);
+
+  rig.isCut = (_, to) => to === follower.id;
+  rig.feed(follower, { kind: 'message', from: leader.id, message: must(late[0], 'a record') });
+  rig.run(50);
+  expect(follower.end).toEqual(leader.end);
+});
