@@ -1,8 +1,9 @@
 /**
  * What capturing costs a leader: single-row updates through the engine core (statement, commit, capture, delta, clog
- * group; no flush) against the same updates on bare better-sqlite3 with synchronous=OFF. One SQLite commit an update on
+ * group, its write to a file; no flush) against the same updates on bare better-sqlite3 with synchronous=OFF. One SQLite commit an update on
  * both sides, in short slices by turns, each side first in turn.
  */
+import { closeSync, openSync, writevSync } from 'node:fs';
 import { join } from 'node:path';
 import Database from 'better-sqlite3';
 import { type Bench, type BenchContext, median } from './bench.ts';
@@ -26,14 +27,17 @@ const freshPerSlice = 500;
 const countedPerSlice = 500;
 /** Rounds before the first that counts, of both: a leader runs for hours, and the runtime is done compiling it in a second. */
 const warmUpRounds = 6;
+/** Groups that share a write of the log, as the commits of sixteen clients do. */
+const groupsPerWrite = 16;
 
 async function run(context: BenchContext): Promise<Record<string, number>> {
   const bare = openBare(join(context.directory, 'bare.db'));
   const tenant = new BenchTenant(join(context.directory, 'tenant'), 'leader');
   tenant.fill(new BenchLoad(7));
+  const clog = openSync(join(context.directory, 'clog'), 'a');
   try {
-    const text = measure(context, bare, tenant, 'text');
-    const index = measure(context, bare, tenant, 'index');
+    const text = measure(context, { bare, tenant, clog }, 'text');
+    const index = measure(context, { bare, tenant, clog }, 'index');
     return {
       ratio: text.ratio,
       bytesPerUpdate: text.bytesPerUpdate,
@@ -43,12 +47,20 @@ async function run(context: BenchContext): Promise<Record<string, number>> {
       indexBytesPerUpdate: index.bytesPerUpdate,
     };
   } finally {
+    closeSync(clog);
     bare.close();
     await tenant.core.close();
   }
 }
 
-function measure(context: BenchContext, bare: Database.Database, tenant: BenchTenant, load: Load) {
+interface Sides {
+  readonly bare: Database.Database;
+  readonly tenant: BenchTenant;
+  /** descriptor of the file that takes the tenant's groups */
+  readonly clog: number;
+}
+
+function measure(context: BenchContext, { bare, tenant, clog }: Sides, load: Load) {
   const sql = updates[load];
   const statement = bare.prepare(sql);
   const ours = new BenchLoad(11);
@@ -69,10 +81,11 @@ function measure(context: BenchContext, bare: Database.Database, tenant: BenchTe
       const runOurs = () => {
         oursMs += countedMs(mine, values => {
           bytes += tenant.write(sql, values);
+          if (tenant.groups.length < groupsPerWrite) return;
+          writevSync(clog, tenant.groups);
+          tenant.groups.length = 0;
+          tenant.positions.length = 0;
         });
-        // written, and nobody's any more
-        tenant.groups.length = 0;
-        tenant.positions.length = 0;
       };
       if (slice % 2 === 0) runOurs();
       bareMs += countedMs(same, values => statement.run(values));

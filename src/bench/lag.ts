@@ -1,17 +1,19 @@
 /**
  * Apply lag of a standby while 16 sysbench threads commit on the primary: over TCP, and through a directory archive.
- * Lag is what the standby itself reports, sampled; its datum age is added, so that a silent source cannot look fresh.
+ * Lag is the age of what the standby's readers see, sampled: a silent source cannot look fresh.
  */
 import { join } from 'node:path';
 import { LocalSite } from '../client/local-site.ts';
 import type { TenantInfo } from '../server/entry.ts';
+import { engineLimitsDefault } from '../tenant/engine-limits.ts';
 import { type Bench, type BenchContext, median, percentile } from './bench.ts';
 import { benchRows, benchTenant, startBenchPrimary, startBenchStandby } from './primary-site.ts';
 import { sysbench } from './sysbench.ts';
 
 const script = 'oltp_update_non_index';
 const threads = 16;
-const secondsPerRound = 4;
+/** Every round has a checkpoint of both sites in it: the median of shorter ones would leave those out. */
+const secondsPerRound = engineLimitsDefault.checkpointSpacingMs / 1000 + 2;
 const sampleMs = 20;
 /** The first samples of a round see the standby catch up with the load's start. */
 const warmUpMs = 500;
@@ -41,6 +43,7 @@ async function run(context: BenchContext): Promise<Record<string, number>> {
       return {
         tcpP99Ms: median(tcpRounds.map(round => round.p99Ms)),
         tcpP50Ms: median(tcpRounds.map(round => round.p50Ms)),
+        tcpMaxMs: Math.max(...tcpRounds.map(round => round.maxMs)),
         tcpPerSecond: median(tcpRounds.map(round => round.perSecond)),
         archiveP99Ms: median(archiveRounds.map(round => round.p99Ms)),
         archiveP50Ms: median(archiveRounds.map(round => round.p50Ms)),
@@ -57,6 +60,7 @@ async function run(context: BenchContext): Promise<Record<string, number>> {
 interface LagRound {
   readonly p50Ms: number;
   readonly p99Ms: number;
+  readonly maxMs: number;
   readonly perSecond: number;
 }
 
@@ -81,10 +85,11 @@ async function rounds(
     const result = {
       p50Ms: percentile(samplesMs, 0.5),
       p99Ms: percentile(samplesMs, 0.99),
+      maxMs: Math.max(...samplesMs),
       perSecond: transactionsPerSecond,
     };
     context.note(
-      `${transport}, round ${round + 1}: ${Math.round(result.perSecond)} commits/s, apply lag p50 ${result.p50Ms.toFixed(1)} ms, p99 ${result.p99Ms.toFixed(1)} ms`,
+      `${transport}, round ${round + 1}: ${Math.round(result.perSecond)} commits/s, apply lag p50 ${result.p50Ms.toFixed(1)} ms, p99 ${result.p99Ms.toFixed(1)} ms, most ${result.maxMs.toFixed(1)} ms`,
     );
     results.push(result);
   }
