@@ -69,7 +69,7 @@ async function killLeader(cluster: LocalCluster, ledger: Ledger): Promise<number
   const leader = await cluster.leaderOf(benchTenant);
   const killedAtMs = performance.now();
   await leader.kill();
-  await ledger.nextAcknowledgement(settleMs);
+  await ledger.nextRoundTrip(settleMs);
   const gapMs = ledger.gapSince(killedAtMs)?.gapMs ?? Number.NaN;
   await leader.start();
   await caughtUp(cluster, leader);
@@ -93,7 +93,7 @@ async function caughtUp(cluster: LocalCluster, server: LocalSite): Promise<void>
 interface QuietTime {
   readonly elections: number;
   readonly perSecond: number;
-  /** runs of the load that met an error */
+  /** runs of the load that an error ended: their time counts as minutes, and nothing says that it was loaded */
   readonly broken: number;
 }
 
@@ -132,6 +132,11 @@ const pause = (ms: number): Promise<void> => new Promise(resolve => setTimeout(r
 export const rtoBench: Bench = {
   name: 'rto',
   description: 'gap in acknowledged commits when the leader is killed, and elections that nobody needed',
-  goals: { p99Ms: { atMost: 2000 }, lostCommits: { atMost: 0 }, spuriousElections: { atMost: 0 } },
+  goals: {
+    p99Ms: { atMost: 2000 },
+    lostCommits: { atMost: 0 },
+    spuriousElections: { atMost: 0 },
+    fullLoadBroken: { atMost: 0 },
+  },
   run,
 };

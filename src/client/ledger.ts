@@ -111,11 +111,18 @@ export class Ledger {
   /** Resolves when a commit was acknowledged after the call. Rejects after `timeoutMs`. */
   async nextAcknowledgement(timeoutMs: number): Promise<void> {
     const before = this.#acknowledgedAtMs.length;
-    const deadline = performance.now() + timeoutMs;
-    while (this.#acknowledgedAtMs.length === before) {
-      if (performance.now() > deadline) throw new Error(`no commit was acknowledged within ${timeoutMs} ms`);
-      await delay(retryMs);
-    }
+    await untilAcknowledged(() => this.#acknowledgedAtMs.length > before, timeoutMs);
+  }
+
+  /**
+   * Resolves when a commit that was sent after the call is acknowledged: what a dead server answered last may be read after its death,
+   * and says nothing of its successor. Rejects after `timeoutMs`.
+   */
+  async nextRoundTrip(timeoutMs: number): Promise<void> {
+    const calledMs = performance.now();
+    const isServed = (): boolean =>
+      [...this.#services.values()].some(({ lastSentMs }) => lastSentMs > calledMs);
+    await untilAcknowledged(isServed, timeoutMs);
   }
 
   /** The rows that the leader has. */
@@ -241,6 +248,14 @@ export class Ledger {
       connectTimeout: connectTimeoutMs,
       supportBigNumbers: true,
     });
+  }
+}
+
+async function untilAcknowledged(isSo: () => boolean, timeoutMs: number): Promise<void> {
+  const deadline = performance.now() + timeoutMs;
+  while (!isSo()) {
+    if (performance.now() > deadline) throw new Error(`no commit was acknowledged within ${timeoutMs} ms`);
+    await delay(retryMs);
   }
 }
 

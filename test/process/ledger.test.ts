@@ -1,0 +1,21 @@
+/** The ledger measures how long clients were without a leader: it must not take an old answer for a new one. */
+import { expect, test } from 'vitest';
+import { withTwoSites } from '../support/two-sites.ts';
+
+const soonMs = 30_000;
+const neverMs = 200;
+
+test('the answer to a commit that was on its way already is no round trip', async () => {
+  await withTwoSites({ withoutStandby: true }, async ({ ledger }) => {
+    ledger.start(1);
+    await ledger.nextAcknowledgement(soonMs);
+    // The writer has sent its next row, and sends no other.
+    await Promise.all([
+      ledger.pause(),
+      ledger.nextAcknowledgement(soonMs),
+      expect(ledger.nextRoundTrip(neverMs)).rejects.toThrow('no commit was acknowledged'),
+    ]);
+    ledger.resume();
+    await ledger.nextRoundTrip(soonMs);
+  });
+});
