@@ -2,6 +2,8 @@
  * `npm run soak -- [--minutes 5] [--threads 16] [--every 20] [--seed N]`: sysbench oltp_read_write on a tenant with three full replicas
  * while a server of the cluster, drawn anew each time, is killed and started again. Beside it clients with a ledger. In the end every
  * acknowledged row must be there and no other, the table must have the rows it had, and all replicas must be equal, page by page.
+ * Kills come by the clock, however long the healing took. Between each two, before the first and after the last, a whole run of sysbench
+ * must have committed something: `--every` has to leave room for an election and two runs.
  *
  * The last line is JSON: `{ok, minutes, kills, ...}`.
  */
@@ -69,15 +71,18 @@ try {
   const kills = { leader: 0, follower: 0 };
   const gapsMs: number[] = [];
   const loads = { transactions: 0, errors: 0, restarts: 0 };
+  /** of each stretch between kills: transactions of the runs that began and ended in it */
+  const progress = [{ transactions: 0 }];
   const loading = keepLoading();
-  while (performance.now() + everyMs < deadline) {
-    await pause(everyMs);
+  for (let dueMs = everyMs; dueMs + everyMs <= minutes * 60_000; dueMs += everyMs) {
+    await pause(Math.max(0, startedMs + dueMs - performance.now()));
     const leader = await cluster.leaderOf(tenant);
     const victim = must(cluster.servers[random.next() % cluster.servers.length], 'a server');
     kills[victim === leader ? 'leader' : 'follower'] += 1;
     const killedAtMs = performance.now();
     await victim.kill();
-    await ledger.nextAcknowledgement(soonMs);
+    progress.push({ transactions: 0 });
+    await ledger.nextRoundTrip(soonMs);
     const gapMs = ledger.gapSince(killedAtMs)?.gapMs ?? Number.NaN;
     if (victim === leader) gapsMs.push(gapMs);
     console.error(
@@ -99,7 +104,7 @@ try {
     missing === 0 &&
     invented === 0 &&
     Number(count?.['n']) === rows &&
-    loads.transactions > 0 &&
+    progress.every(({ transactions }) => transactions > 0) &&
     integrity.every(text => text === 'ok');
   const sorted = gapsMs.toSorted((one, other) => one - other);
   console.log(
@@ -111,7 +116,7 @@ try {
         median: Math.round(sorted[sorted.length >> 1] ?? 0),
         max: Math.round(sorted.at(-1) ?? 0),
       },
-      sysbench: loads,
+      sysbench: { ...loads, betweenKills: progress.map(({ transactions }) => transactions) },
       acknowledged: ledger.acknowledged.size,
       unknown: ledger.unknown.size,
       missing,
@@ -129,8 +134,11 @@ try {
       const seconds = Math.max(1, Math.min(runSeconds, left));
       try {
         const run = { ...load, seconds, command: 'run', prepared: false, ignoredErrors } as const;
+        const stretch = must(progress.at(-1), 'a stretch');
         const result = await sysbench(target, run);
-        loads.transactions += Math.round(result.transactionsPerSecond * seconds);
+        const transactions = Math.round(result.transactionsPerSecond * seconds);
+        loads.transactions += transactions;
+        if (stretch === progress.at(-1)) stretch.transactions += transactions;
         loads.errors += result.errors;
       } catch (error) {
         if (!isObError(error, 'OBS_BENCH_TOOL_FAILED')) throw error;
