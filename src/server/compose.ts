@@ -25,6 +25,7 @@ import { addressText, parseAddress } from '../standby/restore-source.ts';
 import { ownMachineAddress, siteAddressText } from '../standby/site-address.ts';
 import { watchCertificates } from './certificate-watch.ts';
 import { type Certificates, readCertificates } from './certificates.ts';
+import { watchClock } from './clock-watch.ts';
 import { type ClusterIdentity, clusterIdentity } from './cluster-identity.ts';
 import { watchConfig } from './config-watch.ts';
 import type { ServerConfig } from './config-schema.ts';
@@ -115,6 +116,7 @@ async function start(
   closers.add('data directory', () => directory.release());
   const { sql, peer, cluster } = certificates;
   closers.add('certificate watch', watchCertificates([sql, peer, cluster], logger, nodeClock));
+  closers.add('clock watch', watchClock(logger, nodeClock));
   const onFatal = fatalEnd(logger, directory.path, 'the server ends');
   const stop = stopOnce(logger, closers);
   // What capture and apply rely on holds for this machine's file system and this SQLite, or nothing is opened.

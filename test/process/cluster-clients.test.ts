@@ -1,14 +1,16 @@
 /**
  * Stock clients before a cluster: what a follower tells them, what it reads for them, and what becomes of their connections when roles
- * move; a leader that two operators move at once; servers whose clocks are an hour apart; a standby that is a cluster too.
+ * move; a leader that two operators move at once; servers whose clocks are an hour apart, or jump by one; a standby that is a
+ * cluster too.
  */
 import { execFile } from 'node:child_process';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
 import { must } from '../../src/base/assert.ts';
+import { exitCodes } from '../../src/cli/exit-codes.ts';
 import { Ledger } from '../../src/client/ledger.ts';
 import { LocalCluster } from '../../src/client/local-cluster.ts';
 import type { LocalSite } from '../../src/client/local-site.ts';
@@ -27,6 +29,7 @@ import { codeCacheVariables, credentials, password, tenant, until } from '../sup
 
 const timeout = 300_000;
 const soonMs = 30_000;
+const hourMs = 3_600_000;
 const run = promisify(execFile);
 
 const mysql = async (server: LocalSite, text: string): Promise<string> => {
@@ -79,18 +82,26 @@ test('two operators who move the leader to two servers at once leave one leader,
           obstandby(target, 'tenant', 'transfer-leader', tenant, '--to', cluster.addressOf(target)),
         ),
       );
-      // One of them may be told that it came second, or that nobody knows; both may be done, one after the other.
+      // One of them may be told that it came second; both may be done, one after the other.
+      for (const answer of moved.filter(({ exitCode }) => exitCode !== 0))
+        expect(answer).toMatchObject({
+          exitCode: exitCodes.failed,
+          body: { error: { code: 'OBS_LOCALITY_LEADER_NOT_MOVED' } },
+        });
       expect(moved.some(({ exitCode }) => exitCode === 0)).toBe(true);
-      await ledger.nextAcknowledgement(soonMs);
-      const leads = [...(await cluster.replicasOf(tenant)).values()].filter(({ role }) => role === 'LEADER');
-      expect(leads.length).toBeLessThanOrEqual(1);
+      await ledger.nextRoundTrip(soonMs);
+      const leads = await until(
+        'somebody is known to lead',
+        async () => [...(await cluster.replicasOf(tenant)).values()].filter(({ role }) => role === 'LEADER'),
+        ({ length }) => length > 0,
+      );
+      expect(leads).toHaveLength(1);
     }
     await expectNothingLost(found);
   });
 });
 
 test('servers whose clocks are an hour apart agree all the same', { timeout }, async () => {
-  const hourMs = 3_600_000;
   await withCluster(
     {
       prepare: servers => {
@@ -117,9 +128,50 @@ test('servers whose clocks are an hour apart agree all the same', { timeout }, a
   );
 });
 
-/** The wall clock as the process sees it, moved before anything reads it. */
-const shiftedClock = (ms: number): string => {
-  const code = `const now = Date.now; Date.now = () => now() + ${ms}`;
+test('a leader whose clock jumps by an hour, forward and back, says so and serves on', {
+  timeout,
+}, async () => {
+  const prepare = (servers: readonly LocalSite[]): void => {
+    for (const server of servers) server.setEnvironment('NODE_OPTIONS', shiftedClock(0, hourMs, 0));
+  };
+  await withCluster({ prepare }, async found => {
+    const { cluster, ledger } = found;
+    const leader = await cluster.leaderOf(tenant);
+    const endScn = async (): Promise<number> =>
+      (await leader.api.call<TenantInfo>('tenant-show', { name: tenant })).log.endScn;
+    const jump = async (count: number): Promise<number> => {
+      process.kill(must(leader.pid, 'a process'), 'SIGUSR2');
+      await expect.poll(() => jumpsToldBy(leader)).toHaveLength(count);
+      await ledger.nextRoundTrip(soonMs);
+      return endScn();
+    };
+    const before = await endScn();
+    const ahead = await jump(1);
+    expect(ahead).toBeGreaterThan(before + hourMs * 1000);
+    // The SCN does not follow the clock back.
+    const back = await jump(2);
+    await ledger.nextRoundTrip(soonMs);
+    expect(back).toBeGreaterThan(ahead);
+    await expect.poll(endScn).toBeGreaterThan(back);
+    await expectNothingLost(found);
+    expect(jumpsToldBy(leader)).toEqual([
+      expect.stringContaining('jumped 3600 s forward'),
+      expect.stringContaining('jumped 3600 s back'),
+    ]);
+    expect(othersThan(cluster, leader).flatMap(jumpsToldBy)).toEqual([]);
+  });
+});
+
+const jumpsToldBy = ({ directory }: LocalSite): string[] =>
+  readFileSync(join(directory, 'server.log'), 'utf8')
+    .split('\n')
+    .filter(line => line.includes('OBS_SERVER_CLOCK_JUMPED'));
+
+/** The wall clock as the process sees it: off by the first of these before anything reads it, by the next at each SIGUSR2. */
+const shiftedClock = (...offsetsMs: number[]): string => {
+  const code = `const now = Date.now, offsets = [${offsetsMs.join()}];
+    Date.now = () => now() + offsets[0];
+    process.on('SIGUSR2', () => offsets.shift())`;
   return `--import=data:text/javascript,${encodeURIComponent(code)}`;
 };
 

@@ -32,6 +32,12 @@ export const serverErrors = {
     message: '{path} has format version {found}; this program knows up to {known}',
     hint: 'Run a program at least as new as the one that wrote it.',
   },
+  OBS_SERVER_CLOCK_JUMPED: {
+    kind: 'invalid',
+    message:
+      'the wall clock of this machine jumped {seconds} s {direction}, or the machine slept; the server serves on',
+    hint: 'Set the clock right, and let the time service slew it, not step it. No commit depends on it. SCNs follow it forward and never back: until it is right and has passed them, lag in seconds, failover --max-lag, a standby’s delay, restores to a time and the archive’s retention may be off by as much. Judge a standby by its lag in bytes and by when its primary was lost.',
+  },
   OBS_SERVER_NO_SUCH_TENANT: {
     kind: 'invalid',
     message: "there is no tenant '{tenant}' here",
