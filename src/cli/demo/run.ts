@@ -138,7 +138,7 @@ async function play(
     const verdict = judge(ledger, await ledger.rowsAt((await b.leaderOf(tenant)).sqlPort), old, certificate);
     output.note(certificateText(certificate));
     const result: DemoResult = {
-      ok: verdict.lostCommits === 0 && verdict.certificateExact && sitesEqual,
+      ok: verdict.ok && sitesEqual,
       commits: verdict.commits,
       lostCommits: verdict.lostCommits,
       leaderKill: { gapMs: Math.round(leaderKillGapMs) },

@@ -10,6 +10,8 @@ import type { LossCertificate } from '../../server/entry.ts';
 import type { Ledger } from '../../client/ledger.ts';
 
 export interface LedgerVerdict {
+  /** nothing is lost without being named, and the certificate is exact */
+  readonly ok: boolean;
   readonly commits: number;
   /** acknowledged rows that are nowhere: neither kept nor named by the certificate */
   readonly lostCommits: number;
@@ -21,20 +23,22 @@ export interface LedgerVerdict {
 
 /** `kept`: rows of the new primary; `old`: rows of the old one, which is fenced but readable. */
 export function judge(
-  ledger: Ledger,
+  ledger: Pick<Ledger, 'acknowledged'>,
   kept: ReadonlySet<number>,
   old: ReadonlySet<number>,
-  certificate: LossCertificate | null,
+  certificate: Pick<LossCertificate, 'lostTransactions'> | null,
 ): LedgerVerdict {
   const onlyOld = [...old].filter(n => !kept.has(n));
   const onlyOldSet = new Set(onlyOld);
   const missing = [...ledger.acknowledged].filter(n => !kept.has(n));
   const unexplained = missing.filter(n => !onlyOldSet.has(n));
+  const certificateExact = certificate !== null && certificate.lostTransactions === onlyOld.length;
   return {
+    ok: unexplained.length === 0 && certificateExact,
     commits: ledger.acknowledged.size,
     lostCommits: unexplained.length,
     certifiedLost: missing.length - unexplained.length,
-    certificateExact: certificate !== null && certificate.lostTransactions === onlyOld.length,
+    certificateExact,
   };
 }
 
