@@ -1,4 +1,6 @@
+import fc from 'fast-check';
 import { expect, test } from 'vitest';
+import { blockBytesMax, blockBytesMin } from '../base/limits.ts';
 import { logStreamId, lsn, scn } from '../base/scalars.ts';
 import {
   type BlockHeader,
@@ -21,6 +23,31 @@ const header: BlockHeader = {
 
 test('a block header comes back whole', () => {
   expect(decodeBlockHeader(encodeBlockHeader(header))).toEqual(header);
+});
+
+const anyHeader: fc.Arbitrary<BlockHeader> = fc
+  .record({
+    stream: fc.maxSafeNat().map(logStreamId),
+    // Up to the 64 bytes there is room for, in characters of one byte and of four.
+    incarnation: fc.oneof(
+      fc.string({ maxLength: 64, size: 'max' }),
+      fc.string({ unit: 'binary', maxLength: 16, size: 'max' }),
+    ),
+    blockBytes: fc.integer({ min: blockBytesMin, max: blockBytesMax }),
+    start: fc.record({
+      lsn: fc.maxSafeNat().map(lsn),
+      scn: fc.maxSafeNat().map(scn),
+      checksum: fc.integer({ min: 0, max: 0xffff_ffff }),
+    }),
+  })
+  .map(fields => ({ ...fields, blockId: blockIdOf(fields.start.lsn, fields.blockBytes) }));
+
+test('any block header comes back whole', () => {
+  fc.assert(
+    fc.property(anyHeader, drawn => {
+      expect(decodeBlockHeader(encodeBlockHeader(drawn))).toEqual(drawn);
+    }),
+  );
 });
 
 test('a block header with any one bit flipped is never accepted', () => {
