@@ -178,6 +178,9 @@ test('a stopped server leads nothing, and one that is needed is not removed', as
   await sql(server(0), `ALTER SYSTEM START SERVER '${fourthAddress}'`);
   const needed = await obstandby(server(1), 'cluster', 'remove-server', fourthAddress);
   expect(needed).toMatchObject({ exitCode: 3, body: { error: { code: 'OBS_CLUSTER_SERVER_NEEDED' } } });
+  const refused = await refusal(sql(server(1), `ALTER SYSTEM DELETE SERVER '${fourthAddress}'`));
+  expect(refused.message).toContain(`server '${fourthAddress}' cannot be removed`);
+  expect(refused.message).toContain('OBS_CLUSTER_SERVER_NEEDED');
 });
 
 test('the root service moves away in the middle of an order, and the next one ends it', async () => {

@@ -3,6 +3,7 @@
  * or rolled back; and rollbacks killed in turn. The steps come from the code.
  */
 import { expect, test, vi } from 'vitest';
+import type { LocalSite } from '../../src/client/local-site.ts';
 import { resumableSteps } from '../../src/role/operation.ts';
 import { operationSteps, roleSteps, type StepId } from '../../src/role/steps.ts';
 import {
@@ -24,17 +25,21 @@ vi.setConfig({ maxConcurrency: 2 });
 const timeout = 120_000;
 const writers = 4;
 
+const resume = (site: LocalSite): Promise<unknown> => site.api.call('resume', { name: tenant });
+
 interface Case {
   readonly site: 'site-a' | 'site-b';
   readonly step: StepId;
-  readonly end: 'resume' | 'rollback';
+  /** the first command after the restart */
+  readonly end: 'switchover' | 'resume' | 'rollback';
 }
 
 const cases: Case[] = [
   ...stepsToKillAt('to-standby').map(step => ({ site: 'site-a' as const, step })),
   ...stepsToKillAt('switchover').map(step => ({ site: 'site-b' as const, step })),
-].flatMap(one => [
-  { ...one, end: 'resume' as const },
+].flatMap((one, index) => [
+  // Whichever step the primary dies at, the standby stands at T1: the two commands that go on from there take turns.
+  { ...one, end: one.site === 'site-a' && index % 2 === 1 ? ('resume' as const) : ('switchover' as const) },
   { ...one, end: 'rollback' as const },
 ]);
 
@@ -65,18 +70,20 @@ test.concurrent.each(cases)(
       await restart(victim);
       await expectNoTwoPrimaries(sites);
 
-      if (end === 'resume') {
+      if (end === 'switchover') {
         await switchover(b);
+      } else if (end === 'resume') {
+        await resume(b);
       } else if (isDecided(step)) {
         await expectRefused(b.api.call('rollback', { name: tenant }), [
           'OBS_ROLE_ROLLBACK_REFUSED',
           'OBS_ROLE_NOTHING_TO_DO',
         ]);
-        await switchover(b);
+        await resume(b);
       } else {
         await b.api.call('rollback', { name: tenant });
       }
-      await expectOnePrimary(sites, end === 'resume' || isDecided(step) ? b : a, a);
+      await expectOnePrimary(sites, end !== 'rollback' || isDecided(step) ? b : a, a);
     });
   },
 );
