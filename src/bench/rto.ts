@@ -69,7 +69,7 @@ async function killLeader(cluster: LocalCluster, ledger: Ledger): Promise<number
   const leader = await cluster.leaderOf(benchTenant);
   const killedAtMs = performance.now();
   await leader.kill();
-  await ledger.nextRoundTrip(settleMs);
+  await ledger.nextAcknowledgement(settleMs);
   const gapMs = ledger.gapSince(killedAtMs)?.gapMs ?? Number.NaN;
   await leader.start();
   await caughtUp(cluster, leader);

@@ -108,21 +108,17 @@ export class Ledger {
     return this.#services.get(site);
   }
 
-  /** Resolves when a commit was acknowledged after the call. Rejects after `timeoutMs`. */
-  async nextAcknowledgement(timeoutMs: number): Promise<void> {
-    const before = this.#acknowledgedAtMs.length;
-    await untilAcknowledged(() => this.#acknowledgedAtMs.length > before, timeoutMs);
-  }
-
   /**
    * Resolves when a commit that was sent after the call is acknowledged: what a dead server answered last may be read after its death,
    * and says nothing of its successor. Rejects after `timeoutMs`.
    */
-  async nextRoundTrip(timeoutMs: number): Promise<void> {
+  async nextAcknowledgement(timeoutMs: number): Promise<void> {
     const calledMs = performance.now();
-    const isServed = (): boolean =>
-      [...this.#services.values()].some(({ lastSentMs }) => lastSentMs > calledMs);
-    await untilAcknowledged(isServed, timeoutMs);
+    while (![...this.#services.values()].some(({ lastSentMs }) => lastSentMs > calledMs)) {
+      if (performance.now() > calledMs + timeoutMs)
+        throw new Error(`no commit was acknowledged within ${timeoutMs} ms`);
+      await delay(retryMs);
+    }
   }
 
   /** The rows that the leader has. */
@@ -248,14 +244,6 @@ export class Ledger {
       connectTimeout: connectTimeoutMs,
       supportBigNumbers: true,
     });
-  }
-}
-
-async function untilAcknowledged(isSo: () => boolean, timeoutMs: number): Promise<void> {
-  const deadline = performance.now() + timeoutMs;
-  while (!isSo()) {
-    if (performance.now() > deadline) throw new Error(`no commit was acknowledged within ${timeoutMs} ms`);
-    await delay(retryMs);
   }
 }
 

@@ -89,7 +89,7 @@ test('two operators who move the leader to two servers at once leave one leader,
           body: { error: { code: 'OBS_LOCALITY_LEADER_NOT_MOVED' } },
         });
       expect(moved.some(({ exitCode }) => exitCode === 0)).toBe(true);
-      await ledger.nextRoundTrip(soonMs);
+      await ledger.nextAcknowledgement(soonMs);
       const leads = await until(
         'somebody is known to lead',
         async () => [...(await cluster.replicasOf(tenant)).values()].filter(({ role }) => role === 'LEADER'),
@@ -142,7 +142,7 @@ test('a leader whose clock jumps by an hour, forward and back, says so and serve
     const jump = async (count: number): Promise<number> => {
       process.kill(must(leader.pid, 'a process'), 'SIGUSR2');
       await expect.poll(() => jumpsToldBy(leader)).toHaveLength(count);
-      await ledger.nextRoundTrip(soonMs);
+      await ledger.nextAcknowledgement(soonMs);
       return endScn();
     };
     const before = await endScn();
@@ -150,7 +150,7 @@ test('a leader whose clock jumps by an hour, forward and back, says so and serve
     expect(ahead).toBeGreaterThan(before + hourMs * 1000);
     // The SCN does not follow the clock back.
     const back = await jump(2);
-    await ledger.nextRoundTrip(soonMs);
+    await ledger.nextAcknowledgement(soonMs);
     expect(back).toBeGreaterThan(ahead);
     await expect.poll(endScn).toBeGreaterThan(back);
     await expectNothingLost(found);

@@ -5,17 +5,18 @@ import { withTwoSites } from '../support/two-sites.ts';
 const soonMs = 30_000;
 const neverMs = 200;
 
-test('the answer to a commit that was on its way already is no round trip', async () => {
+test('the answer to a commit that was on its way already is not the next acknowledgement', async () => {
   await withTwoSites({ withoutStandby: true }, async ({ ledger }) => {
     ledger.start(1);
     await ledger.nextAcknowledgement(soonMs);
     // The writer has sent its next row, and sends no other.
+    const before = ledger.acknowledged.size;
     await Promise.all([
       ledger.pause(),
-      ledger.nextAcknowledgement(soonMs),
-      expect(ledger.nextRoundTrip(neverMs)).rejects.toThrow('no commit was acknowledged'),
+      expect(ledger.nextAcknowledgement(neverMs)).rejects.toThrow('no commit was acknowledged'),
     ]);
+    expect(ledger.acknowledged.size).toBe(before + 1);
     ledger.resume();
-    await ledger.nextRoundTrip(soonMs);
+    await ledger.nextAcknowledgement(soonMs);
   });
 });
