@@ -139,6 +139,9 @@ function* takeArchived(
   }
 }
 
+/** Another server of this site may have heard the primary last, by a clock of its own. */
+const clockSkewMicrosMax = 1_000_000;
+
 /** What is not applied is not there: the log is cut behind what is applied. */
 function judgeLag(context: RoleContext, order: ActivateOrder, local: LocalObservation): string {
   if (!order.force) refuseUnapplied(local);
@@ -147,10 +150,13 @@ function judgeLag(context: RoleContext, order: ActivateOrder, local: LocalObserv
       ? `; log from LSN ${local.appliedLsn} to ${local.end.lsn} is here and not applied: it is cut away`
       : '';
   const { end, time } = local.contact;
-  if (end === null || time === null) {
-    if (order.maxLagMs !== null && !order.force) throw new ObError('OBS_ROLE_LAG_UNKNOWN');
-    return `the end of the primary is not known${cutAway}`;
-  }
+  const unknown = (why: string): string => {
+    if (order.maxLagMs !== null && !order.force) throw new ObError('OBS_ROLE_LAG_UNKNOWN', { why });
+    return `the end of the primary is not known: ${why}${cutAway}`;
+  };
+  if (end === null || time === null) return unknown('this standby never heard its end');
+  if (time - context.now() > clockSkewMicrosMax)
+    return unknown('the clock here is behind the time at which it was last heard');
   // The primary may have gone on for as long as it has not been heard; what it had then and is not applied comes on top.
   const silentMs = Math.max(0, (context.now() - time) / 1000);
   const known = laterOf(end, local.end);

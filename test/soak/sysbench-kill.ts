@@ -82,7 +82,7 @@ try {
     const killedAtMs = performance.now();
     await victim.kill();
     progress.push({ transactions: 0 });
-    await ledger.nextRoundTrip(soonMs);
+    await ledger.nextAcknowledgement(soonMs);
     const gapMs = ledger.gapSince(killedAtMs)?.gapMs ?? Number.NaN;
     if (victim === leader) gapsMs.push(gapMs);
     console.error(

@@ -157,6 +157,18 @@ test('a failover is refused beyond the lag bound, and without knowledge of the p
   expect(world.site('B').writable).toBe(true);
 });
 
+test('a lag bound is not met by a clock that was set back behind the last contact', () => {
+  const world = network();
+  world.write();
+  world.settle();
+  world.crash('A');
+  const b = world.site('B');
+  b.contact = { ...b.contact, time: wallMicros(world.now + 3_600_000_000) };
+  refused(world, 'B', activate(world, 60_000), 'OBS_ROLE_LAG_UNKNOWN');
+  const done = give(world, 'B', activate(world, null)) as CommandResult;
+  expect(done.steps.find(({ step }) => step === 'F1')?.detail).toContain('clock');
+});
+
 test('a failover first takes the log that its primary left in the archive, however slowly that comes', () => {
   for (let seed = 1; seed <= 20; seed += 1) {
     const random = new SimRandom(seed);

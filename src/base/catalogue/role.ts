@@ -198,7 +198,7 @@ export const roleErrors = {
   },
   OBS_ROLE_LAG_UNKNOWN: {
     kind: 'invalid',
-    message: 'it is not known how far the primary got: this standby never heard its end',
+    message: 'it is not known how far the primary got: {why}',
     hint: 'Did the primary archive? Let this standby catch up from there first: obstandby standby source TENANT --location URI. Else add --force to promote what is there.',
   },
   OBS_ROLE_INCOMPLETE: {
