@@ -1,33 +1,22 @@
-/** How a run must end: everybody who takes part has the same log, and the same machine from it. */
-import { replicasOf } from '../../../src/codec/config-record.ts';
-import { compareVersions } from '../../../src/codec/config-record.ts';
+/** How long a run may take to end once everything works, and how everybody stands when it does not. */
+import { repairRoundMs, repairRoundsMax } from '../../../src/base/limits.ts';
 import type { GroupWorld } from './world.ts';
 
-export function isConverged(world: GroupWorld): boolean {
-  const leader = world.leader();
-  const state = leader?.life?.log.state();
-  if (leader === undefined || state === undefined || !world.operator.isTidy || !world.modes.isTidy)
-    return false;
-  if (state.maxLsn !== state.end.lsn || state.config.degraded.length > 0) return false;
-  const { arbiter, version } = state.config;
-  if (arbiter !== null) {
-    const held = world.arbitration.recordOf(arbiter);
-    if (held === undefined || compareVersions(held.version, version) !== 0) return false;
-  }
-  return replicasOf(state.config).every(id => {
-    const { life } = world.node(id);
-    const other = life?.log.state();
-    return (
-      life !== undefined &&
-      other !== undefined &&
-      !other.isImpaired &&
-      compareVersions(other.config.version, version) === 0 &&
-      other.end.lsn === state.end.lsn &&
-      other.end.checksum === state.end.checksum &&
-      world.node(id).appliedLsn === state.end.lsn &&
-      life.machine.hash === leader.life?.machine.hash
-    );
-  });
+/** The lease that the seconds of liveness are stated for: with another one they grow or shrink alike. */
+const statedLeaseMs = 1_200;
+
+/** The simulated time at which so many seconds after the healing are over. */
+export type Deadline = (seconds: number) => number;
+
+/** Made at the instant of the healing. */
+export function deadlineFromNow({ loop, options, counts }: GroupWorld): Deadline {
+  const { leaseMs, arbitration } = options;
+  const start = loop.now;
+  // With an arbiter a dead leader's silence comes first.
+  const slackMs = arbitration === null ? 0 : arbitration.timeoutMs * 2;
+  // Whoever has damaged log asks others for it as it opens, for so long whatever the lease is, at one place or two.
+  const mendMs = counts.rots > 0 ? repairRoundMs * repairRoundsMax * 2 : 0;
+  return seconds => start + slackMs + mendMs + (seconds * 1_000 * leaseMs) / statedLeaseMs;
 }
 
 export function describe(world: GroupWorld): string {

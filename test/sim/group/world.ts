@@ -5,15 +5,9 @@
  */
 import { must } from '../../../src/base/assert.ts';
 import { isObError, type ObError } from '../../../src/base/errors.ts';
-import { repairRoundMs, repairRoundsMax } from '../../../src/base/limits.ts';
 import type { ConfigVersion, LogMembership, LogPosition } from '../../../src/base/log-access.ts';
 import { type NodeId, nodeId, type ProposalId, type Scn } from '../../../src/base/scalars.ts';
-import {
-  compareVersions,
-  type ConfigRecord,
-  noVersion,
-  replicasOf,
-} from '../../../src/codec/config-record.ts';
+import { compareVersions, type ConfigRecord, noVersion } from '../../../src/codec/config-record.ts';
 import type { LogEntry } from '../../../src/codec/entry-assembler.ts';
 import { decodePalfMessage } from '../../../src/codec/palf-message-codec.ts';
 import { decodeRepair } from '../../../src/codec/repair-message.ts';
@@ -28,11 +22,15 @@ import { outsidePromises } from '../../support/sim/settle.ts';
 import { Arbitration } from './arbitration.ts';
 import { type CoreStep, tapCores } from './core-tap.ts';
 import { Counted } from './counted.ts';
-import { describe, isConverged } from './ending.ts';
+import { deadlineFromNow, describe } from './ending.ts';
 import { type Facts, isNothing, noFacts } from './facts.ts';
 import { MachineFaults } from './faults.ts';
 import { invariants } from './invariants/all.ts';
 import type { Invariant } from './invariants/invariant.ts';
+import { v1 } from './invariants/v1-a-leader-in-time.ts';
+import { v2 } from './invariants/v2-equal-in-time.ts';
+import { v6 } from './invariants/v6-then-quiet.ts';
+import { v7 } from './invariants/v7-no-circles.ts';
 import { LinkFaults } from './links.ts';
 import { Load } from './load.ts';
 import type { Machine } from './machine.ts';
@@ -45,9 +43,6 @@ import { drawArbitration, drawSwarm, type SwarmOptions } from './swarm.ts';
 import { Trace } from './trace.ts';
 import { type GroupResult, noCounts } from './tally.ts';
 import { type Branch, Truth } from './truth.ts';
-
-/** A run with more events than this goes in circles (V7). */
-const eventsMax = 400_000;
 
 export class GroupWorld implements NodeWatcher {
   readonly seed: number;
@@ -83,7 +78,7 @@ export class GroupWorld implements NodeWatcher {
   /** the truncation that each node has in flight */
   readonly #cutting = new Map<GroupNode, number>();
   /** when somebody began to lead last, or heard of one more member, which may be the one to lead */
-  #movedAt = 0;
+  movedAt = 0;
   #broken: { readonly error: unknown } | undefined;
 
   /** @param alter for a closer look: what is to be other than drawn */
@@ -129,7 +124,8 @@ export class GroupWorld implements NodeWatcher {
       try {
         this.#begin();
         this.#chaos();
-        if (this.#converge()) this.#beQuiet();
+        if (this.#converge()) v6(this);
+        else this.counts.stranded += 1;
         for (const invariant of this.#invariants) invariant.atEnd?.();
       } catch (error) {
         this.#trace.line(() => `FAILED ${String(error)}${describe(this)}`);
@@ -168,7 +164,7 @@ export class GroupWorld implements NodeWatcher {
     this.#until(() => this.loop.now >= this.options.chaosMs);
   }
 
-  /** V1, V2: everything works again; a leader within 8 s, equal replicas within 30 s, of a lease of 1.2 s. False: there can be none. */
+  /** Everything works again: a leader comes, and the replicas become equal. False: that cannot be. */
   #converge(): boolean {
     this.note('--- everything works from here on');
     this.healedAt = this.loop.now;
@@ -180,70 +176,25 @@ export class GroupWorld implements NodeWatcher {
     this.arbitration.end();
     this.operator.end();
     this.modes.end();
-    const { leaseMs, arbitration } = this.options;
-    const start = this.loop.now;
-    // With an arbiter a dead leader's silence comes first, and who comes back too often has to wait.
-    const slack = arbitration === null ? 0 : arbitration.timeoutMs * 2;
-    const waits = arbitration === null ? 0 : leaseMs * 60;
-    // Whoever has damaged log asks others for it as it opens, for so long whatever the lease is, at one place or two.
-    const mendMs = this.counts.rots > 0 ? repairRoundMs * repairRoundsMax * 2 : 0;
-    const bound = (seconds: number) => start + slack + mendMs + (seconds * 1_000 * leaseMs) / 1_200;
-    this.#until(this.#nowAndThen(() => this.leader() !== undefined || this.loop.now > bound(8)));
-    if (this.leader() === undefined && this.arbitration.isStranded) {
-      this.counts.stranded += 1;
-      return false;
-    }
-    if (this.leader() === undefined)
-      throw new Error(`V1: no leader 8 s after everything works: ${describe(this)}`);
+    const deadline = deadlineFromNow(this);
+    if (!v1(this, deadline)) return false;
     this.load.end();
-    this.#until(this.#nowAndThen(() => isConverged(this) || this.loop.now > bound(30) + waits));
-    if (!isConverged(this) && this.arbitration.isStranded) {
-      this.counts.stranded += 1;
-      return false;
-    }
-    if (!isConverged(this)) throw new Error(`V2: the replicas are not equal after 30 s: ${describe(this)}`);
-    return true;
+    return v2(this, deadline);
   }
 
-  #beQuiet(): void {
-    const { leaseMs, quietMs } = this.options;
-    // What was decided last may still move the leadership to where it belongs, but not to and fro.
-    const bound = this.loop.now + leaseMs * 40;
-    this.#until(
-      this.#nowAndThen(
-        () =>
-          this.loop.now > bound ||
-          (this.loop.now - Math.max(this.#movedAt, this.healedAt ?? 0) > leaseMs * 6 && isConverged(this)),
-      ),
-    );
-    if (this.loop.now > bound) throw new Error(`V6: it does not come to rest: ${describe(this)}`);
-    const before = this.#stillLife();
-    this.note('--- nothing may happen from here on');
-    const until = this.loop.now + quietMs;
-    this.#until(() => this.loop.now >= until);
-    const after = this.#stillLife();
-    if (before !== after) throw new Error(`V6: not quiet: ${before} became ${after}`);
-    if (!isConverged(this)) throw new Error(`V6: not converged any more: ${describe(this)}`);
-  }
-
-  #stillLife(): string {
-    const config = this.leader()?.life?.log.state().config;
-    const nodes = (config === undefined ? [] : replicasOf(config)).map(id => {
-      const state = this.node(id).life?.log.state();
-      const version = state?.config.version;
-      return `${id} ${state?.role} ${state?.proposalId} ${version?.proposalId}.${version?.sequence} ${state?.maxLsn}`;
-    });
-    return `${this.counts.elections} elections, ${nodes.join(', ')}`;
-  }
-
-  /** A condition that costs something, looked at often enough. */
-  #nowAndThen(condition: () => boolean): () => boolean {
+  /** The condition may cost something: it is looked at now and then, often enough. */
+  runUntil(condition: () => boolean): void {
     let next = this.loop.now;
-    return () => {
+    this.#until(() => {
       if (this.loop.now < next) return false;
       next = this.loop.now + this.options.leaseMs / 50;
       return condition();
-    };
+    });
+  }
+
+  runFor(durationMs: number): void {
+    const end = this.loop.now + durationMs;
+    this.#until(() => this.loop.now >= end);
   }
 
   #until(isDone: () => boolean): void {
@@ -256,7 +207,7 @@ export class GroupWorld implements NodeWatcher {
         this.facts = noFacts();
       }
       if (this.#broken !== undefined) throw this.#broken.error;
-      if (this.loop.steps > eventsMax) throw new Error(`V7: ${eventsMax} events without an end`);
+      v7(this);
     }
   }
 
@@ -475,7 +426,7 @@ export class GroupWorld implements NodeWatcher {
     node.view = view;
     const wasCutting = node.isCutting;
     if (before !== undefined && view.config.members.length > before.config.members.length)
-      this.#movedAt = this.loop.now;
+      this.movedAt = this.loop.now;
     this.#noteFork(node, step);
     this.#followBranch(node, step);
     for (const effect of step.effects) {
@@ -492,7 +443,7 @@ export class GroupWorld implements NodeWatcher {
       } else if (effect.kind === 'roleChanged') {
         if (effect.role === 'leader') {
           this.counts.elections += 1;
-          this.#movedAt = this.loop.now;
+          this.movedAt = this.loop.now;
         }
         this.note(
           `${node.id} is ${effect.role} of proposal ${effect.proposalId} from LSN ${effect.startLsn}`,

@@ -1,0 +1,37 @@
+/** V6: a group that is whole comes to rest, and stays there: no election, no record, no log that grows. */
+import { replicasOf } from '../../../../src/codec/config-record.ts';
+import { describe } from '../ending.ts';
+import type { GroupWorld } from '../world.ts';
+import { hold } from './invariant.ts';
+import { isConverged } from './l11-replicas-end-equal.ts';
+
+/** What was decided last may still move the leadership to where it belongs, but not to and fro. */
+const settlingLeasesMax = 40;
+/** It is at rest when nothing has moved for so long. */
+const restLeasesMin = 6;
+
+/** Runs the world to its end. */
+export function v6(world: GroupWorld): void {
+  const { loop } = world;
+  const { leaseMs, quietMs } = world.options;
+  const bound = loop.now + leaseMs * settlingLeasesMax;
+  const stillMs = () => loop.now - Math.max(world.movedAt, world.healedAt ?? 0);
+  world.runUntil(() => loop.now > bound || (stillMs() > leaseMs * restLeasesMin && isConverged(world)));
+  hold('V6', loop.now <= bound, () => `it does not come to rest: ${describe(world)}`);
+  const before = stillLife(world);
+  world.note('--- nothing may happen from here on');
+  world.runFor(quietMs);
+  const after = stillLife(world);
+  hold('V6', before === after, () => `not quiet: ${before} became ${after}`);
+  hold('V6', isConverged(world), () => `not converged any more: ${describe(world)}`);
+}
+
+function stillLife(world: GroupWorld): string {
+    const config = world.leader()?.life?.log.state().config;
+    const nodes = (config === undefined ? [] : replicasOf(config)).map(id => {
+      const state = world.node(id).life?.log.state();
+      const version = state?.config.version;
+      return `${id} ${state?.role} ${state?.proposalId} ${version?.proposalId}.${version?.sequence} ${state?.maxLsn}`;
+    });
+    return `${world.counts.elections} elections, ${nodes.join(', ')}`;
+}
