@@ -43,14 +43,16 @@ export async function proveMutants(
   return survived.length === 0;
 }
 
+/** A mutant with a `fromSeed` is aimed at a seed that is known to meet it: how soon it is found says nothing of a blind search. */
 function print(swarm: SwarmName, { mutant, seed, said, isCaught, ms }: MutantVerdict): void {
   const from = mutant.fromSeed ?? 1;
-  const seeds = seed === undefined ? '     -' : String(seed - from + 1).padStart(6);
+  const tried = seed === undefined ? '-' : String(seed - from + 1);
   console.log(
     [
       isCaught ? 'caught  ' : 'SURVIVED',
       swarm.padEnd(11),
-      `${seeds} seeds`,
+      `seed ${String(seed ?? '-').padStart(5)}`,
+      `${tried.padStart(4)} tried${mutant.fromSeed === undefined ? '' : `, aimed from ${from}`}`.padEnd(27),
       `${(ms / 1000).toFixed(1).padStart(6)} s`,
       mutant.mistake.padEnd(60),
       said.replace(/^seed \d+ FAILED /, '').slice(0, 100),
