@@ -25,7 +25,8 @@ test('100 seeds keep every invariant, and all are upgraded when the faults stop'
     const { seed: _, hash: __, ...counts } = await run(seed);
     for (const [name, count] of Object.entries(counts)) totals[name] = (totals[name] ?? 0) + count;
   }
-  const { stranded, ...happened } = totals;
+  const { stranded, keysGivenUp, ...happened } = totals;
+  expect(keysGivenUp, 'keys of which K1 says nothing').toBeLessThan(3);
   expect(stranded, 'runs without a leader at their end, which must be rare').toBeLessThan(3);
   // A simulation in which nothing happens proves nothing.
   expect(Object.entries(happened).filter(([, count]) => count === 0)).toEqual([]);

@@ -13,18 +13,26 @@ const run = (seed: number, world = new GroupWorld(seed)): Promise<GroupResult> =
 const capMs = 60_000;
 const seedsMin = 300;
 const seedsMax = 1_000;
+/** of some thousand */
+const keysGivenUpMax = 3;
 
 test('300 seeds and more keep every invariant, and the replicas become equal when the faults stop', {
   timeout: 600_000,
 }, async () => {
   const totals: Record<string, number> = {};
+  let runsOutOfBound = 0;
   const endsAt = performance.now() + capMs;
   for (let seed = 1; seed <= seedsMax && (seed <= seedsMin || performance.now() < endsAt); seed++) {
-    const { seed: _, hash: __, ...counts } = await run(seed);
+    const world = new GroupWorld(seed);
+    if (world.options.clock.isOutOfBound) runsOutOfBound += 1;
+    const { seed: _, hash: __, ...counts } = await run(seed, world);
     for (const [name, count] of Object.entries(counts)) totals[name] = (totals[name] ?? 0) + count;
   }
+  const { keysGivenUp, ...happened } = totals;
+  expect(keysGivenUp, 'keys of which K1 says nothing').toBeLessThanOrEqual(keysGivenUpMax);
+  expect(runsOutOfBound, 'runs that E3 is about').toBeGreaterThan(0);
   // A simulation in which nothing happens proves nothing. Arbiters are in another one.
-  const idle = Object.entries(totals).filter(([, count]) => count === 0);
+  const idle = Object.entries(happened).filter(([, count]) => count === 0);
   expect(idle.map(([name]) => name)).toEqual([
     'degrades',
     'degradedCommits',

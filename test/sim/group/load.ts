@@ -1,6 +1,6 @@
 /**
- * Clients: they write registers at whoever says it leads, and at others, read them back, and remember what they were
- * told and when: what linearizability is judged by (K1, K2).
+ * Clients: they append to the lists of keys at whoever says it leads, and at others, read them back, and remember what they
+ * were told and when: what K1 to K3 judge. To K1 a key is a register that holds the last of its list.
  */
 import { must } from '../../../src/base/assert.ts';
 import { isObError } from '../../../src/base/errors.ts';
@@ -25,8 +25,17 @@ export interface ClientCall {
   readonly age: number;
 }
 
+/** The list of a key as a machine showed it. */
+export interface ListRead {
+  readonly key: string;
+  readonly serials: readonly number[];
+  /** undefined: a weak read, which may be of any age */
+  readonly call: ClientCall | undefined;
+}
+
 export class Load {
   readonly calls: ClientCall[] = [];
+  readonly lists: ListRead[] = [];
   /** writes that were refused: nothing of them may be seen */
   readonly refused = new Set<number>();
   readonly #world: GroupWorld;
@@ -129,15 +138,19 @@ export class Load {
     const calledAt = this.#tick++;
     const { role, proposalId } = life.log.state();
     // Nobody else's committed end is what a reader must see, whoever leads by then.
-    if (role !== 'leader') return;
+    if (role !== 'leader') {
+      this.lists.push({ key, serials: life.machine.read(key), call: undefined });
+      return;
+    }
     node.whenApplied(life, () => {
       if (node.life !== life || life.log.state().proposalId !== proposalId || !life.log.holdsLease()) return;
       // What it waited for was cut off meanwhile, and other log has come as far: it reads of another history than it asked.
       if (this.age !== age) return;
-      const value = life.machine.read(key);
+      const serials = life.machine.read(key);
+      const value = serials.at(-1) ?? null;
       this.#world.counts.reads += 1;
       this.#world.facts.reads.push({ node, key, value });
-      this.calls.push({
+      const call: ClientCall = {
         kind: 'read',
         key,
         value,
@@ -145,7 +158,9 @@ export class Load {
         returnedAt: this.#tick++,
         endLsn: undefined,
         age,
-      });
+      };
+      this.calls.push(call);
+      this.lists.push({ key, serials, call });
     });
   }
 

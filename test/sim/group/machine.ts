@@ -1,5 +1,5 @@
 /**
- * The simulated tenant's database on one replica: registers, and a hash over all entries in order. Its position is
+ * The simulated tenant's database on one replica: a list of writes for each key, and a hash over all entries in order. Its position is
  * stored with its data in one durable file, together with the state before until the log knows of the new one: a flashback
  * may come between.
  */
@@ -17,7 +17,7 @@ export interface MachineImage {
   readonly hash: number;
   /** entries applied */
   readonly count: number;
-  readonly registers: readonly (readonly [string, number])[];
+  readonly lists: readonly (readonly [string, readonly number[]])[];
 }
 
 /** A copy for another replica to begin from: a machine, and the group boundary its log goes on from. */
@@ -56,7 +56,7 @@ export class Machine {
   scn: Scn = scn(0);
   hash = 0;
   count = 0;
-  readonly #registers = new Map<string, number>();
+  readonly #lists = new Map<string, number[]>();
 
   constructor(image?: MachineImage) {
     if (image === undefined) return;
@@ -64,12 +64,12 @@ export class Machine {
     this.scn = image.scn;
     this.hash = image.hash;
     this.count = image.count;
-    this.#registers = new Map(image.registers);
+    this.#lists = new Map(image.lists.map(([key, serials]) => [key, [...serials]]));
   }
 
-  /** The last write of a register, null if there was none. */
-  read(key: string): number | null {
-    return this.#registers.get(key) ?? null;
+  /** The writes of a key, in the order in which they were applied. */
+  read(key: string): readonly number[] {
+    return [...(this.#lists.get(key) ?? [])];
   }
 
   apply(entry: LogEntry): Write | undefined {
@@ -79,13 +79,17 @@ export class Machine {
     this.count += 1;
     if (entry.kind !== 'redo') return undefined;
     const write = decodeWrite(entry.body);
-    if (write !== undefined) this.#registers.set(write.key, write.serial);
+    if (write === undefined) return undefined;
+    const serials = this.#lists.get(write.key) ?? [];
+    serials.push(write.serial);
+    this.#lists.set(write.key, serials);
     return write;
   }
 
   image(): MachineImage {
     const { lsn: at, scn: time, hash, count } = this;
-    return { lsn: at, scn: time, hash, count, registers: [...this.#registers] };
+    const lists = Array.from(this.#lists.keys(), key => [key, this.read(key)] as const);
+    return { lsn: at, scn: time, hash, count, lists };
   }
 }
 

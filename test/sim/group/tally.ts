@@ -19,6 +19,9 @@ interface GroupCounts {
   arbiterCrashes: number;
   /** runs that ended without a leader, as they had to: `Arbitration.isStranded` */
   stranded: number;
+  /** keys whose calls K1 came to a verdict on, and those it gave up */
+  keysJudged: number;
+  keysGivenUp: number;
 }
 
 export interface GroupResult extends Readonly<GroupCounts> {
@@ -47,4 +50,6 @@ export const noCounts = (): GroupCounts => ({
   upgrades: 0,
   arbiterCrashes: 0,
   stranded: 0,
+  keysJudged: 0,
+  keysGivenUp: 0,
 });

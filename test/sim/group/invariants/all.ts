@@ -34,13 +34,14 @@ import { e8 } from './e8-the-damaged-do-not-lead.ts';
 import { e9 } from './e9-no-renewal-on-a-stuck-disk.ts';
 import { k1 } from './k1-linearizable.ts';
 import { k2 } from './k2-no-write-is-lost.ts';
+import { k3 } from './k3-lists-have-one-order.ts';
 import { k4 } from './k4-scn-order.ts';
 import { l1 } from './l1-committed-equal.ts';
 import { l10 } from './l10-corrupt-is-not-absent.ts';
 import { l2 } from './l2-log-matching.ts';
 import { l3 } from './l3-leaders-are-complete.ts';
 import { l4 } from './l4-commit-is-a-flushed-majority.ts';
-import { l5 } from './l5-positions-go-forward.ts';
+import { l5, l5OverRestart } from './l5-positions-go-forward.ts';
 import { l6 } from './l6-log-is-gap-free.ts';
 import { l7 } from './l7-nothing-needed-goes.ts';
 import { l8 } from './l8-acked-survives.ts';
@@ -51,7 +52,8 @@ import { m3 } from './m3-flashback-forgets.ts';
 import { m4 } from './m4-sealed-is-the-end.ts';
 import type { MakeInvariant } from './invariant.ts';
 
-// L4 tells the history what is committed before the others are held against it.
+// L4 tells the history what is committed before the others are held against it. Of those that look at the end of a run
+// the first to fail is heard: K1 and K2, which mutants name, stand before the others.
 export const invariants: readonly MakeInvariant[] = [
   l4,
   e1,
@@ -93,5 +95,7 @@ export const invariants: readonly MakeInvariant[] = [
   a9,
   k1,
   k2,
+  k3,
   k4,
+  l5OverRestart,
 ];

@@ -3,6 +3,9 @@ import { isLinearizable } from '../../../support/history/linearizable.ts';
 import type { ClientCall } from '../load.ts';
 import { hold, type MakeInvariant } from './invariant.ts';
 
+/** The search gives a key up after so many states. That proves nothing: it is counted, and must be rare. */
+const statesMax = 20_000;
+
 export const k1: MakeInvariant = world => ({
   atEnd() {
     // Strong reads rest on leases, and those on clocks.
@@ -13,11 +16,14 @@ export const k1: MakeInvariant = world => ({
       if (calls === undefined) byKey.set(call.key, [call]);
       else calls.push(call);
     }
-    for (const [key, calls] of byKey)
+    for (const [key, calls] of byKey) {
+      const verdict = isLinearizable(calls, null, statesMax);
+      world.counts[verdict === 'gaveUp' ? 'keysGivenUp' : 'keysJudged'] += 1;
       hold(
         'K1',
-        isLinearizable(calls, null, 20_000) !== 'no',
+        verdict !== 'no',
         () => `the ${calls.length} calls of ${key} are not linearizable: ${JSON.stringify(calls)}`,
       );
+    }
   },
 });

@@ -2,6 +2,7 @@
  * L5: accepted is not behind flushed, and committed goes back by a flashback only: by the cut, or by the copy of another's
  * database in which it was made.
  */
+import type { GroupNode } from '../node.ts';
 import { hold, type MakeInvariant } from './invariant.ts';
 
 export const l5: MakeInvariant = world => ({
@@ -21,3 +22,24 @@ export const l5: MakeInvariant = world => ({
     }
   },
 });
+
+/**
+ * The committed end is not written down by itself: a start knows what the headers of later groups prove, which may be less, and
+ * hears the rest from a leader. What may not go back over a restart is the log under it, unless that is found damaged.
+ */
+export const l5OverRestart: MakeInvariant = world => {
+  const committed = new Map<GroupNode, number>();
+  /** told at the end, so that the harm it does to others is told first, by the invariant that it breaks */
+  let loss: string | undefined;
+  return {
+    afterEvent() {
+      for (const { node, self, input, view, cuts } of world.facts.steps) {
+        const had = committed.get(node) ?? 0;
+        if (input.kind === 'boot' && !input.corrupt && input.end.lsn < had)
+          loss ??= `${self} had committed ${had}, and starts with log to ${input.end.lsn}`;
+        committed.set(node, cuts || view.impaired !== null ? 0 : view.committed.lsn);
+      }
+    },
+    atEnd: () => hold('L5', loss === undefined, () => loss ?? ''),
+  };
+};

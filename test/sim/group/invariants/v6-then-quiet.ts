@@ -27,11 +27,11 @@ export function v6(world: GroupWorld): void {
 }
 
 function stillLife(world: GroupWorld): string {
-    const config = world.leader()?.life?.log.state().config;
-    const nodes = (config === undefined ? [] : replicasOf(config)).map(id => {
-      const state = world.node(id).life?.log.state();
-      const version = state?.config.version;
-      return `${id} ${state?.role} ${state?.proposalId} ${version?.proposalId}.${version?.sequence} ${state?.maxLsn}`;
-    });
-    return `${world.counts.elections} elections, ${nodes.join(', ')}`;
+  const config = world.leader()?.life?.log.state().config;
+  const nodes = (config === undefined ? [] : replicasOf(config)).map(id => {
+    const state = world.node(id).life?.log.state();
+    const version = state?.config.version;
+    return `${id} ${state?.role} ${state?.proposalId} ${version?.proposalId}.${version?.sequence} ${state?.maxLsn}`;
+  });
+  return `${world.counts.elections} elections, ${nodes.join(', ')}`;
 }
