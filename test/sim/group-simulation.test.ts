@@ -13,7 +13,7 @@ const run = (seed: number, world = new GroupWorld(seed)): Promise<GroupResult> =
 const capMs = 60_000;
 const seedsMin = 300;
 const seedsMax = 1_000;
-/** of some thousand */
+/** of more than a thousand */
 const keysGivenUpMax = 3;
 
 test('300 seeds and more keep every invariant, and the replicas become equal when the faults stop', {

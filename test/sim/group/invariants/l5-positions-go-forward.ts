@@ -25,7 +25,7 @@ export const l5: MakeInvariant = world => ({
 
 /**
  * The committed end is not written down by itself: a start knows what the headers of later groups prove, which may be less, and
- * hears the rest from a leader. What may not go back over a restart is the log under it, unless that is found damaged.
+ * hears the rest from a leader. What may not go back over a restart is the log under it, unless that is damaged (L10).
  */
 export const l5OverRestart: MakeInvariant = world => {
   const committed = new Map<GroupNode, number>();
@@ -34,9 +34,15 @@ export const l5OverRestart: MakeInvariant = world => {
   return {
     afterEvent() {
       for (const { node, self, input, view, cuts } of world.facts.steps) {
-        const had = committed.get(node) ?? 0;
-        if (input.kind === 'boot' && !input.corrupt && input.end.lsn < had)
-          loss ??= `${self} had committed ${had}, and starts with log to ${input.end.lsn}`;
+        if (input.kind === 'boot' && !input.corrupt && !node.isRotten) {
+          // A flashback that was noted before the crash is finished by the start.
+          const had = Math.min(
+            committed.get(node) ?? 0,
+            input.meta.truncateTo?.lsn ?? Number.POSITIVE_INFINITY,
+          );
+          if (input.end.lsn < had)
+            loss ??= `${self} had committed ${had}, and starts with log to ${input.end.lsn}`;
+        }
         committed.set(node, cuts || view.impaired !== null ? 0 : view.committed.lsn);
       }
     },
