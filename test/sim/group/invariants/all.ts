@@ -1,6 +1,12 @@
 /**
- * Every invariant of the group simulation; a file each, named by its id. L11 and the V group are what the phases of the
- * world wait for; E3 is that the runs with clocks out of bound keep the L group.
+ * Every invariant of the group simulation; a file each, named by its id. V1, V2, V6 and V7 are not in this list: they say how
+ * long the world runs, and it calls them; L11 is what they wait for. These have no file:
+ *
+ * - E3 is L1 to L4, which hold in the runs with clocks out of bound as in all others.
+ * - E7, that an arbiter never leads and keeps no log, is A1.
+ * - V3, a standby that catches up, needs two sites: it is how a run of `log-world.ts` must end.
+ * - V4, an archive that catches up, is in `archive.test.ts`: no archiver is simulated here.
+ * - V5, that the degraded are upgraded in time, is part of V2.
  */
 import { a1 } from './a1-the-arbiter-keeps-no-log.ts';
 import { a2 } from './a2-degraded-for-good-reason.ts';
@@ -28,13 +34,14 @@ import { e8 } from './e8-the-damaged-do-not-lead.ts';
 import { e9 } from './e9-no-renewal-on-a-stuck-disk.ts';
 import { k1 } from './k1-linearizable.ts';
 import { k2 } from './k2-no-write-is-lost.ts';
+import { k3 } from './k3-lists-have-one-order.ts';
 import { k4 } from './k4-scn-order.ts';
 import { l1 } from './l1-committed-equal.ts';
 import { l10 } from './l10-corrupt-is-not-absent.ts';
 import { l2 } from './l2-log-matching.ts';
 import { l3 } from './l3-leaders-are-complete.ts';
 import { l4 } from './l4-commit-is-a-flushed-majority.ts';
-import { l5 } from './l5-positions-go-forward.ts';
+import { l5, l5OverRestart } from './l5-positions-go-forward.ts';
 import { l6 } from './l6-log-is-gap-free.ts';
 import { l7 } from './l7-nothing-needed-goes.ts';
 import { l8 } from './l8-acked-survives.ts';
@@ -45,7 +52,8 @@ import { m3 } from './m3-flashback-forgets.ts';
 import { m4 } from './m4-sealed-is-the-end.ts';
 import type { MakeInvariant } from './invariant.ts';
 
-// L4 tells the history what is committed before the others are held against it.
+// L4 tells the history what is committed before the others are held against it. Of those that look at the end of a run
+// the first to fail is heard: K1 and K2, which mutants name, stand before the others.
 export const invariants: readonly MakeInvariant[] = [
   l4,
   e1,
@@ -87,5 +95,7 @@ export const invariants: readonly MakeInvariant[] = [
   a9,
   k1,
   k2,
+  k3,
   k4,
+  l5OverRestart,
 ];
