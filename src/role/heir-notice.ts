@@ -1,7 +1,7 @@
 /**
  * How the standbys that take no part in a switchover hear who is about to be primary. They know their source alone, and
  * that is often switched off right after it has handed its role on: a failover there would find nobody who answers. So
- * before a switchover is recorded its heir tells its source, which tells those that follow it, and they theirs.
+ * at the start of a switchover its heir tells its source, which tells those that follow it, and they theirs.
  *
  * Never: gives anybody a right, or takes one. A notice only names one more site that a failover asks. Nor does a standby
  * that can not be told stop a switchover: it is named in the journal.

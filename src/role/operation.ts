@@ -11,7 +11,13 @@ import { briefError, call, type Procedure, type RoleContext } from './procedure.
 import { claimAndReopen, handClaimBack, stayStandby, unsealPrimary } from './rollback.ts';
 import { isUnfinished, type RoleRow } from './row.ts';
 import { roleSteps, type StepId, stepReport } from './steps.ts';
-import { catchUp, claimAndDecide, repointOldPrimary, sealPrimary } from './switchover-to-primary.ts';
+import {
+  catchUp,
+  claimAndDecide,
+  repointOldPrimary,
+  sealPrimary,
+  tellStandbys,
+} from './switchover-to-primary.ts';
 import { archiveSeal, drainAndSeal, enterStandby, leaveAppend } from './switchover-to-standby.ts';
 import { current, journalEntry } from './transition.ts';
 
@@ -28,6 +34,7 @@ const stepProcedures: Partial<Record<StepId, StepProcedure>> = {
   S6: enterStandby,
 
   T1: sealPrimary,
+  O2: tellStandbys,
   O3: catchUp,
   O4: claimAndDecide,
   O6: (context, row) => openLog(context, row, 'O7'),

@@ -40,7 +40,7 @@ export const roleSteps = {
   T0: { title: 'record the switchover', rollback: 'undo' },
   T1: { title: 'make the primary a standby', rollback: 'undo' },
   O1: { title: 'check the standby', rollback: 'undo' },
-  O2: { title: 'find the sealed end', rollback: 'undo' },
+  O2: { title: 'find the sealed end, tell the other standbys', rollback: 'undo' },
   O3: { title: 'catch up with the sealed end', rollback: 'undo' },
   O4: { title: 'claim the next epoch', rollback: 'undo' },
   O5: { title: 'decide', rollback: 'refused' },

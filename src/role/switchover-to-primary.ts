@@ -70,16 +70,10 @@ function* beginOnSeal(
   peer: SiteAddress | null,
   kind: 'to-primary' | 'switchover',
 ): Procedure<RoleRow> {
-  const untold = yield* announceHeir(context, peer, seal.epoch);
   return yield* begin(context, {
     operation: { ...newOperation(seal.operationId, kind, context.now()), seal, peer },
-    checked: [
-      { step: 'O1', detail: untold },
-      ...(kind === 'to-primary'
-        ? [{ step: 'O2' as const, detail: `sealed at LSN ${seal.position.lsn} by ${seal.site}` }]
-        : []),
-    ],
-    next: 'O3',
+    checked: [{ step: 'O1', detail: '' }],
+    next: 'O2',
     guard: row => {
       refuseNoStandby(context, row);
       if (row.cancelled.includes(seal.operationId)) {
@@ -88,6 +82,18 @@ function* beginOnSeal(
     },
     build: row => ({ ...row, switchoverStatus: 'PREPARE SWITCHING TO PRIMARY' }),
   });
+}
+
+/**
+ * O2: the other standbys hear of it only now that the row says so. On a seal this site may need nobody's word any more, and a
+ * failover that found it at rest would take it for an heir that gave up.
+ */
+export function* tellStandbys(context: RoleContext, row: RoleRow): Procedure<RoleRow> {
+  const { operation } = current(row);
+  const seal = must(operation.seal, 'seal to open on');
+  const untold = yield* announceHeir(context, operation.peer, seal.epoch);
+  const found = `sealed at LSN ${seal.position.lsn} by ${seal.site}`;
+  return yield* advance(context, row, 'O3', each => each, untold === '' ? found : `${found}; ${untold}`);
 }
 
 export interface SwitchoverPlan {

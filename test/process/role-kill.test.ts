@@ -41,7 +41,7 @@ const cases: Case[] = [
 test('no row stands at the steps that are not killed at: they are checks, or part of the change that begins or decides', () => {
   const passed = Object.keys(roleSteps).filter(step => !resumableSteps.includes(step as StepId));
   // The check that leaves no trace, and the record of the intent itself: the row appears at the step after them.
-  const beginnings = ['S1', 'S2', 'O1', 'T0', 'O2', 'R1', 'U1', 'F1'];
+  const beginnings = ['S1', 'S2', 'O1', 'T0', 'R1', 'U1', 'F1'];
   // The decision is one change of the row, made at the end of the claim: the row goes from O4 to O6, R2 to R4, F4 to F6.
   const decisions = ['O5', 'R3', 'F5'];
   expect(passed.toSorted()).toEqual([...beginnings, ...decisions].toSorted());

@@ -126,3 +126,42 @@ test('an heir that follows a newer primary by now speaks for that one', () => {
   command(world, 'C', 'activate');
   expect(primaries(world)).toEqual(['A']);
 });
+
+/** The halves are run by hand, and the archive decides; C is not in that archive. */
+function sealedInArchive(): World {
+  const world = new World({ sites: 3, transport: 'both', check: checkAll });
+  world.site('C').archiveName = null;
+  command(world, 'A', 'switchover-to-standby');
+  return world;
+}
+
+test.each(['switchover-to-primary', 'switchover'] as const)(
+  'an heir that waits for the answer to its notice is not taken for one that gave up: %s',
+  kind => {
+    const world = sealedInArchive();
+    const b = world.site('B');
+    world.command('B', freshCommand(world, kind));
+    runUntil(world, () => world.site('C').row.heirs !== undefined);
+    world.crash('A');
+    const slow = b.pending.splice(0);
+    expect(refusalOf(world, command(world, 'C', 'activate'))).toBe('OBS_ROLE_HEIR_ALIVE');
+    b.pending.push(...slow);
+    restart(world);
+    expect(primaries(world)).toEqual(['B']);
+  },
+);
+
+test('an heir that died before its notice went out gives it when it is resumed', () => {
+  const world = sealedInArchive();
+  const b = world.site('B');
+  world.command('B', freshCommand(world, 'switchover-to-primary'));
+  runUntil(world, () => b.row.operation !== null);
+  world.crash('B');
+  expect(world.site('C').row.heirs).toBeUndefined();
+  restart(world, 'B');
+  world.command('B', freshCommand(world, 'resume'));
+  runUntil(world, () => b.row.step === 'O6');
+  world.crash('A');
+  expect(refusalOf(world, command(world, 'C', 'activate'))).toBe('OBS_ROLE_HEIR_ALIVE');
+  expect(primaries(world)).toEqual(['B']);
+});
