@@ -2,15 +2,29 @@
  * The last stretch of every way to become primary: after the decision (role epoch durable in the row) the log enters
  * APPEND, gets its role entry, and the engine takes writes.
  *
- * Never: opens before the row says SWITCHING TO PRIMARY under the new epoch (W5), nor after a newer epoch was seen (W6).
+ * Never: opens before the row says SWITCHING TO PRIMARY under the new epoch (W5), nor after a newer epoch was seen (W6),
+ * nor on less log than the row says that there was.
  */
 import { assert, must } from '../base/assert.ts';
+import { ObError } from '../base/errors.ts';
+import type { LogPosition } from '../base/log-access.ts';
 import type { RoleEpoch } from '../base/scalars.ts';
 import { scnUnlimited } from '../base/scalars.ts';
 import { call, type Procedure, type RoleContext } from './procedure.ts';
 import { type OpeningRecord, type RoleRow, withCancelled, withOpening } from './row.ts';
 import type { StepId } from './steps.ts';
 import { advance, current, finish, refuseFenced, rowChanged } from './transition.ts';
+
+/**
+ * The row and the log are kept apart, and the log may come back as an older copy: opening it would drop acknowledged commits.
+ * Returns its end. By the LSN alone, for whether it passes through `had` can not be told once that is recycled.
+ */
+export function* refuseShorterLog(context: RoleContext, had: LogPosition): Procedure<LogPosition> {
+  const { end } = yield* call('local', 'observe');
+  if (end.lsn >= had.lsn || context.settings.restartFencing === 'off') return end;
+  const { tenant, site } = context.row();
+  throw new ObError('OBS_ROLE_LOG_SHORTER', { tenant, site, had: had.lsn, end: end.lsn });
+}
 
 /** The durable decision: from here on the operation only goes forward. */
 export function* decide(
@@ -67,7 +81,8 @@ export function* openLog(context: RoleContext, row: RoleRow, next: StepId): Proc
   assert(row.switchoverStatus === 'SWITCHING TO PRIMARY', 'the decision to open is durable');
   const opening = must(row.opening, 'opening record of a decided row');
   assert(opening.epoch === row.epoch, 'the epoch to open under is the decided one');
-  refuseFenced(context, row);
+  yield* refuseShorterLog(context, opening.cut);
+  refuseFenced(context, context.row());
   yield* call('local', 'changeMode', 'APPEND', opening.cut.scn);
   refuseFenced(context, context.row());
   const end = yield* call('local', 'appendRoleEntry', {

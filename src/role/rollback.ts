@@ -10,7 +10,7 @@ import { assert, must } from '../base/assert.ts';
 import { isObError, ObError } from '../base/errors.ts';
 import { roleProbesMax } from '../base/limits.ts';
 import { type RoleEpoch, roleEpoch } from '../base/scalars.ts';
-import { cancelling, decide } from './opening.ts';
+import { cancelling, decide, refuseShorterLog } from './opening.ts';
 import type { EpochClaim } from './ports.ts';
 import { call, type Procedure, type RoleContext } from './procedure.ts';
 import {
@@ -79,6 +79,7 @@ function sealToTakeBack(row: RoleRow): { readonly seal: SealRecord; readonly pub
 export function* beginReopen(context: RoleContext, targetCancelled: boolean): Procedure<RoleRow> {
   const { seal, published } = sealToTakeBack(context.row());
   // First, for a consent can not be given back.
+  const end = yield* refuseShorterLog(context, seal.position);
   if (published && context.owesRestartCheck()) {
     if (!targetCancelled) yield* refuseSilentHeir(context, seal);
     yield* confirmSeal(context, seal);
@@ -95,7 +96,8 @@ export function* beginReopen(context: RoleContext, targetCancelled: boolean): Pr
   };
   const operation: RoleOperation = {
     ...newOperation(seal.operationId, 'reopen', context.now()),
-    seal,
+    // One that was never shown has no end yet: this is what the log must still have when it opens.
+    seal: published ? seal : { ...seal, position: end },
     peer: seal.target,
     consent,
     sealComplete: context.row().switchoverStatus === 'NORMAL',
@@ -210,11 +212,11 @@ export function* claimAndReopen(context: RoleContext, row: RoleRow): Procedure<R
       ? { epoch: roleEpoch(seal.epoch + 1), detail: 'no archive' }
       : yield* claimAgain(context, row, operation, seal, archive);
   // What was appended up to now, the seal entry included, stays: the new history starts at the end of this log.
-  const local = yield* call('local', 'observe');
+  const cut = yield* refuseShorterLog(context, seal.position);
   return yield* decide(context, row, {
     event: 'reopened',
     epoch: claimed.epoch,
-    cut: local.end,
+    cut,
     decided: 'R3',
     next: 'R4',
     detail: `epoch ${claimed.epoch}, ${claimed.detail}`,

@@ -10,7 +10,7 @@ import { ObError } from '../base/errors.ts';
 import type { LogPosition } from '../base/log-access.ts';
 import { roleEpoch, scnUnlimited } from '../base/scalars.ts';
 import { announceHeir } from './heir-notice.ts';
-import { decide } from './opening.ts';
+import { decide, refuseShorterLog } from './opening.ts';
 import { call, type Procedure, type RoleContext } from './procedure.ts';
 import { newOperation, type RoleRow, type SealRecord, type SiteAddress } from './row.ts';
 import { confirmSeal } from './restart-check.ts';
@@ -236,6 +236,7 @@ export function* claimAndDecide(context: RoleContext, row: RoleRow): Procedure<R
   const archive = yield* call('archive', 'configured');
   const { peer } = operation;
   const details: string[] = [];
+  yield* refuseShorterLog(context, seal.position);
   if (yield* isJudge(seal, archive)) yield* hearObjection(context, seal, peer);
   else details.push(yield* obtainGrant(context, row, seal, peer));
   yield* confirmSeal(context, seal);

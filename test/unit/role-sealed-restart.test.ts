@@ -1,6 +1,7 @@
 /** A primary that was sealed when it stopped has been away as any other: a failover may have gone past it. */
 import { expect, test } from 'vitest';
 import { ObError } from '../../src/base/errors.ts';
+import type { RoleCommand } from '../../src/role/commands.ts';
 import { checkAll, checkAtRest } from '../sim/role/invariants/all.ts';
 import { command, freshCommand, primaries, refusalOf, restart, runUntil } from '../sim/role/scenario.ts';
 import { type Transport, World } from '../sim/role/world.ts';
@@ -253,3 +254,107 @@ test.each(['before', 'after'])(
     checkAtRest(world);
   },
 );
+
+/** Writes reach B, `reach` runs, and that site is down with its row of then and its log from before the writes. */
+function backWithOlderLog(
+  name: string,
+  reach: (world: World) => void,
+  transport: Transport = 'network',
+): World {
+  const world = new World({ sites: 2, transport });
+  const site = world.site(name);
+  const copied = site.log.length;
+  for (let count = 0; count < 3; count += 1) world.write();
+  world.settle();
+  reach(world);
+  world.crash(name);
+  site.truncate(copied);
+  return world;
+}
+
+const sealA = (world: World): void => void command(world, 'A', 'switchover-to-standby');
+
+function runTo(world: World, name: string, kind: RoleCommand['kind'], step: string): void {
+  world.command(name, freshCommand(world, kind));
+  runUntil(world, () => world.site(name).row.step === step);
+}
+
+function expectAllWritesAt(world: World, name: string): void {
+  expect(primaries(world)).toEqual([name]);
+  const kept = world.site(name).log.flatMap(entry => (entry.kind === 'write' ? [entry.id] : []));
+  expect(kept).toEqual(expect.arrayContaining(world.acknowledged.map(({ id }) => id)));
+}
+
+test.each(['network', 'both'] as const)(
+  'back with an older log it does not roll back, and its standby still opens on the seal: %s',
+  transport => {
+    const world = backWithOlderLog('A', sealA, transport);
+    restart(world, 'A');
+    const before = world.site('A').row;
+    expect(refusalOf(world, command(world, 'A', 'rollback'))).toBe('OBS_ROLE_LOG_SHORTER');
+    expect(world.site('A').row).toEqual(before);
+    command(world, 'B', 'switchover-to-primary');
+    expectAllWritesAt(world, 'B');
+    expect(world.site('A').log).toEqual(world.site('B').log);
+  },
+);
+
+test.each([
+  ['S4', 'R2', 'network'],
+  ['S6', 'R2', 'network'],
+  ['S6', 'R2', 'archive'],
+  ['S6', 'R4', 'network'],
+] as const)(
+  'nor does a rollback from %s go on at %s with an older log, and a failover ends it: %s',
+  (from, step, transport) => {
+    const reach = (world: World): void => {
+      runTo(world, 'A', 'switchover-to-standby', from);
+      world.crash('A');
+      restart(world, 'A');
+      runTo(world, 'A', 'rollback', step);
+    };
+    const world = backWithOlderLog('A', reach, transport);
+    restart(world, 'A');
+    expect(refusalOf(world, command(world, 'A', 'resume'))).toBe('OBS_ROLE_LOG_SHORTER');
+    command(world, 'B', 'activate', true);
+    // A lost claim leads back into the first half, which the second resume ends.
+    command(world, 'A', 'resume');
+    command(world, 'A', 'resume');
+    expectAllWritesAt(world, 'B');
+    expect(world.site('A').row).toMatchObject({ role: 'STANDBY', switchoverStatus: 'NORMAL' });
+  },
+);
+
+const heirAt = (step: string) => (world: World) => {
+  sealA(world);
+  runTo(world, 'B', 'switchover-to-primary', step);
+};
+
+test('an heir that is back with an older log decides only when it has caught up again', () => {
+  const world = backWithOlderLog('B', heirAt('O4'));
+  const b = world.site('B');
+  world.cut.add('B>A');
+  restart(world, 'B');
+  expect(refusalOf(world, command(world, 'B', 'resume'))).toBe('OBS_ROLE_LOG_SHORTER');
+  expect(b.row.step).toBe('O4');
+  world.cut.clear();
+  restart(world);
+  command(world, 'B', 'resume');
+  expectAllWritesAt(world, 'B');
+});
+
+test('one that had decided does not open, and the sealed site fails over', () => {
+  const world = backWithOlderLog('B', heirAt('O6'));
+  restart(world, 'B');
+  expect(refusalOf(world, command(world, 'B', 'resume'))).toBe('OBS_ROLE_LOG_SHORTER');
+  command(world, 'A', 'activate', true);
+  expectAllWritesAt(world, 'A');
+});
+
+test('an operator who has switched the restart check off gets the older log opened', () => {
+  const world = backWithOlderLog('A', sealA);
+  Object.assign(world.site('A').settings, { restartFencing: 'off' });
+  restart(world, 'A');
+  command(world, 'A', 'rollback');
+  expect(primaries(world)).toEqual(['A']);
+});

@@ -30,6 +30,12 @@ export const roleErrors = {
       'tenant {tenant} takes no writes: its log ends before that of its standbys ({ahead}), so its data is an older copy',
     hint: 'To keep what they have, at the site that has most: obstandby failover TENANT --force. To give it up, here: obstandby tenant open TENANT; those standbys must then be created anew.',
   },
+  OBS_ROLE_LOG_SHORTER: {
+    kind: 'invalid',
+    message:
+      'tenant {tenant} is not opened at site {site}: its log reached LSN {had} in this role change and ends at LSN {end} now, so its data is an older copy',
+    hint: 'A standby that still pulls gets the rest again: then obstandby resume TENANT. Else open the site that has most: obstandby switchover TENANT --to-primary there, or, if that is refused, obstandby failover TENANT --force. To give up what is missing: start this site once with role.restartFencing: off, which holds for all its tenants, and give the command again; the other sites must then be created anew.',
+  },
   OBS_ROLE_STANDBY_DENIES: {
     kind: 'unavailable',
     message:

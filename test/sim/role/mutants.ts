@@ -52,11 +52,13 @@ export const mutants: Readonly<Record<string, Mutant>> = {
   },
 
   'the standby opens one entry before the seal': (site, effect) => {
-    if (site.row.step !== 'O3' || site.row.operation?.seal === null || site.row.operation === null)
-      return undefined;
+    const { step, operation } = site.row;
+    // The end of the log is looked at again before the decision, and before the opening.
+    const isLooking = step === 'O3' || step === 'O4' || step === 'O6';
+    if (!isLooking || operation === null || operation.seal === null) return undefined;
     if (effect.kind === 'local.caughtUpTo') return ok(undefined);
     if (effect.kind !== 'local.observe') return undefined;
-    const { position } = site.row.operation.seal;
+    const { position } = operation.seal;
     return ok({ ...site.observe(), end: position, appliedLsn: lsn(position.lsn) });
   },
 

@@ -42,3 +42,16 @@ test('a new primary that restarts waits for the old one, which never got to foll
   await there.store.forgetFollower(there.record.id, 'here');
   await run(await there.writable(), 'INSERT INTO t VALUES (1)');
 });
+
+test('a sealed site whose servers have all restarted has its log up to the seal, and rolls back', async () => {
+  const here = await TenantNodes.start({ site: 'here', count: 3 });
+  onTestFinished(() => here.close());
+  await run(await here.writable(), 'CREATE TABLE t (id INTEGER PRIMARY KEY)');
+  const before = await here.led();
+  await before.unit.role.command({ kind: 'switchover-to-standby', operationId: 'first', verify: false });
+  const others = here.followersOf(before);
+  await Promise.all(here.running.map(node => node.close()));
+  for (const { id } of others) await here.startNode(id);
+  await (await here.led()).unit.role.command({ kind: 'rollback' });
+  await run(await here.writable(), 'INSERT INTO t VALUES (1)');
+});
