@@ -47,7 +47,7 @@ export function* handleControl(context: RoleContext, request: ControlRequest): P
     case 'grant':
       return yield* grant(context, request);
     case 'confirm':
-      return { kind: 'sealed', seal: yield* standingSeal(context, request.operationId) };
+      return { kind: 'sealed', seal: yield* standingSeal(context, request.operationId, null) };
     case 'cancel':
       return yield* cancel(context, request);
     case 'unseal':
@@ -77,7 +77,7 @@ function* seal(context: RoleContext, request: Request<'seal'>): Procedure<Contro
   }
   const sealed = row.sealed;
   if (sealed?.operationId !== operationId || isUnfinished(row)) throw rowChanged(row);
-  yield* confirmSeal(context, sealed);
+  yield* confirmSeal(context, sealed, target.site);
   // Whoever can not claim in the chain that decides is granted the seal, and the claim made for it.
   const needsGrant =
     sealed.arbiter === 'network'
@@ -90,16 +90,20 @@ function* seal(context: RoleContext, request: Request<'seal'>): Procedure<Contro
 }
 
 function* grant(context: RoleContext, request: Request<'grant'>): Procedure<ControlReply> {
-  const sealed = yield* standingSeal(context, request.operationId);
+  const sealed = yield* standingSeal(context, request.operationId, request.target.site);
   return { kind: 'sealed', seal: yield* grantTo(context, sealed, request.target) };
 }
 
 /** The seal of that operation, if it was not given up and no failover has gone past it. */
-function* standingSeal(context: RoleContext, operationId: string): Procedure<SealRecord> {
+function* standingSeal(
+  context: RoleContext,
+  operationId: string,
+  asker: string | null,
+): Procedure<SealRecord> {
   const row = yield* load(context);
   refuseFenced(context, row);
   if (row.sealed?.operationId !== operationId) throw cancelledHere(row, operationId);
-  yield* confirmSeal(context, row.sealed);
+  yield* confirmSeal(context, row.sealed, asker);
   return row.sealed;
 }
 

@@ -16,7 +16,7 @@ import type { ChainHead, Follower } from './ports.ts';
 import { primaryOf } from './primary-search.ts';
 import { call, type Procedure, type RoleContext } from './procedure.ts';
 import { holdsWrites, type RoleRow, type SealRecord, supersedes } from './row.ts';
-import { primaryToldBy, refuseOtherTenant, unexpected } from './seal-search.ts';
+import { describePeer, primaryToldBy, refuseOtherTenant, unexpected } from './seal-search.ts';
 import { claimLost, load } from './transition.ts';
 
 /** Who did not answer, or may be primary; or `newer`: there is a newer epoch, and this site has taken note of it. */
@@ -51,8 +51,13 @@ function* awaitAnswers(context: RoleContext, waiting: (refusal: ObError) => void
 /**
  * The same for either side of a switchover that a restart interrupted, before it opens or lets the other open. Somebody waits for the
  * answer, so everybody is asked once. Throws OBS_ROLE_SEAL_UNCONFIRMED, or what says that there is a newer epoch.
+ * `asker`: the site that wants the seal.
  */
-export function* confirmSeal(context: RoleContext, seal: SealRecord): Procedure<void> {
+export function* confirmSeal(
+  context: RoleContext,
+  seal: SealRecord,
+  asker: string | null = null,
+): Procedure<void> {
   if (!context.owesRestartCheck()) return;
   const before = context.row();
   const sites = yield* askFollowers(context, seal.epoch, [seal.site]);
@@ -64,6 +69,8 @@ export function* confirmSeal(context: RoleContext, seal: SealRecord): Procedure<
     ...(yield* askArchiveAbout(context, seal)),
     ...sites.map(each => silentText(context, each)),
   ];
+  // Last, for a cancellation can not be given back.
+  if (silent.length === 0) silent.push(...(yield* revokeLostGrant(context, seal, asker)));
   if (silent.length > 0) {
     throw new ObError('OBS_ROLE_SEAL_UNCONFIRMED', {
       tenant: before.tenant,
@@ -72,6 +79,36 @@ export function* confirmSeal(context: RoleContext, seal: SealRecord): Procedure<
     });
   }
   context.restartCheckPassed();
+}
+
+/**
+ * A row that knows of no grant may be a copy from before one. Its holder shows only that it is in a switchover, so every such
+ * follower has to cancel; one that begins later asks this row. Returns those that did not.
+ */
+function* revokeLostGrant(
+  context: RoleContext,
+  seal: SealRecord,
+  asker: string | null,
+): Procedure<readonly string[]> {
+  const { site: own } = context.row();
+  if (seal.site !== own || seal.arbiter !== 'network' || seal.target !== null) return [];
+  const { operationId, epoch } = seal;
+  const unrevoked: string[] = [];
+  for (const { site, address } of (yield* call('peers', 'followers')).slice(0, roleProbesMax)) {
+    if (site === asker) continue;
+    try {
+      const told = yield* describePeer(context, address);
+      const isHeir = told.switchoverStatus === 'PREPARE SWITCHING TO PRIMARY' && told.undoing === null;
+      // One that has decided since it vouched refuses.
+      if (!isHeir && told.epoch <= epoch) continue;
+      const reply = yield* call('peers', 'control', address, { op: 'cancel', operationId, epoch });
+      if (reply.kind !== 'cancelled') throw unexpected(address, reply.kind, 'cancelled');
+    } catch (error) {
+      if (!isObError(error)) throw error;
+      unrevoked.push(silentText(context, { site, address, knownTo: own, problem: error }));
+    }
+  }
+  return unrevoked;
 }
 
 /** A claim on the seal itself is part of the switchover: the chain settles it when the next one is made. */

@@ -358,3 +358,58 @@ test('an operator who has switched the restart check off gets the older log open
   command(world, 'A', 'rollback');
   expect(primaries(world)).toEqual(['A']);
 });
+
+/** B has its grant and has not decided; A comes back with its row from before it gave it. Returns what lets B go on. */
+function forgetGrant(world: World): () => void {
+  const [a, b] = [world.site('A'), world.site('B')];
+  const copy = a.row;
+  world.command('B', freshCommand(world, 'switchover-to-primary'));
+  runUntil(world, () => b.pending.some(({ effect }) => effect.kind === 'peers.expectFollower'));
+  const slow = b.pending.splice(0);
+  world.crash('A');
+  a.row = copy;
+  restart(world, 'A');
+  return () => b.pending.push(...slow);
+}
+
+test.each([
+  ['A', 'rollback'],
+  ['C', 'switchover-to-primary'],
+] as const)('a grant that its row has lost is taken back before site %s opens by %s', (name, kind) => {
+  const world = sealed(3);
+  const goOn = forgetGrant(world);
+  world.site('B').pulling = false;
+  command(world, name, kind);
+  expect(world.site('B').row.cancelled).toContain('op-1');
+  goOn();
+  restart(world);
+  expect(primaries(world)).toEqual([name]);
+  checkAtRest(world);
+});
+
+test('an heir that opens on such a grant while it is being asked keeps the rollback from opening', () => {
+  const world = sealed(2);
+  const [a, b] = [world.site('A'), world.site('B')];
+  const goOn = forgetGrant(world);
+  const token = world.command('A', freshCommand(world, 'rollback'));
+  const asksAgain = ({ effect }: (typeof a.pending)[number]): boolean =>
+    effect.kind === 'peers.control' && effect.parameters[1].op === 'describe';
+  runUntil(world, () => a.pending.some(asksAgain));
+  const slow = a.pending.splice(0);
+  world.cut.add('B>A');
+  goOn();
+  runUntil(world, () => b.writable);
+  world.cut.clear();
+  a.pending.push(...slow);
+  restart(world);
+  expect(refusalOf(world, token)).not.toBeNull();
+  expect(primaries(world)).toEqual(['B']);
+});
+
+test('the site that asks a restarted one for the grant is not cancelled for it', () => {
+  const world = sealed(3);
+  world.crash('A');
+  restart(world, 'A');
+  command(world, 'B', 'switchover-to-primary');
+  expect(primaries(world)).toEqual(['B']);
+});
