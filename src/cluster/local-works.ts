@@ -5,6 +5,7 @@
 import { ObError } from '../base/errors.ts';
 import { scn, type TenantId } from '../base/scalars.ts';
 import { newStandbyRow } from '../role/row.ts';
+import { turnOnAutoVacuum } from '../tenant/auto-vacuum.ts';
 import type { TenantEngine } from '../tenant/engine.ts';
 import type { Progress } from './operations.ts';
 import { storedSource } from './restore-source-text.ts';
@@ -36,11 +37,12 @@ export class LocalWorks implements TenantWorks {
     this.#options = options;
   }
 
-  async finish(id: TenantId, rootPassword: string): Promise<void> {
+  async finish(id: TenantId, rootPassword: string, autoVacuum: boolean): Promise<void> {
     const { host, registry, createUsers } = this.#options;
     const unit = registry.replica(id)?.unit;
     if (unit === undefined) throw new ObError('OBS_SERVER_NO_SUCH_TENANT', { tenant: id });
     await untilWritable(host, unit);
+    if (autoVacuum) await turnOnAutoVacuum(unit.engine);
     await createUsers(unit.engine, rootPassword);
     // From here on the files themselves know that there was a log: one that vanishes is missed, not begun anew.
     await unit.engine.checkpoint();

@@ -116,6 +116,8 @@ export interface Operations {
     name: string;
     ifNotExists: boolean;
     pageBytes?: number;
+    /** the file shrinks with each commit that frees pages */
+    autoVacuum?: boolean;
     rootPassword?: string;
     locality?: string;
     primaryZone?: string;

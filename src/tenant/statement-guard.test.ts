@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import Database from 'better-sqlite3';
 import { expect, test } from 'vitest';
 import { isObError } from '../base/errors.ts';
+import { autoVacuumSql } from './auto-vacuum.ts';
 import { firstWord, guardStatement, startsAsRead } from './statement-guard.ts';
 
 const kind = (sql: string, internal = false): string => {
@@ -181,4 +182,8 @@ test('only statements that may read are sent without the writer', () => {
   expect(startsAsRead('insert into t values (1)')).toBe(false);
   expect(startsAsRead('nonsense')).toBe(false);
   expect(firstWord('/* a */ delete from t')).toBe('DELETE');
+});
+
+test('auto_vacuum is turned on by internal work alone', () => {
+  expect([kind(autoVacuumSql), kind(autoVacuumSql, true)]).toEqual(['OBS_SQL_FORBIDDEN', 'alone']);
 });

@@ -7,6 +7,7 @@
  * transaction (BEGIN, COMMIT). It fails closed: unknown keywords are refused, with SQLite's own text when it is a typo.
  */
 import { ObError } from '../base/errors.ts';
+import { autoVacuumSql } from './auto-vacuum.ts';
 import { rememberingFunction } from './remembered-id.ts';
 
 export type StatementKind =
@@ -158,9 +159,10 @@ const forbid = (what: string, instead: string): never => {
 
 /**
  * Says how a statement is to be run, or throws OBS_SQL_FORBIDDEN / OBS_SQL_HIDDEN_TABLE. `internal` work may name
- * hidden tables; nothing else is different for it.
+ * hidden tables and turn auto_vacuum on; nothing else is different for it.
  */
 export function guardStatement(sql: string, options: { internal: boolean }): StatementKind {
+  if (options.internal && sql === autoVacuumSql) return 'alone';
   const tokens = new Tokens(sql);
   const first = tokens.next();
   if (!options.internal) refuseHiddenNames(sql, first.text === 'UPDATE' || first.text === 'INSERT');

@@ -10,6 +10,7 @@
 import { assert, must } from '../base/assert.ts';
 import { ObError } from '../base/errors.ts';
 import { entryBodyBytesMax } from '../base/limits.ts';
+import { autoVacuumSql } from './auto-vacuum.ts';
 import { bindable } from './cells.ts';
 import type { StatementResult } from './engine.ts';
 import type { SqlConnection } from './sql-connection.ts';
@@ -145,6 +146,11 @@ function runInOwnTransaction(
  * taken, and not again before something was written: MySQL's tools ask for it once for each table.
  */
 function runVacuum(writer: SqlConnection, prepared: PreparedStatement): StatementResult {
+  // The PRAGMA alone only notes a wish in this connection.
+  if (prepared.sql === autoVacuumSql) {
+    writer.exec(`${autoVacuumSql}; VACUUM`);
+    return { kind: 'done', changes: 0, lastInsertRowid: 0 };
+  }
   if (writer.isVacuumed) return { kind: 'done', changes: 0, lastInsertRowid: 0 };
   const bytes = writer.usedBytes;
   if (bytes > entryBodyBytesMax)

@@ -10,6 +10,7 @@ import type { TenantInfo, TenantJob } from '../../server/entry.ts';
 interface CreateOptions extends CommonOptions {
   readonly ifNotExists?: boolean;
   readonly pageBytes?: string;
+  readonly autoVacuum?: boolean;
   readonly passwordFile?: string;
   readonly locality?: string;
   readonly primaryZone?: string;
@@ -55,6 +56,7 @@ export function addTenant(program: Command): void {
     .argument('<name>')
     .option('--if-not-exists', 'succeed when it exists')
     .option('--page-bytes <n>', 'SQLite page size: a power of two from 512 to 65536')
+    .option('--auto-vacuum', 'its file shrinks with each commit that frees pages')
     .option('--password-file <file>', "password of the tenant's root user (or $OBSTANDBY_PASSWORD)")
     .option(
       '--locality <text>',
@@ -74,6 +76,7 @@ export function addTenant(program: Command): void {
           name,
           ifNotExists: options.ifNotExists === true,
           ...(options.pageBytes === undefined ? {} : { pageBytes: Number(options.pageBytes) }),
+          ...(options.autoVacuum === true ? { autoVacuum: true } : {}),
           ...(rootPassword === undefined ? {} : { rootPassword }),
           ...placementOf(options),
         });

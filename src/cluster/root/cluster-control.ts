@@ -175,9 +175,9 @@ export class ClusterControl {
       return (await local.tenants()).find(info => info.tenantId === tenantId);
     });
     calls.onRequest('tenant.finish', async body => {
-      const { tenantId, sealed } = parseBody(finishOrderSchema, body);
+      const { tenantId, autoVacuum, sealed } = parseBody(finishOrderSchema, body);
       mustLead(tenantId);
-      await works.finish(tenantId, parseBody(password, this.#open(sealed)).rootPassword);
+      await works.finish(tenantId, parseBody(password, this.#open(sealed)).rootPassword, autoVacuum);
     });
     calls.onRequest('tenant.copy', (body, _from, progress) => {
       const { record, replicaId, sealed } = parseBody(copyOrderSchema, body);

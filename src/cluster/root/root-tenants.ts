@@ -61,11 +61,12 @@ export class RootTenants {
       readonly name: string;
       readonly incarnation: string;
       readonly pageBytes: number;
+      readonly autoVacuum?: boolean;
       readonly rootPassword: string;
     },
   ): Promise<void> {
     const { options, facts } = this.#context;
-    const { name, incarnation, pageBytes, rootPassword } = request;
+    const { name, incarnation, pageBytes, autoVacuum, rootPassword } = request;
     const createTime = options.clock.wall();
     const id = await this.#make(
       { name, incarnation, createTime, pageBytes },
@@ -82,7 +83,11 @@ export class RootTenants {
         await facts.refresh();
         await Promise.all(replicas.map(replica => this.#createReplica(record, replica, replicas)));
         const call = { findMs: tenantOpenMs, timeoutMs: tenantOpenMs, repeatable: true };
-        const body = { tenantId: record.id, sealed: options.seal({ rootPassword }) };
+        const body = {
+          tenantId: record.id,
+          autoVacuum: autoVacuum === true,
+          sealed: options.seal({ rootPassword }),
+        };
         await options.leaders.ask(record.id, `tenant '${name}'`, 'tenant.finish', body, call);
         return { incarnation, pageBytes };
       },

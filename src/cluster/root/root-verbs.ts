@@ -41,6 +41,7 @@ export class RootVerbsHere implements RootVerbs {
       name,
       incarnation,
       pageBytes,
+      autoVacuum: options.autoVacuum === true,
       rootPassword,
       ...placeOf(options),
     });

@@ -43,13 +43,14 @@ export const copyOrderSchema = z.object({
 
 export const finishOrderSchema = z.object({
   tenantId: tenantShape,
+  autoVacuum: z.boolean().default(false),
   /** {rootPassword} */
   sealed: z.string(),
 });
 
 export interface TenantWorks {
   /** Resolves when the tenant, which leads here, takes writes and has its users. May be asked again. */
-  finish(tenant: TenantId, rootPassword: string): Promise<void>;
+  finish(tenant: TenantId, rootPassword: string, autoVacuum: boolean): Promise<void>;
   /** Makes the one replica of a tenant from a copy, with its rows in the sys tenant. */
   copy(
     record: StoredTenant,

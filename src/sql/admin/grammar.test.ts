@@ -271,6 +271,8 @@ test.each([
   [true, "ALTER SYSTEM ACTIVATE STANDBY TENANT = s MAX_LAG = 'long'", 'OBS_SQL_ARGUMENT'],
   [true, "ALTER SYSTEM SET LOG_ARCHIVE_DEST_STATE = 'PERHAPS' TENANT = t1", 'OBS_SQL_PARSE'],
   [true, 'CREATE TENANT t1 PAGE_SIZE = 5000', 'OBS_SQL_ARGUMENT'],
+  [true, 'CREATE STANDBY TENANT t1 AUTO_VACUUM = ON', 'OBS_SQL_ARGUMENT'],
+  [true, "ALTER TENANT t1 PRIMARY_ZONE = 'z', AUTO_VACUUM = ON", 'OBS_SQL_PARSE'],
   [true, "CREATE TENANT t1 LOG_RESTORE_SOURCE = 'x'", 'OBS_SQL_PARSE'],
 ])('sys %s: %s is refused with %3$s', (sys, text, code) => {
   expect(() => parse(text, sys)).toThrow(expect.objectContaining({ code }));

@@ -17,6 +17,7 @@ export type AdminStatement =
       readonly name: string;
       readonly ifNotExists: boolean;
       readonly pageBytes: number | null;
+      readonly autoVacuum?: boolean;
       readonly rootPassword: string | null;
       readonly placement: PlacementClauses;
     }

@@ -45,6 +45,7 @@ const laterOptions = new Set([
 
 interface TenantOptions {
   pageBytes: number | null;
+  autoVacuum: boolean | null;
   rootPassword: string | null;
   source: string | null;
   locality: string | null;
@@ -55,6 +56,7 @@ interface TenantOptions {
 function tenantOptions(cursor: TokenCursor): TenantOptions {
   const options: TenantOptions = {
     pageBytes: null,
+    autoVacuum: null,
     rootPassword: null,
     source: null,
     locality: null,
@@ -119,6 +121,11 @@ function oneOption(cursor: TokenCursor, options: TenantOptions): void {
         throw new ObError('OBS_SQL_ARGUMENT', { what: 'PAGE_SIZE: a power of two from 512 to 65536' });
       return;
     }
+    case 'auto_vacuum':
+      cursor.at++;
+      optionalEquals(cursor);
+      options.autoVacuum = switchValue(cursor);
+      return;
     case 'character':
     case 'charset':
     case 'default':
@@ -146,6 +153,7 @@ function createTenant(cursor: TokenCursor): AdminStatement {
     name,
     ifNotExists,
     pageBytes: options.pageBytes,
+    ...(options.autoVacuum === null ? {} : { autoVacuum: options.autoVacuum }),
     rootPassword: options.rootPassword,
     placement: placementOf(options),
   };
@@ -173,8 +181,8 @@ function alterTenant(cursor: TokenCursor): AdminStatement {
   cursor.take('set');
   const at = cursor.at;
   const options = tenantOptions(cursor);
-  const { locality, primaryZone, arbitration, pageBytes, rootPassword, source } = options;
-  const others = [pageBytes, rootPassword, source].some(value => value !== null);
+  const { locality, primaryZone, arbitration, pageBytes, autoVacuum, rootPassword, source } = options;
+  const others = [pageBytes, autoVacuum, rootPassword, source].some(value => value !== null);
   const isNothing = locality === null && primaryZone === null && arbitration === null;
   if (others || isNothing) throw cursor.statement.errorAt(at);
   return { kind: 'alter-tenant', name, placement: placementOf(options) };
@@ -185,6 +193,8 @@ function createStandbyTenant(cursor: TokenCursor): AdminStatement {
   const name = cursor.nameOrString();
   const options = tenantOptions(cursor);
   const { source } = options;
+  if (options.autoVacuum !== null)
+    throw new ObError('OBS_SQL_ARGUMENT', { what: 'AUTO_VACUUM: a standby has that of its primary' });
   return {
     kind: 'create-standby-tenant',
     name,
