@@ -176,6 +176,8 @@ export interface TableKey {
 export interface TableShape {
   readonly name: string;
   readonly view: boolean;
+  /** a virtual table of FTS5 */
+  readonly fullText?: boolean;
   /** the CREATE text SQLite keeps */
   readonly sql: string;
   readonly columns: readonly TableColumn[];

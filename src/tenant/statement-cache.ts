@@ -19,6 +19,7 @@ import type { Connection } from './pages/connection.ts';
 import { mayTakeLong, passesOf } from './query-plan.ts';
 import { RememberedId, rememberingFunction } from './remembered-id.ts';
 import { firstWord, guardStatement, type StatementKind } from './statement-guard.ts';
+import { VirtualTables } from './virtual-tables.ts';
 
 /** Writes that give a row id: only their results carry one, since the connection is shared. */
 const insertingWords = new Set(['INSERT', 'REPLACE', 'WITH']);
@@ -30,6 +31,8 @@ export class PreparedStatement {
   readonly readOnly: boolean;
   /** not where its rows only tell the first id that was used */
   readonly returnsRows: boolean;
+  /** it may fail when it has written, and SQLite would not take that back by itself */
+  readonly mayFailHalfDone: boolean;
   readonly #statement: Database.Statement;
   /** the same with limits: the quick way to a small result; undefined when it cannot be had, or was too small */
   #limited: Database.Statement | undefined;
@@ -41,7 +44,13 @@ export class PreparedStatement {
   #bigIntegers = false;
   #passes: number | undefined;
 
-  constructor(connection: Connection, sql: string, kind: StatementKind, remembered: RememberedId) {
+  constructor(
+    connection: Connection,
+    sql: string,
+    kind: StatementKind,
+    remembered: RememberedId,
+    virtualTables: VirtualTables,
+  ) {
     this.sql = sql;
     this.kind = kind;
     this.#connection = connection;
@@ -51,6 +60,9 @@ export class PreparedStatement {
     this.#inserts = insertingWords.has(firstWord(sql));
     this.#remembered = kind === 'write' && sql.includes(rememberingFunction) ? remembered : undefined;
     this.returnsRows = this.#statement.reader && !(this.#remembered !== undefined && this.#tellsFirstId());
+    const writesRows = !this.readOnly && (kind === 'write' || kind === 'with');
+    this.mayFailHalfDone =
+      !this.readOnly && (this.returnsRows || (writesRows && virtualTables.mayBeNamedIn(sql)));
   }
 
   /** Called once the text has come again. */
@@ -89,7 +101,8 @@ export class PreparedStatement {
     if (!this.returnsRows) return [];
     this.#columns ??= this.#statement.columns().map(column => ({
       name: column.name,
-      declaredType: column.type?.toUpperCase() ?? null,
+      // a hidden column without a type, as the rank of FTS5, has an empty one
+      declaredType: column.type === null || column.type === '' ? null : column.type.toUpperCase(),
       table: column.table,
       originColumn: column.column,
     }));
@@ -224,6 +237,7 @@ const unlimitable = /\blimit\b|--|\/\*|;/i;
 export class StatementCache {
   readonly #connection: Connection;
   readonly #remembered: RememberedId;
+  readonly #virtualTables: VirtualTables;
   readonly #kept = new Map<string, PreparedStatement>();
   /** the newest of them */
   #last: PreparedStatement | undefined;
@@ -233,6 +247,7 @@ export class StatementCache {
   constructor(connection: Connection) {
     this.#connection = connection;
     this.#remembered = new RememberedId(connection);
+    this.#virtualTables = new VirtualTables(connection);
   }
 
   /** The statement for a text that passed the guard as `kind`. Throws SQLite's errors of preparing it. */
@@ -246,7 +261,13 @@ export class StatementCache {
       this.#kept.set(sql, kept);
       return kept;
     }
-    const statement = new PreparedStatement(this.#connection, sql, kind, this.#remembered);
+    const statement = new PreparedStatement(
+      this.#connection,
+      sql,
+      kind,
+      this.#remembered,
+      this.#virtualTables,
+    );
     if (sql.length > statementTextCachedMax) return statement;
     if (this.#seen.delete(sql)) {
       statement.prepareLimited();
@@ -264,6 +285,7 @@ export class StatementCache {
     this.#kept.clear();
     this.#last = undefined;
     this.#seen.clear();
+    this.#virtualTables.forget();
   }
 }
 

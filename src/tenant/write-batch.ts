@@ -99,7 +99,7 @@ function runStatement(writer: SqlConnection, one: GuardedStatement, place: 'shar
 
 /**
  * Runs a statement inside the open transaction so that a failure leaves nothing of it: one that returns rows may be
- * given up for its size after it has written.
+ * given up for its size after it has written, and one on a virtual table may stop anywhere.
  */
 export function runUndoable(
   writer: SqlConnection,
@@ -107,7 +107,7 @@ export function runUndoable(
   statement: Statement,
 ): StatementResult {
   const bound = bindable(statement.parameters);
-  if (prepared.readOnly || !prepared.returnsRows) {
+  if (!prepared.mayFailHalfDone) {
     return prepared.run(bound, statement.rowsMax);
   }
   writer.exec('SAVEPOINT __obs_statement');

@@ -379,6 +379,12 @@ export const sqlErrors = {
     hint: 'Rebuild this replica from another one or from the archive.',
     mysql: { number: 1194, sqlState: 'HY000' },
   },
+  OBS_SQL_FULL_TEXT_INDEX: {
+    kind: 'invalid',
+    message: 'a full-text index does not agree with its rows: {message}',
+    hint: "Index them again: INSERT INTO t (t) VALUES ('rebuild').",
+    mysql: { number: 1712, sqlState: 'HY000' },
+  },
   OBS_SQL_TOO_BIG: {
     kind: 'invalid',
     message: 'a value or the statement is too big: {message}',

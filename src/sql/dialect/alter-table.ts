@@ -18,6 +18,7 @@ import { quoteName, quoteText } from './fragment.ts';
 import { type ShapeLookup, TableNeeded } from './insert.ts';
 import { vacuumSql } from './maintenance.ts';
 import { collationOf } from './rewriter.ts';
+import { mayBeShadow } from './shadow-tables.ts';
 import type { StatementText } from './statement-text.ts';
 import { findKey, renameTable, writtenColumns } from './table-shape.ts';
 import { TokenCursor } from './token-cursor.ts';
@@ -32,6 +33,11 @@ export function shapeOrThrow(shapeOf: ShapeLookup, table: string): TableShape {
   return shape;
 }
 
+/** SQLite would index a shadow table, and a unique key there fails a write that is half done. Throws as `shapeOrThrow`. */
+export function refuseShadowTable(shapeOf: ShapeLookup, table: string): void {
+  if (mayBeShadow(table)) shapeOrThrow(shapeOf, table);
+}
+
 /**
  * The statements of one ALTER TABLE, in order; they are one unit. None for options that mean nothing here. ENGINE and FORCE alone
  * are how MySQL's tools have a table written anew to get its free space back.
@@ -40,6 +46,7 @@ export function rewriteAlterTable(statement: StatementText, shapeOf: ShapeLookup
   const cursor = new TokenCursor(statement);
   cursor.expect('alter', 'table');
   const table = cursor.qualifiedName().name;
+  refuseShadowTable(shapeOf, table);
   if (/^(engine|force)$/.test(cursor.word()) && statement.list(cursor.at, cursor.end).length === 1) {
     shapeOrThrow(shapeOf, table);
     return [vacuumSql];
@@ -349,5 +356,5 @@ function renamePart(cursor: TokenCursor, table: string, shapeOf: ShapeLookup): r
     return [drop, created.replace(quoteName(index), quoteName(indexName(shape.name, to)))];
   }
   cursor.takeOne('to', 'as');
-  return renameTable(shape, cursor.qualifiedName().name);
+  return renameTable(shape, cursor.qualifiedName().name, shapeOf);
 }

@@ -1,8 +1,9 @@
 /** CREATE, DROP, RENAME, TRUNCATE of tables, indexes, views and triggers. Several statements of the result are one unit. */
 import { ObError } from '../../base/errors.ts';
-import { dropIndexSql, rewriteAlterTable, shapeOrThrow } from './alter-table.ts';
+import { dropIndexSql, refuseShadowTable, rewriteAlterTable, shapeOrThrow } from './alter-table.ts';
 import { createIndexSql, keyRest, rewriteCreateTable } from './create-table.ts';
 import { finish, quoteName, quoteText, trimmed } from './fragment.ts';
+import { rewriteCreateFullText } from './full-text.ts';
 import { type ShapeLookup, TableNeeded } from './insert.ts';
 import { Rewriter } from './rewriter.ts';
 import type { StatementText } from './statement-text.ts';
@@ -39,7 +40,8 @@ function create(cursor: TokenCursor, shapeOf: ShapeLookup): readonly string[] | 
   const second = cursor.word(1);
   if (second === 'table' || second === 'temporary' || second === 'temp')
     return rewriteCreateTable(statement, shapeOf);
-  if (second === 'unique' || second === 'index') return createIndex(cursor);
+  if (second === 'unique' || second === 'index') return createIndex(cursor, shapeOf);
+  if (second === 'virtual') return [rewriteCreateFullText(cursor, shapeOf)];
   if (second === 'database' || second === 'schema') return createDatabase(cursor);
   const view = statement.find(1, Math.min(12, cursor.end), new Set(['view']));
   if (view < Math.min(12, cursor.end) && /^(view|or|algorithm|definer|sql)$/.test(second))
@@ -50,7 +52,7 @@ function create(cursor: TokenCursor, shapeOf: ShapeLookup): readonly string[] | 
   return null;
 }
 
-function createIndex(cursor: TokenCursor): readonly string[] {
+function createIndex(cursor: TokenCursor, shapeOf: ShapeLookup): readonly string[] {
   cursor.expect('create');
   const unique = cursor.take('unique');
   cursor.expect('index');
@@ -59,6 +61,7 @@ function createIndex(cursor: TokenCursor): readonly string[] {
   if (cursor.take('using')) cursor.name();
   cursor.expect('on');
   const table = cursor.qualifiedName().name;
+  refuseShadowTable(shapeOf, table);
   const { columns } = keyRest(new TokenCursor(cursor.statement, cursor.at, indexEnd(cursor)), unique, key);
   return [createIndexSql({ table, key, unique, ifNotExists, columns: columns.map(column => column.sql) })];
 }
@@ -196,7 +199,7 @@ function rename(cursor: TokenCursor, shapeOf: ShapeLookup): readonly string[] {
     const to = cursor.qualifiedName().name;
     const original = moved.get(from.toLowerCase()) ?? from;
     const shape = shapeOrThrow(shapeOf, original);
-    statements.push(...renameTable(original === from ? shape : renamedShape(shape, from), to));
+    statements.push(...renameTable(original === from ? shape : renamedShape(shape, from), to, shapeOf));
     moved.delete(from.toLowerCase());
     moved.set(to.toLowerCase(), original);
   } while (cursor.takeSymbol(','));

@@ -3,13 +3,14 @@
  * query over them works, joins included, at the state the statement sees. Hidden tables of the system are left out.
  */
 import { type Fragment, quoteText, sql } from './fragment.ts';
+import { isFullTextSql, isNoShadowSql } from './shadow-tables.ts';
 
 const schema: Fragment = [{ kind: 'session', value: { kind: 'schema-name' } }];
 
 /** tables and views clients may know of */
 const visible = (name: string): string => `${name} NOT GLOB 'sqlite_*' AND ${name} NOT GLOB '[_][_]obs[_]*'`;
 
-const objects = `(SELECT name, type, sql FROM sqlite_schema WHERE type IN ('table', 'view') AND ${visible('name')})`;
+const objects = `(SELECT name, type, sql FROM sqlite_schema WHERE type IN ('table', 'view') AND ${visible('name')} AND ${isNoShadowSql})`;
 
 /** MySQL's name of an index of table `t`, from SQLite's */
 const keyName =
@@ -34,7 +35,9 @@ const columnRows: string =
   `CASE WHEN c.pk > 0 THEN 'PRI' WHEN EXISTS (SELECT 1 FROM pragma_index_list(t.name) AS l WHERE l."unique" AND (SELECT count(*) FROM pragma_index_info(l.name)) = 1 AND (SELECT name FROM pragma_index_info(l.name)) = c.name) THEN 'UNI' ` +
   `WHEN EXISTS (SELECT 1 FROM pragma_index_list(t.name) AS l WHERE (SELECT name FROM pragma_index_info(l.name) WHERE seqno = 0) = c.name) THEN 'MUL' ELSE '' END AS key, ` +
   `CASE WHEN c.pk = 1 AND t.sql LIKE '%AUTOINCREMENT%' THEN 'auto_increment' WHEN c.hidden = 2 THEN 'VIRTUAL GENERATED' WHEN c.hidden = 3 THEN 'STORED GENERATED' WHEN c.dflt_value = 'CURRENT_TIMESTAMP' OR c.dflt_value GLOB '(*' THEN 'DEFAULT_GENERATED' ELSE '' END AS extra ` +
-  `FROM ${objects} AS t, pragma_table_xinfo(t.name) AS c`;
+  `FROM ${objects} AS t, pragma_table_xinfo(t.name) AS c WHERE c.hidden <> 1 ` +
+  // dumps name the columns of a table that has an invisible one, and so keep the ids that tie its rows to others
+  `UNION ALL SELECT t.name, 'rowid', (SELECT count(*) + 1 FROM pragma_table_info(t.name)), NULL, 'NO', 'bigint', 'bigint', NULL, 'PRI', 'INVISIBLE' FROM ${objects} AS t WHERE ${isFullTextSql}`;
 
 const isText = "data_type LIKE '%char%' OR data_type LIKE '%text%'";
 

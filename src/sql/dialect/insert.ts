@@ -28,7 +28,7 @@ export class TableNeeded extends Error {
 export type ShapeLookup = (name: string) => TableShape | null | undefined;
 
 /** Throws TableNeeded. */
-function knownShape(table: string, shapeOf: ShapeLookup): TableShape | null {
+export function knownShape(table: string, shapeOf: ShapeLookup): TableShape | null {
   const shape = shapeOf(table);
   if (shape === undefined) throw new TableNeeded(table);
   return shape;
@@ -82,6 +82,22 @@ export const insertedIds = (
   from: number,
   shapeOf: ShapeLookup,
 ): readonly IdSource[] | undefined => generatedId(statement, from, shapeOf)?.sources;
+
+const rowsBegin: ReadonlySet<string> = new Set(['values', 'value', 'select']);
+
+/** Whether the INSERT at `from` may be a command to an FTS5 table: it names the column that is called as the table. Throws TableNeeded. */
+export function mayCommandFullText(statement: StatementText, from: number, shapeOf: ShapeLookup): boolean {
+  const cursor = new TokenCursor(statement, from);
+  insertVerb(cursor);
+  const table = cursor.qualifiedName().name;
+  if (knownShape(table, shapeOf)?.fullText !== true) return false;
+  if (cursor.take('as')) cursor.nameOrString();
+  skipPartition(cursor);
+  const end = cursor.word() === 'set' ? cursor.end : statement.find(cursor.at, cursor.end, rowsBegin);
+  return statement.tokens
+    .slice(cursor.at, end)
+    .some(({ text }) => text.toLowerCase() === table.toLowerCase());
+}
 
 interface GeneratedId {
   readonly column: string;

@@ -55,12 +55,16 @@ export const showCreateView = (shape: TableShape): string => mysqlText(shape.sql
 
 /** A query for the text of CREATE TABLE: the next id changes with every INSERT, so it is read when it is asked for. */
 export function showCreateTable(shape: TableShape): string {
+  const text = shape.fullText === true ? quoteText(mysqlText(shape.sql)) : tableText(shape);
+  return `SELECT ${quoteText(shape.name)} AS "Table", ${text} AS "Create Table"`;
+}
+
+function tableText(shape: TableShape): string {
   const options = 'DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin';
   const next = shape.columns.some(({ autoIncrement }) => autoIncrement)
     ? `ifnull((SELECT 'AUTO_INCREMENT=' || (min(seq, ${2n ** 63n - 2n}) + 1) || ' ' FROM sqlite_sequence WHERE name = ${quoteText(shape.name)} AND seq > 0), '')`
     : "''";
-  const text = `${quoteText(`${definition(shape)} ENGINE=InnoDB `)} || ${next} || ${quoteText(options)}`;
-  return `SELECT ${quoteText(shape.name)} AS "Table", ${text} AS "Create Table"`;
+  return `${quoteText(`${definition(shape)} ENGINE=InnoDB `)} || ${next} || ${quoteText(options)}`;
 }
 
 function definition(shape: TableShape): string {

@@ -6,25 +6,28 @@ import { must } from '../../base/assert.ts';
 import type { Cell } from '../../tenant/engine.ts';
 import type { SchemaQuery, TableColumn, TableKey, TableShape } from '../plan.ts';
 import { quoteName } from './fragment.ts';
+import { refuseTakenShadowNames } from './full-text.ts';
+import type { ShapeLookup } from './insert.ts';
+import { isFullTextSql, isNoShadowSql } from './shadow-tables.ts';
 import { StatementText } from './statement-text.ts';
 import { TokenCursor } from './token-cursor.ts';
 
 const text = (cell: Cell | undefined): string => (typeof cell === 'string' ? cell : String(cell ?? ''));
 
-/** The shape of a table or view; null when there is none of that name, or it is one of the hidden tables. */
+/** The shape of a table or view; null when there is none of that name, or it is a hidden or a shadow table. */
 export async function loadTableShape(query: SchemaQuery, name: string): Promise<TableShape | null> {
   if (/^(__obs_|sqlite_)/i.test(name)) return null;
   const found = await query(
-    "SELECT name, type, sql FROM sqlite_schema WHERE lower(name) = lower(?) AND type IN ('table', 'view')",
+    `SELECT name, type, sql, ${isFullTextSql} FROM sqlite_schema WHERE lower(name) = lower(?) AND type IN ('table', 'view') AND ${isNoShadowSql}`,
     [name],
   );
   const row = found.rows[0];
   if (row === undefined) return null;
-  const [storedName, type, createSql] = row;
+  const [storedName, type, createSql, fullText] = row;
   const autoIncrement = /\bAUTOINCREMENT\b/i.test(text(createSql));
   const [columns, keys, attached, foreign, referencing] = [
     await query(
-      'SELECT name, type, "notnull", dflt_value, pk, hidden FROM pragma_table_xinfo(?) ORDER BY cid',
+      'SELECT name, type, "notnull", dflt_value, pk, hidden FROM pragma_table_xinfo(?) WHERE hidden <> 1 ORDER BY cid',
       [name],
     ),
     await query(
@@ -47,6 +50,7 @@ export async function loadTableShape(query: SchemaQuery, name: string): Promise<
   return {
     name: text(storedName),
     view: type === 'view',
+    ...(Number(fullText) === 1 ? { fullText: true } : {}),
     sql: text(createSql),
     columns: columns.rows.map(column => tableColumn(column, autoIncrement)),
     primaryKey: columns.rows
@@ -172,7 +176,8 @@ export const findKey = (shape: TableShape, name: string): TableKey | undefined =
  * The statements that rename a table. Its indexes and the ON UPDATE triggers take the new name with them, so that the old
  * name is free again: swapping two tables by renaming is an everyday migration.
  */
-export function renameTable(shape: TableShape, newName: string): readonly string[] {
+export function renameTable(shape: TableShape, newName: string, shapeOf: ShapeLookup): readonly string[] {
+  if (shape.fullText === true) refuseTakenShadowNames(newName, shapeOf);
   const prefix = `${shape.name}$`;
   const moved = shape.attached.filter(item => item.name.startsWith(prefix));
   const oldQuoted = quoteName(shape.name);

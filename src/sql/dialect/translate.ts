@@ -23,7 +23,7 @@ import { bytesOf } from '../session-settings.ts';
 import { mentionedViews } from '../views/view-names.ts';
 import { rewriteDdl } from './ddl.ts';
 import { bindTemplate, finish, type Fragment, sql, type Template, trimmed } from './fragment.ts';
-import { insertedIds, rewriteInsert, type ShapeLookup, TableNeeded } from './insert.ts';
+import { insertedIds, mayCommandFullText, rewriteInsert, type ShapeLookup, TableNeeded } from './insert.ts';
 import { lex } from './lexer.ts';
 import { planMaintenance } from './maintenance.ts';
 import { alsoNeededToChange, hasQuery, reading, verbBehindWith } from './needed-privileges.ts';
@@ -233,10 +233,15 @@ function dataTemplate(
   shapeOf: ShapeLookup,
   context: DialectContext,
 ): DataStatement | null {
+  const alsoNeeds = (kind: StatementClass, verb: number): readonly Privilege[] => {
+    const needed = alsoNeededToChange(statement, verb);
+    // some commands empty the index, or take rows out of it
+    return kind === 'insert' && mayCommandFullText(statement, verb, shapeOf) ? [...needed, 'DELETE'] : needed;
+  };
   const written = (kind: StatementClass, fragment: Fragment): DataStatement => ({
     fragment,
     class: kind,
-    alsoNeeds: alsoNeededToChange(statement, 0),
+    alsoNeeds: alsoNeeds(kind, 0),
     view: false,
     locking: false,
     ids: undefined,
@@ -268,7 +273,7 @@ function dataTemplate(
       return {
         fragment,
         class: kind,
-        alsoNeeds: kind === 'select' ? [] : alsoNeededToChange(statement, verb),
+        alsoNeeds: kind === 'select' ? [] : alsoNeeds(kind, verb),
         view: views.kind === 'oceanbase',
         locking: rewriter.notes.locking,
         ids: kind === 'insert' ? insertedIds(statement, verb, shapeOf) : undefined,

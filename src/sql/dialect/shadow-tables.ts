@@ -1,0 +1,17 @@
+/**
+ * Which tables are those that SQLite keeps an FTS5 table in. They are written by SQLite alone, and shown nowhere: a dump has the
+ * rows, and its restore indexes them again.
+ */
+
+const shadowSuffixes = ['_data', '_idx', '_content', '_docsize', '_config'];
+
+/** Of a row of `sqlite_schema`: it is a virtual table. */
+export const isFullTextSql = "sql GLOB 'CREATE VIRTUAL TABLE *'";
+
+/** Of a row of `sqlite_schema`: it is no shadow table. */
+export const isNoShadowSql = `(type <> 'table' OR lower(name) NOT IN (SELECT lower(name) || column1 FROM sqlite_schema, (VALUES ${shadowSuffixes
+  .map(suffix => `('${suffix}')`)
+  .join(', ')}) WHERE ${isFullTextSql}))`;
+
+export const mayBeShadow = (table: string): boolean =>
+  shadowSuffixes.some(suffix => table.toLowerCase().endsWith(suffix));
