@@ -175,14 +175,18 @@ export async function until<Value>(
   }
 }
 
-/** The digest of a site's tenant database file after a checkpoint. */
-function databaseDigest(site: LocalSite): string {
+/** The database file of a site's tenant. */
+export function databaseFile(site: LocalSite): string {
   const tenants = join(site.dataDirectory, 'tenants');
   const id = readdirSync(tenants).find(name => name !== '1') ?? '';
-  return createHash('sha256')
-    .update(readFileSync(join(tenants, id, 'db', 'tenant.db')))
-    .digest('hex');
+  return join(tenants, id, 'db', 'tenant.db');
 }
+
+/** The digest of that file after a checkpoint. */
+const databaseDigest = (site: LocalSite): string =>
+  createHash('sha256')
+    .update(readFileSync(databaseFile(site)))
+    .digest('hex');
 
 /**
  * Resolves when both sites have applied and checkpointed all that the first one's log held at the call, and their files are
