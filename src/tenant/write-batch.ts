@@ -10,6 +10,7 @@
 import { assert, must } from '../base/assert.ts';
 import { ObError } from '../base/errors.ts';
 import { entryBodyBytesMax } from '../base/limits.ts';
+import { autoVacuumSql } from './auto-vacuum.ts';
 import { bindable } from './cells.ts';
 import type { StatementResult } from './engine.ts';
 import type { SqlConnection } from './sql-connection.ts';
@@ -98,7 +99,7 @@ function runStatement(writer: SqlConnection, one: GuardedStatement, place: 'shar
 
 /**
  * Runs a statement inside the open transaction so that a failure leaves nothing of it: one that returns rows may be
- * given up for its size after it has written.
+ * given up for its size after it has written, and one on a virtual table may stop anywhere.
  */
 export function runUndoable(
   writer: SqlConnection,
@@ -106,7 +107,7 @@ export function runUndoable(
   statement: Statement,
 ): StatementResult {
   const bound = bindable(statement.parameters);
-  if (prepared.readOnly || !prepared.returnsRows) {
+  if (!prepared.mayFailHalfDone) {
     return prepared.run(bound, statement.rowsMax);
   }
   writer.exec('SAVEPOINT __obs_statement');
@@ -145,6 +146,11 @@ function runInOwnTransaction(
  * taken, and not again before something was written: MySQL's tools ask for it once for each table.
  */
 function runVacuum(writer: SqlConnection, prepared: PreparedStatement): StatementResult {
+  // The PRAGMA alone only notes a wish in this connection.
+  if (prepared.sql === autoVacuumSql) {
+    writer.exec(`${autoVacuumSql}; VACUUM`);
+    return { kind: 'done', changes: 0, lastInsertRowid: 0 };
+  }
   if (writer.isVacuumed) return { kind: 'done', changes: 0, lastInsertRowid: 0 };
   const bytes = writer.usedBytes;
   if (bytes > entryBodyBytesMax)
