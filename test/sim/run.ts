@@ -10,7 +10,8 @@
  *
  * Worlds: `group` (one log stream on several nodes), `arbitration` (the same with two or four replicas and an arbiter) and
  * `sites` (a primary and a standby with a log of one member each); all, by turns, unless `--swarm` names one. The role manager
- * on three sites has two more, which run only when named: `switchovers` and `failovers`.
+ * on three sites has two more, which run only when named: `switchovers` and `failovers`. So does `harsh`: the group with rare
+ * faults and long ones (`group/harsh.ts`).
  *
  * `--until-failure` stops at the first failing seed; `--jobs 2` shares the seeds among processes.
  * A failing seed prints its replay line; the last line is a summary in JSON.
@@ -59,9 +60,10 @@ const { values } = parseArgs({
 
 type Totals = Record<string, number>;
 
-type Swarm = SwarmName | 'switchovers' | 'failovers';
+type Swarm = SwarmName | 'harsh' | 'switchovers' | 'failovers';
 
-const isOfLog = (swarm: Swarm): swarm is SwarmName => swarm !== 'switchovers' && swarm !== 'failovers';
+const isOfRoles = (swarm: Swarm) => swarm === 'switchovers' || swarm === 'failovers';
+const hasMutants = (swarm: Swarm): swarm is SwarmName => !isOfRoles(swarm) && swarm !== 'harsh';
 
 const swarms: readonly Swarm[] = (() => {
   switch (values.swarm) {
@@ -70,17 +72,21 @@ const swarms: readonly Swarm[] = (() => {
     case 'group':
     case 'sites':
     case 'arbitration':
+    case 'harsh':
     case 'switchovers':
     case 'failovers':
       return [values.swarm];
     default:
-      throw new Error(`--swarm is group, sites, arbitration, switchovers or failovers, not ${values.swarm}`);
+      throw new Error(
+        `--swarm is group, sites, arbitration, harsh, switchovers or failovers, not ${values.swarm}`,
+      );
   }
 })();
 const jobs = Number(values.jobs);
 
 if (values.mutants) {
-  if (!swarms.every(isOfLog)) throw new Error('the mutants of roles are proved by role-random.test.ts');
+  if (!swarms.every(hasMutants))
+    throw new Error('harsh has no mutants; those of roles are proved by role-random.test.ts');
   process.exitCode = (await proveMutants({ only: values.only, swarms }, Math.max(2, jobs))) ? 0 : 1;
 } else if (values.explore) process.exitCode = await explore();
 else if (values.variant !== undefined) await runOther(values.variant);
@@ -160,7 +166,7 @@ function range(): readonly [number, number] {
 
 async function runOne(swarm: Swarm, seed: number, isTraced: boolean): Promise<Totals> {
   const trace = isTraced ? (line: string) => console.log(line) : undefined;
-  if (!isOfLog(swarm)) {
+  if (isOfRoles(swarm)) {
     runRandom({ seed, failover: swarm === 'failovers', trace });
     return {};
   }
@@ -172,7 +178,7 @@ async function runOne(swarm: Swarm, seed: number, isTraced: boolean): Promise<To
   const alter = values.unmuffled ? { muffling: null } : {};
   const world = new GroupWorld(seed, trace, alter, swarm);
   const { hash: _, seed: __, ...counts } = await world.run();
-  return counts;
+  return { ...counts, ...world.faults.harsh?.counts };
 }
 
 function add(totals: Totals, counts: Totals): void {

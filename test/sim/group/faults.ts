@@ -10,6 +10,7 @@ import {
   positionInBlock,
 } from '../../../src/codec/block-header.ts';
 import { isGroupSafe } from './atlas.ts';
+import { HarshFaults } from './harsh.ts';
 import type { GroupNode } from './node.ts';
 import { logDirectory } from './platter.ts';
 import type { SimRandom } from '../../support/sim/random.ts';
@@ -24,6 +25,7 @@ export class MachineFaults {
   readonly #processes: SimRandom;
   readonly #disks: SimRandom;
   readonly #clocks: SimRandom;
+  readonly harsh: HarshFaults | undefined;
   isOver = false;
 
   constructor(world: GroupWorld, random: SimRandom) {
@@ -31,25 +33,28 @@ export class MachineFaults {
     this.#processes = random.fork();
     this.#disks = random.fork();
     this.#clocks = random.fork();
+    this.harsh = world.options.harsh && new HarshFaults(world, world.options.harsh, random.fork());
   }
 
   begin(): void {
     const { options } = this.#world;
     const { process, disk, clock, upheaval } = options;
     const nodes = this.#world.nodes.length;
-    this.#every(this.#processes, process.crashEveryMs / nodes, () => this.#crash());
-    this.#every(this.#processes, process.pauseEveryMs / nodes, () => this.#pause());
-    if (upheaval !== null) this.#every(this.#processes, upheaval.awayEveryMs, () => this.#leave(upheaval));
-    if (process.hasWipe) this.#every(this.#processes, options.chaosMs / 2, () => this.#wipe());
+    this.every(this.#processes, process.crashEveryMs / nodes, () => this.#crash());
+    this.every(this.#processes, process.pauseEveryMs / nodes, () => this.#pause());
+    if (upheaval !== null) this.every(this.#processes, upheaval.awayEveryMs, () => this.#leave(upheaval));
+    if (process.hasWipe) this.every(this.#processes, options.chaosMs / 2, () => this.#wipe());
     if (disk.hasFull || disk.hasFailing || disk.hasStalls)
-      this.#every(this.#disks, options.leaseMs * 2, () => this.#hurtDisk());
-    if (disk.hasRot) this.#every(this.#disks, options.chaosMs / 3, () => this.#rot());
-    if (clock.hasWallJumps) this.#every(this.#clocks, options.leaseMs * 4, () => this.#jump());
+      this.every(this.#disks, options.leaseMs * 2, () => this.#hurtDisk());
+    if (disk.hasRot) this.every(this.#disks, options.chaosMs / 3, () => this.#rot());
+    if (clock.hasWallJumps) this.every(this.#clocks, options.leaseMs * 4, () => this.#jump());
+    this.harsh?.begin();
   }
 
   /** No fault from here on. */
   end(): void {
     this.isOver = true;
+    this.harsh?.end();
     for (const node of this.#world.nodes) {
       node.disk.isFull = false;
       node.disk.isFailing = false;
@@ -221,6 +226,15 @@ export class MachineFaults {
 
   /** One bit of one log file of a node, which dies of it or not: at most one node is damaged at a time. */
   #rot(): void {
+    this.damage((node, path, bit) => {
+      this.#world.note(`${node.id} rot ${path} bit ${bit}`);
+      if (path !== `${logDirectory}/meta` && bit < blockHeaderBytes * 8) node.hasRottenHeader = true;
+      node.disk.flipBit(path, bit);
+    });
+  }
+
+  /** Finds a place in the log files of a node that the group can do without, for `hurt` to damage. */
+  damage(hurt: (node: GroupNode, path: string, bit: number) => void): void {
     const node = this.#disks.pick(this.#world.nodes);
     if (node.isGone || !isGroupSafe(this.#world, node)) return;
     const files = node.disk.paths().filter(path => path.startsWith(`${logDirectory}/`));
@@ -235,11 +249,9 @@ export class MachineFaults {
     const bit = this.#disks.between(from * 8, Math.min(end, bytes) * 8 - 1);
     // There are two copies of what cannot be fetched from others: both on one disk are a volume that is lost.
     if (node.isRotten && path === `${logDirectory}/meta`) return;
-    this.#world.note(`${node.id} rot ${path} bit ${bit}`);
     this.#world.counts.rots += 1;
     node.isRotten = true;
-    if (path !== `${logDirectory}/meta` && bit < blockHeaderBytes * 8) node.hasRottenHeader = true;
-    node.disk.flipBit(path, bit);
+    hurt(node, path, bit);
     // Rot is found when a file is read. One that just starts may have read it whole, while its platter is looked at again: it dies.
     const dies = node.isUp && this.#disks.chance(2, 3);
     if (dies || node.isBooting) this.#kill(node, 'after rot');
@@ -257,12 +269,13 @@ export class MachineFaults {
     this.#world.note(`${node.id} wall clock jumps by ${micros}`);
   }
 
-  #every(random: SimRandom, ms: number, run: () => void): void {
+  /** Runs `run` every `ms` on average, while there are faults. */
+  every(random: SimRandom, ms: number, run: () => void): void {
     if (!(ms >= 1)) return;
     this.#world.loop.after(random.between(1, Math.floor(ms * 2)), () => {
       if (this.isOver) return;
       run();
-      this.#every(random, ms, run);
+      this.every(random, ms, run);
     });
   }
 }

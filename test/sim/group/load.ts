@@ -137,6 +137,8 @@ export class Load {
       const value = life.machine.read(key);
       this.#world.counts.reads += 1;
       this.#world.facts.reads.push({ node, key, value });
+      // It may be of what was, as the README says.
+      if (node.hasSleptOnLease) return;
       this.calls.push({
         kind: 'read',
         key,

@@ -119,6 +119,8 @@ export class GroupNode {
   readonly #watcher: NodeWatcher;
   #incarnation = 0;
   #startedAt = 0;
+  /** what the clock of the present process showed when its machine was suspended last */
+  #suspendedAt: MonoMs | undefined;
   #closePort: (() => void) | undefined;
   #decoded: { readonly version: number; readonly images: MachineImages } | undefined;
 
@@ -161,7 +163,19 @@ export class GroupNode {
 
   /** When its monotonic clock shows `at`, in simulated time. */
   simulatedTimeOf(at: MonoMs): number {
-    return this.#startedAt + at / this.clockFaults.rate;
+    return this.#startedAt + at / this.clockFaults.rate + (this.time.now - this.time.awake);
+  }
+
+  /** The machine stands still, and its clocks with it. */
+  suspendFor(ms: number): void {
+    this.#suspendedAt = this.clock?.now();
+    this.time.suspendFor(ms);
+  }
+
+  /** Its lease was asked for before its machine was suspended: others count it as over, and it cannot know (E3). */
+  get hasSleptOnLease(): boolean {
+    if (this.#suspendedAt === undefined || this.view === undefined) return false;
+    return this.view.leaseUntil <= this.#suspendedAt + this.#options.leaseMs;
   }
 
   /** Tells what the present process does from what earlier ones did. */
@@ -179,7 +193,8 @@ export class GroupNode {
     const clock = driftingClock(this.#timeOf(isCurrent), this.clockFaults);
     const port = this.#net.attach(this.id, this.time);
     this.clock = clock;
-    this.#startedAt = this.time.now;
+    this.#startedAt = this.time.awake;
+    this.#suspendedAt = undefined;
     this.view = undefined;
     this.isCutting = false;
     this.#closePort = port.close;
@@ -275,7 +290,7 @@ export class GroupNode {
     const { time } = this;
     return {
       get now() {
-        return time.now;
+        return time.awake;
       },
       after: (delayMs, run) =>
         time.after(delayMs, () => {

@@ -90,6 +90,8 @@ export interface SwarmOptions {
   readonly upheaval: Upheaval | null;
   /** messages lost by their kind; null in most runs */
   readonly muffling: Muffled | null;
+  /** in the swarm of that name only */
+  readonly harsh?: Harsh;
   readonly buggify: {
     /** blocks of log a disk may hold */
     readonly diskBlocks: number;
@@ -118,13 +120,28 @@ export interface Muffled {
   readonly changesModes: boolean;
 }
 
+/** Faults that are rare in life, and common ones at their worst (`harsh.ts`). A bound of 0: there is no such fault. */
+export interface Harsh {
+  /** mean time between two faults of one kind */
+  readonly everyMs: number;
+  readonly pauseMsMax: number;
+  readonly suspendMsMax: number;
+  readonly stallMsMax: number;
+  /** of every call of a disk, while it is slow */
+  readonly latencyMsMax: number;
+  /** of every message, while the network is slow */
+  readonly delayMsMeanMax: number;
+  readonly wallJumpMsMax: number;
+  readonly damages: readonly ('misdirect' | 'failingRead' | 'lostPage')[];
+}
+
 /** What is configured instead of a lease where it is another: the shortest that outlives two lost renewals. */
 export const shortLeaseMs = ({ leaseMs }: SwarmOptions): number => leaseMs * 0.75;
 
 /** Above this mean time between faults of one kind, relative to the lease, there are none. */
 const never = 0;
 
-export function drawSwarm(random: SimRandom): SwarmOptions {
+function drawSwarm(random: SimRandom): SwarmOptions {
   const common = drawCommon(random);
   const options = random.chance(1, 5) ? inUpheaval(common, random) : common;
   return {
@@ -258,7 +275,7 @@ function drawCommon(random: SimRandom): SwarmOptions {
  * Two or four replicas and an arbiter. Time is long enough for silences that are, and faults are rarer, so that replicas are degraded and
  * come back more than once.
  */
-export function drawArbitration(random: SimRandom): SwarmOptions {
+function drawArbitration(random: SimRandom): SwarmOptions {
   const base = drawSwarm(random.fork());
   const { leaseMs } = base;
   const members = random.pick([2, 2, 2, 4, 4]);
@@ -310,3 +327,41 @@ export function drawArbitration(random: SimRandom): SwarmOptions {
   };
   return { ...options, muffling: drawMuffled(options, random) };
 }
+
+const commonFaultsRarer = 4;
+
+/** A run of the group that is long enough for a stall of a minute. Seconds are those of a lease of 1.2 s, and shrink with it. */
+function drawHarsh(random: SimRandom): SwarmOptions {
+  const base = drawSwarm(random.fork());
+  const { leaseMs } = base;
+  const chaosMs = leaseMs * random.pick([40, 80]);
+  const some = (seconds: readonly number[]) =>
+    random.chance(1, 2) ? Math.ceil((random.pick(seconds) * 1_000 * leaseMs) / 1_200) : never;
+  return {
+    ...base,
+    chaosMs,
+    // With the common faults at their usual strength besides, nobody would lead for long enough to be hurt.
+    net: { ...base.net, lost: random.pick([0, 0, 5, 50]), slow: random.pick([0, 0, 2]) },
+    process: { ...base.process, crashEveryMs: base.process.crashEveryMs * commonFaultsRarer },
+    links: {
+      ...base.links,
+      partitionEveryMs: base.links.partitionEveryMs * commonFaultsRarer,
+      clogEveryMs: base.links.clogEveryMs * commonFaultsRarer,
+    },
+    // Its own jumps would undo those that leave a clock behind.
+    clock: { ...base.clock, hasWallJumps: false },
+    load: { ...base.load, pauseMsMax: Math.ceil(chaosMs / random.pick([80, 160, 320])) },
+    harsh: {
+      everyMs: leaseMs * random.pick([10, 20, 40]),
+      pauseMsMax: some([5, 30]),
+      suspendMsMax: some([2, 5, 30]),
+      stallMsMax: some([10, 60]),
+      latencyMsMax: some([0.05, 0.2, 2]),
+      delayMsMeanMax: some([0.03, 0.1]),
+      wallJumpMsMax: random.pick([never, 10_000, 36_000_000]),
+      damages: (['misdirect', 'failingRead', 'lostPage'] as const).filter(() => random.chance(1, 2)),
+    },
+  };
+}
+
+export const swarmDraws = { group: drawSwarm, arbitration: drawArbitration, harsh: drawHarsh };

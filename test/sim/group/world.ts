@@ -41,7 +41,7 @@ import { Muffling } from './muffling.ts';
 import { GroupNode, type NodeWatcher } from './node.ts';
 import { Operator } from './operator.ts';
 import { Rebuilds } from './rebuilds.ts';
-import { drawArbitration, drawSwarm, type SwarmOptions } from './swarm.ts';
+import { type SwarmOptions, swarmDraws } from './swarm.ts';
 import { Trace } from './trace.ts';
 import { type GroupResult, noCounts } from './tally.ts';
 import { type Branch, Truth } from './truth.ts';
@@ -91,12 +91,12 @@ export class GroupWorld implements NodeWatcher {
     seed: number,
     write?: (line: string) => void,
     alter: Partial<SwarmOptions> = {},
-    swarm: 'group' | 'arbitration' = 'group',
+    swarm: keyof typeof swarmDraws = 'group',
   ) {
     this.seed = seed;
     this.#trace = new Trace(this.loop, write);
     this.#random = new SimRandom(seed);
-    const draw = swarm === 'group' ? drawSwarm : drawArbitration;
+    const draw = swarmDraws[swarm];
     this.options = { ...draw(this.#random.fork()), ...alter };
     const netRandom = this.#random.fork();
     this.net = new SimMemberNet(this.loop, netRandom.fork());

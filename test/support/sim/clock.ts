@@ -31,10 +31,10 @@ export function driftingClock(time: SimTime, faults: ClockFaults): Clock {
     after(delayMs, callback) {
       const due = now() + delayMs;
       let cancel = time.after(delayMs / faults.rate, () => ring());
-      // Rounding must not wake anybody early.
+      // Rounding must not wake anybody early, nor time that stood still meanwhile.
       const ring = (): void => {
         if (now() >= due) callback();
-        else cancel = time.after(grainMs, ring);
+        else cancel = time.after(Math.max(grainMs, (due - now()) / faults.rate), ring);
       };
       return { cancel: () => cancel() };
     },

@@ -1,7 +1,8 @@
 /**
  * A simulated disk. Writes go to a page cache at once and to the platter when their call completes; a power loss
  * keeps or loses each 512-byte sector not yet synced, and directory changes not yet synced, by its random source. A
- * killed process loses nothing of the page cache. Faults: full disk, failing writes, stalls, flipped bits.
+ * killed process loses nothing of the page cache. Faults: full disk, failing writes, stalls, flipped bits, bytes in the wrong
+ * place, pages that cannot be read.
  *
  * A write that fails leaves its bytes in the page cache, which calls them clean: they are read, no later sync brings them to the
  * platter, a power loss takes them. So do ext4 and xfs. With `keepsFailed` off nothing of it is in the cache.
@@ -13,7 +14,9 @@ import type { Disk, DiskFile } from '../../../src/platform/disk.ts';
 import type { SimTime } from './event-loop.ts';
 import type { SimRandom } from './random.ts';
 
-const sectorBytes = 512;
+export const sectorBytes = 512;
+/** What the system reads at once, also to write a part of it. */
+export const pageBytes = 4_096;
 /** Unique over all files, so that a file in the place of another is told from it. */
 let nextVersion = 1;
 
@@ -24,6 +27,15 @@ class SimFile {
   readonly dirty = new Set<number>();
   /** counts what reached the platter */
   version = nextVersion++;
+  /** by page, how many more reads of it fail; Infinity: it is lost until it is written whole */
+  readonly unreadable = new Map<number, number>();
+
+  /** The unreadable pages that these bytes touch. */
+  unreadableIn(position: number, length: number): [page: number, reads: number][] {
+    return [...this.unreadable].filter(
+      ([page]) => page * pageBytes < position + length && position < (page + 1) * pageBytes,
+    );
+  }
 
   write(position: number, bytes: Uint8Array): void {
     this.cached = grown(this.cached, position + bytes.length);
@@ -132,6 +144,8 @@ export class SimDisk {
   trap: { writes: number; readonly spring: () => void } | undefined;
   /** calls complete no earlier than this */
   stalledUntil = 0;
+  /** called when a read fails */
+  onFailedRead: ((isLost: boolean) => void) | undefined;
 
   constructor(loop: SimTime, random: SimRandom) {
     this.#loop = loop;
@@ -167,6 +181,24 @@ export class SimDisk {
       if (at < bytes.length) bytes[at] = (bytes[at] ?? 0) ^ (1 << (bit & 7));
     }
     file.version = nextVersion++;
+  }
+
+  /** Other bytes in a file at rest, as far as it goes. What the page cache has yet to write stays as it is there. */
+  overwrite(path: string, position: number, bytes: Uint8Array): void {
+    const file = must(this.#entries.get(path), path);
+    for (const [index, byte] of bytes.entries()) {
+      const at = position + index;
+      if (at < file.durable.length) file.durable[at] = byte;
+      if (at < file.cached.length && !file.dirty.has(Math.floor(at / sectorBytes))) file.cached[at] = byte;
+    }
+    file.version = nextVersion++;
+  }
+
+  /** The next `reads` reads of a page fail with EIO. Infinity: what it held is gone, and all fail until it is written whole. */
+  failReads(path: string, page: number, reads: number): void {
+    const { unreadable } = must(this.#entries.get(path), path);
+    unreadable.set(page, Math.max(reads, unreadable.get(page) ?? 0));
+    if (reads === Infinity) this.overwrite(path, page * pageBytes, this.#random.bytes(pageBytes));
   }
 
   /** Paths of all files, sorted. */
@@ -208,7 +240,8 @@ export class SimDisk {
       readFile: path =>
         guard(async () => {
           await this.#wait();
-          return this.#entries.get(path)?.cached.slice();
+          const file = this.#entries.get(path);
+          return file && this.#read(file, 0, file.cached.length);
         }),
       replaceFile: (path, bytes) =>
         guard(async () => {
@@ -274,13 +307,14 @@ export class SimDisk {
       read: (position, length) =>
         call(async () => {
           await this.#wait();
-          return file.cached.slice(position, position + length);
+          return this.#read(file, position, length);
         }),
       writeDurable: (position, parts) =>
         call(async () => {
           assert(!isWriting, 'one durable write at a time');
           const bytes = Buffer.concat(parts);
           needRoom(position + bytes.length);
+          this.#needPages(file, position, bytes.length);
           isWriting = true;
           const write = await this.#write(file, position, bytes);
           isWriting = false;
@@ -294,6 +328,7 @@ export class SimDisk {
       write: (position, bytes) =>
         call(async () => {
           needRoom(position + bytes.length);
+          this.#needPages(file, position, bytes.length);
           const write = await this.#write(file, position, bytes);
           // An ordinary write only fills the cache: what becomes of it is seen at the sync.
           if (this.isFailing && !this.keepsFailed) write.undo();
@@ -324,6 +359,26 @@ export class SimDisk {
           await this.#wait();
         }),
     };
+  }
+
+  #read(file: SimFile, position: number, length: number): Uint8Array {
+    const [failing] = file.unreadableIn(position, length);
+    if (failing === undefined) return file.cached.slice(position, position + length);
+    const [page, reads] = failing;
+    if (reads > 1) file.unreadable.set(page, reads - 1);
+    else file.unreadable.delete(page);
+    this.onFailedRead?.(reads === Infinity);
+    throw failure('EIO');
+  }
+
+  /** A page that is written in part is read first; one that is written whole can be read again. */
+  #needPages(file: SimFile, position: number, length: number): void {
+    const pages = file.unreadableIn(position, length).map(([page]) => page);
+    for (const page of pages) {
+      const end = Math.min((page + 1) * pageBytes, file.cached.length);
+      if (position > page * pageBytes || position + length < end) this.#read(file, page * pageBytes, 1);
+    }
+    for (const page of pages) file.unreadable.delete(page);
   }
 
   async #write(file: SimFile, position: number, bytes: Uint8Array): Promise<PendingWrite> {

@@ -1,12 +1,15 @@
 /**
  * Time as one simulated machine sees it: a paused process runs nothing until it goes on, then everything that fell due,
- * in order. Its clocks go on meanwhile.
+ * in order. Its clocks go on meanwhile, unless the machine is suspended as a whole.
  */
 import type { SimTime } from './event-loop.ts';
 
 export class ProcessTime implements SimTime {
   readonly #time: SimTime;
   #pausedUntil = 0;
+  /** the last suspension: what the clocks show during it, and when it ends */
+  #frozenAt = 0;
+  #wakesAt = 0;
 
   constructor(time: SimTime) {
     this.#time = time;
@@ -14,6 +17,11 @@ export class ProcessTime implements SimTime {
 
   get now(): number {
     return this.#time.now;
+  }
+
+  /** Time without that in which the machine was suspended: what its clocks count. */
+  get awake(): number {
+    return this.#frozenAt + Math.max(0, this.#time.now - this.#wakesAt);
   }
 
   get isPaused(): boolean {
@@ -24,9 +32,16 @@ export class ProcessTime implements SimTime {
     this.#pausedUntil = Math.max(this.#pausedUntil, this.#time.now + ms);
   }
 
+  suspendFor(ms: number): void {
+    this.#frozenAt = this.awake;
+    this.#wakesAt = this.#time.now + ms;
+    this.pauseFor(ms);
+  }
+
   /** Goes on now; what is due comes no later than it would have. */
   resume(): void {
     this.#pausedUntil = 0;
+    this.#wakesAt = Math.min(this.#wakesAt, this.#time.now);
   }
 
   after(delayMs: number, run: () => void): () => void {

@@ -29,7 +29,7 @@ export const e10: MakeInvariant = world => {
       view.leaseUntil > now,
       () => `${node.id} ${what} at ${now}, its lease ended at ${view.leaseUntil}`,
     );
-    if (world.options.clock.isOutOfBound) return;
+    if (world.options.clock.isOutOfBound || node.hasSleptOnLease) return;
     for (const voters of [view.governing, view.config].map(votersOf)) {
       const free = voters.filter(id => isFree(id, node));
       hold(

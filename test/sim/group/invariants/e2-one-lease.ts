@@ -10,7 +10,7 @@ export const e2: MakeInvariant = world => {
     afterEvent() {
       for (const node of world.facts.opened) leases.delete(node.id);
       for (const { node, self, view } of world.facts.steps) {
-        const until = view.isActive ? node.simulatedTimeOf(view.leaseUntil) : 0;
+        const until = view.isActive && !node.hasSleptOnLease ? node.simulatedTimeOf(view.leaseUntil) : 0;
         if (until <= world.loop.now) {
           leases.delete(self);
           continue;
