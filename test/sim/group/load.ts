@@ -150,6 +150,8 @@ export class Load {
       const value = serials.at(-1) ?? null;
       this.#world.counts.reads += 1;
       this.#world.facts.reads.push({ node, key, value });
+      // It may be of what was, as the README says.
+      if (node.hasSleptOnLease) return;
       const call: ClientCall = {
         kind: 'read',
         key,
