@@ -8,6 +8,7 @@ import type { LogChunk, LogMembership, LogPosition } from '../../../src/base/log
 import { type Lsn, logStreamId, lsn, type MonoMs, type NodeId, tenantId } from '../../../src/base/scalars.ts';
 import { isProblem } from '../../../src/codec/clog.ts';
 import { EntryAssembler, type LogEntry } from '../../../src/codec/entry-assembler.ts';
+import type { ConfigRecord } from '../../../src/codec/config-record.ts';
 import type { PalfView } from '../../../src/palf/view.ts';
 import type { LogStreamOptions } from '../../../src/logstream/log-stream-options.ts';
 import type { StreamKey } from '../../../src/logstream/member-net.ts';
@@ -107,6 +108,8 @@ export class GroupNode {
   clock: Clock | undefined;
   /** what the core of the present process shows */
   view: PalfView | undefined;
+  /** the record that was handed to its disk last */
+  decided: ConfigRecord | undefined;
   /** boundaries of its platter that were seen committed */
   verified = 0;
   isCutting = false;

@@ -303,6 +303,9 @@ export class GroupWorld implements NodeWatcher {
       if (record === undefined && node.birth.kind === 'members') yield votersOf(node.birth);
       const state = node.life?.log.state();
       if (state !== undefined && state.config.members.length > 0) yield votersOf(state.config);
+      // A disk that stalls for long keeps a record from showing that is decided already.
+      const decided = this.options.harsh === undefined ? undefined : node.decided;
+      if (decided !== undefined && decided.members.length > 0) yield votersOf(decided);
     }
   }
 
@@ -424,6 +427,7 @@ export class GroupWorld implements NodeWatcher {
     const { view, before } = step;
     this.#trace.step(step);
     node.view = view;
+    for (const effect of step.effects) if (effect.kind === 'persistMeta') node.decided = effect.image.config;
     const wasCutting = node.isCutting;
     if (before !== undefined && view.config.members.length > before.config.members.length)
       this.movedAt = this.loop.now;
