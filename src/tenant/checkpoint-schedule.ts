@@ -1,7 +1,8 @@
 /**
  * When a tenant's committed pages are copied into its database file, and what that lets go of. A checkpoint holds the
  * writer for a moment (until everything in flight is committed, and while the worker copies), since the WAL can start
- * over only when it was copied to its end; the flush of the file runs beside new writes.
+ * over only when it was copied to its end; the flush of the file runs beside new writes. A WAL that is large
+ * before a checkpoint is due is only copied: the file is then ahead of its record, as it is while any flush runs.
  *
  * Must never record a position before the file is durable up to it (L7): the worker records, this only asks.
  */
@@ -24,6 +25,15 @@ export interface Quiet {
 
 /** Each attempt stops the writer: while readers hold one back, the next ones are this far apart. */
 const heldBackRetryMs = 1_000;
+
+/** How far one attempt goes. */
+interface Attempt {
+  readonly waitsForReaders: boolean;
+  /** the copy is made durable, and recorded */
+  readonly flushes: boolean;
+}
+
+const checkpoint: Attempt = { waitsForReaders: false, flushes: true };
 
 export interface CheckpointScheduleOptions {
   readonly tenant: string;
@@ -48,15 +58,18 @@ export class CheckpointSchedule {
   #taken = false;
   #running: Promise<LogPosition> | undefined;
   #paused = false;
-  #lastMs: number;
-  /** the WAL has frames that no checkpoint has copied */
+  /** when the last attempt began, and the last that was to flush */
+  #copiedMs: number;
+  #checkpointMs: number;
+  /** something was written that no checkpoint has */
   #dirty = false;
   /** readers, a cut of the log or another program kept the last one from finishing */
   #heldBack = false;
 
   constructor(options: CheckpointScheduleOptions) {
     this.#options = options;
-    this.#lastMs = options.clock.now();
+    this.#copiedMs = options.clock.now();
+    this.#checkpointMs = this.#copiedMs;
   }
 
   /** The last durable checkpoint; LSN 0 if there is none. */
@@ -76,24 +89,26 @@ export class CheckpointSchedule {
     this.#dirty = checkpoint === undefined || recovered.lsn > checkpoint.lsn;
   }
 
-  /** The WAL has grown to `walBytes`: starts a checkpoint if one is due. */
+  /** The WAL has grown to `walBytes`: starts a checkpoint, or a copy, if one is due. */
   grown(walBytes: number): void {
     this.#dirty = true;
-    const { checkpointWalBytes, checkpointSpacingMs, walBytesMax } = this.#options.limits;
-    const sinceMs = this.#options.clock.now() - this.#lastMs;
-    const spaced = sinceMs >= checkpointSpacingMs;
-    if (walBytes < walBytesMax) {
-      if (walBytes >= checkpointWalBytes && spaced) this.#background(false);
-    } else if (!this.#heldBack || sinceMs >= Math.min(heldBackRetryMs, checkpointSpacingMs)) {
-      this.#background(spaced || this.#heldBack);
-    }
+    const { clock, limits } = this.#options;
+    const now = clock.now();
+    const spaced = now - this.#checkpointMs >= limits.checkpointSpacingMs;
+    const sinceCopyMs = now - this.#copiedMs;
+    const mayTry = !this.#heldBack || sinceCopyMs >= Math.min(heldBackRetryMs, limits.checkpointSpacingMs);
+    if (walBytes >= limits.walBytesMax) {
+      if (mayTry) this.#background({ waitsForReaders: spaced || this.#heldBack, flushes: true });
+    } else if (walBytes >= limits.checkpointWalBytes && spaced) this.#background(checkpoint);
+    else if (walBytes >= limits.copyWalBytes && sinceCopyMs >= limits.copySpacingMs && mayTry)
+      this.#background({ waitsForReaders: false, flushes: false });
   }
 
   /** Starts a checkpoint if the last one is long ago, and there are pages to copy, or there is much log to let go of. */
   tick(): void {
     const { clock, end, limits } = this.#options;
-    if (clock.now() - this.#lastMs < limits.checkpointIntervalMs) return;
-    if (this.#dirty || end() - this.#position.lsn >= limits.checkpointLogBytes) this.#background(false);
+    if (clock.now() - this.#checkpointMs < limits.checkpointIntervalMs) return;
+    if (this.#dirty || end() - this.#position.lsn >= limits.checkpointLogBytes) this.#background(checkpoint);
   }
 
   /** Takes a checkpoint now. Throws OBS_TENANT_CHECKPOINT_HELD if readers keep it from finishing. */
@@ -103,7 +118,7 @@ export class CheckpointSchedule {
     const { clock, limits, tenant } = this.#options;
     const deadline = clock.now() + limits.lockWaitMs;
     for (;;) {
-      const position = await this.#start(false);
+      const position = await this.#start(checkpoint);
       if (position !== undefined) return position;
       if (clock.now() >= deadline) throw new ObError('OBS_TENANT_CHECKPOINT_HELD', { tenant });
       await new Promise<void>(resolve => clock.after(limits.readersWaitMs, resolve));
@@ -121,18 +136,18 @@ export class CheckpointSchedule {
     this.#paused = false;
   }
 
-  #background(waitForReaders: boolean): void {
+  #background(attempt: Attempt): void {
     if (this.#paused || this.#running !== undefined) return;
-    this.#start(waitForReaders).catch((error: unknown) => this.#options.onFailure(error));
+    this.#start(attempt).catch((error: unknown) => this.#options.onFailure(error));
   }
 
-  /** Undefined if readers held it back. One at a time. */
-  async #start(waitForReaders: boolean): Promise<LogPosition | undefined> {
+  /** Undefined if readers held it back, or it was not to flush. One at a time. */
+  async #start(attempt: Attempt): Promise<LogPosition | undefined> {
     if (this.#paused) {
       throw new ObError('OBS_TENANT_NOT_OPEN', { tenant: this.#options.tenant, state: 'changing its role' });
     }
     const before = this.#position;
-    const running = (this.#running ?? Promise.resolve(before)).then(() => this.#copy(waitForReaders));
+    const running = (this.#running ?? Promise.resolve(before)).then(() => this.#copy(attempt));
     const settled = running.then(position => position ?? before);
     this.#running = settled;
     // its failure is thrown to this caller, below
@@ -144,12 +159,13 @@ export class CheckpointSchedule {
     }
   }
 
-  async #copy(waitForReaders: boolean): Promise<LogPosition | undefined> {
+  async #copy(attempt: Attempt): Promise<LogPosition | undefined> {
     const { beforeCopy, channel, clock, limits, onStorage, quiesce } = this.#options;
     const quiet = await quiesce();
     try {
-      const readersWaitMs = waitForReaders ? limits.readersWaitMs : 0;
-      this.#lastMs = clock.now();
+      const readersWaitMs = attempt.waitsForReaders ? limits.readersWaitMs : 0;
+      this.#copiedMs = clock.now();
+      if (attempt.flushes) this.#checkpointMs = this.#copiedMs;
       try {
         await beforeCopy(quiet.lsn);
       } catch (error) {
@@ -158,7 +174,7 @@ export class CheckpointSchedule {
         this.#heldBack = true;
         return undefined;
       }
-      this.#dirty = false;
+      this.#dirty = !attempt.flushes;
       const copied = await channel.ask('copy', { end: quiet.end, readersWaitMs });
       onStorage(copied.storage);
       this.#heldBack = copied.kind === 'held-back';
@@ -169,6 +185,7 @@ export class CheckpointSchedule {
     } finally {
       quiet.release();
     }
+    if (!attempt.flushes) return undefined;
     this.#position = await channel.ask('makeDurable', {});
     this.#taken = true;
     this.#options.onCheckpoint(this.#position);

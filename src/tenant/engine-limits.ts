@@ -18,6 +18,13 @@ export interface EngineLimits {
   readonly checkpointIntervalMs: number;
   /** or if the log has grown by so much: an idle tenant's has keep-alives, and goes only behind a checkpoint */
   readonly checkpointLogBytes: number;
+  /**
+   * A WAL of this size is copied into the file between checkpoints, without a flush, and starts over. Nobody needs a WAL on the disk,
+   * but the system writes it out in one go, on Linux twice a minute, and commits wait behind that.
+   */
+  readonly copyWalBytes: number;
+  /** such copies are at least this far apart: a load, or a standby that catches up, gains more by copying each page once */
+  readonly copySpacingMs: number;
   /** above this size a checkpoint is due at once, and waits for readers */
   readonly walBytesMax: number;
   /** how long such a checkpoint blocks its worker thread for readers to end */
@@ -34,6 +41,8 @@ export const engineLimitsDefault: EngineLimits = {
   checkpointSpacingMs: 10_000,
   checkpointIntervalMs: 60_000,
   checkpointLogBytes: 4_194_304,
+  copyWalBytes: 16_777_216,
+  copySpacingMs: 500,
   walBytesMax: 134_217_728,
   readersWaitMs: 20,
   restAfterMs: 2_000,

@@ -7,6 +7,7 @@ import {
   readFileSync,
   readlinkSync,
   rmSync,
+  statSync,
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -488,6 +489,34 @@ test('long readers hold checkpoints back on both sides, and nothing is lost by i
   await Promise.all([one.engine.checkpoint(), two.engine.checkpoint()]);
   expect(one.engine.state().checkpointLsn).toBe(one.stream.state().end.lsn);
 });
+
+test.for(['leader', 'follower'] as const)(
+  'between checkpoints the WAL of a %s is copied and starts over, and a restart begins at the record',
+  async mode => {
+    const limits = { copyWalBytes: 200_000, copySpacingMs: 0, checkpointSpacingMs: 3_600_000 };
+    const place = directory();
+    const one = await site({ directory: place, mode, engine: { limits } });
+    const writer = mode === 'leader' ? one.engine.openSession() : session;
+    if (mode === 'leader') await run(writer, 'CREATE TABLE t(id INTEGER PRIMARY KEY, a, b)');
+    else await one.follow(leader);
+    const recorded = await one.engine.checkpoint();
+    for (let from = 1; from < 400; from += 4) {
+      await load(writer, from, from + 3);
+      // The file shrinks below its record, and grows again.
+      if (from % 100 === 81) for (const sql of ['DELETE FROM t', 'VACUUM']) await run(writer, sql);
+      if (mode === 'follower') await one.follow(leader);
+    }
+    await load(writer, 401, 420);
+    if (mode === 'follower') await one.follow(leader);
+    expect(statSync(`${databasePath(place)}-wal`).size).toBeLessThan(1_000_000);
+    expect(one.checkpoints.map(({ lsn }) => lsn)).toEqual([recorded]);
+    const expected = await content(one);
+    await closeOne(one);
+    const again = await site({ directory: place, mode });
+    expect(again.engine.state().checkpointLsn).toBe(recorded);
+    expect(await content(again)).toBe(expected);
+  },
+);
 
 test('a hot snapshot and the log make the same database elsewhere', async () => {
   await load(session, 1, 50);
