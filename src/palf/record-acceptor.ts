@@ -62,6 +62,10 @@ export class RecordAcceptor {
     if (compareVersions(record.version, meta.wanted.config.version) <= 0) return false;
     // A flashback is made with its leader's word alone.
     if (!record.members.includes(self) || missedCut(record, meta.wanted.cutApplied) !== null) return false;
+    // Whose log lies behind a cut that both records tell of, only a leader can find out.
+    const { config, log } = this.#replica;
+    const hasSameCut = compareVersions(lastCutVersion(record), lastCutVersion(config)) === 0;
+    if (hasSameCut && overrunCut(config, log.committed) !== null) return false;
     return this.#holdsBasis(message) || this.#missesNothing(message);
   }
 

@@ -318,6 +318,34 @@ test('a replica whose database holds the log that overran its cut asks for a cop
   expect(overrun.view.committed).toEqual(committed);
 });
 
+test('a replica that overran its cut takes no record from the arbiter, which cannot compare their logs', () => {
+  const rig = new PalfRig(1, ['a', 'b', 'c', 'd'], [], { arbiter: 'z' }).bootAll();
+  const first = rig.elect();
+  const cut = rig.commit(first, 'common');
+  commitMany(rig, first, 10, 'old history');
+  rig.settle(first);
+  const [next, , away] = rig.followers(first) as [RigNode, RigNode, RigNode];
+  rig.crash(away);
+  answer(rig, first, beginFlashback(rig, first, cut));
+  const { config, cutApplied, accepted, promised } = first.meta;
+  away.meta = { ...away.meta, config, cutApplied, accepted, promised };
+  rig.run(200);
+  rig.ask(first, token => ({ kind: 'transfer', target: next.id, token }));
+  rig.until(() => next.view.isActive, 'another leader');
+  mode(rig, next, 'APPEND');
+  const acknowledged = rig.commit(next, 'new history');
+  rig.settle(next);
+  rig.committed.clear();
+  rig.isCut = (from, to) => [from, to].includes(away.id) && from !== 'z' && to !== 'z';
+  rig.boot(away);
+  rig.run(5000);
+  rig.crash(next);
+  rig.isCut = () => false;
+  const last = rig.elect();
+  expect(last.groups.map(({ end }) => end)).toContainEqual(acknowledged);
+  rig.until(() => hasLogOf(last, away), 'the log of the leader');
+});
+
 test('a record of the flashback mode that comes late cuts nothing that its own leader has sent since', () => {
   const rig = new PalfRig(1, ['a', 'b', 'c'], ['learner']).bootAll();
   const leader = rig.elect();
