@@ -61,6 +61,8 @@ export class CheckpointSchedule {
   /** when the last attempt began, and the last that was to flush */
   #copiedMs: number;
   #checkpointMs: number;
+  /** how much of the log the database had then */
+  #checkpointEnd = lsn(0);
   /** something was written that no checkpoint has */
   #dirty = false;
   /** readers, a cut of the log or another program kept the last one from finishing */
@@ -86,20 +88,23 @@ export class CheckpointSchedule {
   opened(checkpoint: LogPosition | undefined, recovered: LogPosition): void {
     if (checkpoint !== undefined) this.#position = checkpoint;
     this.#taken = checkpoint !== undefined;
+    this.#checkpointEnd = recovered.lsn;
     this.#dirty = checkpoint === undefined || recovered.lsn > checkpoint.lsn;
   }
 
   /** The WAL has grown to `walBytes`: starts a checkpoint, or a copy, if one is due. */
   grown(walBytes: number): void {
     this.#dirty = true;
-    const { clock, limits } = this.#options;
+    const { clock, end, limits } = this.#options;
+    // Copies keep the WAL small, not the log that only a checkpoint lets go of.
+    const bytes = Math.max(walBytes, end() - this.#checkpointEnd);
     const now = clock.now();
     const spaced = now - this.#checkpointMs >= limits.checkpointSpacingMs;
     const sinceCopyMs = now - this.#copiedMs;
     const mayTry = !this.#heldBack || sinceCopyMs >= Math.min(heldBackRetryMs, limits.checkpointSpacingMs);
-    if (walBytes >= limits.walBytesMax) {
+    if (bytes >= limits.walBytesMax) {
       if (mayTry) this.#background({ waitsForReaders: spaced || this.#heldBack, flushes: true });
-    } else if (walBytes >= limits.checkpointWalBytes && spaced) this.#background(checkpoint);
+    } else if (bytes >= limits.checkpointWalBytes && spaced) this.#background(checkpoint);
     else if (walBytes >= limits.copyWalBytes && sinceCopyMs >= limits.copySpacingMs && mayTry)
       this.#background({ waitsForReaders: false, flushes: false });
   }
@@ -165,7 +170,10 @@ export class CheckpointSchedule {
     try {
       const readersWaitMs = attempt.waitsForReaders ? limits.readersWaitMs : 0;
       this.#copiedMs = clock.now();
-      if (attempt.flushes) this.#checkpointMs = this.#copiedMs;
+      if (attempt.flushes) {
+        this.#checkpointMs = this.#copiedMs;
+        this.#checkpointEnd = quiet.lsn;
+      }
       try {
         await beforeCopy(quiet.lsn);
       } catch (error) {

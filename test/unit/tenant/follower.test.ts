@@ -445,13 +445,14 @@ test.each(['leader', 'follower'] as const)(
   },
 );
 
-test('checkpoints come by themselves when the WAL has grown, and the WAL starts over', async () => {
-  const small = await site({
-    engine: { limits: { checkpointWalBytes: 200_000, checkpointSpacingMs: 0, walBytesMax: 1_000_000 } },
-  });
+test.for([
+  ['WAL', { checkpointWalBytes: 200_000, checkpointSpacingMs: 0, walBytesMax: 1_000_000 }],
+  ['log', { copyWalBytes: 1, copySpacingMs: 0, checkpointSpacingMs: 3_600_000, walBytesMax: 1_000_000 }],
+] as const)('a %s that has grown brings checkpoints, and the WAL starts over', async ([, limits]) => {
+  const small = await site({ engine: { limits } });
   const writer = small.engine.openSession();
   await run(writer, 'CREATE TABLE t(id INTEGER PRIMARY KEY, a, b)');
-  await load(writer, 1, 400);
+  for (let id = 1; id <= 120; id++) await run(writer, 'INSERT INTO t VALUES (?, 0, randomblob(50000))', id);
   expect(small.checkpoints.length).toBeGreaterThan(3);
   expect(small.engine.state().walBytes).toBeLessThan(1_000_000);
   await content(small);
