@@ -11,7 +11,7 @@ import type { DialectContext, EnginePlan, IdSource, RowsAnswer, TableShape } fro
 import type { PrivilegeSet } from './privileges.ts';
 import { errorFields } from './protocol/answers.ts';
 import { SessionSettings } from './session-settings.ts';
-import { type TableShapes, tableShapesOf } from './table-shapes.ts';
+import { type TableShapes, tableKey, tableShapesOf } from './table-shapes.ts';
 
 export interface SessionOwner {
   readonly tenant: TenantAccess;
@@ -100,7 +100,7 @@ export class SessionState implements DialectContext {
   }
 
   table(name: string): TableShape | null | undefined {
-    const loaded = this.loadedTables.get(name.toLowerCase());
+    const loaded = this.loadedTables.get(tableKey(name));
     return loaded === undefined ? this.shapes.get(name) : loaded;
   }
 

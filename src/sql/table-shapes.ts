@@ -7,6 +7,10 @@ import { tableShapesMax } from '../base/limits.ts';
 import type { TenantEngine } from '../tenant/engine.ts';
 import type { TableShape } from './plan.ts';
 
+/** As SQLite compares names: without regard to ASCII case, and to no other. */
+export const tableKey = (name: string): string =>
+  name.replaceAll(/[A-Z]+/g, letters => letters.toLowerCase());
+
 export class TableShapes {
   readonly #engine: TenantEngine;
   readonly #shapes = new Map<string, TableShape | null>();
@@ -18,10 +22,10 @@ export class TableShapes {
     this.#engine = engine;
   }
 
-  /** undefined: not known. Names are compared as SQLite does, without regard to ASCII case. */
+  /** undefined: not known. */
   get(name: string): TableShape | null | undefined {
     this.#heedMode();
-    return this.#shapes.get(name.toLowerCase());
+    return this.#shapes.get(tableKey(name));
   }
 
   clear(): void {
@@ -44,10 +48,10 @@ export class TableShapes {
     for (const name of names) {
       const known = this.get(name);
       const shape = known === undefined ? await read(name) : known;
-      loaded.set(name.toLowerCase(), shape);
+      loaded.set(tableKey(name), shape);
       this.#heedMode();
       if (snapshot || version !== this.#version || this.#shapes.size >= tableShapesMax) continue;
-      if (this.#engine.state().mode === 'leader') this.#shapes.set(name.toLowerCase(), shape);
+      if (this.#engine.state().mode === 'leader') this.#shapes.set(tableKey(name), shape);
     }
     return loaded;
   }

@@ -47,7 +47,7 @@ function fromSqlite(error: SqliteError, sql: string): ObError {
   if (code.startsWith('SQLITE_IOERR') || code.startsWith('SQLITE_CANTOPEN')) {
     return new ObError('OBS_SQL_IO', { message: `${code}: ${message}` }, error);
   }
-  // Any client can bring this about, with content that it keeps itself: the pages are sound.
+  // The pages are sound, and the index can be made anew.
   if (code === 'SQLITE_CORRUPT_VTAB') return new ObError('OBS_SQL_FULL_TEXT_INDEX', { message }, error);
   if (code.startsWith('SQLITE_CORRUPT') || code === 'SQLITE_NOTADB') {
     return new ObError('OBS_SQL_CORRUPT', { message }, error);

@@ -94,18 +94,16 @@ describe.skipIf(!isPresent('mysql command line', ['mysql', 'mysqldump']))('a dum
     await makeTables();
     await mysql(
       `CREATE VIRTUAL TABLE f USING fts5(body, n UNINDEXED, tokenize = "unicode61 tokenchars '-'");
-       INSERT INTO f (rowid, body, n) VALUES (5, 'a red-fox', 1), (9, 'it''s a fox', NULL);
-       CREATE VIRTUAL TABLE e USING fts5(v, content = p, content_rowid = id);
-       INSERT INTO e (e) VALUES ('rebuild')`,
+       INSERT INTO f (rowid, body, n) VALUES (5, 'a red-fox', 1), (9, 'it''s a fox', NULL)`,
     );
     const file = join(folder, 'full-text.sql');
     await dump(file, []);
-    await mysql('DROP TABLE f, e');
+    await mysql('DROP TABLE f');
     await restore(file);
     await restore(file);
-    const search = `SELECT rowid, n FROM f('"red-fox"'); SELECT rowid FROM f('fox'); SELECT rowid, v FROM e('x')`;
-    expect(await mysql(search)).toBe('5\t1\n9\n0\tx\n3\t-- x\n');
-    await mysql("INSERT INTO e (e, rank) VALUES ('integrity-check', 1); DROP TABLE f, e");
+    const search = `SELECT rowid, n FROM f('"red-fox"'); SELECT rowid FROM f('fox')`;
+    expect(await mysql(search)).toBe('5\t1\n9\n');
+    await mysql("INSERT INTO f (f) VALUES ('integrity-check'); DROP TABLE f");
   });
 
   test('in one transaction is made beside an open transaction of a client that writes', async () => {

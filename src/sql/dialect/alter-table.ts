@@ -356,5 +356,5 @@ function renamePart(cursor: TokenCursor, table: string, shapeOf: ShapeLookup): r
     return [drop, created.replace(quoteName(index), quoteName(indexName(shape.name, to)))];
   }
   cursor.takeOne('to', 'as');
-  return renameTable(shape, cursor.qualifiedName().name, shapeOf);
+  return renameTable(shape, cursor.qualifiedName().name);
 }

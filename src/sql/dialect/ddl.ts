@@ -41,7 +41,7 @@ function create(cursor: TokenCursor, shapeOf: ShapeLookup): readonly string[] | 
   if (second === 'table' || second === 'temporary' || second === 'temp')
     return rewriteCreateTable(statement, shapeOf);
   if (second === 'unique' || second === 'index') return createIndex(cursor, shapeOf);
-  if (second === 'virtual') return [rewriteCreateFullText(cursor, shapeOf)];
+  if (second === 'virtual') return [rewriteCreateFullText(cursor)];
   if (second === 'database' || second === 'schema') return createDatabase(cursor);
   const view = statement.find(1, Math.min(12, cursor.end), new Set(['view']));
   if (view < Math.min(12, cursor.end) && /^(view|or|algorithm|definer|sql)$/.test(second))
@@ -199,7 +199,7 @@ function rename(cursor: TokenCursor, shapeOf: ShapeLookup): readonly string[] {
     const to = cursor.qualifiedName().name;
     const original = moved.get(from.toLowerCase()) ?? from;
     const shape = shapeOrThrow(shapeOf, original);
-    statements.push(...renameTable(original === from ? shape : renamedShape(shape, from), to, shapeOf));
+    statements.push(...renameTable(original === from ? shape : renamedShape(shape, from), to));
     moved.delete(from.toLowerCase());
     moved.set(to.toLowerCase(), original);
   } while (cursor.takeSymbol(','));

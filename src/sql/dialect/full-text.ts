@@ -1,21 +1,16 @@
 /** The definition of FTS5 tables, the one kind of virtual table a client may make. It must never let one be that a dump would lose. */
 import { ObError } from '../../base/errors.ts';
 import { quoteName, quoteText } from './fragment.ts';
-import { knownShape, type ShapeLookup } from './insert.ts';
 import { TokenCursor } from './token-cursor.ts';
 
 /**
- * SQLite tells shadow tables by name, so a client's table of such a name would become one: unwritable, and in no dump. Throws
- * TableNeeded, OBS_SQL_TABLE_EXISTS.
+ * Not `content`: a dump would lose a table without any, and a chain of tables that have each other's runs the server out of stack. Not
+ * `columnsize`: SQLite tells shadow tables by name, and finds a client's table in their way only where it makes all of them.
  */
-export function refuseTakenShadowNames(fullText: string, shapeOf: ShapeLookup): void {
-  // those that SQLite does not always make: it finds the others taken by itself
-  for (const table of [`${fullText}_content`, `${fullText}_docsize`])
-    if (knownShape(table, shapeOf) !== null) throw new ObError('OBS_SQL_TABLE_EXISTS', { table });
-}
+const options: ReadonlySet<string> = new Set(['tokenize', 'prefix', 'detail']);
 
-/** CREATE VIRTUAL TABLE as SQLite text. Throws TableNeeded, OBS_SQL_PARSE, OBS_SQL_NOT_SUPPORTED, OBS_SQL_TABLE_EXISTS. */
-export function rewriteCreateFullText(cursor: TokenCursor, shapeOf: ShapeLookup): string {
+/** CREATE VIRTUAL TABLE as SQLite text. Throws OBS_SQL_PARSE, OBS_SQL_NOT_SUPPORTED. */
+export function rewriteCreateFullText(cursor: TokenCursor): string {
   const { statement } = cursor;
   cursor.expect('create', 'virtual', 'table');
   const ifNotExists = cursor.take('if', 'not', 'exists');
@@ -27,7 +22,6 @@ export function rewriteCreateFullText(cursor: TokenCursor, shapeOf: ShapeLookup)
     .list(...cursor.brackets())
     .map(([from, to]) => columnOrOption(new TokenCursor(statement, from, to)));
   cursor.expectEnd();
-  refuseTakenShadowNames(name, shapeOf);
   return `CREATE VIRTUAL TABLE ${ifNotExists ? 'IF NOT EXISTS ' : ''}${quoteName(name)} USING fts5(${parts.join(', ')})`;
 }
 
@@ -43,10 +37,8 @@ const column = (cursor: TokenCursor): string =>
 function option(cursor: TokenCursor): string {
   const key = cursor.word();
   if (key === '') throw cursor.error();
+  if (!options.has(key)) throw new ObError('OBS_SQL_NOT_SUPPORTED', { what: `the fts5 option ${key}` });
   cursor.at += 2;
   const value = cursor.peek()?.kind === 'number' ? String(cursor.integer()) : cursor.nameOrString();
-  // Its rows read as NULL, so a dump would lose it without a word. FTS5 takes any beginning of an option's name.
-  if ('content'.startsWith(key) && value === '')
-    throw new ObError('OBS_SQL_NOT_SUPPORTED', { what: 'an fts5 table without content' });
   return `${key} = ${quoteText(value)}`;
 }

@@ -28,7 +28,7 @@ export class TableNeeded extends Error {
 export type ShapeLookup = (name: string) => TableShape | null | undefined;
 
 /** Throws TableNeeded. */
-export function knownShape(table: string, shapeOf: ShapeLookup): TableShape | null {
+function knownShape(table: string, shapeOf: ShapeLookup): TableShape | null {
   const shape = shapeOf(table);
   if (shape === undefined) throw new TableNeeded(table);
   return shape;

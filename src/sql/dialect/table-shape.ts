@@ -6,8 +6,6 @@ import { must } from '../../base/assert.ts';
 import type { Cell } from '../../tenant/engine.ts';
 import type { SchemaQuery, TableColumn, TableKey, TableShape } from '../plan.ts';
 import { quoteName } from './fragment.ts';
-import { refuseTakenShadowNames } from './full-text.ts';
-import type { ShapeLookup } from './insert.ts';
 import { isFullTextSql, isNoShadowSql } from './shadow-tables.ts';
 import { StatementText } from './statement-text.ts';
 import { TokenCursor } from './token-cursor.ts';
@@ -176,8 +174,7 @@ export const findKey = (shape: TableShape, name: string): TableKey | undefined =
  * The statements that rename a table. Its indexes and the ON UPDATE triggers take the new name with them, so that the old
  * name is free again: swapping two tables by renaming is an everyday migration.
  */
-export function renameTable(shape: TableShape, newName: string, shapeOf: ShapeLookup): readonly string[] {
-  if (shape.fullText === true) refuseTakenShadowNames(newName, shapeOf);
+export function renameTable(shape: TableShape, newName: string): readonly string[] {
   const prefix = `${shape.name}$`;
   const moved = shape.attached.filter(item => item.name.startsWith(prefix));
   const oldQuoted = quoteName(shape.name);

@@ -79,7 +79,11 @@ test('commands keep what is found, and need the right to delete', async () => {
   const writer = await connect('writer', 'pw');
   try {
     await writer.query("INSERT INTO docs (body) VALUES ('docs')");
+    // another table for SQLite, and none that is there
+    await root.query('CREATE VIRTUAL TABLE `Ä` USING fts5(a)');
+    await expect(writer.query('INSERT INTO `ä` (a) VALUES (1)')).rejects.toMatchObject({ errno: 1146 });
     for (const sql of [
+      "INSERT INTO `Ä` (`Ä`) VALUES ('rebuild')",
       "INSERT INTO docs (rank, DOCS) VALUES (64, 'pgsz')",
       "INSERT INTO docs SET docs = 'rebuild'",
       "SELECT * FROM docs('fox')",
@@ -89,6 +93,7 @@ test('commands keep what is found, and need the right to delete', async () => {
       await expect(writer.query(sql), sql).rejects.toMatchObject({ errno: expect.toBeOneOf([1142, 1227]) });
   } finally {
     writer.destroy();
+    await root.query('DROP TABLE `Ä`');
   }
   expect(await found('fox OR docs')).toEqual([1, 2, 4]);
 });
@@ -122,37 +127,23 @@ test('SHOW CREATE TABLE makes it again; it is renamed and dropped with its shado
   expect(await firsts("SELECT name FROM sqlite_schema WHERE name GLOB '[od]*'")).toEqual([]);
 });
 
-test('what a dump would lose, and what reads the tables of the system, is refused', async () => {
+test('what a dump would lose, and what reads other tables or would take them for its own, is refused', async () => {
   await root.query('CREATE TABLE mine_content (a TEXT)');
   for (const [sql, message] of [
     ['CREATE VIRTUAL TABLE v USING dbstat', /another module/],
     ['CREATE VIRTUAL TABLE v USING fts4(a)', /another module/],
-    ["CREATE VIRTUAL TABLE v USING fts5(a, content = '')", /without content/],
-    ["CREATE VIRTUAL TABLE v USING fts5(a, cont = '')", /without content/],
-    ["CREATE VIRTUAL TABLE v USING fts5(name, content = '__ob\\s_user')", /__obs_|system/],
-    ['CREATE VIRTUAL TABLE mine USING fts5(a, content = mine_content)', /already exists/],
-    ['RENAME TABLE docs TO mine', /already exists/],
+    ["CREATE VIRTUAL TABLE v USING fts5(a, content = '')", /option content/],
+    ["CREATE VIRTUAL TABLE v USING fts5(a, cont = '')", /option cont/],
+    ['CREATE VIRTUAL TABLE v USING fts5(title, content = docs)', /option content/],
+    ['CREATE VIRTUAL TABLE v USING fts5(a, columnsize = 0)', /option columnsize/],
+    ['CREATE VIRTUAL TABLE mine USING fts5(a)', /already exists/],
+    ['RENAME TABLE docs TO mine', /mine_content|SQL logic error/],
+    ['RENAME TABLE mine_content TO yours_docsize, docs TO yours', /yours_docsize|SQL logic error/],
   ] as const)
     await expect(root.query(sql), sql).rejects.toThrow(message);
+  expect(await firsts('SHOW TABLES')).toEqual(['docs', 'mine_content']);
+  expect(await found('cat')).toEqual([3]);
   await root.query('DROP TABLE mine_content');
-});
-
-test('a command that fails halfway leaves nothing, and an index that disagrees is no damage to the tenant', async () => {
-  await root.query('CREATE TABLE post (id INTEGER PRIMARY KEY, body TEXT)');
-  await root.query('CREATE VIRTUAL TABLE posts USING fts5(body, content = post, content_rowid = id)');
-  await root.query("INSERT INTO post VALUES (7, 'fox')");
-  await expect(
-    root.query("INSERT INTO posts (posts, rowid, body) VALUES ('delete', 7, 'fox')"),
-  ).rejects.toThrow(/full-text index/);
-  await root.query("INSERT INTO posts (posts) VALUES ('rebuild')");
-  await root.query('DROP TABLE post');
-  await root.query('BEGIN');
-  await expect(root.query("INSERT INTO posts (posts) VALUES ('rebuild')")).rejects.toMatchObject({
-    errno: 1105,
-  });
-  await root.query('COMMIT');
-  expect(await found('fox', 'posts')).toEqual([7]);
-  await root.query('DROP TABLE posts');
 });
 
 test('a transaction finds its own rows, and takes them back', async () => {

@@ -71,3 +71,18 @@ test('a follower finds what it has replayed, and an open transaction what it beg
     await follower.close();
   }
 });
+
+test('a command that fails halfway leaves nothing, and an index that disagrees is no damage to the tenant', async () => {
+  await run(session, 'CREATE TABLE post (id INTEGER PRIMARY KEY, body TEXT)');
+  await run(session, 'CREATE VIRTUAL TABLE posts USING fts5(body, content = post, content_rowid = id)');
+  await run(session, "INSERT INTO post VALUES (7, 'fox')");
+  const unindex = "INSERT INTO posts (posts, rowid, body) VALUES ('delete', 7, 'fox')";
+  expect(await outcomeOf(run(session, unindex))).toBe('OBS_SQL_FULL_TEXT_INDEX');
+  const rebuild = "INSERT INTO posts (posts) VALUES ('rebuild')";
+  await run(session, rebuild);
+  await run(session, 'DROP TABLE post');
+  await session.begin('write');
+  expect(await outcomeOf(run(session, rebuild))).not.toBe('done');
+  await session.commit();
+  expect(await rows(session, "SELECT rowid FROM posts WHERE posts MATCH 'fox'")).toEqual([[7]]);
+});
