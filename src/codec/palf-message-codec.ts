@@ -168,18 +168,21 @@ const codes = new Map(kinds.map((kind, index) => [kind, index + 1]));
 const fieldsOf = kinds.map((kind): Fields => Object.entries(layouts[kind]) as unknown as Fields);
 const headBytesOf = fieldsOf.map(fields => fields.reduce((sum, [, type]) => sum + type.bytes, 1));
 
+/** Where heads are written: a view of a little array of its own would make the runtime allocate that outside its heap. */
+const headScratch = new Uint8Array(Math.max(...headBytesOf));
+const headView = viewOf(headScratch);
+
 /** The message as parts to be sent one after the other; log is not copied. */
 export function encodePalfMessage(message: PalfMessage): Uint8Array[] {
   const code = codes.get(message.kind) ?? 0;
   const fields = fieldsOf[code - 1] ?? [];
-  const head = new Uint8Array(headBytesOf[code - 1] ?? 0);
-  const view = viewOf(head);
-  view.setUint8(0, code);
+  headView.setUint8(0, code);
   let at = 1;
   for (const [name, type] of fields) {
-    type.write(view, at, (message as unknown as Record<string, unknown>)[name]);
+    type.write(headView, at, (message as unknown as Record<string, unknown>)[name]);
     at += type.bytes;
   }
+  const head = headScratch.slice(0, at);
   switch (message.kind) {
     case 'push':
     case 'fetched':
@@ -213,11 +216,11 @@ export function decodePalfMessage(bytes: Uint8Array): PalfMessage | PalfMessageP
       message[name] = type.read(view, at);
       at += type.bytes;
     }
-    const rest = bytes.subarray(headBytes);
     if (kind === 'push' || kind === 'fetched')
-      message['groups'] = readGroups(rest, message['prev'] as LogPosition);
-    else if (kind === 'config' || kind === 'record') message['record'] = readRecord(rest);
-    else need(rest.length === 0, 'nothing follows the message');
+      message['groups'] = readGroups(bytes.subarray(headBytes), message['prev'] as LogPosition);
+    else if (kind === 'config' || kind === 'record')
+      message['record'] = readRecord(bytes.subarray(headBytes));
+    else need(bytes.length === headBytes, 'nothing follows the message');
     return message as unknown as PalfMessage;
   } catch (error) {
     if (error instanceof Malformed || error instanceof SyntaxError)

@@ -555,14 +555,14 @@ export class PalfCore {
       this.#out.push({ kind: 'wakeAt', at: replica.now });
       return;
     }
-    const times = [
-      elector.wakeAt,
-      this.#candidacy?.wakeAt,
-      this.#term?.leadership.wakeAt,
-      this.#term?.handOver.wakeAt,
-    ].filter(at => at !== undefined);
-    if (times.length === 0) return;
-    const at = monoMs(Math.min(...times));
+    const soonest = Math.min(
+      elector.wakeAt ?? Infinity,
+      this.#candidacy?.wakeAt ?? Infinity,
+      this.#term?.leadership.wakeAt ?? Infinity,
+      this.#term?.handOver.wakeAt ?? Infinity,
+    );
+    if (soonest === Infinity) return;
+    const at = monoMs(soonest);
     if (this.#armedAt !== undefined && this.#armedAt <= at) return;
     this.#armedAt = at;
     this.#out.push({ kind: 'wakeAt', at });

@@ -8,7 +8,7 @@
  * Two records one change apart have quorums that meet. While a change is in flight the leader still asks for a quorum
  * of both: a list of records stands for "of every one of them".
  */
-import { assert, must } from '../base/assert.ts';
+import { assert } from '../base/assert.ts';
 import type { NodeId } from '../base/scalars.ts';
 import type { ConfigRecord } from '../codec/config-record.ts';
 
@@ -21,8 +21,14 @@ export const votersOf = (record: Pick<ConfigRecord, 'members' | 'arbiter'>): rea
  */
 export function majorityValue(values: readonly number[]): number {
   assert(values.length > 0, 'a quorum has a voter');
-  const descending = [...values].sort((a, b) => b - a);
-  return must(descending[Math.floor(descending.length / 2)], 'majority value');
+  // Counted, not sorted: there are few, and every answer to a heartbeat asks twice.
+  let furthest = Number.NEGATIVE_INFINITY;
+  for (const value of values) {
+    let reached = 0;
+    for (const other of values) if (other >= value) reached += 1;
+    if (reached * 2 > values.length && value > furthest) furthest = value;
+  }
+  return furthest;
 }
 
 /** What a log quorum of every record has reached. */
