@@ -21,7 +21,7 @@ export interface StreamNodeOrder {
 /** What a node says. */
 export type StreamNodeReport =
   | { readonly kind: 'listening'; readonly port: number }
-  /** each stream has a leader; so many of them are led here */
+  /** each stream has its leader; so many of them are led here */
   | { readonly kind: 'settled'; readonly led: number };
 
 const blockBytes = 262_144;
@@ -72,13 +72,13 @@ async function serve({ nodes, streams }: StreamNodeOrder): Promise<void> {
     );
     logs.push(...(await Promise.all(wanted.map(index => open(index, members)))));
   }
-  await until(() => logs.every(log => log.state().leader !== null));
+  await until(() => logs.every((log, index) => log.state().leader === members[index % members.length]));
   tell({ kind: 'settled', led: logs.filter(log => log.state().role === 'leader').length });
 }
 
 function open(index: number, members: readonly NodeId[]): Promise<LogStream> {
   const id = logStreamId(1001);
-  // Whoever is first in the list is the first to come forward: the leaders are spread over the nodes.
+  // The leaders are spread as a primary zone spreads them: else the node that was the first to open would lead nearly all.
   const first = index % members.length;
   return LogStream.open({
     disk: nodeDisk,
@@ -91,6 +91,7 @@ function open(index: number, members: readonly NodeId[]): Promise<LogStream> {
     key: { tenantId: tenantId(firstTenant + index), stream: id },
     net: links,
     initialConfig: { members: [...members.slice(first), ...members.slice(0, first)], learners: [] },
+    priority: members[first] === self ? 0 : 1,
     onFatal: fatal,
   });
 }
