@@ -1,7 +1,5 @@
-/** Checksums of the clog: CRC-32 (native, about 6 GB/s), chained over payloads, seeded with the position for headers. */
+/** Checksums of the clog: CRC-32 (native, about 6 GB/s), chained over payloads. */
 import { crc32 } from 'node:zlib';
-import type { Lsn } from '../base/scalars.ts';
-import { writeU64 } from './u64.ts';
 
 /** CRC-32 of `bytes`, continuing from `previous`. */
 export const chain = (previous: number, bytes: Uint8Array): number => crc32(bytes, previous);
@@ -40,16 +38,4 @@ export function chainRange(previous: number, bytes: Uint8Array, from: number, to
   }
   for (; at < to; at++) sum = (table[(sum ^ (bytes[at] as number)) & 255] as number) ^ (sum >>> 8);
   return ~sum >>> 0;
-}
-
-const seed = new Uint8Array(8);
-const seedView = new DataView(seed.buffer);
-
-/**
- * CRC-32 of bytes that belong at `lsn`. The position is part of it, so that a record that was written, or copied,
- * to a wrong place does not pass.
- */
-export function placedChecksum(lsn: Lsn, bytes: Uint8Array): number {
-  writeU64(seedView, 0, lsn);
-  return crc32(bytes, crc32(seed));
 }

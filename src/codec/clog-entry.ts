@@ -10,7 +10,6 @@
  * Bodies above a group's room are split; the parts follow each other, each with an SCN of its own, and count as one
  * entry with the SCN of the last. Never throws on foreign bytes.
  */
-import { assert, must } from '../base/assert.ts';
 import type { EntryKind } from '../base/log-access.ts';
 import { type Lsn, lsn, type Scn, scn } from '../base/scalars.ts';
 import { type ClogProblem, type Group, groupHeaderBytes, problem } from './clog.ts';
@@ -60,40 +59,36 @@ export function writeEntryHead(target: Uint8Array, offset: number, head: EntryHe
 export function decodeEntries(group: Group): readonly EntryPart[] | ClogProblem {
   if (group.header.padding) return [];
   const { payload, start, header } = group;
+  const payloadLsn = start.lsn + groupHeaderBytes;
   const cursor: Cursor = { bytes: payload, offset: 0, end: payload.length };
-  const heads: { kind: EntryKind; flags: number; step: number; body: Uint8Array; end: number }[] = [];
-  const bad = (what: string) => problem(lsn(start.lsn + groupHeaderBytes + cursor.offset), what);
+  const parts: { -readonly [Field in keyof EntryPart]: EntryPart[Field] }[] = [];
+  // Steps count from the entry before, and only the last entry's SCN is stored: the others are known when all steps are.
+  let steps = 0;
   while (cursor.offset < cursor.end) {
     const sizeAndFlags = readVarint(cursor);
     const step = readVarint(cursor);
     const kind = kindsByCode[payload[cursor.offset++] ?? 0];
-    if (sizeAndFlags < 0 || step < 0 || kind === undefined) return bad('an entry head is malformed');
-    const flags = sizeAndFlags % 8;
+    const bodyLsn = lsn(payloadLsn + cursor.offset);
+    if (sizeAndFlags < 0 || step < 0 || kind === undefined)
+      return problem(bodyLsn, 'an entry head is malformed');
+    const flags = sizeAndFlags & 7;
     const bodyBytes = Math.floor(sizeAndFlags / 8);
     if (flags > (flagFirst | flagLast) || bodyBytes > cursor.end - cursor.offset)
-      return bad('an entry is longer than its group');
-    if (heads.length === 0 ? step !== 0 : step === 0) return bad('the SCN of an entry does not advance');
+      return problem(bodyLsn, 'an entry is longer than its group');
+    steps += step;
+    if ((parts.length === 0) !== (step === 0) || header.maxScn - steps <= start.scn)
+      return problem(bodyLsn, 'the SCN of an entry does not advance');
     cursor.offset += bodyBytes;
-    const body = payload.subarray(cursor.offset - bodyBytes, cursor.offset);
-    heads.push({ kind, flags, step, body, end: cursor.offset });
-  }
-  if (heads.length === 0) return bad('a group without entries');
-
-  const parts: EntryPart[] = [];
-  let entryScn: number = header.maxScn;
-  for (let index = heads.length - 1; index >= 0; index--) {
-    const head = must(heads[index], 'entry head');
-    if (entryScn <= start.scn) return bad('the SCN of an entry does not advance');
     parts.push({
-      kind: head.kind,
-      first: (head.flags & flagFirst) !== 0,
-      last: (head.flags & flagLast) !== 0,
-      scn: scn(entryScn),
-      endLsn: lsn(start.lsn + groupHeaderBytes + head.end),
-      body: head.body,
+      kind,
+      first: (flags & flagFirst) !== 0,
+      last: (flags & flagLast) !== 0,
+      scn: scn(steps),
+      endLsn: lsn(bodyLsn + bodyBytes),
+      body: payload.subarray(cursor.offset - bodyBytes, cursor.offset),
     });
-    entryScn -= head.step;
   }
-  assert(parts.length === heads.length, 'every entry head became a part');
-  return parts.reverse();
+  if (parts.length === 0) return problem(lsn(payloadLsn), 'a group without entries');
+  for (const part of parts) part.scn = scn(header.maxScn - steps + part.scn);
+  return parts;
 }

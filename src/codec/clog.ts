@@ -17,7 +17,7 @@ import { assert } from '../base/assert.ts';
 import { groupBytesMax } from '../base/limits.ts';
 import type { LogChunk, LogPosition } from '../base/log-access.ts';
 import { type Lsn, lsn, type ProposalId, proposalId, type Scn, scn } from '../base/scalars.ts';
-import { chain, chainRange, placedChecksum } from './checksum.ts';
+import { chainRange } from './checksum.ts';
 import { readU64, viewOf, writeU64 } from './u64.ts';
 
 export const groupHeaderBytes = 40;
@@ -68,11 +68,20 @@ export const problem = (at: Lsn, what: string, incomplete = false): ClogProblem 
 
 const positionBytes = 8;
 const uncheckedBytes = 4;
-/** A header behind its position, as its checksum covers them: one piece of memory for all, since every commit writes one. */
+/**
+ * A header behind its position, as its checksum covers them, so that a group that was written, or copied, to a wrong place does not
+ * pass. One piece of memory for all: every commit writes a header, and every replica reads it.
+ */
 const placed = new Uint8Array(positionBytes + groupHeaderBytes);
 const placedView = new DataView(placed.buffer);
 const placedHeader = placed.subarray(positionBytes);
 const headerView = new DataView(placed.buffer, positionBytes);
+
+/** The checksum of the header that lies in `placed`, if it belongs at `at`. */
+function placedChecksum(at: Lsn): number {
+  writeU64(placedView, 0, at);
+  return chainRange(0, placed, 0, placed.length - uncheckedBytes);
+}
 
 /** Writes the header of a group that starts at `at` into the first 40 bytes of `target`. */
 export function encodeGroupHeader(target: Uint8Array, at: Lsn, header: GroupHeader): void {
@@ -87,18 +96,18 @@ export function encodeGroupHeader(target: Uint8Array, at: Lsn, header: GroupHead
   writeU64(view, 16, header.committedEnd);
   writeU64(view, 24, header.maxScn);
   view.setUint32(32, header.checksum, true);
-  writeU64(placedView, 0, at);
-  view.setUint32(36, chainRange(0, placed, 0, placed.length - uncheckedBytes), true);
+  view.setUint32(36, placedChecksum(at), true);
   target.set(placedHeader);
 }
 
 /** The header of a group that starts at `at`, from bytes `offset` on; checks the header alone. */
 export function decodeGroupHeader(bytes: Uint8Array, offset: number, at: Lsn): GroupHeader | ClogProblem {
   if (bytes.length - offset < groupHeaderBytes) return problem(at, 'a group header is cut short', true);
-  const head = bytes.subarray(offset, offset + groupHeaderBytes);
-  const view = viewOf(head);
+  for (let index = 0; index < groupHeaderBytes; index++)
+    placedHeader[index] = bytes[offset + index] as number;
+  const view = headerView;
   if (view.getUint16(0, true) !== groupMagic) return problem(at, 'no group begins here');
-  if (view.getUint32(36, true) !== placedChecksum(at, head.subarray(0, 36)))
+  if (view.getUint32(36, true) !== placedChecksum(at))
     return problem(at, 'the group header fails its checksum');
   const version = view.getUint8(2);
   if (version !== groupVersion) return problem(at, `the group has version ${version}, not ${groupVersion}`);
@@ -135,7 +144,7 @@ export function decodeGroup(bytes: Uint8Array, offset: number, start: LogPositio
   const groupEnd = offset + groupHeaderBytes + header.payloadBytes;
   if (groupEnd > bytes.length) return problem(start.lsn, 'a group is cut short', true);
   const payload = bytes.subarray(offset + groupHeaderBytes, groupEnd);
-  const expected = header.padding ? start.checksum : chain(start.checksum, payload);
+  const expected = header.padding ? start.checksum : chainRange(start.checksum, payload, 0, payload.length);
   if (expected !== header.checksum) return problem(start.lsn, 'the payload fails the chained checksum');
   if (header.padding && !isZero(payload)) return problem(start.lsn, 'the padding is not empty');
   const ordered = header.padding ? header.maxScn === start.scn : header.maxScn > start.scn;

@@ -9,7 +9,7 @@ import { must } from '../base/assert.ts';
 import { entryBodyBytesMax } from '../base/limits.ts';
 import type { EntryKind, LogPosition } from '../base/log-access.ts';
 import type { Lsn, ProposalId, Scn } from '../base/scalars.ts';
-import { type ClogProblem, decodeGroups, type Group, isProblem, problem } from './clog.ts';
+import { type ClogProblem, decodeGroup, type Group, isProblem, problem } from './clog.ts';
 import { decodeEntries, type EntryPart } from './clog-entry.ts';
 import { type Cursor, readVarint } from './varint.ts';
 
@@ -73,27 +73,30 @@ export class EntryAssembler {
    * stands where it stood.
    */
   push(bytes: Uint8Array): readonly LogEntry[] | ClogProblem {
-    const groups = decodeGroups(bytes, this.#position);
-    if (isProblem(groups)) return groups;
-    const entries: LogEntry[] = [];
-    const decoded: (readonly EntryPart[])[] = [];
-    for (const group of groups) {
-      const parts = decodeEntries(group);
-      if (isProblem(parts)) return parts;
-      decoded.push(parts);
-    }
     const putBack = this.mark();
-    for (const [index, group] of groups.entries()) {
-      for (const part of must(decoded[index], 'entries of a group')) {
-        const wrong = this.#take(part, group, entries);
-        if (wrong !== undefined) {
-          putBack();
-          return wrong;
-        }
+    const entries: LogEntry[] = [];
+    // Group by group: what is made of one is garbage before the collector comes, and a chunk may have ten thousand.
+    const startLsn = this.#position.lsn;
+    while (this.#position.lsn - startLsn < bytes.length) {
+      const group = decodeGroup(bytes, this.#position.lsn - startLsn, this.#position);
+      const wrong = group.kind === 'problem' ? group : this.#takeGroup(group, entries);
+      if (wrong !== undefined) {
+        putBack();
+        return wrong;
       }
     }
-    this.#position = groups.at(-1)?.end ?? this.#position;
     return entries;
+  }
+
+  #takeGroup(group: Group, entries: LogEntry[]): ClogProblem | undefined {
+    const parts = decodeEntries(group);
+    if (isProblem(parts)) return parts;
+    for (const part of parts) {
+      const wrong = this.#take(part, group, entries);
+      if (wrong !== undefined) return wrong;
+    }
+    this.#position = group.end;
+    return undefined;
   }
 
   #take(part: EntryPart, group: Group, entries: LogEntry[]): ClogProblem | undefined {

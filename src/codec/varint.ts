@@ -36,6 +36,24 @@ export interface Cursor {
 
 /** The varint at the cursor, which moves behind it; -1 (cursor undefined) if there is no well-formed one. */
 export function readVarint(cursor: Cursor): number {
+  const { bytes, offset } = cursor;
+  // Nearly all have one byte or two, and need no arithmetic of floats.
+  if (offset + 1 < cursor.end) {
+    const low = bytes[offset] as number;
+    const high = bytes[offset + 1] as number;
+    if (low < 128) {
+      cursor.offset = offset + 1;
+      return low;
+    }
+    if (high > 0 && high < 128) {
+      cursor.offset = offset + 2;
+      return (low & 127) | (high << 7);
+    }
+  }
+  return readAnyVarint(cursor);
+}
+
+function readAnyVarint(cursor: Cursor): number {
   let value = 0;
   let scale = 1;
   for (let count = 0; count < varintBytesMax && cursor.offset < cursor.end; count++) {
