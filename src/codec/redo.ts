@@ -68,7 +68,7 @@ export function decodeRedo(body: Uint8Array): DecodedRedo | RedoProblem {
   if (exponent < pageSizeExponentMin || exponent > pageSizeExponentMax) {
     return problem(`page size exponent ${exponent}`);
   }
-  const pageBytes = 2 ** exponent;
+  const pageBytes = 1 << exponent;
   const cursor: Cursor = { bytes: body, offset: 1, end: body.length };
   const transactions = readVarint(cursor);
   const databasePages = readVarint(cursor);
@@ -278,10 +278,10 @@ const copyOf = (source: Uint8Array, from: number, to: number): Uint8Array<ArrayB
 const sharedBytesMax = 4_096;
 
 /** The same for a whole body: of a little one in memory shared with others, which costs a tenth to allocate. */
-const bodyOf = (source: Uint8Array, from: number, to: number): Uint8Array<ArrayBuffer> => {
+const bodyOf = (source: Buffer, from: number, to: number): Uint8Array<ArrayBuffer> => {
   if (to - from > sharedBytesMax) return copyOf(source, from, to);
   const copy = Buffer.allocUnsafe(to - from);
-  copy.set(source.subarray(from, to));
+  source.copy(copy, 0, from, to);
   return copy;
 };
 

@@ -2,18 +2,16 @@
 export interface WordBuffer {
   readonly bytes: Buffer<ArrayBuffer>;
   readonly words: Int32Array<ArrayBuffer>;
-  readonly doubleWords: BigInt64Array<ArrayBuffer>;
   /** for words at any offset */
   readonly view: DataView<ArrayBuffer>;
 }
 
-/** `bytes` of zeros; a multiple of 8. */
+/** `bytes` of zeros; a multiple of 4. */
 export function wordBuffer(bytes: number): WordBuffer {
   const memory = new ArrayBuffer(bytes);
   return {
     bytes: Buffer.from(memory),
     words: new Int32Array(memory),
-    doubleWords: new BigInt64Array(memory),
     view: new DataView(memory),
   };
 }
@@ -36,7 +34,10 @@ export function copyBytes(
   const input = source.view;
   const output = target.view;
   let done = 0;
-  for (; done + 8 <= length; done += 8)
-    output.setBigInt64(at + done, input.getBigInt64(from + done, true), true);
+  // Not as 64-bit integers: only the runtime's last compiler does that without making a bigint of each.
+  for (; done + 8 <= length; done += 8) {
+    output.setInt32(at + done, input.getInt32(from + done, true), true);
+    output.setInt32(at + done + 4, input.getInt32(from + done + 4, true), true);
+  }
   for (; done < length; done++) output.setUint8(at + done, input.getUint8(from + done));
 }
