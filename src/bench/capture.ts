@@ -3,7 +3,7 @@
  * group, its write to a file; no flush) against the same updates on bare better-sqlite3 with synchronous=OFF. One SQLite commit an update on
  * both sides, in short slices by turns, each side first in turn.
  */
-import { closeSync, openSync, writevSync } from 'node:fs';
+import { closeSync, openSync, writeSync, writevSync } from 'node:fs';
 import { join } from 'node:path';
 import Database from 'better-sqlite3';
 import { type Bench, type BenchContext, median } from './bench.ts';
@@ -29,13 +29,16 @@ const countedPerSlice = 500;
 const warmUpRounds = 6;
 /** Groups that share a write of the log, as the commits of sixteen clients do. */
 const groupsPerWrite = 16;
+/** The log is written over zeros that were put there ahead of it, as a block's is; a round begins at the start again. */
+const blockBytes = 8_388_608;
 
 async function run(context: BenchContext): Promise<Record<string, number>> {
   const bare = openBare(join(context.directory, 'bare.db'));
   const tenant = new BenchTenant(join(context.directory, 'tenant'), 'leader');
   tenant.fill(new BenchLoad(7));
-  const clog = openSync(join(context.directory, 'clog'), 'a');
+  const clog = openSync(join(context.directory, 'clog'), 'w');
   try {
+    writeSync(clog, new Uint8Array(blockBytes));
     const text = measure(context, { bare, tenant, clog }, 'text');
     const index = measure(context, { bare, tenant, clog }, 'index');
     return {
@@ -73,6 +76,7 @@ function measure(context: BenchContext, { bare, tenant, clog }: Sides, load: Loa
     tenant.copy();
     bare.pragma('wal_checkpoint(PASSIVE)');
     let bytes = 0;
+    let writtenBytes = 0;
     let oursMs = 0;
     let bareMs = 0;
     for (let slice = 0; slice < slicesPerRound; slice++) {
@@ -82,7 +86,7 @@ function measure(context: BenchContext, { bare, tenant, clog }: Sides, load: Loa
         oursMs += countedMs(mine, values => {
           bytes += tenant.write(sql, values);
           if (tenant.groups.length < groupsPerWrite) return;
-          writevSync(clog, tenant.groups);
+          writtenBytes += writevSync(clog, tenant.groups, writtenBytes);
           tenant.groups.length = 0;
           tenant.positions.length = 0;
         });
