@@ -12,6 +12,8 @@ export interface PalfSettings {
   readonly leaseMs: number;
   /** how often a leader asks for a longer one */
   readonly renewMs: number;
+  /** parts of `renewMs` that renewals are made at the ends of: with fewer an idle process wakes less often, and does more each time */
+  readonly renewalParts: number;
   /** step of the pauses between attempts to be elected */
   readonly canvassMs: number;
   /** position in the primary zone list; lower leads rather */
@@ -24,6 +26,7 @@ export interface PalfSettings {
 export const palfSettingsDefault: PalfSettings = {
   leaseMs: 1_200,
   renewMs: 300,
+  renewalParts: 2,
   canvassMs: 40,
   priority: 0,
   arbitrationTimeoutMs: 5_000,
@@ -45,14 +48,11 @@ export const clockDrift = 0.01;
 /** What a leader whose clock is as slow as it may be counts on, of a lease that a voter whose clock is as fast as it may be keeps. */
 export const surelyKept = (leaseMs: number): number => (leaseMs * (1 - clockDrift)) / (1 + clockDrift);
 
-/** Parts of `renewMs` that renewals are made at the ends of. */
-const renewalParts = 6;
-
 /**
  * When a leader that renews at `now` renews next: at a time that leaders of other log streams here choose as well, so that what they
  * send, and what is answered, goes by few packets.
  */
-export function renewalAt(now: MonoMs, { renewMs }: PalfSettings): MonoMs {
+export function renewalAt(now: MonoMs, { renewMs, renewalParts }: PalfSettings): MonoMs {
   const partMs = renewMs / renewalParts;
   return monoMs(Math.floor((now + renewMs) / partMs) * partMs);
 }
@@ -84,6 +84,7 @@ export function degradedTakeoverMs(settings: PalfSettings): number {
 export function checkSettings(settings: PalfSettings): void {
   const { leaseMs, renewMs, canvassMs, priority, arbitrationTimeoutMs } = settings;
   assert(renewMs > 0 && leaseMs >= 3 * renewMs, 'a lease outlives two lost renewals');
+  assert(Number.isInteger(settings.renewalParts) && settings.renewalParts >= 1, 'a renewal has whole parts');
   assert(canvassMs > 0, 'candidates pause');
   assert(Number.isSafeInteger(priority) && priority >= 0, 'a priority is a whole number');
   assert(arbitrationTimeoutMs > leaseMs, 'a lease runs out before a member is degraded');

@@ -34,4 +34,6 @@ export const variants: Readonly<Record<string, readonly TextChange[]>> = {
     limit('pushBytesMax', '1_048_576', 5_000),
     limit('pushBytesInFlightMax', '33_554_432', 12_000),
   ],
+  /** renewals at as few moments as a server makes them */
+  coarse: [['palf/settings.ts', 'renewMs / renewalParts', 'renewMs / palfSettingsDefault.renewalParts']],
 };

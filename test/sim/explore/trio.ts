@@ -7,6 +7,7 @@ export const settings: PalfSettings = {
   // Multiples of the parts of a renewal, and so are all times at which anything happens.
   leaseMs: 360,
   renewMs: 120,
+  renewalParts: 6,
   canvassMs: 20,
   arbitrationTimeoutMs: 380,
 };

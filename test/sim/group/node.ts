@@ -220,6 +220,8 @@ export class GroupNode {
         timing: {
           leaseMs: isShort ? shortLeaseMs(this.#options) : leaseMs,
           renewMs,
+          // The kept seeds and the mutants' were found with this; the variant `coarse` has the servers' own.
+          renewalParts: 6,
           canvassMs: leaseMs / 30,
           ...(arbitration === null
             ? {}
