@@ -29,6 +29,7 @@ const diskBytesMax = 1_048_576;
 const firstTenant = 1002;
 const opensAtOnce = 16;
 const pollMs = 100;
+const waitMsMax = 120_000;
 
 const [name = '', directory = ''] = process.argv.slice(2);
 const self = nodeId(name);
@@ -63,7 +64,7 @@ tell({ kind: 'listening', port: (await links.start()).port });
 async function serve({ nodes, streams }: StreamNodeOrder): Promise<void> {
   const members = nodes.map(({ id }) => nodeId(id));
   links.setNodes(nodes.map(({ id, port }) => ({ id: nodeId(id), address: { host: '127.0.0.1', port } })));
-  await until(() => members.every(id => id === self || links.connected(id)));
+  await until('the other nodes', () => members.every(id => id === self || links.connected(id)));
   const logs: LogStream[] = [];
   for (let first = 0; first < streams; first += opensAtOnce) {
     const wanted = Array.from(
@@ -72,7 +73,9 @@ async function serve({ nodes, streams }: StreamNodeOrder): Promise<void> {
     );
     logs.push(...(await Promise.all(wanted.map(index => open(index, members)))));
   }
-  await until(() => logs.every((log, index) => log.state().leader === members[index % members.length]));
+  await until('the leaders', () =>
+    logs.every((log, index) => log.state().leader === members[index % members.length]),
+  );
   tell({ kind: 'settled', led: logs.filter(log => log.state().role === 'leader').length });
 }
 
@@ -96,6 +99,9 @@ function open(index: number, members: readonly NodeId[]): Promise<LogStream> {
   });
 }
 
-async function until(holds: () => boolean): Promise<void> {
-  while (!holds()) await new Promise(resolve => setTimeout(resolve, pollMs));
+async function until(what: string, holds: () => boolean): Promise<void> {
+  for (let waitedMs = 0; !holds(); waitedMs += pollMs) {
+    if (waitedMs >= waitMsMax) throw new Error(`${self} has waited ${waitMsMax} ms for ${what}`);
+    await new Promise(resolve => setTimeout(resolve, pollMs));
+  }
 }
