@@ -235,6 +235,8 @@ export const nodeFrameMessagesMax = 16_384;
 export const nodeQueueBytesMax = 67_108_864;
 /** Parts up to this size are copied into their neighbours: cheaper than a fragment of their own. */
 export const nodeCopyBytesMax = 2_048;
+/** How long the notice of a commit waits for log to share a frame with; by so much later a follower may show the last commit. */
+export const nodeNoticeWaitMs = 5;
 /** A request, an answer, or a word of progress, in JSON. */
 export const nodeJsonBytesMax = 1_048_576;
 /** Requests of one connection in progress, at each end. */

@@ -53,8 +53,11 @@ export class FrameSeal {
       scratch.set(part, bytes);
       bytes += part.length;
     }
-    this.#outer.set(hash('sha256', scratch.subarray(0, bytes), 'buffer'), blockBytes);
-    return hash('sha256', this.#outer, 'buffer').subarray(0, frameSealBytes);
+    // Digests as text: as bytes each would get memory of its own outside the heap, which costs more than the hashing.
+    this.#outer.write(hash('sha256', scratch.subarray(0, bytes), 'binary'), blockBytes, 'latin1');
+    const seal = Buffer.allocUnsafe(frameSealBytes);
+    seal.write(hash('sha256', this.#outer, 'binary'), 'latin1');
+    return seal;
   }
 
   #ofLarge(payload: readonly Uint8Array[]): Buffer {

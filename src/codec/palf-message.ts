@@ -190,8 +190,16 @@ export type PalfMessageOf<K extends PalfMessage['kind']> = Extract<PalfMessage, 
  * the log that is there, and what is committed counts as far as the log was compared. Order saves work: who hears of log
  * that it does not have says so, and gets it again.
  */
-export const isLogMessage = ({ kind }: PalfMessage): boolean =>
-  kind === 'push' || kind === 'commit' || kind === 'fetched';
+export function laneOf({ kind }: PalfMessage): Lane {
+  if (kind === 'commit') return 'notice';
+  return kind === 'push' || kind === 'fetched' ? 'log' : 'control';
+}
+
+/**
+ * `log`: it may be large, or has to come behind what is. Such messages keep their order among themselves and do not hold up those of
+ * `control`, which overtake them. `notice`: in order with `log`, but no commit waits for it, so it may wait for other log to go with.
+ */
+export type Lane = 'control' | 'log' | 'notice';
 
 export interface PalfMessageProblem {
   readonly kind: 'problem';

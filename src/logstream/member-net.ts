@@ -3,9 +3,10 @@
  *
  * Never throws and promises nothing: a message may be lost, late, doubled or out of order, and is dropped when a bound
  * of the implementation is met. Bytes that arrive are those that were sent (the transport checks frames), or nothing.
- * The implementation gathers what one turn sends to one node over all streams.
+ * The implementation gathers what one turn sends to one node over all streams; a notice may wait for a later turn.
  */
 import type { LogStreamId, NodeId, TenantId } from '../base/scalars.ts';
+import type { Lane } from '../codec/palf-message.ts';
 
 /** One log stream among all of a cluster. */
 export interface StreamKey {
@@ -16,12 +17,9 @@ export interface StreamKey {
 export interface MemberNet {
   /**
    * Sends one encoded message. The parts are its bytes in order; they are shared (with the disk, with other members)
-   * and stay as they are for ever, so nobody copies or changes them.
-   *
-   * `isLog`: it may be large, or has to come behind what is. Such messages keep their order among themselves and do not hold up the
-   * others, which overtake them.
+   * and stay as they are for ever, so nobody copies or changes them. Without a lane it goes by `control`.
    */
-  send(to: NodeId, key: StreamKey, parts: readonly Uint8Array[], isLog?: boolean): void;
+  send(to: NodeId, key: StreamKey, parts: readonly Uint8Array[], lane?: Lane): void;
   /**
    * Messages for one stream go to `handler` until the returned function is called; one handler a key. The payload is
    * the handler's own for as long as it likes: it may keep views of it.

@@ -160,7 +160,7 @@ export class RangeRepair {
       this.#serving -= 1;
       // A cut may have come while it was read.
       if (answer === null || this.#isClosed || !this.#hasMade(cut)) return;
-      net.send(from, key, encodeRepair(answer), answer.kind === 'log');
+      net.send(from, key, encodeRepair(answer), answer.kind === 'log' ? 'log' : 'control');
     };
     reading.then(
       ({ start, bytes }) =>

@@ -10,7 +10,7 @@ import { isObError, ObError } from '../base/errors.ts';
 import type { LogPosition } from '../base/log-access.ts';
 import { type LogStreamId, type Lsn, type MonoMs, monoMs, type NodeId } from '../base/scalars.ts';
 import type { ClosedGroup } from '../codec/group-builder.ts';
-import { isLogMessage, type PalfMessage } from '../codec/palf-message.ts';
+import { laneOf, type PalfMessage } from '../codec/palf-message.ts';
 import { decodePalfMessage, encodePalfMessage } from '../codec/palf-message-codec.ts';
 import type { PalfCore } from '../palf/core.ts';
 import type { PalfEffect, PalfReply, PalfSend } from '../palf/effects.ts';
@@ -211,7 +211,7 @@ export class StreamDriver {
     if (peers === null) throw new AssertionError('a log stream without a network has one member');
     // The same message goes to several members.
     if (this.#encoded?.message !== message) this.#encoded = { message, parts: encodePalfMessage(message) };
-    peers.net.send(to, peers.key, this.#encoded.parts, isLogMessage(message));
+    peers.net.send(to, peers.key, this.#encoded.parts, laneOf(message));
   }
 
   // --- the disk ---

@@ -80,6 +80,8 @@ export interface Net {
 
 /** How long a closing connection may take to send what is queued. */
 const lingerMs = 5_000;
+/** Up to this a copy of all parts costs less than the stream's bookkeeping of each. */
+const joinedBytesMax = 4_000;
 
 const isLoopback = (address: string | undefined): boolean =>
   address !== undefined && (address === '::1' || /^(::ffff:)?127\./.test(address));
@@ -115,9 +117,15 @@ class SocketConnection implements Connection {
   write(parts: readonly Uint8Array[]): void {
     const socket = this.#socket;
     if (this.#closed || socket.destroyed || socket.writableEnded) return;
-    if (parts.length > 1) socket.cork();
+    let bytes = 0;
+    for (const part of parts) bytes += part.length;
+    if (bytes <= joinedBytesMax) {
+      socket.write(Buffer.concat(parts, bytes));
+      return;
+    }
+    socket.cork();
     for (const part of parts) socket.write(part);
-    if (parts.length > 1) socket.uncork();
+    socket.uncork();
   }
 
   onData(listener: (bytes: Uint8Array) => void): void {

@@ -13,12 +13,14 @@ import { ObError } from '../../base/errors.ts';
 import {
   nodeFrameMessagesMax,
   nodeMessageBytesMax,
+  nodeNoticeWaitMs,
   nodeQueueBytesMax,
   nodeRetryMsMax,
   nodeRetryMsMin,
 } from '../../base/limits.ts';
 import type { MonoMs, NodeId, WallMicros } from '../../base/scalars.ts';
 import type { NodeBatch, NodeMessage, StreamMessage } from '../../codec/node-message.ts';
+import type { Lane } from '../../codec/palf-message.ts';
 import type { Timer } from '../../platform/clock.ts';
 import type { NetAddress } from '../../platform/net.ts';
 import type { StreamKey } from '../member-net.ts';
@@ -77,6 +79,9 @@ export class NodeLink {
   #connected: Connected | null = null;
   #since: MonoMs;
   readonly #batch = new OutBatch();
+  /** at the end of this turn */
+  #isFlushDue = false;
+  #noticeTimer: Timer | null = null;
   #dialing = false;
   #failures = 0;
   #retry: Timer | null = null;
@@ -128,12 +133,12 @@ export class NodeLink {
     this.#reach();
   }
 
-  /** Sends with whatever else this turn sends to the node; drops when it cannot. */
-  send(key: StreamKey, parts: readonly Uint8Array[], isLog = false): void {
-    if (isLog && this.#purpose === 'link') {
+  /** Sends with whatever else this turn sends to the node, a notice with what follows within `nodeNoticeWaitMs`; drops when it cannot. */
+  send(key: StreamKey, parts: readonly Uint8Array[], lane: Lane): void {
+    if (lane !== 'control' && this.#purpose === 'link') {
       this.#log ??= this.#logLink();
       if (this.#log?.connected === true) {
-        this.#log.send(key, parts);
+        this.#log.send(key, parts, lane);
         return;
       }
     }
@@ -150,8 +155,12 @@ export class NodeLink {
       this.#droppedMessages += 1;
       return;
     }
-    if (batch.messages === 0) queueMicrotask(() => this.#flush());
     batch.add(key, parts, bytes);
+    if (lane === 'notice') this.#flushSoon();
+    else if (!this.#isFlushDue) {
+      this.#isFlushDue = true;
+      queueMicrotask(() => this.#flush());
+    }
   }
 
   /** Takes a channel to the node. One that is there already is replaced: the other end has given it up. */
@@ -177,6 +186,8 @@ export class NodeLink {
   stop(why: string): void {
     this.#stopped = true;
     this.#retry?.cancel();
+    this.#noticeTimer?.cancel();
+    this.#flush();
     this.#log?.stop(why);
     this.#connected?.channel.close(this.#closedError(why));
   }
@@ -213,8 +224,18 @@ export class NodeLink {
     return link;
   }
 
+  /** The timer runs on when the notice has gone with other log: under load one for each group would cost more than it saves. */
+  #flushSoon(): void {
+    this.#noticeTimer ??= this.#ports.clock.after(nodeNoticeWaitMs, () => {
+      this.#noticeTimer = null;
+      this.#flush();
+    });
+  }
+
   #flush(): void {
+    this.#isFlushDue = false;
     const { bytes, messages } = this.#batch;
+    if (messages === 0) return;
     const frames = this.#batch.take();
     const channel = this.#connected?.channel;
     if (channel === undefined) {

@@ -10,6 +10,7 @@ import { ObError } from '../../base/errors.ts';
 import { nodeCallsMax, nodeRequestMsDefault, nodeStreamsMax } from '../../base/limits.ts';
 import type { LogStreamId, NodeId, TenantId } from '../../base/scalars.ts';
 import type { NodePurpose, StreamMessage } from '../../codec/node-message.ts';
+import type { Lane } from '../../codec/palf-message.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/logger.ts';
 import type { ClientTls, Net, NetAddress, ServerTls } from '../../platform/net.ts';
@@ -167,10 +168,10 @@ export class NodeLinks implements MemberNet {
     };
   }
 
-  send(to: NodeId, key: StreamKey, parts: readonly Uint8Array[], isLog = false): void {
+  send(to: NodeId, key: StreamKey, parts: readonly Uint8Array[], lane: Lane = 'control'): void {
     const link = this.#links.get(to);
     if (link === undefined) this.#strayMessages += 1;
-    else link.send(key, parts, isLog);
+    else link.send(key, parts, lane);
   }
 
   onMessages(key: StreamKey, handler: MessageHandler): () => void {

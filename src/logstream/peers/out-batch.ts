@@ -1,5 +1,5 @@
 /**
- * The log messages that one turn sends to one node, as the parts of as few frames as their bounds allow. Large parts stay
+ * The log messages that go to one node together, as the parts of as few frames as their bounds allow. Large parts stay
  * where they are; small ones are gathered, since a fragment of its own costs more than the copy.
  */
 import { assert } from '../../base/assert.ts';

@@ -114,8 +114,9 @@ export class SimMemberNet {
     const port: Port = { time, handlers: new Map(), isOpen: true };
     this.#ports.set(id, port);
     const net: MemberNet = {
-      send: (to, key, parts, isLog = false) => {
-        if (port.isOpen) this.#send(id, to, { key, payload: Buffer.concat(parts), isLog });
+      send: (to, key, parts, lane = 'control') => {
+        if (port.isOpen)
+          this.#send(id, to, { key, payload: Buffer.concat(parts), isLog: lane !== 'control' });
       },
       onMessages: (key, handler) => {
         port.handlers.set(nameOf(key), handler);

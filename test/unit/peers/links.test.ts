@@ -4,11 +4,13 @@ import { afterEach, expect, test } from 'vitest';
 import {
   nodeCopyBytesMax,
   nodeMessageBytesMax,
+  nodeNoticeWaitMs,
   nodeQueueBytesMax,
   nodeSilenceMs,
 } from '../../../src/base/limits.ts';
 import { OutBatch } from '../../../src/logstream/peers/out-batch.ts';
 import { batchType, decodeNodeMessage } from '../../../src/codec/node-message.ts';
+import type { Lane } from '../../../src/codec/palf-message.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import {
   afterwards,
@@ -382,7 +384,7 @@ test('what is small does not wait for log that stands still', async () => {
     [b, a],
   ] as const) {
     await until(() => from.links.connected(to.id));
-    from.links.send(to.id, key(7), [Buffer.from('the first')], true);
+    from.links.send(to.id, key(7), [Buffer.from('the first')], 'log');
     await until(() => linkOf(from, to).logConnected);
   }
   proxy.bytesMax = 1_048_576;
@@ -391,10 +393,35 @@ test('what is small does not wait for log that stands still', async () => {
     [a, b],
     [b, a],
   ] as const) {
-    for (let n = 0; n < 32; n += 1) from.links.send(to.id, key(7), [Buffer.alloc(1_048_576)], true);
+    for (let n = 0; n < 32; n += 1) from.links.send(to.id, key(7), [Buffer.alloc(1_048_576)], 'log');
     say(from, to, 'a lease');
     await until(() => to.received.length === 1);
   }
+});
+
+test('a notice goes with the log that follows it, and by itself when none does', async () => {
+  const clock = new ManualClock();
+  const writes: string[] = [];
+  const net = watchedNet({ onWrite: parts => writes.push(Buffer.concat(parts).toString('latin1')) });
+  const a = await startNode('a', { clock, net });
+  const b = await startNode('b', { clock });
+  await introduce(a, b);
+  const send = (text: string, lane: Lane) => a.links.send(b.id, oneKey, [Buffer.from(text)], lane);
+  send('the first', 'log');
+  await until(() => linkOf(a, b).logConnected && b.received.length === 1);
+
+  send('committed', 'notice');
+  send('a lease', 'control');
+  await until(() => b.received.length === 2);
+  expect(writes.filter(bytes => bytes.includes('committed'))).toEqual([]);
+  send('the second', 'log');
+  await until(() => b.received.length === 4);
+  expect(writes.filter(bytes => bytes.includes('committed') && bytes.includes('the second'))).toHaveLength(1);
+
+  send('the last', 'notice');
+  clock.advance(nodeNoticeWaitMs);
+  await until(() => b.received.length === 5);
+  expect(b.received.slice(1)).toEqual(['a:a lease', 'a:committed', 'a:the second', 'a:the last']);
 });
 
 test('time in which this process stood still cuts nobody', async () => {
