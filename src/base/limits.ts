@@ -141,8 +141,11 @@ export const uncountedCapturesMax = 64;
 export const provenFramesMax = 16;
 /** Bytes of one part of a redo body; a bigger body has several parts. */
 export const redoPartBytesMax = 1_048_576;
-/** Page images held while a group of redo records is applied; a bigger group is written in several pieces. */
-export const pageImageBytesMax = 16_777_216;
+/**
+ * Page images a thread holds while a group of redo records is applied. A bigger group is written in several pieces, and a page that
+ * is changed in two of them is read and written twice: a database of up to this size never pays that while it catches up.
+ */
+export const pageImageBytesMax = 33_554_432;
 /** Page images kept by capture to compare with (a power of two). */
 export const imageCacheBytes = 33_554_432;
 /** Reads of a wal-index header that another program may be changing, before it counts as damaged. */

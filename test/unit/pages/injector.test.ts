@@ -4,8 +4,10 @@ import { Worker } from 'node:worker_threads';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { ObError } from '../../../src/base/errors.ts';
 import { must } from '../../../src/base/assert.ts';
+import { pageImageBytesMax } from '../../../src/base/limits.ts';
 import { type DecodedRedo, decodeRedo, encodeRedo } from '../../../src/codec/redo.ts';
 import type { DatabaseFiles } from '../../../src/tenant/pages/database-files.ts';
+import { frameHeaderBytes } from '../../../src/tenant/pages/wal-format.ts';
 import { WalInjector } from '../../../src/tenant/pages/wal-injector.ts';
 import { takeWriteLock } from '../../../src/tenant/pages/write-lock.ts';
 import {
@@ -34,6 +36,10 @@ afterEach(() => scratch.remove());
 const insertMany = (count: number): string =>
   `WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ${count})
    INSERT INTO t(b) SELECT hex(randomblob(300)) FROM n`;
+
+const pagesInMemory = Math.floor(pageImageBytesMax / (4096 + frameHeaderBytes));
+/** Of `insertMany`: six fill a page, so these take a sixth more pages than are held at once. */
+const rowsOverMemory = pagesInMemory * 7;
 
 function expectEqualFiles(): void {
   leader.checkpointFully();
@@ -78,12 +84,12 @@ test('a group with more pages than fit in memory is written in pieces and still 
   reader.exec('BEGIN');
   expect(reader.prepare('SELECT count(*) FROM t').pluck().get()).toBe(1);
   const records = [
-    insertMany(40_000),
+    insertMany(rowsOverMemory),
     'UPDATE t SET b = upper(b) || 1',
     'DELETE FROM t WHERE a > 30000; VACUUM',
   ].map(sql => must(leader.run(sql), 'a record'));
   follower.injector.apply(records);
-  expect(follower.injector.position.frame).toBeGreaterThan(8_300);
+  expect(follower.injector.position.frame).toBeGreaterThan(2 * pagesInMemory);
   expect(reader.prepare('SELECT count(*) FROM t').pluck().get()).toBe(1);
   reader.exec('COMMIT');
   expect(reader.prepare('SELECT count(*) FROM t').pluck().get()).toBe(30_000);
@@ -183,10 +189,10 @@ function failing(files: DatabaseFiles, failAt: number): DatabaseFiles {
 
 test('a write that fails anywhere before the header leaves nothing visible, and a later apply is right', () => {
   follower.injector.apply(leader.records);
-  const big = must(leader.run(insertMany(30_000)), 'a record');
+  const big = must(leader.run(insertMany(rowsOverMemory)), 'a record');
   const small = must(leader.run('UPDATE t SET b = 7 WHERE a = 1'), 'a record');
-  // frames (in two pieces), three index regions, of the first of which only a part is new
-  for (let failAt = 1; failAt <= 5; failAt++) {
+  // frames in two pieces; the first index region, of which only a part is new, in two; two more regions
+  for (let failAt = 1; failAt <= 6; failAt++) {
     const broken = new WalInjector(failing(follower.files, failAt), follower.writer);
     expect(() => broken.apply([big, small])).toThrow(expect.objectContaining({ kind: 'disk' }));
     expect(follower.writer.inTransaction).toBe(false);
