@@ -422,6 +422,10 @@ test('a notice goes with the log that follows it, and by itself when none does',
   clock.advance(nodeNoticeWaitMs);
   await until(() => b.received.length === 5);
   expect(b.received.slice(1)).toEqual(['a:a lease', 'a:committed', 'a:the second', 'a:the last']);
+
+  send('at its stop', 'notice');
+  await a.links.stop();
+  await until(() => b.received.at(-1) === 'a:at its stop');
 });
 
 test('time in which this process stood still cuts nobody', async () => {
