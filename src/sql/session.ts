@@ -471,17 +471,13 @@ export class Session {
     const readsCommitted = this.#state.settings.takeReadsCommitted();
     const readsByDefault = this.#state.settings.takeReadOnly();
     // READ COMMITTED has no snapshot, as in MySQL, and holds nobody up.
-    const reads =
-      readOnly ||
-      (snapshot === true && !readsCommitted) ||
-      (readsByDefault && writes !== true) ||
-      !tenant.writable();
+    const asked = readOnly || (snapshot === true && !readsCommitted) || (readsByDefault && writes !== true);
+    const reads = asked || !tenant.writable();
     this.#readOnlyTransaction = reads;
     this.#deferred = readsCommitted && !reads;
     if (this.#deferred) return;
-    await this.#call(engine =>
-      engine.begin(reads ? 'read' : 'write', { lockWaitMs: this.#host.limits.lockWaitMs }),
-    );
+    const options = { lockWaitMs: this.#host.limits.lockWaitMs, mayWantWriter: !asked };
+    await this.#call(engine => engine.begin(reads ? 'read' : 'write', options));
   }
 
   async #end(how: 'commit' | 'rollback', chain: boolean): Promise<DoneAnswer> {

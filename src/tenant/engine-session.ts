@@ -5,9 +5,10 @@
  * It must never let an answer out before the commits it depends on are kept: every reply passes the commit pipeline.
  */
 import { assert } from '../base/assert.ts';
-import { ObError } from '../base/errors.ts';
+import { isObError, ObError } from '../base/errors.ts';
 import type { Clock, Timer } from '../platform/clock.ts';
 import type {
+  BeginOptions,
   EngineSession,
   SessionOptions,
   StatementDescription,
@@ -57,7 +58,7 @@ export interface UndoCount {
 
 type Transaction =
   | { readonly kind: 'none' }
-  | { readonly kind: 'read' }
+  | { readonly kind: 'read'; readonly mayWantWriter: boolean }
   | { readonly kind: 'write'; readonly turn: WriterTurn };
 
 const none: Transaction = { kind: 'none' };
@@ -114,10 +115,10 @@ export class TenantSession implements EngineSession {
     return this.#inOrder(() => this.#askAgain('describe', { sql, internal: this.#internal }, undefined));
   }
 
-  begin(kind: 'read' | 'write', options?: { lockWaitMs?: number }): Promise<void> {
+  begin(kind: 'read' | 'write', { lockWaitMs, mayWantWriter = false }: BeginOptions = {}): Promise<void> {
     return this.#inOrder(() => {
       if (this.inTransaction) throw stateError('no open transaction');
-      return kind === 'read' ? this.#beginRead() : this.#beginWrite(options?.lockWaitMs);
+      return kind === 'read' ? this.#beginRead(mayWantWriter) : this.#beginWrite(lockWaitMs);
     });
   }
 
@@ -336,6 +337,12 @@ export class TenantSession implements EngineSession {
         if (transaction.kind === 'write') transaction.turn.release();
         throw error.reason;
       }
+      if (
+        transaction.kind === 'read' &&
+        transaction.mayWantWriter &&
+        isObError(error, 'OBS_TENANT_READ_TRANSACTION')
+      )
+        this.#refuseUnaskedRead();
       if (!(error instanceof UntoldStep)) throw error;
       // What it changed is in the transaction: a client that runs it again would have that twice. The server's own work rolls
       // back after any error, and goes where this one points.
@@ -346,10 +353,18 @@ export class TenantSession implements EngineSession {
     }
   }
 
-  async #beginRead(): Promise<void> {
+  /** The client made no mistake. What it has read may be old by now, so its transaction cannot become one that writes. */
+  #refuseUnaskedRead(): void {
+    this.#host.refuseWrites();
+    const why = 'it began while the tenant took no writes';
+    this.endTransaction(new ObError('OBS_TENANT_TRANSACTION_ENDED', { why }), false);
+    this.#throwNotice();
+  }
+
+  async #beginRead(mayWantWriter: boolean): Promise<void> {
     const request = { session: this.#handle, access: 'read', foreignKeys: this.#foreignKeys } as const;
     await this.#askAgain('begin', request, undefined);
-    this.#transaction = { kind: 'read' };
+    this.#transaction = { kind: 'read', mayWantWriter };
   }
 
   async #beginWrite(lockWaitMs: number | undefined): Promise<void> {

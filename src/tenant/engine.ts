@@ -69,8 +69,8 @@ export interface EngineSession {
   readonly owesNotice: boolean;
   execute(request: StatementRequest): Promise<StatementResult>;
   describe(sql: string): Promise<StatementDescription>;
-  /** `read`: a snapshot without the writer. `write`: waits for the writer, at most `lockWaitMs` (error 1205). */
-  begin(kind: 'read' | 'write', options?: { lockWaitMs?: number }): Promise<void>;
+  /** `read`: a snapshot without the writer. `write`: waits for the writer. */
+  begin(kind: 'read' | 'write', options?: BeginOptions): Promise<void>;
   commit(): Promise<void>;
   rollback(): Promise<void>;
   /** SQLite's foreign key enforcement for this session; outside transactions only. */
@@ -79,6 +79,16 @@ export interface EngineSession {
   endLongRead(reason: Error): void;
   /** Rolls back what is open and frees everything. Never rejects. */
   close(): Promise<void>;
+}
+
+export interface BeginOptions {
+  /** how long the writer is waited for (error 1205 after that) */
+  readonly lockWaitMs?: number;
+  /**
+   * Of a read transaction: its client did not ask for one, the tenant takes no writes. A write in it is told why; if that reason is
+   * gone by then, it ends with OBS_TENANT_TRANSACTION_ENDED.
+   */
+  readonly mayWantWriter?: boolean;
 }
 
 export interface SessionOptions {
