@@ -18,3 +18,13 @@ test.for(Object.keys(variants))(
     expect(isRight, output).toBe(true);
   },
 );
+
+test('a copy of another branch whose process dies in its last write is judged by that branch', async () => {
+  const { output, isRight } = await runVariant(variants.coarse ?? [], [
+    '--swarm',
+    'group',
+    '--seeds',
+    '99..99',
+  ]);
+  expect(isRight, output).toBe(true);
+});

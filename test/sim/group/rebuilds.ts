@@ -3,9 +3,11 @@
  * tenant's snapshot is to a real node. A crash anywhere in it starts it over.
  */
 import { isObError } from '../../../src/base/errors.ts';
-import type { NodeId } from '../../../src/base/scalars.ts';
+import type { Lsn, NodeId } from '../../../src/base/scalars.ts';
+import type { MetaImage } from '../../../src/codec/meta-image.ts';
 import { codeOf } from '../../../src/platform/disk.ts';
 import type { SimRandom } from '../../support/sim/random.ts';
+import type { Branch } from './truth.ts';
 import { Machine, type MachineSnapshot, saveImages } from './machine.ts';
 import type { GroupNode, Life } from './node.ts';
 import type { GroupWorld } from './world.ts';
@@ -19,6 +21,8 @@ export class Rebuilds {
   readonly #replaced = new Set<Life>();
   /** those who wait for a copy of this node's machine, by that node */
   readonly #asked = new Map<GroupNode, Set<() => void>>();
+  /** copies whose last write is on its way: a process that dies in it may find the copy in place at its next start */
+  readonly #finishing = new Map<GroupNode, { readonly baseLsn: Lsn; readonly branch: Branch }>();
 
   constructor(world: GroupWorld, random: SimRandom) {
     this.#world = world;
@@ -57,6 +61,14 @@ export class Rebuilds {
     for (const hear of asked ?? []) hear();
   }
 
+  /** A node starts with this image: if that is the one which ends a copy, its log is on the copy's branch. */
+  booted(node: GroupNode, { base, impaired }: MetaImage): void {
+    const copy = this.#finishing.get(node);
+    if (copy === undefined || impaired === 'rebuilding') return;
+    this.#finishing.delete(node);
+    if (base.lsn === copy.baseLsn) this.#world.setBranch(node, copy.branch);
+  }
+
   /** What was begun is finished, with whom the log named last. Else the log asks again, naming who leads by then. */
   #giveUp(node: GroupNode, life: Life): void {
     this.#world.loop.after(this.#random.between(5, 50), () => {
@@ -90,11 +102,13 @@ export class Rebuilds {
     node.platter.forget();
     node.setMachine(new Machine(snapshot.machine));
     await saveImages(life.disk, [snapshot.machine]);
+    this.#finishing.set(node, { baseLsn: snapshot.position.lsn, branch });
     await life.log.finishRebuild({
       base: snapshot.position,
       checkpointLsn: snapshot.machine.lsn,
       history: snapshot.history,
     });
+    this.#finishing.delete(node);
     life.told = snapshot.machine;
     node.platter.restart(snapshot.position);
     this.#world.setBranch(node, branch);

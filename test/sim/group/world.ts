@@ -433,6 +433,7 @@ export class GroupWorld implements NodeWatcher {
       this.movedAt = this.loop.now;
     this.#noteFork(node, step);
     this.#followBranch(node, step);
+    if (step.input.kind === 'boot') this.rebuilds.booted(node, step.input.meta);
     for (const effect of step.effects) {
       if (effect.kind === 'truncateLog') {
         this.#truncating(node, effect.to, effect.flashback);
