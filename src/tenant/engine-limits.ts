@@ -11,7 +11,7 @@ export interface EngineLimits {
   readonly checkpointWalBytes: number;
   /**
    * checkpoints by size are at least this far apart, while the WAL is below its limit: each stops the writer until
-   * nothing is in flight, and its flush of the file competes with the log's
+   * nothing is in flight, and its flush of the file competes with the log's. A start after a crash replays so much of a busy tenant's log
    */
   readonly checkpointSpacingMs: number;
   /** a checkpoint is due this long after the last one, if anything was written */
@@ -21,6 +21,7 @@ export interface EngineLimits {
   /**
    * A WAL of this size is copied into the file between checkpoints, without a flush, and starts over. Nobody needs a WAL on the disk,
    * but the system writes it out in one go, on Linux twice a minute, and commits wait behind that.
+   * A copy holds the writer, or a standby's apply, for 1 to 2 ms a MiB.
    */
   readonly copyWalBytes: number;
   /** such copies are at least this far apart: a load, or a standby that catches up, gains more by copying each page once */
@@ -38,11 +39,11 @@ export const engineLimitsDefault: EngineLimits = {
   idleInTransactionMs: 30_000,
   keepAliveMs: 500,
   checkpointWalBytes: 4_194_304,
-  checkpointSpacingMs: 10_000,
+  checkpointSpacingMs: 30_000,
   checkpointIntervalMs: 60_000,
   checkpointLogBytes: 4_194_304,
-  copyWalBytes: 16_777_216,
-  copySpacingMs: 500,
+  copyWalBytes: 4_194_304,
+  copySpacingMs: 200,
   walBytesMax: 134_217_728,
   readersWaitMs: 20,
   restAfterMs: 2_000,
