@@ -20,7 +20,7 @@ test.for(Object.keys(variants))(
 );
 
 test('a copy of another branch whose process dies in its last write is judged by that branch', async () => {
-  const { output, isRight } = await runVariant(variants.coarse ?? [], [
+  const { output, isRight } = await runVariant(variants['coarse'] ?? [], [
     '--swarm',
     'group',
     '--seeds',
