@@ -11,7 +11,9 @@ let one: EngineSession;
 let two: EngineSession;
 
 beforeAll(async () => {
-  site = await TenantSite.open();
+  // A WAL that only grows: a limit on the size of files then meets its next write, and none of the log's.
+  const limits = { copyWalBytes: Infinity, checkpointWalBytes: Infinity };
+  site = await TenantSite.open({ engine: { limits } });
 });
 afterAll(async () => {
   await site.close();
