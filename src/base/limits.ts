@@ -434,6 +434,10 @@ export const writerCacheKibibytesMin = 16_384;
 export const writerCacheKibibytesMax = 65_536;
 /** Page cache of a reader. */
 export const readerCacheKibibytes = 4_096;
+/** A worker thread looks at so many of its commits to tell which tenants are busy, */
+export const busyWindowCommits = 1_024;
+/** and so many can be at a time: each has at least that part of the commits. */
+export const busyTenantsMax = 8;
 /** Undo marks of captured commits kept in a worker; older ones are undone by recovery. */
 export const undoMarksMax = 4_096;
 /** An archiver hears of new commits at most this often. */

@@ -16,6 +16,7 @@ import type { LogChunk, LogPosition } from '../base/log-access.ts';
 import { type Lsn, lsn, scn } from '../base/scalars.ts';
 import { databasePath } from './database-path.ts';
 import type { EngineMode } from './engine.ts';
+import { HeldReadMarks } from './held-read-marks.ts';
 import { CheckpointMeta } from './pages/checkpoint-meta.ts';
 import { Checkpointer } from './pages/checkpointer.ts';
 import { DatabaseFiles } from './pages/database-files.ts';
@@ -60,6 +61,7 @@ interface Serving {
   readonly guard: SqlConnection;
   readonly checkpointer: Checkpointer;
   readonly runner: StatementRunner;
+  readonly readMarks: HeldReadMarks;
   /** leader */
   capture: WalCapture | undefined;
   /** follower */
@@ -170,17 +172,14 @@ export class TenantCore {
       incarnation: this.#incarnation,
     });
     const leads = mode === 'leader';
+    const openReader = () => SqlConnection.openReader(this.#path);
     return {
       files,
       writer,
       guard,
       checkpointer,
-      runner: new StatementRunner({
-        tenant: this.#tenant,
-        writer,
-        openReader: () => SqlConnection.openReader(this.#path),
-        writerServes: leads,
-      }),
+      runner: new StatementRunner({ tenant: this.#tenant, writer, openReader, writerServes: leads }),
+      readMarks: new HeldReadMarks(openReader),
       capture: leads ? new WalCapture(files) : undefined,
       injector: leads ? undefined : new WalInjector(files, writer.connection),
       redo: leads ? undefined : reader,
@@ -189,7 +188,7 @@ export class TenantCore {
 
   /** What the last call committed, numbered. Call after each call that may have committed, before anything else. */
   capture(transactions: number): NumberedCommit | undefined {
-    const { capture, writer } = this.#served();
+    const { capture, readMarks, writer } = this.#served();
     assert(capture !== undefined, 'a leader captures');
     if (writer.failedCommits !== this.#failedCommits) capture.commitFailed();
     this.#failedCommits = writer.failedCommits;
@@ -198,6 +197,7 @@ export class TenantCore {
     const sequence = ++this.#lastSequence;
     this.#visibleSequence = sequence;
     this.#undoMarks.add(sequence, commit.frameStart);
+    readMarks.onCommit();
     return { sequence, commit };
   }
 
@@ -239,6 +239,7 @@ export class TenantCore {
     assert(serving.capture !== undefined, 'a leader is demoted');
     assert(!serving.runner.inWriteTransaction, 'write transactions end before a demotion');
     if (!serving.capture.hasAll()) return null;
+    serving.readMarks.close();
     serving.capture = undefined;
     serving.injector = new WalInjector(serving.files, serving.writer.connection);
     serving.redo = new RedoReader(this.#path, position, appliedLsn);
@@ -251,10 +252,11 @@ export class TenantCore {
    * been started over since the first of them, unless somebody else did it (OBS_TENANT_CAPTURE_LOST).
    */
   undo(sequence: number): void {
-    const { capture, files, runner, writer } = this.#served();
+    const { capture, files, readMarks, runner, writer } = this.#served();
     assert(capture !== undefined, 'a leader undoes its commits');
     runner.dropAfter(sequence);
     if (this.#visibleSequence <= sequence) return;
+    readMarks.release();
     const mark = this.#undoMarks.firstAfter(sequence);
     if (mark === undefined || !rewindWal(files, writer.connection, mark)) {
       const detail = 'the WAL was started over before its last commits could be taken back';
@@ -268,11 +270,12 @@ export class TenantCore {
 
   /** Copies what is committed into the file. */
   copy(given: LeaderEnd | null, readersWaitMs: number): CopiedState {
-    const { capture, checkpointer, injector, redo, runner } = this.#served();
+    const { capture, checkpointer, injector, readMarks, redo, runner } = this.#served();
     assert(!runner.inWriteTransaction, 'a copy runs outside write transactions');
     const position = given?.position ?? must(redo, 'a follower knows its position').resume;
     // Another program has just written: the next attempt finds that captured, and committed.
     if (capture?.hasAll() === false) return { kind: 'held-back', position, storage: this.storage() };
+    readMarks.release();
     checkpointer.pin(position, given?.committedLsn ?? must(redo, 'a follower').position.lsn);
     let { kind } = checkpointer.copy();
     if (kind !== 'complete') {
@@ -328,6 +331,7 @@ export class TenantCore {
   /** Gives memory back: without it each connection keeps room for twenty pages. */
   rest(): void {
     this.#serving?.runner.rest();
+    this.#serving?.readMarks.close();
     this.#serving?.guard.shrink();
   }
 
@@ -375,9 +379,10 @@ export class TenantCore {
 
   /** The guard goes last: a connection that can only read leaves the WAL and the file as they are. */
   #closeConnections(): void {
-    const { runner, writer, guard, files, checkpointer } = this.#served();
+    const { runner, readMarks, writer, guard, files, checkpointer } = this.#served();
     checkpointer.release();
     runner.close();
+    readMarks.close();
     writer.close();
     guard.close();
     files.close();

@@ -1,0 +1,88 @@
+/**
+ * Spares a busy leader most of SQLite's locking: four of the six `fcntl` calls of a commit, and both of a read.
+ *
+ * A transaction in WAL mode begins by moving one of the four read marks to the end of the WAL and locking it. If all four
+ * are locked it shares the newest as it is, which is as safe: a mark only says how far a checkpoint may copy, and the
+ * transaction sees the last commit all the same (sqlite.org/walformat.html, "WAL Locks"; `walTryBeginRead` in wal.c). And
+ * for a lock that another connection of the process has, SQLite does not ask the system. So four connections that read
+ * nothing keep a transaction open, each on a mark of its own.
+ *
+ * They hold a checkpoint back as any reader does, and so does a reader that shares their mark for as long as it reads:
+ * the marks must be released before the WAL is copied or rewound. Nothing but speed may depend on their being held.
+ */
+import { busyTenantsMax, busyWindowCommits } from '../base/limits.ts';
+import type { SqlConnection } from './sql-connection.ts';
+import { isSqliteError } from './sqlite-errors.ts';
+
+/** SQLite's WAL_NREADER, without the mark of those who read the database file alone. */
+const readMarks = 4;
+
+/** Tells which tenants of a thread are worth four more connections: those with a large share of its last commits. */
+class CommitShares {
+  /** in this window, of who has committed in it or was busy in the last */
+  readonly #commits = new Map<HeldReadMarks, number>();
+  #total = 0;
+
+  count(tenant: HeldReadMarks): void {
+    this.#commits.set(tenant, (this.#commits.get(tenant) ?? 0) + 1);
+    if (++this.#total < busyWindowCommits) return;
+    this.#total = 0;
+    for (const [one, commits] of this.#commits) {
+      if (commits * busyTenantsMax < busyWindowCommits) one.close();
+      else {
+        one.becomeBusy();
+        this.#commits.set(one, 0);
+      }
+    }
+  }
+
+  forget(tenant: HeldReadMarks): void {
+    this.#commits.delete(tenant);
+  }
+}
+
+const threadShares = new CommitShares();
+
+export class HeldReadMarks {
+  readonly #openReader: () => SqlConnection;
+  readonly #holders: SqlConnection[] = [];
+  /** so many of them, from the first, are in a transaction */
+  #held = 0;
+  #isBusy = false;
+
+  constructor(openReader: () => SqlConnection) {
+    this.#openReader = openReader;
+  }
+
+  /** After each commit of a leader. One mark is taken at a time: readers of the same commit would share theirs. */
+  onCommit(): void {
+    threadShares.count(this);
+    if (!this.#isBusy || this.#held === readMarks) return;
+    try {
+      (this.#holders[this.#held] ??= this.#openReader()).beginRead();
+      this.#held++;
+    } catch (error) {
+      if (!isSqliteError(error)) throw error;
+      // Out of descriptors or memory: the commit is good, and those are better given back. The next window tries again.
+      this.close();
+    }
+  }
+
+  /** Marks are taken with the next commits. */
+  becomeBusy(): void {
+    this.#isBusy = true;
+  }
+
+  /** Gives the marks up; a busy tenant takes them again with its next commits. */
+  release(): void {
+    while (this.#held > 0) this.#holders[--this.#held]?.commit();
+  }
+
+  /** Gives the connections up as well, until the tenant is found busy again. */
+  close(): void {
+    threadShares.forget(this);
+    this.#isBusy = false;
+    this.#held = 0;
+    for (const holder of this.#holders.splice(0)) holder.close();
+  }
+}
