@@ -3,7 +3,7 @@
  *
  * Must never: leave anybody waiting for a core that answers nothing any more.
  */
-import { must } from '../base/assert.ts';
+import { AwaitedReplies } from '../base/awaited-replies.ts';
 import type { PalfOutcome, PalfReply } from '../palf/effects.ts';
 import type { Token } from '../palf/inputs.ts';
 
@@ -13,31 +13,23 @@ interface Caller {
 }
 
 export class CoreCalls {
-  readonly #callers = new Map<Token, Caller>();
-  #nextToken = 1;
+  readonly #callers = new AwaitedReplies<Caller>();
   /** why the core answers nothing any more */
   #end: Error | undefined;
 
   /** Calls `send` with a new token; resolves with the core's answer to it. */
   ask(send: (token: Token) => void): Promise<PalfOutcome> {
     if (this.#end !== undefined) return Promise.reject(this.#end);
-    const token = this.#nextToken++;
-    return new Promise((resolve, reject) => {
-      this.#callers.set(token, { resolve, reject });
-      send(token);
-    });
+    return new Promise((resolve, reject) => send(this.#callers.add({ resolve, reject })));
   }
 
   settle({ token, outcome }: PalfReply): void {
-    const caller = must(this.#callers.get(token), 'caller of a reply');
-    this.#callers.delete(token);
-    caller.resolve(outcome);
+    this.#callers.take(token).resolve(outcome);
   }
 
   /** The core answers nothing any more: not those who wait, nor those who ask from here on. */
   rejectAll(error: Error): void {
     this.#end = error;
-    for (const caller of this.#callers.values()) caller.reject(error);
-    this.#callers.clear();
+    for (const caller of this.#callers.takeAll()) caller.reject(error);
   }
 }

@@ -9,10 +9,16 @@ interface Waiter {
   release(): void;
 }
 
+interface Dependents<Waiting> {
+  readonly sequence: number;
+  readonly waiters: Waiting[];
+}
+
 export class ReplyGate<Waiting extends Waiter> {
   /** newest sequence known to be committed */
   #committed = 0;
-  readonly #waiting = new Map<number, Waiting[]>();
+  /** By ascending sequence. Not a Map, which would keep them alive long after (`base/awaited-replies.ts`). */
+  readonly #waiting: Dependents<Waiting>[] = [];
 
   get committed(): number {
     return this.#committed;
@@ -24,29 +30,31 @@ export class ReplyGate<Waiting extends Waiter> {
       waiter.release();
       return;
     }
-    const others = this.#waiting.get(sequence);
-    if (others === undefined) this.#waiting.set(sequence, [waiter]);
-    else others.push(waiter);
+    const place = this.#countUpTo(sequence);
+    const others = place > 0 ? this.#waiting[place - 1] : undefined;
+    if (others?.sequence === sequence) others.waiters.push(waiter);
+    else this.#waiting.splice(place, 0, { sequence, waiters: [waiter] });
   }
 
   /** Everything up to `sequence` is committed. */
   commit(sequence: number): void {
     assert(sequence >= this.#committed, 'commits do not go back');
     this.#committed = sequence;
-    for (const [waited, waiting] of this.#waiting) {
-      if (waited > sequence) continue;
-      this.#waiting.delete(waited);
-      for (const waiter of waiting) waiter.release();
+    for (const { waiters } of this.#waiting.splice(0, this.#countUpTo(sequence))) {
+      for (const waiter of waiters) waiter.release();
     }
   }
 
   /** Everything after `sequence` is taken back: who waited for it is handed to `undone`, with the commit's number. */
   undo(sequence: number, undone: (waiter: Waiting, waited: number) => void): void {
     assert(sequence >= this.#committed, 'a committed change is never taken back');
-    for (const [waited, waiting] of this.#waiting) {
-      if (waited <= sequence) continue;
-      this.#waiting.delete(waited);
-      for (const waiter of waiting) undone(waiter, waited);
+    for (const { sequence: waited, waiters } of this.#waiting.splice(this.#countUpTo(sequence))) {
+      for (const waiter of waiters) undone(waiter, waited);
     }
+  }
+
+  /** From the newest on: nearly everybody waits for the last commit. */
+  #countUpTo(sequence: number): number {
+    return this.#waiting.findLastIndex(dependents => dependents.sequence <= sequence) + 1;
   }
 }

@@ -7,7 +7,8 @@
  * A worker that ends by itself takes every database it owns with it: the process must end (`onFatal`).
  */
 import type { Worker } from 'node:worker_threads';
-import { assert, must } from '../base/assert.ts';
+import { assert } from '../base/assert.ts';
+import { AwaitedReplies } from '../base/awaited-replies.ts';
 import { ObError, reviveError } from '../base/errors.ts';
 import {
   batchBytesMax,
@@ -96,10 +97,9 @@ export class WorkerPool {
   /** reads that may take for ever */
   readonly longReads = new LongReads();
   readonly #lines: Line[];
-  readonly #pending = new Map<number, Settler<never>>();
+  readonly #pending = new AwaitedReplies<Settler<never>>();
   readonly #captured = new Map<TenantHandle, (captured: Captured) => void>();
   readonly #onFatal: (error: Error) => void;
-  #nextRequest = 1;
   #nextTenant: TenantHandle = 1;
   #failed = false;
   #closed = false;
@@ -197,8 +197,7 @@ export class WorkerPool {
     settler: Settler<WorkerOperations[Name]['answer']>,
   ): void {
     assert(this.#pending.size < workerRequestsMax, 'requests to workers are bounded by their senders');
-    const id = this.#nextRequest++;
-    this.#pending.set(id, settler as Settler<never>);
+    const id = this.#pending.add(settler as Settler<never>);
     if (kind === 'write') addWrite(line.outgoing, tenant, id, request as WriteRequest);
     else line.outgoing.push({ ...request, kind, id, tenant } as unknown as WorkerRequest);
     line.waiting += 1;
@@ -239,7 +238,7 @@ export class WorkerPool {
         this.#written(reply);
         continue;
       }
-      const settler = this.#settler(reply.id);
+      const settler = this.#pending.take(reply.id);
       if (reply.kind === 'answer') {
         settler.settle({ kind: 'answer', sequence: reply.sequence, value: reply.value as never });
       } else {
@@ -256,14 +255,8 @@ export class WorkerPool {
         changes: changes[index] as number,
         lastInsertRowid: rowids === null ? 0 : (rowids[index] as number | bigint),
       };
-      this.#settler(ids[index] as number).settle({ kind: 'answer', sequence, value: value as never });
+      this.#pending.take(ids[index] as number).settle({ kind: 'answer', sequence, value: value as never });
     }
-  }
-
-  #settler(id: number): Settler<never> {
-    const settler = must(this.#pending.get(id), 'the request of a reply');
-    this.#pending.delete(id);
-    return settler;
   }
 }
 
