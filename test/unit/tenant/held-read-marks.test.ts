@@ -41,9 +41,11 @@ function busyLeader(): BenchTenant {
   return tenant;
 }
 
-/** By another process: closing the wal-index in this one would drop its locks. */
-const readMarksOf = ({ path }: BenchTenant): string =>
-  execFileSync('od', ['-An', '-tu4', '-j104', '-N16', `${path}-shm`]).toString();
+/** Bytes 104 to 119 of the wal-index, read by another process: closing that file in this one would drop its locks. */
+function readMarksOf({ path }: BenchTenant): string {
+  const program = 'fs.readFileSync(process.argv[1]).toString("hex", 104, 120)';
+  return execFileSync(process.execPath, ['--print', program, `${path}-shm`]).toString();
+}
 
 /** A transaction that finds a mark free moves it. */
 function holdsMarks(tenant: BenchTenant): boolean {
