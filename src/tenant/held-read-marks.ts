@@ -63,7 +63,7 @@ export class HeldReadMarks {
       this.#held++;
     } catch (error) {
       if (!isSqliteError(error)) throw error;
-      // Out of descriptors or memory: the commit is good, and those are better given back. The next window tries again.
+      // Out of descriptors or memory: the commit is good all the same. The next window tries again.
       this.close();
     }
   }
@@ -78,7 +78,13 @@ export class HeldReadMarks {
     while (this.#held > 0) this.#holders[--this.#held]?.commit();
   }
 
-  /** Gives the connections up as well, until the tenant is found busy again. */
+  /** One that stays needs a mark of its own, or no checkpoint would get to the commit it sees. None is held for this window. */
+  beforeLongReader(): void {
+    this.#isBusy = false;
+    this.release();
+  }
+
+  /** Until the tenant is found busy again. SQLite keeps a descriptor of each connection for the next that is opened. */
   close(): void {
     threadShares.forget(this);
     this.#isBusy = false;

@@ -35,9 +35,12 @@ import type {
   CopiedState,
   LeaderEnd,
   RecoveryStart,
+  SessionHandle,
   SnapshotEnd,
   SnapshotPiece,
+  Statement,
   StorageState,
+  WorkerOperations,
 } from './worker-messages.ts';
 
 /** A captured commit with its number. */
@@ -118,6 +121,20 @@ export class TenantCore {
 
   get runner(): StatementRunner {
     return this.#served().runner;
+  }
+
+  /** A statement outside transactions; one that may leave and runs long is left to a reader of another process. */
+  read(statement: Statement, mayLeave: boolean): WorkerOperations['read']['answer'] {
+    const { readMarks, runner } = this.#served();
+    const answer = runner.read(statement, mayLeave);
+    if (answer.kind === 'runs-long') readMarks.beforeLongReader();
+    return answer;
+  }
+
+  beginRead(session: SessionHandle): void {
+    const { readMarks, runner } = this.#served();
+    readMarks.beforeLongReader();
+    runner.beginRead(session, this.#visibleSequence);
   }
 
   redo(chunk: LogChunk): void {
@@ -249,17 +266,21 @@ export class TenantCore {
 
   /**
    * Takes back every commit after `sequence`, in place. Since only committed frames are ever copied, the WAL cannot have
-   * been started over since the first of them, unless somebody else did it (OBS_TENANT_CAPTURE_LOST).
+   * been copied or started over since the first of them, unless somebody else did it (OBS_TENANT_CAPTURE_LOST).
    */
   undo(sequence: number): void {
-    const { capture, files, readMarks, runner, writer } = this.#served();
+    const { capture, checkpointer, files, readMarks, runner, writer } = this.#served();
     assert(capture !== undefined, 'a leader undoes its commits');
     runner.dropAfter(sequence);
     if (this.#visibleSequence <= sequence) return;
     readMarks.release();
     const mark = this.#undoMarks.firstAfter(sequence);
-    if (mark === undefined || !rewindWal(files, writer.connection, mark)) {
-      const detail = 'the WAL was started over before its last commits could be taken back';
+    if (
+      mark === undefined ||
+      checkpointer.wasCopiedByAnother() ||
+      !rewindWal(files, writer.connection, mark)
+    ) {
+      const detail = 'the WAL was copied or started over before its last commits could be taken back';
       throw new ObError('OBS_TENANT_CAPTURE_LOST', { path: this.#path, detail });
     }
     capture.rewound(mark);

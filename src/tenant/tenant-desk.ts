@@ -172,12 +172,12 @@ export class TenantDesk {
       case 'start':
         return core.start(request.mode, request.pageBytes);
       case 'read':
-        return core.runner.read(request.statement, request.mayLeave);
+        return core.read(request.statement, request.mayLeave);
       case 'describe':
         return core.runner.describe(request.sql, request.internal);
       case 'begin':
         if (request.access === 'write') core.runner.beginWrite(request.session, request.foreignKeys);
-        else core.runner.beginRead(request.session, core.visibleSequence);
+        else core.beginRead(request.session);
         return null;
       case 'step':
         return core.runner.step(request.session, request.statement);

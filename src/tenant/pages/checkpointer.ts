@@ -57,6 +57,8 @@ export class Checkpointer {
   #pin: Pin | undefined;
   #copied: Pin | undefined;
   #handedLsn: Lsn;
+  /** how far SQLite counted a WAL as copied when all in it was last known to be committed */
+  #safe = { salt1: 0, frames: 0 };
 
   /**
    * `guard`: a connection that is used for nothing but pins (and for being the one that is always open). `worker`: one
@@ -106,6 +108,16 @@ export class Checkpointer {
     this.#pin = { position, lsn, mark: this.#header.mark(), copied };
   }
 
+  /**
+   * Another program has checkpointed this WAL since the last `copy`. It may have left pages out for the sake of frames that are
+   * not committed: the WAL must not be rewound.
+   */
+  wasCopiedByAnother(): boolean {
+    this.#header.read();
+    const { backfilled, salt1 } = this.#header;
+    return backfilled > (salt1 === this.#safe.salt1 ? this.#safe.frames : 0);
+  }
+
   /** Gives the pin up. */
   release(): void {
     this.#pin = undefined;
@@ -129,10 +141,11 @@ export class Checkpointer {
       this.#worker.pragma('wal_checkpoint(PASSIVE)');
       header.read();
       assert(samePlace(header.mark(), pin.mark), 'nobody else commits while a checkpoint copies');
-      if (header.backfilled < pin.mark.frame) {
-        return { kind: 'held-back', copiedFrames: header.backfilled, wantedFrames: pin.mark.frame };
-      }
     }
+    const wantedFrames = pin.mark.frame;
+    const copiedFrames = pin.copied ? wantedFrames : header.backfilled;
+    this.#safe = { salt1: pin.mark.salt1, frames: copiedFrames };
+    if (copiedFrames < wantedFrames) return { kind: 'held-back', copiedFrames, wantedFrames };
     this.#copied = pin;
     this.release();
     return { kind: 'complete' };
@@ -150,6 +163,8 @@ export class Checkpointer {
     this.#handedLsn = position.lsn;
     const [result] = this.#withTimeout(waitMs, () => this.#worker.pragma('wal_checkpoint(TRUNCATE)'));
     const { log, checkpointed } = must(result, 'a checkpoint answers with one row');
+    this.#header.read();
+    this.#safe = { salt1: this.#header.salt1, frames: this.#header.backfilled };
     if (checkpointed < log) {
       return { kind: 'held-back', copiedFrames: checkpointed, wantedFrames: log };
     }

@@ -108,6 +108,34 @@ test('an undo to before every held mark leaves readers one to take', () => {
   expect(holdsMarks(tenant)).toBe(true);
 });
 
+test('after a checkpoint of another program an undo is refused: that left out pages whose last frame would go', () => {
+  const tenant = busyLeader();
+  const kept = tenant.core.visibleSequence;
+  commit(tenant, 1);
+  const other = new Database(tenant.path);
+  other.pragma('wal_checkpoint(PASSIVE)');
+  other.close();
+  expect(() => tenant.core.undo(kept)).toThrow(expect.objectContaining({ code: 'OBS_TENANT_CAPTURE_LOST' }));
+});
+
+test('after a copy of its own that a reader held back, an undo goes on', () => {
+  const tenant = busyLeader();
+  tenant.core.runner.beginRead(1, tenant.core.visibleSequence);
+  commit(tenant, 8);
+  tenant.copy();
+  const kept = tenant.core.visibleSequence;
+  commit(tenant, 8);
+  tenant.core.undo(kept);
+  expect(counterOf(tenant)).toBe(enoughCommits + 8);
+});
+
+test('a read transaction that began after the last commit holds no copy back', () => {
+  const tenant = busyLeader();
+  tenant.core.beginRead(1);
+  const { position } = tenant;
+  expect(tenant.core.copy({ position, committedLsn: position.lsn }, 0).kind).toBe('complete');
+});
+
 test('a tenant that rests, or has followed, holds none', () => {
   const resting = busyLeader();
   resting.core.rest();
