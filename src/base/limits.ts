@@ -268,8 +268,8 @@ export const restoreSourceAddressesMax = 16;
 export const rawWriteBytes = 4_194_304;
 /** Log bytes read from an archive at once. */
 export const archiveReadBytes = 4_194_304;
-/** Log bytes handed to one apply, and how many applies may be under way. */
-export const applyBytes = 2_097_152;
+/** Log bytes handed to one apply, which reads and writes each of their pages once; and how many applies may be under way. */
+export const applyBytes = 4_194_304;
 export const appliesMax = 2;
 /** While log comes faster than this it is applied together: an apply of one group costs as much as one of many. */
 export const applyGatherMs = 10;
