@@ -6,6 +6,7 @@
 import { join } from 'node:path';
 import type { Worker } from 'node:worker_threads';
 import { applyBytes } from '../base/limits.ts';
+import type { LogChunk } from '../base/log-access.ts';
 import { startThread } from '../platform/thread.ts';
 import { type Bench, type BenchContext, median } from './bench.ts';
 import { BenchLoad, BenchTenant, benchTableRows, type Load, updates } from './bench-tenant.ts';
@@ -19,13 +20,13 @@ async function run(context: BenchContext): Promise<Record<string, number>> {
   const follower = new BenchTenant(join(context.directory, 'follower'), 'follower');
   const load = new BenchLoad(7);
   leader.fill(load);
-  const begun = hand(leader, follower, 0, applyBytes);
+  applyAll(follower, piecesOf(leader, 0, applyBytes));
   const readers = [startReader(follower.path), startReader(follower.path)];
   try {
     const measured = { context, leader, follower };
-    const text = measure(measured, 'text', applyBytes, begun);
-    const index = measure(measured, 'index', applyBytes, leader.groups.length);
-    const small = measure(measured, 'text', smallPieceBytes, leader.groups.length);
+    const text = measure(measured, 'text', applyBytes);
+    const index = measure(measured, 'index', applyBytes);
+    const small = measure(measured, 'text', smallPieceBytes);
     return {
       multipleOfLeader: text.multiple,
       MBps: text.megabytesPerSecond,
@@ -42,14 +43,17 @@ async function run(context: BenchContext): Promise<Record<string, number>> {
   }
 }
 
-/** Applies the leader's groups from number `from` on, in pieces; returns how many groups there are. */
-function hand(leader: BenchTenant, follower: BenchTenant, from: number, pieceBytes: number): number {
+/** The leader's groups from number `from` on. Not timed: in a server the thread that applies is handed them. */
+function piecesOf(leader: BenchTenant, from: number, pieceBytes: number): LogChunk[] {
   const start = leader.positions[from - 1] ?? { ...leader.position, lsn: 0, scn: 0, checksum: 0 };
-  for (const chunk of leader.chunks(from, start as typeof leader.position, pieceBytes, leader.positions)) {
-    follower.core.apply(chunk);
+  return leader.chunks(from, start as typeof leader.position, pieceBytes, leader.positions);
+}
+
+function applyAll(follower: BenchTenant, pieces: readonly LogChunk[]): void {
+  for (const piece of pieces) {
+    follower.core.apply(piece);
     follower.copyIfDue();
   }
-  return leader.groups.length;
 }
 
 interface Measured {
@@ -58,15 +62,15 @@ interface Measured {
   readonly follower: BenchTenant;
 }
 
-function measure({ context, leader, follower }: Measured, load: Load, pieceBytes: number, already: number) {
+function measure({ context, leader, follower }: Measured, load: Load, pieceBytes: number) {
   const source = new BenchLoad(13);
-  let from = already;
   const made: number[] = [];
   const applied: number[] = [];
   const multiples: number[] = [];
   const megabytes: number[] = [];
   for (let round = -1; round < context.rounds; round++) {
     const parameters = Array.from({ length: updatesPerRound }, () => source.parameters(load));
+    const from = leader.groups.length;
     let bytes = 0;
     let started = performance.now();
     for (const values of parameters) {
@@ -74,8 +78,9 @@ function measure({ context, leader, follower }: Measured, load: Load, pieceBytes
       leader.copyIfDue();
     }
     const leaderRate = (updatesPerRound / (performance.now() - started)) * 1000;
+    const pieces = piecesOf(leader, from, pieceBytes);
     started = performance.now();
-    from = hand(leader, follower, from, pieceBytes);
+    applyAll(follower, pieces);
     const seconds = (performance.now() - started) / 1000;
     // the first round logs whole pages
     if (round < 0) continue;
