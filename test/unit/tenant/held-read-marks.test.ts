@@ -136,6 +136,21 @@ test('a read transaction that began after the last commit holds no copy back', (
   expect(tenant.core.copy({ position, committedLsn: position.lsn }, 0).kind).toBe('complete');
 });
 
+test('nor does a read that is left to another process', () => {
+  const tenant = busyLeader();
+  const sql =
+    'WITH RECURSIVE up(n) AS (SELECT n FROM t UNION ALL SELECT n + 1 FROM up LIMIT 9) SELECT max(n) FROM up';
+  expect(tenant.core.read({ sql, parameters: [], rowsMax: 1, internal: false }, true).kind).toBe('runs-long');
+  const reader = new Database(tenant.path, { readonly: true });
+  try {
+    reader.exec('BEGIN; PRAGMA schema_version');
+    const { position } = tenant;
+    expect(tenant.core.copy({ position, committedLsn: position.lsn }, 0).kind).toBe('complete');
+  } finally {
+    reader.close();
+  }
+});
+
 test('a tenant that rests, or has followed, holds none', () => {
   const resting = busyLeader();
   resting.core.rest();
