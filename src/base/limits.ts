@@ -273,6 +273,8 @@ export const applyBytes = 4_194_304;
 export const appliesMax = 2;
 /** While log comes faster than this it is applied together: an apply of one group costs as much as one of many. */
 export const applyGatherMs = 10;
+/** The same on a replica that does not lead its log: no commit and no strong read waits for its database, only weak reads are that much older. */
+export const followerApplyGatherMs = 40;
 /** Callers that wait for a standby to catch up. */
 export const catchUpWaitersMax = 64;
 

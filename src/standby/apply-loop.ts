@@ -1,12 +1,13 @@
 /**
  * Hands a standby's own log to its engine, in order and each group once, a bounded number of pieces at a time. What comes after
  * a pause is handed over at once; in a stream of small groups, all that came within `applyGatherMs`, unless it is much.
+ * A replica that does not lead its log gathers for longer: the processor time it saves is that of the acks which commits wait for.
  *
  * It reads what is durable here, whoever wrote it, so it neither knows nor cares whether log is being pulled. A delay keeps
  * groups back until they are that old; the log itself is not kept back. Never skips: what fails stops the loop (S2, S3).
  */
 import { must } from '../base/assert.ts';
-import { applyBytes, appliesMax, applyGatherMs } from '../base/limits.ts';
+import { applyBytes, appliesMax, applyGatherMs, followerApplyGatherMs } from '../base/limits.ts';
 import type { LogChunk, LogReader, LogTailReader } from '../base/log-access.ts';
 import { type Lsn, monoMs, type Scn, scn } from '../base/scalars.ts';
 import { decodeChunk, isProblem } from '../codec/clog.ts';
@@ -66,7 +67,7 @@ export class ApplyLoop {
     this.#delayMs = options.delayMs;
     this.#handed = options.applied.lsn;
     this.#applied = options.applied;
-    this.#unsubscribe = options.log.onCommitted(() => this.#pump());
+    this.#unsubscribe = options.log.onCommitted(end => this.#onCommitted(end.lsn));
     this.#pump();
   }
 
@@ -99,6 +100,11 @@ export class ApplyLoop {
     this.#timer?.cancel();
     this.#gather?.cancel();
     if (this.#running > 0 || this.#reading) await new Promise<void>(resolve => this.#idle.push(resolve));
+  }
+
+  /** Comes with every group: a little more of what is being gathered is left to the timer, without a look at the log. */
+  #onCommitted(end: Lsn): void {
+    if (this.#gather === null || end - this.#handed >= applyBytes) this.#pump();
   }
 
   #pump(): void {
@@ -157,7 +163,9 @@ export class ApplyLoop {
     this.#isKeptBack = chunk.bytes.length === 0;
     if (this.#isKeptBack) return false;
     this.#handed = chunk.end.lsn;
-    this.#gatheredAt = monoMs(this.#options.clock.now() + applyGatherMs);
+    const { log, clock } = this.#options;
+    const gatherMs = log.state().role === 'leader' ? applyGatherMs : followerApplyGatherMs;
+    this.#gatheredAt = monoMs(clock.now() + gatherMs);
     this.#running += 1;
     this.#options.apply(chunk).then(
       ({ readableScn }) => {

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { ManualClock } from '../../test/support/manual-clock.ts';
 import { MemoryClog } from '../../test/support/memory-clog.ts';
-import { applyGatherMs } from '../base/limits.ts';
+import { applyBytes, applyGatherMs, followerApplyGatherMs } from '../base/limits.ts';
 import { ObError } from '../base/errors.ts';
 import type { LogChunk } from '../base/log-access.ts';
 import { type Lsn, lsn, scn } from '../base/scalars.ts';
@@ -120,6 +120,35 @@ test('a group after a pause is applied at once, those that follow it soon togeth
   clock.advance(applyGatherMs);
   await turn();
   expect(handed).toHaveLength(3);
+});
+
+test('a replica that does not lead gathers for longer, but not more than a piece', async () => {
+  const { apply, clock, handed, log, append } = bound(new Rig());
+  const leading = log.state.bind(log);
+  log.state = () => ({ ...leading(), role: 'follower' });
+  apply.start();
+  append();
+  await turn();
+  handed[0]?.answer();
+  append();
+  clock.advance(followerApplyGatherMs - 1);
+  await turn();
+  expect(handed).toHaveLength(1);
+  clock.advance(1);
+  await turn();
+  expect(handed).toHaveLength(2);
+  handed[1]?.answer();
+  await apply.idle();
+  append();
+  while (log.state().end.lsn - apply.reached < applyBytes) {
+    expect(handed).toHaveLength(2);
+    log.append('redo', new Uint8Array(applyBytes / 64), clock.wall());
+    log.commit();
+  }
+  await turn();
+  expect(handed).toHaveLength(3);
+  handed[2]?.answer();
+  await apply.stop();
 });
 
 test('log that turns out to be damaged when its age is looked at ends the apply, not whoever looked', async () => {
