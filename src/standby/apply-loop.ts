@@ -1,7 +1,7 @@
 /**
  * Hands a standby's own log to its engine, in order and each group once, a bounded number of pieces at a time. What comes after
  * a pause is handed over at once; in a stream of small groups, all that came within `applyGatherMs`, unless it is much.
- * A replica that does not lead its log gathers for longer: the processor time it saves is that of the acks which commits wait for.
+ * A replica that does not lead its log gathers for longer: that leaves the processors to its acks, which commits wait for.
  *
  * It reads what is durable here, whoever wrote it, so it neither knows nor cares whether log is being pulled. A delay keeps
  * groups back until they are that old; the log itself is not kept back. Never skips: what fails stops the loop (S2, S3).
