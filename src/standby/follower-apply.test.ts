@@ -141,6 +141,7 @@ test('a replica that does not lead gathers for longer, but not more than a piece
   await apply.idle();
   append();
   while (log.state().end.lsn - apply.reached < applyBytes) {
+    await turn();
     expect(handed).toHaveLength(2);
     log.append('redo', new Uint8Array(applyBytes / 64), clock.wall());
     log.commit();
