@@ -94,7 +94,6 @@ export class TenantDesk {
     const ids: number[] = [];
     const changes: number[] = [];
     const rowids: (number | bigint)[] = [];
-    let gaveRowids = false;
     for (let index = 0; index < outcomes.length; index++) {
       const outcome = must(outcomes[index], 'an outcome');
       const id = must(owners[index], 'the request of an outcome');
@@ -104,19 +103,11 @@ export class TenantDesk {
         ids.push(id);
         changes.push(outcome.result.changes);
         rowids.push(outcome.result.lastInsertRowid);
-        if (outcome.result.lastInsertRowid !== 0) gaveRowids = true;
       }
     }
     if (ids.length === 0) return;
     const { visibleSequence: sequence } = core;
-    this.#reply({
-      kind: 'written',
-      tenant: this.#tenant,
-      sequence,
-      ids,
-      changes,
-      rowids: gaveRowids ? rowids : null,
-    });
+    this.#reply({ kind: 'written', tenant: this.#tenant, sequence, ids, changes, rowids });
   }
 
   /** Adds the statements of a run to a batch, with the requests they belong to; those the guard refuses are answered. */

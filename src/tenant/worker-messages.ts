@@ -1,6 +1,6 @@
 /**
  * What the main thread and a worker say to each other. Both ends are of one process and one version: the messages are
- * plain data for the structured clone, sent as arrays, one array an event-loop turn.
+ * plain data for the structured clone, sent as arrays (`flat-messages.ts`), one array an event-loop turn.
  *
  * A *sequence* counts a tenant's captured commits in its worker, from 1, and is never used twice. Each reply carries
  * the sequence whose effects its session may have seen; it leaves the process when that one is committed (K4).
@@ -143,10 +143,7 @@ export interface WorkerOperations {
 
 export type OperationName = keyof WorkerOperations;
 
-/**
- * Writes that follow each other and differ in their parameters alone. Sent flat: each object and each name in a message
- * costs on both sides.
- */
+/** Writes that follow each other and differ in their parameters alone. */
 export interface WriteRun {
   readonly kind: 'writes';
   readonly tenant: TenantHandle;
@@ -202,8 +199,7 @@ export type WorkerReply =
       readonly sequence: number;
       readonly ids: number[];
       readonly changes: number[];
-      /** null: none of them gave a row id */
-      readonly rowids: (number | bigint)[] | null;
+      readonly rowids: (number | bigint)[];
     }
   /** Comes before every reply that depends on it. */
   | {

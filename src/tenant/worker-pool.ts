@@ -19,12 +19,12 @@ import {
 } from '../base/limits.ts';
 import { type Clock, nodeClock } from '../platform/clock.ts';
 import { startThread } from '../platform/thread.ts';
+import { type FlatMessage, flattenRequests, unflattenReplies } from './flat-messages.ts';
 import { LongReads } from './long-reads.ts';
 import type {
   OperationName,
   StorageState,
   TenantHandle,
-  WorkerMessage,
   WorkerOperations,
   WorkerReply,
   WorkerRequest,
@@ -158,9 +158,10 @@ export class WorkerPool {
       sent: 0,
       tenants: 0,
     };
-    worker.on('message', (message: WorkerMessage) => {
-      if (message.finished) line.busy = false;
-      this.#receive(message.replies);
+    worker.on('message', (flat: FlatMessage) => {
+      const { finished, replies } = unflattenReplies(flat);
+      if (finished) line.busy = false;
+      this.#receive(replies);
       this.#flush(line);
     });
     worker.on('error', error => this.#fail(error instanceof Error ? error : new Error(String(error))));
@@ -223,7 +224,7 @@ export class WorkerPool {
     line.busy = true;
     line.sent += 1;
     line.waiting = 0;
-    line.worker.postMessage(line.outgoing);
+    line.worker.postMessage(flattenRequests(line.outgoing));
     line.outgoing.length = 0;
   }
 
@@ -253,7 +254,7 @@ export class WorkerPool {
       const value = {
         kind: 'done',
         changes: changes[index] as number,
-        lastInsertRowid: rowids === null ? 0 : (rowids[index] as number | bigint),
+        lastInsertRowid: rowids[index] as number | bigint,
       };
       this.#pending.take(ids[index] as number).settle({ kind: 'answer', sequence, value: value as never });
     }

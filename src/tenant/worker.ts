@@ -5,11 +5,9 @@
 import { type MessagePort, parentPort } from 'node:worker_threads';
 import { must } from '../base/assert.ts';
 import { writerCacheKibibytesMax, writerCacheKibibytesMin, writerCachesKibibytes } from '../base/limits.ts';
+import { type FlatMessage, flattenReplies, unflattenRequests } from './flat-messages.ts';
 import { TenantDesk } from './tenant-desk.ts';
-import type { TenantHandle, WorkerMessage, WorkerReply, WorkerRequest } from './worker-messages.ts';
-
-/** Redo bodies from this size on are transferred. */
-const handedOverBytesMin = 16_384;
+import type { TenantHandle, WorkerReply } from './worker-messages.ts';
 
 const port: MessagePort = must(parentPort, 'this file runs in a worker thread');
 const desks = new Map<TenantHandle, TenantDesk>();
@@ -23,38 +21,9 @@ const reply = (message: WorkerReply): void => {
 };
 
 const send = (finished: boolean): void => {
-  const handedOver: ArrayBuffer[] = [];
-  let littleBytes = 0;
-  for (const message of replies) {
-    if (message.kind !== 'captured') continue;
-    // handing memory over costs more than copying a little
-    if (message.bytes < handedOverBytesMin) littleBytes += message.bytes;
-    else for (const part of message.body) if (ownsItsMemory(part)) handedOver.push(part.buffer);
-  }
-  const message: WorkerMessage = { finished, replies: littleBytes === 0 ? replies : packed(littleBytes) };
-  port.postMessage(message, handedOver);
+  const { flat, handedOver } = flattenReplies({ finished, replies });
+  port.postMessage(flat, handedOver);
   replies = [];
-};
-
-/** The last part of a body may be a little one, in memory shared with others: it is copied. */
-const ownsItsMemory = (part: Uint8Array): boolean => part.length === part.buffer.byteLength;
-
-/**
- * The replies with all little redo bodies in one memory of their own. They come in memory shared with much else, and a
- * message copies the whole memory of whatever it carries, once.
- */
-const packed = (bytes: number): WorkerReply[] => {
-  const memory = new Uint8Array(bytes);
-  let at = 0;
-  return replies.map(message => {
-    if (message.kind !== 'captured' || message.bytes >= handedOverBytesMin) return message;
-    const from = at;
-    for (const part of message.body) {
-      memory.set(part, at);
-      at += part.length;
-    }
-    return { ...message, body: [memory.subarray(from, at)] };
-  });
 };
 
 /** With few tenants each may keep more of its pages. */
@@ -74,10 +43,10 @@ const deskOf = (tenant: TenantHandle): TenantDesk => {
   return desk;
 };
 
-port.on('message', (requests: readonly WorkerRequest[]) => {
+port.on('message', (flat: FlatMessage) => {
   serving = true;
   const busy = new Set<TenantDesk>();
-  for (const request of requests) {
+  for (const request of unflattenRequests(flat)) {
     const desk = deskOf(request.tenant);
     busy.add(desk);
     desk.handle(request);
