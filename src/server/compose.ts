@@ -10,7 +10,7 @@ import { HttpApi, type HttpApiBackend } from '../ops/http-api.ts';
 import { createMetrics } from '../ops/metrics.ts';
 import { nodeClock } from '../platform/clock.ts';
 import { nodeDisk } from '../platform/disk.ts';
-import { spaceOutFullCollections } from '../platform/heap.ts';
+import { tuneRuntime } from '../platform/runtime-settings.ts';
 import { type Logger, nodeLogger, type ProcessLogger } from '../platform/logger.ts';
 import { nodeNet } from '../platform/net.ts';
 import { nodeRandom } from '../platform/random.ts';
@@ -94,7 +94,7 @@ class Closers {
 export async function startServer(options: StartOptions): Promise<RunningServer | null> {
   // Whatever is made from here on, SQLite's files included, is for this user alone.
   process.umask(0o077);
-  spaceOutFullCollections();
+  tuneRuntime();
   const logger = nodeLogger(options.config.logLevel);
   const closers = new Closers(logger);
   try {

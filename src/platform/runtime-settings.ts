@@ -1,0 +1,25 @@
+/**
+ * Where a server departs from V8's defaults. Those suit a program that computes for a while on a machine with processors to spare;
+ * a server runs the same short paths for months, and its clients wait for each of them.
+ *
+ * Nothing but speed may depend on these. `bench/commit-profile.md` has what they give.
+ */
+import { setFlagsFromString } from 'node:v8';
+
+const flags = [
+  // A heap as small as a server's may grow very little between two full collections: under load there is one every few seconds,
+  // which takes the processors for some 50 ms. This much of what is alive may be garbage; twice as much costs an idle tenant a
+  // tenth of its MiB.
+  '--heap-growing-percent=75',
+  // A little collection is over in a few milliseconds. Helper threads take the processors from those that commits wait for, and
+  // where none is free the collection waits for its helpers.
+  '--no-parallel-scavenge',
+  '--no-concurrent-array-buffer-sweeping',
+  // What runs once for a group of commits, and mostly takes one of its many branches, is otherwise optimized after minutes of load.
+  '--invocation-count-for-turbofan=500',
+];
+
+/** For every thread of this process, from now on. */
+export function tuneRuntime(): void {
+  for (const flag of flags) setFlagsFromString(flag);
+}
