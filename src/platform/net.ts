@@ -6,6 +6,7 @@
 import { connect as connectTcp, createServer, isIP, type Server, type Socket } from 'node:net';
 import { connect as connectTls, createServer as createTlsServer, type SecureContextOptions } from 'node:tls';
 import { tlsHandshakeMs, tlsHandshakesMax } from '../base/limits.ts';
+import { onChunk } from './socket-reading.ts';
 
 export interface NetAddress {
   readonly host: string;
@@ -129,7 +130,7 @@ class SocketConnection implements Connection {
   }
 
   onData(listener: (bytes: Uint8Array) => void): void {
-    this.#socket.on('data', listener);
+    onChunk(this.#socket, listener);
   }
 
   onClose(listener: (error: Error | undefined) => void): void {

@@ -87,11 +87,13 @@ export class PreparedStatements {
   }
 
   dropLongData(statement: PreparedStatement): void {
+    statement.longDataError = null;
+    // Clearing makes a new table, also for a Map that is empty.
+    if (statement.longData.size === 0) return;
     for (const parts of statement.longData.values()) {
       for (const part of parts) this.#longDataBytes -= longDataPieceBytes + part.length;
     }
     statement.longData.clear();
-    statement.longDataError = null;
   }
 
   remove(id: number): void {

@@ -130,7 +130,8 @@ class SqliteEngine implements TenantEngine, SessionHost {
       channel: this.channel,
       clock,
       limits: this.limits,
-      end: () => this.#visibleEnd().lsn,
+      // Asked at every commit: the log's state is dear, and a schedule may be a commit behind.
+      end: () => (this.#mode === 'leader' ? this.pipeline.resume : this.#applied).lsn,
       quiesce: () => this.#quiesce(),
       onStorage: storage => {
         this.#storage = storage;

@@ -181,6 +181,15 @@ test('only statements that may read are sent without the writer', () => {
   expect(startsAsRead('with a as (select 1) delete from t')).toBe(true);
   expect(startsAsRead('insert into t values (1)')).toBe(false);
   expect(startsAsRead('nonsense')).toBe(false);
+  const reading = [
+    'SELECT 1',
+    'VALUES (1)',
+    'WITH a AS (SELECT 1) SELECT 1',
+    'EXPLAIN SELECT 1',
+    'PRAGMA encoding',
+  ];
+  expect(reading.flatMap(sql => [sql, sql.toLowerCase()]).filter(sql => !startsAsRead(sql))).toEqual([]);
+  expect(['', 'UPDATE t SET a = 1', '/* a */ DELETE FROM t'].filter(startsAsRead)).toEqual([]);
   expect(firstWord('/* a */ delete from t')).toBe('DELETE');
 });
 

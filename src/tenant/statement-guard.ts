@@ -180,6 +180,8 @@ export function guardStatement(sql: string, options: { internal: boolean }): Sta
 
 /** True when a statement surely takes no writer: what the queue of writers asks before anything is prepared. */
 export function startsAsRead(sql: string): boolean {
+  // Asked of every statement: UPDATE, INSERT, DELETE and REPLACE show by their first letter.
+  if ('UIDRuidr'.includes(sql.charAt(0))) return false;
   const first = new Tokens(sql).next();
   return first.kind === 'word' && readingWords.has(first.text);
 }

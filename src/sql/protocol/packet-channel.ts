@@ -9,6 +9,7 @@ import { type SecureContext, TLSSocket } from 'node:tls';
 import { assert } from '../../base/assert.ts';
 import { answerBacklogBytesMax, answerStallMsMax, pipelinedBytesMax } from '../../base/limits.ts';
 import type { Clock } from '../../platform/clock.ts';
+import { onChunk } from '../../platform/socket-reading.ts';
 import { type Packet, PacketReader } from './packet-reader.ts';
 
 const answerPieceBytes = 1_048_576;
@@ -127,7 +128,7 @@ export class PacketChannel {
   }
 
   #listen(socket: Socket): void {
-    socket.on('data', (chunk: Buffer) => this.#received(chunk));
+    onChunk(socket, chunk => this.#received(chunk));
     // A broken connection is an ordinary end; `close` follows.
     socket.on('error', () => socket.destroy());
     socket.on('close', () => {
