@@ -15,7 +15,7 @@ const flags = [
   // where none is free the collection waits for its helpers.
   '--no-parallel-scavenge',
   '--no-concurrent-array-buffer-sweeping',
-  // What runs once for a group of commits, and mostly takes one of its many branches, is otherwise optimized after minutes of load.
+  // Much of what runs once for a group of commits is otherwise not optimized after half a minute of load.
   '--invocation-count-for-turbofan=500',
 ];
 
