@@ -1,6 +1,6 @@
 /**
  * The form in which messages cross between the main thread and a worker. The structured clone pays for each object, each name
- * of a property and each memory, on both sides, and a commit waits for all four. So what every commit sends (a run of writes, a
+ * of a property and each memory, on both sides, and a commit waits for that twice. So what every commit sends (a run of writes, a
  * little redo body, the answers) goes as plain values in one array. Everything else is an element of that array as it is.
  *
  * Keeps the order of requests and of replies. What comes out equals what went in, but a little body comes in one part.
@@ -15,7 +15,7 @@ type Reply<Kind extends WorkerReply['kind']> = Extract<WorkerReply, { kind: Kind
 /** Begins the values of one request or reply; one that is an object has no mark. */
 const mark = { writes: 1, captured: 2, written: 3 } as const;
 
-/** Redo bodies from this size on are transferred: that costs more than copying a little. */
+/** Redo bodies from this size on are transferred; a smaller one is cheaper to copy. */
 export const handedOverBytesMin = 16_384;
 
 export function flattenRequests(requests: readonly WorkerRequest[]): FlatMessage {
