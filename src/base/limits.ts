@@ -462,9 +462,9 @@ export const admitWaitMs = 5_000;
 export const admitPollMs = 5;
 /** A leader of the same log that served so shortly before has done the restart check. */
 export const heardLeaderMs = 10_000;
-/** A failover waits that long for a leader where servers answer: longer, for what the last one said may still be on its way. */
+/** A role change waits that long for a leader where servers answer: longer, for what the last one said may still be on its way. */
 export const leaderAwaitedMs = 15_000;
-/** It looks so often for log that only the archive has, each time after twice as long, since some came last. */
+/** A failover looks so often for log that only the archive has, each time after twice as long, since some came last. */
 export const archivedLogTries = 6;
 export const archivedLogFirstMs = 100;
 /** How often a follower asks its leader what it needs to know, and how soon again at first. */

@@ -59,6 +59,7 @@ export class UnitLeadership implements Leadership {
   readonly local: UnitLocalTenant;
   readonly #options: LeadershipOptions;
   #peerTenant: PeerTenant | null = null;
+  #isStaying = false;
   #closed = false;
 
   private constructor(options: LeadershipOptions, parts: Parts) {
@@ -203,10 +204,11 @@ export class UnitLeadership implements Leadership {
     return row.switchoverStatus === 'SWITCHING TO PRIMARY' && running !== null;
   }
 
-  /** Keeps the archiver in step with the role. */
+  /** Keeps the log and the archiver in step with the role. */
   follow(view: RoleView): void {
     if (this.#closed) return;
-    const { row, writesRefused } = view;
+    const { row, writesRefused, running } = view;
+    this.#stay(running !== null);
     // A primary that does not serve yet shows what it has.
     if (row.role === 'PRIMARY') this.#options.replica.apply.setDelay(0);
     const { opening, switchoverStatus } = row;
@@ -225,6 +227,13 @@ export class UnitLeadership implements Leadership {
         }
       : null;
     this.archive.serve(archived).catch(this.#options.host.onFatal);
+  }
+
+  /** A role change ends with the leadership that runs it, and may leave nobody who takes writes. */
+  #stay(isAsked: boolean): void {
+    if (isAsked === this.#isStaying) return;
+    this.#isStaying = isAsked;
+    this.#options.replica.log.inform({ kind: 'stay', isAsked });
   }
 
   /** What this tenant shows to peers of other sites. */
@@ -327,6 +336,7 @@ export class UnitLeadership implements Leadership {
     const { host, record } = this.#options;
     // They look for the next leader at once.
     host.forgetFollowers(record.incarnation);
+    this.#stay(false);
     await this.role.close();
     await this.archive.close();
     await this.pull.close();

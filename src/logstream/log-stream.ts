@@ -34,7 +34,7 @@ import { decodeChunk, isProblem } from '../codec/clog.ts';
 import { replicasOf } from '../codec/config-record.ts';
 import { PalfCore } from '../palf/core.ts';
 import type { PalfEffect, PalfOutcome, PalfRefusal, PalfReply } from '../palf/effects.ts';
-import type { ArbitrationNews, ConfigChange, PalfInput, Token } from '../palf/inputs.ts';
+import type { ArbitrationNews, ConfigChange, PalfInput, StayNews, Token } from '../palf/inputs.ts';
 import { votersOf } from '../palf/quorum.ts';
 import { palfSettingsDefault } from '../palf/settings.ts';
 import type { PalfView } from '../palf/view.ts';
@@ -395,8 +395,8 @@ export class LogStream implements LogAccess, ReplicatedLog {
     return outcome.version;
   }
 
-  /** What a leader with an arbiter goes by when it degrades and upgrades others: to be told again and again. */
-  inform(news: ArbitrationNews): void {
+  /** What a leader goes by when it degrades and upgrades others (to be told again and again), or thinks of handing over. */
+  inform(news: ArbitrationNews | StayNews): void {
     if (!this.#isClosing) this.#driver.step(news);
   }
 

@@ -169,6 +169,9 @@ export class PalfCore {
         replica.settings = { ...replica.settings, priority: input.priority };
         checkSettings(replica.settings);
         return;
+      case 'stay':
+        replica.isAskedToStay = input.isAsked;
+        return;
       case 'advanceBase':
         return this.#onAdvanceBase(parts, input);
       case 'beginRebuild':

@@ -4,7 +4,8 @@
  * The leader takes no more entries, waits until the target has everything (and everything is committed, unless the own disk
  * is the reason), gives up its lease and tells the target, which stands at once. Fitter is a sound, healthy member with the
  * whole log that stands before this replica in the primary zone list, or any such member while the own disk is slow; it must
- * show so twice in a row, and not right after this term began, so that two never pass a leadership to and fro.
+ * show so twice in a row, and not right after this term began, so that two never pass a leadership to and fro. The
+ * primary zone waits while the leader is asked to stay.
  *
  * Must never hand over to a member without the record agreed on: nobody who has it would vote for that one.
  */
@@ -84,8 +85,9 @@ export class HandOver {
   advance(): void {
     const transfer = this.#transfer;
     if (transfer === undefined) return;
-    const { log, out, now } = this.#replica;
+    const { log, out, now, isAskedToStay } = this.#replica;
     const { target, token } = transfer;
+    if (isAskedToStay && token === undefined && !transfer.isUrgent) return this.abandon();
     const isReady = transfer.isUrgent || this.#leadership.isDrained;
     const peer = this.#leadership.peer(target);
     if (isReady && peer !== undefined && this.#mayWin(peer) && peer.flushed >= log.tail.lsn) {
@@ -100,13 +102,14 @@ export class HandOver {
 
   /** A member answered: it may be fitter to lead. */
   onAnswer(peer: PeerProgress): void {
-    const { settings, now, isHealthy, log } = this.#replica;
+    const { settings, now, isHealthy, isAskedToStay, log } = this.#replica;
     const isAble =
       this.#leadership.agreed.members.includes(peer.node) &&
       this.#mayWin(peer) &&
       peer.isHealthy &&
       peer.flushed >= log.committed.lsn;
-    const isFitter = isAble && (peer.priority < settings.priority || !isHealthy);
+    const isPreferred = peer.priority < settings.priority && !isAskedToStay;
+    const isFitter = isAble && (isPreferred || !isHealthy);
     peer.fitterCount = isFitter ? peer.fitterCount + 1 : 0;
     const isDue = peer.fitterCount >= sightings && now >= this.#notBefore;
     if (!isDue || this.#transfer !== undefined || this.#host.isBusy) return;
@@ -119,7 +122,7 @@ export class HandOver {
     };
   }
 
-  /** The term ends otherwise. */
+  /** The term ends otherwise, or not now. */
   abandon(): void {
     const token = this.#transfer?.token;
     this.#transfer = undefined;

@@ -42,6 +42,15 @@ export type ArbitrationNews =
       readonly policy: DegradationPolicy;
     };
 
+/**
+ * Whether work is under way above the log that would end with the leadership. A leader that is asked to stay hands over when
+ * it is told to, or when its disk is slow, and not for the primary zone.
+ */
+export interface StayNews {
+  readonly kind: 'stay';
+  readonly isAsked: boolean;
+}
+
 export type PalfInput =
   /**
    * First and once: what recovery found. `end` is the last good group, `history` the eras up to there. `committed` is the
@@ -101,6 +110,7 @@ export type PalfInput =
       readonly token: Token;
     }
   | ArbitrationNews
+  | StayNews
   /** hand the leadership to a member */
   | { readonly kind: 'transfer'; readonly target: NodeId; readonly token: Token }
   /** position in the primary zone list of this replica; lower leads rather */

@@ -37,6 +37,8 @@ export class Replica {
   isClosing = false;
   /** it gave its leadership up because it cannot reach the root service (CLUSTER_POLICY) */
   isMuted = false;
+  /** see `StayNews` */
+  isAskedToStay = false;
   /** log that had been durable is missing behind the end: what is left of it goes first */
   #mustErase: boolean;
   #leader: NodeId | null = null;

@@ -52,7 +52,7 @@ export type RoleOutput =
       readonly outcome: Outcome<CommandResult | ControlReply>;
     }
   | { readonly kind: 'progress'; readonly token: number; readonly report: StepReport }
-  /** the row changed, or the reason why writes are refused */
+  /** the row changed, the reason why writes are refused, or the role change that runs */
   | { readonly kind: 'changed' };
 
 export interface RoleView {
@@ -150,6 +150,7 @@ export class RoleCore {
   step(input: RoleInput, now: WallMicros): readonly RoleOutput[] {
     this.#now = now;
     this.#outputs = [];
+    const lane = this.#lane;
     switch (input.kind) {
       case 'boot':
         this.#booting = true;
@@ -180,6 +181,7 @@ export class RoleCore {
       default:
         unreachable(input);
     }
+    if (this.#lane !== lane) this.#outputs.push({ kind: 'changed' });
     return this.#outputs;
   }
 

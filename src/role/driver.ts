@@ -19,7 +19,7 @@ export interface RoleDriverOptions {
   readonly ports: RolePorts;
   readonly settings: RoleSettings;
   readonly clock: RoleClock;
-  /** called when the row, or the reason why writes are refused, changed; read it from `view()` */
+  /** called when the row, the reason why writes are refused, or the role change that runs is another */
   readonly onChange?: (view: RoleView) => void;
   /** a port failed with something that is no `ObError`, or an invariant broke: the process has to end */
   readonly onFatal: (error: unknown) => void;

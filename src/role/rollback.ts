@@ -26,6 +26,7 @@ import { fence, heedEpoch } from './fence.ts';
 import { beginUndoActivate } from './failover-rollback.ts';
 import { confirmSeal } from './restart-check.ts';
 import { describePeer, primaryToldBy, unexpected } from './seal-search.ts';
+import { askLeader } from './site-request.ts';
 import {
   advance,
   begin,
@@ -367,7 +368,7 @@ export function* unsealPrimary(context: RoleContext, row: RoleRow): Procedure<Ro
   if (address === null) return yield* leave('its address is not known here');
   let epoch: RoleEpoch;
   try {
-    const reply = yield* call('peers', 'control', address, {
+    const reply = yield* askLeader(context, address, {
       op: 'unseal',
       operationId: operation.id,
       site: row.site,

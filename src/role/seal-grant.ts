@@ -4,12 +4,12 @@
  * Never: trusts a grant that is from before this site's restart, nor opens against the word of a sealed site that answers (W1).
  */
 import { isObError, ObError } from '../base/errors.ts';
-import { leaderAwaitedMs } from '../base/limits.ts';
 import { isLeaderless, isSilence } from '../base/silence.ts';
 import type { ControlReply } from './control-ops.ts';
 import { call, type Procedure, type RoleContext } from './procedure.ts';
 import type { RoleRow, SealRecord, SiteAddress } from './row.ts';
 import { unexpected } from './seal-search.ts';
+import { askLeader } from './site-request.ts';
 
 /**
  * The chain that this site claims in decides who opens on the seal: it holds the seal, or a claim on it. By its
@@ -31,16 +31,10 @@ export function* hearObjection(
   peer: SiteAddress | null,
 ): Procedure<void> {
   if (peer === null || peer.address === null) return;
-  const { fenceRetryMs } = context.settings;
-  for (let leftMs = leaderAwaitedMs; leftMs > 0; leftMs -= fenceRetryMs) {
-    try {
-      yield* call('peers', 'control', peer.address, { op: 'confirm', operationId });
-      return;
-    } catch (error) {
-      if (isObError(error) && isSilence(error)) return;
-      if (!isObError(error) || !isLeaderless(error)) throw error;
-    }
-    yield* call('timer', 'sleep', fenceRetryMs);
+  try {
+    yield* askLeader(context, peer.address, { op: 'confirm', operationId });
+  } catch (error) {
+    if (!isObError(error) || !(isSilence(error) || isLeaderless(error))) throw error;
   }
 }
 
@@ -59,7 +53,7 @@ export function* obtainGrant(
   const target = { site: row.site, address: context.settings.address };
   let reply: ControlReply;
   try {
-    reply = yield* call('peers', 'control', address, { op: 'grant', operationId: seal.operationId, target });
+    reply = yield* askLeader(context, address, { op: 'grant', operationId: seal.operationId, target });
   } catch (error) {
     if (!isObError(error) || !isSilence(error)) throw error;
     throw new ObError('OBS_ROLE_GRANT_UNCONFIRMED', { site: seal.site, why: error.message }, error);

@@ -16,6 +16,7 @@ import { newOperation, type RoleRow, type SealRecord, type SiteAddress } from '.
 import { confirmSeal } from './restart-check.ts';
 import { hearObjection, isJudge, obtainGrant } from './seal-grant.ts';
 import { describeSource, findSeal, unexpected } from './seal-search.ts';
+import { askLeader } from './site-request.ts';
 import {
   advance,
   begin,
@@ -192,7 +193,7 @@ export function* sealPrimary(context: RoleContext, row: RoleRow): Procedure<Role
   const { operation } = current(row);
   const peer = must(operation.peer, 'peer of a switchover');
   const address = must(peer.address, 'address of the primary');
-  const reply = yield* call('peers', 'control', address, {
+  const reply = yield* askLeader(context, address, {
     op: 'seal',
     operationId: operation.id,
     epoch: row.epoch,
@@ -274,7 +275,7 @@ export function* repointOldPrimary(context: RoleContext, row: RoleRow): Procedur
     );
   }
   try {
-    const reply = yield* call('peers', 'control', address, {
+    const reply = yield* askLeader(context, address, {
       op: 'follow',
       operationId: operation.id,
       epoch: row.epoch,

@@ -270,6 +270,8 @@ export class TenantNodes {
   record!: StoredTenant;
   /** of the tenant's user, with whom other sites log in here */
   password = 'correct horse';
+  /** told of each step of a role change that has become durable here, as `role:S3` */
+  reached: (point: string) => void = () => {};
 
   private constructor(options: NodesOptions) {
     this.#options = options;
@@ -504,7 +506,7 @@ export class TenantNodes {
       followers: incarnation => node.server.followers(incarnation),
       forgetFollowers: incarnation => node.server.forget(incarnation),
       engineClosed: name => node.engineClosed(name),
-      reached: () => {},
+      reached: point => this.reached(point),
       mayChangeRoles: () => Promise.resolve(true),
       onFatal: error => node.fatal.push(error),
     };

@@ -2,8 +2,9 @@
 import { expect, test } from 'vitest';
 import { must } from '../../src/base/assert.ts';
 import { type ErrorDetails, ObError } from '../../src/base/errors.ts';
+import { leaderAwaitedMs } from '../../src/base/limits.ts';
 import { roleEpoch } from '../../src/base/scalars.ts';
-import { command, freshCommand } from '../sim/role/scenario.ts';
+import { command, freshCommand, refusalOf, runUntil } from '../sim/role/scenario.ts';
 import { type Mutant, type Transport, World } from '../sim/role/world.ts';
 
 const failure = (world: World, token: number): ErrorDetails => {
@@ -110,4 +111,49 @@ test('a claim that reached the archive after its rollback is handed over, and th
   ]);
   expect(rolledBack(world, 'A')).toEqual([]);
   expect(world.primaries().map(site => site.name)).toEqual(['A']);
+});
+
+/** The outcome of a switchover whose primary gives these answers from its step T1 on, the last one for ever. */
+function switchoverAnswered(answers: readonly ObError[]): { asked: number; waitedMs: number; code: string } {
+  let asked = 0;
+  const mutant: Mutant = (site, { kind }) => {
+    if (site.row.step !== 'T1' || kind !== 'peers.control') return undefined;
+    asked += 1;
+    return { outcome: { kind: 'failed', error: must(answers[asked - 1] ?? answers.at(-1), 'an answer') } };
+  };
+  const world = new World({ sites: 2, transport: 'network', mutant });
+  const token = world.command('B', freshCommand(world, 'switchover'));
+  const pausesMs = new Map<number, number>();
+  runUntil(world, () => {
+    for (const { effectId, effect } of world.site('B').pending)
+      if (effect.kind === 'timer.sleep') pausesMs.set(effectId, effect.parameters[0]);
+    world.wake();
+    return world.replies.has(token);
+  });
+  expect(failure(world, token)).toMatchObject({ stoppedAt: 'T1', canRollBack: true });
+  const waitedMs = [...pausesMs.values()].reduce((sum, ms) => sum + ms, 0);
+  return { asked, waitedMs, code: must(refusalOf(world, token), 'a refusal') };
+}
+
+const brokeOff = new ObError('OBS_PEER_BROKE_OFF', { address: 'A', why: 'closed' });
+const unreachable = new ObError('OBS_PEER_UNREACHABLE', { address: 'A', why: 'refused' });
+
+test('a primary that elects nobody is waited for as long as an election may take', () => {
+  const leaderless = new ObError('OBS_PEER_NOT_LEADER', {
+    tenant: 'shop',
+    address: 'A',
+    leader: 'not known',
+  });
+  const { code, waitedMs } = switchoverAnswered([brokeOff, leaderless]);
+  expect(code).toBe('OBS_PEER_NOT_LEADER');
+  expect(waitedMs).toBe(leaderAwaitedMs);
+});
+
+test('one that is silent is not waited for, nor one that breaks off twice', () => {
+  expect(switchoverAnswered([unreachable])).toMatchObject({ asked: 1, code: 'OBS_PEER_UNREACHABLE' });
+  expect(switchoverAnswered([brokeOff])).toMatchObject({ asked: 2, code: 'OBS_PEER_BROKE_OFF' });
+});
+
+test('a request that broke off is told as that, though nobody answers the next', () => {
+  expect(switchoverAnswered([brokeOff, unreachable])).toMatchObject({ asked: 2, code: 'OBS_PEER_BROKE_OFF' });
 });

@@ -233,6 +233,22 @@ test('a member that stands before the leader in the primary zones gets the leade
   rig.until(() => !c.view.isActive && rig.leader !== undefined, 'a hand-over');
 });
 
+test('a leader that is asked to stay keeps the primary zone waiting, and still hands over when it is told to', () => {
+  const rig = three();
+  const leader = rig.elect();
+  const [fitter, other] = rig.followers(leader) as [RigNode, RigNode];
+  rig.feed(leader, { kind: 'stay', isAsked: true });
+  for (const node of [leader, other]) rig.feed(node, { kind: 'setPriority', priority: 1 });
+  rig.run(20_000);
+  expect(leader.roles.map(({ role }) => role)).toEqual(['leader']);
+  rig.feed(leader, { kind: 'stay', isAsked: false });
+  rig.until(() => fitter.view.isActive, 'the leadership of the fitter one');
+  rig.feed(fitter, { kind: 'stay', isAsked: true });
+  rig.settle(fitter).run(1_000);
+  rig.ask(fitter, token => ({ kind: 'transfer', target: other.id, token }));
+  rig.until(() => other.view.isActive, 'the leadership of the one that was named');
+});
+
 test('a fitter member without the newest record gets the leadership when it has it', () => {
   const rig = three();
   const leader = rig.elect();
