@@ -359,7 +359,8 @@ export class BlockStore {
   async #fill(block: WriteBlock, needed: number): Promise<void> {
     const { blockBytes } = this.#options;
     const to = Math.min(blockBytes, Math.max(needed, block.filledTo + block.step));
-    const zeros = new Uint8Array(Math.min(blockReadBytes, to - block.filledTo));
+    // The page cache keeps together what was written together, and goes through all of that for each little write of log there.
+    const zeros = new Uint8Array(Math.min(zeroFillBytesMin, to - block.filledTo));
     for (let at = block.filledTo; at < to; at += zeros.length)
       await block.file.write(at, zeros.subarray(0, Math.min(zeros.length, to - at)));
     try {

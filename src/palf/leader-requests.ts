@@ -77,7 +77,8 @@ export class LeaderRequests {
     if (!log.hasRoomFor(bytes)) return out.refuse(input.token, { why: 'window-full' });
     const floor = scn(Math.max(input.wall, this.#record.referenceScn + 1));
     const owner = { proposalId: this.#leadership.proposal, committedEnd: log.committed.lsn };
-    out.reply(input.token, { kind: 'ordered', ...log.order(input.entry, floor, owner) });
+    const ordered = log.order(input.entry, floor, owner);
+    out.reply(input.token, { kind: 'ordered', endLsn: ordered.endLsn, scn: ordered.scn });
     this.#replica.askFlush();
   }
 

@@ -192,7 +192,8 @@ export class ReplicaLog {
     const flush = this.#window.startFlush(this.#out.nextId(), owner);
     if (flush === undefined) return false;
     this.#flushStartedAt = now;
-    this.#out.push({ kind: 'appendLog', ...flush, thenSend: promise(flush.end.lsn) });
+    const { ioId, start, end, groups } = flush;
+    this.#out.push({ kind: 'appendLog', ioId, start, end, groups, thenSend: promise(end.lsn) });
     return true;
   }
 

@@ -17,6 +17,10 @@ const flags = [
   '--no-concurrent-array-buffer-sweeping',
   // Much of what runs once for a group of commits is otherwise not optimized after half a minute of load.
   '--invocation-count-for-turbofan=500',
+  // A commit passes through many little functions, each once: the calls between them cost more than what they do.
+  '--max-inlined-bytecode-size=1200',
+  '--max-inlined-bytecode-size-cumulative=3000',
+  '--max-inlined-bytecode-size-absolute=10000',
 ];
 
 /** For every thread of this process, from now on. */

@@ -6,7 +6,7 @@
  *
  * A worker that ends by itself takes every database it owns with it: the process must end (`onFatal`).
  */
-import type { Worker } from 'node:worker_threads';
+import { MessageChannel, type MessagePort, type Worker } from 'node:worker_threads';
 import { assert } from '../base/assert.ts';
 import { AwaitedReplies } from '../base/awaited-replies.ts';
 import { ObError, reviveError } from '../base/errors.ts';
@@ -81,6 +81,8 @@ export interface WorkerChannel {
 
 interface Line {
   readonly worker: Worker;
+  /** to the worker; its own one would have the environment looked up for each message */
+  readonly port: MessagePort;
   readonly outgoing: WorkerRequest[];
   /** requests since the last message */
   waiting: number;
@@ -148,9 +150,11 @@ export class WorkerPool {
   }
 
   #startLine(): Line {
-    const worker = startThread('./worker', import.meta.url);
+    const { port1: port, port2: its } = new MessageChannel();
+    const worker = startThread('./worker', import.meta.url, { workerData: its, transferList: [its] });
     const line: Line = {
       worker,
+      port,
       outgoing: [],
       waiting: 0,
       flushing: false,
@@ -158,7 +162,7 @@ export class WorkerPool {
       sent: 0,
       tenants: 0,
     };
-    worker.on('message', (flat: FlatMessage) => {
+    port.on('message', (flat: FlatMessage) => {
       const { finished, replies } = unflattenReplies(flat);
       if (finished) line.busy = false;
       this.#receive(replies);
@@ -224,7 +228,7 @@ export class WorkerPool {
     line.busy = true;
     line.sent += 1;
     line.waiting = 0;
-    line.worker.postMessage(flattenRequests(line.outgoing));
+    line.port.postMessage(flattenRequests(line.outgoing));
     line.outgoing.length = 0;
   }
 

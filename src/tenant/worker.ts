@@ -2,14 +2,14 @@
  * Entry of a worker thread: takes messages of requests, one at a time, lets each tenant's desk serve its own, and sends
  * the replies of a turn as one message, which also asks for the next one.
  */
-import { type MessagePort, parentPort } from 'node:worker_threads';
+import { type MessagePort, workerData } from 'node:worker_threads';
 import { must } from '../base/assert.ts';
 import { writerCacheKibibytesMax, writerCacheKibibytesMin, writerCachesKibibytes } from '../base/limits.ts';
 import { type FlatMessage, flattenReplies, unflattenRequests } from './flat-messages.ts';
 import { TenantDesk } from './tenant-desk.ts';
 import type { TenantHandle, WorkerReply } from './worker-messages.ts';
 
-const port: MessagePort = must(parentPort, 'this file runs in a worker thread');
+const port = must(workerData as MessagePort | null, 'this file runs in a worker thread');
 const desks = new Map<TenantHandle, TenantDesk>();
 let replies: WorkerReply[] = [];
 let serving = false;

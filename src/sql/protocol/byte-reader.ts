@@ -2,7 +2,11 @@
  * Reads the fields of one packet. Every read is checked against the packet's end: whatever a client sends yields a
  * value or OBS_SQL_MALFORMED_PACKET, never bytes of another packet and never an endless loop.
  */
+import { isUtf8 } from 'node:buffer';
 import { ObError } from '../../base/errors.ts';
+
+/** Up to this many bytes, decoding them on trust costs less than a view of them and its check. */
+const shortTextBytesMax = 1_024;
 
 export class ByteReader {
   readonly #bytes: Buffer;
@@ -72,11 +76,15 @@ export class ByteReader {
 
   /** A signed 64-bit integer: a number where it is exact, else a bigint. */
   i64(what: string): number | bigint {
-    return narrowed(this.#bytes.readBigInt64LE(this.#take(8, what)));
+    const at = this.#take(8, what);
+    const near = this.#bytes.readInt32LE(at + 4) * 2 ** 32 + this.#bytes.readUInt32LE(at);
+    return Number.isSafeInteger(near) ? near : this.#bytes.readBigInt64LE(at);
   }
 
   u64(what: string): number | bigint {
-    return narrowed(this.#bytes.readBigUInt64LE(this.#take(8, what)));
+    const at = this.#take(8, what);
+    const near = this.#bytes.readUInt32LE(at + 4) * 2 ** 32 + this.#bytes.readUInt32LE(at);
+    return Number.isSafeInteger(near) ? near : this.#bytes.readBigUInt64LE(at);
   }
 
   /** A length-encoded integer that is a length or a count; larger than the packet means malformed. */
@@ -101,6 +109,11 @@ export class ByteReader {
     return this.bytes(this.length(what), what);
   }
 
+  lengthEncodedTextOrBlob(what: string): string | Uint8Array {
+    const start = this.#take(this.length(what), what);
+    return textOrBlob(this.#bytes, start, this.#position);
+  }
+
   rest(): Buffer {
     return this.bytes(this.remaining, 'rest');
   }
@@ -123,7 +136,13 @@ export class ByteReader {
   }
 }
 
-function narrowed(value: bigint): number | bigint {
-  const number = Number(value);
-  return Number.isSafeInteger(number) ? number : value;
+/** Drivers bind byte buffers as strings: what is not UTF-8 is a blob, a copy, or its bytes would change. */
+export function textOrBlob(bytes: Buffer, start = 0, end = bytes.length): string | Uint8Array {
+  if (end - start <= shortTextBytesMax) {
+    const text = bytes.toString('utf8', start, end);
+    // Whatever could not be decoded would have left this character.
+    if (!text.includes('\uFFFD')) return text;
+  }
+  const own = bytes.subarray(start, end);
+  return isUtf8(own) ? own.toString('utf8') : new Uint8Array(own);
 }

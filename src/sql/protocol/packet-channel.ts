@@ -9,6 +9,7 @@ import { type SecureContext, TLSSocket } from 'node:tls';
 import { assert } from '../../base/assert.ts';
 import { answerBacklogBytesMax, answerStallMsMax, pipelinedBytesMax } from '../../base/limits.ts';
 import type { Clock } from '../../platform/clock.ts';
+import { readDirectly, writeDirectly } from '../../platform/direct-socket.ts';
 import { onChunk } from '../../platform/socket-reading.ts';
 import { type Packet, PacketReader } from './packet-reader.ts';
 
@@ -31,14 +32,15 @@ export class PacketChannel {
   #receivedBytes = 0;
 
   /** `onClose` is called once, when the socket is gone, whoever ended it. */
-  constructor(socket: Socket, options: { payloadBytesMax: number; clock: Clock; onClose: () => void }) {
+  constructor(accepted: Socket, options: { payloadBytesMax: number; clock: Clock; onClose: () => void }) {
+    const socket = readDirectly(accepted, chunk => this.#received(chunk));
     this.#socket = socket;
     this.#clock = options.clock;
     this.#onClose = options.onClose;
     this.#reader = new PacketReader(options.payloadBytesMax);
     socket.setNoDelay(true);
     socket.setKeepAlive(true, 60_000);
-    this.#listen(socket);
+    this.#watch(socket);
   }
 
   get remoteAddress(): string {
@@ -83,7 +85,7 @@ export class PacketChannel {
   /** Writes an answer. With too much waiting there is something to wait for: that the client reads some of it. */
   send(bytes: Buffer): Promise<void> | undefined {
     if (this.closed) return undefined;
-    if (bytes.length <= answerPieceBytes) this.#socket.write(bytes);
+    if (bytes.length <= answerPieceBytes) writeDirectly(this.#socket, bytes);
     else {
       // In pieces, so that progress shows while a slow client takes them.
       for (let at = 0; at < bytes.length; at += answerPieceBytes) {
@@ -124,11 +126,11 @@ export class PacketChannel {
     const secure = new TLSSocket(plain, { isServer: true, secureContext });
     secure.disableRenegotiation();
     this.#socket = secure;
-    this.#listen(secure);
+    onChunk(secure, chunk => this.#received(chunk));
+    this.#watch(secure);
   }
 
-  #listen(socket: Socket): void {
-    onChunk(socket, chunk => this.#received(chunk));
+  #watch(socket: Socket): void {
     // A broken connection is an ordinary end; `close` follows.
     socket.on('error', () => socket.destroy());
     socket.on('close', () => {

@@ -83,7 +83,11 @@ export class PacketWriter {
     assert(this.#packetStart < 0, 'the last packet was ended');
     const length = this.#position;
     this.#position = 0;
-    if (length <= copyBytesMax) return Buffer.from(this.#memory.subarray(0, length));
+    if (length <= copyBytesMax) {
+      const copy = Buffer.allocUnsafe(length);
+      this.#memory.copy(copy, 0, 0, length);
+      return copy;
+    }
     const taken = this.#memory.subarray(0, length);
     this.#memory = Buffer.allocUnsafeSlow(initialBytes);
     return taken;

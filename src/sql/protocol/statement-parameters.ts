@@ -2,10 +2,9 @@
  * COM_STMT_EXECUTE: the parameter values of a prepared statement. Integers become numbers (bigints beyond 2^53), dates
  * and decimals text, byte strings blobs or text by their type. Values are copied out of the packet.
  */
-import { isUtf8 } from 'node:buffer';
 import { ObError } from '../../base/errors.ts';
 import type { Cell } from '../../tenant/engine.ts';
-import type { ByteReader } from './byte-reader.ts';
+import { type ByteReader, textOrBlob } from './byte-reader.ts';
 import { decodeDateParameter, decodeTimeParameter } from './temporal.ts';
 import { type } from './wire-constants.ts';
 
@@ -75,7 +74,7 @@ function decodeValue(reader: ByteReader, code: number, unsigned: boolean): Cell 
     case type.enum:
     case type.set:
     case type.json:
-      return textOrBlob(reader.lengthEncodedBytes('text'));
+      return reader.lengthEncodedTextOrBlob('text');
     case type.bit:
     case type.tinyBlob:
     case type.mediumBlob:
@@ -101,9 +100,4 @@ function fromLongData(parts: readonly Uint8Array[], code: number): Cell {
     default:
       return textOrBlob(whole);
   }
-}
-
-/** Drivers bind byte buffers as strings: what is not UTF-8 is a blob, or its bytes would change. */
-function textOrBlob(bytes: Buffer): Cell {
-  return isUtf8(bytes) ? bytes.toString('utf8') : new Uint8Array(bytes);
 }

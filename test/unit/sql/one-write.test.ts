@@ -1,4 +1,6 @@
 /** An answer leaves in one write to the socket, however many packets it has: each write is a trip to the kernel, and often to the client. */
+import fs from 'node:fs';
+import { syncBuiltinESMExports } from 'node:module';
 import { Socket } from 'node:net';
 import { type Connection, createConnection } from 'mysql2/promise';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
@@ -20,6 +22,7 @@ beforeEach(async () => {
 });
 afterEach(async () => {
   vi.restoreAllMocks();
+  syncBuiltinESMExports();
   client.destroy();
   await server.stop();
 });
@@ -32,9 +35,12 @@ test.each([
   ['a ping', () => client.ping()],
   ['a prepared statement', () => client.prepare('SELECT id, v FROM t WHERE id > ?')],
 ])('%s', async (_, ask) => {
-  // Writes as ever, and is watched: the server's sockets are those whose own port is the server's.
-  const writes = vi.spyOn(Socket.prototype, 'write');
+  // Both write as ever, and are watched. The client writes by its stream; the server's sockets are those whose own port is the server's.
+  const direct = vi.spyOn(fs, 'writeSync');
+  syncBuiltinESMExports();
+  const streamed = vi.spyOn(Socket.prototype, 'write');
   await ask();
-  const sockets = writes.mock.contexts as Socket[];
-  expect(sockets.filter(socket => socket.localPort === server.port)).toHaveLength(1);
+  const sockets = streamed.mock.contexts as Socket[];
+  expect(sockets.filter(socket => socket.localPort === server.port)).toEqual([]);
+  expect(direct.mock.calls.filter(([descriptor]) => fs.fstatSync(descriptor).isSocket())).toHaveLength(1);
 });

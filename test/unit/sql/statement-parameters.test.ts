@@ -140,3 +140,21 @@ test('bytes bound as text stay bytes when they are not UTF-8', () => {
     new Uint8Array([0xff, 0xfe]),
   ]);
 });
+
+test('a text that has the replacement character of its own stays a text', () => {
+  const payload = Buffer.from([0, 1, type.varString, 0, 4, ...Buffer.from('a\uFFFD')]);
+  expect(decodeParameters(new ByteReader(payload), 1, [], none).values).toEqual(['a\uFFFD']);
+});
+
+test('a 64-bit integer is a number exactly as long as that is safe', () => {
+  const safe = Number.MAX_SAFE_INTEGER;
+  const reading = (value: number | bigint): ByteReader =>
+    new ByteReader(new PacketWriter().start(0).begin().u64(value).end().take(), 4);
+  for (const value of [0, 2 ** 32, safe, 2n ** 53n, 2n ** 53n + 1n, 2n ** 63n - 1n]) {
+    expect(reading(value).i64('')).toBe(value);
+    expect(reading(value).u64('')).toBe(value);
+  }
+  for (const value of [-1, -(2 ** 32), -safe, -(2n ** 53n), -(2n ** 53n) - 1n, -(2n ** 63n)])
+    expect(reading(value).i64('')).toBe(value);
+  expect(reading(-1).u64('')).toBe(2n ** 64n - 1n);
+});

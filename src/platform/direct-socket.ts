@@ -1,0 +1,59 @@
+/**
+ * A TCP socket whose little messages pass no stream: commands of clients, and their answers. For each chunk a stream asks the
+ * system for 64 KiB of memory and gives most of it back, and for each write it makes a request and plans a tick.
+ *
+ * Node reads into a given buffer (`onread`) only for sockets that it is asked to make, and names no socket's descriptor. This is the
+ * one place that knows of a socket's `_handle`; a socket without one is read and written as any other.
+ *
+ * Must never: write past bytes that wait in the stream, or past TLS; hand out the memory that the next read overwrites.
+ */
+import { writeSync } from 'node:fs';
+import { Socket } from 'node:net';
+import { TLSSocket } from 'node:tls';
+import { onChunk } from './socket-reading.ts';
+
+interface WithHandle {
+  _handle?: { readonly fd?: number } | null;
+}
+
+/** Of all sockets of this thread: a chunk is copied out before the next is read. */
+const readMemory = Buffer.allocUnsafeSlow(65_536);
+
+/**
+ * Calls `listener` with each chunk of a connection that was just accepted, and returns the socket that it is from now on: it pauses,
+ * ends and turns to TLS as ever, but has no `data` events, and its server does not count it.
+ */
+export function readDirectly(accepted: Socket, listener: (chunk: Buffer) => void): Socket {
+  const handle = (accepted as WithHandle)._handle;
+  if (handle === undefined || handle === null) {
+    onChunk(accepted, listener);
+    return accepted;
+  }
+  (accepted as WithHandle)._handle = null;
+  accepted.destroy();
+  const callback = (length: number): boolean => {
+    const chunk = Buffer.allocUnsafe(length);
+    readMemory.copy(chunk, 0, 0, length);
+    listener(chunk);
+    return true;
+  };
+  const options: object = { handle, onread: { buffer: readMemory, callback } };
+  return new Socket(options);
+}
+
+/** As `socket.write`. What the system does not take at once is left to the stream. */
+export function writeDirectly(socket: Socket, bytes: Buffer): void {
+  const isFree = socket.writable && socket.writableLength === 0 && !(socket instanceof TLSSocket);
+  const descriptor = isFree ? ((socket as WithHandle)._handle?.fd ?? -1) : -1;
+  const written = descriptor < 0 ? 0 : writeSome(descriptor, bytes);
+  if (written < bytes.length) socket.write(bytes.subarray(written));
+}
+
+function writeSome(descriptor: number, bytes: Buffer): number {
+  try {
+    return writeSync(descriptor, bytes);
+  } catch {
+    // Full or broken: the stream meets the same, and waits or tells.
+    return 0;
+  }
+}
