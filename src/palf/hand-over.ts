@@ -15,6 +15,7 @@ import type { Token } from './inputs.ts';
 import type { Leadership } from './leadership.ts';
 import type { PeerProgress } from './peer-progress.ts';
 import type { Replica } from './replica.ts';
+import { unfitPriority } from './settings.ts';
 
 interface Transfer {
   readonly target: NodeId;
@@ -59,6 +60,11 @@ export class HandOver {
     return this.#transfer?.deadline;
   }
 
+  get #stays(): boolean {
+    const { isAskedToStay, settings } = this.#replica;
+    return isAskedToStay && settings.priority < unfitPriority;
+  }
+
   request(target: NodeId, token: Token): void {
     const { out, self, now, settings } = this.#replica;
     if (!this.#leadership.agreed.members.includes(target))
@@ -85,9 +91,9 @@ export class HandOver {
   advance(): void {
     const transfer = this.#transfer;
     if (transfer === undefined) return;
-    const { log, out, now, isAskedToStay } = this.#replica;
+    const { log, out, now } = this.#replica;
     const { target, token } = transfer;
-    if (isAskedToStay && token === undefined && !transfer.isUrgent) return this.abandon();
+    if (this.#stays && token === undefined && !transfer.isUrgent) return this.abandon();
     const isReady = transfer.isUrgent || this.#leadership.isDrained;
     const peer = this.#leadership.peer(target);
     if (isReady && peer !== undefined && this.#mayWin(peer) && peer.flushed >= log.tail.lsn) {
@@ -102,13 +108,13 @@ export class HandOver {
 
   /** A member answered: it may be fitter to lead. */
   onAnswer(peer: PeerProgress): void {
-    const { settings, now, isHealthy, isAskedToStay, log } = this.#replica;
+    const { settings, now, isHealthy, log } = this.#replica;
     const isAble =
       this.#leadership.agreed.members.includes(peer.node) &&
       this.#mayWin(peer) &&
       peer.isHealthy &&
       peer.flushed >= log.committed.lsn;
-    const isPreferred = peer.priority < settings.priority && !isAskedToStay;
+    const isPreferred = peer.priority < settings.priority && !this.#stays;
     const isFitter = isAble && (isPreferred || !isHealthy);
     peer.fitterCount = isFitter ? peer.fitterCount + 1 : 0;
     const isDue = peer.fitterCount >= sightings && now >= this.#notBefore;

@@ -44,7 +44,7 @@ export type ArbitrationNews =
 
 /**
  * Whether work is under way above the log that would end with the leadership. A leader that is asked to stay hands over when
- * it is told to, or when its disk is slow, and not for the primary zone.
+ * it is told to, when its disk is slow and when it is unfit (`unfitPriority`), and not for the primary zone.
  */
 export interface StayNews {
   readonly kind: 'stay';

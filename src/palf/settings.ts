@@ -33,6 +33,9 @@ export const palfSettingsDefault: PalfSettings = {
   degradationPolicy: 'LS_POLICY',
 };
 
+/** Behind every zone: a replica with this priority or a later one should not lead at all, while another can. */
+export const unfitPriority = 500;
+
 /** A new leader is promised within this time of the old one's death. */
 export const takeoverMsMax = 8_000;
 

@@ -2,8 +2,8 @@
  * A request that a role change depends on, to a site whose leader may change while it is asked. The row of that site outlives
  * its leader and every handler may be asked twice (`control-handlers.ts`), so the next leader goes on where the last one was.
  *
- * Never: waits for a site of which no server answers, or for longer than an election may take; nor tells of silence where the
- * request may have been done.
+ * Never: waits for a site of which no server answers, or pauses for longer than an election may take (each request has its own
+ * time besides); nor tells of silence after an answer: the request may have been done.
  */
 import { isObError, type ObError } from '../base/errors.ts';
 import { leaderAwaitedMs } from '../base/limits.ts';
@@ -26,16 +26,18 @@ export function* askLeader(
   address: string,
   request: ControlRequest,
 ): Procedure<ControlReply> {
-  let brokenOff: ObError | null = null;
+  let firstAnswer: ObError | null = null;
+  let mayBreakOff = true;
   for (let waitedMs = 0; ; ) {
     try {
       return yield* call('peers', 'control', address, request);
     } catch (error) {
       if (!isObError(error)) throw error;
-      if (isSilence(error)) throw brokenOff ?? error;
+      if (isSilence(error)) throw firstAnswer ?? error;
+      firstAnswer ??= error;
       if (waitedMs >= leaderAwaitedMs) throw error;
       // Once: a request that takes too long breaks off as well.
-      if (brokenOff === null && error.code === 'OBS_PEER_BROKE_OFF') brokenOff = error;
+      if (mayBreakOff && error.code === 'OBS_PEER_BROKE_OFF') mayBreakOff = false;
       else if (!isLeaderChange(error)) throw error;
     }
     const pauseMs = Math.min(

@@ -157,3 +157,8 @@ test('one that is silent is not waited for, nor one that breaks off twice', () =
 test('a request that broke off is told as that, though nobody answers the next', () => {
   expect(switchoverAnswered([brokeOff, unreachable])).toMatchObject({ asked: 2, code: 'OBS_PEER_BROKE_OFF' });
 });
+
+test('so is one whose outcome the leader did not know', () => {
+  const unknown = new ObError('OBS_LOG_OUTCOME_UNKNOWN', { stream: 1001, lsn: 0 });
+  expect(switchoverAnswered([unknown, unreachable])).toMatchObject({ asked: 2, code: unknown.code });
+});

@@ -7,6 +7,7 @@ import { z } from 'zod';
 import { isSurvivable, ObError } from '../../base/errors.ts';
 import { heartbeatMs, leaderDiskRoomBytes, logDiskRoomBytes, rootCallMs } from '../../base/limits.ts';
 import type { NodeId, TenantId } from '../../base/scalars.ts';
+import { unfitPriority } from '../../palf/settings.ts';
 import type { Clock, Timer } from '../../platform/clock.ts';
 import { isNoRoom } from '../../platform/disk.ts';
 import type { Logger } from '../../platform/logger.ts';
@@ -23,8 +24,8 @@ import { type ClusterPicture, heartbeatSchema, isNewer, pictureSchema, type Serv
 import { replicaPriorities, sysTenant } from './root-facts.ts';
 import type { RootService } from './root-service.ts';
 
-/** Behind every zone, and before a server that is stopped. */
-const fullDiskPriority = 500;
+/** Before a server that is stopped. */
+const fullDiskPriority = unfitPriority;
 const beatAnswer = z.object({ picture: pictureSchema.nullable() });
 
 export interface ClusterNodeOptions {

@@ -3,6 +3,7 @@ import { expect, test } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { lsn, type NodeId, nodeId, scn } from '../../../src/base/scalars.ts';
 import type { PalfMessage } from '../../../src/codec/palf-message.ts';
+import { unfitPriority } from '../../../src/palf/settings.ts';
 import { change, mode, three } from '../../support/palf-asks.ts';
 import { PalfRig, type RigNode } from '../../support/palf-rig.ts';
 
@@ -247,6 +248,14 @@ test('a leader that is asked to stay keeps the primary zone waiting, and still h
   rig.settle(fitter).run(1_000);
   rig.ask(fitter, token => ({ kind: 'transfer', target: other.id, token }));
   rig.until(() => other.view.isActive, 'the leadership of the one that was named');
+});
+
+test('a leader that should not lead at all does not stay, though it is asked to', () => {
+  const rig = three();
+  const leader = rig.elect();
+  rig.feed(leader, { kind: 'stay', isAsked: true });
+  rig.feed(leader, { kind: 'setPriority', priority: unfitPriority });
+  rig.until(() => !leader.view.isActive && rig.leader !== undefined, 'a hand-over');
 });
 
 test('a fitter member without the newest record gets the leadership when it has it', () => {
