@@ -71,7 +71,8 @@ beforeEach(() => {
 
 afterEach(async () => {
   await archive.close();
-  rmSync(root, { recursive: true, force: true });
+  // Closing does not wait for the media: a last write may still be on its way there.
+  rmSync(root, { recursive: true, force: true, maxRetries: 10 });
 });
 
 const destination = (): StoredArchiveDest => ({
