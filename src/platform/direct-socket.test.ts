@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
+import { PassThrough } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, test } from 'vitest';
@@ -73,4 +74,12 @@ test('a write to a connection that is broken is an error of its socket', async (
     await nextTurn();
   }
   expect(await failed).toMatchObject([{ code: 'EPIPE' }]);
+});
+
+test('a socket without a handle is read and written as a stream', async () => {
+  const looped = new PassThrough() as unknown as Socket;
+  const read = Promise.withResolvers<Buffer>();
+  expect(readDirectly(looped, read.resolve)).toBe(looped);
+  writeDirectly(looped, Buffer.from('answer'));
+  expect((await read.promise).toString()).toBe('answer');
 });

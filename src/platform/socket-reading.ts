@@ -1,4 +1,4 @@
-/** The reading of a socket whose chunks are little and many: commands of clients, frames of peers. */
+/** The reading of a socket whose chunks are little and many: frames of peers, commands of clients over TLS. */
 import type { Socket } from 'node:net';
 
 /**

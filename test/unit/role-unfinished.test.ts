@@ -4,7 +4,7 @@ import { must } from '../../src/base/assert.ts';
 import { type ErrorDetails, ObError } from '../../src/base/errors.ts';
 import { leaderAwaitedMs } from '../../src/base/limits.ts';
 import { roleEpoch } from '../../src/base/scalars.ts';
-import { command, freshCommand, refusalOf, runUntil } from '../sim/role/scenario.ts';
+import { command, freshCommand, primaries, refusalOf, runUntil } from '../sim/role/scenario.ts';
 import { type Mutant, type Transport, World } from '../sim/role/world.ts';
 
 const failure = (world: World, token: number): ErrorDetails => {
@@ -161,4 +161,29 @@ test('a request that broke off is told as that, though nobody answers the next',
 test('so is one whose outcome the leader did not know', () => {
   const unknown = new ObError('OBS_LOG_OUTCOME_UNKNOWN', { stream: 1001, lsn: 0 });
   expect(switchoverAnswered([unknown, unreachable])).toMatchObject({ asked: 2, code: unknown.code });
+});
+
+test.each([
+  ['grant', 'switchover-to-primary', 'B'],
+  ['unseal', 'rollback', 'A'],
+] as const)('a request to %s is put to the next leader', (op, kind, primary) => {
+  const error = new ObError('OBS_ROLE_STOPPED', { tenant: 'shop' });
+  let asked = 0;
+  const mutant: Mutant = (_, effect) => {
+    if (effect.kind !== 'peers.control' || effect.parameters[1].op !== op) return undefined;
+    asked += 1;
+    return asked === 1 ? { outcome: { kind: 'failed', error } } : undefined;
+  };
+  const world = new World({ sites: 2, transport: 'network', mutant });
+  if (op === 'grant') command(world, 'A', 'switchover-to-standby');
+  else {
+    world.command('B', freshCommand(world, 'switchover'));
+    runUntil(world, () => world.site('A').row.sealed !== null);
+    world.cut.add('A>B').add('B>A');
+    world.settle();
+    world.cut.clear();
+  }
+  expect(refusalOf(world, command(world, 'B', kind))).toBeNull();
+  expect(asked).toBe(2);
+  expect(primaries(world)).toEqual([primary]);
 });

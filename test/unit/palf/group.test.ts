@@ -250,6 +250,22 @@ test('a leader that is asked to stay keeps the primary zone waiting, and still h
   rig.until(() => other.view.isActive, 'the leadership of the one that was named');
 });
 
+test('a hand-over for the primary zone that has begun is given up when the leader is asked to stay', () => {
+  const rig = three();
+  const leader = rig.elect();
+  rig.commit(leader);
+  rig.settle(leader).run(5_000);
+  // Nothing more is acknowledged, so the hand-over waits for the log.
+  rig.isCut = (_, __, { kind }) => kind === 'push';
+  rig.propose(leader);
+  rig.feed(leader, { kind: 'setPriority', priority: 1 });
+  rig.run(700);
+  rig.feed(leader, { kind: 'stay', isAsked: true });
+  rig.isCut = () => false;
+  rig.run(5_000);
+  expect(leader.roles.map(({ role }) => role)).toEqual(['leader']);
+});
+
 test('a leader that should not lead at all does not stay, though it is asked to', () => {
   const rig = three();
   const leader = rig.elect();
