@@ -300,6 +300,7 @@ export const flushBytesMax = 4_194_304;
 export const writeFragmentsMax = 1_000;
 /** Newest committed log kept in memory per stream, and how long the part above the floor is kept. */
 export const tailBytesMax = 2_097_152;
+export const tailGroupsMax = 512;
 export const tailBytesIdle = 4_096;
 export const tailKeepMs = 5_000;
 /** Steps in which a block file is zero-filled ahead of the log. */

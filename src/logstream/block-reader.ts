@@ -1,14 +1,15 @@
 /**
- * Reads committed groups from block files, checking every one on the way. Remembers where reads ended, so that a
- * sequential reader never scans; any other read walks its block from the beginning.
+ * Reads committed groups from block files, checking every one on the way. A read walks from the nearest boundary that is known
+ * in its block, or else from the block's beginning.
  */
-import { blockReadBytes, groupBytesMax, readPositionsMax } from '../base/limits.ts';
+import { blockReadBytes, groupBytesMax } from '../base/limits.ts';
 import type { LogChunk, LogPosition } from '../base/log-access.ts';
 import { lsn, type Lsn, type Scn } from '../base/scalars.ts';
 import { blockHeaderBytes, blockIdOf, blockStart, decodeBlockHeader } from '../codec/block-header.ts';
 import { type ClogProblem, decodeGroup, isProblem, problem } from '../codec/clog.ts';
 import type { ClosedGroup } from '../codec/group-builder.ts';
 import type { BlockStore } from './block-store.ts';
+import { KnownPositions } from './known-positions.ts';
 
 const smallSlackBytes = 16_384;
 
@@ -20,8 +21,7 @@ export type ReadProblem = ClogProblem & { readonly at?: LogPosition; readonly is
 
 export class BlockReader {
   readonly #store: BlockStore;
-  /** group boundaries met lately, oldest first */
-  #known: LogPosition[] = [];
+  readonly #known = new KnownPositions();
   /** a read that began before a cut remembers nothing: its position may be one of the log that was cut off */
   #cuts = 0;
 
@@ -29,10 +29,15 @@ export class BlockReader {
     this.#store = store;
   }
 
+  /** The groups are durable, behind those that were written before. */
+  onWritten(groups: readonly ClosedGroup[]): void {
+    for (const { end } of groups) this.#known.onWritten(end);
+  }
+
   /** Forgets positions behind a cut. */
   cut(to: Lsn): void {
     this.#cuts += 1;
-    this.#known = this.#known.filter(position => position.lsn <= to);
+    this.#known.cut(to);
   }
 
   /**
@@ -89,7 +94,7 @@ export class BlockReader {
       if (start !== undefined) parts.push(piece.subarray(from0, offset));
       const isDone = position.lsn >= end || blockIdOf(position.lsn, this.#store.blockBytes) !== block;
       if (start !== undefined && (isFull || isDone || bytes >= bytesMax)) {
-        if (cuts === this.#cuts) this.#remember(position);
+        if (cuts === this.#cuts) this.#known.onRead(position);
         const [only] = parts;
         return {
           start,
@@ -100,21 +105,11 @@ export class BlockReader {
     }
   }
 
-  #remember(position: LogPosition): void {
-    this.#known = [...this.#known.filter(known => known.lsn !== position.lsn), position].slice(
-      -readPositionsMax,
-    );
-  }
-
   /** The nearest known boundary at or before `from` in its block. */
   async #near(from: Lsn): Promise<LogPosition | ReadProblem> {
     const block = blockIdOf(from, this.#store.blockBytes);
-    let best: LogPosition | undefined;
-    for (const known of this.#known) {
-      if (known.lsn > from || blockIdOf(known.lsn, this.#store.blockBytes) !== block) continue;
-      if (best === undefined || known.lsn > best.lsn) best = known;
-    }
-    if (best !== undefined) return best;
+    const known = this.#known.lastWithin(blockStart(block, this.#store.blockBytes), from);
+    if (known !== undefined) return known;
     const header = decodeBlockHeader(await this.#store.readFile(block, 0, blockHeaderBytes));
     if (isProblem(header)) {
       const at = await this.#endOf(block - 1);

@@ -101,6 +101,7 @@ export class LogFiles {
   /** The groups are durable now: from here on they can be read from memory. */
   remember(groups: readonly ClosedGroup[], now: MonoMs): void {
     this.#tail.push(groups, now);
+    this.#reader.onWritten(groups);
   }
 
   /** Groups from the one that holds byte `from` on, none beyond `end`; undefined if they are not in memory. */

@@ -205,7 +205,7 @@ export class LogStream implements LogAccess, ReplicatedLog {
   #isStuck(): boolean {
     const { clock, timing } = this.#options;
     const { writingSince } = this.#now;
-    const { leaseMs } = { ...palfSettingsDefault, ...timing };
+    const leaseMs = timing?.leaseMs ?? palfSettingsDefault.leaseMs;
     return writingSince !== null && clock.now() - writingSince >= leaseMs;
   }
 

@@ -2,11 +2,14 @@
  * The newest durable log in memory, so that whoever follows closely reads no disk. Bounded in bytes; an idle stream keeps
  * a few KiB. Holds whole groups, oldest first, without a gap.
  *
+ * Bounded in groups too, so that those of a busy stream die young. What outlives two little collections is left to a full one, and
+ * 2 MiB of little groups brought about one every five seconds.
+ *
  * Must never: keep a large buffer alive for a little group in it, such as what a socket read at once or what a process shares
  * among its little buffers. Those are copied to memory of this stream.
  */
 import { must } from '../base/assert.ts';
-import { tailBytesIdle, tailBytesMax, tailKeepMs } from '../base/limits.ts';
+import { tailBytesIdle, tailBytesMax, tailGroupsMax, tailKeepMs } from '../base/limits.ts';
 import type { LogChunk } from '../base/log-access.ts';
 import type { Lsn, MonoMs } from '../base/scalars.ts';
 import type { ClosedGroup } from '../codec/group-builder.ts';
@@ -35,7 +38,8 @@ export class LogTail {
     }
     const isTooOld = (oldest: TailGroup) => this.#bytes > tailBytesIdle && now - oldest.at > tailKeepMs;
     for (let oldest = this.#groups[this.#head]; oldest !== undefined; oldest = this.#groups[this.#head]) {
-      if (this.#bytes <= tailBytesMax && !isTooOld(oldest)) break;
+      const fits = this.#bytes <= tailBytesMax && this.#groups.length - this.#head <= tailGroupsMax;
+      if (fits && !isTooOld(oldest)) break;
       this.#bytes -= oldest.group.bytes.length;
       this.#groups[this.#head] = undefined;
       this.#head += 1;

@@ -15,6 +15,8 @@ export class LogPlace {
   readonly fatal: ObError[] = [];
   /** durable writes of block files, in order: their sizes */
   readonly blockWrites: number[] = [];
+  /** of all files */
+  bytesRead = 0;
   isFull = false;
   isFailing = false;
   /** the next read of a block file's log waits for this */
@@ -46,6 +48,7 @@ export class LogPlace {
         path,
         read: async (position, length) => {
           const bytes = await file.read(position, length);
+          this.bytesRead += bytes.length;
           const gate = position > 0 && path.endsWith('.clog') ? this.readGate : undefined;
           if (gate !== undefined) {
             this.readGate = undefined;

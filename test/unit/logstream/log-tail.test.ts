@@ -1,7 +1,7 @@
 /** What the newest log of a stream keeps in memory. */
 import { expect, test } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
-import { tailBytesIdle, tailKeepMs } from '../../../src/base/limits.ts';
+import { tailBytesIdle, tailGroupsMax, tailKeepMs } from '../../../src/base/limits.ts';
 import { lsn, monoMs, proposalId } from '../../../src/base/scalars.ts';
 import type { ClosedGroup } from '../../../src/codec/group-builder.ts';
 import { LogTail } from '../../../src/logstream/log-tail.ts';
@@ -32,6 +32,15 @@ test('an idle stream keeps a few KiB, whatever its groups came in', () => {
   const buffers = new Set(kept.map(({ bytes }) => bytes.buffer));
   const pinned = [...buffers].reduce((sum, buffer) => sum + buffer.byteLength, 0);
   expect(pinned).toBeLessThanOrEqual(3 * tailBytesIdle);
+});
+
+test('a busy stream keeps a bounded number of little groups, the newest', () => {
+  const tail = new LogTail();
+  const many = closed(...Array.from({ length: 3 * tailGroupsMax }, (_, index) => `commit ${index}`));
+  for (const group of many) tail.push([group], monoMs(0));
+  const end = must(many.at(-1), 'the last group').end.lsn;
+  const kept = many.flatMap(group => tail.groups(group.start.lsn, 1, end) ?? []);
+  expect(kept).toEqual(many.slice(-tailGroupsMax));
 });
 
 test('a group that fills most of its buffer is kept as it is', () => {

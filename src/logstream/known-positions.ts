@@ -1,0 +1,52 @@
+/**
+ * Group boundaries that a read of a block file may start from. Groups are found only by walking from one to the next, and each is
+ * checked on the way: from a block's beginning that is up to the whole block, on the event loop.
+ *
+ * Two kinds are kept: where reads ended, for whoever reads on, and landmarks in the log that this process wrote last, for whoever has
+ * just fallen behind what is in memory.
+ *
+ * Must never: know a position in log that was cut.
+ */
+import { readPositionsMax } from '../base/limits.ts';
+import type { LogPosition } from '../base/log-access.ts';
+import type { Lsn } from '../base/scalars.ts';
+
+/** A walk from a landmark passes over less than this. */
+export const landmarkSpacingBytes = 262_144;
+/** Together 64 MiB of log. */
+const landmarksMax = 256;
+
+export class KnownPositions {
+  /** oldest first */
+  #readEnds: LogPosition[] = [];
+  /** ascending */
+  #landmarks: LogPosition[] = [];
+
+  /** A read ended here. */
+  onRead(end: LogPosition): void {
+    this.#readEnds = [...this.#readEnds.filter(known => known.lsn !== end.lsn), end].slice(-readPositionsMax);
+  }
+
+  /** A group that ends here is durable. In the order of the log. */
+  onWritten(end: LogPosition): void {
+    if (end.lsn - (this.#landmarks.at(-1)?.lsn ?? 0) < landmarkSpacingBytes) return;
+    this.#landmarks.push(end);
+    if (this.#landmarks.length > landmarksMax) this.#landmarks.shift();
+  }
+
+  /** Forgets positions behind `to`. */
+  cut(to: Lsn): void {
+    this.#readEnds = this.#readEnds.filter(position => position.lsn <= to);
+    this.#landmarks = this.#landmarks.filter(position => position.lsn <= to);
+  }
+
+  /** The last one in [first, last], if any. */
+  lastWithin(first: Lsn, last: Lsn): LogPosition | undefined {
+    let best: LogPosition | undefined;
+    for (const known of [...this.#readEnds, ...this.#landmarks]) {
+      if (known.lsn >= first && known.lsn <= last && (best === undefined || known.lsn > best.lsn))
+        best = known;
+    }
+    return best;
+  }
+}
