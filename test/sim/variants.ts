@@ -24,6 +24,7 @@ export const variants: Readonly<Record<string, readonly TextChange[]>> = {
     limit('tailBytesMax', '2_097_152', 1),
     limit('tailBytesIdle', '4_096', 1),
     limit('readPositionsMax', '32', 1),
+    ['logstream/known-positions.ts', 'landmarkSpacingBytes = 262_144', 'landmarkSpacingBytes = 3_000'],
     limit('repairChunkBytes', '262_144', 1),
   ],
   /** entries in many parts, and log in small messages */
