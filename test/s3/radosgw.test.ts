@@ -4,20 +4,19 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { PutBucketVersioningCommand, S3Client } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { Archiver } from '../../src/archive/archiver.ts';
 import { EpochFence } from '../../src/archive/epoch-fence.ts';
 import { openObjectStore } from '../../src/archive/open-store.ts';
 import { ArchiveReader } from '../../src/archive/restore-reader.ts';
 import { verifyArchive } from '../../src/archive/verify.ts';
 import { logStreamId, lsn, roleEpoch } from '../../src/base/scalars.ts';
 import { nodeClock } from '../../src/platform/clock.ts';
-import { silentLogger } from '../../src/platform/logger.ts';
 import type { ObjectStore } from '../../src/platform/object-store.ts';
 import { nodeRandom } from '../../src/platform/random.ts';
 import { MemoryClog } from '../support/memory-clog.ts';
 import { isPresent } from '../support/requirement.ts';
 import { anyS3Server, s3ServerPrograms, type S3ServerSettings, stopS3Server } from '../support/s3-server.ts';
 import { conformsAsObjectStore } from '../support/store-conformance.ts';
+import { realArchiver } from '../support/real-archiver.ts';
 
 const runs =
   process.env['S3_ENDPOINT'] !== undefined || isPresent('the archive on a real S3 server', s3ServerPrograms);
@@ -83,25 +82,15 @@ describe.runIf(runs)('on a real S3 server', () => {
     const tenant = { name: 't', incarnation: nodeRandom.uuid(), stream: logStreamId(1001) };
     let fenced = 0;
     const archiverOf = (log: MemoryClog, epoch: number, siteId: string) =>
-      new Archiver({
+      realArchiver({
         log,
         store,
         tenant,
         epoch: roleEpoch(epoch),
         siteId,
         operationId: siteId,
-        openedAt: null,
-        binding: 'Mandatory',
-        pieceSwitchIntervalMs: 86_400_000,
-        lagTargetMs: 20,
-        clock: nodeClock,
-        random: nodeRandom,
-        logger: silentLogger,
         onFenced: () => {
           fenced += 1;
-        },
-        onFatal: error => {
-          throw error;
         },
       });
     const north = new MemoryClog();

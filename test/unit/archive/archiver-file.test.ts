@@ -3,14 +3,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { logStreamId, lsn, roleEpoch } from '../../../src/base/scalars.ts';
-import { Archiver } from '../../../src/archive/archiver.ts';
 import { openObjectStore } from '../../../src/archive/open-store.ts';
 import { ArchiveReader } from '../../../src/archive/restore-reader.ts';
 import { nodeClock } from '../../../src/platform/clock.ts';
-import { silentLogger } from '../../../src/platform/logger.ts';
 import type { ObjectStore } from '../../../src/platform/object-store.ts';
 import { nodeRandom } from '../../../src/platform/random.ts';
 import { MemoryClog } from '../../support/memory-clog.ts';
+import { realArchiver } from '../../support/real-archiver.ts';
 
 let directory: string;
 let store: ObjectStore;
@@ -34,25 +33,7 @@ afterEach(async () => {
 const tenant = { name: 't', incarnation: 'c0ffee', stream: logStreamId(1001) };
 
 const archiverOf = (log: MemoryClog, epoch = 1, siteId = 'north') =>
-  new Archiver({
-    log,
-    store,
-    tenant,
-    epoch: roleEpoch(epoch),
-    siteId,
-    operationId: `operation-${epoch}`,
-    openedAt: null,
-    binding: 'Mandatory',
-    pieceSwitchIntervalMs: 86_400_000,
-    lagTargetMs: 20,
-    clock: nodeClock,
-    random: nodeRandom,
-    logger: silentLogger,
-    onFenced: () => {},
-    onFatal: error => {
-      throw error;
-    },
-  });
+  realArchiver({ log, store, tenant, epoch: roleEpoch(epoch), siteId, operationId: `operation-${epoch}` });
 
 async function readAll(reader: ArchiveReader): Promise<Uint8Array> {
   const parts: Uint8Array[] = [];

@@ -1,16 +1,15 @@
 /** A log on disk goes into a directory archive and comes out of it into another log on disk. */
 import { afterEach, expect, test } from 'vitest';
-import { Archiver } from '../../../src/archive/archiver.ts';
 import { openObjectStore } from '../../../src/archive/open-store.ts';
 import { ArchiveReader } from '../../../src/archive/restore-reader.ts';
 import { must } from '../../../src/base/assert.ts';
 import { recycleAtShare } from '../../../src/base/limits.ts';
 import type { LogPosition } from '../../../src/base/log-access.ts';
-import { logStreamId, roleEpoch } from '../../../src/base/scalars.ts';
+import { logStreamId } from '../../../src/base/scalars.ts';
 import { nodeClock } from '../../../src/platform/clock.ts';
-import { silentLogger } from '../../../src/platform/logger.ts';
 import { nodeRandom } from '../../../src/platform/random.ts';
 import { append, atEnd, closeSites, openLog, temporaryDirectory } from '../../support/peer-sites.ts';
+import { realArchiver } from '../../support/real-archiver.ts';
 
 afterEach(closeSites);
 
@@ -26,24 +25,12 @@ test('blocks, padding and split entries arrive in a standby log byte for byte, w
   // An entry of 200 000 bytes must fit between where recycling begins and where more is refused.
   const diskBytesMax = 1_572_864;
   const primary = await openLog({ diskBytesMax });
-  const archiver = new Archiver({
+  const archiver = realArchiver({
     log: primary,
     store,
     tenant: { name: 't', incarnation: 'real-log', stream: logStreamId(1001) },
-    epoch: roleEpoch(1),
-    siteId: 'north',
-    operationId: 'bootstrap',
-    openedAt: null,
-    binding: 'Mandatory',
     pieceSwitchIntervalMs: 50,
     lagTargetMs: 10,
-    clock: nodeClock,
-    random: nodeRandom,
-    logger: silentLogger,
-    onFenced: () => {},
-    onFatal: error => {
-      throw error;
-    },
   });
   archiver.start();
   atEnd(() => archiver.close());

@@ -1,11 +1,9 @@
 /** A standby that pulls from an archive what its network source does not give, into a real log. */
 import { afterEach, expect, test, vi } from 'vitest';
-import { Archiver } from '../../../src/archive/archiver.ts';
 import { openObjectStore } from '../../../src/archive/open-store.ts';
 import { ArchiveReader } from '../../../src/archive/restore-reader.ts';
-import { logStreamId, roleEpoch } from '../../../src/base/scalars.ts';
+import { logStreamId } from '../../../src/base/scalars.ts';
 import { nodeClock } from '../../../src/platform/clock.ts';
-import { silentLogger } from '../../../src/platform/logger.ts';
 import { nodeRandom } from '../../../src/platform/random.ts';
 import { StandbyArchiveSource } from '../../../src/standby/archive-source.ts';
 import {
@@ -22,6 +20,7 @@ import {
   testTenant,
 } from '../../support/peer-sites.ts';
 import { appendAll, archiveOf, texts, until } from '../../support/pulling.ts';
+import { realArchiver } from '../../support/real-archiver.ts';
 
 afterEach(closeSites);
 
@@ -135,24 +134,11 @@ test('a real archive in a directory brings a standby up, and again to where the 
     });
   const directory = temporaryDirectory();
   const media = await store('begin');
-  const archiver = new Archiver({
+  const archiver = realArchiver({
     log: primary,
     store: media,
     tenant: { name: 'shop', incarnation, stream: logStreamId(1001) },
-    epoch: roleEpoch(1),
     siteId: 'paris-1',
-    operationId: 'bootstrap',
-    openedAt: null,
-    binding: 'Mandatory',
-    pieceSwitchIntervalMs: 86_400_000,
-    lagTargetMs: 20,
-    clock: nodeClock,
-    random: nodeRandom,
-    logger: silentLogger,
-    onFenced: () => {},
-    onFatal: error => {
-      throw error;
-    },
   });
   archiver.start();
   await appendAll(primary, texts(300));
