@@ -111,6 +111,18 @@ export interface LogReader {
   read(from: Lsn, bytesMax: number): Promise<LogChunk>;
   /** Called after each advance of the committed end, never re-entrantly. Returns the unsubscribe function. */
   onCommitted(listener: (end: LogPosition) => void): () => void;
+  /**
+   * Called when the role, the leader, the lease (`isActive`), the proposal, the access mode, the membership or the impairment
+   * has changed: in a microtask, once for all changes of a turn. An expired lease is reported within a renewal interval, so
+   * this does not replace `holdsLease`. Returns the unsubscribe function.
+   */
+  onStateChanged(listener: () => void): () => void;
+  /**
+   * No entry beyond the committed end has, or will get, an SCN at or below this; it is at least `end.scn`. On a leader in
+   * APPEND that holds its lease and has nothing uncommitted, it follows the wall clock, less `closedScnMarginMs`. It goes
+   * back only with the access mode. Read it in the same turn as the committed end that it is reported with.
+   */
+  closedScn(): Scn;
   hold(name: string, from: Lsn): LogHold;
 }
 

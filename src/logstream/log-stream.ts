@@ -23,7 +23,7 @@ import type {
   ProposalEra,
   ReplicatedLog,
 } from '../base/log-access.ts';
-import { type Lsn, lsn, type NodeId, type Scn, scn } from '../base/scalars.ts';
+import { type Lsn, lsn, type NodeId, type Scn } from '../base/scalars.ts';
 import { decodeChunk, isProblem } from '../codec/clog.ts';
 import { replicasOf } from '../codec/config-record.ts';
 import { PalfCore } from '../palf/core.ts';
@@ -33,6 +33,7 @@ import { votersOf } from '../palf/quorum.ts';
 import { palfSettingsDefault } from '../palf/settings.ts';
 import type { PalfView } from '../palf/view.ts';
 import { type Logger, silentLogger } from '../platform/logger.ts';
+import { ClosedScn } from './closed-scn.ts';
 import { CommitWaiters } from './commit-waiters.ts';
 import { CoreCalls } from './core-calls.ts';
 import { committedListenersMax, committedWaitersMax, logHoldsMax, readBytesMax } from './limits.ts';
@@ -62,6 +63,7 @@ export class LogStream implements LogAccess, ReplicatedLog {
   readonly #repair: RangeRepair | null;
   readonly #leaveNet: () => void;
   readonly #waiters = new CommitWaiters();
+  readonly #closed = new ClosedScn();
   readonly #room: LogRoom;
   readonly #listeners = new Set<(end: LogPosition) => void>();
   readonly #calls = new CoreCalls();
@@ -220,6 +222,14 @@ export class LogStream implements LogAccess, ReplicatedLog {
     return this.#fatal === undefined && isActive && this.#options.clock.now() < leaseUntil;
   }
 
+  closedScn(): Scn {
+    return this.#closed.read(this.#now, this.holdsLease(), this.#options.clock.wall());
+  }
+
+  onStateChanged(listener: () => void): () => void {
+    return this.#driver.watch.add(listener);
+  }
+
   // --- appending ---
 
   append(entry: NewEntry): AppendedEntry {
@@ -228,7 +238,7 @@ export class LogStream implements LogAccess, ReplicatedLog {
     // A role change must be able to end the load that filled the disk.
     if (entry.kind !== 'role')
       this.#room.mustHave(bytes, Math.max(this.#ordered, this.#driver.committed.lsn));
-    const wall = scn(this.#options.clock.wall());
+    const wall = this.#closed.floor(this.#options.clock.wall());
     this.#syncOutcome = undefined;
     this.#driver.step({ kind: 'propose', entry, wall, token: syncToken });
     const outcome = must<PalfOutcome>(this.#syncOutcome, 'answer of a proposal');

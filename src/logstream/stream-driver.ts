@@ -23,6 +23,7 @@ import { WriteGivenUp } from './block-store.ts';
 import type { LogFiles } from './log-files.ts';
 import type { MetaFile } from './meta-file.ts';
 import { diskError } from './refusals.ts';
+import { StateWatch } from './state-watch.ts';
 import { type StreamAlarm, StreamTimers } from './stream-timers.ts';
 
 type Effect<K extends PalfEffect['kind']> = Extract<PalfEffect, { kind: K }>;
@@ -52,6 +53,7 @@ export interface DriverOptions {
 }
 
 export class StreamDriver {
+  readonly watch = new StateWatch();
   readonly #options: DriverOptions;
   readonly #core: PalfCore;
   readonly #clock: Clock;
@@ -95,6 +97,7 @@ export class StreamDriver {
       this.#view = undefined;
       if (input.kind === 'finishRebuild') this.#committed = undefined;
       for (const effect of effects) if (effect.kind === 'commitTo') this.#committed = effect.end;
+      this.watch.compare(this.#core.outline());
       this.#carryOutAll(effects);
     } catch (error) {
       const what = error instanceof Error ? error.message : String(error);
@@ -118,6 +121,7 @@ export class StreamDriver {
     this.#hasFailed = true;
     this.#queue = [];
     this.#alarm.cancel();
+    this.watch.changed();
     this.#options.events.failed(error);
   }
 

@@ -32,7 +32,7 @@ import { Receiver } from './receiver.ts';
 import { RecordAcceptor } from './record-acceptor.ts';
 import { type Boot, Replica } from './replica.ts';
 import { checkSettings, type PalfSettings, palfSettingsDefault } from './settings.ts';
-import { type PalfStage, type PalfView, palfView } from './view.ts';
+import { type PalfOutline, type PalfStage, type PalfView, palfView } from './view.ts';
 
 /** What a booted replica consists of. */
 interface Parts {
@@ -579,6 +579,14 @@ export class PalfCore {
     const leadership = this.#term?.leadership;
     if (leadership?.isLeading === true) return leadership.leaseUntil;
     return monoMs(Math.max(this.#heldUntil, leadership?.leaseUntil ?? 0));
+  }
+
+  outline(): PalfOutline {
+    const { now, leader, meta } = this.#booted.replica;
+    const { config, promised, impaired } = meta.durable;
+    const record = this.#term?.leadership.agreed ?? config;
+    const isActive = now < this.#leaseUntil;
+    return { isLeader: this.#isLeader, isActive, leader, proposalId: promised, record, impaired };
   }
 
   view(): PalfView {

@@ -72,6 +72,13 @@ export interface PalfView {
   readonly writingSince: MonoMs | null;
 }
 
+/** The part of a view whose changes higher layers are notified of. Cheap enough to compare after every step. */
+export interface PalfOutline extends Pick<PalfView, 'isActive' | 'leader' | 'proposalId' | 'impaired'> {
+  readonly isLeader: boolean;
+  /** the governing record, compared by identity */
+  readonly record: ConfigRecord;
+}
+
 /** The picture of a replica, and of the part it plays. */
 export function palfView(
   replica: Replica,

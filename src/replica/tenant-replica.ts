@@ -93,6 +93,8 @@ export class TenantReplica {
         read: (from, bytesMax) => this.log.read(from, bytesMax),
         readRecent: (from, bytesMax) => this.log.readRecent(from, bytesMax),
         onCommitted: listener => this.log.onCommitted(listener),
+        onStateChanged: listener => this.log.onStateChanged(listener),
+        closedScn: () => this.log.closedScn(),
         hold: (name, from) => this.log.hold(name, from),
       },
       apply: async chunk => this.engine.apply(chunk),

@@ -14,7 +14,7 @@ import type {
   LogState,
   NewEntry,
 } from '../../src/base/log-access.ts';
-import type { Lsn } from '../../src/base/scalars.ts';
+import type { Lsn, Scn } from '../../src/base/scalars.ts';
 
 interface Waiter {
   readonly lsn: Lsn;
@@ -104,6 +104,14 @@ export class HeldLog implements LogAppender, LogReader {
   onCommitted(listener: (end: LogPosition) => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
+  }
+
+  onStateChanged(listener: () => void): () => void {
+    return this.real.onStateChanged(listener);
+  }
+
+  closedScn(): Scn {
+    return this.#heldAt?.scn ?? this.real.closedScn();
   }
 
   async read(from: Lsn, bytesMax: number): Promise<LogChunk> {

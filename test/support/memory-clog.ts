@@ -12,7 +12,7 @@ import type {
   LogState,
   ReplicatedLog,
 } from '../../src/base/log-access.ts';
-import { logStreamId, type Lsn, lsn, nodeId, proposalId, scn } from '../../src/base/scalars.ts';
+import { logStreamId, type Lsn, type Scn, lsn, nodeId, proposalId, scn } from '../../src/base/scalars.ts';
 import { chain } from '../../src/codec/checksum.ts';
 import { encodeGroupHeader, groupHeaderBytes } from '../../src/codec/clog.ts';
 import { entryHeadBytes, writeEntryHead } from '../../src/codec/clog-entry.ts';
@@ -36,6 +36,8 @@ export class MemoryClog implements ReplicatedLog {
   #proposal: number;
   /** another replica of this log */
   elsewhere: MemoryClog | null = null;
+  /** the closed SCN, where it is beyond the committed end */
+  closedAt = 0;
 
   constructor(origin: LogPosition = logStart, proposal = 1) {
     this.#origin = origin;
@@ -157,6 +159,14 @@ export class MemoryClog implements ReplicatedLog {
   onCommitted(listener: (end: LogPosition) => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
+  }
+
+  onStateChanged(): () => void {
+    return () => {};
+  }
+
+  closedScn(): Scn {
+    return scn(Math.max(this.closedAt, this.state().end.scn));
   }
 
   hold(_name: string, from: Lsn): LogHold {

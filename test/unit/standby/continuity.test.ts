@@ -42,6 +42,8 @@ const source: LogReader = {
     bytes: new Uint8Array(100),
   }),
   onCommitted: () => () => {},
+  onStateChanged: () => () => {},
+  closedScn: () => at(500).scn,
   hold: () => ({ advance() {}, release() {} }),
 };
 
