@@ -3,6 +3,7 @@
  * one socket write, or batch by batch as the client reads it. Any client input results in a response, an error packet or a closed connection.
  */
 import { isUtf8 } from 'node:buffer';
+import { setImmediate } from 'node:timers/promises';
 import type { Cell, Column } from '../base/cell.ts';
 import { isSurvivable, ObError } from '../base/errors.ts';
 import { encodeEnd, encodeOk } from '../mysql/answers.ts';
@@ -20,6 +21,7 @@ import { convertParameters, decodeParameters } from '../mysql/statement-paramete
 import { capability, command, status } from '../mysql/wire-constants.ts';
 import type { RowStream } from '../tenant/engine.ts';
 import { toLocal } from '../tenant/values/time-zones.ts';
+import { statementsPerTurn } from './limits.ts';
 import type { EnginePlan, Plan, RowsAnswer } from './plan.ts';
 import { type PreparedStatement, PreparedStatements } from './prepared-statements.ts';
 import type { Session, StatementAnswer } from './session.ts';
@@ -136,7 +138,8 @@ export class ConnectionCommands {
 
   async #query(payload: Buffer, sequence: number): Promise<void> {
     const source = statementText(payload);
-    const statements = this.#session.translator.split(source);
+    const split = this.#session.translator.split(source);
+    const statements = split instanceof Promise ? await split : split;
     if (statements.length <= 1) {
       const text = statements[0] ?? '';
       const answer = await this.#session.run({ text, textIsBytes: source.textIsBytes }, []);
@@ -151,6 +154,8 @@ export class ConnectionCommands {
     }
     let next = sequence;
     for (const [index, text] of statements.entries()) {
+      // Statements that need no worker, such as SET, would otherwise all run in one turn of the event loop.
+      if ((index + 1) % statementsPerTurn === 0) await setImmediate();
       if (this.#channel.closed) return;
       const more = index < statements.length - 1;
       try {
@@ -235,12 +240,13 @@ export class ConnectionCommands {
 
   async #prepare(payload: Buffer, sequence: number): Promise<void> {
     const source = statementText(payload);
-    if (this.#session.translator.split(source).length > 1) throw new ObError('OBS_SQL_MULTIPLE_IN_PREPARE');
+    if ((await this.#session.translator.split(source)).length > 1)
+      throw new ObError('OBS_SQL_MULTIPLE_IN_PREPARE');
     const plans = await this.#session.translator.translate(source);
     const columns = await this.#session.describe(plans);
     const statement = this.prepared.add(
       source,
-      this.#session.translator.countParameters(source),
+      await this.#session.translator.countParameters(source),
       keptPlan(plans),
     );
     this.#answerPrepare(statement, columns, sequence);
@@ -257,7 +263,7 @@ export class ConnectionCommands {
     this.prepared.define(
       id,
       source,
-      this.#session.translator.countParameters(source),
+      await this.#session.translator.countParameters(source),
       keptPlan(plans),
     ).types = types;
   }

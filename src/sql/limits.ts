@@ -47,6 +47,17 @@ export const dialectStatementsMax = 10_000;
 /** Entries in the translation cache, and the longest cached text. Longer statements are translated each time. */
 export const dialectTemplatesMax = 2_048;
 export const dialectTemplateTextMax = 8_192;
+/** Texts from this length on are lexed and translated in a thread. A shorter one takes the event loop a few milliseconds. */
+export const largeTextMin = 16_384;
+export const translationThreadsMax = 4;
+/** Large texts of one tenant that wait for a thread. */
+export const translationsWaitingMax = 1_024;
+/** A translation thread ends after being idle for this long. */
+export const translationIdleMs = 30_000;
+/** Added to the nice value of a translation thread, so that commits get a processor first. */
+export const translationNiceness = 5;
+/** A multi-statement query lets other connections run after this many statements. */
+export const statementsPerTurn = 16;
 /** Queries queued for the view process. */
 export const viewQueriesWaitingMax = 256;
 /** The view process is stopped after being idle for this long. */

@@ -11,6 +11,7 @@ import type { ObError } from '../base/errors.ts';
 import type { WallMicros } from '../base/scalars.ts';
 import type { RowStream } from '../tenant/engine.ts';
 import type { AdminStatement } from './admin/statement.ts';
+import type { TranslationThreads } from './translation/translation-threads.ts';
 
 /** Which privilege a statement needs, and how the session treats it. */
 export type StatementClass =
@@ -384,6 +385,8 @@ export interface AdminContext {
  */
 export interface StatementServices {
   readonly dialect: Dialect;
+  /** run the real dialects on large texts; absent: `dialect` gets every text */
+  readonly threads?: TranslationThreads;
   runView(sql: string, parameters: readonly Cell[], context: ViewContext): Promise<RowsAnswer>;
   executeAdmin(statement: AdminStatement, context: AdminContext): Promise<PlanAnswer>;
   /** null: there is no such table */

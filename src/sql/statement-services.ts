@@ -4,6 +4,7 @@ import { executeAdmin } from './admin/execute.ts';
 import { loadTableShape } from './dialect/table-shape.ts';
 import { MysqlDialect } from './dialect/translate.ts';
 import type { StatementServices } from './plan.ts';
+import { TranslationThreads } from './translation/translation-threads.ts';
 import { ViewEngine } from './views/view-engine.ts';
 import type { ServerRow } from './views/view-types.ts';
 
@@ -15,7 +16,7 @@ export interface StatementServicesOptions {
   readonly server: () => ServerRow | null;
 }
 
-/** `close` ends the process of the views. */
+/** `close` ends the process of the views and the translation threads. */
 export function createStatementServices(
   options: StatementServicesOptions,
 ): StatementServices & { close(): void } {
@@ -24,11 +25,16 @@ export function createStatementServices(
     timeoutMs: options.viewTimeoutMs,
     server: options.server,
   });
+  const threads = new TranslationThreads(options.clock);
   return {
     dialect: new MysqlDialect(),
+    threads,
     runView: (sql, parameters, context) => views.run(sql, parameters, context),
     executeAdmin,
     loadTableShape,
-    close: () => views.close(),
+    close() {
+      views.close();
+      threads.close();
+    },
   };
 }

@@ -1,13 +1,18 @@
-/** Turns a session's statement texts into plans: decodes them, chooses the dialect, and loads the tables that it asks for. */
+/**
+ * Turns a session's statement texts into plans: decodes them, chooses the dialect, and loads the tables that it asks for. Large
+ * texts go to a translation thread.
+ */
 import { ObError } from '../base/errors.ts';
 import { beyondAscii, type CharacterSet } from '../mysql/character-sets.ts';
 import { translateStatement } from './client-statements.ts';
 import { readDatabaseFacts } from './database-statements.ts';
-import { tableRequestsMax } from './limits.ts';
+import { largeTextMin, tableRequestsMax } from './limits.ts';
 import { NativeDialect } from './native/dialect.ts';
 import { type DialectName, dialectVariable, readTenantDialect } from './native/tenant-dialect.ts';
 import type { Dialect, Plan, SchemaQuery, StatementServices } from './plan.ts';
 import type { SessionState } from './session-state.ts';
+import { decodePlans } from './translation/messages.ts';
+import type { TranslationThreads } from './translation/translation-threads.ts';
 
 /** A statement's text as it came: see `textIsBytes` of the dialect's context. */
 export interface StatementText {
@@ -35,17 +40,27 @@ export class StatementTranslator {
   }
 
   /** The statements of a client's text. */
-  split(source: StatementText): readonly string[] {
+  split(source: StatementText): readonly string[] | Promise<readonly string[]> {
     // Nearly every text is one statement, and then there is nothing to read.
     if (!source.text.includes(';')) return [source.text];
     this.#state.textIsBytes = source.textIsBytes;
-    return this.#dialect.splitStatements(source.text, this.#state);
+    return (
+      this.#threadsFor(source)?.run('split', this.#state.settings.dialect, source.text, this.#state) ??
+      this.#dialect.splitStatements(source.text, this.#state)
+    );
   }
 
   /** Parameter markers of one statement. */
-  countParameters(source: StatementText): number {
+  countParameters(source: StatementText): number | Promise<number> {
     this.#state.textIsBytes = source.textIsBytes;
-    return this.#dialect.countParameters(source.text, this.#state);
+    return (
+      this.#threadsFor(source)?.run(
+        'countParameters',
+        this.#state.settings.dialect,
+        source.text,
+        this.#state,
+      ) ?? this.#dialect.countParameters(source.text, this.#state)
+    );
   }
 
   /** Plans of one statement, tables it asked for loaded. */
@@ -53,7 +68,11 @@ export class StatementTranslator {
     const source = decoded(sent, this.#state.settings.clientCharacterSet);
     const dialect = this.#dialect;
     this.#state.textIsBytes = source.textIsBytes;
-    let plans = translateStatement(dialect, source.text, this.#state);
+    const threads = this.#threadsFor(source);
+    let plans =
+      threads === undefined
+        ? translateStatement(dialect, source.text, this.#state)
+        : await this.#translateIn(threads, source);
     if (plans[0]?.kind !== 'tables') return plans;
     try {
       for (let request = 0; request < tableRequestsMax; request++) {
@@ -78,7 +97,10 @@ export class StatementTranslator {
           Number((await this.#query('PRAGMA schema_version')).rows[0]?.[0]),
         );
         this.#state.loadedTables = new Map([...this.#state.loadedTables, ...loaded]);
-        plans = translateStatement(dialect, source.text, this.#state);
+        plans =
+          threads === undefined
+            ? translateStatement(dialect, source.text, this.#state)
+            : await this.#translateIn(threads, source);
       }
     } finally {
       this.#state.loadedTables = new Map();
@@ -98,6 +120,15 @@ export class StatementTranslator {
   resetDialect(): void {
     if (this.#tenantDialect === 'sqlite')
       this.#state.settings.assign({ scope: 'session', name: dialectVariable, value: 'sqlite' });
+  }
+
+  #threadsFor({ text }: StatementText): TranslationThreads | undefined {
+    return text.length < largeTextMin ? undefined : this.#services.threads;
+  }
+
+  async #translateIn(threads: TranslationThreads, { text }: StatementText): Promise<readonly Plan[]> {
+    const plans = await threads.run('translate', this.#state.settings.dialect, text, this.#state);
+    return plans === null ? translateStatement(this.#dialect, text, this.#state) : decodePlans(plans);
   }
 
   get #dialect(): Dialect {
