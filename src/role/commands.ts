@@ -6,8 +6,9 @@
 import { ObError } from '../base/errors.ts';
 import { roleEpoch, type Scn, scnUnlimited } from '../base/scalars.ts';
 import { blocksSwitchover, isArchiveFailure } from './archive-failure.ts';
-import { beginActivate, forceActivate, verifyActivation } from './failover.ts';
+import { beginActivate, forceActivate, refuseReturnedPrimary, verifyActivation } from './failover.ts';
 import { runOperation } from './operation.ts';
+import { skips } from './overrides.ts';
 import { call, type Procedure, type RoleContext } from './procedure.ts';
 import { changeProtection, type ProtectionChange } from './protection/record.ts';
 import { beginRollback, stillSealed } from './rollback.ts';
@@ -86,6 +87,7 @@ function* carryOut(context: RoleContext, command: RoleCommand): Procedure<Comman
     case 'resume':
       if (row.operation === null) return { row, operationId: null, steps: [] };
       refuseFenced(context, row);
+      yield* refuseReturnedPrimary(context);
       return yield* run(context, row);
     case 'rollback':
       return yield* rollback(context, row);
@@ -150,6 +152,7 @@ function* activate(
     return planned(row, 'activate', 'F1', detail);
   }
   if (underWay(row, ['activate'])) {
+    if (!skips(command, 'primary')) yield* refuseReturnedPrimary(context);
     return yield* run(context, yield* forceActivate(context, row, command));
   }
   const again = yield* openedBy(context, row, ['activate']);

@@ -21,7 +21,7 @@ import type { EpochClaim, LocalObservation } from './ports.ts';
 import { refuseAlive, refuseUnknownPrimary } from './primary-probe.ts';
 import { knownPrimary } from './primary-search.ts';
 import { briefError, call, type Procedure, type RoleContext } from './procedure.ts';
-import { afterFailover, protectionOf } from './protection/record.ts';
+import { afterFailover, beforeFailover, protectionOf } from './protection/record.ts';
 import { judgeProtection, type ProtectionVerdict, verdictAtCut } from './protection/verdict.ts';
 import {
   type FailoverOverride,
@@ -47,6 +47,7 @@ export interface ActivateOrder {
 
 interface ActivateFinding {
   readonly source: SiteAddress | null;
+  readonly isSourceFound: boolean;
   readonly local: LocalObservation;
   readonly protection: ProtectionVerdict | undefined;
   readonly detail: string;
@@ -153,6 +154,7 @@ function* checkActivation(context: RoleContext, order: ActivateOrder): Procedure
   const epoch = order.force ? context.row().epoch : row.epoch;
   return {
     source: successor ?? row.sealed?.target ?? knownPrimary(row) ?? source,
+    isSourceFound: found !== null,
     local,
     protection,
     detail,
@@ -243,6 +245,7 @@ function* checkAndRecord(context: RoleContext, before: RoleRow, order: ActivateO
     contact: { ...local.contact, end: laterOf(local.contact.end, local.end) },
     forced: order.force,
     ...(order.overrides?.length ? { overrides: order.overrides } : {}),
+    ...(finding.isSourceFound ? {} : { beganWithoutSource: true }),
     ...(before.fenced === null ? {} : { fenced: before.fenced }),
     previousRecoveryUntilScn: before.recoveryUntilScn,
   };
@@ -259,6 +262,7 @@ function* checkAndRecord(context: RoleContext, before: RoleRow, order: ActivateO
     },
     build: row => ({
       ...row,
+      ...beforeFailover(row),
       switchoverStatus: 'PREPARE FLASHBACK',
       recoveryUntilScn: local.end.scn,
       sealed: null,
@@ -269,6 +273,22 @@ function* checkAndRecord(context: RoleContext, before: RoleRow, order: ActivateO
       cancelled: cancelledBy(row),
     }),
   });
+}
+
+/**
+ * Before an undecided failover is continued by a command that does not itself say that the primary is down. The recorded
+ * override was given for a primary that did not respond, and does not cover one that has returned since (W10).
+ */
+export function* refuseReturnedPrimary(context: RoleContext): Procedure<void> {
+  const { operation, switchoverStatus } = context.row();
+  if (operation?.kind !== 'activate' || switchoverStatus === 'SWITCHING TO PRIMARY') return;
+  if (operation.beganWithoutSource !== true || !skips(operation, 'primary')) return;
+  try {
+    yield* refuseAlive(context);
+  } catch (error) {
+    // The override still covers whatever responds without being a primary. The archive is read only for a fenced one.
+    if (!isObError(error, 'OBS_ROLE_PRIMARY_UNCLEAR') && !isArchiveFailure(error)) throw error;
+  }
 }
 
 /** Overrides given to a failover that began without them apply to the steps before its decision. */

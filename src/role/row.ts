@@ -231,6 +231,8 @@ export interface RoleOperation {
   readonly forced: boolean;
   /** failover: the guards that are skipped although it is not forced */
   readonly overrides?: readonly FailoverOverride[];
+  /** failover: no source described itself when it began */
+  readonly beganWithoutSource?: true;
   /** failover forced at a fenced site: the fence, which a rollback puts back */
   readonly fenced?: FencedRecord;
   /** failover: what to return to when it is given up */

@@ -10,7 +10,7 @@
  *
  * Worlds: `group` (one log stream on several nodes), `arbitration` (the same with two or four replicas and an arbiter) and
  * `sites` (a primary and a standby with a log of one member each); all, by turns, unless `--swarm` names one. The role manager
- * on three sites has three more, which run only when named: `switchovers`, `failovers` and `protection`. So does `harsh`: the group with rare
+ * on three sites has four more, which run only when named: `switchovers`, `failovers`, `overrides` and `protection`. So does `harsh`: the group with rare
  * faults and long ones (`group/harsh.ts`). And so does `clusters`: two whole sites, composed as the server composes them
  * (`clusters/world.ts`).
  *
@@ -24,6 +24,7 @@ import { LogStream } from '../../src/logstream/log-stream.ts';
 import { GroupWorld } from './group/world.ts';
 import { proveMutants } from './mutants.ts';
 import { runVariant, type SwarmName } from './mutation.ts';
+import { runOverrides } from './role/override-run.ts';
 import { runProtection } from './role/protection-run.ts';
 import { runRandom } from './role/random-run.ts';
 import { LogWorld } from './sites/world.ts';
@@ -62,10 +63,10 @@ const { values } = parseArgs({
 
 type Totals = Record<string, number>;
 
-type Swarm = SwarmName | 'harsh' | 'switchovers' | 'failovers' | 'protection';
+type Swarm = SwarmName | 'harsh' | 'switchovers' | 'failovers' | 'overrides' | 'protection';
 
 const isOfRoles = (swarm: Swarm) =>
-  swarm === 'switchovers' || swarm === 'failovers' || swarm === 'protection';
+  swarm === 'switchovers' || swarm === 'failovers' || swarm === 'overrides' || swarm === 'protection';
 const hasMutants = (swarm: Swarm): swarm is SwarmName => !isOfRoles(swarm) && swarm !== 'harsh';
 
 const swarms: readonly Swarm[] = (() => {
@@ -79,11 +80,12 @@ const swarms: readonly Swarm[] = (() => {
     case 'clusters':
     case 'switchovers':
     case 'failovers':
+    case 'overrides':
     case 'protection':
       return [values.swarm];
     default:
       throw new Error(
-        `--swarm is group, sites, arbitration, harsh, clusters, switchovers, failovers or protection, not ${values.swarm}`,
+        `--swarm is group, sites, arbitration, harsh, clusters, switchovers, failovers, overrides or protection, not ${values.swarm}`,
       );
   }
 })();
@@ -173,6 +175,7 @@ function range(): readonly [number, number] {
 async function runOne(swarm: Swarm, seed: number, isTraced: boolean): Promise<Totals> {
   const trace = isTraced ? (line: string) => console.log(line) : undefined;
   if (swarm === 'protection') return runProtection({ seed, trace });
+  if (swarm === 'overrides') return runOverrides({ seed, trace });
   if (isOfRoles(swarm)) {
     runRandom({ seed, failover: swarm === 'failovers', trace });
     return {};

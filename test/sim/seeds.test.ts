@@ -2,6 +2,7 @@
 import { describe, expect, test } from 'vitest';
 import { LogStream } from '../../src/logstream/log-stream.ts';
 import { GroupWorld } from './group/world.ts';
+import { runOverrides } from './role/override-run.ts';
 import { runProtection } from './role/protection-run.ts';
 import { runRandom } from './role/random-run.ts';
 import { keptSeedsOf, quickSeeds, seedCounts, type Swarm } from './seeds.ts';
@@ -15,6 +16,7 @@ const simulators: Record<Exclude<Swarm, 'clusters'>, (seed: number) => unknown> 
   sites: seed => new LogWorld(seed, LogStream.open).run(seed),
   switchovers: seed => runRandom({ seed, failover: false }),
   failovers: seed => runRandom({ seed, failover: true }),
+  overrides: seed => runOverrides({ seed }),
   protection: seed => runProtection({ seed }),
 };
 

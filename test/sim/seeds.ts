@@ -8,6 +8,7 @@ export const seedCounts = {
   sites: { quick: 30, long: 300 },
   switchovers: { quick: 30, long: 300 },
   failovers: { quick: 30, long: 300 },
+  overrides: { quick: 100, long: 1_000 },
   protection: { quick: 30, long: 300 },
   clusters: { quick: 5, long: 30 },
 } as const;

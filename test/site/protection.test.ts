@@ -103,10 +103,11 @@ test('the mode survives a switchover, and a failover certifies zero loss and res
   expect(await rows(standby, 'SELECT id FROM t')).toEqual([[1], [2]]);
 });
 
-test('the mode is lowered while the standby is away, and its failover then certifies nothing', async () => {
+test('the mode is lowered while the standby is away, and its failover names that condition', async () => {
   const { here, there } = await startSites();
   await protect(here, { mode: 'maximum-protection', timeoutMs: 1_000 });
   const [primary, standby] = [await here.writable(), await there.led()];
+  await expect.poll(() => standby.unit.role.view().row.protection?.synchronizedIn).toBe(1);
   await standby.close();
   const write = await held(primary, run(primary, 'INSERT INTO t VALUES (1)'));
   expect(await protect(here, { mode: 'maximum-performance' })).toMatchObject({
@@ -115,7 +116,10 @@ test('the mode is lowered while the standby is away, and its failover then certi
   await write.reply;
   await primary.close();
   await there.startNode(standby.id);
-  expect((await failOver(there)).certificate?.protection).toMatchObject({ verdict: 'uncertified' });
+  expect((await failOver(there)).certificate?.protection).toMatchObject({
+    verdict: 'conditional',
+    why: expect.stringContaining('an operator changed the protection'),
+  });
 });
 
 test('maximum availability degrades, records the interval and resynchronizes', async () => {

@@ -15,5 +15,5 @@ export const listingMax = 100_000;
 export const siteCallMs = 5_000;
 /** How long a failover of many tenants relies on one probe of their primary's site. */
 export const probeValidMs = 10_000;
-/** How long `resume` applies the overrides of an interrupted failover to the tenants that had not started. */
+/** How long `resume` applies the overrides of an interrupted failover, other than the primary's, to tenants that had not started. */
 export const overridesValidMs = 600_000;

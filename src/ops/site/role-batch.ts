@@ -127,10 +127,13 @@ export class RoleBatch {
       : this.#promote(now, owed);
   }
 
-  /** An override states what the operator knew at the time. Later, the primary may be back. */
+  /** An override states what the operator knew at the time. The primary may be back at any moment, so it is always probed. */
   #resumed({ request, startTime }: BatchJournal): SiteRoleChange {
     const ageMs = Math.abs(this.#options.clock.wall() - startTime) / 1_000;
-    return ageMs <= overridesValidMs ? request : { ...request, force: false, overrides: [] };
+    if (ageMs > overridesValidMs) return { ...request, force: false, overrides: [] };
+    if (request.force)
+      return { ...request, force: false, overrides: ['archive', 'unapplied'], maxLagMs: null };
+    return { ...request, overrides: request.overrides.filter(guard => guard !== 'primary') };
   }
 
   async #promote(info: TenantInfo, request: SiteRoleChange): Promise<Result> {

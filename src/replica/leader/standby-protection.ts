@@ -9,12 +9,7 @@ import type { LogAccess } from '../../base/log-access.ts';
 import { scnUnlimited } from '../../base/scalars.ts';
 import { sleep, type Timer } from '../../platform/clock.ts';
 import type { RoleDriver } from '../../role/driver.ts';
-import {
-  isSameStandby,
-  type ProtectionLevel,
-  type ProtectionSetting,
-  protectionOf,
-} from '../../role/protection/record.ts';
+import { copyOfReply, type ProtectionLevel } from '../../role/protection/record.ts';
 import type { HeldLease } from '../../role/protection/verdict.ts';
 import type { PeerConnection } from '../../standby/network/peer-connection.ts';
 import type { TenantHost } from '../host.ts';
@@ -124,13 +119,9 @@ export class StandbyProtection {
   /** After a switchover to this site, commits wait for the site that is the source now. */
   async #copy(role: RoleDriver, { peer }: PeerConnection, reply: ProtectionReply): Promise<void> {
     const { mode, maxLagMs, timeoutMs } = reply;
-    const standby = { site: peer.site, tenant: peer.tenant };
-    const setting: ProtectionSetting = { mode, maxLagMs, timeoutMs, standby };
-    const stored = protectionOf(role.view().row);
-    const isSame = stored.mode === mode && stored.maxLagMs === maxLagMs && stored.timeoutMs === timeoutMs;
-    const hasPartner = mode === 'maximum-performance' || isSameStandby(stored.standby, standby);
-    if (isSame && hasPartner && stored.lease === null) return;
-    await role.command({ kind: 'protection', change: { kind: 'copy', setting } });
+    const setting = { mode, maxLagMs, timeoutMs, standby: { site: peer.site, tenant: peer.tenant } };
+    const change = copyOfReply(role.view().row, setting, this.#lease, this.#options.log.state().end.lsn);
+    if (change !== null) await role.command({ kind: 'protection', change });
   }
 
   #obstacle(role: RoleDriver): string | null {

@@ -51,6 +51,8 @@ export interface ProtectionRecord extends ProtectionSetting {
   readonly lease: { readonly standby: StandbyId; readonly ms: number } | null;
   /** the latest intervals in which maximum availability did not wait for the standby, oldest first */
   readonly degraded: readonly DegradedInterval[];
+  /** At a standby: the epoch in which it last had every commit of a primary that waits for it in maximum protection. */
+  readonly synchronizedIn?: RoleEpoch | null;
 }
 
 const initial: ProtectionRecord = {
@@ -103,13 +105,35 @@ export const afterFailover = (row: RoleRow, now: WallMicros): Pick<RoleRow, 'pro
     ? {}
     : { protection: withSetting(row.protection, { mode: 'maximum-performance', maxLagMs: null }, now) };
 
+/** A failover may truncate log that this standby has confirmed, and then be rolled back. */
+export const beforeFailover = ({ protection }: RoleRow): Pick<RoleRow, 'protection'> =>
+  protection === undefined ? {} : { protection: { ...protection, synchronizedIn: null } };
+
 export type ProtectionChange =
   /** an operator's, at the primary */
   | { readonly kind: 'set'; readonly setting: ProtectionSetting }
   /** a standby's copy of its source's setting */
-  | { readonly kind: 'copy'; readonly setting: ProtectionSetting }
+  | { readonly kind: 'copy'; readonly setting: ProtectionSetting; readonly synchronizedIn?: RoleEpoch | null }
   /** a transition that the primary's core decided on the record before this one */
   | { readonly kind: 'transition'; readonly record: ProtectionRecord };
+
+/** What a standby must store before it confirms its source's reply; null if the row has that already. */
+export function copyOfReply(
+  row: RoleRow,
+  setting: ProtectionSetting,
+  lease: { readonly epoch: RoleEpoch; readonly floorLsn: number } | null,
+  endLsn: number,
+): ProtectionChange | null {
+  const { mode, maxLagMs, timeoutMs, standby } = setting;
+  const hasAll = lease !== null && mode === 'maximum-protection' && endLsn >= lease.floorLsn;
+  const synchronizedIn = hasAll && !isUnfinished(row) ? lease.epoch : null;
+  const stored = protectionOf(row);
+  const isSame = stored.mode === mode && stored.maxLagMs === maxLagMs && stored.timeoutMs === timeoutMs;
+  const hasPartner = mode === 'maximum-performance' || isSameStandby(stored.standby, standby);
+  return isSame && hasPartner && stored.lease === null && (stored.synchronizedIn ?? null) === synchronizedIn
+    ? null
+    : { kind: 'copy', setting, synchronizedIn };
+}
 
 export function* changeProtection(context: RoleContext, asked: ProtectionChange): Procedure<RoleRow> {
   const guard = (row: RoleRow): void => {
@@ -129,7 +153,11 @@ export function* changeProtection(context: RoleContext, asked: ProtectionChange)
     const now = context.now();
     const record = { ...withSetting(before, asked.setting, now), epoch: row.epoch };
     if (asked.kind === 'set') return { ...row, protection: record };
-    return { ...row, protection: { ...record, lease: null, degraded: endDegrade(before, now) } };
+    const synchronizedIn = isUnfinished(row) ? null : (asked.synchronizedIn ?? null);
+    return {
+      ...row,
+      protection: { ...record, lease: null, degraded: endDegrade(before, now), synchronizedIn },
+    };
   });
 }
 

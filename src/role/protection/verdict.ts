@@ -30,6 +30,8 @@ export interface ProtectionVerdict {
 /** The holder counts only this share of a lease, in case its clock is slower than the primary's. */
 const leaseShare = 0.9;
 const discarded = 'the failover discards log that was received but not applied';
+const whileAway =
+  "an operator changed the protection or switched over at the primary while this standby was away, or put an older copy of this site's data back";
 
 /** Undefined for a tenant in an asynchronous mode. Pulling must be stopped. */
 export function judgeProtection(
@@ -47,6 +49,11 @@ export function judgeProtection(
     asOf: now,
     keptScn: local.replayableScn,
   });
+  // A restart or a leader change ends the lease. The primary goes on waiting, unless an operator stops that.
+  if (lease === null && protectionOf(row).synchronizedIn === row.epoch)
+    return local.appliedLsn < local.end.lsn
+      ? judged('uncertified', discarded)
+      : judged('conditional', whileAway);
   if (lease === null || lease.epoch !== row.epoch)
     return judged(
       'uncertified',

@@ -9,7 +9,14 @@ test(`${seedCounts.protection.long} runs keep the invariants, and reach every ve
     Object.entries(runProtection({ seed })).flatMap(([outcome, count]) => (count > 0 ? [outcome] : [])),
   );
   expect(new Set(reached)).toEqual(
-    new Set(['acknowledged', 'degrades', 'certified', 'conditional', 'uncertified']),
+    new Set([
+      'acknowledged',
+      'degrades',
+      'certified',
+      'conditional',
+      'conditional without a lease',
+      'uncertified',
+    ]),
   );
 });
 

@@ -1,7 +1,7 @@
 /** Mistakes that an implementation of the protection modes invites. The tests prove that each is caught. */
 import { type MonoMs, monoMs, type WallMicros } from '../../../src/base/scalars.ts';
 import { type Position, PrimaryCore } from '../../../src/role/protection/primary-core.ts';
-import { isSynchronous, type StandbyId } from '../../../src/role/protection/record.ts';
+import { copyOfReply, isSynchronous, type StandbyId } from '../../../src/role/protection/record.ts';
 import type { RoleRow } from '../../../src/role/row.ts';
 import type { ProtectionMutant } from './protection.ts';
 
@@ -72,6 +72,11 @@ export const protectionMutants: Readonly<Record<string, ProtectionMutant>> = {
   },
 
   'the standby ignores the floor of its lease': { lease: lease => ({ ...lease, floorLsn: 0 }) },
+
+  'the standby stays recorded as synchronized when the mode is lowered': {
+    copy: (row, setting, lease, endLsn) =>
+      row.protection?.synchronizedIn === row.epoch ? null : copyOfReply(row, setting, lease, endLsn),
+  },
 
   'the standby counts on its lease for too long': { lease: lease => ({ ...lease, ms: 2 * lease.ms }) },
 

@@ -4,16 +4,22 @@
  */
 import { type MonoMs, monoMs, scn, lsn } from '../../../src/base/scalars.ts';
 import { type Position, PrimaryCore } from '../../../src/role/protection/primary-core.ts';
-import { type ProtectionRecord, protectionOf, type StandbyId } from '../../../src/role/protection/record.ts';
+import {
+  copyOfReply,
+  type ProtectionRecord,
+  protectionOf,
+  type StandbyId,
+} from '../../../src/role/protection/record.ts';
 import type { HeldLease } from '../../../src/role/protection/verdict.ts';
 import { holdsWrites, type RoleRow } from '../../../src/role/row.ts';
 import type { ModelSite } from './site.ts';
 import type { Acknowledged, World } from './world.ts';
 
-/** A known bug put back: another core, or another view of the standby's lease. */
+/** A known bug put back: another core, another view of the standby's lease, or another record of it. */
 export interface ProtectionMutant {
   readonly core?: typeof PrimaryCore;
   readonly lease?: (lease: HeldLease) => HeldLease;
+  readonly copy?: typeof copyOfReply;
 }
 
 /** A commit that was acknowledged to its client. */
@@ -56,6 +62,8 @@ export class ProtectionModel {
   readonly released: Released[] = [];
   /** when the lease that each site last showed to its role manager was asked for */
   readonly shownLeases = new Map<string, number>();
+  /** the same for the last reply that each site's row was found to agree with */
+  readonly storedReplies = new Map<string, number>();
   /** the share of messages that arrive in one tick */
   speed = 0.5;
   loss = 0;
@@ -218,13 +226,10 @@ export class ProtectionModel {
         link.taken = { core, serial };
         link.askedAt = null;
         const setting = { mode, maxLagMs, timeoutMs, standby: idOf(source.site) };
-        const { standby: partner, ...stored } = protectionOf(standby.row);
-        const isSame = stored.mode === mode && stored.timeoutMs === timeoutMs && stored.lease === null;
-        if (isSame && partner?.site === source.site.name) return;
-        link.copying = this.#world.command(site.name, {
-          kind: 'protection',
-          change: { kind: 'copy', setting },
-        });
+        const copy = this.#mutant.copy ?? copyOfReply;
+        const change = copy(standby.row, setting, standby.lease, site.end.lsn);
+        if (change === null) this.storedReplies.set(site.name, askedAt * 1_000);
+        else link.copying = this.#world.command(site.name, { kind: 'protection', change });
       });
     });
   }

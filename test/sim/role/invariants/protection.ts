@@ -5,6 +5,7 @@ import {
   type ProtectionRecord,
   protectionOf,
 } from '../../../../src/role/protection/record.ts';
+import type { ProtectionVerdict } from '../../../../src/role/protection/verdict.ts';
 import type { ProtectionModel, Released } from '../protection.ts';
 import type { ModelSite } from '../site.ts';
 import type { World } from '../world.ts';
@@ -80,10 +81,17 @@ export class ProtectionInvariants {
     this.#settings.set(site, setting);
   }
 
+  #lastContact({ name }: ModelSite, { why }: ProtectionVerdict): number {
+    const { storedReplies, shownLeases } = this.#model;
+    if (!why.includes('while this standby was away')) return shownLeases.get(name) ?? 0;
+    this.#counts['conditional without a lease'] = 1;
+    return storedReplies.get(name) ?? 0;
+  }
+
   #checkVerdict(site: ModelSite): void {
     const { certificate, operation } = site.row;
     if (operation?.protection !== undefined && !this.#leaseAskedAt.has(site))
-      this.#leaseAskedAt.set(site, this.#model.shownLeases.get(site.name) ?? 0);
+      this.#leaseAskedAt.set(site, this.#lastContact(site, operation.protection));
     if (certificate?.protection === undefined || this.#judged.has(site)) return;
     this.#judged.add(site);
     const { verdict, asOf } = certificate.protection;

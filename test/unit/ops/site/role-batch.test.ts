@@ -51,17 +51,18 @@ test('resume finishes interrupted tenants with the original guards, but not refu
 });
 
 test.for([
-  [1, { force: true, overrides: ['primary'] }],
-  [11, { force: false, overrides: [] }],
-  [-11, { force: false, overrides: [] }],
-])('a resume after %i minutes starts a failover with %j', async ([minutes, expected]) => {
+  [0, { force: true }, { overrides: ['archive', 'unapplied'], maxLagMs: null }],
+  [1, { overrides: ['primary', 'archive'] }, { overrides: ['archive'], maxLagMs: 5 }],
+  [11, { force: true }, { overrides: [], maxLagMs: 5 }],
+  [-11, { overrides: ['archive'] }, { overrides: [], maxLagMs: 5 }],
+])('a resume %i minutes after a failover with %j probes the primary', async ([minutes, given, expected]) => {
   const { errors, promote, clock, run } = site(['a']);
   errors.set('a', interruption);
-  await run('failover', { force: true, overrides: ['primary'], maxLagMs: 5 });
+  await run('failover', { ...given, maxLagMs: 5 });
   errors.clear();
   clock.wall = () => minutes * 60e6;
   await run('resume');
-  expect(promote).toHaveBeenLastCalledWith('a', expect.objectContaining({ ...expected, maxLagMs: 5 }));
+  expect(promote).toHaveBeenLastCalledWith('a', expect.objectContaining({ ...expected, force: false }));
 });
 
 test('resume names a standby whose epoch was unknown to the command, and does not promote it', async () => {
