@@ -93,8 +93,10 @@ log:
   blockBytes: 16777216
   # Maximum clog size per tenant; writes are rejected above it. With less than 1 GiB of free disk space, unneeded log is recycled earlier. Reserve this much for each tenant whose standby or archive may lag for long. (1048576 … 1099511627776; reloadable)
   diskBytesMax: 8589934592
-  # Interval at which an idle primary advances its SCN. (10 … 60000)
+  # Interval between the keep-alive entries that follow a write. (10 … 60000)
   keepAliveMs: 500
+  # Time after its last write at which a tenant stops writing keep-alive entries and becomes quiescent. 0: never. (0 … 86400000)
+  quiesceAfterMs: 5000
 
 # The SQLite engine.
 tenant:
@@ -106,6 +108,8 @@ tenant:
   checkpointWalBytes: 4194304
   # Maximum time between checkpoints, if anything was written. (100 … 3600000)
   checkpointIntervalMs: 30000
+  # Idle time after which a database is closed until it is needed again. 0: never. (0 … 86400000)
+  closeAfterMs: 60000
   # SQLite page size of new tenants: a power of two from 512 to 65536. (512 | 1024 | 2048 | 4096 | 8192 | 16384 | 32768 | 65536)
   pageBytes: 4096
 

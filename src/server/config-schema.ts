@@ -162,7 +162,13 @@ export const configSchema = z.strictObject({
           'log is recycled earlier. Reserve this much for each tenant whose standby or archive may lag for long.',
         true,
       ),
-      keepAliveMs: whole(10, 60_000, 500, 'Interval at which an idle primary advances its SCN.'),
+      keepAliveMs: whole(10, 60_000, 500, 'Interval between the keep-alive entries that follow a write.'),
+      quiesceAfterMs: whole(
+        0,
+        86_400_000,
+        5000,
+        'Time after its last write at which a tenant stops writing keep-alive entries and becomes quiescent. 0: never.',
+      ),
     },
     'The commit log.',
   ),
@@ -188,6 +194,12 @@ export const configSchema = z.strictObject({
         3_600_000,
         30_000,
         'Maximum time between checkpoints, if anything was written.',
+      ),
+      closeAfterMs: whole(
+        0,
+        86_400_000,
+        60_000,
+        'Idle time after which a database is closed until it is needed again. 0: never.',
       ),
       pageBytes: z
         .union([512, 1024, 2048, 4096, 8192, 16_384, 32_768, 65_536].map(size => z.literal(size)))

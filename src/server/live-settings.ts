@@ -34,6 +34,8 @@ export const unitSettings = (config: ServerConfig): TenantSettings => ({
   pageBytes: config.tenant.pageBytes,
   engine: {
     keepAliveMs: config.log.keepAliveMs,
+    quiesceAfterMs: config.log.quiesceAfterMs,
+    closeAfterMs: config.tenant.closeAfterMs,
     checkpointWalBytes: config.tenant.checkpointWalBytes,
     checkpointIntervalMs: config.tenant.checkpointIntervalMs,
     lockWaitMs: config.sql.lockWaitMs,

@@ -47,6 +47,7 @@ const state: EngineState = {
   checkpointLsn: lsn(0),
   walBytes: 0,
   sessions: 0,
+  isSuspended: false,
 };
 
 /** An engine that has nothing itself. */
@@ -61,6 +62,7 @@ export function remoteSysEngine(options: RemoteSysOptions): TenantEngine {
     apply: refuse,
     promote: refuse,
     drainWrites: refuse,
+    keepAwake: () => () => {},
     resumeWrites: () => {},
     leadershipEnded: () => {},
     demote: refuse,

@@ -131,6 +131,11 @@ export class CheckpointSchedule {
     }
   }
 
+  /** Tries one checkpoint, unless they are paused or one is running. */
+  async attempt(): Promise<void> {
+    if (!this.#paused && this.#running === undefined) await this.#start(checkpoint);
+  }
+
   /** Waits for a running checkpoint; none starts before `resume`. */
   async pause(): Promise<void> {
     this.#paused = true;

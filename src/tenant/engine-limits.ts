@@ -7,6 +7,8 @@ export interface EngineLimits {
   readonly idleInTransactionMs: number;
   /** an idle leader appends a keep-alive this often, so that its SCN follows the clock */
   readonly keepAliveMs: number;
+  /** keep-alives stop this long after the last other entry; 0: never */
+  readonly quiesceAfterMs: number;
   /** WAL size from which a checkpoint is due */
   readonly checkpointWalBytes: number;
   /**
@@ -16,7 +18,7 @@ export interface EngineLimits {
   readonly checkpointSpacingMs: number;
   /** a checkpoint is due this long after the last one, if anything was written */
   readonly checkpointIntervalMs: number;
-  /** or if the log has grown by so much: an idle tenant's has keep-alives, and goes only behind a checkpoint */
+  /** or if the log has grown by so much: even keep-alives are recycled only behind a checkpoint */
   readonly checkpointLogBytes: number;
   /**
    * A WAL of this size is copied into the file between checkpoints, without a flush, and starts over. Nobody needs a WAL on the disk,
@@ -32,12 +34,15 @@ export interface EngineLimits {
   readonly readersWaitMs: number;
   /** without a statement for this long, page caches and readers are given back: soon, as it is cheap to fill them again */
   readonly restAfterMs: number;
+  /** without a statement or new log for this long, the database is closed until it is needed; 0: never */
+  readonly closeAfterMs: number;
 }
 
 export const engineLimitsDefault: EngineLimits = {
   lockWaitMs: 10_000,
   idleInTransactionMs: 30_000,
   keepAliveMs: 500,
+  quiesceAfterMs: 5_000,
   checkpointWalBytes: 4_194_304,
   checkpointSpacingMs: 30_000,
   checkpointIntervalMs: 60_000,
@@ -47,4 +52,5 @@ export const engineLimitsDefault: EngineLimits = {
   walBytesMax: 134_217_728,
   readersWaitMs: 20,
   restAfterMs: 2_000,
+  closeAfterMs: 60_000,
 };

@@ -149,6 +149,8 @@ export interface EngineState {
   readonly checkpointLsn: Lsn;
   readonly walBytes: number;
   readonly sessions: number;
+  /** idle: its connections and files are closed until the next request */
+  readonly isSuspended: boolean;
 }
 
 /** A hot snapshot: file bytes (fuzzy) that become consistent with the log from `startLsn` to at least `minimumLsn`. */
@@ -202,6 +204,8 @@ export interface TenantEngine {
   leadershipEnded(): void;
   /** Leader to follower. Local commits the log never took are undone physically; their clients get `unknown`. */
   demote(): Promise<void>;
+  /** While this engine leads, keep-alive entries advance the SCN until the returned function is called. */
+  keepAwake(): () => void;
   /** Copies committed pages into the database file and makes it durable. Returns the new checkpoint LSN. */
   checkpoint(): Promise<Lsn>;
   /** `from`: the file offset of the first piece, a page boundary; default 0. */

@@ -34,6 +34,10 @@ export const leadCheckBytesMax = 16_777_216;
 /** Rate of the background scrub for all tenants of a server together, and the pause between two passes over one tenant. */
 export const scrubBytesPerSecond = 4_194_304;
 export const scrubPauseMs = 10_000;
+/** A suspended database is reopened for the scrub after this long, and a server reopens one at most every `scrubPauseMs`. */
+export const suspendedScrubMs = 3_600_000;
+/** Bytes verified when a suspended database reopens, before it serves. */
+export const reopenCheckBytes = 1_048_576;
 
 // --- tenant engine ---
 /** Prepared statements cached per connection, and SQL texts remembered as seen once. */
@@ -77,6 +81,8 @@ export const commitsInFlightMax = 64;
 export const commitBytesInFlightMax = 33_554_432;
 /** Log bytes sent to a worker in one message during recovery and apply. */
 export const applyChunkBytesMax = 4_194_304;
+/** With more open databases than this, each closes as soon as it is idle. An open one has about seven descriptors. */
+export const openDatabasesMax = 1_024;
 /** Worker threads per process. */
 export const workersMax = 64;
 /** Processes for potentially unbounded reads. Each runs one read; further reads wait. */

@@ -157,9 +157,19 @@ export class TenantRequestHandler {
   #run(request: SingleRequest): Answer | Promise<Answer> {
     if (request.kind === 'recover') {
       assert(this.#core === undefined, 'a database is taken over once');
-      this.#core = new TenantCore(request.directory, request.tenantName, request.incarnation, request.redoTo);
+      this.#core = TenantCore.recover(
+        request.directory,
+        request.tenantName,
+        request.incarnation,
+        request.redoTo,
+      );
       this.#core.cacheKibibytes = this.#cacheKibibytes;
       return this.#core.recoveryStart;
+    }
+    if (request.kind === 'reopen') {
+      assert(this.#core === undefined, 'a database is taken over once');
+      this.#core = TenantCore.reopen(request.database, this.#cacheKibibytes);
+      return null;
     }
     const core = this.#core;
     // nothing to close where taking over failed
@@ -232,6 +242,8 @@ export class TenantRequestHandler {
       case 'rest':
         core.rest();
         return null;
+      case 'suspend':
+        return core.suspend();
       case 'close':
         this.#core = undefined;
         return core.close().then(() => null);

@@ -6,9 +6,8 @@
  */
 import { isObError, ObError } from '../base/errors.ts';
 import type { LogAppender, LogChunk, LogPosition, LogReader } from '../base/log-access.ts';
-import { type Lsn, lsn, type Scn, scn } from '../base/scalars.ts';
+import { type Lsn, lsn, type Scn } from '../base/scalars.ts';
 import type { Clock } from '../platform/clock.ts';
-import type { Logger } from '../platform/logger.ts';
 import { ApplyGate } from './apply-gate.ts';
 import { CheckpointSchedule, type Quiet } from './checkpoint-schedule.ts';
 import { CommitPipeline, type ReplyHold } from './commit-pipeline.ts';
@@ -26,27 +25,23 @@ import { type EngineLimits, engineLimitsDefault } from './engine-limits.ts';
 import { type SessionHost, TenantSession, type UndoCount } from './engine-session.ts';
 import { HotSnapshot } from './hot-snapshot.ts';
 import { IdleTicker } from './idle-ticker.ts';
-import { applyChunkBytesMax, engineSessionsMax } from './limits.ts';
+import { engineSessionsMax } from './limits.ts';
+import { feedLog, type RecoveryOptions, recoverFile } from './log-feed.ts';
 import type { LongRead, LongReadOrder } from './long-reads.ts';
 import { PageScrub } from './page-scrub.ts';
+import { SuspendableChannel } from './suspendable-channel.ts';
 import { type AppliedState, appliedEnd, type StorageState } from './worker-messages.ts';
-import type { Captured, WorkerChannel, WorkerPool } from './worker-pool.ts';
+import type { Captured, WorkerPool } from './worker-pool.ts';
 import { WriterQueue } from './writer-queue.ts';
 
-export interface TenantEngineOptions {
+export interface TenantEngineOptions extends RecoveryOptions {
   readonly pool: WorkerPool;
-  /** the tenant's directory; the database is `db/tenant.db` in it */
-  readonly directory: string;
-  /** the tenant's name, for messages */
-  readonly tenant: string;
-  readonly incarnation: string;
   readonly log: LogAppender & LogReader;
   readonly mode: 'leader' | 'follower';
   /** page size of a database that is made now; an existing one keeps its own */
   readonly pageBytes: number;
   readonly limits?: Partial<EngineLimits>;
   readonly clock: Clock;
-  readonly logger: Logger;
   /** The process must end. */
   readonly onFatal: (error: Error) => void;
   /** A page failed its checksum, or SQLite found the database corrupt while no client asked. */
@@ -55,8 +50,6 @@ export interface TenantEngineOptions {
   readonly beforeCopy?: (to: Lsn) => Promise<void>;
   /** The file is durable up to `position`: older log may go (`advanceBase`). */
   readonly onCheckpoint?: (position: LogPosition) => void;
-  /** A follower whose log may yet be cut, or shown late, replays it to the group that reaches this; default: to the end. */
-  readonly replayTo?: Lsn;
   /** What clients are told who need the leader while this engine is not it; default: that the tenant is a standby. */
   readonly notLeading?: () => ObError;
   /** What delays acknowledgements and strong reads beyond the local commit; default: nothing. */
@@ -76,7 +69,7 @@ export async function openTenantEngine(options: TenantEngineOptions): Promise<Te
 
 class SqliteEngine implements TenantEngine, SessionHost {
   readonly tenant: string;
-  readonly channel: WorkerChannel;
+  readonly channel: SuspendableChannel;
   readonly pipeline: CommitPipeline;
   readonly writers: WriterQueue;
   readonly clock: Clock;
@@ -115,10 +108,15 @@ class SqliteEngine implements TenantEngine, SessionHost {
     this.clock = clock;
     this.limits = { ...engineLimitsDefault, ...options.limits };
     this.#log = log;
-    this.channel = options.pool.attach(
-      captured => this.#captured(captured),
-      error => this.#corrupt(error),
-    );
+    this.channel = new SuspendableChannel({
+      pool: options.pool,
+      onCaptured: captured => this.#captured(captured),
+      onCorrupt: error => this.#corrupt(error),
+      onReopened: () => {
+        this.#ticker.busy();
+        this.#scrub.resume();
+      },
+    });
     this.writers = new WriterQueue(tenant, clock, () => this.pipeline.hasRoom);
     const { end } = log.state();
     this.pipeline = new CommitPipeline(
@@ -158,7 +156,8 @@ class SqliteEngine implements TenantEngine, SessionHost {
       channel: this.channel,
       leads: () => this.#mode === 'leader' && this.#refusal === undefined,
       checkpoints: this.#checkpoints,
-      onFailure: error => this.#backgroundFailure(error, 'keep-alive'),
+      maySuspend: () => this.pipeline.quiet && !this.#scrub.isRunning,
+      onFailure: error => this.#backgroundFailure(error, 'idle work'),
     });
     this.#scrub = new PageScrub({
       tenant,
@@ -194,6 +193,7 @@ class SqliteEngine implements TenantEngine, SessionHost {
       checkpointLsn: this.#checkpoints.position.lsn,
       walBytes: this.#storage.walBytes,
       sessions: this.#sessions.size,
+      isSuspended: this.channel.isSuspended,
     };
   }
 
@@ -236,7 +236,7 @@ class SqliteEngine implements TenantEngine, SessionHost {
     await this.#checkpoints.pause();
     try {
       // entries that came after the last apply are the role's: the database has nothing of them
-      await this.#feed(this.#applied, chunk => this.#applyNext(chunk));
+      await feedLog(this.#log, this.#applied, chunk => this.#applyNext(chunk));
       this.#storage = await this.channel.ask('promote', {});
     } catch (error) {
       // It follows on, with as much as it has by now.
@@ -294,6 +294,10 @@ class SqliteEngine implements TenantEngine, SessionHost {
       }
       await this.#catchUp();
     }
+  }
+
+  keepAwake(): () => void {
+    return this.#ticker.keepAwake();
   }
 
   async checkpoint(): Promise<Lsn> {
@@ -375,22 +379,8 @@ class SqliteEngine implements TenantEngine, SessionHost {
 
   /** Takes the database over and brings it to the log's committed end. */
   async #recover(mode: 'leader' | 'follower'): Promise<void> {
-    const { directory, incarnation, logger, pageBytes, replayTo, tenant } = this.#options;
-    const redoTo = lsn(Math.min(replayTo ?? Number.POSITIVE_INFINITY, this.#log.state().end.lsn));
-    const request = { directory, tenantName: tenant, incarnation, redoTo };
-    const { checkpoint, hasChecksums, mayBeAhead } = await this.channel.ask('recover', request);
-    const from = checkpoint ?? logStart;
-    const { end } = this.#log.state();
-    if (end.lsn < from.lsn) {
-      throw new ObError('OBS_TENANT_LOG_SHORT', { tenant, end: end.lsn, checkpoint: from.lsn });
-    }
-    if (checkpoint !== undefined && !hasChecksums)
-      logger.warn({ tenant }, 'no usable page checksums; computing them from the database file as it is');
-    if (mayBeAhead) {
-      await this.#feed(from, chunk => this.channel.ask('lookAhead', { chunk }), end.lsn);
-      await this.channel.ask('lookAhead', { chunk: null });
-    }
-    await this.#feed(from, chunk => this.channel.ask('redo', { chunk }), replayTo);
+    const checkpoint = await recoverFile(this.channel, this.#options);
+    const { pageBytes } = this.#options;
     const applied = await this.channel.ask('start', { mode, pageBytes });
     this.#checkpoints.opened(checkpoint, applied.position);
     // A crash can come between a checkpoint and telling it: the log must know what the database holds before it is cut.
@@ -399,31 +389,6 @@ class SqliteEngine implements TenantEngine, SessionHost {
     this.#gate.begin(applied.position.lsn);
     this.pipeline.lead(applied.position);
     this.#mode = mode;
-  }
-
-  /**
-   * Hands the committed log from `from` on to `take`, chunk by chunk, one read ahead. `to`: until a group reaches it. When it
-   * ends, nothing is being taken any more.
-   */
-  async #feed(
-    from: LogPosition,
-    take: (chunk: LogChunk) => Promise<unknown>,
-    to: number = Number.POSITIVE_INFINITY,
-  ): Promise<void> {
-    let position = from.lsn;
-    let taking: Promise<unknown> = Promise.resolve();
-    try {
-      while (position < to) {
-        const reading = this.#log.read(position, Math.min(applyChunkBytesMax, to - position));
-        // Either may fail first.
-        const [chunk] = await Promise.all([reading, taking]);
-        if (chunk.bytes.length === 0) return;
-        position = chunk.end.lsn;
-        taking = take(chunk);
-      }
-    } finally {
-      await taking;
-    }
   }
 
   async #applyNext(chunk: LogChunk): Promise<AppliedState> {
@@ -447,6 +412,7 @@ class SqliteEngine implements TenantEngine, SessionHost {
   }
 
   #logAdvanced(end: LogPosition): void {
+    this.#ticker.wake();
     if (this.#mode !== 'leader' || this.pipeline.lost) return;
     // another site's log may come in before the role manager demotes this engine: the database does not have that
     const { role, accessMode } = this.#log.state();
@@ -584,5 +550,3 @@ class SqliteEngine implements TenantEngine, SessionHost {
     }
   }
 }
-
-const logStart: LogPosition = { lsn: lsn(0), scn: scn(0), checksum: 0 };

@@ -18,14 +18,15 @@ import { checksumsPath, databasePath } from './database-path.ts';
 import type { EngineMode } from './engine.ts';
 import { HeldReadMarks } from './held-read-marks.ts';
 import { failedOpenCheckBytesMax, writerCacheKibibytesMin } from './limits.ts';
+import { OpenSnapshots } from './open-snapshots.ts';
 import { CheckpointMeta } from './pages/checkpoint-meta.ts';
 import { Checkpointer } from './pages/checkpointer.ts';
 import { ChecksumFile } from './pages/checksum-file.ts';
+import { checkBeforeReopening, fileVersion, firstPages } from './pages/closed-file.ts';
 import { DatabaseFiles } from './pages/database-files.ts';
 import { PageChecksums, verifyClosedFile } from './pages/page-checksums.ts';
 import { RawRedo } from './pages/raw-redo.ts';
 import { refuseForeignHolders, resetSideFiles } from './pages/recovery-guard.ts';
-import { SnapshotSource } from './pages/snapshot-source.ts';
 import { type CapturedCommit, WalCapture } from './pages/wal-capture.ts';
 import type { WalMark } from './pages/wal-format.ts';
 import { WalInjector } from './pages/wal-injector.ts';
@@ -45,6 +46,8 @@ import type {
   SnapshotPiece,
   Statement,
   StorageState,
+  SuspendedDatabase,
+  SuspendRefusal,
   VerifiedPages,
   WorkerOperations,
 } from './worker-messages.ts';
@@ -82,6 +85,7 @@ interface Serving {
 }
 
 export class TenantCore {
+  readonly #directory: string;
   readonly #path: string;
   readonly #tenant: string;
   readonly #incarnation: string;
@@ -93,7 +97,9 @@ export class TenantCore {
   #lastSequence = 0;
   /** newest commit that is in the database */
   #visibleSequence = 0;
-  readonly #undoMarks = new UndoMarks();
+  #undoMarks = new UndoMarks();
+  /** how far the newest change has come: into the WAL, the file, or a durable checkpoint */
+  #newest: 'in-wal' | 'copied' | 'durable' = 'durable';
   /** log that recovery wrote into the file */
   #recoveredLsn: Lsn = lsn(0);
   /** what the database had at its last demotion; the redo reader may still be before it */
@@ -103,22 +109,55 @@ export class TenantCore {
   /** of the writer, that capture knows of */
   #failedCommits = 0;
   #cacheDrops = -1;
-  readonly #snapshots = new Map<number, SnapshotSource>();
-  #nextSnapshot = 1;
+  readonly #snapshots: OpenSnapshots;
 
-  /** Takes the database over; redo will reach at least `redoTo`. Throws OBS_TENANT_FILE_IN_USE, OBS_TENANT_CHECKPOINT_CORRUPT. */
-  constructor(directory: string, tenant: string, incarnation: string, redoTo: Lsn = lsn(0)) {
+  private constructor(
+    directory: string,
+    tenant: string,
+    incarnation: string,
+    redoTo: Lsn,
+    isReopened: boolean,
+  ) {
+    this.#directory = directory;
     this.#path = databasePath(directory);
-    const folder = dirname(this.#path);
-    fs.mkdirSync(folder, { recursive: true, mode: 0o700 });
     this.#incarnation = incarnation;
     this.#tenant = tenant;
-    refuseForeignHolders(this.#path);
-    const { wasCheckpointedByAnother } = resetSideFiles(this.#path);
-    this.#meta = new CheckpointMeta(join(folder, 'checkpoint'), incarnation);
+    this.#meta = new CheckpointMeta(join(dirname(this.#path), 'checkpoint'), incarnation, isReopened);
     const checkpoint = this.#meta.record?.position.lsn;
     this.#checksumFile = new ChecksumFile(checksumsPath(directory), incarnation, checkpoint, redoTo);
-    this.#beginRecovery(wasCheckpointedByAnother && this.#checksumFile.wasUsable);
+    this.#snapshots = new OpenSnapshots(tenant);
+  }
+
+  /** Takes the database over; redo will reach at least `redoTo`. Throws OBS_TENANT_FILE_IN_USE, OBS_TENANT_CHECKPOINT_CORRUPT. */
+  static recover(directory: string, tenant: string, incarnation: string, redoTo: Lsn = lsn(0)): TenantCore {
+    const path = databasePath(directory);
+    fs.mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
+    refuseForeignHolders(path);
+    const { wasCheckpointedByAnother } = resetSideFiles(path);
+    const core = new TenantCore(directory, tenant, incarnation, redoTo, false);
+    core.#beginRecovery(wasCheckpointedByAnother && core.#checksumFile.wasUsable);
+    return core;
+  }
+
+  /** Continues where `suspend` stopped. Throws what `recover` throws, and OBS_TENANT_PAGE_DAMAGED. */
+  static reopen(database: SuspendedDatabase, cacheKibibytes: number): TenantCore {
+    const { directory, tenantName, incarnation, checksumsLsn, follows, storage } = database;
+    const core = new TenantCore(directory, tenantName, incarnation, checksumsLsn, true);
+    core.#cacheKibibytes = cacheKibibytes;
+    core.#lastSequence = database.lastSequence;
+    core.#visibleSequence = database.visibleSequence;
+    core.#undoMarks = new UndoMarks(database.lastSequence);
+    core.#recoveredLsn = checksumsLsn;
+    core.#demotedLsn = follows?.appliedLsn ?? lsn(0);
+    try {
+      checkBeforeReopening(core.#path, database.fileVersion, storage.pageBytes, core.#checksumFile.table);
+      const reader = follows && new RedoReader(core.#path, follows.position, follows.appliedLsn);
+      core.#serve(reader, storage.pageBytes);
+    } catch (error) {
+      core.#meta.close();
+      throw error;
+    }
+    return core;
   }
 
   get mode(): EngineMode {
@@ -189,37 +228,34 @@ export class TenantCore {
     recovery.raw?.finish();
     this.#recoveredLsn = recovery.reader.position.lsn;
     this.#recovery = undefined;
+    if (recovery.raw !== undefined || this.#meta.record === undefined) this.#newest = 'in-wal';
     const { table } = this.#checksumFile;
-    const storedPageBytes = this.#meta.record?.pageBytes ?? pageBytes;
     // SQLite trusts the settings in page 1, and would turn an empty or missing file into a new database.
-    verifyClosedFile(this.#path, storedPageBytes, table, [1, table.highest]);
+    verifyClosedFile(this.#path, this.#meta.record?.pageBytes ?? pageBytes, table, [1, table.highest]);
+    this.#serve(mode === 'leader' ? null : recovery.reader, pageBytes);
+    return this.#applied(recovery.reader);
+  }
+
+  /** Opens the connections: of a follower that continues with `reader`, or of a leader. */
+  #serve(reader: RedoReader | null, pageBytes: number): void {
     const opened: { close(): void }[] = [];
     try {
-      this.#serving = this.#open(mode, pageBytes, recovery.reader, opened);
+      this.#serving = this.#open(pageBytes, reader, opened);
     } catch (error) {
       // In the order of `#closeConnections`. The next try is another core's, and may come in this process.
       for (const part of opened) part.close();
       if (isSqliteError(error, 'SQLITE_CORRUPT')) {
-        const length = Math.min(table.highest, failedOpenCheckBytesMax / storedPageBytes);
-        verifyClosedFile(
-          this.#path,
-          storedPageBytes,
-          table,
-          Array.from({ length }, (_, index) => index + 1),
-        );
+        const { table } = this.#checksumFile;
+        const storedPageBytes = this.#meta.record?.pageBytes ?? pageBytes;
+        const pages = firstPages(Math.min(table.highest, failedOpenCheckBytesMax / storedPageBytes));
+        verifyClosedFile(this.#path, storedPageBytes, table, pages);
       }
       throw error;
     }
-    return this.#applied(recovery.reader);
   }
 
   /** @param opened gets what was opened, the writer first */
-  #open(
-    mode: 'leader' | 'follower',
-    pageBytes: number,
-    reader: RedoReader,
-    opened: { close(): void }[],
-  ): Serving {
+  #open(pageBytes: number, reader: RedoReader | null, opened: { close(): void }[]): Serving {
     const writer = SqlConnection.openWriter(this.#path, pageBytes);
     opened.push(writer);
     writer.cacheKibibytes = this.#cacheKibibytes;
@@ -236,7 +272,7 @@ export class TenantCore {
     });
     const checksums = new PageChecksums(files, this.#checksumFile);
     this.#checksumFile.recovered(checksums.databasePages);
-    const leads = mode === 'leader';
+    const leads = reader === null;
     const openReader = () => SqlConnection.openReader(this.#path);
     return {
       files,
@@ -248,7 +284,7 @@ export class TenantCore {
       readMarks: new HeldReadMarks(openReader),
       capture: leads ? new WalCapture(files, checksums) : undefined,
       injector: leads ? undefined : new WalInjector(files, writer.connection, checksums),
-      redo: leads ? undefined : reader,
+      redo: reader ?? undefined,
     };
   }
 
@@ -265,6 +301,7 @@ export class TenantCore {
     this.#failedCommits = writer.failedCommits;
     const commit = this.#captureVerified(capture, transactions);
     if (commit === undefined) return undefined;
+    this.#newest = 'in-wal';
     const sequence = ++this.#lastSequence;
     this.#visibleSequence = sequence;
     this.#undoMarks.add(sequence, commit.frameStart);
@@ -308,6 +345,7 @@ export class TenantCore {
     }
     redo.take(chunk, records => {
       if (records.length === 0) return;
+      this.#newest = 'in-wal';
       injector.apply(records);
       runner.applied();
     });
@@ -401,7 +439,10 @@ export class TenantCore {
       if (readersWaitMs > 0 && settled) ({ kind } = checkpointer.copyAll(position, readersWaitMs));
     }
     checksums.followCopies();
-    if (kind === 'complete') injector?.restartLog();
+    if (kind === 'complete') {
+      this.#newest = 'copied';
+      injector?.restartLog();
+    }
     return { kind: kind === 'complete' ? 'complete' : 'held-back', position, storage: this.storage() };
   }
 
@@ -409,6 +450,7 @@ export class TenantCore {
   async makeDurable(): Promise<LogPosition> {
     assert(this.#flush === undefined, 'one flush at a time');
     try {
+      if (this.#newest === 'copied') this.#newest = 'durable';
       this.#flush = this.#served().checkpointer.makeDurableLater();
       const [position] = await Promise.all([this.#flush, this.#checksumFile.compact()]);
       return position;
@@ -420,39 +462,16 @@ export class TenantCore {
   openSnapshot(from = 0): WorkerOperations['openSnapshot']['answer'] {
     this.refuseIfDamaged();
     const { files, checkpointer } = this.#served();
-    const source = new SnapshotSource(files, checkpointer, this.#meta);
-    source.seek(from);
-    const snapshot = this.#nextSnapshot++;
-    this.#snapshots.set(snapshot, source);
-    const { position: start, databasePages: startPages } = source.start;
-    return { snapshot, start, startPages, pageBytes: files.pageBytes };
+    return this.#snapshots.open(files, checkpointer, this.#meta, from);
   }
 
-  /** The next piece, or at the end of the file how far the log must be redone. */
   readSnapshot(snapshot: number): SnapshotPiece | SnapshotEnd {
-    const source = this.#snapshots.get(snapshot);
-    if (source === undefined) {
-      throw new ObError('OBS_TENANT_NOT_OPEN', {
-        tenant: this.#tenant,
-        state: 'no longer serving this snapshot because it was reopened',
-      });
-    }
     this.refuseIfDamaged();
-    const { checksums } = this.#served();
-    const piece = source.next();
-    if (piece !== undefined) {
-      checksums.verifyFile(piece.position, piece.bytes);
-      return { kind: 'piece', ...piece };
-    }
-    const { minimumLsn, fileBytes } = source.finish();
-    checksums.verifyFile(fileBytes, new Uint8Array(0));
-    // recovery writes into the file as well
-    const handed = Math.max(minimumLsn, this.#recoveredLsn);
-    return { kind: 'end', minimumLsn: lsn(handed), fileBytes };
+    return this.#snapshots.read(snapshot, this.#served().checksums, this.#recoveredLsn);
   }
 
   closeSnapshot(snapshot: number): void {
-    this.#snapshots.delete(snapshot);
+    this.#snapshots.close(snapshot);
   }
 
   /** Verifies one slice. After the last one, saves the checksums that were computed from the file. */
@@ -474,6 +493,35 @@ export class TenantCore {
   set cacheKibibytes(kibibytes: number) {
     this.#cacheKibibytes = kibibytes;
     if (this.#serving !== undefined) this.#serving.writer.cacheKibibytes = kibibytes;
+  }
+
+  /** Closes a database whose file has every commit, and which nothing uses. */
+  async suspend(): Promise<SuspendedDatabase | SuspendRefusal> {
+    const { capture, checkpointer, checksums, injector, readMarks, redo, runner } = this.#served();
+    const isBetweenRecords = redo === undefined || redo.resume.lsn === redo.position.lsn;
+    const isUsed = !runner.idle || !this.#snapshots.isEmpty || this.#flush !== undefined;
+    if (isUsed || !isBetweenRecords || checksums.damage !== undefined) return 'in-use';
+    if (this.#newest !== 'durable') return 'unsaved';
+    await this.#checksumFile.save();
+    const checksumsLsn = this.#checksumFile.savedLsn;
+    if (checksumsLsn === undefined || capture?.hasAll() === false) return 'unsaved';
+    injector?.restorePageOne();
+    readMarks.release();
+    const storage = { ...this.storage(), walBytes: 0 };
+    if (!checkpointer.truncate()) return 'in-use';
+    this.#closeConnections();
+    const appliedLsn = lsn(Math.max(redo?.position.lsn ?? 0, this.#demotedLsn));
+    return {
+      directory: this.#directory,
+      tenantName: this.#tenant,
+      incarnation: this.#incarnation,
+      follows: redo === undefined ? null : { position: redo.position, appliedLsn },
+      lastSequence: this.#lastSequence,
+      visibleSequence: this.#visibleSequence,
+      checksumsLsn,
+      fileVersion: fileVersion(this.#path),
+      storage,
+    };
   }
 
   /** Waits for a running flush, then closes everything without a checkpoint. */

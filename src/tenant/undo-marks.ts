@@ -15,9 +15,14 @@ export class UndoMarks {
   #begin = 0;
   /** behind the newest entry */
   #end = 0;
-  #last = 0;
+  #last: number;
   /** newest commit whose mark had to make room */
   #dropped = 0;
+
+  /** @param last the number of the commit before the first that is added */
+  constructor(last = 0) {
+    this.#last = last;
+  }
 
   add(sequence: number, mark: WalMark): void {
     assert(sequence === this.#last + 1, 'commits are numbered one by one');

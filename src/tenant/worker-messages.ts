@@ -173,8 +173,30 @@ export interface WorkerOperations {
   catchUp: { request: Record<never, never>; answer: number };
   /** An idle moment: gives memory back. */
   rest: { request: Record<never, never>; answer: null };
+  /** Closes an idle database so that `reopen` can continue, in any worker. Nothing may be sent until it has answered. */
+  suspend: { request: Record<never, never>; answer: SuspendedDatabase | SuspendRefusal };
+  /** In place of `recover` and `start`. */
+  reopen: { request: { database: SuspendedDatabase }; answer: null };
   close: { request: Record<never, never>; answer: null };
 }
+
+/** All that is kept of a closed database whose file has every commit. */
+export interface SuspendedDatabase {
+  readonly directory: string;
+  readonly tenantName: string;
+  readonly incarnation: string;
+  /** where a follower's next apply starts, as for `demote`; null for a leader */
+  readonly follows: WorkerOperations['demote']['request'] | null;
+  readonly lastSequence: number;
+  readonly visibleSequence: number;
+  /** of the last record in the checksum file */
+  readonly checksumsLsn: Lsn;
+  readonly fileVersion: string;
+  readonly storage: StorageState;
+}
+
+/** `unsaved`: it needs a checkpoint first. */
+export type SuspendRefusal = 'in-use' | 'unsaved';
 
 export type OperationName = keyof WorkerOperations;
 

@@ -118,6 +118,11 @@ export class WorkerPool {
     if (stuckMs !== undefined) for (const line of this.#lines) this.#watch(line, stuckMs, clock);
   }
 
+  /** Tenants that are attached to a worker. */
+  get tenants(): number {
+    return this.#captured.size;
+  }
+
   /** Pins a new tenant to the worker with the fewest. `onCorrupt` sees failures of that kind before their requesters do. */
   attach(
     onCaptured: (captured: Captured) => void,

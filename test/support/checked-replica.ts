@@ -33,7 +33,7 @@ export class CheckedReplica {
 
   /** Recovers to `copiedLsn` and follows from there. */
   async open(): Promise<void> {
-    const core = new TenantCore(this.#directory, 'shop', 'incarnation', this.copiedLsn);
+    const core = TenantCore.recover(this.#directory, 'shop', 'incarnation', this.copiedLsn);
     this.core = core;
     const { checkpoint, mayBeAhead } = core.recoveryStart;
     const unapplied = this.log.filter(({ start }) => start.lsn >= (checkpoint?.lsn ?? 0));

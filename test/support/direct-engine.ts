@@ -115,6 +115,7 @@ export class DirectEngine {
       checkpointLsn: lsn(0),
       walBytes: 0,
       sessions: this.openSessions,
+      isSuspended: false,
     };
   }
 

@@ -24,6 +24,11 @@ export class ManualClock implements Clock {
     };
   }
 
+  /** Timers that are due within `ms`. */
+  dueWithin(ms: number): number {
+    return this.#timers.filter(({ at }) => at <= this.#now + ms).length;
+  }
+
   /** Time passes, and what is due runs at its time. */
   advance(byMs: number): void {
     const end = this.#now + byMs;

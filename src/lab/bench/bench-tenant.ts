@@ -73,7 +73,7 @@ export class BenchTenant {
   #scn = 1;
 
   constructor(directory: string, mode: 'leader' | 'follower') {
-    this.core = new TenantCore(directory, 'bench', 'bench');
+    this.core = TenantCore.recover(directory, 'bench', 'bench');
     this.path = join(directory, 'db', 'tenant.db');
     this.core.start(mode, benchPageBytes);
   }

@@ -27,9 +27,9 @@ export class CheckpointMeta {
 
   /**
    * Opens the record at `path`; there need not be one yet. Throws OBS_TENANT_CHECKPOINT_CORRUPT if it is damaged or
-   * belongs to another incarnation.
+   * belongs to another incarnation. `isDurable`: this process has flushed it before.
    */
-  constructor(path: string, incarnation: string) {
+  constructor(path: string, incarnation: string, isDurable = false) {
     this.#path = path;
     let bytes: Uint8Array;
     try {
@@ -46,6 +46,7 @@ export class CheckpointMeta {
     this.#record = stored.record;
     this.#sequence = stored.sequence;
     this.#fd = this.#openFile();
+    if (isDurable) return;
     try {
       // The other slot is whole meanwhile: it was durable before this one was begun.
       this.#putSlot(this.#fd, stored.record, stored.sequence);

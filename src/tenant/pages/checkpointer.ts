@@ -172,6 +172,15 @@ export class Checkpointer {
     return { kind: 'complete' };
   }
 
+  /** Empties a WAL whose changes are all in the file already. False if a reader still uses it. */
+  truncate(): boolean {
+    this.release();
+    const [result] = this.#worker.pragma('wal_checkpoint(TRUNCATE)') as CheckpointResult[];
+    this.#header.read();
+    this.#safe = { salt1: this.#header.salt1, frames: this.#header.backfilled };
+    return result?.busy === 0;
+  }
+
   /** Flushes the file and writes the record of the last complete copy. Blocks for the time of two flushes. */
   makeDurable(): LogPosition {
     const copied = must(this.#copied, 'a copy was completed');

@@ -53,6 +53,11 @@ export class ChecksumFile {
     if (!this.wasUsable) this.table.clear();
   }
 
+  /** The LSN of the last record, or undefined while the file lacks some of `table`. */
+  get savedLsn(): Lsn | undefined {
+    return this.#isOutdated ? undefined : this.#lsn;
+  }
+
   /** Recovery: the database file may contain these records. Drops the checksums that they make outdated. */
   mayContain(records: readonly DecodedRedo[], endLsns: readonly Lsn[]): void {
     if (!this.wasUsable) return;

@@ -24,13 +24,13 @@ const openFiles = (): string[] =>
 
 test('a database that does not open is let go of, and opens at the next try', async () => {
   const obstacle = `${databasePath(directory)}-shm`;
-  const failed = new TenantCore(directory, 'shop', 'incarnation');
+  const failed = TenantCore.recover(directory, 'shop', 'incarnation');
   mkdirSync(obstacle);
   expect(() => failed.start('follower', 4096)).toThrow();
   await failed.close();
   expect(openFiles()).toEqual([]);
   rmdirSync(obstacle);
-  const core = new TenantCore(directory, 'shop', 'incarnation');
+  const core = TenantCore.recover(directory, 'shop', 'incarnation');
   core.start('follower', 4096);
   await core.close();
   expect(openFiles()).toEqual([]);

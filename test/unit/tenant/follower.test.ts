@@ -190,8 +190,8 @@ test('a follower says how far its file will go before it copies, and applies not
   expect(await content(follower)).toBe(await content(leader));
 });
 
-test('an idle leader appends keep-alives by itself', async () => {
-  const idle = await site({ engine: { limits: { keepAliveMs: 5 } } });
+test('an idle leader that is not to quiesce appends keep-alives by itself', async () => {
+  const idle = await site({ engine: { limits: { keepAliveMs: 5, quiesceAfterMs: 0 } } });
   const scns = new Set<number>();
   await new Promise<void>(resolve => {
     idle.stream.onCommitted(({ scn }) => {
@@ -203,7 +203,7 @@ test('an idle leader appends keep-alives by itself', async () => {
 });
 
 test('an idle leader takes a checkpoint when its log has grown by keep-alives, so that they can go', async () => {
-  const limits = { keepAliveMs: 5, checkpointIntervalMs: 0, checkpointLogBytes: 500 };
+  const limits = { keepAliveMs: 5, quiesceAfterMs: 0, checkpointIntervalMs: 0, checkpointLogBytes: 500 };
   const idle = await site({ engine: { limits } });
   await vi.waitFor(() => expect(idle.checkpoints.length).toBeGreaterThan(3), 10_000);
   const [first, second] = idle.checkpoints.slice(-2);
