@@ -16,6 +16,7 @@ interface BenchOptions {
   readonly directory?: string;
   readonly small?: boolean;
   readonly minutes?: string;
+  readonly tenants?: string;
   readonly json?: boolean;
 }
 
@@ -37,12 +38,16 @@ export function addBench(program: Command): void {
     .option('--directory <dir>', 'directory on the disk to measure (default: the temporary directory)')
     .option(
       '--small',
-      'commit: use one server instead of three; arbitration --long: use fewer kills; observe: use 10 tenants; proxy, archive, restore: only check that it runs',
+      'commit: use one server instead of three; arbitration --long: use fewer kills; observe: use 10 tenants; fleet, proxy, archive, restore: only check that it runs',
     )
-    .option('--minutes <n>', 'rto: length of the full-load phase (default: 1; 10 with --long)')
+    .option(
+      '--minutes <n>',
+      'rto: length of the full-load phase (default: 1; 10 with --long); fleet: length of the idle phase',
+    )
+    .option('--tenants <n>', 'fleet: number of tenants (default: 50; 5000 with --long)')
     .option('--json', 'print only JSON on standard output')
     .description(
-      'run a benchmark on this machine: capture, commit, apply, lag, switchover, memory, rto, streams, arbitration, observe, proxy, client, archive, restore',
+      'run a benchmark on this machine: capture, commit, apply, lag, switchover, memory, fleet, rto, streams, arbitration, observe, proxy, client, archive, restore',
     )
     .addHelpText(
       'after',
@@ -69,6 +74,11 @@ export function addBench(program: Command): void {
             ? defaultRounds
             : Math.max(roundsMin, numberOf('--rounds', options.rounds));
         const minutes = options.minutes === undefined ? null : numberOf('--minutes', options.minutes);
+        const tenants = options.tenants === undefined ? null : Number(options.tenants);
+        if (tenants !== null && !(Number.isInteger(tenants) && tenants > 0))
+          throw new ObError('OBS_CLI_USAGE', {
+            what: `--tenants must be a positive integer, not '${options.tenants}'`,
+          });
         const directory = mkdtempSync(join(options.directory ?? tmpdir(), 'obstandby-bench-'));
         try {
           const report = await runBench(bench, {
@@ -78,6 +88,7 @@ export function addBench(program: Command): void {
             small: options.small === true,
             long,
             minutes,
+            tenants,
           });
           console.log(JSON.stringify(report));
           return report.ok ? exitCodes.done : exitCodes.failed;

@@ -9,6 +9,8 @@ interface Goal {
   readonly atMost?: number;
   /** the figure is left out, with a note, where a tool for it is missing */
   readonly optional?: true;
+  /** applies only if the figure `tenants` is at least this: with fewer, a server's fixed cost dominates */
+  readonly fromTenants?: number;
 }
 
 export interface BenchContext {
@@ -24,6 +26,8 @@ export interface BenchContext {
   readonly small: boolean;
   /** length of the timed phase; null selects the benchmark's default */
   readonly minutes: number | null;
+  /** null selects the benchmark's default */
+  readonly tenants: number | null;
 }
 
 export interface Bench {
@@ -50,7 +54,9 @@ export async function runBench(bench: Bench, context: BenchContext): Promise<Ben
   const measured = await bench.run(context);
   const figures = Object.fromEntries(Object.entries(measured).map(([name, value]) => [name, rounded(value)]));
   const goals = context.small ? (bench.smallGoals ?? bench.goals) : bench.goals;
-  const ok = Object.entries(goals).every(([name, goal]) => meets(figures[name], goal));
+  const ok = Object.entries(goals).every(
+    ([name, goal]) => (figures['tenants'] ?? 0) < (goal.fromTenants ?? 0) || meets(figures[name], goal),
+  );
   return { bench: bench.name, figures, goals, ok, machine };
 }
 

@@ -7,6 +7,7 @@ import type { Bench } from './bench.ts';
 import { captureBench } from './capture.ts';
 import { clientBench } from './client.ts';
 import { commitBench } from './commit.ts';
+import { fleetBench } from './fleet.ts';
 import { lagBench } from './lag.ts';
 import { memoryBench } from './memory.ts';
 import { observeBench } from './observe.ts';
@@ -28,6 +29,7 @@ export const benches: readonly Bench[] = [
   switchoverBench,
   siteBench,
   memoryBench,
+  fleetBench,
   rtoBench,
   streamsBench,
   arbitrationBench,

@@ -1,0 +1,183 @@
+/**
+ * The cost of idle tenants, and their recovery. Each tenant has three replicas, a standby on a fourth server, and an archive; all
+ * settings are the defaults. A figure that belongs to one server is that of the worst of the four.
+ */
+import { readdirSync, readFileSync } from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { must } from '../../base/assert.ts';
+import type { LocalSite } from '../local-site.ts';
+import { type Bench, type BenchContext, median, percentile } from './bench.ts';
+import { Fleet, forEach } from './fleet-sites.ts';
+import { cpuTicks, residentMiB } from './machine.ts';
+
+/** `settleMs`: until tenants have gone quiet and closed their databases. */
+const sizes = {
+  small: { tenants: 6, settleMs: 1_000, restMs: 1_000 },
+  usual: { tenants: 50, settleMs: 45_000, restMs: 30_000 },
+  long: { tenants: 5_000, settleMs: 90_000, restMs: 120_000 },
+};
+const coldQueriesMax = 200;
+/** Tenants of the killed server whose clients retry from the moment of the kill. */
+const waitingClients = 10;
+const parallelWrites = 16;
+
+const secondsSince = (started: number): number => (performance.now() - started) / 1_000;
+
+/** Counters of one server since it started, and what it holds now. */
+function usageOf(server: LocalSite): Record<'ticks' | 'written' | 'MiB' | 'descriptors', number> {
+  const pid = must(server.pid, 'a running server');
+  return {
+    ticks: cpuTicks(pid),
+    written: Number(/^write_bytes: (\d+)/m.exec(readFileSync(`/proc/${pid}/io`, 'utf8'))?.[1]),
+    MiB: residentMiB(server),
+    descriptors: readdirSync(`/proc/${pid}/fd`).length,
+  };
+}
+type Usage = ReturnType<typeof usageOf>;
+
+async function run(context: BenchContext): Promise<Record<string, number>> {
+  const size = sizes[context.small ? 'small' : context.long ? 'long' : 'usual'];
+  const tenants = context.tenants ?? size.tenants;
+  const fleet = await Fleet.make(context.directory);
+  try {
+    await fleet.start();
+    const empty = fleet.servers.map(usageOf);
+    const started = performance.now();
+    const names = await fleet.createTenants(tenants, text => context.note(text));
+    const setupSeconds = secondsSince(started);
+    context.note(`Set up in ${setupSeconds.toFixed(0)} s; waiting for the tenants to go idle`);
+    await sleep(size.settleMs);
+    const restMs = context.minutes === null ? size.restMs : context.minutes * 60_000;
+    const figures = {
+      tenants,
+      setupSeconds,
+      ...(await measureRest(fleet, { tenants, empty, restMs }, context)),
+      ...(await measureColdQueries(fleet, names)),
+    };
+    context.note(JSON.stringify(figures));
+    return { ...figures, ...(await measureKill(fleet, names, context)) };
+  } finally {
+    await fleet.kill();
+  }
+}
+
+async function measureRest(
+  fleet: Fleet,
+  { tenants, empty, restMs }: { tenants: number; empty: readonly Usage[]; restMs: number },
+  context: BenchContext,
+): Promise<Record<string, number>> {
+  // A scrape costs CPU time and memory, so the requests are counted over a slightly longer time.
+  const MiB = fleet.servers.map(residentMiB);
+  const requestsBefore = await archiveRequests(fleet);
+  const started = performance.now();
+  const before = fleet.servers.map(usageOf);
+  await sleep(restMs);
+  const seconds = secondsSince(started);
+  const perServer = fleet.servers.map((server, index) => {
+    const [first, earlier, now] = [
+      must(empty[index], 'usage'),
+      must(before[index], 'usage'),
+      usageOf(server),
+    ];
+    const figures = {
+      cpuPercent: (now.ticks - earlier.ticks) / seconds,
+      diskKBPerSecond: (now.written - earlier.written) / 1_000 / seconds,
+      MiBPerTenant: (Math.min(now.MiB, MiB[index] ?? now.MiB) - first.MiB) / tenants,
+      descriptorsPerTenant: (now.descriptors - first.descriptors) / tenants,
+      residentMiB: now.MiB,
+    };
+    const text = Object.entries(figures).map(([name, value]) => `${name} ${value.toFixed(2)}`);
+    context.note(`${server.name}: ${text.join(', ')}`);
+    return figures;
+  });
+  const requests = (await archiveRequests(fleet)) - requestsBefore;
+  const worst: Record<string, number> = {};
+  for (const [name, value] of perServer.flatMap(figures => Object.entries(figures)))
+    worst[name] = Math.max(value, worst[name] ?? value);
+  return { ...worst, archiveRequestsPerTenantDay: (requests / tenants / secondsSince(started)) * 86_400 };
+}
+
+async function archiveRequests({ servers }: Fleet): Promise<number> {
+  const texts = await Promise.all(servers.map(server => server.api.metrics()));
+  return texts
+    .flatMap(text => [...text.matchAll(/^obstandby_archive_requests_total\S* (\d+)$/gm)])
+    .reduce((sum, [, count]) => sum + Number(count), 0);
+}
+
+/** The login is timed too, because it is the login that opens the database. */
+async function measureColdQueries(fleet: Fleet, names: readonly string[]): Promise<Record<string, number>> {
+  await fleet.readRoutes();
+  const times: number[] = [];
+  for (const name of names.filter((_, index) => index % Math.ceil(names.length / coldQueriesMax) === 0)) {
+    const started = performance.now();
+    await fleet.query(name, ['SELECT COUNT(*) AS count FROM beat']);
+    times.push(performance.now() - started);
+  }
+  return { coldQueryMs: median(times), coldQueryP99Ms: percentile(times, 0.99) };
+}
+
+/**
+ * Kills the server with the most leaders. Times count from the kill: until clients that were waiting have written, until the routes
+ * show every tenant as writable, and until every tenant has taken a write. The last includes the work of waking all of them.
+ */
+async function measureKill(
+  fleet: Fleet,
+  names: readonly string[],
+  context: BenchContext,
+): Promise<Record<string, number>> {
+  const byLeader = [...Map.groupBy(names, name => fleet.leaderOf(name))];
+  const [leader, orphans] = must(
+    byLeader.sort(([, one], [, other]) => other.length - one.length)[0],
+    'tenants',
+  );
+  const victim = must(leader, 'a leader');
+  const waiting = new Set(
+    orphans.filter((_, index) => index % Math.ceil(orphans.length / waitingClients) === 0),
+  );
+  const insert = (n: number): string => `REPLACE INTO beat VALUES (${n})`;
+  await Promise.all([...waiting].map(name => fleet.query(name, [insert(2)])));
+
+  context.note(`Killing ${victim.name}, which leads ${orphans.length} tenants`);
+  const killed = performance.now();
+  await victim.kill();
+  const [waitingClientSeconds, writableSeconds] = await Promise.all([
+    Promise.all([...waiting].map(name => fleet.query(name, [insert(3)]))).then(() => secondsSince(killed)),
+    fleet.untilWritable(names).then(() => secondsSince(killed)),
+  ]);
+  context.note(`All tenants are writable after ${writableSeconds.toFixed(1)} s; writing to each`);
+  let lostCommits = 0;
+  await forEach(names, parallelWrites, async name => {
+    const [row] = await fleet.query(name, [insert(4), 'SELECT COUNT(*) AS count FROM beat']);
+    lostCommits += (waiting.has(name) ? 4 : 2) - Number(row?.['count']);
+  });
+  const writtenSeconds = secondsSince(killed);
+
+  context.note(`Restarting ${victim.name}`);
+  const restarted = performance.now();
+  await victim.start();
+  return {
+    leadersKilled: orphans.length,
+    waitingClientSeconds,
+    writableSeconds,
+    writtenSeconds,
+    lostCommits,
+    restartSeconds: secondsSince(restarted),
+  };
+}
+
+export const fleetBench: Bench = {
+  name: 'fleet',
+  description:
+    'cost and recovery of idle tenants with three replicas, a standby and an archive: 50, or --tenants',
+  goals: {
+    cpuPercent: { atMost: 5 },
+    diskKBPerSecond: { atMost: 50 },
+    MiBPerTenant: { atMost: 0.2, fromTenants: 5_000 },
+    archiveRequestsPerTenantDay: { atMost: 10, fromTenants: 5_000 },
+    coldQueryMs: { atMost: 20 },
+    writableSeconds: { atMost: 5 },
+    lostCommits: { atMost: 0 },
+  },
+  smallGoals: { lostCommits: { atMost: 0 } },
+  run,
+};
