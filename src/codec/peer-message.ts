@@ -80,6 +80,8 @@ const description = z.object({
   blockBytes: whole,
   wall: whole.transform(wallMicros),
   staleMicros: whole,
+  /** the closed SCN of the log's end; earlier releases have none */
+  closedScn: whole.transform(scn).optional(),
   log: logDescription.nullable(),
   /** the exact end of the log, while this site has closed it for a switchover */
   sealed: z
@@ -178,9 +180,9 @@ type JsonMessages = {
 };
 
 /**
- * Committed groups, with the source's end at the moment of sending. `staleMicros`, here and elsewhere: for how long the
- * primary may have gone on beyond that end without the source's knowing; 0 from the primary itself. No clock of two sites is
- * compared for it.
+ * Committed groups, with the source's end at the moment of sending. Here, in heartbeats and in `subscribed`, the SCN of that
+ * end is its closed SCN. `staleMicros`: for how long the primary may have gone on beyond that end without the source's
+ * knowing; 0 from the primary itself. No clock of two sites is compared for it.
  */
 interface ChunkMessage {
   readonly kind: 'chunk';

@@ -65,7 +65,8 @@ async function chooseStandby(
       .map(follower => {
         const id = { site: follower.site, tenant: follower.localTenant };
         const poll = protection.polls.find(each => isSameStandby(each.standby, id));
-        const lagMs = Math.round((unit.log.state().end.scn - follower.ackedScn) / 1_000);
+        const end = unit.replica.scns.end;
+        const lagMs = follower.ackedLsn < end.lsn ? Math.round((end.scn - follower.ackedScn) / 1_000) : 0;
         const behind = lagMs > protectionStartLagMs ? `it is ${lagMs} ms behind` : null;
         const passing =
           poll === undefined ? 'it does not respond, or runs a release without protection modes' : behind;

@@ -14,6 +14,7 @@ import {
   lsn,
   type MonoMs,
   type NodeId,
+  scn,
   type TenantId,
   tenantId,
   type WallMicros,
@@ -21,6 +22,7 @@ import {
 } from '../base/scalars.ts';
 import type { LogStream } from '../logstream/log-stream.ts';
 import type { Clock, Timer } from '../platform/clock.ts';
+import type { ClosedEnd } from '../standby/closed-scn.ts';
 import type { ClusterPorts, ReplicaHost, TenantSettings } from './host.ts';
 import { heardLeaderMs, leaderPollMs, leaderPollRetryMs, memberRequestMs } from './limits.ts';
 import type { ReplicaIdentity } from './replica-log.ts';
@@ -39,6 +41,7 @@ const reply = z.object({
   delayMs: z.number().min(0),
   serves: z.boolean().default(false),
   readIndex: z.int().min(0).transform(lsn).nullable().optional(),
+  closed: z.object({ lsn: z.int().min(0).transform(lsn), scn: z.int().min(0).transform(scn) }).optional(),
 });
 const lastServedReply = z.object({ servedAgoMs: z.number().min(0) });
 
@@ -52,6 +55,8 @@ export interface Guidance {
   readonly serves: boolean;
   /** the committed end of the log; null outside the lease, and absent from a leader of an earlier release */
   readonly readIndex?: Lsn | null | undefined;
+  /** the committed end with its closed SCN; absent from a leader of an earlier release */
+  readonly closed?: ClosedEnd | undefined;
 }
 
 /** A moment, on both clocks of this node: one stands still while the machine sleeps, the other can be set. */

@@ -3,6 +3,7 @@
  * term has not ended.
  */
 import { ObError } from '../base/errors.ts';
+import type { Scn } from '../base/scalars.ts';
 
 /** What exists while a replica leads. */
 export interface Leadership {
@@ -16,6 +17,8 @@ export interface Leadership {
   readonly closedBy: ObError | null;
   /** Set if the local data may lack acknowledged commits, as it may until the restart check has passed: strong reads are refused with it. */
   readonly outdated: ObError | null;
+  /** The closed SCN of the committed end, if it is not simply the log's. It may be below the SCN of that end. */
+  closedScn?(): Scn;
   /** The term is over, or the replica closes. The engine is demoted after it. */
   close(): Promise<void>;
 }

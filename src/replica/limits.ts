@@ -8,6 +8,8 @@ export const heardLeaderMs = 10_000;
 /** Interval at which a follower polls its leader, and the initial retry delay. */
 export const leaderPollMs = 2_000;
 export const leaderPollRetryMs = 100;
+/** A follower that is being read asks its leader for the closed SCN at most this often. */
+export const closedScnRefreshMs = 400;
 /** Timeout of a request to another member that a client or a new leader waits for. */
 export const memberRequestMs = 1_000;
 /** Delay before a failed rebuild is retried. */

@@ -46,7 +46,11 @@ function leaderInfo(host: TenantHost, userTenant: UserTenant, leadership: Tenant
   const status = pull.status();
   const isStandby = row.role !== 'PRIMARY';
   const followers = host.followers(record.incarnation);
-  const least = (...scns: Scn[]): Scn => scn(Math.min(...scns));
+  // A closed SCN may be past a recovery target that was set later.
+  const bounded = (closed: Scn, last: Scn): Scn =>
+    scn(Math.max(last, Math.min(closed, row.recoveryUntilScn)));
+  const shownScn = bounded(replica.scns.readable, readableScn);
+  const syncScn = bounded(replica.scns.end.scn, state.end.scn);
   return {
     tenantId: record.id,
     name: record.name,
@@ -56,9 +60,9 @@ function leaderInfo(host: TenantHost, userTenant: UserTenant, leadership: Tenant
     role: row.role,
     switchoverStatus: row.switchoverStatus,
     roleEpoch: row.epoch,
-    syncScn: state.end.scn,
-    replayableScn: least(state.end.scn, row.recoveryUntilScn),
-    readableScn,
+    syncScn,
+    replayableScn: scn(Math.min(syncScn, row.recoveryUntilScn)),
+    readableScn: shownScn,
     recoveryUntilScn: row.recoveryUntilScn,
     logMode: archive.dest?.enabled === true ? 'ARCHIVELOG' : 'NOARCHIVELOG',
     failure: null,
@@ -118,6 +122,8 @@ function replicaInfo({ record, log, replica }: UserTenant): TenantInfo {
   const state = log.state();
   const engine = replica.hasEngine ? replica.engine.state() : null;
   const isStandby = state.accessMode !== 'APPEND';
+  const readableScn = engine === null ? scn(0) : replica.scns.readable;
+  const syncScn = replica.scns.end.scn;
   return {
     tenantId: record.id,
     name: record.name,
@@ -127,9 +133,9 @@ function replicaInfo({ record, log, replica }: UserTenant): TenantInfo {
     role: isStandby ? 'STANDBY' : 'PRIMARY',
     switchoverStatus: 'NORMAL',
     roleEpoch: roleEpoch(0),
-    syncScn: state.end.scn,
-    replayableScn: state.end.scn,
-    readableScn: engine?.readableScn ?? scn(0),
+    syncScn,
+    replayableScn: syncScn,
+    readableScn,
     recoveryUntilScn: scnUnlimited,
     logMode: 'NOARCHIVELOG',
     failure: null,

@@ -24,6 +24,7 @@ import { ageMs, askLastServed, type Guidance, LeaderPoll, type Moment, momentOf 
 import { type Leadership, LeaderTerm, type Led } from './leader-term.ts';
 import { heardLeaderMs, leadRetryHopelessMs, leadRetryMs, rebuildRetryMs } from './limits.ts';
 import { damageInfo } from './page-damage.ts';
+import { ReplicaScns } from './replica-scns.ts';
 import { ReadIndex } from './read-index-request.ts';
 import { rebuildFrom } from './rebuild.ts';
 import { followSuccessors } from './planned-transfer.ts';
@@ -66,6 +67,7 @@ export class TenantReplica {
   /** the last time that a leader of this log, here or elsewhere, is known to have served as primary */
   #served: Moment | null = null;
   readonly #admission: Admission;
+  readonly scns: ReplicaScns;
   #leaderPoll: LeaderPoll | null = null;
   /** what the engine has applied behind this is not in the log any more */
   #cut: Lsn | null = null;
@@ -118,6 +120,8 @@ export class TenantReplica {
             log: { state: () => this.log.state() },
             onTold: (told, asked) => this.#told(told, asked),
           });
+    const askLeader = readIndex === null ? null : () => void readIndex.request().catch(host.onFatal);
+    this.scns = new ReplicaScns(this, host.clock, askLeader);
     this.#admission = new Admission({
       replica: this,
       clock: host.clock,
@@ -265,6 +269,7 @@ export class TenantReplica {
       delayMs: leadership.delayMs,
       serves: isActive && leadership.serves,
       readIndex: isActive ? end.lsn : null,
+      closed: this.scns.end,
     };
   }
 
@@ -368,7 +373,8 @@ export class TenantReplica {
     this.#change();
   }
 
-  #told({ delayMs, serves }: Guidance, asked: Moment): void {
+  #told({ delayMs, serves, closed }: Guidance, asked: Moment): void {
+    this.scns.told(closed);
     if (serves) this.#noteServed(asked);
     // While it leads, it knows better.
     if (this.#term !== null) return;

@@ -189,8 +189,10 @@ function judgeLag(context: RoleContext, order: ActivateOrder, local: LocalObserv
     return unknown('the local clock is earlier than the last contact with the primary');
   // The primary may have gone on for as long as it has not been heard; what it had then and is not applied comes on top.
   const silentMs = Math.max(0, (context.now() - time) / 1000);
-  const known = laterOf(end, local.end);
-  const behindMs = known.lsn > local.appliedLsn ? Math.max(0, (known.scn - local.replayableScn) / 1000) : 0;
+  const isBehind = Math.max(end.lsn, local.end.lsn) > local.appliedLsn;
+  const knownScn = end.lsn >= local.end.lsn ? end.scn : local.end.scn;
+  const currentScn = Math.max(local.replayableScn, local.currentScn ?? 0);
+  const behindMs = isBehind ? Math.max(0, (knownScn - currentScn) / 1000) : 0;
   const lagMs = Math.ceil(silentMs + behindMs);
   if (order.maxLagMs !== null && lagMs > order.maxLagMs && !order.force) {
     throw new ObError('OBS_ROLE_LAG_EXCEEDED', { lagMs, maxLagMs: order.maxLagMs });

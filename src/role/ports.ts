@@ -39,6 +39,8 @@ export interface LocalObservation {
   readonly appliedLsn: Lsn;
   /** whole transactions end here: a failover cuts the log after it */
   readonly replayableScn: Scn;
+  /** the closed SCN of the applied log: no commit up to it is missing */
+  readonly currentScn?: Scn;
   /** why log that is here is not applied, although it should be; null while all is well */
   readonly applyProblem: string | null;
   /** why this standby gets no log from its source; null while it does */

@@ -48,6 +48,7 @@ export function sqlDirectory(parts: Parts): TenantDirectory {
       },
       admit: () => replica.admit(),
       status: () => replicaStatus(host, replica, more.writable(), epoch()),
+      entryScn: () => (replica.hasEngine ? replica.engine.state().readableScn : 0),
       ...more,
     };
     accesses.set(key, access);
@@ -109,7 +110,7 @@ function replicaStatus(
     writable,
     epoch,
     term: proposalId,
-    scn: replica.engine.state().readableScn,
+    scn: replica.scns.probe(),
     leader: address,
   };
 }
@@ -194,12 +195,14 @@ const notReady = (tenant: string, why: string): ObError => new ObError('OBS_PEER
 /** The sys tenant has no role that changes: it is primary in its cluster, for ever. */
 function sysInfo({ replica }: SysTenant): TenantInfo {
   const state = replica.log.state();
-  const { appliedLsn, checkpointLsn, readableScn } = replica.engine.state();
+  const { appliedLsn, checkpointLsn } = replica.engine.state();
+  const readableScn = replica.scns.readable;
+  const syncScn = replica.scns.end.scn;
   return {
     ...awaySysInfo(replica.tenant.incarnation),
-    syncScn: state.end.scn,
-    replayableScn: state.end.scn,
-    readableScn: scn(readableScn),
+    syncScn,
+    replayableScn: syncScn,
+    readableScn,
     log: logInfo(state),
     applied: { lsn: appliedLsn, checkpointLsn },
   };

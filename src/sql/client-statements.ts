@@ -7,6 +7,7 @@ import type { Random } from '../platform/random.ts';
 import { defineFamily, listFamilies } from '../tenant/column-families.ts';
 import type { EngineSession, RequestId } from '../tenant/engine.ts';
 import { allocateSlot, resolveRequest } from '../tenant/request-slots.ts';
+import { entryScnOf } from './directory.ts';
 import type { Dialect, DialectContext, EnginePlan, Plan, PlanAnswer, Privilege } from './plan.ts';
 import { holds } from './privileges.ts';
 import { proxiedAccess } from './proxy-connection.ts';
@@ -107,7 +108,7 @@ const procedures: Readonly<Record<ProcedureName, Procedure>> = {
 
   async current_scn({ state: { owner } }) {
     await owner.tenant.admit();
-    return rowsAnswer(['scn'], [[owner.tenant.status().scn]]);
+    return rowsAnswer(['scn'], [[entryScnOf(owner.tenant)]]);
   },
 
   async allocate_request_slot({ state, clock, random }) {

@@ -14,6 +14,8 @@ export interface TenantAccess {
   info(): TenantInfo;
   /** what a proxy routes by */
   status(): Omit<ReplicaReport, 'stalledMs'>;
+  /** the SCN of the last entry that readers see, where `status` has a closed SCN; 0 without a database */
+  entryScn?(): number;
   /** primary, in APPEND, not draining: false makes transactions read-only from their start */
   writable(): boolean;
   /**
@@ -22,6 +24,9 @@ export interface TenantAccess {
    */
   admit(): Promise<void> | undefined;
 }
+
+/** The SCN for read-your-writes. Any replica that has the entry qualifies at once, which it would not for a closed SCN. */
+export const entryScnOf = (tenant: TenantAccess): number => tenant.entryScn?.() ?? tenant.status().scn;
 
 export interface TenantDirectory {
   /** `sys` finds the sys tenant. Throws OBS_SERVER_TENANT_CLOSED for a tenant that is here and not open. */

@@ -25,7 +25,7 @@ import {
 import type { ProxyClaim, SessionPurpose } from '../mysql/proxy-login.ts';
 import { command, packetPartBytes, status } from '../mysql/wire-constants.ts';
 import type { ConnectionCommands, NumberedError, ResponseChannel } from './connection-commands.ts';
-import type { TenantAccess } from './directory.ts';
+import { entryScnOf, type TenantAccess } from './directory.ts';
 import type { Session } from './session.ts';
 import { decodeSnapshot, encodeSnapshot } from './session-snapshot.ts';
 
@@ -207,7 +207,7 @@ export class ProxyConnection implements ResponseChannel {
       ((session.statusFlags & status.autocommit) === 0 ? 0 : frameFlag.autocommit) |
       (session.weakReads ? frameFlag.weakReads : 0);
     const wantsScn = this.#claim.purpose !== 'probe' && this.#claim.wantsScn;
-    return this.#write(flags, note, body, wantsScn ? session.owner.tenant.status().scn : 0);
+    return this.#write(flags, note, body, wantsScn ? entryScnOf(session.owner.tenant) : 0);
   }
 
   #write(flags: number, note: Buffer, body: Buffer, scn = 0): Promise<void> | undefined {

@@ -15,6 +15,7 @@ import { type Lsn, monoMs, type Scn, scn, type WallMicros } from '../base/scalar
 import { decodeChunk, isProblem } from '../codec/clog.ts';
 import type { Clock, Timer } from '../platform/clock.ts';
 import { cutAt } from './chunk-cut.ts';
+import { closedBefore, laterScn } from './closed-scn.ts';
 import { appliesMax, applyBytes, applyGatherMs, followerApplyGatherMs } from './limits.ts';
 
 export type ApplyChunk = (
@@ -23,6 +24,7 @@ export type ApplyChunk = (
 
 export interface AppliedPosition {
   readonly lsn: Lsn;
+  /** of the last applied entry; once the next entry is known, the SCN just before that */
   readonly scn: Scn;
 }
 
@@ -40,8 +42,9 @@ export interface ApplyLoopOptions {
   readonly onFailed: (error: unknown) => void;
 }
 
-/** How often a delayed standby looks whether more is old enough. */
+/** A delayed standby applies log at most this often. Between two looks it waits at most the maximum: the clock may be set. */
 const delayCheckMs = 1_000;
+const delayCheckMsMax = 60_000;
 
 export class ApplyLoop {
   readonly #options: ApplyLoopOptions;
@@ -177,6 +180,8 @@ export class ApplyLoop {
 
   /** False when nothing of it may be applied yet. */
   #hand(read: LogChunk): boolean {
+    if (this.#applied.lsn === read.start.lsn)
+      this.#applied = { lsn: read.start.lsn, scn: laterScn(this.#applied.scn, closedBefore(read)) };
     const chunk = this.#delayMs > 0 ? this.#oldEnough(read) : read;
     this.#isKeptBack = chunk.bytes.length === 0;
     if (this.#isKeptBack) return false;
@@ -211,9 +216,11 @@ export class ApplyLoop {
       const { stream } = this.#options.log.state();
       throw new ObError('OBS_LOG_CORRUPT', { stream, what: groups.what, lsn: groups.lsn });
     }
-    this.#timer?.cancel();
-    this.#timer = this.#options.clock.after(delayCheckMs, () => this.#pump());
     const young = groups.find(group => group.end.scn > limit);
+    const dueMs = Math.ceil(((young?.end.scn ?? limit) - limit) / 1_000);
+    this.#timer?.cancel();
+    const waitMs = Math.min(Math.max(dueMs, delayCheckMs), delayCheckMsMax);
+    this.#timer = this.#options.clock.after(waitMs, () => this.#pump());
     if (young !== undefined) this.#heldBack = { lsn: young.start.lsn, scn: young.end.scn };
     return cutAt(chunk, groups, limit);
   }

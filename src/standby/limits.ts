@@ -38,6 +38,8 @@ export const siteAddressAskMs = 5_000;
 export const leaderHopsMax = 32;
 
 // --- standby ---
+/** A shorter pause between two log entries is not worth a closed SCN. */
+export const quietGapMicros = 50_000;
 /** Length of a LOG_RESTORE_SOURCE value. */
 export const restoreSourceLengthMax = 4_096;
 /** Addresses in a LOG_RESTORE_SOURCE. */

@@ -19,9 +19,9 @@ import {
   scn,
   scnUnlimited,
   type WallMicros,
-  wallMicros,
 } from '../base/scalars.ts';
 import { cutChunk, joinChunks } from './chunk-cut.ts';
+import { type ClosedEnd, ClosedEnds, closedBefore } from './closed-scn.ts';
 import { CreditMeter } from './credit-meter.ts';
 import { archiveReadBytes, rawWriteBytes } from './limits.ts';
 import { needsSomebody, type PullProblem, statusOf } from './pull-problem.ts';
@@ -34,7 +34,7 @@ import type {
   PullSourcesShape,
 } from './puller-messages.ts';
 import { RetryPause, retryFirstMs } from './retry-pause.ts';
-import type { SourceEnd } from './sync-status.ts';
+import { type SourceEnd, sourceEndArchived, sourceEndTold } from './sync-status.ts';
 
 /** Between attempts that cannot succeed before somebody changes something. */
 export const retryHopelessMs = 5_000;
@@ -48,8 +48,8 @@ type Network =
   | { readonly kind: 'connecting' | 'connected' | 'subscribing' | 'streaming'; readonly link: LinkId };
 
 type Archive =
-  | { readonly kind: 'idle'; readonly retryAt: MonoMs }
-  | { readonly kind: 'reading'; readonly read: number };
+  /** `retryAt` is infinite while the archive is watched */
+  { readonly kind: 'idle'; readonly retryAt: MonoMs } | { readonly kind: 'reading'; readonly read: number };
 
 interface Arrived {
   readonly chunk: LogChunk;
@@ -59,6 +59,7 @@ interface Arrived {
 
 const start: LogPosition = { lsn: lsn(0), scn: scn(0), checksum: 0 };
 const epochStart = monoMs(0);
+const never = Number.POSITIVE_INFINITY as MonoMs;
 
 export class PullerCore {
   #sources: PullSourcesShape;
@@ -68,6 +69,7 @@ export class PullerCore {
   #running = false;
   #knownEpoch: RoleEpoch;
   #sourceEnd: SourceEnd | null;
+  readonly #closed = new ClosedEnds();
 
   /** end of what has arrived and passed its checks */
   #received: LogPosition = start;
@@ -132,6 +134,11 @@ export class PullerCore {
     };
   }
 
+  /** The position with its closed SCN: a copy that has the log up to there has every entry up to that SCN. */
+  closed(position: ClosedEnd): ClosedEnd {
+    return { lsn: position.lsn, scn: this.#closed.at(position) };
+  }
+
   #take(input: PullerInput, now: MonoMs): void {
     switch (input.kind) {
       case 'start':
@@ -139,6 +146,7 @@ export class PullerCore {
         this.#running = true;
         this.#flushed = input.end;
         this.#received = this.#endBehindWrite(input.end);
+        this.#closed.truncate(this.#received.lsn);
         this.#untilReached = this.#until <= this.#received.scn;
         this.#forgetProblems();
         return;
@@ -181,6 +189,7 @@ export class PullerCore {
         this.#gapUntil = null;
         this.#credit.reset(now);
         this.#told(input.end, input);
+        this.#sourceClosed(input.end, now);
         return;
       case 'link-lost':
         if (this.#isLink(input.link)) this.#linkLost(input.problem, now);
@@ -189,6 +198,7 @@ export class PullerCore {
         if (!this.#isLink(input.link, 'streaming')) return;
         this.#told(input.sourceEnd, input);
         this.#arrived(input.chunk, input.link, now);
+        if (this.#isLink(input.link)) this.#sourceClosed(input.sourceEnd, now);
         return;
       case 'heartbeat':
         if (!this.#isLink(input.link, 'streaming')) return;
@@ -199,6 +209,22 @@ export class PullerCore {
         this.#sawEpoch(input.epoch);
         this.#told(input.sourceEnd, input);
         this.#effects.push({ kind: 'ack', link: input.link, creditBytes: 0 });
+        this.#sourceClosed(input.sourceEnd, now);
+        return;
+      case 'still-quiet':
+        if (!this.#isLink(input.link, 'streaming')) return;
+        // No effect: storing this would cost a write for every idle tenant.
+        this.#sourceEnd = sourceEndTold(this.#sourceEnd, input.sourceEnd, input, this.#knownEpoch);
+        this.#sourceClosed(input.sourceEnd, now);
+        return;
+      case 'archive-closed':
+        if (!this.#archiveServes || input.epoch !== this.#knownEpoch) return;
+        this.#sourceEnd = sourceEndArchived(this.#sourceEnd, input.end, input.wall, this.#knownEpoch);
+        this.#sourceClosed(input.end, now);
+        return;
+      case 'archive-changed':
+        if (this.#archive.kind === 'idle' && this.#archive.retryAt === never)
+          this.#archive = { kind: 'idle', retryAt: now };
         return;
       case 'archive-chunk':
         if (!this.#isRead(input.read)) return;
@@ -217,7 +243,10 @@ export class PullerCore {
         return;
       case 'archive-end':
         if (!this.#isRead(input.read)) return;
-        this.#archive = { kind: 'idle', retryAt: later(now, archivePollMs) };
+        this.#archive = {
+          kind: 'idle',
+          retryAt: input.isWatched === true ? never : later(now, archivePollMs),
+        };
         this.#archiveFailures = 0;
         this.#archiveProblem = null;
         this.#archiveServes = true;
@@ -316,21 +345,43 @@ export class PullerCore {
       else this.#linkLost(problem, now);
       return;
     }
+    if (chunk.end.scn > chunk.start.scn) this.#closed.disprove(chunk.end.scn);
+    this.#noteClosed(closedBefore(chunk));
     if (cut.chunk.bytes.length > 0) {
       this.#queue.push({ chunk: cut.chunk, link });
       this.#queuedBytes += cut.chunk.bytes.length;
       this.#received = cut.chunk.end;
     }
     if (cut.reachedUntil) {
-      this.#untilReached = true;
-      this.#leaveNetwork(now);
-      this.#leaveArchive();
+      const rest = chunk.bytes.subarray(cut.chunk.bytes.length);
+      this.#noteClosed(closedBefore({ start: cut.chunk.end, end: chunk.end, bytes: rest }));
+      this.#reachUntil(now);
     }
     // The archive has brought this log to where the network can go on: try it at once.
     if (this.#gapUntil !== null && this.#received.lsn >= this.#gapUntil) {
       this.#gapUntil = null;
       if (this.#network.kind === 'idle') this.#network = { kind: 'idle', retryAt: now };
     }
+  }
+
+  /** A source that continues this log has told its end. Recovery-until is reached without an entry if the log is closed past it. */
+  #sourceClosed(end: ClosedEnd, now: MonoMs): void {
+    if (end.lsn !== this.#received.lsn) return;
+    this.#noteClosed(end.scn);
+    if (end.scn >= this.#until) this.#reachUntil(now);
+  }
+
+  /** No entry after the received log has an SCN up to `closed`. */
+  #noteClosed(closed: Scn): void {
+    const { lsn: at, scn: last } = this.#received;
+    if (closed > last)
+      this.#closed.note({ lsn: at, scn: scn(Math.min(closed, this.#until)) }, this.#flushed.lsn);
+  }
+
+  #reachUntil(now: MonoMs): void {
+    this.#untilReached = true;
+    this.#leaveNetwork(now);
+    this.#leaveArchive();
   }
 
   #written(end: LogPosition, now: MonoMs): void {
@@ -442,7 +493,8 @@ export class PullerCore {
         if (this.#network.kind === 'idle' && this.#sources.addresses > 0) times.push(this.#network.retryAt);
         if (this.#sources.archive && this.#archive.kind === 'idle') {
           if (this.#archiveWanted(now)) {
-            if (this.#queuedBytes < rawWriteBytes) times.push(this.#archive.retryAt);
+            if (this.#queuedBytes < rawWriteBytes && this.#archive.retryAt !== never)
+              times.push(this.#archive.retryAt);
           } else if (this.#networkDownSince !== null && this.#networkDownSince + networkPatienceMs > now) {
             times.push(this.#networkDownSince + networkPatienceMs);
           }
@@ -479,6 +531,7 @@ export class PullerCore {
     this.#queue = [];
     this.#queuedBytes = 0;
     this.#received = this.#writing?.at(-1)?.chunk.end ?? this.#flushed;
+    this.#closed.truncate(this.#received.lsn);
   }
 
   #forgetProblems(): void {
@@ -506,34 +559,18 @@ export class PullerCore {
     this.#effects.push({ kind: 'epoch', epoch });
   }
 
-  #heard(end: LogPosition, wall: WallMicros): void {
-    this.#sourceEnd = { lsn: end.lsn, scn: end.scn, wall, epoch: this.#knownEpoch };
-    this.#effects.push({ kind: 'source-end', end: this.#sourceEnd });
+  #told(end: ClosedEnd, datum: { staleMicros: number; wall: WallMicros }): void {
+    this.#heard(sourceEndTold(this.#sourceEnd, end, datum, this.#knownEpoch));
   }
 
-  /**
-   * A standby tells what it has, and answers when it has long lost the primary: that was heard as long ago as the standby is
-   * stale. What was known of the primary's end under this epoch stays known.
-   */
-  #told(end: LogPosition, { staleMicros, wall }: { staleMicros: number; wall: WallMicros }): void {
-    const known = this.#sourceEnd;
-    const heard = Math.max(0, wall - staleMicros);
-    if (staleMicros === 0 || known === null || known.epoch < this.#knownEpoch) {
-      this.#heard(end, wallMicros(heard));
-    } else if (end.lsn >= known.lsn) {
-      this.#heard(end, wallMicros(Math.max(heard, Math.min(known.wall, wall))));
-    }
+  #heardAtLeast(end: ClosedEnd, wall: WallMicros): void {
+    this.#heard(sourceEndArchived(this.#sourceEnd, end, wall, this.#knownEpoch));
   }
 
-  /**
-   * An archive tells what it has, which may be less than what was known of its source. It answers when the primary is long
-   * dead: the primary was heard when it wrote the newest log that is there. Its clock may have been ahead of this one, so only
-   * log that was not known before moves that time.
-   */
-  #heardAtLeast(end: LogPosition, wall: WallMicros): void {
-    const known = this.#sourceEnd;
-    if (known !== null && end.lsn <= known.lsn) return;
-    this.#heard(end, wallMicros(Math.max(known?.wall ?? 0, Math.min(end.scn, wall))));
+  #heard(end: SourceEnd): void {
+    if (end === this.#sourceEnd) return;
+    this.#sourceEnd = end;
+    this.#effects.push({ kind: 'source-end', end });
   }
 
   #stale(epoch: RoleEpoch): PullProblem {

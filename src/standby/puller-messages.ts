@@ -2,6 +2,7 @@
 import type { ErrorCode } from '../base/catalogue.ts';
 import type { LogChunk, LogPosition } from '../base/log-access.ts';
 import type { Lsn, MonoMs, RoleEpoch, Scn, WallMicros } from '../base/scalars.ts';
+import type { ClosedEnd } from './closed-scn.ts';
 import type { PullProblem } from './pull-problem.ts';
 import type { SourceEnd, SyncStatus } from './sync-status.ts';
 
@@ -14,7 +15,10 @@ export interface PullSourcesShape {
   readonly archive: boolean;
 }
 
-/** `staleMicros`: for how long the primary may have gone on beyond the told end; 0 from the primary itself. */
+/**
+ * `staleMicros`: for how long the primary may have gone on beyond the told end; 0 from the primary itself. The SCN of a told
+ * end is its closed SCN.
+ */
 export type PullerInput =
   | { readonly kind: 'start'; readonly end: LogPosition }
   | { readonly kind: 'stop' }
@@ -64,7 +68,29 @@ export type PullerInput =
       readonly epoch: RoleEpoch;
       readonly wall: WallMicros;
     }
-  | { readonly kind: 'archive-end'; readonly read: number; readonly wall: WallMicros }
+  /** the shared link has confirmed the last heartbeat of a quiet subscription again; `wall` is when it was asked */
+  | {
+      readonly kind: 'still-quiet';
+      readonly link: LinkId;
+      readonly sourceEnd: ClosedEnd;
+      readonly staleMicros: number;
+      readonly wall: WallMicros;
+    }
+  /** `isWatched`: `archive-changed` will come, so the archive need not be polled */
+  | {
+      readonly kind: 'archive-end';
+      readonly read: number;
+      readonly wall: WallMicros;
+      readonly isWatched?: boolean;
+    }
+  | { readonly kind: 'archive-changed' }
+  /** the archive states where the primary's log ended, and as of when */
+  | {
+      readonly kind: 'archive-closed';
+      readonly end: ClosedEnd;
+      readonly epoch: RoleEpoch;
+      readonly wall: WallMicros;
+    }
   | { readonly kind: 'archive-failed'; readonly read: number; readonly problem: PullProblem }
   | { readonly kind: 'written'; readonly end: LogPosition }
   /** `end` is where the log stands after the failure */

@@ -11,6 +11,7 @@ import { type Lsn, type RoleEpoch, type Scn } from '../base/scalars.ts';
 import type { Clock, Timer } from '../platform/clock.ts';
 import type { Logger } from '../platform/logger.ts';
 import type { AppliedPosition } from './apply-loop.ts';
+import { type ClosedEnd, withClosed } from './closed-scn.ts';
 import type { LocalApply } from './follower-apply.ts';
 import { catchUpWaitersMax } from './limits.ts';
 import type { PeerConnection } from './network/peer-connection.ts';
@@ -42,6 +43,13 @@ export interface ArchiveSource {
    * owns it; undefined when there are none after it yet.
    */
   read(from: LogPosition, bytesMax: number): Promise<ArchivedLog | undefined>;
+  /** The archive's newest statement of where the primary's log ended, and as of when. The same object until it changes. */
+  closedEnd?(): (ClosedEnd & { readonly epoch: RoleEpoch }) | null;
+  /**
+   * Calls `onChange` when reading from `from` may have another result than before. Returns the cancel function, or null if
+   * the archive must be polled.
+   */
+  watch?(from: LogPosition, onChange: () => void): (() => void) | null;
   close(): Promise<void>;
 }
 
@@ -113,6 +121,9 @@ export class StandbyPuller {
   #closed = false;
   #shown: SyncStatus | null = null;
   #storedEndAt: number | null = null;
+  #unwatchArchive: (() => void) | null = null;
+  /** the archive's statement that the core got last */
+  #archiveClosed: ClosedEnd | null = null;
 
   constructor(options: StandbyPullerOptions) {
     this.#options = options;
@@ -139,6 +150,8 @@ export class StandbyPuller {
   async stop(): Promise<void> {
     if (this.#running) {
       this.#running = false;
+      this.#refresh();
+      this.#unwatch();
       this.#step({ kind: 'stop' });
       this.#storeSourceEnd(this.#core.view().sourceEnd);
     }
@@ -158,6 +171,8 @@ export class StandbyPuller {
   /** Pulls from other sources from now on. */
   async setSources(sources: PullSources): Promise<void> {
     const before = this.#sources;
+    this.#refresh();
+    this.#unwatch();
     this.#sources = sources;
     this.#step({ kind: 'sources', sources: shapeOf(sources) });
     if (before.archive !== sources.archive) {
@@ -168,15 +183,18 @@ export class StandbyPuller {
 
   /** RECOVER STANDBY UNTIL: goes on, up to `scn`. Throws OBS_STANDBY_UNTIL_PASSED when later log is here already. */
   recoverUntil(scn: Scn): void {
+    this.#refresh();
     const { received } = this.#core.view();
     if (scn < received.scn) {
       throw new ObError('OBS_STANDBY_UNTIL_PASSED', { sync: received.scn, until: scn });
     }
     this.#step({ kind: 'until', scn });
+    this.#archiveClosed = null;
   }
 
   /** RECOVER STANDBY CANCEL: stops where it is. Resolves with the SCN it stands at. */
   async cancelRecovery(): Promise<Scn> {
+    this.#refresh();
     this.#step({ kind: 'cancel' });
     await this.#writing;
     return this.#core.view().flushed.scn;
@@ -220,7 +238,19 @@ export class StandbyPuller {
     });
   }
 
+  /** `position` of the local log with its closed SCN. */
+  closed(position: ClosedEnd): ClosedEnd {
+    this.#refresh();
+    return this.#core.closed(position);
+  }
+
+  sourceEnd(): SourceEnd | null {
+    this.#refresh();
+    return this.#core.view().sourceEnd;
+  }
+
   status(): StandbyStatus {
+    this.#refresh();
     const view = this.#core.view();
     const { end: sync, isStuck } = this.#options.log.state();
     const applied = this.#options.apply?.applied ?? sync;
@@ -229,7 +259,11 @@ export class StandbyPuller {
       transport: view.transport,
       lag: lagBehind(
         view.sourceEnd,
-        { received: view.received.lsn > sync.lsn ? view.received : sync, flushed: sync, applied },
+        {
+          received: this.#core.closed(view.received.lsn > sync.lsn ? view.received : sync),
+          flushed: this.#core.closed(sync),
+          applied: this.#core.closed(applied),
+        },
         this.#options.clock.wall(),
       ),
       sourceEnd: view.sourceEnd,
@@ -258,6 +292,24 @@ export class StandbyPuller {
     return { status, comment, ...(code === undefined ? {} : { problem: code }) };
   }
 
+  /** Nothing steps a quiet puller, so whoever looks at it first gives the core the latest statement of its source. */
+  #refresh(): void {
+    const closed = this.#sources.archive?.closedEnd?.() ?? null;
+    if (closed === null || closed === this.#archiveClosed) return;
+    this.#archiveClosed = closed;
+    this.#step({
+      kind: 'archive-closed',
+      end: closed,
+      epoch: closed.epoch,
+      wall: this.#options.clock.wall(),
+    });
+  }
+
+  #unwatch(): void {
+    this.#unwatchArchive?.();
+    this.#unwatchArchive = null;
+  }
+
   #step(input: PullerInput): void {
     for (const effect of this.#core.step(input, this.#options.clock.now())) this.#do(effect);
     this.#tellStatus(this.#core.view());
@@ -278,8 +330,8 @@ export class StandbyPuller {
         return;
       }
       case 'ack': {
-        const { lsn, scn } = this.#options.log.state().end;
-        const applied = this.#options.apply?.applied ?? { lsn, scn };
+        const { lsn, scn } = this.#core.closed(this.#options.log.state().end);
+        const applied = this.#core.closed(this.#options.apply?.applied ?? { lsn, scn });
         this.#links
           .get(effect.link)
           ?.ack(
@@ -334,7 +386,9 @@ export class StandbyPuller {
       this.#links.set(link, connection);
       connection.onClosed(error => this.#linkLost(link, error));
       if (!connection.open) return;
-      const { roleEpoch, log, staleMicros } = connection.peer;
+      const { roleEpoch, staleMicros, closedScn } = connection.peer;
+      const told = connection.peer.log;
+      const log = told === null ? null : { beginLsn: told.beginLsn, end: withClosed(told.end, closedScn) };
       const wall = this.#options.clock.wall();
       this.#step({ kind: 'connected', link, epoch: roleEpoch, log, staleMicros, wall });
     } catch (error) {
@@ -389,11 +443,22 @@ export class StandbyPuller {
   ): Promise<void> {
     if (this.#closed || archive !== this.#sources.archive) return;
     const { clock } = this.#options;
+    this.#unwatch();
     try {
       const found = await archive.read(from, bytesMax);
       const wall = clock.wall();
-      if (found === undefined) this.#step({ kind: 'archive-end', read, wall });
-      else this.#step({ kind: 'archive-chunk', read, ...found, wall });
+      if (found !== undefined) {
+        this.#step({ kind: 'archive-chunk', read, ...found, wall });
+        return;
+      }
+      if (this.#running && archive === this.#sources.archive) {
+        // Later, so that a change that is reported at once follows the end that it refers to.
+        const onChange = (): void => queueMicrotask(() => this.#step({ kind: 'archive-changed' }));
+        this.#unwatchArchive = archive.watch?.(from, onChange) ?? null;
+      }
+      this.#step({ kind: 'archive-end', read, wall, isWatched: this.#unwatchArchive !== null });
+      this.#archiveClosed = null;
+      this.#refresh();
     } catch (error) {
       if (!this.#isFatal(error)) this.#step({ kind: 'archive-failed', read, problem: pullProblem(error) });
     }

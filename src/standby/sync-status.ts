@@ -8,6 +8,7 @@
  */
 import type { LogPosition } from '../base/log-access.ts';
 import { type Lsn, type RoleEpoch, type Scn, type WallMicros, wallMicros } from '../base/scalars.ts';
+import { type ClosedEnd, laterScn } from './closed-scn.ts';
 import { peerHeartbeatMs } from './limits.ts';
 
 export type SyncStatus =
@@ -39,7 +40,7 @@ export interface StandbyLag {
   readonly datumTime: WallMicros | null;
 }
 
-/** The last end a source told, and when this site heard it (its own wall clock). Kept for the loss certificate. */
+/** The last end a source told with its closed SCN, and when this site heard it (its own wall clock). Kept for the loss certificate. */
 export interface SourceEnd {
   readonly lsn: Lsn;
   readonly scn: Scn;
@@ -47,6 +48,40 @@ export interface SourceEnd {
   readonly epoch: RoleEpoch;
 }
 
+/**
+ * The source's end after it has told `end` at `wall`. A source that is a standby still responds when it has long lost the
+ * primary, which was last heard `staleMicros` ago. What was known of the primary's end in this epoch stays known.
+ */
+export function sourceEndTold(
+  known: SourceEnd | null,
+  { lsn, scn }: ClosedEnd,
+  { staleMicros, wall }: { readonly staleMicros: number; readonly wall: WallMicros },
+  epoch: RoleEpoch,
+): SourceEnd {
+  const heard = Math.max(0, wall - staleMicros);
+  if (staleMicros === 0 || known === null || known.epoch < epoch)
+    return { lsn, scn, wall: wallMicros(heard), epoch };
+  if (lsn < known.lsn) return known;
+  const time = wallMicros(Math.max(heard, Math.min(known.wall, wall)));
+  return { lsn, scn: lsn === known.lsn ? laterScn(scn, known.scn) : scn, wall: time, epoch };
+}
+
+/**
+ * The source's end after an archive has shown `end` at `wall`. An archive may have less than is known, and responds when the
+ * primary is long dead: the primary was heard at the SCN of that end. Its clock may be ahead of this one, so only an end
+ * that was not known before moves that time.
+ */
+export function sourceEndArchived(
+  known: SourceEnd | null,
+  { lsn, scn }: ClosedEnd,
+  wall: WallMicros,
+  epoch: RoleEpoch,
+): SourceEnd {
+  if (known !== null && (lsn < known.lsn || (lsn === known.lsn && scn <= known.scn))) return known;
+  return { lsn, scn, wall: wallMicros(Math.max(known?.wall ?? 0, Math.min(scn, wall))), epoch };
+}
+
+/** Each with its closed SCN, so that the first commit after a quiet period does not make that period look like lag. */
 export interface StagePositions {
   readonly received: Pick<LogPosition, 'lsn' | 'scn'>;
   readonly flushed: Pick<LogPosition, 'lsn' | 'scn'>;

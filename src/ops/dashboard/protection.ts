@@ -8,12 +8,12 @@ import { secondsText } from '../../base/quantities.ts';
 import { atRiskWarningSeconds } from '../limits.ts';
 
 /** A standby reports its own lag. A primary reports that of its closest standby, from the acknowledgements. */
-export function lagsOf({ log, standby, archive, followers, role, roleEpoch }: TenantInfo): Lags {
+export function lagsOf({ log, syncScn, standby, archive, followers, role, roleEpoch }: TenantInfo): Lags {
   const behind = (lsn: number | undefined, scn: number | undefined): Lag | null => {
     // A server of an older release does not report every position.
     if (lsn === undefined || scn === undefined || scn === 0) return null;
     const bytes = Math.max(0, log.endLsn - lsn);
-    return { bytes, seconds: bytes === 0 ? 0 : Math.max(0, log.endScn - scn) / 1e6 };
+    return { bytes, seconds: bytes === 0 ? 0 : Math.max(0, log.endScn - scn, syncScn - scn) / 1e6 };
   };
   if (standby !== null) {
     const [transport, flush, apply] = [standby.lag.transport, standby.lag.flush, standby.lag.apply].map(

@@ -13,6 +13,7 @@ import { encodeRoleEntry, type RoleEntry } from '../../codec/role-entry.ts';
 import type { LocalObservation, LocalTenant } from '../../role/ports.ts';
 import type { HeldLease } from '../../role/protection/verdict.ts';
 import type { LogSuffix, SourceContact } from '../../role/row.ts';
+import { type ClosedEnd, laterScn } from '../../standby/closed-scn.ts';
 import type { LeaderTerm } from '../leader-term.ts';
 import type { TenantReplica } from '../tenant-replica.ts';
 import { countLogSuffix, finalSeal, passesThrough } from './log-suffix.ts';
@@ -28,6 +29,8 @@ export interface TenantPull {
   follow(address: string): Promise<void>;
   caughtUpTo(end: Lsn, waitMs: number): Promise<void>;
   contact(): SourceContact;
+  /** `position` of the local log with its closed SCN */
+  closed(position: ClosedEnd): ClosedEnd;
   /** why no log comes, or none that can be taken; null while it does, and where nothing was pulled yet */
   problem(): string | null;
 }
@@ -75,6 +78,7 @@ export class RoleTarget implements LocalTenant {
       modeVersion,
       appliedLsn,
       replayableScn: readableScn,
+      currentScn: this.#pull.closed(this.#replica.apply.applied).scn,
       applyProblem: this.#applyProblem(),
       pullProblem: this.#replica.damage?.message ?? this.#pull.problem(),
       writable: this.writable,
@@ -106,9 +110,11 @@ export class RoleTarget implements LocalTenant {
   }
 
   async changeMode(to: AccessMode, referenceScn: Scn): Promise<void> {
-    const { accessMode, modeVersion } = this.#replica.log.state();
+    const { accessMode, modeVersion, end } = this.#replica.log.state();
     if (accessMode === to) return;
-    await this.#replica.log.changeMode({ to, expectedModeVersion: modeVersion, referenceScn });
+    // Readers and downstream standbys were told the closed SCN, so a new primary writes above it.
+    const floor = to === 'APPEND' ? laterScn(referenceScn, this.#pull.closed(end).scn) : referenceScn;
+    await this.#replica.log.changeMode({ to, expectedModeVersion: modeVersion, referenceScn: floor });
   }
 
   flashback(to: Scn): Promise<LogPosition> {

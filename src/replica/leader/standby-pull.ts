@@ -16,6 +16,7 @@ import type { Lsn, RoleEpoch, Scn } from '../../base/scalars.ts';
 import type { ObjectStore } from '../../platform/object-store.ts';
 import type { SourceContact } from '../../role/row.ts';
 import { StandbyArchiveSource } from '../../standby/archive-source.ts';
+import type { ClosedEnd } from '../../standby/closed-scn.ts';
 import type { LocalApply } from '../../standby/follower-apply.ts';
 import type { PeerConnection } from '../../standby/network/peer-connection.ts';
 import {
@@ -63,7 +64,7 @@ export class StandbyPull implements TenantPull {
   #sourceEnd: SourceEnd | null;
   #puller: StandbyPuller | null = null;
   #storing: Promise<void> = Promise.resolve();
-  #storedWall = 0;
+  #storedEnd: SourceEnd | null = null;
   #site: SourceSite | null;
   #storedSite: SourceSite | null;
   /** where the primary archives to, as the source told it last */
@@ -120,14 +121,19 @@ export class StandbyPull implements TenantPull {
   }
 
   contact(): SourceContact {
-    const end = this.#puller?.status().sourceEnd ?? this.#sourceEnd;
+    const end = this.#puller?.sourceEnd() ?? this.#sourceEnd;
     return end === null ? { end: null, time: null } : { end: { lsn: end.lsn, scn: end.scn }, time: end.wall };
   }
 
   /** For how long the primary may have gone on beyond the end of the log here. */
   staleMicros(): number {
-    const end = this.#puller?.status().sourceEnd ?? this.#sourceEnd;
-    return staleSince(end, this.#options.log.state().end, this.#options.host.clock.wall());
+    const end = this.#puller?.sourceEnd() ?? this.#sourceEnd;
+    return staleSince(end, this.closed(this.#options.log.state().end), this.#options.host.clock.wall());
+  }
+
+  /** `position` of the local log with its closed SCN, as far as the source has told it. */
+  closed(position: ClosedEnd): ClosedEnd {
+    return this.#puller?.closed(position) ?? position;
   }
 
   start(): Promise<void> {
@@ -236,6 +242,7 @@ export class StandbyPull implements TenantPull {
   /** Opened at the first read, and again after a failure: a dead archive must not keep the network from being used. */
   #archiveSource(location: string): ArchiveSource {
     let opened: Promise<StandbyArchiveSource> | null = null;
+    let ready: ArchiveSource | null = null;
     return {
       name: publicLocation(location),
       read: async (from, bytesMax) => {
@@ -244,8 +251,11 @@ export class StandbyPull implements TenantPull {
           opened = null;
           throw error;
         });
+        ready = source;
         return source.read(from, bytesMax);
       },
+      closedEnd: () => ready?.closedEnd?.() ?? null,
+      watch: (from, onChange) => ready?.watch?.(from, onChange) ?? null,
       // One that does not answer holds up neither a failover nor the next leader.
       close: () => {
         opened?.then(source => source.close()).catch(() => {});
@@ -293,9 +303,11 @@ export class StandbyPull implements TenantPull {
     const site = this.#site;
     const archive = this.#archive;
     const isTold = site === this.#storedSite && archive === this.#storedArchive;
+    // Every failed reconnection reports the same end again.
+    if (isTold && end === this.#storedEnd) return;
     // Also after a clock was set back.
-    if (follows && isTold && Math.abs(end.wall - this.#storedWall) < sourceEndStoreMicros) return;
-    this.#storedWall = end.wall;
+    if (follows && isTold && Math.abs(end.wall - (this.#storedEnd?.wall ?? 0)) < sourceEndStoreMicros) return;
+    this.#storedEnd = end;
     this.#storedSite = site;
     this.#storedArchive = archive;
     this.#storing = this.#storing
@@ -303,6 +315,7 @@ export class StandbyPull implements TenantPull {
         this.#sourceEnd === end ? this.#options.storeSourceEnd({ ...end, site, archive }) : undefined,
       )
       .catch((error: unknown) => {
+        this.#storedEnd = null;
         // The certificate of a later failover then tells an older contact, which is still true.
         this.#options.host.logger.warn(
           { tenant: this.#options.tenant, error: String(error) },

@@ -11,7 +11,7 @@ import { publicLocation } from '../../archive/store-location.ts';
 import { addressText } from '../../base/address.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import { controlTextLengthMax } from '../../base/limits.ts';
-import type { RoleEpoch } from '../../base/scalars.ts';
+import { type RoleEpoch, type Scn, scn } from '../../base/scalars.ts';
 import { sleep } from '../../platform/clock.ts';
 import type { RoleView } from '../../role/core.ts';
 import { RoleDriver } from '../../role/driver.ts';
@@ -76,6 +76,8 @@ export class TenantLeader implements Leadership {
   readonly sharedProbe: SharedProbe;
   readonly #options: TenantLeaderOptions;
   #peerTenant: PeerTenant | null = null;
+  /** as of the last `follow`; the role manager's view is too costly to build for every idle tenant */
+  #stance: 'serving' | 'closed' | 'standby' = 'closed';
   #isStaying = false;
   #loggedRefusal: string | null = null;
   #closed = false;
@@ -294,6 +296,20 @@ export class TenantLeader implements Leadership {
     return row.switchoverStatus === 'SWITCHING TO PRIMARY' && running !== null;
   }
 
+  /** A primary that takes no writes may have been replaced, so it cannot tell that nothing was committed. */
+  closedScn(): Scn {
+    const { log } = this.#options.replica;
+    if (this.#stance === 'standby') return this.pull.closed(log.state().end).scn;
+    return this.#stance === 'serving' ? log.closedScn() : scn(0);
+  }
+
+  /** For how long the primary may have gone on beyond the end of the log here. */
+  #staleMicros(): number {
+    if (this.#stance === 'standby') return this.pull.staleMicros();
+    const { host, replica } = this.#options;
+    return replica.log.holdsLease() ? 0 : Math.max(1, host.clock.wall() - replica.log.closedScn());
+  }
+
   protectionInfo(): ProtectionInfo {
     const { host, record } = this.#options;
     return protectionInfo(this, host.followers(record.incarnation));
@@ -303,6 +319,8 @@ export class TenantLeader implements Leadership {
   follow(view: RoleView): void {
     if (this.#closed) return;
     const { row, writesRefused, running } = view;
+    if (row.role !== 'PRIMARY') this.#stance = 'standby';
+    else this.#stance = writesRefused === null ? 'serving' : 'closed';
     this.protection.observe(row);
     this.#options.host.routeChanged?.(this.#options.record.id);
     this.#stay(running !== null);
@@ -355,7 +373,7 @@ export class TenantLeader implements Leadership {
 
   #makePeerTenant(): PeerTenant {
     const { host, record, replica } = this.#options;
-    const { pull, role } = this;
+    const { role } = this;
     const { log } = replica;
     const { pageBytes } = replica.engine.state();
     const archivedTo = (): string | null => this.#archivedTo();
@@ -370,7 +388,8 @@ export class TenantLeader implements Leadership {
           role: row.role,
           switchoverStatus: row.switchoverStatus,
           roleEpoch: row.epoch,
-          staleMicros: row.role === 'PRIMARY' ? 0 : pull.staleMicros(),
+          staleMicros: this.#staleMicros(),
+          closedScn: this.closedScn(),
           pageBytes,
           blockBytes: log.blockBytes,
           sealed:

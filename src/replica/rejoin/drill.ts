@@ -4,6 +4,7 @@
  *
  * Must never change the standby, or stop the server: a disk error only fails the drill.
  */
+import { laterScn } from '../../standby/closed-scn.ts';
 import type { DrillOutcome } from '../../api/rejoin-types.ts';
 import { isObError, isSurvivable, ObError } from '../../base/errors.ts';
 import { routedVerbMs } from '../../base/limits.ts';
@@ -85,6 +86,7 @@ async function drill(
   }
   const { bytes = null, seconds = null } = tenant.pull.status()?.lag.flush ?? {};
   const atRisk = bytes === null || seconds === null ? null : { bytes, ms: Math.round(seconds * 1_000) };
+  const closedScn = tenant.replica.scns.readable;
   const started = clock.now();
 
   const copy = { id, name: `${name} (drill)`, incarnation: host.random.uuid() };
@@ -134,7 +136,8 @@ async function drill(
       results.push({ sql, passed: false, result: error.message.slice(0, drillResultLengthMax) });
     }
   }
-  return { scn: end.scn, databaseBytes: databasePages * pageBytes, firstWriteMs, atRisk, checks: results };
+  const scn = laterScn(end.scn, closedScn);
+  return { scn, databaseBytes: databasePages * pageBytes, firstWriteMs, atRisk, checks: results };
 }
 
 async function commitWrite(engine: TenantEngine): Promise<void> {

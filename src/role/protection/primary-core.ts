@@ -104,7 +104,9 @@ export class PrimaryCore {
   acked(standby: StandbyId, position: Position, now: MonoMs): void {
     if (!isSameStandby(standby, this.#record.standby)) return;
     const { acked } = this.#progress;
-    this.#progress = { acked: acked !== null && acked.lsn > position.lsn ? acked : position, heardAt: now };
+    // While the log is idle, the SCN of one LSN grows: it is the closed SCN.
+    const isOlder = acked !== null && (acked.lsn - position.lsn || acked.scn - position.scn) > 0;
+    this.#progress = { acked: isOlder ? acked : position, heardAt: now };
   }
 
   /** Whether a reply that shows the log up to `position`, and has waited so long, leaves now. */

@@ -7,6 +7,7 @@ import { followerHoldMs, followersMax } from '../../base/limits.ts';
 import type { LogHold, LogPosition, LogReader } from '../../base/log-access.ts';
 import { type Lsn, lsn, type Scn, scn, type WallMicros } from '../../base/scalars.ts';
 import type { Clock, Timer } from '../../platform/clock.ts';
+import { type ClosedEnd, closedAt } from '../closed-scn.ts';
 import { snapshotHoldMs } from '../limits.ts';
 import type { AckPositions } from './peer-connection.ts';
 import type { FollowerView, PeerIdentity } from './peer-tenant.ts';
@@ -92,6 +93,15 @@ export class FollowerRegistry {
     this.#note(follower, positions);
     follower.hold?.advance(positions.flushedLsn);
     follower.heldFrom = positions.flushedLsn;
+  }
+
+  /** Raises the follower's SCNs to a closed SCN. True if its last acknowledgement is for exactly that LSN. */
+  closedAt(peer: PeerIdentity, session: FollowerSession, end: ClosedEnd): boolean {
+    const follower = this.#followers.get(keyOf(peer));
+    if (follower === undefined || follower.session !== session) return false;
+    follower.ackedScn = closedAt(follower.ackedScn, end, follower.ackedLsn);
+    follower.appliedScn = closedAt(follower.appliedScn, end, follower.appliedLsn);
+    return follower.ackedLsn === end.lsn;
   }
 
   /** It does not subscribe, for the log that it lacks is gone here: it is left to an archive until it can. */

@@ -40,6 +40,7 @@ export type PeerTenantState = Pick<
   | 'switchoverStatus'
   | 'roleEpoch'
   | 'staleMicros'
+  | 'closedScn'
   | 'pageBytes'
   | 'blockBytes'
   | 'sealed'

@@ -9,6 +9,7 @@ import { lsn } from '../../base/scalars.ts';
 import type { PeerDescription, PeerMessage, PeerMessageOf } from '../../codec/peer-message.ts';
 import type { Clock, Timer } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/logger.ts';
+import { withClosed } from '../closed-scn.ts';
 import { assertContinues } from '../continuity.ts';
 import { peerIdleMs, peerRequestsMax, peerSilenceMs } from '../limits.ts';
 import type { FollowerRegistry, FollowerSession } from './follower-registry.ts';
@@ -161,8 +162,13 @@ export class ServerSession implements FollowerSession {
     if (this.#closed) return;
     followers.subscribed(peer, this, log, message.from);
     tenant.acked?.(peer, message.from);
-    const { staleMicros } = tenant.state();
-    channel.send({ kind: 'subscribed', id: message.id, end: log.state().end, staleMicros });
+    const { staleMicros, closedScn } = tenant.state();
+    channel.send({
+      kind: 'subscribed',
+      id: message.id,
+      end: withClosed(log.state().end, closedScn),
+      staleMicros,
+    });
     this.#subscription = new Subscription({
       log,
       channel,
@@ -171,6 +177,9 @@ export class ServerSession implements FollowerSession {
       creditBytes: message.creditBytes,
       state: () => tenant.state(),
       refusal: () => tenant.refusal(),
+      onClosed: end => {
+        if (followers.closedAt(peer, this, end)) tenant.acked?.(peer, end);
+      },
       onFailed: error => {
         logger.warn({ err: error, site: peer.site, tenant: peer.tenant }, 'log stream to a standby ended');
         channel.send(errorMessage(message.id, error));

@@ -10,6 +10,7 @@ import { peerCreditBytesMax } from '../../base/limits.ts';
 import type { LogChunk, LogPosition, LogReader, LogTailReader } from '../../base/log-access.ts';
 import type { Lsn, RoleEpoch } from '../../base/scalars.ts';
 import type { Clock, Timer } from '../../platform/clock.ts';
+import { type ClosedEnd, closedBefore, withClosed } from '../closed-scn.ts';
 import { peerChunkBytes, peerHeartbeatMs } from '../limits.ts';
 import type { PeerChannel } from './peer-channel.ts';
 import type { PeerTenantState } from './peer-tenant.ts';
@@ -20,9 +21,11 @@ export interface SubscriptionOptions {
   readonly clock: Clock;
   readonly from: LogPosition;
   readonly creditBytes: number;
-  readonly state: () => Pick<PeerTenantState, 'roleEpoch' | 'staleMicros'>;
+  readonly state: () => Pick<PeerTenantState, 'roleEpoch' | 'staleMicros' | 'closedScn'>;
   /** asked before anything is sent: a site that was left behind by a failover stops at once */
   readonly refusal: () => ObError | null;
+  /** a copy that has the log up to that LSN is current up to that SCN */
+  readonly onClosed?: (end: ClosedEnd) => void;
   /** the log could not be read any more, or lost what was sent; called once */
   readonly onFailed: (error: unknown) => void;
 }
@@ -114,20 +117,27 @@ export class Subscription {
 
   #send(chunk: LogChunk): void {
     const { log, channel, state } = this.#options;
-    const { roleEpoch, staleMicros } = state();
+    const { roleEpoch, staleMicros, closedScn } = state();
     // Chunks do not tell the epoch, and a busy tenant is never idle: it comes before what is written under it.
     if (roleEpoch !== this.#toldEpoch) this.#sendHeartbeat();
     this.#next = chunk.end.lsn;
     this.#creditBytes -= chunk.bytes.length;
     this.#sentSinceHeartbeat = true;
-    channel.send({ kind: 'chunk', chunk, sourceEnd: log.state().end, staleMicros });
+    channel.send({ kind: 'chunk', chunk, sourceEnd: withClosed(log.state().end, closedScn), staleMicros });
+    const closed = closedBefore(chunk);
+    if (closed > chunk.start.scn) this.#options.onClosed?.({ lsn: chunk.start.lsn, scn: closed });
   }
 
   #sendHeartbeat(): void {
     const { log, channel, state } = this.#options;
-    const { roleEpoch, staleMicros } = state();
+    const { roleEpoch, staleMicros, closedScn } = state();
     this.#toldEpoch = roleEpoch;
-    channel.send({ kind: 'heartbeat', sourceEnd: log.state().end, staleMicros, epoch: roleEpoch });
+    channel.send({
+      kind: 'heartbeat',
+      sourceEnd: withClosed(log.state().end, closedScn),
+      staleMicros,
+      epoch: roleEpoch,
+    });
   }
 
   #scheduleHeartbeat(): void {
