@@ -212,7 +212,7 @@ export class Connection {
     const proxied = claim === undefined ? {} : { connectionId: claim.connectionId, purpose: claim.purpose };
     const session = new Session(this.#host, { ...loggedIn, connectionId: this.id, ...proxied });
     this.#session = session;
-    await session.translator.useTenantDialect();
+    await session.useTenantDefaults();
     this.#collation ??= attempt.collation;
     if (attempt.schema !== null) await session.connectTo(attempt.schema);
     session.settings.useLoginCharacterSet(characterSetName(this.#collation));

@@ -32,6 +32,9 @@ export const passwordLengthMax = 256;
 export const tableRequestsMax = 5;
 /** Tables whose metadata is cached, per tenant. */
 export const tableShapesMax = 4_096;
+/** Savepoints that a transaction may have without taking the writer, and the length of each statement. */
+export const pendingSavepointsMax = 64;
+export const pendingSavepointTextMax = 1_024;
 /** PBKDF2 rounds of SCRAM-SHA-256 verifiers (RFC 7677's minimum). */
 export const scramIterations = 4_096;
 

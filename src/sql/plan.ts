@@ -167,7 +167,7 @@ export interface BeginPlan {
   readonly writes?: boolean;
   /** LOCK TABLES … READ: it ends with UNLOCK TABLES */
   readonly locksTables?: boolean;
-  /** it is to see one state of everything; where that needs the writer it is read-only instead */
+  /** it is to see one state of everything; without `writes` it is read-only */
   readonly snapshot?: boolean;
 }
 
@@ -311,6 +311,8 @@ export interface DialectContext {
   readonly defaultCollation: string | null | undefined;
   readonly autocommit: boolean;
   readonly inTransaction: boolean;
+  /** the tenant's own value of a variable, where it has one */
+  globalVariable?(name: string): Cell | undefined;
   /** this server accepts no writes for the tenant now */
   readonly readOnly: boolean;
   readonly lastInsertId: number | bigint;

@@ -11,9 +11,6 @@ import type { EnginePlan } from './plan.ts';
 export const takesWriter = (plan: EnginePlan): boolean =>
   plan.locking === true || (plan.class !== 'select' && plan.class !== 'show');
 
-/** Of SQLite text, which reads a table after FROM or as `x IN table`. Those words in a literal count too, which is safe. */
-export const mayNameTable = (sql: string): boolean => /\bfrom\b|\bin\b(?!\s*\()/i.test(sql);
-
 export class RunningRead {
   #giveUp: (() => void) | undefined;
   #left: Promise<unknown> | undefined;

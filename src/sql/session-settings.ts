@@ -6,6 +6,7 @@ import type { Cell } from '../base/cell.ts';
 import { ObError } from '../base/errors.ts';
 import { type CharacterSet, characterSet } from '../mysql/character-sets.ts';
 import { isTimeZone } from '../tenant/values/time-zones.ts';
+import { type IsolationLevel, isIsolationVariable, isolationVariable, parseIsolation } from './isolation.ts';
 import { lockWaitSecondsMax, sessionVariableBytesMax, sessionVariablesMax } from './limits.ts';
 import { type DialectName, dialectVariable, parseDialect } from './native/tenant-dialect.ts';
 import type { Assignment } from './plan.ts';
@@ -60,14 +61,21 @@ export class SessionSettings {
   #timeoutMs = queryTimeoutMsDefault;
   /** of `max_execution_time`; 0: no limit of its own */
   #executionMs = 0;
-  /** transactions take the weakest level there is, READ COMMITTED; else they are serializable, whatever was asked for */
-  #readsCommitted = false;
-  /** the same of the next transaction alone */
-  #nextReadsCommitted: boolean | undefined;
+  /** the tenant's default, as it was at login or as this session has set it since */
+  tenantIsolation: IsolationLevel = 'SERIALIZABLE';
+  #isolation: IsolationLevel = 'SERIALIZABLE';
+  /** of the next transaction alone */
+  #nextIsolation: IsolationLevel | undefined;
   #nextReadOnly: boolean | undefined;
 
   variable(name: string): Cell | undefined {
-    return this.#variables.get(name);
+    return isIsolationVariable(name) ? this.#isolation : this.#variables.get(name);
+  }
+
+  /** A session variable from here on, so that it moves with the session. */
+  useTenantIsolation(): void {
+    if (this.tenantIsolation !== 'SERIALIZABLE')
+      this.assign({ scope: 'session', name: isolationVariable, value: this.tenantIsolation });
   }
 
   userVariable(name: string): Cell {
@@ -80,8 +88,7 @@ export class SessionSettings {
       [...values].map(([name, value]) => ({ scope, name, value }));
     const next = new Map<string, Cell>();
     if (this.#nextReadOnly !== undefined) next.set('transaction_read_only', Number(this.#nextReadOnly));
-    if (this.#nextReadsCommitted !== undefined)
-      next.set('transaction_isolation', this.#nextReadsCommitted ? 'READ-COMMITTED' : 'SERIALIZABLE');
+    if (this.#nextIsolation !== undefined) next.set(isolationVariable, this.#nextIsolation);
     return [
       ...of('session', this.#variables),
       ...of('user', this.#userVariables),
@@ -109,7 +116,7 @@ export class SessionSettings {
     this.lockWaitMs = undefined;
     this.#timeoutMs = queryTimeoutMsDefault;
     this.#executionMs = 0;
-    this.#readsCommitted = false;
+    this.#isolation = 'SERIALIZABLE';
     this.dropNextTransaction();
     this.useLoginCharacterSet(this.#loginCharacterSet);
   }
@@ -127,12 +134,17 @@ export class SessionSettings {
     return this.#executionMs === 0 ? this.#timeoutMs : Math.min(this.#timeoutMs, this.#executionMs);
   }
 
-  /** Whether the transaction that begins now is READ COMMITTED. */
-  takeReadsCommitted(): boolean {
-    const next = this.#nextReadsCommitted ?? this.#readsCommitted;
-    if (this.#nextReadsCommitted !== undefined) this.version++;
-    this.#nextReadsCommitted = undefined;
-    return next;
+  /** The level that the next transaction will have. */
+  get isolation(): IsolationLevel {
+    return this.#nextIsolation ?? this.#isolation;
+  }
+
+  /** The level of the transaction that begins now. */
+  takeIsolation(): IsolationLevel {
+    const { isolation } = this;
+    if (this.#nextIsolation !== undefined) this.version++;
+    this.#nextIsolation = undefined;
+    return isolation;
   }
 
   /** Whether the transaction that begins now may only read, where it does not say so itself. */
@@ -145,7 +157,7 @@ export class SessionSettings {
 
   /** The next transaction is over: without autocommit it may have read, and never have begun here. */
   dropNextTransaction(): void {
-    this.takeReadsCommitted();
+    this.takeIsolation();
     this.takeReadOnly();
   }
 
@@ -163,7 +175,7 @@ export class SessionSettings {
     if (scope === 'global') return { kind: 'none' };
     if (scope === 'transaction') {
       if (name === 'transaction_read_only') this.#nextReadOnly = switchValue(name, value);
-      else this.#nextReadsCommitted = readsCommitted(name, value);
+      else this.#nextIsolation = parseIsolation(name, value);
       return { kind: 'none' };
     }
     const bytes = this.#bytesWith(this.#variables, name, value);
@@ -192,7 +204,7 @@ export class SessionSettings {
         return { kind: 'none' };
       case 'transaction_isolation':
       case 'tx_isolation':
-        this.#readsCommitted = readsCommitted(name, value);
+        this.#isolation = parseIsolation(name, value);
         return { kind: 'none' };
       case 'ob_read_consistency':
         this.weakReads = consistency(name, value) === 'WEAK';
@@ -293,20 +305,6 @@ function timeZoneOf({ scope, value }: Assignment): string | undefined {
     throw new ObError('OBS_SQL_TIME_ZONE', { value: shown(value) });
   return ownCopy(zone);
 }
-
-/** Levels are at least what was asked for: between READ COMMITTED and SERIALIZABLE there is none. */
-function readsCommitted(name: string, value: Cell): boolean {
-  const level = String(value).toUpperCase().replaceAll(' ', '-');
-  if (!isolationLevels.has(level)) throw new ObError('OBS_SQL_VARIABLE', { name, value: shown(value) });
-  return level.startsWith('READ-');
-}
-
-const isolationLevels: ReadonlySet<string> = new Set([
-  'READ-UNCOMMITTED',
-  'READ-COMMITTED',
-  'REPEATABLE-READ',
-  'SERIALIZABLE',
-]);
 
 /** OceanBase's enumeration, by name or number. FROZEN reads there what its last merge left: there is no such thing here. */
 function consistency(name: string, value: Cell): 'WEAK' | 'STRONG' {

@@ -1,12 +1,18 @@
 /**
  * A client's engine session, and its transaction as the client knows it. The two can differ: the engine may end a transaction
  * by itself, and a deferred one has not begun there yet. Must never answer OK to a COMMIT of a transaction that was ended.
+ *
+ * SERIALIZABLE takes the writer at BEGIN. The other levels take it at their first write or locking read. Until then READ
+ * COMMITTED has no transaction in the engine, and REPEATABLE READ has an upgradable snapshot from its first read on.
  */
-import { ObError } from '../base/errors.ts';
+import { isObError, ObError } from '../base/errors.ts';
 import type { EngineSession } from '../tenant/engine.ts';
 import { ForeignKeyChecks } from './foreign-key-checks.ts';
-import type { BeginPlan } from './plan.ts';
-import { RunningRead } from './running-read.ts';
+import { mayNameTable } from '../tenant/statement-guard.ts';
+import { type IsolationLevel, isolationVariable } from './isolation.ts';
+import { PendingSavepoints } from './pending-savepoints.ts';
+import type { BeginPlan, EnginePlan } from './plan.ts';
+import { RunningRead, takesWriter } from './running-read.ts';
 import type { SessionHost } from './session-host.ts';
 import type { SessionState } from './session-state.ts';
 
@@ -27,11 +33,15 @@ export class SessionTransaction {
    */
   #promised = false;
   /**
-   * A READ COMMITTED transaction is open that has only read: its reads see what is committed by then, each for itself, and
-   * nobody waits for it. Its first write takes the writer and begins a transaction of the engine. So does any other that has
-   * switched foreign keys off before it wrote.
+   * A transaction is open that has not begun in the engine. Its reads see what is committed by then, each for itself. A
+   * SERIALIZABLE one gets here only by switching foreign keys off before it has written.
    */
-  isDeferred = false;
+  #isDeferred = false;
+  /** The engine's transaction is the upgradable snapshot of REPEATABLE READ. */
+  #isUpgradable = false;
+  /** of the open transaction */
+  #level: IsolationLevel = 'SERIALIZABLE';
+  readonly #savepoints = new PendingSavepoints();
   isReadOnly = false;
   /** LOCK TABLES holds: UNLOCK TABLES commits */
   locksTables = false;
@@ -48,12 +58,32 @@ export class SessionTransaction {
 
   /** It cannot continue on another server. */
   get isBound(): boolean {
-    return this.#promised || this.engine.inTransaction;
+    return this.isOpen && !this.isMovable;
+  }
+
+  /** A transaction is open of which another server need only know that. */
+  get isMovable(): boolean {
+    return this.#isDeferred && this.#level !== 'REPEATABLE-READ' && this.#savepoints.isEmpty;
+  }
+
+  /** Continues a movable transaction of another server. */
+  resume(): void {
+    this.#isDeferred = true;
+    this.#level = 'READ-COMMITTED';
+  }
+
+  get isDeferred(): boolean {
+    return this.#isDeferred;
+  }
+
+  /** A transaction is open that may write, and has not taken the writer. */
+  get lacksWriter(): boolean {
+    return this.#isDeferred || this.#isUpgradable;
   }
 
   /** The schema that it sees may differ from the one that other sessions see. */
   get hasOwnSchema(): boolean {
-    return (this.isReadOnly || this.changesSchema) && this.engine.inTransaction;
+    return (this.isReadOnly || this.#isUpgradable || this.changesSchema) && this.engine.inTransaction;
   }
 
   openEngine(): EngineSession {
@@ -68,7 +98,7 @@ export class SessionTransaction {
 
   /** A transaction is open as far as the client knows. */
   get isOpen(): boolean {
-    return this.#promised || this.isDeferred || this.engine.inTransaction;
+    return this.#promised || this.#isDeferred || this.engine.inTransaction;
   }
 
   /** Every call of the engine passes here, so that what the client was told stays what the engine says. */
@@ -81,8 +111,9 @@ export class SessionTransaction {
       // A transaction that was ended during a call is open as far as its client knows, until it is told.
       this.#promised = this.engine.inTransaction || this.engine.owesNotice;
       if (!this.#promised) this.#foreignKeys.written = false;
+      this.#isUpgradable &&= this.#promised;
       if (this.changesSchema) this.#state.shapes.clear();
-      this.changesSchema &&= this.#promised || this.isDeferred;
+      this.changesSchema &&= this.#promised || this.#isDeferred;
       // What the call gave counts. A switch that failed is made behind the next one.
       if (this.#foreignKeys.waits && !this.#promised)
         await this.#foreignKeys.settle(this.engine).catch(() => undefined);
@@ -102,10 +133,11 @@ export class SessionTransaction {
   async begin({ readOnly, writes, snapshot }: Omit<BeginPlan, 'kind' | 'locksTables'>): Promise<void> {
     const { tenant } = this.#state.owner;
     if (!this.#state.settings.weakReads) await tenant.admit();
-    const readsCommitted = this.#state.settings.takeReadsCommitted();
+    const level = this.#state.settings.takeIsolation();
     const readsByDefault = this.#state.settings.takeReadOnly();
-    // READ COMMITTED has no snapshot, as in MySQL, and holds nobody up.
-    const asked = readOnly || (snapshot === true && !readsCommitted) || (readsByDefault && writes !== true);
+    // READ COMMITTED has no snapshot, as in MySQL.
+    const wantsSnapshot = snapshot === true && !level.startsWith('READ-');
+    const asked = readOnly || (writes !== true && (wantsSnapshot || readsByDefault));
     const reads = asked || !tenant.writable();
     // The proxy holds the BEGIN until the tenant accepts writes again, here or elsewhere.
     if (reads && !asked && this.#state.owner.purpose === 'primary')
@@ -114,36 +146,82 @@ export class SessionTransaction {
         why: 'it is not open as primary',
       });
     this.isReadOnly = reads;
-    this.isDeferred = readsCommitted && !reads;
-    if (this.isDeferred) return;
+    this.#level = level;
+    this.#savepoints.take();
+    if (!reads && level === 'REPEATABLE-READ' && wantsSnapshot) return this.#beginSnapshot();
+    this.#isDeferred = !reads && level !== 'SERIALIZABLE';
+    if (this.#isDeferred) return;
     const options = { lockWaitMs: this.lockWaitMs, mayWantWriter: !asked };
     await this.call(engine => engine.begin(reads ? 'read' : 'write', options));
   }
 
   async end(how: 'commit' | 'rollback', chain: boolean): Promise<void> {
     const readOnly = this.isReadOnly;
+    const level = this.#level;
     const open = this.isOpen;
-    if (this.isDeferred) this.isDeferred = false;
+    if (this.#isDeferred) this.#isDeferred = false;
     else if (open) await this.call(engine => (how === 'commit' ? engine.commit() : engine.rollback()));
     if (!chain) this.#state.settings.dropNextTransaction();
     else if (open) {
       this.progress = readOnly ? 'owes-read-only' : 'owes-read-write';
+      this.#state.settings.assign({ scope: 'transaction', name: isolationVariable, value: level });
       await this.begin({ readOnly, writes: !readOnly });
     }
   }
 
   /** MySQL's implicit commit. */
   async commitOpen(): Promise<void> {
-    if (this.isDeferred) this.isDeferred = false;
+    if (this.#isDeferred) this.#isDeferred = false;
     else if (this.isOpen) await this.call(engine => engine.commit());
     this.progress = 'committed';
   }
 
-  /** Takes the writer. A deferred transaction stays open, and deferred, if that fails. */
+  /** In a transaction that lacks the writer: takes it, or a snapshot, if the statement needs that. */
+  prepareFor(plan: EnginePlan): Promise<void> | undefined {
+    if (takesWriter(plan)) return this.beginWrite();
+    const needsSnapshot = this.#isDeferred && this.#level === 'REPEATABLE-READ' && mayNameTable(plan.sql);
+    return needsSnapshot ? this.#beginSnapshot() : undefined;
+  }
+
+  /** False: the engine must run this savepoint statement. */
+  runSavepoint(plan: EnginePlan): boolean {
+    return this.lacksWriter && !this.engine.owesNotice && this.#savepoints.run(plan);
+  }
+
+  async #beginSnapshot(): Promise<void> {
+    try {
+      await this.call(engine => engine.begin('read', { upgradable: true }));
+    } catch (error) {
+      // No reader is free. Holding the writer keeps the data as it is too.
+      if (isObError(error, 'OBS_TENANT_OVERLOADED')) return this.beginWrite();
+      throw error;
+    }
+    this.#isDeferred = false;
+    this.#isUpgradable = true;
+  }
+
+  /** Begins the transaction of a statement that has several plans. */
+  beginImplicit(): Promise<void> {
+    this.isReadOnly = false;
+    this.#level = this.#state.settings.isolation;
+    this.#savepoints.take();
+    return this.beginWrite();
+  }
+
+  /** Takes the writer. An open transaction stays as it is if the writer cannot be had. */
   async beginWrite(): Promise<void> {
-    await this.#state.owner.tenant.admit();
-    await this.call(engine => engine.begin('write', { lockWaitMs: this.lockWaitMs }));
-    this.isDeferred = false;
+    const admitted = this.#state.owner.tenant.admit();
+    if (admitted !== undefined) await admitted;
+    if (this.#isUpgradable && this.#foreignKeys.waits)
+      await this.call(engine => this.#foreignKeys.settle(engine));
+    const options = { lockWaitMs: this.lockWaitMs, pipelined: this.#level !== 'SERIALIZABLE' };
+    await this.call(engine => engine.begin('write', options));
+    this.#isDeferred = false;
+    this.#isUpgradable = false;
+    for (const sql of this.#savepoints.take()) {
+      this.noteWrite();
+      await this.call(engine => engine.execute({ sql, parameters: [], rowsMax: 0 }));
+    }
   }
 
   noteWrite(): void {
@@ -152,10 +230,11 @@ export class SessionTransaction {
 
   /** SQLite switches foreign keys only outside transactions, so one that has not written yet becomes deferred. */
   async wantForeignKeys(on: boolean): Promise<void> {
-    const writes = this.#promised && !this.isReadOnly;
-    const defers = writes && this.#foreignKeys.endsUnwritten(on);
+    const writes = this.#promised && !this.isReadOnly && !this.#isUpgradable;
+    // REPEATABLE READ holds the writer without having written only in place of a snapshot, which it must keep.
+    const defers = writes && this.#level !== 'REPEATABLE-READ' && this.#foreignKeys.endsUnwritten(on);
     if (defers) await this.call(engine => engine.rollback());
-    this.isDeferred ||= defers;
+    this.#isDeferred ||= defers;
     this.#foreignKeys.want(on, writes && !defers);
   }
 

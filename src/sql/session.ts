@@ -29,7 +29,14 @@ import type {
 import { bind } from './plan-parameters.ts';
 import { holds, privilegeOf } from './privileges.ts';
 import { withTypes } from './result-types.ts';
-import { mayNameTable, takesWriter } from './running-read.ts';
+import { mayNameTable } from '../tenant/statement-guard.ts';
+import {
+  isIsolationVariable,
+  parseIsolation,
+  readTenantIsolation,
+  storeTenantIsolation,
+} from './isolation.ts';
+import { takesWriter } from './running-read.ts';
 import type { SessionHost } from './session-host.ts';
 import type { SessionSettings } from './session-settings.ts';
 import type { SessionCounters, SessionSnapshot } from './session-snapshot.ts';
@@ -135,7 +142,7 @@ export class Session {
     return (
       changes * 8 +
       (this.#locks.holdsAny ? 4 : 0) +
-      (this.#transaction.isDeferred ? 2 : 0) +
+      (this.#transaction.isMovable ? 2 : 0) +
       (this.#transaction.locksTables ? 1 : 0)
     );
   }
@@ -148,22 +155,30 @@ export class Session {
       assignments: settings.assignments(),
       names,
       warnings,
-      deferred: this.#transaction.isDeferred,
+      deferred: this.#transaction.isMovable,
       locksTables,
       holdsLocks: this.#locks.holdsAny,
     };
+  }
+
+  /** Call at login. */
+  async useTenantDefaults(): Promise<void> {
+    const reading = readTenantIsolation(this.owner.tenant.engine);
+    const [level] = await Promise.all([reading, this.translator.useTenantDialect()]);
+    this.settings.tenantIsolation = level;
+    this.settings.useTenantIsolation();
   }
 
   /** Continues a session of another server. */
   async restore(snapshot: SessionSnapshot): Promise<void> {
     await this.#clear();
     this.#locks.restore(snapshot.holdsLocks === true);
-    // The snapshot names the session's dialect, whatever the tenant's default is by now.
+    // The snapshot names the session's dialect and isolation level, whatever the tenant's defaults are by now.
     this.#state.settings.reset();
     for (const assignment of snapshot.assignments) await this.#assign(assignment);
     this.#state.databases.restore(snapshot.names);
     this.#state.warnings = snapshot.warnings;
-    this.#transaction.isDeferred = snapshot.deferred;
+    if (snapshot.deferred) this.#transaction.resume();
     this.#transaction.locksTables = snapshot.locksTables;
   }
 
@@ -240,7 +255,13 @@ export class Session {
   /** No transaction is open, and the plan neither begins nor ends one. */
   #runsAlone(plan: EnginePlan): boolean {
     if (this.#transaction.isOpen || plan.class === 'ddl' || plan.class === 'savepoint') return false;
-    return this.#state.autocommit || !takesWriter(plan);
+    return !this.#beginsTransaction(plan);
+  }
+
+  /** Without autocommit. Only REPEATABLE READ begins at a read: at other levels nobody waits for a client that only reads. */
+  #beginsTransaction(plan: EnginePlan): boolean {
+    if (this.#state.autocommit) return false;
+    return takesWriter(plan) || (this.settings.isolation === 'REPEATABLE-READ' && !this.#mayBeOld(plan));
   }
 
   /** Columns of a plan's result, without running it. Empty where they are only known by running it. */
@@ -283,6 +304,7 @@ export class Session {
     this.#transaction = new SessionTransaction(this.#host, this.#state);
     this.#state.reset();
     this.translator.resetDialect();
+    this.settings.useTenantIsolation();
     this.#idleSeconds = undefined;
   }
 
@@ -312,11 +334,8 @@ export class Session {
     const begins = enginePlans.length > 1 && !this.#transaction.isOpen;
     // Without autocommit the transaction stays open behind the statement; DDL commits always.
     const ends = begins && (ddl || this.#state.autocommit);
-    if (this.#transaction.isDeferred && enginePlans.some(takesWriter)) await this.#transaction.beginWrite();
-    if (begins) {
-      await this.#transaction.beginWrite();
-      this.#transaction.isReadOnly = false;
-    }
+    if (this.#transaction.lacksWriter && enginePlans.some(takesWriter)) await this.#transaction.beginWrite();
+    if (begins) await this.#transaction.beginImplicit();
     let answer: StatementAnswer = plainOk;
     try {
       for (const plan of plans) {
@@ -417,8 +436,7 @@ export class Session {
     } else if (!this.#transaction.isOpen && plan.savepointWanted !== undefined) {
       // The transaction may have been ended for the client: OK would let it go on, and commit the rest alone.
       throw new ObError('OBS_SQL_NO_SUCH_SAVEPOINT', { name: plan.savepointWanted });
-    } else if (!this.#transaction.isOpen && !this.#state.autocommit && takesWriter(plan)) {
-      // Reads before the first write of such a session take no snapshot: nobody waits for a client that only reads.
+    } else if (!this.#transaction.isOpen && this.#beginsTransaction(plan)) {
       await this.#transaction.begin({ readOnly: false });
     }
     if (plan.class === 'savepoint' && !this.#transaction.isOpen) {
@@ -428,7 +446,9 @@ export class Session {
         what: 'SAVEPOINT outside a transaction; run BEGIN first',
       });
     }
-    if (this.#transaction.isDeferred && takesWriter(plan)) await this.#transaction.beginWrite();
+    if (plan.class === 'savepoint' && this.#transaction.runSavepoint(plan)) return plainOk;
+    const prepared = this.#transaction.lacksWriter ? this.#transaction.prepareFor(plan) : undefined;
+    if (prepared !== undefined) await prepared;
     const answer = await this.#execute(plan, parameters);
     if (plan.class === 'ddl') this.#state.shapes.clear();
     return answer;
@@ -529,6 +549,14 @@ export class Session {
       await this.#transaction.commitOpen();
       await this.owner.tenant.admit();
       return storeTenantDialect(this.owner.tenant.engine, dialect);
+    }
+    if (assignment.scope === 'global' && isIsolationVariable(assignment.name)) {
+      const level = parseIsolation(assignment.name, assignment.value);
+      await this.#transaction.commitOpen();
+      await this.owner.tenant.admit();
+      await storeTenantIsolation(this.owner.tenant.engine, level);
+      this.settings.tenantIsolation = level;
+      return;
     }
     const change = this.#state.settings.assign(assignment);
     switch (change.kind) {

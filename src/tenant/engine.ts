@@ -100,11 +100,11 @@ export interface EngineSession {
   readonly owesNotice: boolean;
   execute(request: StatementRequest): Promise<StatementResult>;
   describe(sql: string): Promise<StatementDescription>;
-  /** `read`: a snapshot without the writer. `write`: waits for the writer. */
+  /** `read`: a snapshot without the writer. `write`: waits for the writer; it may continue an upgradable transaction. */
   begin(kind: 'read' | 'write', options?: BeginOptions): Promise<void>;
   commit(): Promise<void>;
   rollback(): Promise<void>;
-  /** SQLite's foreign key enforcement for this session; outside transactions only. */
+  /** SQLite's foreign key enforcement for this session; only outside transactions, or in one that is still upgradable. */
   setForeignKeys(on: boolean): Promise<void>;
   /** Ends a read that is streamed or runs in a process of its own, if there is one; its caller gets `reason`. */
   endLongRead(reason: Error): void;
@@ -120,6 +120,16 @@ export interface BeginOptions {
    * gone by then, it ends with OBS_TENANT_TRANSACTION_ENDED.
    */
   readonly mayWantWriter?: boolean;
+  /**
+   * Of a read transaction: `begin('write')` may continue it. It ends with OBS_TENANT_SERIALIZATION if what it has read has changed
+   * by then, or by the time that the WAL can grow no further.
+   */
+  readonly upgradable?: boolean;
+  /**
+   * Of a write transaction: the writer is not held while earlier commits are replicated. `begin` resolves when the writer is
+   * granted, and its failure ends the transaction at the next call. The count of a write that changed rows is provisional until COMMIT.
+   */
+  readonly pipelined?: boolean;
 }
 
 export interface SessionOptions {

@@ -11,7 +11,9 @@ import { batchBytesMax, batchStatementsMax, writerCacheKibibytesMin } from './li
 import { statementError } from './sqlite-errors.ts';
 import { type NumberedCommit, TenantCore } from './tenant-core.ts';
 import {
+  type CopiedState,
   errorMessage,
+  type TransactionStart,
   type OperationName,
   type WorkerOperations,
   type WorkerReply,
@@ -146,7 +148,9 @@ export class TenantRequestHandler {
           answer => this.#answer(id, answer),
           (error: unknown) => this.#fail(id, error),
         );
-      } else this.#answer(id, value);
+      } else if (request.kind === 'step')
+        this.#answer(id, value, this.#core?.runner.snapshotSequence(request.session));
+      else this.#answer(id, value);
     } catch (error) {
       const ended =
         (request.kind === 'step' || request.kind === 'commit') && !this.#core?.runner.has(request.session);
@@ -189,9 +193,7 @@ export class TenantRequestHandler {
       case 'describe':
         return core.runner.describe(request.sql, request.internal);
       case 'begin':
-        if (request.access === 'write') core.runner.beginWrite(request.session, request.foreignKeys);
-        else core.beginRead(request.session);
-        return null;
+        return begin(core, request);
       case 'step':
         if (!request.statement.internal) core.refuseIfDamaged();
         return core.runner.step(request.session, request.statement);
@@ -205,7 +207,7 @@ export class TenantRequestHandler {
         core.runner.closeCursor(request.session);
         return null;
       case 'commit':
-        if (core.runner.commit(request.session)) this.#capture(1);
+        if (core.runner.commit(request.session, request.isFinal)) this.#capture(1);
         return null;
       case 'rollback':
         if (core.runner.has(request.session)) core.runner.rollback(request.session);
@@ -222,7 +224,7 @@ export class TenantRequestHandler {
       case 'prepareCopy':
         return core.prepareCopy(request.end, request.verifiesWal);
       case 'copy':
-        return core.copy(request.end, request.readersWaitMs);
+        return copy(core, request);
       case 'makeDurable':
         return core.makeDurable();
       case 'openSnapshot':
@@ -272,8 +274,7 @@ export class TenantRequestHandler {
     return commit.commits;
   }
 
-  #answer(id: number, value: Answer): void {
-    const sequence = this.#core?.visibleSequence ?? 0;
+  #answer(id: number, value: Answer, sequence = this.#core?.visibleSequence ?? 0): void {
     this.#reply({ kind: 'answer', id, tenant: this.#tenant, sequence, value });
   }
 
@@ -290,6 +291,25 @@ export class TenantRequestHandler {
       transactionEnded,
     });
   }
+}
+
+function begin(core: TenantCore, request: WorkerOperations['begin']['request']): TransactionStart {
+  const { session, access, foreignKeys } = request;
+  if (access === 'read' || access === 'upgradable') {
+    core.beginRead(session, access === 'upgradable');
+    return { mayRefuseCommit: false };
+  }
+  if (access === 'upgrade') core.runner.endForUpgrade(session, core.visibleSequence);
+  core.runner.beginWrite(session, foreignKeys);
+  return { mayRefuseCommit: core.runner.mayRefuseCommit };
+}
+
+/** A leader's copy waits for readers when its WAL has reached the limit. Snapshots in this thread cannot end meanwhile. */
+function copy(core: TenantCore, { end, readersWaitMs }: WorkerOperations['copy']['request']): CopiedState {
+  const work = () => core.copy(end, readersWaitMs);
+  return end === null || readersWaitMs === 0
+    ? work()
+    : core.runner.withoutSnapshots(core.visibleSequence, work);
 }
 
 /** Everything but writes, which are gathered. */

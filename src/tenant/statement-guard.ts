@@ -189,6 +189,9 @@ export function startsAsRead(sql: string): boolean {
 
 const readingWords = new Set(['SELECT', 'VALUES', 'WITH', 'EXPLAIN', 'PRAGMA']);
 
+/** Of SQLite text, which reads a table after FROM or as `x IN table`. Those words in a literal count too, which is safe. */
+export const mayNameTable = (sql: string): boolean => /\bfrom\b|\bin\b(?!\s*\()/i.test(sql);
+
 /** First word of a statement, upper case, or an empty text. */
 export function firstWord(sql: string): string {
   const first = new Tokens(sql).next();

@@ -9,6 +9,7 @@ import { ObError } from '../base/errors.ts';
 import { bindable } from './cells.ts';
 import type { RowBatch, StatementDescription, StatementResult } from './engine.ts';
 import { readTransactionsMax, streamBatchBytes, streamFromBytes } from './limits.ts';
+import { ReadSet } from './read-set.ts';
 import { type RowCursor, sampleValues } from './row-cursor.ts';
 import type { SqlConnection } from './sql-connection.ts';
 import { isSqliteError, statementError } from './sqlite-errors.ts';
@@ -26,7 +27,11 @@ import {
 interface ReadTransaction {
   readonly reader: SqlConnection;
   /** the newest commit its snapshot has */
-  readonly sequence: number;
+  sequence: number;
+  /** `#generation` when the snapshot was taken */
+  generation: number;
+  /** of an upgradable transaction */
+  readonly readSet: ReadSet | undefined;
 }
 
 interface OpenCursor {
@@ -52,6 +57,8 @@ export class StatementRunner {
   #defersForeignKeys: boolean | undefined;
   /** the open write transaction has changed the schema */
   #schemaTouched = false;
+  /** counts the changes that have no sequence: replay, undo and changes of role */
+  #generation = 0;
 
   constructor(options: {
     readonly tenant: string;
@@ -137,7 +144,62 @@ export class StatementRunner {
     this.#writing = session;
   }
 
-  beginRead(session: SessionHandle, sequence: number): void {
+  /** Ends the session's upgradable snapshot. Throws OBS_TENANT_SERIALIZATION unless its reads hold at `sequence`, the newest commit. */
+  endForUpgrade(session: SessionHandle, sequence: number): void {
+    const reading = this.#reads.get(session);
+    const isValid = reading !== undefined && this.#holdsNow(reading, sequence);
+    this.#endRead(session);
+    if (isValid) return;
+    const why =
+      reading === undefined ? 'its snapshot was too old to keep' : 'data that it read may have changed';
+    throw new ObError('OBS_TENANT_SERIALIZATION', { why });
+  }
+
+  /**
+   * Runs `work` while no snapshot is open, if all of them are upgradable. Those whose reads still hold continue at `sequence`,
+   * the newest commit, and the others end. Overlapping snapshots would otherwise keep the WAL from ever restarting.
+   */
+  withoutSnapshots<Result>(sequence: number, work: () => Result): Result {
+    const isPinned = [...this.#reads.values()].some(({ readSet }) => readSet === undefined);
+    if (isPinned || this.#cursors.size > 0) return work();
+    for (const [session, reading] of this.#reads) {
+      if (this.#holdsNow(reading, sequence)) reading.reader.commit();
+      else this.#endRead(session);
+    }
+    try {
+      return work();
+    } finally {
+      for (const [session, reading] of this.#reads) this.#resume(session, reading, sequence);
+    }
+  }
+
+  #resume(session: SessionHandle, reading: ReadTransaction, sequence: number): void {
+    try {
+      reading.reader.beginRead();
+      reading.sequence = sequence;
+      reading.generation = this.#generation;
+    } catch (error) {
+      if (!isSqliteError(error)) throw error;
+      this.#endRead(session);
+    }
+  }
+
+  #holdsNow(reading: ReadTransaction, sequence: number): boolean {
+    if (reading.sequence === sequence && reading.generation === this.#generation) return true;
+    return this.#outside(current => reading.readSet?.isSameOn(reading.reader, current) ?? false);
+  }
+
+  /** The newest commit that the session's snapshot has; undefined if it has no snapshot. */
+  snapshotSequence(session: SessionHandle): number | undefined {
+    return this.#reads.get(session)?.sequence;
+  }
+
+  /** The open write transaction checks deferred foreign keys at its COMMIT. */
+  get mayRefuseCommit(): boolean {
+    return this.#foreignKeys === true && this.#hasDeferredForeignKeys();
+  }
+
+  beginRead(session: SessionHandle, sequence: number, upgradable = false): void {
     assert(!this.#reads.has(session), 'a session has one transaction');
     if (this.#reads.size >= readTransactionsMax) {
       throw new ObError('OBS_TENANT_OVERLOADED', {
@@ -148,7 +210,8 @@ export class StatementRunner {
     }
     const reader = this.#freeReaders.pop() ?? this.#openReader();
     reader.beginRead();
-    this.#reads.set(session, { reader, sequence });
+    const readSet = upgradable ? new ReadSet() : undefined;
+    this.#reads.set(session, { reader, sequence, generation: this.#generation, readSet });
   }
 
   /** A statement of a session's transaction. */
@@ -156,7 +219,7 @@ export class StatementRunner {
     const kind = this.#guard.kind(statement.sql, statement.internal);
     return translated(statement.sql, () => {
       const reading = this.#reads.get(session);
-      if (reading !== undefined) return this.#stepReading(session, reading.reader, kind, statement);
+      if (reading !== undefined) return this.#stepReading(session, reading, kind, statement);
       const writer = this.#writerOf(session);
       try {
         const prepared = writer.statement(statement.sql, kind);
@@ -182,6 +245,7 @@ export class StatementRunner {
     ownsTransaction: boolean,
   ): WorkerOperations['openCursor']['answer'] {
     const connection = this.#reads.get(session)?.reader ?? this.#writerOf(session);
+    this.#reads.get(session)?.readSet?.giveUp();
     try {
       return translated(sql, () => {
         const columns = connection.statement(sql, this.#guard.kind(sql, internal)).columns();
@@ -221,16 +285,17 @@ export class StatementRunner {
   }
 
   /**
-   * Returns true if it was a write transaction: something may have been committed. Stays open if COMMIT is refused, and is
-   * over if it fails for want of room or for an I/O error: SQLite rolls it back then.
+   * Returns true if it was a write transaction: something may have been committed. Stays open if COMMIT is refused, unless
+   * `isFinal`. It is over if it fails for want of room or for an I/O error: SQLite rolls it back then.
    */
-  commit(session: SessionHandle): boolean {
+  commit(session: SessionHandle, isFinal = false): boolean {
     if (this.#endRead(session)) return false;
     const writer = this.#writerOf(session);
     try {
       translated('COMMIT', () => writer.commit());
     } finally {
       if (!writer.inTransaction) this.#ended();
+      else if (isFinal) this.rollback(session);
     }
     return true;
   }
@@ -253,6 +318,7 @@ export class StatementRunner {
 
   /** After an undo, or when the database was changed below the connections. */
   forget(): void {
+    this.#generation += 1;
     this.#writer.forgetCommitted();
     this.#defersForeignKeys = undefined;
     for (const reader of this.#freeReaders) reader.forgetCommitted();
@@ -260,6 +326,7 @@ export class StatementRunner {
 
   /** The injector has changed the database: schemas are looked at again. */
   applied(): void {
+    this.#generation += 1;
     for (const reader of this.#freeReaders) reader.schemaMayHaveChanged();
   }
 
@@ -295,7 +362,7 @@ export class StatementRunner {
 
   #stepReading(
     session: SessionHandle,
-    reader: SqlConnection,
+    { reader, readSet }: ReadTransaction,
     kind: StatementKind,
     statement: Statement,
   ): StatementResult {
@@ -304,7 +371,10 @@ export class StatementRunner {
       if (kind === 'unknown') throw unknownStatement();
       // a savepoint changes nothing by itself: dumps set one for each table, frameworks one for a nested transaction
       if (!prepared.readOnly && kind !== 'savepoint') throw new ObError('OBS_TENANT_READ_TRANSACTION');
-      return prepared.run(bindable(statement.parameters), statement.rowsMax, statement.bytesMax);
+      const startMs = readSet === undefined ? 0 : performance.now();
+      const result = prepared.run(bindable(statement.parameters), statement.rowsMax, statement.bytesMax);
+      readSet?.add(statement, kind, performance.now() - startMs);
+      return result;
     } finally {
       // its snapshot went with an I/O error
       if (!reader.inTransaction) this.#endRead(session);

@@ -189,10 +189,10 @@ export class TenantCore {
     return answer;
   }
 
-  beginRead(session: SessionHandle): void {
+  beginRead(session: SessionHandle, upgradable = false): void {
     const { readMarks, runner } = this.#served();
     readMarks.beforeLongReader();
-    runner.beginRead(session, this.#visibleSequence);
+    runner.beginRead(session, this.#visibleSequence, upgradable);
   }
 
   /** Throws OBS_TENANT_PAGE_DAMAGED once a damaged page has been found. */

@@ -67,6 +67,11 @@ export interface CopiedState {
   readonly storage: StorageState;
 }
 
+export interface TransactionStart {
+  /** a deferred foreign key may be violated at COMMIT */
+  readonly mayRefuseCommit: boolean;
+}
+
 export interface VerifiedPages {
   readonly pages: number;
   readonly bytes: number;
@@ -113,9 +118,14 @@ export interface WorkerOperations {
   /** One statement outside transactions that may write; shares its commit with its neighbours in the message. */
   write: { request: { statement: Statement; foreignKeys: boolean }; answer: StatementResult };
   describe: { request: { sql: string; internal: boolean }; answer: StatementDescription };
+  /** `upgrade` turns an `upgradable` read transaction into a write transaction, or ends it. */
   begin: {
-    request: { session: SessionHandle; access: 'read' | 'write'; foreignKeys: boolean };
-    answer: null;
+    request: {
+      session: SessionHandle;
+      access: 'read' | 'upgradable' | 'write' | 'upgrade';
+      foreignKeys: boolean;
+    };
+    answer: TransactionStart;
   };
   /** A statement of the session's transaction. */
   step: {
@@ -129,7 +139,8 @@ export interface WorkerOperations {
   };
   fetch: { request: { session: SessionHandle }; answer: RowBatch };
   closeCursor: { request: { session: SessionHandle }; answer: null };
-  commit: { request: { session: SessionHandle }; answer: null };
+  /** `isFinal`: the writer has been passed on, so a COMMIT that is refused rolls back. */
+  commit: { request: { session: SessionHandle; isFinal: boolean }; answer: null };
   rollback: { request: { session: SessionHandle }; answer: null };
   /** Follower: shows committed groups to readers. */
   apply: { request: { chunk: LogChunk }; answer: AppliedState };

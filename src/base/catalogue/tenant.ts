@@ -105,6 +105,12 @@ export const tenantErrors = {
     hint: 'Retry the transaction.',
     mysql: { number: 4012, sqlState: '25000' },
   },
+  OBS_TENANT_SERIALIZATION: {
+    kind: 'unavailable',
+    message: 'The transaction was rolled back because {why}; try restarting transaction',
+    hint: 'Retry the transaction. Read with FOR UPDATE what it will change, and start long reports with READ ONLY.',
+    mysql: { number: 1213, sqlState: '40001' },
+  },
   OBS_TENANT_TRANSACTION_STATE: {
     kind: 'invalid',
     message: 'this operation requires {wanted}',

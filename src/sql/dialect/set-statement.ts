@@ -12,6 +12,7 @@ import { systemValue } from './session-values.ts';
 import type { StatementText } from './statement-text.ts';
 import { TokenCursor } from './token-cursor.ts';
 import { VariableRoom } from './variable-room.ts';
+import { isIsolationVariable } from '../isolation.ts';
 import { effectiveVariables, readOnlyVariables, splitVariable, systemVariables } from './variables.ts';
 
 /** The plan of one SET statement. Throws OBS_SQL_PARSE, OBS_SQL_UNKNOWN_VARIABLE, OBS_SQL_READ_ONLY_VARIABLE, OBS_SQL_VARIABLE_BYTES. */
@@ -25,7 +26,8 @@ export function planSet(statement: StatementText, context: DialectContext): Plan
 
 /** Restoring a variable's default asks for nothing. */
 function isIgnored({ scope, name, value }: Assignment): boolean {
-  if (scope === 'user' || (scope !== 'global' && effectiveVariables.has(name))) return false;
+  if (scope === 'user' || isIsolationVariable(name) || (scope !== 'global' && effectiveVariables.has(name)))
+    return false;
   return String(value).toLowerCase() !== String(systemVariables.get(name)).toLowerCase();
 }
 
@@ -121,8 +123,9 @@ function assignment(
   }
   equals(cursor);
   if (!systemVariables.has(name)) throw new ObError('OBS_SQL_UNKNOWN_VARIABLE', { name });
+  const inherited = target === 'global' ? undefined : context.globalVariable?.(name);
   const isDefault = cursor.take('default');
-  const given = isDefault ? (systemVariables.get(name) ?? null) : value(cursor, context, room);
+  const given = isDefault ? (inherited ?? systemVariables.get(name) ?? null) : value(cursor, context, room);
   if (readOnlyVariables.has(name)) throw new ObError('OBS_SQL_READ_ONLY_VARIABLE', { name });
   return { scope: target, name, value: given };
 }

@@ -7,7 +7,7 @@ import type { Cell, Column } from '../../base/cell.ts';
 import { ObError } from '../../base/errors.ts';
 import { isSystemDatabase } from '../database-names.ts';
 import type { DialectContext, EnginePlan, Plan, RowsAnswer } from '../plan.ts';
-import { mayNameTable } from '../running-read.ts';
+import { mayNameTable } from '../../tenant/statement-guard.ts';
 import { shapeOrThrow } from './alter-table.ts';
 import { type Fragment, finish, quoteCell, quoteName, quoteText, sql, textOf, trimmed } from './fragment.ts';
 import {

@@ -84,7 +84,8 @@ function startTransaction(cursor: TokenCursor): Plan {
     }
     if (!cursor.done) cursor.expectSymbol(',');
   }
-  if (access === 'write') return { kind: 'begin', readOnly: false, writes: true };
+  if (access === 'write')
+    return { kind: 'begin', readOnly: false, writes: true, ...(snapshot && { snapshot }) };
   const readOnly = access === 'only';
   return snapshot && !readOnly ? { kind: 'begin', readOnly, snapshot } : { kind: 'begin', readOnly };
 }

@@ -231,7 +231,7 @@ test.each([
   ['START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY', [{ kind: 'begin', readOnly: true }]],
   [
     'START TRANSACTION READ WRITE, WITH CONSISTENT SNAPSHOT',
-    [{ kind: 'begin', readOnly: false, writes: true }],
+    [{ kind: 'begin', readOnly: false, writes: true, snapshot: true }],
   ],
   [
     'START TRANSACTION /*!40100 WITH CONSISTENT SNAPSHOT */',
