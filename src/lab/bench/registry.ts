@@ -11,6 +11,7 @@ import { fleetBench } from './fleet.ts';
 import { lagBench } from './lag.ts';
 import { memoryBench } from './memory.ts';
 import { observeBench } from './observe.ts';
+import { oltpBench } from './oltp.ts';
 import { protectionBench } from './protection.ts';
 import { proxyBench } from './proxy.ts';
 import { reinstateBench } from './reinstate.ts';
@@ -23,6 +24,7 @@ import { switchoverBench } from './switchover.ts';
 export const benches: readonly Bench[] = [
   captureBench,
   commitBench,
+  oltpBench,
   protectionBench,
   applyBench,
   lagBench,
