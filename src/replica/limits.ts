@@ -48,8 +48,8 @@ export const transferStandbyWaitMs = 1_000;
 export const rejoinReserveBytes = 134_217_728;
 /** How long `reinstate` waits for a restarted primary to learn that it was replaced. */
 export const fenceWaitMs = 10_000;
-/** Log applied to a saved file between two turns of the event loop. */
-export const stateRedoBytes = 1_048_576;
+/** Log applied to a copy of a database between two turns of the event loop. */
+export const copyRedoBytes = 1_048_576;
 /** Time limit of one SQL check of a drill, and the length of its reported result. */
 export const drillCheckMs = 600_000;
 export const drillResultLengthMax = 500;

@@ -385,7 +385,7 @@ test('a leader of a standby whose engine was opened anew is copied by other site
   }
 });
 
-test('a sole replica whose engine cannot apply its log has a role, and is promoted by force', {
+test('a sole replica whose engine cannot apply its log has a role, and is promoted by discarding that log', {
   timeout: 60_000,
 }, async () => {
   cluster = await TenantNodes.start({ site: 'here', count: 1 });
@@ -402,7 +402,7 @@ test('a sole replica whose engine cannot apply its log has a role, and is promot
     const order = { kind: 'activate', operationId: 'failover', maxLagMs: null, verify: false } as const;
     const refused = sole.unit.role.command({ ...order, force: false });
     await expect(refused).rejects.toMatchObject({ code: 'OBS_ROLE_APPLY_STOPPED' });
-    await sole.unit.role.command({ ...order, force: true });
+    await sole.unit.role.command({ ...order, force: false, overrides: ['unapplied'] });
     await run(await there.writable(), "INSERT INTO t VALUES (2, 'two')");
     expect(await weakly(sole, 'SELECT id FROM t')).toEqual([[2]]);
   } finally {

@@ -18,9 +18,9 @@ import { drillCheckMs, drillResultLengthMax, rejoinReserveBytes, scratchCloseMs 
 import { openUnitLog } from '../replica-log.ts';
 import { abortable } from '../restore-test.ts';
 import { tenantPaths } from '../tenant-paths.ts';
+import { copyCommitted } from '../transfer/database-copy.ts';
 import type { UserTenant } from '../user-tenant.ts';
 import { ScratchWork } from './scratch-work.ts';
-import { writeCurrentState } from './state-file.ts';
 
 type Cleanup = () => Promise<void>;
 
@@ -93,7 +93,7 @@ async function drill(
   const { incarnation } = copy;
   const { directory, database, databaseFile: path } = tenantPaths(host.dataDirectory, id);
   await disk.makeDirectory(database);
-  const { end, databasePages } = await writeCurrentState({ disk, path, pageBytes, signal }, tenant);
+  const { position: end, databasePages } = await copyCommitted(tenant, { path, signal });
   const checkpoint = { position: end, databasePages, pageBytes, incarnation };
   await disk.replaceFile(`${database}/checkpoint`, encodeCheckpointFile(checkpoint));
   const log = await openUnitLog(host, copy, {

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import type { SavedState } from '../../api/rejoin-types.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import type { LogPosition, LogReader } from '../../base/log-access.ts';
-import { type Lsn, lsn, scn } from '../../base/scalars.ts';
+import type { Lsn } from '../../base/scalars.ts';
 import { decodeCheckpointFile } from '../../codec/checkpoint-record.ts';
 import type { LogStream } from '../../logstream/log-stream.ts';
 import { startThread } from '../../platform/thread.ts';
@@ -16,8 +16,8 @@ import type { TenantHost } from '../host.ts';
 import { passesThrough } from '../leader/log-suffix.ts';
 import { type CopyBound, createFromArchive } from '../standby-creation.ts';
 import { type TenantPaths, tenantPaths } from '../tenant-paths.ts';
+import { type CopyTarget, copyCommitted, emptyDatabase, redoFromLog } from '../transfer/database-copy.ts';
 import type { UserTenant } from '../user-tenant.ts';
-import { leaveWalMode, redo, type StateFile, writeCurrentState } from './state-file.ts';
 
 export interface SaveContext {
   readonly host: TenantHost;
@@ -40,19 +40,28 @@ const headings = {
     '-- some would undo its newer changes. Uncomment the statements that you want to apply.',
 } as const;
 
-const scratchFile = ({ host, tenant, scratch, signal }: SaveContext, name: string): StateFile => ({
-  disk: host.disk,
+const scratchFile = ({ scratch, signal }: SaveContext, name: string): CopyTarget => ({
   path: join(scratch, name),
-  pageBytes: tenant.record.pageBytes,
   signal,
 });
+
+/** Takes the file out of WAL mode, so that it can be read without creating side files. */
+async function leaveWalMode({ disk }: TenantHost, { path }: CopyTarget): Promise<void> {
+  const formatVersionsOffset = 18;
+  const file = await disk.open(path, { create: false });
+  try {
+    if ((await file.size()) > 0) await file.writeDurable(formatVersionsOffset, [Uint8Array.of(1, 1)]);
+  } finally {
+    await file.close();
+  }
+}
 
 /** Saves the database durably. Returns its path, and the end of the log that it includes. */
 export async function saveDatabase(context: SaveContext): Promise<{ path: string; end: LogPosition }> {
   const { host, tenant } = context;
   const file = scratchFile(context, 'diverged.db');
-  const { end } = await writeCurrentState(file, tenant);
-  await leaveWalMode(file);
+  const { position: end } = await copyCommitted(tenant, file);
+  await leaveWalMode(host, file);
   const directory = join(host.dataDirectory, 'diverged');
   await host.disk.makeDirectory(directory);
   const path = join(directory, `${tenant.record.name}-${end.scn}.db`);
@@ -70,8 +79,8 @@ export async function saveReport(
   const { host, signal } = context;
   const base = scratchFile(context, 'base.db');
   const isExact = fork !== null && (await writeForkState(context, base, fork, copy));
-  if (!isExact) await writeCopyState(base, copy.paths, copy.log, copy.log.state().end.lsn);
-  await leaveWalMode(base);
+  if (!isExact) await writeCopyState(host, base, copy.paths, copy.log, copy.log.state().end.lsn);
+  await leaveWalMode(host, base);
   const comparedWith = isExact ? 'fork' : 'primary';
   const path = join(context.scratch, 'report.sql');
   const workerData = { before: base.path, after: database, isExact, path, heading: headings[comparedWith] };
@@ -92,7 +101,7 @@ export async function saveReport(
  */
 async function writeForkState(
   context: SaveContext,
-  target: StateFile,
+  target: CopyTarget,
   fork: LogPosition,
   copy: Copy,
 ): Promise<boolean> {
@@ -101,8 +110,8 @@ async function writeForkState(
   const location = archive.dest?.location ?? pull.source?.location ?? null;
   try {
     if (copy.log.kept().checkpointLsn <= fork.lsn && (await passesThrough(copy.log, fork)))
-      await writeCopyState(target, copy.paths, copy.log, fork.lsn);
-    else if (log.state().beginLsn === 0) await redo(target, log, emptyDatabase, fork.lsn);
+      await writeCopyState(host, target, copy.paths, copy.log, fork.lsn);
+    else if (log.state().beginLsn === 0) await redoFromLog(target, log, emptyDatabase, fork.lsn);
     else return location !== null && (await writeArchivedState(context, target, fork, location));
     return true;
   } catch (error) {
@@ -115,7 +124,7 @@ async function writeForkState(
 /** The archive may end before the fork point. The local log then has the rest. */
 async function writeArchivedState(
   { host, tenant, scratch, signal }: SaveContext,
-  target: StateFile,
+  target: CopyTarget,
   fork: LogPosition,
   location: string,
 ): Promise<boolean> {
@@ -138,28 +147,27 @@ async function writeArchivedState(
     if (!isAtFork && !(end.lsn < fork.lsn && (await passesThrough(tenant.log, end)))) return false;
     const read: LogReader['read'] = (from, bytesMax) =>
       (from < end.lsn ? log : tenant.log).read(from, bytesMax);
-    await writeCopyState(target, tenantPaths(scratch, record.id), { read }, fork.lsn);
+    await writeCopyState(host, target, tenantPaths(scratch, record.id), { read }, fork.lsn);
     return true;
   } finally {
     await log.close();
   }
 }
 
-const emptyDatabase = { position: { lsn: lsn(0), scn: scn(0), checksum: 0 }, databasePages: 0 };
-
 /** The state of a copy whose engine has not been opened. */
 async function writeCopyState(
-  target: StateFile,
+  { disk }: TenantHost,
+  target: CopyTarget,
   paths: TenantPaths,
   log: Pick<LogReader, 'read'>,
   until: Lsn,
 ): Promise<void> {
-  await target.disk.remove(target.path);
+  await disk.remove(target.path);
   const path = join(paths.database, 'checkpoint');
-  const bytes = await target.disk.readFile(path);
+  const bytes = await disk.readFile(path);
   const stored = bytes === undefined ? null : decodeCheckpointFile(bytes);
   if (stored?.kind === 'problem')
     throw new ObError('OBS_TENANT_CHECKPOINT_CORRUPT', { path, detail: stored.problem });
   if (stored !== null) await copyFile(paths.databaseFile, target.path, constants.COPYFILE_FICLONE);
-  await redo(target, log, stored?.record ?? emptyDatabase, until);
+  await redoFromLog(target, log, stored?.record ?? emptyDatabase, until);
 }

@@ -1,8 +1,10 @@
 /**
  * Writes one consistent state of a tenant to a new SQLite file: a hot copy or a base backup, and the redo after it. The file
  * still has the server's own tables.
+ *
+ * Must never open the tenant's own database file: closing it would drop the worker's POSIX locks.
  */
-import { writeFile } from 'node:fs/promises';
+import { open, writeFile } from 'node:fs/promises';
 import { readBackupFile } from '../../archive/base-backup.ts';
 import { type RestoreBaseOptions, restoreBase } from '../../archive/restore-base.ts';
 import { ArchiveReader } from '../../archive/restore-reader.ts';
@@ -17,8 +19,9 @@ import type { Clock } from '../../platform/clock.ts';
 import type { ObjectStore } from '../../platform/object-store.ts';
 import type { TenantEngine } from '../../tenant/engine.ts';
 import { RawRedo } from '../../tenant/pages/raw-redo.ts';
-import { transferChunkBytes } from '../limits.ts';
+import { copyRedoBytes, transferChunkBytes } from '../limits.ts';
 
+/** The log to apply to a copy. */
 interface Redo {
   readonly start: LogPosition;
   /** the size of the file at `start` */
@@ -28,23 +31,74 @@ interface Redo {
   read(from: LogPosition): Promise<LogChunk | undefined>;
 }
 
+export interface CopyTarget {
+  readonly path: string;
+  readonly signal?: AbortSignal;
+}
+
+interface Checkpoint {
+  readonly position: LogPosition;
+  readonly databasePages: number;
+}
+
+interface RunningReplica {
+  readonly engine: TenantEngine;
+  readonly log: LogReader;
+}
+
+export const emptyDatabase: Checkpoint = {
+  position: { lsn: lsn(0), scn: scn(0), checksum: 0 },
+  databasePages: 0,
+};
+
 /** Copies what readers of this replica see, while it keeps serving. */
-export async function copyReplica(engine: TenantEngine, log: LogReader, path: string): Promise<void> {
+export function copyApplied(replica: RunningReplica, target: CopyTarget): Promise<void> {
+  const { engine, log } = replica;
+  return withHotCopy(engine, target, async (checkpoint, minimumLsn) => {
+    await redoFromLog(target, log, checkpoint, Math.max(minimumLsn, engine.state().appliedLsn));
+  });
+}
+
+/** Copies everything that this replica has committed, applied or not. */
+export function copyCommitted(replica: RunningReplica, target: CopyTarget): Promise<Checkpoint> {
+  const { engine, log } = replica;
+  return withHotCopy(engine, target, async checkpoint => {
+    // Only committed changes reach the database file, so no copied page is newer than this.
+    const { end } = log.state();
+    return { position: end, databasePages: await redoFromLog(target, log, checkpoint, end.lsn) };
+  });
+}
+
+/** The log from the checkpoint on is retained while `complete` runs. */
+async function withHotCopy<Value>(
+  engine: TenantEngine,
+  { path, signal }: CopyTarget,
+  complete: (checkpoint: Checkpoint, minimumLsn: number) => Promise<Value>,
+): Promise<Value> {
   const snapshot = await engine.snapshot();
   try {
-    await writeFile(path, bytesOf(piecesOf(() => snapshot.next())), { mode: 0o600 });
-    const { minimumLsn, fileBytes } = snapshot.finish();
-    await redo(path, {
-      start: { lsn: snapshot.startLsn, scn: snapshot.startScn, checksum: snapshot.startChecksum },
-      databasePages: fileBytes / snapshot.pageBytes,
-      endLsn: Math.max(minimumLsn, engine.state().appliedLsn),
-      until: null,
-      read: from => log.read(from.lsn, transferChunkBytes),
-    });
+    await writeFile(path, bytesOf(piecesOf(() => snapshot.next())), { mode: 0o600, signal });
+    const position = { lsn: snapshot.startLsn, scn: snapshot.startScn, checksum: snapshot.startChecksum };
+    return await complete({ position, databasePages: snapshot.startPages }, snapshot.finish().minimumLsn);
   } finally {
     await snapshot.close();
   }
 }
+
+/** Brings a file from its checkpoint to `endLsn`, and returns its size in pages. */
+export const redoFromLog = (
+  target: CopyTarget,
+  log: Pick<LogReader, 'read'>,
+  { position: start, databasePages }: Checkpoint,
+  endLsn: number,
+): Promise<number> =>
+  redo(target, {
+    start,
+    databasePages,
+    endLsn,
+    until: null,
+    read: from => log.read(from.lsn, copyRedoBytes),
+  });
 
 /** Copies the state at `until`, or at the end of the archive. Throws OBS_ARCHIVE_*. */
 export async function copyArchive(
@@ -65,13 +119,16 @@ export async function copyArchive(
     restore: base =>
       writeFile(path, base === null ? '' : bytesOf(readBackupFile(store, base)), { mode: 0o600 }),
   });
-  await redo(path, {
-    start: backup?.start ?? { lsn: lsn(0), scn: scn(0), checksum: 0 },
-    databasePages: backup === null ? 0 : backup.fileBytes / backup.pageBytes,
-    endLsn: head.end?.lsn ?? 0,
-    until,
-    read: from => reader.read(from, transferChunkBytes),
-  });
+  await redo(
+    { path },
+    {
+      start: backup?.start ?? emptyDatabase.position,
+      databasePages: backup === null ? 0 : backup.fileBytes / backup.pageBytes,
+      endLsn: head.end?.lsn ?? 0,
+      until,
+      read: from => reader.read(from, transferChunkBytes),
+    },
+  );
 }
 
 interface Piece {
@@ -86,13 +143,15 @@ async function* bytesOf(pieces: AsyncIterable<Piece>): AsyncGenerator<Uint8Array
   for await (const { bytes } of pieces) yield bytes;
 }
 
-async function redo(path: string, log: Redo): Promise<void> {
+/** Returns the size of the file in pages. It exists and is durable when this resolves. */
+async function redo({ path, signal }: CopyTarget, log: Redo): Promise<number> {
   const { databasePages, endLsn, until } = log;
   const corrupt = (detail: string): ObError => new ObError('OBS_TENANT_REDO_CORRUPT', { path, detail });
   const assembler = new EntryAssembler(log.start);
   let file: RawRedo | undefined;
   try {
     while (assembler.position.lsn < endLsn && (until === null || assembler.position.scn < until)) {
+      signal?.throwIfAborted();
       const chunk = await log.read(assembler.position);
       if (chunk === undefined || chunk.bytes.length === 0) throw corrupt(`the log ends before LSN ${endLsn}`);
       const entries = assembler.push(chunk.bytes);
@@ -108,9 +167,16 @@ async function redo(path: string, log: Redo): Promise<void> {
       file ??= new RawRedo(path, { pageBytes: records[0].pageBytes, databasePages });
       file.apply(records);
     }
+    // `finish` flushes on this thread, which also renews leases: leave it nothing to write.
+    const handle = await open(path, 'a', 0o600);
+    try {
+      await handle.datasync();
+    } finally {
+      await handle.close();
+    }
   } catch (error) {
     file?.abandon();
     throw error;
   }
-  file?.finish();
+  return file?.finish().databasePages ?? databasePages;
 }

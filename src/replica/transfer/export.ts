@@ -6,7 +6,7 @@ import { codeOf } from '../../platform/disk.ts';
 import type { TenantHost } from '../host.ts';
 import { openHostStore } from '../host-store.ts';
 import type { UserTenant } from '../user-tenant.ts';
-import { copyArchive, copyReplica } from './database-copy.ts';
+import { copyApplied, copyArchive } from './database-copy.ts';
 import type { Staging } from './staging.ts';
 
 /** The file is already unlinked when this resolves, so closing it frees its space. */
@@ -30,7 +30,7 @@ async function openCopy(
     if (until === null) {
       // A follower of a primary first catches up, so that the copy has every acknowledged commit.
       await tenant.replica.admit()?.catch(() => {});
-      await copyReplica(tenant.engine, tenant.log, path);
+      await copyApplied(tenant, { path });
     } else await copyPast(host, tenant, until, path);
     return await open(path);
   } catch (error) {
