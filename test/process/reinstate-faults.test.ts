@@ -23,7 +23,11 @@ beforeAll(async () => {
   sites = await startTwoSites({ environmentOf: site => (site === 'site-a' ? withDiskFaults(planPath) : {}) });
   ({ a: old, b: primary } = sites);
   await query(old, 'CREATE TABLE item (v TEXT)');
-  await until('the table', () => query(primary, 'SELECT v FROM item'), () => true);
+  await until(
+    'the table',
+    () => query(primary, 'SELECT v FROM item'),
+    () => true,
+  );
   await primary.stop();
   await query(old, "INSERT INTO item VALUES ('lost')");
   await old.kill();
@@ -31,7 +35,11 @@ beforeAll(async () => {
   await primary.api.call('failover', { name });
   await query(primary, "INSERT INTO item VALUES ('new')");
   await old.start();
-  await until('the count', () => primary.api.call('certificate', { name }), each => each.lostTransactions === 1);
+  await until(
+    'the count',
+    () => primary.api.call('certificate', { name }),
+    each => each.lostTransactions === 1,
+  );
   await old.stop();
   cpSync(old.dataDirectory, diverged, { recursive: true });
 }, 300_000);
@@ -47,15 +55,31 @@ async function startDiverged() {
   old.wipe();
   cpSync(diverged, old.dataDirectory, { recursive: true });
   await old.start();
-  await until('the plan', () => old.api.call('reinstate', { name, planOnly: true }), () => true);
+  await until(
+    'the plan',
+    () => old.api.call('reinstate', { name, planOnly: true }),
+    () => true,
+  );
 }
 
 /** Whatever happened before, the command ends with one standby, the lost row in the saved files, and nothing left over. */
 async function expectReinstated() {
   expect(await isWritable(old)).toBe(false);
-  await until('reinstate', () => old.api.call('reinstate', { name }), () => true);
-  await until('a standby', () => infoOf(old), info => info.standby?.syncStatus === 'NORMAL');
-  await until('the new row', () => query(old, 'SELECT v FROM item'), rows => rows.length === 1 && rows[0].v === 'new');
+  await until(
+    'reinstate',
+    () => old.api.call('reinstate', { name }),
+    () => true,
+  );
+  await until(
+    'a standby',
+    () => infoOf(old),
+    info => info.standby?.syncStatus === 'NORMAL',
+  );
+  await until(
+    'the new row',
+    () => query(old, 'SELECT v FROM item'),
+    rows => rows.length === 1 && rows[0].v === 'new',
+  );
   const directory = join(old.dataDirectory, 'diverged');
   const [database, report, ...others] = readdirSync(directory).map(file => join(directory, file));
   expect(others).toEqual([]);
@@ -63,7 +87,11 @@ async function expectReinstated() {
   expect(file.prepare('SELECT v FROM item').pluck().all()).toEqual(['lost']);
   file.close();
   expect(readFileSync(report, 'utf8')).toContain("'lost'");
-  await until('one tenant', () => old.api.call('tenant-list', {}), all => all.length === 1);
+  await until(
+    'one tenant',
+    () => old.api.call('tenant-list', {}),
+    all => all.length === 1,
+  );
   expect(readdirSync(old.dataDirectory)).not.toContain('scratch-reinstate');
 }
 
@@ -82,12 +110,17 @@ test('without disk space it is refused, and succeeds when there is some', { time
   await expect(old.api.call('drill', { name })).rejects.toMatchObject({ code: 'OBS_DRILL_FAILED' });
 });
 
-test('a crash at any change of the disk loses nothing', { timeout: 3_600_000 / stride + 300_000 }, async () => {
+test('a crash at any change of the disk loses nothing', {
+  timeout: 3_600_000 / stride + 300_000,
+}, async () => {
   let crashes = 0;
   for (let change = 1 + Math.floor(integers(seed)() * stride); ; change += stride, crashes += 1) {
     await startDiverged();
     planDiskFaults(planPath, { killAtChange: change });
-    const failure = await old.api.call('reinstate', { name }).then(() => null, error => error.code);
+    const failure = await old.api.call('reinstate', { name }).then(
+      () => null,
+      error => error.code,
+    );
     if (failure === null) break;
     expect(failure, `change ${change}`).toBe('OBS_API_OUTCOME_UNKNOWN');
     await old.kill();

@@ -21,10 +21,12 @@ export const withDiskFaults = (path: string): NodeJS.ProcessEnv => ({
   OBS_DISK_FAULTS: path,
 });
 
-export const planDiskFaults = (path: string, plan: DiskFaults): void => writeFileSync(path, JSON.stringify(plan));
+export const planDiskFaults = (path: string, plan: DiskFaults): void =>
+  writeFileSync(path, JSON.stringify(plan));
 
 function install(planPath: string): void {
-  const plan = (): DiskFaults => (existsSync(planPath) ? JSON.parse(readFileSync(planPath, 'utf8') || '{}') : {});
+  const plan = (): DiskFaults =>
+    existsSync(planPath) ? JSON.parse(readFileSync(planPath, 'utf8') || '{}') : {};
   let changes = 0;
   const beforeChange = (path: string): void => {
     const { killAtChange, fullAt } = plan();
