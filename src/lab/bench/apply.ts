@@ -1,119 +1,185 @@
 /**
- * Redo apply rate of a lagging standby with two concurrent readers, relative to the rate at which one leader generated that
- * redo. Measured with the apply loop's chunk size and with small chunks. Both sides copy their WAL into the database file
- * when it grows; neither flushes.
+ * How fast a standby that is far behind catches up, beside PostgreSQL's streaming standby on the same workload: sysbench
+ * `oltp_update_non_index` on a table ten times the size of replay's page cache. Each standby receives nothing while its primary
+ * commits the backlog. The time runs from the command that lets it continue until a query there sees the last commit.
  */
-import { join } from 'node:path';
-import type { Worker } from 'node:worker_threads';
-import type { LogChunk } from '../../base/log-access.ts';
-import { startThread } from '../../platform/thread.ts';
-import { applyBytes } from '../../standby/limits.ts';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { createConnection, type RowDataPacket } from 'mysql2/promise';
+import { must } from '../../base/assert.ts';
+import { ObError } from '../../base/errors.ts';
+import type { LocalSite } from '../local-site.ts';
 import { type Bench, type BenchContext, median } from './bench.ts';
-import { BenchLoad, BenchTenant, benchTableRows, type Load, updates } from './bench-tenant.ts';
+import { startPostgres } from './postgres.ts';
+import { benchTenant as name, startBenchPrimary, startBenchStandby } from './primary-site.ts';
+import { measureReplay } from './replay.ts';
+import { type SysbenchTarget, sysbench } from './sysbench.ts';
 
-const updatesPerRound = 50_000;
-/** A piece of log that is handed over while the standby keeps up with a leader that is not slowed by it. */
-const smallPieceBytes = 262_144;
+const script = 'oltp_update_non_index';
+/** About 330 MiB here, against a cache of 32 MiB on both sides. */
+const tableRows = 1_500_000;
+/** sysbench inserts these, and the server copies them to fill the table. */
+const seedRows = 10_000;
+/** The backlog stands for this many commits a second, and is generated at full speed. */
+const commitsPerSecond = 1_000;
+const clients = 32;
+const roundsMax = 3;
+const pollMs = 5;
+const catchUpMsMax = 600_000;
 
-async function run(context: BenchContext): Promise<Record<string, number>> {
-  const leader = new BenchTenant(join(context.directory, 'leader'), 'leader');
-  const follower = new BenchTenant(join(context.directory, 'follower'), 'follower');
-  const load = new BenchLoad(7);
-  leader.fill(load);
-  applyAll(follower, piecesOf(leader, 0, applyBytes));
-  const readers = [startReader(follower.path), startReader(follower.path)];
-  try {
-    const measured = { context, leader, follower };
-    const text = measure(measured, 'text', applyBytes);
-    const index = measure(measured, 'index', applyBytes);
-    const small = measure(measured, 'text', smallPieceBytes);
-    return {
-      multipleOfLeader: text.multiple,
-      MBps: text.megabytesPerSecond,
-      transactionsPerSecond: text.perSecond,
-      leaderPerSecond: text.leaderPerSecond,
-      indexMultipleOfLeader: index.multiple,
-      smallPiecesMultipleOfLeader: small.multiple,
-      readsDuringApply: (await Promise.all(readers.map(stopReader))).reduce((sum, reads) => sum + reads, 0),
-    };
-  } finally {
-    await Promise.all(readers.map(reader => reader.terminate()));
-    await leader.core.close();
-    await follower.core.close();
-  }
+/** Resolves with the first value of the result, as text. */
+type Query = (sql: string) => Promise<string>;
+
+/** A primary and its standby. */
+interface Pair {
+  readonly target: SysbenchTarget;
+  readonly primary: Query;
+  readonly standby: Query;
+  /** the end of the primary's log */
+  logBytes(): Promise<number>;
+  disconnect(): Promise<unknown>;
+  reconnect(): Promise<unknown>;
 }
 
-/** The leader's groups from number `from` on. Not timed: in a server the thread that applies is handed them. */
-function piecesOf(leader: BenchTenant, from: number, pieceBytes: number): LogChunk[] {
-  const start = leader.positions[from - 1] ?? { ...leader.position, lsn: 0, scn: 0, checksum: 0 };
-  return leader.chunks(from, start as typeof leader.position, pieceBytes, leader.positions);
-}
+type Stops = (() => unknown)[];
 
-function applyAll(follower: BenchTenant, pieces: readonly LogChunk[]): void {
-  for (const piece of pieces) {
-    follower.core.apply(piece);
-    follower.copyIfDue();
-  }
-}
-
-interface Measured {
-  readonly context: BenchContext;
-  readonly leader: BenchTenant;
-  readonly follower: BenchTenant;
-}
-
-function measure({ context, leader, follower }: Measured, load: Load, pieceBytes: number) {
-  const source = new BenchLoad(13);
-  const made: number[] = [];
-  const applied: number[] = [];
-  const multiples: number[] = [];
-  const megabytes: number[] = [];
-  for (let round = -1; round < context.rounds; round++) {
-    const parameters = Array.from({ length: updatesPerRound }, () => source.parameters(load));
-    const from = leader.groups.length;
-    let bytes = 0;
-    let started = performance.now();
-    for (const values of parameters) {
-      bytes += leader.write(updates[load], values);
-      leader.copyIfDue();
-    }
-    const leaderRate = (updatesPerRound / (performance.now() - started)) * 1000;
-    const pieces = piecesOf(leader, from, pieceBytes);
-    started = performance.now();
-    applyAll(follower, pieces);
-    const seconds = (performance.now() - started) / 1000;
-    // the first round logs whole pages
-    if (round < 0) continue;
-    const rate = updatesPerRound / seconds;
-    made.push(leaderRate);
-    applied.push(rate);
-    multiples.push(rate / leaderRate);
-    megabytes.push(bytes / 1e6 / seconds);
-    context.note(
-      `${load}, chunks of ${pieceBytes >> 10} KiB, round ${round + 1}: generated ${Math.round(leaderRate)}/s, applied ${Math.round(rate)}/s`,
+async function fill({ target, primary }: Pick<Pair, 'target' | 'primary'>, rows: number): Promise<void> {
+  await sysbench(target, { script, command: 'prepare', threads: 1, seconds: 0, rows: seedRows });
+  for (let from = seedRows; from < rows; from += seedRows)
+    await primary(
+      `INSERT INTO sbtest1 SELECT id + ${from}, k + ${from}, c, pad FROM sbtest1 WHERE id <= ${seedRows}`,
     );
-  }
+  await primary('CREATE TABLE mark (n INT)');
+  await primary('INSERT INTO mark VALUES (0)');
+}
+
+async function startOurs(directory: string, rows: number, stops: Stops): Promise<Pair> {
+  const { site, api, target } = await startBenchPrimary(directory, 0);
+  stops.push(() => site.kill());
+  if (target.driver !== 'mysql') throw new TypeError('the benchmark tenant must use the MySQL driver');
+  const { user, password } = target;
+  const connect = async ({ sqlPort: port }: LocalSite): Promise<Query> => {
+    const connection = await createConnection({ host: '127.0.0.1', port, user, password, rowsAsArray: true });
+    stops.push(() => connection.destroy());
+    return async sql => String((await connection.query<RowDataPacket[]>(sql))[0][0]?.[0]);
+  };
+  const primary = await connect(site);
+  await fill({ target, primary }, rows);
+  await api.call('tenant-checkpoint', { name });
+  const standby = await startBenchStandby(directory, site);
+  stops.push(() => standby.kill());
   return {
-    multiple: median(multiples),
-    megabytesPerSecond: median(megabytes),
-    perSecond: median(applied),
-    leaderPerSecond: median(made),
+    target,
+    primary,
+    standby: await connect(standby),
+    logBytes: async () => must((await api.call('tenant-show', { name })).log, 'the log of a primary').endLsn,
+    disconnect: () => standby.api.call('standby-recover', { name, until: 'cancel' }),
+    reconnect: () => standby.api.call('standby-recover', { name, until: 'unlimited' }),
   };
 }
 
-const startReader = (path: string): Worker =>
-  startThread('./apply-reader', import.meta.url, { workerData: { path, rows: benchTableRows } });
+async function startPeer(directory: string, rows: number, stops: Stops): Promise<Pair> {
+  const postgres = await startPostgres(directory, 1, [
+    'shared_buffers=32MB',
+    // Only the primary's commits get faster. The standby still flushes what it receives before it replays it.
+    'synchronous_commit=off',
+    'wal_keep_size=8GB',
+    'wal_retrieve_retry_interval=10ms',
+    'autovacuum=off',
+  ]);
+  stops.push(() => postgres.stop());
+  const [primary, standby] = [postgres.connect(0), postgres.connect(1)];
+  const target = { driver: 'pgsql', port: postgres.port } as const;
+  await fill({ target, primary }, rows);
+  await primary('VACUUM FREEZE');
+  await primary('CHECKPOINT');
+  const source = await standby('SHOW primary_conninfo');
+  const follow = async (conninfo: string): Promise<void> => {
+    await standby(`ALTER SYSTEM SET primary_conninfo = $$${conninfo}$$`);
+    await standby('SELECT pg_reload_conf()');
+  };
+  return {
+    target,
+    // The mark must not wait for the WAL writer.
+    primary: sql => primary(`SET synchronous_commit = local; ${sql}`),
+    standby,
+    logBytes: async () => Number(await primary("SELECT pg_current_wal_lsn() - '0/0'")),
+    async disconnect() {
+      await follow('');
+      await untilAnswer(standby, 'SELECT count(*) FROM pg_stat_wal_receiver', '0');
+    },
+    reconnect: () => follow(source),
+  };
+}
 
-const stopReader = (reader: Worker): Promise<number> =>
-  new Promise((resolve, reject) => {
-    reader.once('message', resolve);
-    reader.once('error', reject);
-    reader.postMessage('stop');
-  });
+/** A standby that is far behind may refuse the query, or lack the table. */
+async function untilAnswer(query: Query, sql: string, expected: string): Promise<void> {
+  const deadline = performance.now() + catchUpMsMax;
+  for (;;) {
+    const answer = await query(sql).catch(String);
+    if (answer === expected) return;
+    if (performance.now() > deadline)
+      throw new ObError('OBS_BENCH_TOOL_FAILED', { tool: 'the standby', what: `${sql} returns ${answer}` });
+    await sleep(pollMs);
+  }
+}
+
+interface CatchUp {
+  readonly perSecond: number;
+  readonly megabytesPerSecond: number;
+}
+
+async function catchUp(pair: Pair, rows: number, events: number, round: number): Promise<CatchUp> {
+  await untilAnswer(pair.standby, 'SELECT n FROM mark', String(round));
+  await pair.disconnect();
+  const before = await pair.logBytes();
+  await sysbench(pair.target, { script, command: 'run', threads: clients, seconds: 0, events, rows });
+  await pair.primary(`UPDATE mark SET n = ${round + 1}`);
+  const bytes = (await pair.logBytes()) - before;
+  const started = performance.now();
+  await pair.reconnect();
+  await untilAnswer(pair.standby, 'SELECT n FROM mark', String(round + 1));
+  const seconds = (performance.now() - started) / 1_000;
+  return { perSecond: events / seconds, megabytesPerSecond: bytes / 1e6 / seconds };
+}
+
+async function measureCatchUp(context: BenchContext): Promise<Record<string, number>> {
+  const { directory, long, small } = context;
+  const rows = small ? 10 * seedRows : tableRows;
+  const backlog = Math.round((context.minutes ?? (long ? 10 : small ? 0.1 : 1)) * 60 * commitsPerSecond);
+  const stops: Stops = [];
+  try {
+    context.note(`Filling tables of ${rows} rows`);
+    const peer = await startPeer(directory, rows, stops);
+    const ours = await startOurs(directory, rows, stops);
+    await untilAnswer(peer.standby, 'SELECT n FROM mark', '0');
+    const results: { readonly ours: CatchUp; readonly peer: CatchUp }[] = [];
+    for (let round = 0; round < Math.min(context.rounds, roundsMax); round += 1) {
+      const result = {
+        ours: await catchUp(ours, rows, backlog, round),
+        peer: await catchUp(peer, rows, backlog, round),
+      };
+      results.push(result);
+      const [own, other] = [result.ours, result.peer].map(({ perSecond }) => Math.round(perSecond));
+      context.note(
+        `${backlog} commits behind, round ${round + 1}: obstandby ${own}/s, PostgreSQL ${other}/s`,
+      );
+    }
+    return {
+      ratio: median(results.map(each => each.ours.perSecond / each.peer.perSecond)),
+      transactionsPerSecond: median(results.map(each => each.ours.perSecond)),
+      peerPerSecond: median(results.map(each => each.peer.perSecond)),
+      MBps: median(results.map(each => each.ours.megabytesPerSecond)),
+      peerMBps: median(results.map(each => each.peer.megabytesPerSecond)),
+      backlog,
+    };
+  } finally {
+    for (const stop of stops.toReversed()) await stop();
+  }
+}
 
 export const applyBench: Bench = {
   name: 'apply',
-  description: 'redo apply rate of a standby with readers, relative to the write rate of one leader',
-  goals: { multipleOfLeader: { atLeast: 5 } },
-  run,
+  description: "a lagging standby's catch-up rate on a table ten times its cache, compared with PostgreSQL's",
+  goals: { ratio: { atLeast: 1 } },
+  run: async context => ({ ...(await measureCatchUp(context)), ...(await measureReplay(context)) }),
 };

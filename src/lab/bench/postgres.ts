@@ -1,5 +1,5 @@
 /**
- * The baseline of the commit benchmark: a private PostgreSQL with its durable defaults (fsync and synchronous_commit on). It
+ * The baseline of several benchmarks: a private PostgreSQL with its durable defaults (fsync and synchronous_commit on). It
  * runs alone, or with streaming standbys of which one must flush each commit (`ANY 1`). It uses Debian's binaries, listens
  * on loopback and keeps its data in the benchmark's directory.
  */
@@ -7,7 +7,10 @@ import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { chownSync, existsSync, mkdirSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
+import { createInterface } from 'node:readline';
+import type { Readable, Writable } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { must } from '../../base/assert.ts';
 import { ObError } from '../../base/errors.ts';
 import { freePort } from '../free-port.ts';
 
@@ -17,6 +20,8 @@ const pollMs = 100;
 
 export interface Postgres {
   readonly port: number;
+  /** A session at the primary (0) or at a standby, which runs one statement at a time and resolves with what it printed. */
+  connect(server: number): (sql: string) => Promise<string>;
   stop(): Promise<void>;
 }
 
@@ -31,8 +36,12 @@ interface Instance {
   readonly child: ChildProcess;
 }
 
-/** Throws OBS_BENCH_PEER_MISSING when PostgreSQL is not installed, or does not start. */
-export async function startPostgres(directory: string, standbys = 0): Promise<Postgres> {
+/** Throws OBS_BENCH_PEER_MISSING when PostgreSQL is not installed, or does not start. `settings` replace the defaults. */
+export async function startPostgres(
+  directory: string,
+  standbys = 0,
+  settings: readonly string[] = [],
+): Promise<Postgres> {
   const installation = findInstallation();
   const { binary, identity } = installation;
   if (identity !== undefined) allowPassing(directory);
@@ -44,11 +53,13 @@ export async function startPostgres(directory: string, standbys = 0): Promise<Po
     options,
   );
   const started: Instance[] = [];
+  const sessions: ChildProcess[] = [];
   const stop = async (): Promise<void> => {
+    for (const session of sessions) session.kill();
     for (const { child } of started.toReversed()) await end(child);
   };
   try {
-    const primary = await run(installation, primaryDirectory);
+    const primary = await run(installation, primaryDirectory, settings);
     started.push(primary);
     const names = Array.from({ length: standbys }, (_, index) => `s${index + 1}`);
     for (const name of names) {
@@ -59,7 +70,7 @@ export async function startPostgres(directory: string, standbys = 0): Promise<Po
         ['-D', copy, '-d', source, '-R', '-X', 'stream', '-c', 'fast'],
         options,
       );
-      started.push(await run(installation, copy));
+      started.push(await run(installation, copy, settings));
     }
     const psql = (sql: string): string =>
       execFileSync(
@@ -77,11 +88,42 @@ export async function startPostgres(directory: string, standbys = 0): Promise<Po
         primary.child,
       );
     }
-    return { port: primary.port, stop };
+    const connect: Postgres['connect'] = server => {
+      const port = String(must(started[server], 'a PostgreSQL server').port);
+      const session = spawn(binary('psql'), ['-h', '127.0.0.1', '-p', port, '-U', 'bench', '-XAtq'], {
+        cwd: '/',
+        stdio: ['pipe', 'pipe', 'ignore'],
+      });
+      sessions.push(session);
+      return queriesOf(session);
+    };
+    return { port: primary.port, connect, stop };
   } catch (error) {
     await stop();
     throw error;
   }
+}
+
+/** After each statement, psql prints a line that says whether it failed. */
+function queriesOf({
+  stdin,
+  stdout,
+}: {
+  stdin: Writable;
+  stdout: Readable;
+}): (sql: string) => Promise<string> {
+  const lines = createInterface({ input: stdout })[Symbol.asyncIterator]();
+  return async sql => {
+    stdin.write(`${sql};\n\\echo failed: :ERROR :LAST_ERROR_MESSAGE\n`);
+    const printed: string[] = [];
+    for (;;) {
+      const { value: line = 'failed: psql has ended' } = await lines.next();
+      if (line.startsWith('failed: false')) return printed.join('\n');
+      if (line.startsWith('failed: '))
+        throw new ObError('OBS_BENCH_TOOL_FAILED', { tool: 'psql', what: line });
+      printed.push(line);
+    }
+  };
 }
 
 function findInstallation(): Installation {
@@ -102,9 +144,13 @@ function makeDirectory(parent: string, name: string, identity: Installation['ide
   return path;
 }
 
-async function run({ binary, identity }: Installation, data: string): Promise<Instance> {
+async function run(
+  { binary, identity }: Installation,
+  data: string,
+  own: readonly string[],
+): Promise<Instance> {
   const port = await freePort();
-  const settings = ['max_connections=200', 'shared_buffers=256MB'];
+  const settings = ['max_connections=200', 'shared_buffers=256MB', ...own];
   const child = spawn(
     binary('postgres'),
     ['-D', data, '-p', String(port), '-h', '127.0.0.1', '-k', data, ...settings.flatMap(one => ['-c', one])],

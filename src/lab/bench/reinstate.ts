@@ -1,36 +1,72 @@
-/** Bytes that `reinstate` transfers for a 1 GB tenant (`--small`: 50 MB) with 1 MB of divergence. */
+/**
+ * Bytes that `reinstate` transfers for a 1 GB tenant (`--small`: 50 MB) with 1 MB of divergence: 1,000 lost updates of 1 KB,
+ * each in a different page. The new primary changes as many other rows before the old one returns.
+ */
 import { createConnection } from 'mysql2/promise';
 import type { LocalSite } from '../local-site.ts';
 import type { Bench, BenchContext } from './bench.ts';
 import { benchTenant as name, startBenchPrimary, startBenchStandby } from './primary-site.ts';
 
 const megabyte = 1_000_000;
+const rowBytes = 1_000;
+const rowsPerMegabyte = megabyte / rowBytes;
+
+async function runAll(site: LocalSite, user: Credentials, statements: readonly string[]): Promise<void> {
+  const connection = await createConnection({ host: '127.0.0.1', port: site.sqlPort, ...user });
+  try {
+    for (const sql of statements) await connection.query(sql);
+  } finally {
+    connection.destroy();
+  }
+}
+
+interface Credentials {
+  readonly user: string;
+  readonly password: string;
+}
+
+/** A table of `megabytes` MB with dense ids. */
+const fill = (megabytes: number): string[] => [
+  'CREATE TABLE data (id INT PRIMARY KEY, v TEXT)',
+  `INSERT INTO data VALUES ${Array.from({ length: rowsPerMegabyte }, (_, id) => `(${id}, '${'x'.repeat(rowBytes)}')`).join()}`,
+  ...Array.from(
+    { length: megabytes - 1 },
+    (_, index) =>
+      `INSERT INTO data SELECT id + ${(index + 1) * rowsPerMegabyte}, v FROM data WHERE id < ${rowsPerMegabyte}`,
+  ),
+];
+
+/** One transaction for each of 1 MB of rows, spread over the table. `phase`, from 0 to 1, shifts them. */
+const scatter = (megabytes: number, phase: number, letter: string): string[] =>
+  Array.from(
+    { length: rowsPerMegabyte },
+    (_, index) =>
+      `UPDATE data SET v = '${letter.repeat(rowBytes)}' WHERE id = ${Math.floor((index + phase) * megabytes)}`,
+  );
 
 async function run(context: BenchContext): Promise<Record<string, number>> {
   const { site: old, target } = await startBenchPrimary(context.directory, 0);
   let standby: LocalSite | undefined;
   try {
     if (target.driver !== 'mysql') throw new TypeError('the benchmark tenant must use the MySQL driver');
-    const { port, user, password } = target;
-    const connection = await createConnection({ host: '127.0.0.1', port, user, password });
-    const write = (): Promise<unknown> =>
-      connection.query('INSERT INTO data VALUES (?)', ['x'.repeat(megabyte)]);
-    await connection.query('CREATE TABLE data (v LONGTEXT)');
-    for (let row = 0; row < (context.small ? 50 : 1_000); row++) await write();
+    const user = { user: target.user, password: target.password };
+    const megabytes = context.small ? 50 : 1_000;
+    await runAll(old, user, fill(megabytes));
     await old.api.call('tenant-checkpoint', { name });
     standby = await startBenchStandby(context.directory, old);
     await standby.stop();
-    await write();
-    await connection.end();
+    await runAll(old, user, scatter(megabytes, 0, 'y'));
     await old.kill();
     await standby.start();
     await standby.api.call('failover', { name, force: true });
+    await runAll(standby, user, scatter(megabytes, 0.5, 'z'));
     await old.start();
     const startedMs = performance.now();
-    const { transferredBytes, databaseBytes } = await old.api.call('reinstate', { name });
+    const { transferredBytes, databaseBytes, saved } = await old.api.call('reinstate', { name });
     return {
       transferredMB: transferredBytes / megabyte,
       databaseMB: databaseBytes / megabyte,
+      lostRows: saved?.changedRows ?? 0,
       reinstateMs: performance.now() - startedMs,
     };
   } finally {

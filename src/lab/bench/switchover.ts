@@ -1,56 +1,99 @@
-/** Write downtime during a switchover with 16 clients. Also checks that no acknowledged commit is lost. */
+/**
+ * Write downtime during a switchover with 16 clients, for a tenant without an archive and for one that both sites archive to a
+ * directory. Also checks that no acknowledged commit is lost.
+ */
+import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { pathToFileURL } from 'node:url';
 import { Ledger } from '../ledger.ts';
+import { LocalSite } from '../local-site.ts';
 import { type Bench, type BenchContext, median } from './bench.ts';
-import { benchTenant, startBenchPrimary, startBenchStandby } from './primary-site.ts';
 
 const clients = 16;
 const settleMs = 30_000;
 const loadMs = 1000;
+const password = 'bench-password';
+
+type Sites = readonly [LocalSite, LocalSite];
+
+interface Subject {
+  readonly name: string;
+  readonly ledger: Ledger;
+  readonly gapsMs: number[];
+}
+
+async function createSubject(sites: Sites, name: string, archive: string | null): Promise<Subject> {
+  const [first, second] = sites;
+  const user = `root@${name}`;
+  await first.api.call('tenant-create', { name, rootPassword: password });
+  const source = `SERVICE=${first.addresses.peerAddress} USER=${user} PASSWORD=${password}`;
+  await second.api.call('standby-create', { name, source });
+  for (const { api } of archive === null ? [] : sites) {
+    await api.call('archive-dest', { name, dest: `LOCATION=${archive}?create=true` });
+    await api.call('archive-start', { name });
+  }
+  const ledger = new Ledger(sites, { user, password });
+  await ledger.prepare(first.sqlPort);
+  return { name, ledger, gapsMs: [] };
+}
+
+/** There and back, under load. */
+async function switchTwice(
+  context: BenchContext,
+  sites: Sites,
+  { name, ledger, gapsMs }: Subject,
+): Promise<void> {
+  ledger.start(clients);
+  try {
+    for (const standby of sites.toReversed()) {
+      await ledger.nextAcknowledgement(settleMs);
+      await sleep(loadMs);
+      const startedMs = performance.now();
+      const { steps } = await standby.api.call('switchover', { name });
+      await ledger.nextAcknowledgement(settleMs);
+      const gapMs = ledger.gapSince(startedMs)?.gapMs ?? Number.NaN;
+      gapsMs.push(gapMs);
+      const times = steps.map(({ step, ms }) => `${step} ${ms}`).join(', ');
+      context.note(
+        `${name} to ${standby.name}: ${Math.round(gapMs)} ms without an acknowledged commit (${times})`,
+      );
+    }
+  } finally {
+    await ledger.stop();
+  }
+}
 
 async function run(context: BenchContext): Promise<Record<string, number>> {
-  const primary = await startBenchPrimary(context.directory, 0);
-  const first = primary.site;
-  const second = await startBenchStandby(context.directory, first);
+  const { directory } = context;
+  const sites: Sites = [
+    new LocalSite('bench-a', directory, process.env),
+    new LocalSite('bench-b', directory, process.env),
+  ];
   try {
-    if (primary.target.driver !== 'mysql')
-      throw new TypeError('the benchmark tenant must use the MySQL driver');
-    const { user, password } = primary.target;
-    const ledger = new Ledger([first, second], { user, password });
-    await ledger.prepare(first.sqlPort);
-    ledger.start(clients);
-    const gapsMs: number[] = [];
-    let standby = second;
-    try {
-      for (let round = 0; round < context.rounds * 2; round += 1) {
-        await sleep(loadMs);
-        const startedMs = performance.now();
-        await standby.api.call('switchover', { name: benchTenant });
-        await ledger.nextAcknowledgement(settleMs);
-        const gapMs = ledger.gapSince(startedMs)?.gapMs ?? Number.NaN;
-        gapsMs.push(gapMs);
-        context.note(`Switchover to ${standby.name}: ${Math.round(gapMs)} ms without an acknowledged commit`);
-        standby = standby === second ? first : second;
-      }
-    } finally {
-      await ledger.stop();
-    }
-    const current = standby === second ? first : second;
-    const kept = await ledger.rowsAt(current.sqlPort);
+    await Promise.all(sites.map(site => site.start()));
+    const plain = await createSubject(sites, 'plain', null);
+    const archived = await createSubject(sites, 'archived', pathToFileURL(join(directory, 'archive')).href);
+    for (let round = 0; round < context.rounds; round += 1)
+      for (const subject of [plain, archived]) await switchTwice(context, sites, subject);
+    let lostCommits = 0;
+    for (const { ledger } of [plain, archived])
+      lostCommits += ledger.missingFrom(await ledger.rowsAt(sites[0].sqlPort)).length;
     return {
-      gapMsMedian: median(gapsMs),
-      gapMsMax: Math.max(...gapsMs),
-      lostCommits: [...ledger.acknowledged].filter(n => !kept.has(n)).length,
-      commits: ledger.acknowledged.size,
+      gapMsMedian: median(plain.gapsMs),
+      gapMsMax: Math.max(...plain.gapsMs),
+      archiveGapMsMedian: median(archived.gapsMs),
+      archiveGapMsMax: Math.max(...archived.gapsMs),
+      lostCommits,
+      commits: plain.ledger.acknowledged.size + archived.ledger.acknowledged.size,
     };
   } finally {
-    await Promise.all([first.stop(), second.stop()]);
+    await Promise.all(sites.map(site => site.stop()));
   }
 }
 
 export const switchoverBench: Bench = {
   name: 'switchover',
-  description: 'write downtime during a switchover with 16 clients',
-  goals: { gapMsMedian: { atMost: 500 }, lostCommits: { atMost: 0 } },
+  description: 'write downtime during a switchover with 16 clients, with and without an archive',
+  goals: { gapMsMedian: { atMost: 500 }, archiveGapMsMedian: { atMost: 500 }, lostCommits: { atMost: 0 } },
   run,
 };

@@ -16,6 +16,8 @@ export interface SysbenchRun {
   readonly threads: number;
   readonly seconds: number;
   readonly rows: number;
+  /** ends the run after this many transactions */
+  readonly events?: number;
   /** server-side prepared statements; off sends text */
   readonly prepared?: boolean;
   /** numbers of errors that it tries the transaction again after; a lost connection ends it, for it cannot make another one */
@@ -59,6 +61,7 @@ export async function sysbench(target: SysbenchTarget, options: SysbenchRun): Pr
     `--table-size=${options.rows}`,
     `--threads=${options.threads}`,
     `--time=${options.seconds}`,
+    `--events=${options.events ?? 0}`,
     '--rand-type=uniform',
     '--histogram=on',
     options.command,
