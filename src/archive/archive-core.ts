@@ -9,11 +9,13 @@
  *
  * The store may lose what it acknowledged, and the log may be an older copy. A chain that was loaded is therefore inspected
  * (`integrity-core.ts`) before it is extended or a flush is answered, and a chain of another history is left untouched.
+ *
+ * An archiver whose log stands still goes quiet: it has no timer, and its server's watermark vouches for it (`watermark-core.ts`).
  */
 import { assert, must, unreachable } from '../base/assert.ts';
 import { backoffMs } from '../base/backoff.ts';
 import type { LogPosition } from '../base/log-access.ts';
-import { type Lsn, lsn, type MonoMs, monoMs } from '../base/scalars.ts';
+import { type Lsn, lsn, type MonoMs, monoMs, scn } from '../base/scalars.ts';
 import type { ArchiveState, ManifestRecord, SegmentRecord } from '../codec/manifest.ts';
 import type {
   ActivityFailure,
@@ -26,7 +28,7 @@ import type {
   Outcome,
   ReadRun,
 } from './archiver-language.ts';
-import { type Batch, batchRecords, nextRead, openBatch, withRun } from './batch-core.ts';
+import { type Batch, type BatchPlan, batchRecords, emptyRoundRecords, nextRead, openBatch, withRun } from './batch-core.ts';
 import { type ChainHead, headEpochOf, openRoundOf, ownerOf } from './chain-core.ts';
 import { Compaction, type Merge } from './compaction-core.ts';
 import { Flight } from './flight-core.ts';
@@ -39,6 +41,7 @@ import {
   segmentTargetBytes,
 } from './limits.ts';
 import { OldObjects } from './old-objects-core.ts';
+import { Quiescence } from './quiescence-core.ts';
 import { describeRound, type Failing, type Mode, type ShownRound } from './round-state-core.ts';
 import { type Answer, type Waiter, Waiters } from './waiters-core.ts';
 
@@ -51,7 +54,8 @@ type Activity =
   | { readonly kind: 'inspect'; readonly scope: InspectionScope }
   | { readonly kind: 'rebuild'; readonly damage: Damage }
   | { readonly kind: 'delete'; readonly keys: readonly string[] }
-  | { readonly kind: 'sweep' };
+  | { readonly kind: 'sweep' }
+  | { readonly kind: 'quiet' };
 
 export class ArchiveCore {
   readonly #settings: ArchiverSettings;
@@ -75,6 +79,7 @@ export class ArchiveCore {
   #housekeepAt: MonoMs | null = monoMs(0);
   #failing: Failing | null = null;
   readonly #flight = new Flight();
+  readonly #quiet: Quiescence;
   #compaction = new Compaction();
   #integrity = new Integrity();
   readonly #oldObjects = new OldObjects();
@@ -88,12 +93,15 @@ export class ArchiveCore {
     assert(settings.epoch > 0 && settings.siteId !== '', 'an archiver writes under an epoch of a site');
     assert(settings.lagTargetMs >= 0 && settings.pieceSwitchMicros > 0, 'archive intervals are positive');
     this.#settings = settings;
+    this.#quiet = new Quiescence(settings.quietMs);
   }
 
   step(input: ArchiverInput, now: ArchiverTime): readonly ArchiverEffect[] {
     this.#effects = [];
     this.#take(input, now);
+    if (this.#quiet.isOn && !this.#isSettled()) this.#endQuiet(now);
     this.#advance(now);
+    if (this.#quiet.isOn && !this.#isSettled()) this.#endQuiet(now);
     this.#busySince = this.#activity.kind === 'none' ? null : (this.#busySince ?? now.mono);
     this.#holdLog();
     this.#show(now);
@@ -107,6 +115,7 @@ export class ArchiveCore {
       ...this.#shown,
       fault: this.#shown.fault ?? null,
       backupTime: this.#integrity.backupTime,
+      backupObjects: this.#integrity.backupObjects,
       head: this.#head,
       round: state?.rounds.at(-1) ?? null,
       committed: this.#committed,
@@ -121,6 +130,7 @@ export class ArchiveCore {
         assert(this.#mode.kind === 'new', 'an archiver begins once');
         this.#mode = { kind: 'running' };
         this.#committed = input.committed;
+        this.#quiet.restart(now.mono);
         return;
       case 'committed':
         this.#onCommitted(input.end, now);
@@ -129,6 +139,11 @@ export class ArchiveCore {
         return;
       case 'inspect':
         this.#integrity.want('full');
+        this.#headIsStale ||= this.#quiet.isOn;
+        return;
+      case 'quietEnded':
+        this.#headIsStale ||= this.#activity.kind !== 'quiet';
+        this.#endQuiet(now);
         return;
       case 'suspend':
         if (this.#mode.kind !== 'running') return;
@@ -164,6 +179,7 @@ export class ArchiveCore {
 
   #onCommitted(end: LogPosition, now: ArchiverTime): void {
     this.#committed = end;
+    this.#quiet.restart(now.mono);
     const archived = this.#archivedEnd();
     if (this.#pendingSince === null && end.lsn > archived) this.#pendingSince = now.mono;
   }
@@ -212,6 +228,9 @@ export class ArchiveCore {
         return;
       case 'inspected':
         this.#integrity.inspected(result.found, must(this.#head, 'a chain').state, now.mono);
+        this.#endActivity();
+        return;
+      case 'wentQuiet':
         this.#endActivity();
         return;
       case 'rebuilt':
@@ -267,6 +286,7 @@ export class ArchiveCore {
     const activity = this.#activity;
     this.#abandon();
     this.#headIsStale = true;
+    if (activity.kind === 'quiet') this.#endQuiet(now);
     if (activity.kind === 'merge' && failure.kind === 'corrupt') {
       this.#compaction.failed(activity.merge, failure.message);
       this.#integrity.unreadable(activity.merge.segments, failure.message);
@@ -285,7 +305,7 @@ export class ArchiveCore {
       retryAt: after(now.mono, pauseMs),
       lasting,
       canRead: activity.kind !== 'load',
-      during: activity.kind === 'inspect' || activity.kind === 'rebuild' ? activity.kind : null,
+      during: (['inspect', 'rebuild', 'quiet'] as const).find(kind => kind === activity.kind) ?? null,
       kind: failure.kind,
       message: failure.message,
     };
@@ -402,12 +422,36 @@ export class ArchiveCore {
       return;
     }
     if (this.#isLogDue(now)) this.#startBatch(now);
-    else if (this.#housekeepAt !== null && now.mono >= this.#housekeepAt) this.#keepHouse(now);
+    else if (this.#isSettled() && (this.#owesRound(this.#head.state) || openRoundOf(this.#head.state) === null))
+      this.#write(emptyRoundRecords(this.#head.state, this.#batchPlan(now), scn(Math.max(now.wall, end?.scn ?? 0))), 'archive');
+    else {
+      if (this.#housekeepAt !== null && now.mono >= this.#housekeepAt) this.#keepHouse(now);
+      this.#goQuiet(this.#head, now);
+    }
+  }
+
+  /** The archive is this epoch's and has the whole log. */
+  #isSettled(): boolean {
+    const state = this.#head?.state;
+    if (this.#mode.kind !== 'running' || state === undefined || state.end === null) return false;
+    const isOwn = headEpochOf(state) === this.#settings.epoch && ownerOf(state)?.sealed === null;
+    return isOwn && !this.#integrity.isDiverged && state.end.lsn === this.#committed?.lsn;
+  }
+
+  #goQuiet(head: ChainHead, now: ArchiverTime): void {
+    if (this.#activity.kind !== 'none' || !this.#isSettled() || !this.#quiet.begin(now.mono)) return;
+    this.#activity = { kind: 'quiet' };
+    this.#effects.push({ kind: 'goQuiet', generation: this.#next(), head });
+  }
+
+  #endQuiet(now: ArchiverTime): void {
+    this.#quiet.end(now.mono);
+    this.#effects.push({ kind: 'endQuiet' });
   }
 
   /** Starts an inspection if one is due. */
   #inspects(head: ChainHead, now: ArchiverTime): boolean {
-    const due = this.#integrity.begin(now.mono);
+    const due = this.#integrity.begin(now.mono, this.#quiet.isOn);
     if (due === null) return false;
     this.#activity = { kind: 'inspect', scope: due.scope };
     this.#effects.push({ kind: 'inspect', generation: this.#next(), head, ...due });
@@ -470,17 +514,15 @@ export class ArchiveCore {
     return this.#settings.lagTargetMs / 2;
   }
 
+  #batchPlan(now: ArchiverTime): BatchPlan {
+    const forceRound = this.#owesRound(must(this.#head, 'a chain').state);
+    const { pieceSwitchMicros } = this.#settings;
+    return { since: now.mono, gapTo: this.#gapTo, forceRound, pieceSwitchMicros };
+  }
+
   #startBatch(now: ArchiverTime): void {
-    const { state } = must(this.#head, 'a chain');
-    const forceRound = this.#owesRound(state);
-    const batch = openBatch(state, {
-      since: now.mono,
-      gapTo: this.#gapTo,
-      forceRound,
-      pieceSwitchMicros: this.#settings.pieceSwitchMicros,
-    });
     this.#generation += 1;
-    this.#readNext(batch);
+    this.#readNext(openBatch(must(this.#head, 'a chain').state, this.#batchPlan(now)));
   }
 
   #readNext(batch: Batch): void {
@@ -505,6 +547,7 @@ export class ArchiveCore {
       !run.substantial &&
       this.#gapTo === null &&
       !this.#waiters.isPressing(this.#archivedEnd()) &&
+      !this.#quiet.hasStoodStill(now.mono) &&
       waited < this.#settings.idleMs
     ) {
       this.#abandon();
@@ -685,7 +728,8 @@ export class ArchiveCore {
   #idleUntil(now: ArchiverTime): readonly number[] {
     if (this.#failing !== null && this.#failing.retryAt > now.mono) return [this.#failing.retryAt];
     if (this.#head !== null && (ownerOf(this.#head.state)?.sealed ?? null) !== null) return [];
-    const times: number[] = [this.#integrity.dueAt];
+    const quietAt = this.#isSettled() ? this.#quiet.dueAt : null;
+    const times: number[] = [this.#integrity.dueAt(this.#quiet.isOn), quietAt].filter(at => at !== null);
     if (this.#integrity.isDiverged) return times;
     if (this.#pendingSince !== null)
       times.push(Math.max(this.#pendingSince + this.#collectMs(), this.#lookAgainAt ?? 0));

@@ -1,6 +1,6 @@
 /** A reader's summary of an archive's manifest chain: its end, its owner, and the ranges of history that can be read. */
 import type { LogPosition } from '../base/log-access.ts';
-import { type Lsn, lsn, type RoleEpoch, type Scn, scn, type WallMicros } from '../base/scalars.ts';
+import { type Lsn, lsn, type RoleEpoch, type Scn, type WallMicros } from '../base/scalars.ts';
 import type {
   ArchiveState,
   ClaimRecord,
@@ -11,6 +11,7 @@ import type {
 } from '../codec/manifest.ts';
 import type { ArchivedTenant } from './archive-format.ts';
 import { headEpochOf, ownerOf } from './chain-core.ts';
+import { completeScn, type QuietEvidence } from './watermark-core.ts';
 
 /** Log that can be read from its first byte to its last. */
 interface ArchivedStretch {
@@ -34,11 +35,12 @@ export interface ArchiveHead {
   readonly end: LogPosition | null;
   /** what lies before `begin`, oldest first, each with a gap behind it */
   readonly earlier: readonly ArchivedStretch[];
+  /** complete up to this SCN: that of `end`, or a later one if the tenant was idle since and its markers were read */
   readonly checkpointScn: Scn;
   readonly rounds: readonly RoundRecord[];
 }
 
-export function headOf(tenant: ArchivedTenant, state: ArchiveState): ArchiveHead {
+export function headOf(tenant: ArchivedTenant, state: ArchiveState, evidence: readonly QuietEvidence[] = []): ArchiveHead {
   const owner = ownerOf(state);
   const stretches = stretchesOf(state);
   return {
@@ -52,7 +54,7 @@ export function headOf(tenant: ArchivedTenant, state: ArchiveState): ArchiveHead
     begin: stretches.at(-1)?.begin ?? null,
     end: state.end,
     earlier: stretches.slice(0, -1),
-    checkpointScn: state.end?.scn ?? scn(0),
+    checkpointScn: completeScn(state, evidence),
     rounds: state.rounds,
   };
 }

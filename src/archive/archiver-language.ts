@@ -8,7 +8,7 @@ import type { Lsn, MonoMs, RoleEpoch, Scn, WallMicros } from '../base/scalars.ts
 import type { ManifestRecord, RoundRecord, SealRecord, SegmentRecord } from '../codec/manifest.ts';
 import type { ChainHead, PieceRule } from './chain-core.ts';
 import type { Merge } from './compaction-core.ts';
-import type { Inspection, InspectionScope, Integrity } from './integrity-core.ts';
+import type { BackupObjects, Inspection, InspectionScope, Integrity } from './integrity-core.ts';
 import type { OpenedEpoch } from './missed-epochs.ts';
 
 /** Pieces of a round that may not have begun: then they are counted from the first SCN read. */
@@ -50,6 +50,8 @@ export interface ArchiverSettings {
   readonly lagTargetMs: number;
   /** log that holds keep-alives only may wait this long */
   readonly idleMs: number;
+  /** go quiet when the log has stood still for this long; default: never */
+  readonly quietMs?: number;
   /** Optional: how much log to keep for a slow archive */
   readonly optionalHoldBytes: number;
 }
@@ -90,6 +92,7 @@ export type ActivityResult =
   /** `by` is null if the log is gone */
   | { readonly kind: 'rebuilt'; readonly by: SegmentRecord | null }
   | { readonly kind: 'objectsDeleted' }
+  | { readonly kind: 'wentQuiet' }
   /** all old ones below `next` */
   | { readonly kind: 'manifestsDeleted'; readonly next: number }
   | { readonly kind: 'failed'; readonly failure: ActivityFailure };
@@ -100,6 +103,8 @@ export type ArchiverInput =
   | { readonly kind: 'wake' }
   /** inspect the whole archive before the next flush is answered */
   | { readonly kind: 'inspect' }
+  /** the watermark does not vouch for this log (any more) */
+  | { readonly kind: 'quietEnded' }
   | { readonly kind: 'suspend' }
   | { readonly kind: 'resume' }
   | { readonly kind: 'stop'; readonly token: number }
@@ -156,6 +161,9 @@ export type ArchiverEffect =
   | { readonly kind: 'putBack'; readonly from: number; readonly to: number }
   | { readonly kind: 'deleteObjects'; readonly generation: number; readonly keys: readonly string[] }
   | { readonly kind: 'deleteManifests'; readonly generation: number; readonly range: ManifestRange }
+  /** join the watermark, store a marker, and check that the chain still ends with `head` */
+  | { readonly kind: 'goQuiet'; readonly generation: number; readonly head: ChainHead }
+  | { readonly kind: 'endQuiet' }
   /** runs in the driver's hands are not needed any more */
   | { readonly kind: 'forgetRuns' }
   /** log from here on must stay */
@@ -170,6 +178,7 @@ export interface ArchiverView {
   readonly comment: string;
   readonly fault: ArchiveFault | null;
   readonly backupTime: Integrity['backupTime'];
+  readonly backupObjects: BackupObjects;
   readonly head: ChainHead | null;
   readonly round: RoundRecord | null;
   readonly committed: LogPosition | null;

@@ -26,14 +26,17 @@ import type {
 } from './archiver-language.ts';
 import type { ChainHead } from './chain-core.ts';
 import { EpochFence } from './epoch-fence.ts';
-import { inspectArchive } from './inspection.ts';
+import { auditArchive, inspectArchive } from './inspection.ts';
 import { TenantLayout } from './layout.ts';
-import { archiverNoticeMs, idleArchiveMsDefault, manifestDeletionsMax } from './limits.ts';
+import { archiverNoticeMs, archiverQuietMs, idleArchiveMsDefault, manifestDeletionsMax } from './limits.ts';
 import { readLogRange, readLogRun } from './log-run.ts';
 import { ManifestChain } from './manifest-chain.ts';
 import { compareHistory, type OpenedEpoch } from './missed-epochs.ts';
+import { QuietMarkers } from './quiet-markers.ts';
+import { QuietPeriod } from './quiet-period.ts';
 import { RunBudget, type RunClaim } from './run-budget.ts';
 import { SegmentShelf } from './segment-shelf.ts';
+import type { WatermarkWriter } from './watermark-writer.ts';
 
 export interface ArchiverOptions {
   readonly log: ReplicatedLog;
@@ -55,6 +58,8 @@ export interface ArchiverOptions {
   readonly idleMs?: number;
   /** log kept for an Optional archive that is behind; may change while the archiver runs */
   readonly optionalHoldBytes?: number;
+  /** vouches for the archive while the log stands still; without it the archiver never goes quiet */
+  readonly watermark?: WatermarkWriter;
   /** shared with the archivers of other tenants; default: one of its own */
   readonly budget?: RunBudget;
   readonly clock: Clock;
@@ -77,6 +82,7 @@ export interface ArchiverStatus {
   readonly round: RoundRecord | null;
   /** everything below is archived */
   readonly archivedLsn: Lsn;
+  /** the archive can be restored up to this SCN, which advances while the tenant is idle */
   readonly checkpointScn: Scn;
   readonly lagBytes: number;
   readonly manifestNumber: number;
@@ -108,6 +114,9 @@ export class Archiver {
   #unsubscribe: (() => void) | null = null;
   #wake: Timer | null = null;
   #notice: Timer | null = null;
+  #quiet: QuietPeriod | null = null;
+  /** what the idle periods that are over left in the archive */
+  #quietUntil: { readonly lsn: Lsn; readonly scn: Scn } | null = null;
   #hintIsBusy = false;
   #isStepping = false;
   readonly #inputs: ArchiverInput[] = [];
@@ -130,6 +139,7 @@ export class Archiver {
       pieceSwitchMicros: options.pieceSwitchIntervalMs * 1_000,
       lagTargetMs: options.lagTargetMs,
       idleMs: Math.max(options.lagTargetMs, options.idleMs ?? idleArchiveMsDefault),
+      ...(options.watermark === undefined ? {} : { quietMs: archiverQuietMs }),
       get optionalHoldBytes() {
         return options.optionalHoldBytes ?? optionalHoldBytesDefault;
       },
@@ -155,16 +165,18 @@ export class Archiver {
     const archived = view.head?.state.end ?? null;
     // An archive of another history holds no known part of this log.
     const end = view.fault === 'diverged' || (archived?.lsn ?? 0) > committed ? null : archived;
+    const problem = this.#quiet === null ? null : (this.#options.watermark?.problem ?? null);
+    const before = this.#quietUntil !== null && this.#quietUntil.lsn === end?.lsn ? this.#quietUntil.scn : 0;
     return {
       dest: this.#options.store.name,
-      state: view.state,
-      comment: view.comment,
-      fault: view.fault,
+      state: problem === null ? view.state : 'INTERRUPTED',
+      comment: problem ?? view.comment,
+      fault: problem === null ? view.fault : 'unavailable',
       backupTime: view.backupTime,
       epoch: this.#options.epoch,
       round: view.round,
       archivedLsn: end?.lsn ?? lsn(0),
-      checkpointScn: end?.scn ?? scn(0),
+      checkpointScn: scn(Math.max(end?.scn ?? 0, before, this.#quiet?.completeScn ?? 0)),
       lagBytes: committed - (end?.lsn ?? 0),
       manifestNumber: view.head?.state.number ?? 0,
       sealed: view.sealed,
@@ -219,6 +231,7 @@ export class Archiver {
     this.#hold?.release();
     this.#wake?.cancel();
     this.#notice?.cancel();
+    this.#endQuiet();
     this.#forgetRuns();
     for (const token of this.#callers.keys()) this.#answer(token, { kind: 'stopped', state: 'STOP' });
   }
@@ -320,6 +333,11 @@ export class Archiver {
             next: await this.#chain.removeOld(from, below, manifestDeletionsMax),
           };
         });
+      case 'goQuiet':
+        return this.#work(effect.generation, () => this.#goQuiet(effect.head));
+      case 'endQuiet':
+        this.#endQuiet();
+        return;
       case 'forgetRuns':
         this.#forgetRuns();
         return;
@@ -364,6 +382,49 @@ export class Archiver {
     if (effect.scope === 'full') await repairFormat(store, tenant);
     const found = await inspectArchive(this.#options, effect.head, effect);
     return found === 'stale' ? { kind: 'manifestLost' } : { kind: 'inspected', found: { ...found, history } };
+  }
+
+  async #goQuiet(head: ChainHead): Promise<ActivityResult> {
+    const { store, tenant, log, epoch, watermark } = this.#options;
+    const end = must(head.state.end, 'an archived end');
+    this.#quiet = new QuietPeriod({
+      writer: must(watermark, 'a watermark writer'),
+      markers: new QuietMarkers(store, tenant.incarnation),
+      log,
+      epoch,
+      end,
+      isArchiveAtEnd: () => {
+        const view = this.#core.view();
+        return !view.fenced && view.head?.state.end?.lsn === end.lsn;
+      },
+      audit: () => this.#audit(),
+      onExpelled: isSuspect => {
+        if (isSuspect) this.inspect();
+        this.#step({ kind: 'quietEnded' });
+      },
+    });
+    if (!(await this.#quiet.begin())) {
+      this.#step({ kind: 'quietEnded' });
+      return { kind: 'wentQuiet' };
+    }
+    // A claim that did not see the marker has left no notice.
+    const { hash } = await this.#chain.reload(head);
+    return { kind: hash === head.hash ? 'wentQuiet' : 'manifestLost' };
+  }
+
+  #endQuiet(): void {
+    if (this.#quiet === null) return;
+    this.#quiet.close();
+    const { end, completeScn } = this.#quiet;
+    if (completeScn > 0) this.#quietUntil = { lsn: end.lsn, scn: completeScn };
+    this.#quiet = null;
+  }
+
+  async #audit(): Promise<number> {
+    const { head, backupObjects } = this.#core.view();
+    const { isAsExpected, requests } = await auditArchive(this.#options, must(head, 'a chain'), backupObjects);
+    if (!isAsExpected) this.inspect();
+    return requests;
   }
 
   async #rebuild(segments: readonly SegmentRecord[]): Promise<SegmentRecord | null> {
@@ -433,6 +494,7 @@ export class Archiver {
     const head = await this.#chain.append(effect.head, draft);
     if (head === 'lost') return { kind: 'manifestLost' };
     void this.#writeHint(head.state.number);
+    if (first?.kind === 'claim') await new EpochFence(this.#options).announce(epoch);
     return { kind: 'manifestWritten', head };
   }
 

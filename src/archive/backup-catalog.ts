@@ -10,6 +10,7 @@ import type { ChainHead } from './chain-core.ts';
 import type { InspectedArchive } from './inspection.ts';
 import { TenantLayout } from './layout.ts';
 import { ManifestChain } from './manifest-chain.ts';
+import { QuietMarkers } from './quiet-markers.ts';
 import { ArchiveReader } from './restore-reader.ts';
 
 export interface BackupCatalog {
@@ -42,9 +43,11 @@ export async function readCatalog(
   { store, tenant, clock }: InspectedArchive,
   since = 0,
 ): Promise<BackupCatalog> {
+  const evidence = await new QuietMarkers(store, tenant.incarnation).evidence();
   const chain = await loadChain(store, tenant);
-  const { begin, end, earlier, epochs, owner } = headOf(tenant, chain.state);
-  const stretches = begin === null || end === null ? [] : [...earlier, { begin, end }];
+  const { begin, end, earlier, epochs, owner, checkpointScn } = headOf(tenant, chain.state, evidence);
+  const stretches =
+    begin === null || end === null ? [] : [...earlier, { begin, end: { ...end, scn: checkpointScn } }];
   const reader = new ArchiveReader({ store, clock, identity: tenant, known: chain });
   const backups = [];
   for (const record of await listBaseBackups(store, tenant.incarnation, () => {})) {

@@ -210,10 +210,12 @@ export type RestorePlan =
     };
 
 type ArchivedRange = Pick<ArchiveHead, 'begin' | 'end'>;
+type RestorableArchive = Pick<ArchiveHead, 'begin' | 'end' | 'earlier' | 'checkpointScn' | 'tenant'>;
 
 /** The log that `until` (or the archived end) is reached with: a gap behind it takes nothing from what was archived before. */
-function rangeOf({ begin, end, earlier }: Pick<ArchiveHead, 'begin' | 'end' | 'earlier'>, until: Scn | null) {
-  const last: ArchivedRange = { begin, end };
+function rangeOf({ begin, end, earlier, checkpointScn }: Omit<RestorableArchive, 'tenant'>, until: Scn | null) {
+  // An idle tenant's archive is complete beyond its last entry.
+  const last: ArchivedRange = { begin, end: end && { ...end, scn: checkpointScn } };
   if (until === null || begin === null || begin.scn <= until) return last;
   return earlier.findLast(stretch => stretch.begin.scn <= until) ?? last;
 }
@@ -249,7 +251,7 @@ export function planRestore(
 export async function chooseBackup(
   store: ObjectStore,
   reader: ArchiveReader,
-  archived: Pick<ArchiveHead, 'begin' | 'end' | 'earlier' | 'tenant'>,
+  archived: RestorableArchive,
   until: Scn | null,
   listed?: readonly BackupRecord[],
 ): Promise<BackupRecord | null> {

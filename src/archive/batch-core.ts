@@ -7,7 +7,7 @@
  */
 import { must } from '../base/assert.ts';
 import type { LogPosition } from '../base/log-access.ts';
-import { type Lsn, lsn, type MonoMs } from '../base/scalars.ts';
+import { type Lsn, lsn, type MonoMs, type Scn } from '../base/scalars.ts';
 import type { ArchiveState, ManifestRecord, RoundRecord, SegmentRecord } from '../codec/manifest.ts';
 import type { PieceCut, ReadRun } from './archiver-language.ts';
 import { openRoundOf, pieceOf } from './chain-core.ts';
@@ -89,20 +89,24 @@ export const withRun = (batch: Batch, run: ReadRun): Batch => ({
 export function batchRecords(batch: Batch): readonly ManifestRecord[] {
   const first = must(batch.runs[0], 'a run');
   const segments = batch.runs.map(({ runId }) => must(batch.stored.get(runId), 'a stored segment'));
-  const start: ManifestRecord[] = batch.startsRound
-    ? [
-        {
-          kind: 'roundStarted',
-          roundId: batch.roundId,
-          start: first.start,
-          startScn: first.firstScn,
-          basePieceId: batch.pieces.basePieceId,
-          pieceSwitchMicros: batch.pieces.pieceSwitchMicros,
-        },
-      ]
-    : [];
+  const start = batch.startsRound ? [roundStarted(batch, first.start, first.firstScn)] : [];
   return [...batch.opening, ...start, { kind: 'segmentsAdded', segments }];
 }
+
+/** What a manifest says to start a round at the archived end, when there is no log to start it with. */
+export function emptyRoundRecords(state: ArchiveState, plan: BatchPlan, startScn: Scn): readonly ManifestRecord[] {
+  const batch = openBatch(state, plan);
+  return [...batch.opening, roundStarted(batch, must(state.end, 'an archived end'), startScn)];
+}
+
+const roundStarted = ({ roundId, pieces }: Batch, start: LogPosition, startScn: Scn): ManifestRecord => ({
+  kind: 'roundStarted',
+  roundId,
+  start,
+  startScn,
+  basePieceId: pieces.basePieceId,
+  pieceSwitchMicros: pieces.pieceSwitchMicros,
+});
 
 const piecesOf = ({ startScn, basePieceId, pieceSwitchMicros }: PieceCut): PieceCut => ({
   startScn,

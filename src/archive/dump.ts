@@ -12,6 +12,7 @@ import { decodeSegment, type SegmentHeader } from '../codec/segment.ts';
 import { decodeFormat } from './archive-format.ts';
 import { type ArchiveKey, keyIdOf } from './encryption.ts';
 import { sha256 } from './segment-file.ts';
+import { decodeMarker, decodeWatermark } from './watermark-format.ts';
 
 interface Dumped {
   /** `problem` for damage */
@@ -53,9 +54,11 @@ function dumpEncrypted(bytes: Uint8Array, key: ArchiveKey | undefined): Dumped |
 
 const headPattern = /^[1-9]\d{0,15}\n$/;
 
-/** `format` or a tenant's pointer, which say the same; `head`. */
+/** `format` or a tenant's pointer, which say the same; `head`; a quiet marker or a watermark. */
 function dumpText(bytes: Uint8Array): Dumped | undefined {
   if (bytes.length > textBytesMax) return undefined;
+  const quiet = decodeMarker(bytes) ?? decodeWatermark(bytes);
+  if (quiet !== undefined) return { ...quiet };
   const format = decodeFormat(bytes);
   if (format !== undefined) return { kind: 'format', ...format };
   const text = new TextDecoder().decode(bytes);

@@ -1,11 +1,14 @@
 /**
  * The archive as the arbiter between primaries. The site that creates the next manifest with a claim of a higher role epoch
- * owns the archive, and the older epoch's archiver can write nothing after it (R4, W5). Needs no clock and no LIST.
+ * owns the archive, and the older epoch's archiver can write nothing after it (R4, W5). Needs no clock and no LIST. An idle
+ * archiver writes nothing, so it is also sent a notice.
  */
 import { isSurvivable, ObError } from '../base/errors.ts';
+import { closedScnMarginMs } from '../base/limits.ts';
 import type { LogPosition } from '../base/log-access.ts';
-import type { RoleEpoch } from '../base/scalars.ts';
-import type { ClaimRecord, SealRecord } from '../codec/manifest.ts';
+import { type RoleEpoch, scn } from '../base/scalars.ts';
+import { samePosition } from '../codec/clog.ts';
+import type { ArchiveState, ClaimRecord, SealRecord } from '../codec/manifest.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { ObjectStore } from '../platform/object-store.ts';
 import type { Random } from '../platform/random.ts';
@@ -16,7 +19,9 @@ import { TenantLayout } from './layout.ts';
 import { manifestRaceMax } from './limits.ts';
 import { ManifestChain } from './manifest-chain.ts';
 import { missedEpochs, type OwnHistory, sharedCut } from './missed-epochs.ts';
+import { QuietMarkers } from './quiet-markers.ts';
 import { ArchiveReader } from './restore-reader.ts';
+import { completeScn } from './watermark-core.ts';
 
 export interface EpochFenceOptions {
   readonly store: ObjectStore;
@@ -34,10 +39,12 @@ export type ClaimOutcome =
 export class EpochFence {
   readonly #options: EpochFenceOptions;
   readonly #chain: ManifestChain;
+  readonly #markers: QuietMarkers;
   readonly #nonce: string;
 
   constructor(options: EpochFenceOptions) {
     this.#options = options;
+    this.#markers = new QuietMarkers(options.store, options.tenant.incarnation);
     this.#nonce = options.random.uuid();
     this.#chain = new ManifestChain(
       options.store,
@@ -75,6 +82,8 @@ export class EpochFence {
     readonly siteId?: string;
     /** throw OBS_ARCHIVE_NO_TENANT instead of starting a chain: an empty location may be a missing mount */
     readonly mustExist?: boolean;
+    /** the epoch has written no log yet, so what the archive says of the idle time before stays true */
+    readonly precedesWrites?: boolean;
   }): Promise<ClaimOutcome> {
     const { store, tenant, clock } = this.#options;
     const siteId = claim.siteId ?? this.#options.siteId;
@@ -88,7 +97,9 @@ export class EpochFence {
       const mine = state.epochs.find(({ epoch }) => epoch === claim.epoch);
       if (owner !== null && owner.epoch >= claim.epoch) {
         const same = mine?.siteId === siteId && mine.operationId === claim.operationId;
-        return same && owner === mine ? { kind: 'claimed' } : { kind: 'lost', to: claimOf(owner) };
+        if (!same || owner !== mine) return { kind: 'lost', to: claimOf(owner) };
+        await this.announce(claim.epoch);
+        return { kind: 'claimed' };
       }
       const cut = claim.cut ?? null;
       const { epoch, operationId } = claim;
@@ -100,7 +111,13 @@ export class EpochFence {
         records: [{ kind: 'claim', epoch, siteId, operationId, cut }],
       });
       if (next !== 'lost') {
-        await this.#tellReaders(next.state.number);
+        const [, hasMarkers] = await Promise.all([
+          // Without the hint readers only search a little longer.
+          optional(this.#chain.hint(next.state.number)),
+          this.announce(epoch),
+        ]);
+        if (hasMarkers && claim.precedesWrites === true && cut !== null)
+          await optional(this.#keepIdleTime(state, epoch, cut));
         return { kind: 'claimed' };
       }
       head = await this.#chain.load(head);
@@ -135,15 +152,28 @@ export class EpochFence {
     return sharedCut(new ArchiveReader({ store, clock, identity: tenant }), await this.head(), history, cut);
   }
 
-  /** The claim is made: without the hint readers only search a little longer. */
-  async #tellReaders(number: number): Promise<void> {
-    try {
-      await this.#chain.hint(number);
-    } catch (error) {
-      if (!isSurvivable(error)) throw error;
-    }
+  /**
+   * Sends idle archivers a notice of a claim that was made; true if the tenant has markers. A failure must not stop a failover:
+   * they then find the claim in an audit.
+   */
+  async announce(epoch: RoleEpoch): Promise<boolean> {
+    return (await optional(this.#markers.announceClaim(epoch))) === true;
+  }
+
+  /** A claim voids the markers of older epochs, and the new primary may never archive here. */
+  async #keepIdleTime(before: ArchiveState, epoch: RoleEpoch, cut: LogPosition): Promise<void> {
+    if (before.end === null || !samePosition(before.end, cut)) return;
+    const complete = completeScn(before, await this.#markers.evidence());
+    const until = scn(Math.min(complete, this.#options.clock.wall() - closedScnMarginMs * 1_000));
+    if (until > cut.scn) await this.#markers.write({ epoch, end: cut, scn: until, ticket: null });
   }
 }
+
+const optional = <Result>(work: Promise<Result>): Promise<Result | undefined> =>
+  work.catch((error: unknown) => {
+    if (isSurvivable(error)) return undefined;
+    throw error;
+  });
 
 const claimOf = ({ epoch, siteId, operationId, cut }: ClaimRecord): ClaimRecord => ({
   epoch,

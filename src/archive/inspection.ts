@@ -11,9 +11,10 @@ import type { ArchivedTenant } from './archive-format.ts';
 import { headOf } from './archive-head.ts';
 import { chooseBackup, listBaseBackups } from './base-backup.ts';
 import type { ChainHead } from './chain-core.ts';
-import { type Inspection, type InspectionScope, missingSegment, type RestoreBase } from './integrity-core.ts';
+import { type BackupObjects, type Inspection, type InspectionScope, missingSegment, type RestoreBase } from './integrity-core.ts';
 import { TenantLayout } from './layout.ts';
 import { listedKeysMaxDefault } from './limits.ts';
+import { listPages } from './listing.ts';
 import { ManifestChain } from './manifest-chain.ts';
 import { ArchiveReader } from './restore-reader.ts';
 
@@ -31,11 +32,8 @@ export async function inspectArchive(
 ): Promise<Omit<Inspection, 'history'> | 'stale'> {
   const { store, tenant } = archive;
   const layout = new TenantLayout(tenant.incarnation);
-  const { state, fullAt } = head;
-  const manifests = Array.from({ length: state.number - fullAt + 1 }, (_, index) =>
-    layout.manifest(fullAt + index),
-  );
-  const absent = await missingKeys(store, manifests);
+  const { state } = head;
+  const absent = await missingKeys(store, neededManifests(layout, head));
   if (absent.has(layout.manifest(state.number))) return 'stale';
   if (scope === 'full' && !(await new ManifestChain(store, layout, tenant).holds(head))) return 'stale';
   return {
@@ -44,6 +42,32 @@ export async function inspectArchive(
     base: scope === 'full' ? await restoreBase(archive, head) : null,
   };
 }
+
+/**
+ * The cheap check of an idle tenant, usually one request: whether its directory has what a restore needs, and no manifest or
+ * base backup that the archiver does not know. If not, an inspection must follow.
+ */
+export async function auditArchive(
+  { store, tenant }: InspectedArchive,
+  head: ChainHead,
+  backups: BackupObjects,
+): Promise<{ readonly isAsExpected: boolean; readonly requests: number }> {
+  const layout = new TenantLayout(tenant.incarnation);
+  const segments = head.state.segments.map(({ key }) => key);
+  const unseen = new Set([layout.format, ...neededManifests(layout, head), ...segments, ...backups.keys]);
+  const next = layout.manifest(head.state.number + 1);
+  let [requests, records, hasNext] = [0, 0, false];
+  for await (const page of listPages(store, layout.directory)) {
+    requests += 1;
+    for (const key of page) unseen.delete(key);
+    records += page.filter(key => key.startsWith(layout.backups) && key.endsWith('/record')).length;
+    hasNext ||= page.includes(next);
+  }
+  return { isAsExpected: unseen.size === 0 && records === backups.records && !hasNext, requests };
+}
+
+const neededManifests = (layout: TenantLayout, { state, fullAt }: ChainHead): string[] =>
+  Array.from({ length: state.number - fullAt + 1 }, (_, index) => layout.manifest(fullAt + index));
 
 /** Throws OBS_ARCHIVE_NOT_RESTORABLE unless a restore from `backup` would reach the archived end now. */
 export async function mustBeRestorable(archive: InspectedArchive, backup: BackupRecord): Promise<void> {
@@ -71,12 +95,13 @@ async function restoreBase(
     const reader = new ArchiveReader({ store, clock, identity: tenant, known: head });
     const listed = await listBaseBackups(store, tenant.incarnation);
     const backup = await chooseBackup(store, reader, archived, null, listed);
-    if (backup === null) return { from: lsn(0) };
+    const objects = { records: listed.length, keys: backup?.pieces.map(({ key }) => key) ?? [] };
+    if (backup === null) return { from: lsn(0), objects };
     // Backups of an idle tenant start at the same checkpoint, and are then listed in random order.
     const times = listed.filter(({ start }) => start.scn === backup.start.scn).map(({ wall }) => wall);
     const [piece] = await missingPieces(store, backup);
     return piece === undefined
-      ? { from: backup.start.lsn, backupTime: wallMicros(Math.max(...times)) }
+      ? { from: backup.start.lsn, backupTime: wallMicros(Math.max(...times)), objects }
       : { why: `${piece} of the newest base backup is missing` };
   } catch (error) {
     if (isObError(error, 'OBS_ARCHIVE_NO_BACKUP'))

@@ -16,7 +16,17 @@ import {
 export type InspectionScope = 'tail' | 'full';
 
 /** Where the log that a restore to the archived end needs begins, or why no restore can start. */
-export type RestoreBase = { readonly from: Lsn; readonly backupTime?: WallMicros } | { readonly why: string };
+export type RestoreBase =
+  | { readonly from: Lsn; readonly backupTime?: WallMicros; readonly objects?: BackupObjects }
+  | { readonly why: string };
+
+/** What an audit expects to find of the base backups. */
+export interface BackupObjects {
+  /** complete backups */
+  readonly records: number;
+  /** the pieces of the one that a restore would use */
+  readonly keys: readonly string[];
+}
 
 export interface Inspection {
   /** whether the local log passes through the archived end; unknown once that part is recycled */
@@ -70,6 +80,10 @@ export class Integrity {
     return ('from' in this.#base ? this.#base.backupTime : null) ?? null;
   }
 
+  get backupObjects(): BackupObjects {
+    return ('from' in this.#base ? this.#base.objects : undefined) ?? { records: 0, keys: [] };
+  }
+
   get nextRebuild(): Damage | undefined {
     return this.#toRebuild.at(-1);
   }
@@ -95,7 +109,9 @@ export class Integrity {
     this.#batches += 1;
   }
 
-  get dueAt(): MonoMs {
+  /** Null if none is due: while a sound archive is quiet, the watermark writer audits it. */
+  dueAt(isQuiet: boolean): MonoMs | null {
+    if (isQuiet && this.unrestorable === '') return null;
     if (this.#isDiverged) return monoMs(this.#inspectedAt + archiverRetryMsMax);
     return monoMs(
       this.#inspectedAt + (this.#batches >= inspectionBatches ? inspectionMsMin : inspectionMsMax),
@@ -103,8 +119,8 @@ export class Integrity {
   }
 
   /** The inspection to start now, if one is due. It covers the segments that end at `from` or later. */
-  begin(now: MonoMs): { readonly scope: InspectionScope; readonly from: Lsn } | null {
-    if (this.#wanted === null && now < this.dueAt) return null;
+  begin(now: MonoMs, isQuiet: boolean): { readonly scope: InspectionScope; readonly from: Lsn } | null {
+    if (this.#wanted === null && now < (this.dueAt(isQuiet) ?? Number.POSITIVE_INFINITY)) return null;
     // A backup taken at another site, or an object that was put back, may have ended the problem.
     const fullMs = this.unrestorable === '' ? fullInspectionMs : inspectionMsMax;
     const scope = now >= this.#fullAt + fullMs ? 'full' : (this.#wanted ?? 'tail');

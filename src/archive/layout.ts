@@ -8,12 +8,16 @@
  *     tenant-<incarnation>/manifest/<20 digits>        the chain; only milestones remain of its old part
  *     tenant-<incarnation>/round-…/piece-…/stream-…/<start LSN>-<end LSN>.<hash>   segments
  *     tenant-<incarnation>/backup/<start SCN>-<nonce>/{record,piece-…}             base backups
+ *     quiet/<incarnation>/<epoch>-<SCN>{.<writer>.<ticket>,=final}   marker of an idle tenant
+ *     watermarks/<writer>                              how long the tenants with this writer's tickets stayed idle
+ *     watermarks/<writer>.{anchor,notice}-<number>     see `watermark-writer.ts`
  *
  * The names of segments and backup chunks include a hash of their content, so a repeated or late write stores the same
  * bytes.
  */
 import { assert } from '../base/assert.ts';
 import type { LogStreamId, Lsn, Scn } from '../base/scalars.ts';
+import type { QuietMarker, Ticket } from './watermark-format.ts';
 
 const digits = (value: number, width: number): string => {
   const text = String(value);
@@ -53,12 +57,57 @@ export const tenantPointerKey = (name: string, incarnation: string): string =>
 /** True for segments and backup pieces. */
 export const holdsData = (key: string): boolean => /^tenant-[^/]+\/(round-|backup\/[^/]+\/piece-)/.test(key);
 
+export const markersPrefix = 'quiet/';
+export const watermarksPrefix = 'watermarks/';
+
+/** Null unless the key is that of a marker with a ticket. */
+export function parseMarkerKey(key: string): { readonly epoch: number; readonly ticket: Ticket } | null {
+  const [, epoch, writer, number] = /\/(\d{10})-\d+\.([\w-]+)\.(\d{1,15})$/.exec(key) ?? [];
+  return writer === undefined ? null : { epoch: Number(epoch), ticket: { writer, number: Number(number) } };
+}
+
+export const writerOfKey = (key: string): string => key.slice(watermarksPrefix.length).split('.')[0] ?? '';
+
+/** Keys of one watermark writer. */
+export class WriterLayout {
+  readonly watermark: string;
+  /** of its anchors and notices */
+  readonly prefix: string;
+
+  constructor(writer: string) {
+    this.watermark = `${watermarksPrefix}${writer}`;
+    this.prefix = `${this.watermark}.`;
+  }
+
+  anchor(number: number): string {
+    return `${this.prefix}anchor-${number}`;
+  }
+
+  notice(ticket: number): string {
+    return `${this.prefix}notice-${ticket}`;
+  }
+
+  ticketOfNotice(key: string): number | null {
+    const [, ticket] = /^notice-(\d+)$/.exec(key.slice(this.prefix.length)) ?? [];
+    return ticket === undefined ? null : Number(ticket);
+  }
+}
+
 /** Keys of one tenant's archive. */
 export class TenantLayout {
   readonly directory: string;
+  readonly markers: string;
 
   constructor(incarnation: string) {
-    this.directory = `tenant-${keyPart(incarnation)}/`;
+    const part = keyPart(incarnation);
+    this.directory = `tenant-${part}/`;
+    this.markers = `${markersPrefix}${part}/`;
+  }
+
+  /** A marker sorts after those that it replaces. */
+  marker({ epoch, scn, ticket }: QuietMarker): string {
+    const key = `${this.markers}${digits(epoch, 10)}-${digits(scn, 16)}`;
+    return ticket === null ? `${key}=final` : `${key}.${ticket.writer}.${ticket.number}`;
   }
 
   get format(): string {

@@ -73,6 +73,38 @@ export const archiverWaitersMax = 1_024;
 /** How long STOP and DEFER wait for their record to be stored. */
 export const archiverStopMs = 5_000;
 
+// --- idle tenants ---
+/** An archiver goes quiet when its log has stood still for this long. */
+export const archiverQuietMs = 2_000;
+/** Interval at which a watermark writer looks for notices and renews its watermark. */
+export const watermarkRoundMs = 10_000;
+/** The same after a failure. */
+export const watermarkRetryMs = 3_000;
+/** Minimum interval between two watermarks, when tenants wake or go quiet. */
+export const publishGapMs = 1_000;
+/** Interval at which standbys poll a watermark. */
+export const watermarkPollMs = 1_000;
+/** From this many idle tenants of a server at a destination on, the watermark is written and polled less often. */
+export const crowdedTenants = 500;
+export const crowdedRenewRounds = 3;
+export const crowdedPublishGapMs = 5_000;
+/** Standbys stop relying on a watermark whose renewal is overdue by this much. */
+export const watermarkLateMs = 10_000;
+/** A closed SCN that is this far behind the clock does not follow it. */
+export const closedScnStaleMs = 5_000;
+/** Interval between the requests with which a server audits its idle tenants at a destination, one after another. */
+export const quietAuditMs = 60_000;
+/** Closed tickets and notices that are cleaned up in one round. */
+export const settledTicketsMax = 256;
+/** Newest markers of a tenant that a reader considers. */
+export const markersReadMax = 4;
+/** Range of the intervals at which a standby at the archived end looks for a marker. */
+export const markerLookMsMin = 2_000;
+export const markerLookMsMax = 10_000;
+/** Interval at which dead writers' objects are deleted, and the age of a watermark whose writer counts as dead. */
+export const watermarkSweepMs = 86_400_000;
+export const deadWriterMs = 600_000;
+
 // --- listing ---
 /** Default number of keys in one store listing. */
 export const listedKeysMaxDefault = 1_000;

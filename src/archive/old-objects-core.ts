@@ -1,5 +1,5 @@
 /**
- * Decides what to delete from the store, and when: objects that the chain has retired, and old manifests, of which an idle
+ * Decides what to delete from the store, and when: objects that the chain has retired, and old manifests, of which a busy
  * tenant writes thousands a day. Pure.
  *
  * Tracks how far this archiver has deleted manifests; after a restart that position is read from the store. Deleting a

@@ -19,8 +19,10 @@ import type { ChainHead } from './chain-core.ts';
 import { TenantLayout } from './layout.ts';
 import { archivePollMs, readerRecheckMs } from './limits.ts';
 import { emptyChain, ManifestChain } from './manifest-chain.ts';
+import { QuietMarkers } from './quiet-markers.ts';
 import type { SegmentRun } from './segment-file.ts';
 import { SegmentShelf } from './segment-shelf.ts';
+import { describesChain, type QuietEvidence } from './watermark-core.ts';
 
 export interface ArchiveReaderOptions {
   readonly store: ObjectStore;
@@ -64,6 +66,22 @@ export class ArchiveReader {
   async head(): Promise<ArchiveHead> {
     const { tenant } = await this.#refresh();
     return headOf(tenant, this.#head.state);
+  }
+
+  /** As `head`, with the checkpoint SCN of an idle tenant. Also returns the evidence that describes this head. */
+  async completeHead(): Promise<ArchiveHead & { readonly quiet: readonly QuietEvidence[] }> {
+    const { tenant } = await this.#open();
+    const evidence = await new QuietMarkers(this.#store, tenant.incarnation).evidence();
+    await this.#refresh();
+    const { state } = this.#head;
+    const quiet = evidence.filter(({ marker }) => describesChain(marker, state));
+    return { ...headOf(tenant, state, quiet), quiet };
+  }
+
+  /** Frees the cached segments. */
+  rest(): void {
+    this.#current = null;
+    this.#ahead = null;
   }
 
   /**

@@ -25,8 +25,8 @@ export interface Failing {
   readonly lasting: boolean;
   /** the chain could be read before it failed */
   readonly canRead: boolean;
-  /** what failed was an inspection or a rebuild, so the next one that succeeds ends the failure */
-  readonly during: 'inspect' | 'rebuild' | null;
+  /** what failed writes no manifest, so the next one that succeeds ends the failure */
+  readonly during: 'inspect' | 'rebuild' | 'quiet' | null;
   readonly kind: ActivityFailure['kind'];
   readonly message: string;
 }
@@ -92,7 +92,7 @@ function describeRunning(situation: RoundSituation, comment: string): ShownRound
     return { state: 'SUSPEND', comment: `sealed at LSN ${sealed.lsn} by switchover ${sealed.switchoverId}` };
   }
   if (!integrity.isKnown) return { state: 'PREPARE', comment };
-  const state = openRoundOf(archive)?.status === 'DOING' ? 'DOING' : 'BEGINNING';
+  const state = openRoundOf(archive) === null ? 'BEGINNING' : 'DOING';
   const { damage, unrestorable } = integrity;
   if (unrestorable === '') return { state, comment };
   // After a gap the round itself is sound, and callers wait for DOING before they take the backup.

@@ -76,7 +76,7 @@ export function verifyTenantArchive(
 }
 
 /** Throws what `purgeArchive` throws. */
-export function purgeTenantArchive(
+export async function purgeTenantArchive(
   host: TenantHost,
   unit: UserTenant,
   location: string,
@@ -90,7 +90,7 @@ export function purgeTenantArchive(
     .followers(unit.record.incarnation)
     .filter(({ connected, ackedTime }) => connected || (ackedTime ?? 0) >= heardSince)
     .map(({ ackedLsn }) => ackedLsn);
-  return withStore(host, location, planOnly ? 'read' : 'write', store =>
+  const outcome = await withStore(host, location, planOnly ? 'read' : 'write', store =>
     purgeArchive({
       store,
       tenant: archivedTenant(unit),
@@ -102,4 +102,6 @@ export function purgeTenantArchive(
       random,
     }),
   );
+  if (!planOnly) unit.leadership?.archive.notePurge();
+  return outcome;
 }

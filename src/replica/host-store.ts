@@ -1,4 +1,5 @@
 /** Opens an archive store on behalf of a server, so that its requests appear in the server's metrics. */
+import { DestinationPool } from '../archive/destination-pool.ts';
 import { openObjectStore } from '../archive/open-store.ts';
 import type { StoreTiming } from '../archive/store-deadline.ts';
 import type { StoreAccess } from '../archive/store-location.ts';
@@ -17,4 +18,17 @@ export function openHostStore(
   const environment = { clock, random, variables, dataDirectory, access };
   const opening = openObjectStore(location, timing === undefined ? environment : { ...environment, timing });
   return observer?.store(opening) ?? opening;
+}
+
+export type PoolHost = StoreHost & Pick<TenantHost, 'logger' | 'onFatal'>;
+
+const pools = new WeakMap<PoolHost, DestinationPool>();
+
+/** The stores that this server's tenants keep open. */
+export function destinationsOf(host: PoolHost): DestinationPool {
+  const { clock, random, logger, onFatal } = host;
+  const open = (location: string, access: StoreAccess) => openHostStore(host, location, access);
+  const pool = pools.get(host) ?? new DestinationPool({ open, clock, random, logger, onFatal });
+  pools.set(host, pool);
+  return pool;
 }

@@ -150,7 +150,7 @@ export async function createFromArchive(
   let log: LogStream | null = null;
   try {
     const reader = new ArchiveReader({ store, clock, identity: wanted === null ? {} : { name: wanted } });
-    const head = await reader.head();
+    const head = await (until === null ? reader.head() : reader.completeHead());
     // A restored copy that is opened is another tenant: under the old identity it would fence the one it came from.
     const incarnation = bound.kind === 'whole' ? head.tenant.incarnation : random.uuid();
     const paths = makeDirectories(host, tenant);
@@ -186,8 +186,10 @@ export async function createFromArchive(
       },
     );
     const source = new StandbyArchiveSource({ reader, store, clock });
-    const target = bound.kind === 'end' ? (head.end ?? start) : (backup?.minimum ?? start);
-    await pullTo(host, tenant, log, source, { lsn: target.lsn, until }, course);
+    // In an idle period that lasts to the end of the archive, no later entry shows that the bound is reached.
+    const isIdleAtBound = until !== null && until > (head.end?.scn ?? 0);
+    const target = bound.kind === 'end' || isIdleAtBound ? (head.end ?? start) : (backup?.minimum ?? start);
+    await pullTo(host, tenant, log, source, { lsn: target.lsn, until: isIdleAtBound ? target.scn : until }, course);
     // A failover may have cut the history of the backup off since it was chosen.
     if (backup !== null) await reader.confirm(backup.minimum);
     return {

@@ -1,8 +1,16 @@
-/** An archive restore source as the puller sees it: reads log from a position and reports where the archive ends. */
+/**
+ * An archive restore source as the puller sees it: reads log from a position, and reports where the archive ends. While the
+ * primary is idle, its watermark tells until when that end held, and when to read again.
+ */
 import type { ArchiveHead } from '../archive/archive-head.ts';
+import { markerLookMsMax, markerLookMsMin } from '../archive/limits.ts';
 import type { ArchiveReader } from '../archive/restore-reader.ts';
+import { renewedTicket } from '../archive/watermark-core.ts';
+import type { Ticket } from '../archive/watermark-format.ts';
+import type { WatermarkWatch, WatermarkWatcher } from '../archive/watermark-watcher.ts';
+import { backoffMs } from '../base/backoff.ts';
 import type { LogPosition } from '../base/log-access.ts';
-import type { MonoMs } from '../base/scalars.ts';
+import type { Lsn, MonoMs, RoleEpoch, Scn } from '../base/scalars.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { ObjectStore } from '../platform/object-store.ts';
 import type { ArchivedLog, ArchiveSource } from './puller.ts';
@@ -10,8 +18,16 @@ import type { ArchivedLog, ArchiveSource } from './puller.ts';
 export interface StandbyArchiveSourceOptions {
   readonly reader: ArchiveReader;
   /** what `reader` reads; closed with the source */
-  readonly store: ObjectStore;
+  readonly store: Pick<ObjectStore, 'name' | 'close'>;
+  /** without it the source cannot be watched */
+  readonly watcher?: WatermarkWatcher;
   readonly clock: Clock;
+}
+
+interface ClosedEnd {
+  readonly lsn: Lsn;
+  readonly scn: Scn;
+  readonly epoch: RoleEpoch;
 }
 
 /** The chain's head costs a request: while there is much to read it is asked for at most this often. */
@@ -21,6 +37,12 @@ export class StandbyArchiveSource implements ArchiveSource {
   readonly name: string;
   readonly #options: StandbyArchiveSourceOptions;
   #head: { readonly is: ArchiveHead; readonly at: MonoMs } | null = null;
+  #closedEnd: ClosedEnd | null = null;
+  /** found open by the last read */
+  #ticket: Ticket | null = null;
+  #unwatch: (() => void) | null = null;
+  #lookAt = 0;
+  #looks = 0;
 
   constructor(options: StandbyArchiveSourceOptions) {
     this.#options = options;
@@ -29,8 +51,14 @@ export class StandbyArchiveSource implements ArchiveSource {
 
   async read(from: LogPosition, bytesMax: number): Promise<ArchivedLog | undefined> {
     const { reader, clock } = this.#options;
+    this.#ticket = null;
     const chunk = await reader.read(from, bytesMax);
-    if (chunk === undefined || chunk.bytes.length === 0) return undefined;
+    if (chunk === undefined || chunk.bytes.length === 0) {
+      if (clock.now() >= this.#lookAt) await this.#lookForMarker(from);
+      return undefined;
+    }
+    this.#closedEnd = null;
+    this.#lookLater(0);
     if (this.#head === null || clock.now() - this.#head.at > headAgeMsMax) {
       this.#head = { is: await reader.head(), at: clock.now() };
     }
@@ -38,7 +66,54 @@ export class StandbyArchiveSource implements ArchiveSource {
     return { chunk, archivedEnd: end !== null && end.lsn > chunk.end.lsn ? end : chunk.end, epoch };
   }
 
+  closedEnd(): ClosedEnd | null {
+    return this.#closedEnd;
+  }
+
+  watch(from: LogPosition, onChange: () => void): (() => void) | null {
+    const { watcher, reader } = this.#options;
+    const [ticket, marked] = [this.#ticket, this.#closedEnd];
+    if (watcher === undefined || ticket === null || marked?.lsn !== from.lsn) return null;
+    const watch: WatermarkWatch = {
+      ticket,
+      renewed: scn => {
+        if (scn > (this.#closedEnd?.scn ?? scn)) this.#closedEnd = { ...marked, scn };
+      },
+      isCurrent: async () => {
+        const { end, epoch } = await reader.head();
+        return end?.lsn === marked.lsn && epoch === marked.epoch;
+      },
+      released: onChange,
+    };
+    this.#unwatch?.();
+    this.#unwatch = () => watcher.remove(watch);
+    this.#ticket = null;
+    this.#head = null;
+    this.#lookAt = 0;
+    this.#looks = 0;
+    reader.rest();
+    watcher.add(watch);
+    return this.#unwatch;
+  }
+
   close(): Promise<void> {
+    this.#unwatch?.();
     return this.#options.store.close();
+  }
+
+  async #lookForMarker(from: LogPosition): Promise<void> {
+    const { reader, clock } = this.#options;
+    this.#lookLater(this.#looks + 1);
+    const { end, epoch, checkpointScn, quiet } = await reader.completeHead();
+    if (end?.lsn !== from.lsn || quiet.length === 0) return;
+    const known = this.#closedEnd;
+    if (known?.lsn !== end.lsn || known.epoch !== epoch || known.scn < checkpointScn)
+      this.#closedEnd = { lsn: end.lsn, scn: checkpointScn, epoch };
+    this.#ticket = renewedTicket(quiet, clock.wall());
+  }
+
+  #lookLater(looks: number): void {
+    this.#looks = looks;
+    this.#lookAt = this.#options.clock.now() + backoffMs(looks, markerLookMsMin, markerLookMsMax);
   }
 }

@@ -1,16 +1,16 @@
 /**
  * Opens a tenant's archive store while this replica is leader. Unreachable storage may respond after a minute or never, so
- * closing does not wait for a pending open; a store that opens afterwards is closed immediately.
+ * closing does not wait for a pending open; a store that opens afterwards is released immediately.
  */
-import type { ObjectStore } from '../../platform/object-store.ts';
-import { openHostStore, type StoreHost } from '../host-store.ts';
+import type { Destination } from '../../archive/destination-pool.ts';
+import { destinationsOf, type PoolHost } from '../host-store.ts';
 import { LeaderTerm } from '../leader-term.ts';
 
 export class ArchiveMedia {
-  readonly #host: StoreHost;
+  readonly #host: PoolHost;
   readonly #term: LeaderTerm;
 
-  constructor(host: StoreHost, tenant: string) {
+  constructor(host: PoolHost, tenant: string) {
     this.#host = host;
     this.#term = new LeaderTerm(tenant);
   }
@@ -25,13 +25,13 @@ export class ArchiveMedia {
   }
 
   /** Throws what `openHostStore` throws, and OBS_ROLE_STOPPED as soon as this is closed. */
-  async open(location: string): Promise<ObjectStore> {
+  async open(location: string): Promise<Destination> {
     this.mustBeOpen();
-    const opening = openHostStore(this.#host, location, 'write');
+    const opening = destinationsOf(this.#host).acquire(location, 'write');
     try {
       return await this.#term.race(opening);
     } catch (error) {
-      if (this.closed) opening.then(store => store.close()).catch(() => {});
+      if (this.closed) opening.then(destination => destination.release()).catch(() => {});
       throw error;
     }
   }

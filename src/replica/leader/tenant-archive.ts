@@ -9,6 +9,7 @@ import type { ArchivedTenant } from '../../archive/archive-format.ts';
 import type { ArchiveHead } from '../../archive/archive-head.ts';
 import { Archiver, type ArchiverStatus } from '../../archive/archiver.ts';
 import type { ArchiveFault } from '../../archive/archiver-language.ts';
+import type { Destination } from '../../archive/destination-pool.ts';
 import { EpochFence } from '../../archive/epoch-fence.ts';
 import { probeConditionalWrites } from '../../archive/probe.ts';
 import { RunBudget } from '../../archive/run-budget.ts';
@@ -25,7 +26,6 @@ import type { LogHold, LogPosition, ReplicatedLog } from '../../base/log-access.
 import { type Lsn, lsn, type RoleEpoch, type WallMicros } from '../../base/scalars.ts';
 import { SerialQueue } from '../../base/serial-queue.ts';
 import type { Timer } from '../../platform/clock.ts';
-import type { ObjectStore } from '../../platform/object-store.ts';
 import type { ArchiveFence, ChainHead, EpochClaim } from '../../role/ports.ts';
 import type { EpochStart, SealRecord } from '../../role/row.ts';
 import type { StoredArchiveDest } from '../../sys/sys-store.ts';
@@ -61,12 +61,12 @@ export class TenantArchive implements ArchiveFence {
   #dest: StoredArchiveDest | null;
   #opening: ArchiverOpening | null = null;
   #archiver: Archiver | null = null;
-  #archiverStore: ObjectStore | null = null;
+  #destination: Destination | null = null;
   /** of the log, for an archive without an archiver */
   #hold: LogHold | null = null;
   /** nobody has said yet whether the tenant serves */
   #isAwaited = false;
-  #fence: { readonly location: string; readonly store: ObjectStore; readonly fence: EpochFence } | null =
+  #fence: { readonly location: string; readonly destination: Destination; readonly fence: EpochFence } | null =
     null;
   #problem = '';
   #backupTime: WallMicros | undefined;
@@ -110,6 +110,11 @@ export class TenantArchive implements ArchiveFence {
   noteBackup(time: WallMicros): void {
     if (this.#archiver === null) this.#backupTime = time;
     else if ((this.backupTime ?? 0) < time) this.#archiver.inspect();
+  }
+
+  /** A purge has extended the chain, which an idle archiver would not notice. */
+  notePurge(): void {
+    this.#archiver?.inspect();
   }
 
   /** Replaces the destination; the archiver of the old one is closed, its round stays as it is. */
@@ -185,7 +190,7 @@ export class TenantArchive implements ArchiveFence {
     this.#retry?.cancel();
     this.#fencedRetry?.cancel();
     await this.#turns.run(() => this.#closeArchiver('leave'));
-    await this.#fence?.store.close();
+    this.#fence?.destination.release();
     this.#fence = null;
   }
 
@@ -216,6 +221,7 @@ export class TenantArchive implements ArchiveFence {
       siteId: claim.site,
       cut: await fence.sharedCut(history, cut),
       mustExist: !mayStartChain,
+      precedesWrites: true,
     });
     if (outcome.kind === 'claimed') return outcome;
     const { epoch, siteId, operationId } = outcome.to;
@@ -226,7 +232,7 @@ export class TenantArchive implements ArchiveFence {
     await this.#turns.settled;
     const archiver = this.#running();
     const { host, log } = this.#options;
-    const store = must(this.#archiverStore, 'the store of an archiver');
+    const { store } = must(this.#destination, 'the destination of an archiver');
     const late = Promise.withResolvers<never>();
     const timer = host.clock.after(storePreflightMs, () => {
       const why = `no write succeeded within ${storePreflightMs} ms`;
@@ -288,12 +294,12 @@ export class TenantArchive implements ArchiveFence {
     if (this.#fence?.location === location) return this.#fence.fence;
     const { host, tenant } = this.#options;
     const { clock, random } = host;
-    const store = await this.#media.open(location);
-    if (this.#media.closed) await store.close();
+    const destination = await this.#media.open(location);
+    if (this.#media.closed) destination.release();
     this.#media.mustBeOpen();
-    await this.#fence?.store.close();
-    const fence = new EpochFence({ store, tenant, siteId: host.siteId, clock, random });
-    this.#fence = { location, store, fence };
+    this.#fence?.destination.release();
+    const fence = new EpochFence({ store: destination.store, tenant, siteId: host.siteId, clock, random });
+    this.#fence = { location, destination, fence };
     return fence;
   }
 
@@ -309,9 +315,9 @@ export class TenantArchive implements ArchiveFence {
     }
     const { host, tenant, log, openings } = this.#options;
     const { clock, random } = host;
-    let store: ObjectStore;
+    let destination: Destination;
     try {
-      store = await this.#media.open(dest.location);
+      destination = await this.#media.open(dest.location);
     } catch (error) {
       if (!isObError(error)) throw error;
       if (this.#media.closed) return;
@@ -321,15 +327,16 @@ export class TenantArchive implements ArchiveFence {
       return;
     }
     if (this.#media.closed) {
-      await store.close();
+      destination.release();
       return;
     }
     this.#problem = '';
     this.#backupTime = undefined;
-    this.#archiverStore = store;
+    this.#destination = destination;
     this.#archiver = new Archiver({
       log,
-      store,
+      store: destination.store,
+      watermark: destination.writer,
       tenant,
       epoch: opening.epoch,
       siteId: host.siteId,
@@ -412,8 +419,8 @@ export class TenantArchive implements ArchiveFence {
     this.#holdLog();
     if (how === 'stop') await archiver?.stop();
     else archiver?.close();
-    await this.#archiverStore?.close();
-    this.#archiverStore = null;
+    this.#destination?.release();
+    this.#destination = null;
   }
 }
 

@@ -109,7 +109,7 @@ export async function copyArchive(
 ): Promise<void> {
   const { store } = archive;
   const reader = new ArchiveReader(archive);
-  const head = await reader.head();
+  const head = await (until === null ? reader.head() : reader.completeHead());
   const backup = await restoreBase({
     store,
     reader,

@@ -1,0 +1,105 @@
+/**
+ * Shares one store client, one watermark writer and one watermark watcher among the tenants of a server that use the same
+ * archive location.
+ *
+ * Every use still begins with the checks of opening a store, because a missing mount reads as an empty archive. Uses that begin
+ * while such a check runs share its result.
+ */
+import type { Clock } from '../platform/clock.ts';
+import type { Logger } from '../platform/logger.ts';
+import type { ObjectStore } from '../platform/object-store.ts';
+import type { Random } from '../platform/random.ts';
+import type { StoreAccess } from './store-location.ts';
+import { WatermarkWatcher } from './watermark-watcher.ts';
+import { WatermarkWriter } from './watermark-writer.ts';
+
+export interface DestinationPoolOptions {
+  readonly open: (location: string, access: StoreAccess) => Promise<ObjectStore>;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+  readonly onFatal: (error: unknown) => void;
+}
+
+/** One use of a destination. */
+export interface Destination {
+  /** shared: call `release`, never `store.close` */
+  readonly store: ObjectStore;
+  readonly writer: WatermarkWriter;
+  readonly watcher: WatermarkWatcher;
+  /** Does not wait for the store, which may be unreachable. */
+  release(): void;
+}
+
+interface Shared extends Omit<Destination, 'release'> {
+  users: number;
+}
+
+export class DestinationPool {
+  readonly #options: DestinationPoolOptions;
+  readonly #shared = new Map<string, Shared>();
+  /** the callers that wait for each store that is being opened */
+  readonly #opening = new Map<string, PromiseWithResolvers<Destination>[]>();
+
+  constructor(options: DestinationPoolOptions) {
+    this.#options = options;
+  }
+
+  /** Throws what `open` throws. */
+  acquire(location: string, access: Exclude<StoreAccess, 'begin'>): Promise<Destination> {
+    const key = `${access} ${location.replaceAll(/[?&]tenant=[^&]*/g, '')}`;
+    const caller = Promise.withResolvers<Destination>();
+    const callers = this.#opening.get(key) ?? [];
+    this.#opening.set(key, callers);
+    if (callers.push(caller) === 1) {
+      this.#options.open(location, access).then(
+        store => {
+          this.#opening.delete(key);
+          const shared = this.#share(key, store);
+          for (const { resolve } of callers) resolve(this.#use(key, shared));
+        },
+        (error: unknown) => {
+          this.#opening.delete(key);
+          for (const { reject } of callers) reject(error);
+        },
+      );
+    }
+    return caller.promise;
+  }
+
+  #share(key: string, store: ObjectStore): Shared {
+    const known = this.#shared.get(key);
+    // The key file may have been replaced.
+    if (known?.store.name === store.name && known.store.traits?.keyId === store.traits?.keyId) {
+      store.close().catch(this.#options.onFatal);
+      return known;
+    }
+    const { random, clock, logger, onFatal } = this.#options;
+    const shared = {
+      store,
+      writer: new WatermarkWriter({ store, id: random.uuid(), clock, logger, onFatal }),
+      watcher: new WatermarkWatcher({ store, clock, onFatal }),
+      users: 0,
+    };
+    this.#shared.set(key, shared);
+    return shared;
+  }
+
+  #use(key: string, shared: Shared): Destination {
+    const { store, writer, watcher } = shared;
+    shared.users += 1;
+    let isReleased = false;
+    const release = (): void => {
+      if (isReleased) return;
+      isReleased = true;
+      shared.users -= 1;
+      if (shared.users > 0) return;
+      if (this.#shared.get(key) === shared) this.#shared.delete(key);
+      writer
+        .close()
+        .then(() => store.close())
+        .catch(this.#options.onFatal);
+    };
+    return { store, writer, watcher, release };
+  }
+}
