@@ -28,7 +28,15 @@ import type {
   Outcome,
   ReadRun,
 } from './archiver-language.ts';
-import { type Batch, type BatchPlan, batchRecords, emptyRoundRecords, nextRead, openBatch, withRun } from './batch-core.ts';
+import {
+  type Batch,
+  type BatchPlan,
+  batchRecords,
+  emptyRoundRecords,
+  nextRead,
+  openBatch,
+  withRun,
+} from './batch-core.ts';
 import { type ChainHead, headEpochOf, openRoundOf, ownerOf } from './chain-core.ts';
 import { Compaction, type Merge } from './compaction-core.ts';
 import { Flight } from './flight-core.ts';
@@ -422,8 +430,14 @@ export class ArchiveCore {
       return;
     }
     if (this.#isLogDue(now)) this.#startBatch(now);
-    else if (this.#isSettled() && (this.#owesRound(this.#head.state) || openRoundOf(this.#head.state) === null))
-      this.#write(emptyRoundRecords(this.#head.state, this.#batchPlan(now), scn(Math.max(now.wall, end?.scn ?? 0))), 'archive');
+    else if (
+      this.#isSettled() &&
+      (this.#owesRound(this.#head.state) || openRoundOf(this.#head.state) === null)
+    )
+      this.#write(
+        emptyRoundRecords(this.#head.state, this.#batchPlan(now), scn(Math.max(now.wall, end?.scn ?? 0))),
+        'archive',
+      );
     else {
       if (this.#housekeepAt !== null && now.mono >= this.#housekeepAt) this.#keepHouse(now);
       this.#goQuiet(this.#head, now);

@@ -40,7 +40,11 @@ export interface ArchiveHead {
   readonly rounds: readonly RoundRecord[];
 }
 
-export function headOf(tenant: ArchivedTenant, state: ArchiveState, evidence: readonly QuietEvidence[] = []): ArchiveHead {
+export function headOf(
+  tenant: ArchivedTenant,
+  state: ArchiveState,
+  evidence: readonly QuietEvidence[] = [],
+): ArchiveHead {
   const owner = ownerOf(state);
   const stretches = stretchesOf(state);
   return {

@@ -422,7 +422,11 @@ export class Archiver {
 
   async #audit(): Promise<number> {
     const { head, backupObjects } = this.#core.view();
-    const { isAsExpected, requests } = await auditArchive(this.#options, must(head, 'a chain'), backupObjects);
+    const { isAsExpected, requests } = await auditArchive(
+      this.#options,
+      must(head, 'a chain'),
+      backupObjects,
+    );
     if (!isAsExpected) this.inspect();
     return requests;
   }

@@ -213,7 +213,10 @@ type ArchivedRange = Pick<ArchiveHead, 'begin' | 'end'>;
 type RestorableArchive = Pick<ArchiveHead, 'begin' | 'end' | 'earlier' | 'checkpointScn' | 'tenant'>;
 
 /** The log that `until` (or the archived end) is reached with: a gap behind it takes nothing from what was archived before. */
-function rangeOf({ begin, end, earlier, checkpointScn }: Omit<RestorableArchive, 'tenant'>, until: Scn | null) {
+function rangeOf(
+  { begin, end, earlier, checkpointScn }: Omit<RestorableArchive, 'tenant'>,
+  until: Scn | null,
+) {
   // An idle tenant's archive is complete beyond its last entry.
   const last: ArchivedRange = { begin, end: end && { ...end, scn: checkpointScn } };
   if (until === null || begin === null || begin.scn <= until) return last;

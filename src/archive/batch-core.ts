@@ -94,7 +94,11 @@ export function batchRecords(batch: Batch): readonly ManifestRecord[] {
 }
 
 /** What a manifest says to start a round at the archived end, when there is no log to start it with. */
-export function emptyRoundRecords(state: ArchiveState, plan: BatchPlan, startScn: Scn): readonly ManifestRecord[] {
+export function emptyRoundRecords(
+  state: ArchiveState,
+  plan: BatchPlan,
+  startScn: Scn,
+): readonly ManifestRecord[] {
   const batch = openBatch(state, plan);
   return [...batch.opening, roundStarted(batch, must(state.end, 'an archived end'), startScn)];
 }

@@ -28,7 +28,7 @@ export interface Destination {
   readonly writer: WatermarkWriter;
   readonly watcher: WatermarkWatcher;
   /** Does not wait for the store, which may be unreachable. */
-  release(): void;
+  readonly release: () => void;
 }
 
 interface Shared extends Omit<Destination, 'release'> {

@@ -11,7 +11,13 @@ import type { ArchivedTenant } from './archive-format.ts';
 import { headOf } from './archive-head.ts';
 import { chooseBackup, listBaseBackups } from './base-backup.ts';
 import type { ChainHead } from './chain-core.ts';
-import { type BackupObjects, type Inspection, type InspectionScope, missingSegment, type RestoreBase } from './integrity-core.ts';
+import {
+  type BackupObjects,
+  type Inspection,
+  type InspectionScope,
+  missingSegment,
+  type RestoreBase,
+} from './integrity-core.ts';
 import { TenantLayout } from './layout.ts';
 import { listedKeysMaxDefault } from './limits.ts';
 import { listPages } from './listing.ts';

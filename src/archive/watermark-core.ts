@@ -100,7 +100,10 @@ export function openTickets({ open }: Watermark): (ticket: number) => boolean {
 /** The newest ticket that is open in a watermark which is still renewed; null if there is none. */
 export function renewedTicket(evidence: readonly QuietEvidence[], now: WallMicros): Ticket | null {
   const isLive = ({ marker: { ticket }, watermark }: QuietEvidence): boolean =>
-    ticket !== null && watermark !== null && isRenewed(watermark, now) && openTickets(watermark)(ticket.number);
+    ticket !== null &&
+    watermark !== null &&
+    isRenewed(watermark, now) &&
+    openTickets(watermark)(ticket.number);
   return evidence.findLast(isLive)?.marker.ticket ?? null;
 }
 

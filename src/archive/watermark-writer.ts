@@ -213,7 +213,8 @@ export class WatermarkWriter {
       this.#anchor = 0;
       for (const ticket of this.#members.keys()) this.#expel(ticket, true);
     }
-    for (const key of keys.filter(each => each !== anchor).slice(0, settledTicketsMax)) await store.delete(key);
+    for (const key of keys.filter(each => each !== anchor).slice(0, settledTicketsMax))
+      await store.delete(key);
   }
 
   #expel(ticket: number, isSuspect: boolean): void {

@@ -189,7 +189,14 @@ export async function createFromArchive(
     // In an idle period that lasts to the end of the archive, no later entry shows that the bound is reached.
     const isIdleAtBound = until !== null && until > (head.end?.scn ?? 0);
     const target = bound.kind === 'end' || isIdleAtBound ? (head.end ?? start) : (backup?.minimum ?? start);
-    await pullTo(host, tenant, log, source, { lsn: target.lsn, until: isIdleAtBound ? target.scn : until }, course);
+    await pullTo(
+      host,
+      tenant,
+      log,
+      source,
+      { lsn: target.lsn, until: isIdleAtBound ? target.scn : until },
+      course,
+    );
     // A failover may have cut the history of the backup off since it was chosen.
     if (backup !== null) await reader.confirm(backup.minimum);
     return {

@@ -10,9 +10,10 @@ import type { Ticket } from '../archive/watermark-format.ts';
 import type { WatermarkWatch, WatermarkWatcher } from '../archive/watermark-watcher.ts';
 import { backoffMs } from '../base/backoff.ts';
 import type { LogPosition } from '../base/log-access.ts';
-import type { Lsn, MonoMs, RoleEpoch, Scn } from '../base/scalars.ts';
+import type { MonoMs, RoleEpoch } from '../base/scalars.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { ObjectStore } from '../platform/object-store.ts';
+import type { ClosedEnd } from './closed-scn.ts';
 import type { ArchivedLog, ArchiveSource } from './puller.ts';
 
 export interface StandbyArchiveSourceOptions {
@@ -24,11 +25,7 @@ export interface StandbyArchiveSourceOptions {
   readonly clock: Clock;
 }
 
-interface ClosedEnd {
-  readonly lsn: Lsn;
-  readonly scn: Scn;
-  readonly epoch: RoleEpoch;
-}
+type MarkedEnd = ClosedEnd & { readonly epoch: RoleEpoch };
 
 /** The chain's head costs a request: while there is much to read it is asked for at most this often. */
 const headAgeMsMax = 1_000;
@@ -37,7 +34,7 @@ export class StandbyArchiveSource implements ArchiveSource {
   readonly name: string;
   readonly #options: StandbyArchiveSourceOptions;
   #head: { readonly is: ArchiveHead; readonly at: MonoMs } | null = null;
-  #closedEnd: ClosedEnd | null = null;
+  #closedEnd: MarkedEnd | null = null;
   /** found open by the last read */
   #ticket: Ticket | null = null;
   #unwatch: (() => void) | null = null;
@@ -66,7 +63,7 @@ export class StandbyArchiveSource implements ArchiveSource {
     return { chunk, archivedEnd: end !== null && end.lsn > chunk.end.lsn ? end : chunk.end, epoch };
   }
 
-  closedEnd(): ClosedEnd | null {
+  closedEnd(): MarkedEnd | null {
     return this.#closedEnd;
   }
 

@@ -5,6 +5,7 @@
 import { Archiver, type ArchiverOptions } from '../../src/archive/archiver.ts';
 import { ArchiveReader } from '../../src/archive/restore-reader.ts';
 import { type ArchiveAudit, verifyArchive } from '../../src/archive/verify.ts';
+import { WatermarkWriter } from '../../src/archive/watermark-writer.ts';
 import { must } from '../../src/base/assert.ts';
 import type { LogPosition } from '../../src/base/log-access.ts';
 import { logStreamId, lsn, roleEpoch } from '../../src/base/scalars.ts';
@@ -66,6 +67,19 @@ export class ArchiveWorld {
         this.fatal ??= error;
       },
       ...options,
+    });
+  }
+
+  watermark(store: SimulatedStore): WatermarkWriter {
+    const onFatal = (error: unknown): void => {
+      this.fatal ??= new Error('the watermark writer failed', { cause: error });
+    };
+    return new WatermarkWriter({
+      store,
+      id: this.random.uuid(),
+      clock: this.time,
+      logger: silentLogger,
+      onFatal,
     });
   }
 

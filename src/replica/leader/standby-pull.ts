@@ -31,7 +31,7 @@ import { type SourceEnd, staleSince } from '../../standby/sync-status.ts';
 import type { PeerRoute } from '../../sys/peer-route.ts';
 import type { SourceSite, StoredRestoreSource, StoredSourceEnd } from '../../sys/sys-store.ts';
 import type { TenantHost } from '../host.ts';
-import { openHostStore } from '../host-store.ts';
+import { destinationsOf, openHostStore } from '../host-store.ts';
 import type { PeerLink } from './peer-link.ts';
 import type { TenantPull } from './role-target.ts';
 
@@ -164,9 +164,9 @@ export class StandbyPull implements TenantPull {
   async archiveHead(): Promise<ArchiveHead | null> {
     const location = this.#source?.location ?? null;
     if (location === null) return null;
-    const { store, reader } = await this.#openReader(location);
+    const store = await openHostStore(this.#options.host, location, 'read');
     try {
-      return await reader.head();
+      return await this.#readerOf(store).head();
     } finally {
       await store.close();
     }
@@ -265,16 +265,20 @@ export class StandbyPull implements TenantPull {
   }
 
   async #openArchive(location: string): Promise<StandbyArchiveSource> {
-    const { store, reader } = await this.#openReader(location);
-    return new StandbyArchiveSource({ reader, store, clock: this.#options.host.clock });
+    const { host } = this.#options;
+    const { store, watcher, release } = await destinationsOf(host).acquire(location, 'read');
+    const shared = { name: store.name, close: () => Promise.resolve(release()) };
+    return new StandbyArchiveSource({
+      reader: this.#readerOf(store),
+      store: shared,
+      watcher,
+      clock: host.clock,
+    });
   }
 
-  /** Whoever asks closes the store. */
-  async #openReader(location: string): Promise<{ store: ObjectStore; reader: ArchiveReader }> {
+  #readerOf(store: ObjectStore): ArchiveReader {
     const { host, incarnation } = this.#options;
-    const { clock } = host;
-    const store = await openHostStore(host, location, 'read');
-    return { store, reader: new ArchiveReader({ store, clock, identity: { incarnation } }) };
+    return new ArchiveReader({ store, clock: host.clock, identity: { incarnation } });
   }
 
   #makePuller(sources: PullSources): StandbyPuller {

@@ -66,8 +66,11 @@ export class TenantArchive implements ArchiveFence {
   #hold: LogHold | null = null;
   /** nobody has said yet whether the tenant serves */
   #isAwaited = false;
-  #fence: { readonly location: string; readonly destination: Destination; readonly fence: EpochFence } | null =
-    null;
+  #fence: {
+    readonly location: string;
+    readonly destination: Destination;
+    readonly fence: EpochFence;
+  } | null = null;
   #problem = '';
   #backupTime: WallMicros | undefined;
   #retry: Timer | null = null;

@@ -314,11 +314,16 @@ test('the end of a round that reaches the media late does not end the archiver t
     return new Promise(() => {});
   };
   await world.time.until(first.stop(), 6_000);
-  const next = world.archiver(log, world.store('b'), { newRound: true });
+  expect(onTheWay.length).toBe(1);
+  const second = world.store('b');
+  const putIfAbsent = second.putIfAbsent.bind(second);
+  second.putIfAbsent = (key, bytes) => {
+    if (key.includes('/manifest/')) onTheWay.pop()?.();
+    return putIfAbsent(key, bytes);
+  };
+  const next = world.archiver(log, second, { newRound: true });
   next.start();
   await world.time.run(1_000);
-  expect(onTheWay.length).toBe(1);
-  for (const arrive of onTheWay) arrive();
   const end = world.write(log, 5);
   await world.time.run(30_000);
   expect(next.status()).toMatchObject({ state: 'DOING', archivedLsn: end.lsn });
