@@ -17,7 +17,12 @@ import { ProxyRouter } from './router.ts';
 import { type Statement, statementOf } from './statement.ts';
 import { Table } from './table.ts';
 import { type FamilyOptions, type TableHost, tableDefinition } from './table-schema.ts';
-import { runTransaction, type TransactionWork, type WriteResult } from './transaction.ts';
+import {
+  runTransaction,
+  type TransactionMode,
+  type TransactionWork,
+  type WriteResult,
+} from './transaction.ts';
 
 export interface TransactionOptions extends CallOptions {
   /** Reads one snapshot, and blocks no writer. */
@@ -69,13 +74,20 @@ export class Client {
     work: TransactionWork<Result>,
     options: TransactionOptions = {},
   ): Promise<Result> {
-    const { readOnly = false } = options;
+    return this.#transaction(options.readOnly ? 'read-only' : 'read-write', work, options);
+  }
+
+  async #transaction<Result>(
+    mode: TransactionMode,
+    work: TransactionWork<Result>,
+    options: CallOptions,
+  ): Promise<Result> {
     try {
       return await this.#dispatcher.admit(options, (call, permit) =>
-        runTransaction(this.#dispatcher, call, permit, readOnly, work),
+        runTransaction(this.#dispatcher, call, permit, mode, work),
       );
     } finally {
-      if (!readOnly) this.#writes++;
+      if (mode !== 'read-only') this.#writes++;
     }
   }
 
@@ -93,7 +105,7 @@ export class Client {
   table(name: string): Table {
     const host: TableHost = {
       run: (statement, options) => this.#run(statement, options),
-      transaction: (work, options) => this.transaction(work, options),
+      transaction: (mode, work, options) => this.#transaction(mode, work, options),
     };
     return new Table(host, name);
   }

@@ -5,7 +5,7 @@ import { familiesMax, qualifierBytesMax, rowKeyBytesMax } from './limits.ts';
 import type { Outcome } from './link.ts';
 import { type CallOptions, invalidArgument, type ReadOptions, wholeNumber } from './options.ts';
 import type { Statement } from './statement.ts';
-import type { TransactionWork } from './transaction.ts';
+import type { TransactionMode, TransactionWork } from './transaction.ts';
 
 /** A string stands for its UTF-8 bytes. */
 export type Bytes = string | Uint8Array;
@@ -19,7 +19,11 @@ export interface FamilyOptions {
 
 export interface TableHost {
   run(statement: Statement, options: ReadOptions): Promise<Outcome>;
-  transaction<Result>(work: TransactionWork<Result>, options: CallOptions): Promise<Result>;
+  transaction<Result>(
+    mode: TransactionMode,
+    work: TransactionWork<Result>,
+    options: CallOptions,
+  ): Promise<Result>;
 }
 
 export interface Family {

@@ -89,7 +89,8 @@ export class Table {
   async batch(mutations: readonly Mutation[], options: CallOptions = {}): Promise<void> {
     const statements = await this.#withSchema(options, schema => statementsOf(schema, mutations, Date.now()));
     const [first, second] = statements;
-    if (second !== undefined) await this.#host.transaction(open => runAll(open, statements), options);
+    if (second !== undefined)
+      await this.#host.transaction('read-write', open => runAll(open, statements), options);
     else if (first !== undefined) await this.#host.run(first, options);
   }
 
@@ -133,11 +134,15 @@ export class Table {
       statementsOf(checked, mutations, 0);
       return checked;
     });
-    return this.#host.transaction(async open => {
-      const { value, now } = await readNewest(open, schema, key, condition.column);
-      if (holds(value)) await runAll(open, statementsOf(schema, mutations, now));
-      return holds(value);
-    }, options);
+    return this.#host.transaction(
+      'serializable',
+      async open => {
+        const { value, now } = await readNewest(open, schema, key, condition.column);
+        if (holds(value)) await runAll(open, statementsOf(schema, mutations, now));
+        return holds(value);
+      },
+      options,
+    );
   }
 
   async #update(
@@ -154,13 +159,17 @@ export class Table {
     // A busy counter would otherwise pile up versions until the expiry job runs.
     const trim = `DELETE FROM ${family.sqlName} WHERE K = ? AND Q = ? AND T >=
       (SELECT T FROM ${family.sqlName} WHERE K = ? AND Q = ? ORDER BY T LIMIT 1 OFFSET ${family.maxVersions})`;
-    return this.#host.transaction(async open => {
-      const { value, now } = await readNewest(open, schema, key, column);
-      const next = change(value);
-      await runAll(open, statementsOf(schema, [{ put: key, values: { [column]: next } }], now));
-      await open.execute(trim, [...cell, ...cell]);
-      return next;
-    }, options);
+    return this.#host.transaction(
+      'serializable',
+      async open => {
+        const { value, now } = await readNewest(open, schema, key, column);
+        const next = change(value);
+        await runAll(open, statementsOf(schema, [{ put: key, values: { [column]: next } }], now));
+        await open.execute(trim, [...cell, ...cell]);
+        return next;
+      },
+      options,
+    );
   }
 
   /** Another client may have added a family, so an unknown one is looked up before it is reported. */

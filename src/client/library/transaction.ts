@@ -21,18 +21,24 @@ export interface Transaction {
 
 export type TransactionWork<Result> = (transaction: Transaction) => Promise<Result>;
 
+/** `serializable` reads and writes at that level, whatever the session's or the tenant's default is. */
+export type TransactionMode = 'read-only' | 'read-write' | 'serializable';
+
 export async function runTransaction<Result>(
   dispatcher: Dispatcher,
   call: Call,
   permit: Permit,
-  readOnly: boolean,
+  mode: TransactionMode,
   work: TransactionWork<Result>,
 ): Promise<Result> {
+  const readOnly = mode === 'read-only';
   for (;;) {
     if (!readOnly && permit.slot === undefined) await dispatcher.allocateSlot(call, permit);
     const lease = await dispatcher.lease(call, readOnly ? 'read' : 'write');
     const attempt = new Attempt(dispatcher, call, lease);
     try {
+      if (mode === 'serializable')
+        await dispatcher.send(call, lease, 'SET TRANSACTION ISOLATION LEVEL SERIALIZABLE');
       await dispatcher.send(call, lease, `START TRANSACTION READ ${readOnly ? 'ONLY' : 'WRITE'}`);
       const result = await attempt.run(work);
       await attempt.commit(permit);

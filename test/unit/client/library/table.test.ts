@@ -17,7 +17,7 @@ const keysOf = async scan => (await Array.fromAsync(scan)).map(({ key }) => key.
 describe.each(['mysql', 'sqlite'])('in the %s dialect', dialect => {
   async function start(families = { a: { maxVersions: 2 }, b: {} }) {
     const { client, relay } = await directClient(server.port, {
-      sessionSql: [`SET ob_sql_dialect = '${dialect}'`],
+      sessionSql: [`SET ob_sql_dialect = '${dialect}'`, "SET transaction_isolation = 'READ-COMMITTED'"],
     });
     return { client, relay, table: await client.createTable(`t${++tables}`, families) };
   }
