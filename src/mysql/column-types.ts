@@ -115,8 +115,19 @@ const declared: ReadonlyMap<string, ColumnType> = new Map([
   ['VARBINARY', { ...blob, type: type.varString, flags: columnFlag.binary }],
 ]);
 
+const declaredTypesOfColumns = new WeakMap<Column, ColumnType>();
+
 /** The declared type alone: what a PREPARE tells, and a result without values. */
 export function declaredColumnType(column: Column): ColumnType {
+  let known = declaredTypesOfColumns.get(column);
+  if (known === undefined) {
+    known = parseDeclaredType(column);
+    declaredTypesOfColumns.set(column, known);
+  }
+  return known;
+}
+
+function parseDeclaredType(column: Column): ColumnType {
   if (column.declaredType === null) return varString;
   const upper = column.declaredType.toUpperCase();
   if (/^TINYINT\s*\(\s*1\s*\)/.test(upper)) return boolean;

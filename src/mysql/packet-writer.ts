@@ -53,6 +53,11 @@ export class PacketWriter {
     return this;
   }
 
+  /** A copy of what the open packet holds so far. */
+  payload(): Uint8Array {
+    return new Uint8Array(this.#memory.subarray(this.#packetStart + 4, this.#position));
+  }
+
   /** Moves the payload apart so that a header fits before each 16 MB part; the last part is shorter, maybe empty. */
   #splitFrom(start: number, length: number): void {
     const cuts = Math.floor(length / packetPartBytes);

@@ -140,30 +140,47 @@ function encodeColumns(
   frame: ResultFrame,
   withDefault = false,
 ): void {
+  const { schema, characterSet } = frame;
   columns.forEach((column, position) => {
     const shape = types[position] ?? declaredColumnType(column);
-    const table = column.table ?? '';
-    writer
-      .begin()
-      .lengthEncodedText('def')
-      .lengthEncodedText(table === '' ? '' : frame.schema)
-      .lengthEncodedText(table)
-      .lengthEncodedText(table);
-    encodeAsText(writer, frame.characterSet?.encode(column.name) ?? column.name);
-    writer
-      .lengthEncodedText(column.originColumn ?? '')
-      .length(0x0c)
-      .u16(
-        shape.charset === charset.binary ? shape.charset : (frame.characterSet?.collation ?? shape.charset),
-      )
-      .u32(shape.length)
-      .u8(shape.type)
-      .u16(shape.flags)
-      .u8(shape.decimals)
-      .zeros(2);
+    const known = definitions.get(column);
+    writer.begin();
+    if (known?.shape === shape && known.schema === schema && known.characterSet === characterSet)
+      writer.bytes(known.bytes);
+    else {
+      encodeDefinition(writer, column, shape, frame);
+      definitions.set(column, { shape, schema, characterSet, bytes: writer.payload() });
+    }
     if (withDefault) writer.u8(0xfb); // NULL: no default
     writer.end();
   });
+}
+
+interface Definition extends Pick<ResultFrame, 'schema' | 'characterSet'> {
+  readonly shape: ColumnType;
+  readonly bytes: Uint8Array;
+}
+
+/** As each column was encoded last. The engine returns the same objects whenever a statement runs again. */
+const definitions = new WeakMap<Column, Definition>();
+
+function encodeDefinition(writer: PacketWriter, column: Column, shape: ColumnType, frame: ResultFrame): void {
+  const table = column.table ?? '';
+  writer
+    .lengthEncodedText('def')
+    .lengthEncodedText(table === '' ? '' : frame.schema)
+    .lengthEncodedText(table)
+    .lengthEncodedText(table);
+  encodeAsText(writer, frame.characterSet?.encode(column.name) ?? column.name);
+  writer
+    .lengthEncodedText(column.originColumn ?? '')
+    .length(0x0c)
+    .u16(shape.charset === charset.binary ? shape.charset : (frame.characterSet?.collation ?? shape.charset))
+    .u32(shape.length)
+    .u8(shape.type)
+    .u16(shape.flags)
+    .u8(shape.decimals)
+    .zeros(2);
 }
 
 function encodeTextRow(writer: PacketWriter, row: readonly Cell[]): void {
@@ -194,10 +211,10 @@ function encodeBinaryRow(writer: PacketWriter, row: readonly Cell[], types: read
     }
   }
   if (bit > 0) writer.u8(bits);
-  types.forEach((shape, position) => {
+  for (let position = 0; position < types.length; position++) {
     const value = row[position];
-    if (value !== null && value !== undefined) encodeBinaryCell(writer, value, shape);
-  });
+    if (value !== null && value !== undefined) encodeBinaryCell(writer, value, types[position] as ColumnType);
+  }
   writer.end();
 }
 

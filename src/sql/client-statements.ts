@@ -24,8 +24,18 @@ const commitRecord: EnginePlan = {
   clause: 'request-id',
 };
 
+/** What drivers send around every transaction. It means the same in every dialect and mode. */
+const transactionPlans: ReadonlyMap<string, readonly Plan[]> = new Map<string, readonly Plan[]>([
+  ['BEGIN', [{ kind: 'begin', readOnly: false }]],
+  ['START TRANSACTION', [{ kind: 'begin', readOnly: false }]],
+  ['COMMIT', [{ kind: 'commit' }]],
+  ['ROLLBACK', [{ kind: 'rollback' }]],
+]);
+
 /** As `dialect.translate`, for a text that may be the client library's. */
 export function translateStatement(dialect: Dialect, text: string, context: DialectContext): readonly Plan[] {
+  const known = transactionPlans.get(text);
+  if (known !== undefined) return known;
   const name = procedureText.exec(text)?.[1];
   if (name !== undefined && Object.hasOwn(procedures, name))
     return [{ kind: 'procedure', name: name as ProcedureName }];

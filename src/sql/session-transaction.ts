@@ -63,7 +63,7 @@ export class SessionTransaction {
 
   /** A transaction is open of which another server need only know that. */
   get isMovable(): boolean {
-    return this.#isDeferred && this.#level !== 'REPEATABLE-READ' && this.#savepoints.isEmpty;
+    return this.readsCommitted && this.#savepoints.isEmpty;
   }
 
   /** Continues a movable transaction of another server. */
@@ -74,6 +74,11 @@ export class SessionTransaction {
 
   get isDeferred(): boolean {
     return this.#isDeferred;
+  }
+
+  /** Reads run as they do outside transactions. */
+  get readsCommitted(): boolean {
+    return this.#isDeferred && this.#level !== 'REPEATABLE-READ';
   }
 
   /** A transaction is open that may write, and has not taken the writer. */
@@ -132,7 +137,8 @@ export class SessionTransaction {
    */
   async begin({ readOnly, writes, snapshot }: Omit<BeginPlan, 'kind' | 'locksTables'>): Promise<void> {
     const { tenant } = this.#state.owner;
-    if (!this.#state.settings.weakReads) await tenant.admit();
+    const admitted = this.#state.settings.weakReads ? undefined : tenant.admit();
+    if (admitted !== undefined) await admitted;
     const level = this.#state.settings.takeIsolation();
     const readsByDefault = this.#state.settings.takeReadOnly();
     // READ COMMITTED has no snapshot, as in MySQL.

@@ -252,8 +252,9 @@ export class Session {
     return answer.rows[0] ?? [];
   }
 
-  /** No transaction is open, and the plan neither begins nor ends one. */
+  /** The plan runs in no transaction of the engine, and neither begins nor ends one. */
   #runsAlone(plan: EnginePlan): boolean {
+    if (this.#transaction.readsCommitted) return !takesWriter(plan);
     if (this.#transaction.isOpen || plan.class === 'ddl' || plan.class === 'savepoint') return false;
     return !this.#beginsTransaction(plan);
   }

@@ -10,7 +10,7 @@ import type { TableShape } from './plan.ts';
 
 /** As SQLite compares names: without regard to ASCII case, and to no other. */
 export const tableKey = (name: string): string =>
-  name.replaceAll(/[A-Z]+/g, letters => letters.toLowerCase());
+  name.toLowerCase() === name ? name : name.replaceAll(/[A-Z]+/g, letters => letters.toLowerCase());
 
 export class TableShapes {
   readonly #engine: TenantEngine;

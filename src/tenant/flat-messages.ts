@@ -1,20 +1,27 @@
 /**
  * The encoding of messages between the main thread and a worker. Structured clone has a cost for each object, property name
- * and buffer, on both sides, and a commit pays it twice. The messages of every commit (a run of writes, a small redo body, the
- * replies) are therefore flattened into plain values in one array. Any other message is an unchanged element of that array.
+ * and buffer, on both sides, and a statement pays it twice. The messages of every statement (a read, a run of writes, small
+ * results and redo bodies) are therefore flattened into plain values in one array. Any other message is an unchanged element of that array.
  *
  * Preserves the order of requests and of replies. Decoding returns what was encoded, except that a small body arrives in one
- * part.
+ * part, and equal column lists arrive as one object, so that the front-end can cache what it derives from them.
  */
-import type { Cell } from '../base/cell.ts';
-import type { WorkerMessage, WorkerReply, WorkerRequest, WriteRun } from './worker-messages.ts';
+import type { Cell, Column } from '../base/cell.ts';
+import type { StatementResult } from './engine.ts';
+import { columnListsKeptMax, columnListTextMax, fastRowsMax } from './limits.ts';
+import type { Statement, WorkerMessage, WorkerReply, WorkerRequest, WriteRun } from './worker-messages.ts';
 
 export type FlatMessage = readonly unknown[];
 
 type Reply<Kind extends WorkerReply['kind']> = Extract<WorkerReply, { kind: Kind }>;
+type Request<Kind extends WorkerRequest['kind']> = Extract<WorkerRequest, { kind: Kind }>;
+type Rows = Extract<StatementResult, { kind: 'rows' }>;
+
+/** Names the optional fields too, so that one that is added cannot be lost here. */
+type Whole<Fields> = { [Name in keyof Required<Fields>]: Fields[Name] };
 
 /** Begins the values of one request or reply; one that is an object has no mark. */
-const mark = { writes: 1, captured: 2, written: 3 } as const;
+const mark = { writes: 1, captured: 2, written: 3, read: 4, step: 5, rows: 6 } as const;
 
 /** Redo bodies from this size on are transferred; a smaller one is cheaper to copy. */
 export const handedOverBytesMin = 16_384;
@@ -22,14 +29,14 @@ export const handedOverBytesMin = 16_384;
 export function flattenRequests(requests: readonly WorkerRequest[]): FlatMessage {
   const flat: unknown[] = [];
   for (const request of requests) {
-    if (request.kind !== 'writes') {
-      flat.push(request);
-      continue;
-    }
-    flat.push(mark.writes, request.tenant, request.bytes, request.sql);
-    flat.push(request.rowsMax, request.internal, request.foreignKeys, request.requestIds);
-    pushList(flat, request.ids);
-    pushList(flat, request.parameters);
+    if (request.kind === 'writes') pushWrites(flat, request);
+    else if (request.kind === 'read') {
+      flat.push(mark.read, request.id, request.tenant, request.mayLeave);
+      pushStatement(flat, request.statement);
+    } else if (request.kind === 'step') {
+      flat.push(mark.step, request.id, request.tenant, request.session);
+      pushStatement(flat, request.statement);
+    } else flat.push(request);
   }
   return flat;
 }
@@ -38,8 +45,10 @@ export function unflattenRequests(flat: FlatMessage): WorkerRequest[] {
   const values = new Values(flat);
   const requests: WorkerRequest[] = [];
   while (!values.ended) {
-    const first = values.next() as WorkerRequest | typeof mark.writes;
-    requests.push(first === mark.writes ? readWrites(values) : first);
+    const first = values.next();
+    if (first === mark.writes) requests.push(readWrites(values));
+    else if (first === mark.read) requests.push(readRead(values));
+    else requests.push(first === mark.step ? readStep(values) : (first as WorkerRequest));
   }
   return requests;
 }
@@ -53,6 +62,7 @@ export function flattenReplies({ finished, replies }: WorkerMessage): {
   const handedOver: ArrayBuffer[] = [];
   for (const reply of replies) {
     if (reply.kind === 'written') pushWritten(flat, reply);
+    else if (reply.kind === 'answer' && isSmallResult(reply.value)) pushRows(flat, reply, reply.value);
     else if (reply.kind !== 'captured') flat.push(reply);
     else if (reply.bytes < handedOverBytesMin) pushCaptured(flat, reply);
     else {
@@ -68,15 +78,23 @@ export function unflattenReplies(flat: FlatMessage): WorkerMessage {
   const finished = values.next() as boolean;
   const replies: WorkerReply[] = [];
   while (!values.ended) {
-    const first = values.next() as WorkerReply | typeof mark.captured | typeof mark.written;
+    const first = values.next();
     if (first === mark.captured) replies.push(readCaptured(values));
-    else replies.push(first === mark.written ? readWritten(values) : first);
+    else if (first === mark.rows) replies.push(readRows(values));
+    else replies.push(first === mark.written ? readWritten(values) : (first as WorkerReply));
   }
   return { finished, replies };
 }
 
 /** The last part of a large body may be a little one, in memory shared with others: it is copied. */
 const ownsItsMemory = (part: Uint8Array): boolean => part.length === part.buffer.byteLength;
+
+function pushWrites(flat: unknown[], run: WriteRun): void {
+  flat.push(mark.writes, run.tenant, run.bytes, run.sql);
+  flat.push(run.rowsMax, run.internal, run.foreignKeys, run.requestIds);
+  pushList(flat, run.ids);
+  pushList(flat, run.parameters);
+}
 
 const readWrites = (values: Values): WriteRun => ({
   kind: 'writes',
@@ -90,6 +108,77 @@ const readWrites = (values: Values): WriteRun => ({
   ids: values.list() as number[],
   parameters: values.list() as Cell[],
 });
+
+function pushStatement(flat: unknown[], statement: Statement): void {
+  flat.push(statement.sql, statement.rowsMax, statement.internal, statement.bytesMax, statement.requestId);
+  pushList(flat, statement.parameters);
+}
+
+const readStatement = (values: Values): Whole<Statement> => ({
+  sql: values.next() as string,
+  rowsMax: values.number(),
+  internal: values.next() as boolean,
+  bytesMax: values.next() as Statement['bytesMax'],
+  requestId: values.next() as Statement['requestId'],
+  parameters: values.list() as Cell[],
+});
+
+const readRead = (values: Values): Whole<Request<'read'>> => ({
+  kind: 'read',
+  id: values.number(),
+  tenant: values.number(),
+  mayLeave: values.next() as boolean,
+  statement: readStatement(values),
+});
+
+const readStep = (values: Values): Whole<Request<'step'>> => ({
+  kind: 'step',
+  id: values.number(),
+  tenant: values.number(),
+  session: values.number(),
+  statement: readStatement(values),
+});
+
+function isSmallResult(value: unknown): value is Rows {
+  const result = value as StatementResult | null;
+  return result?.kind === 'rows' && result.warnings === undefined && result.rows.length <= fastRowsMax;
+}
+
+/** In a worker. A prepared statement keeps its list. */
+const textsOfColumns = new WeakMap<readonly Column[], string>();
+/** In the main thread. */
+const columnsOfTexts = new Map<string, readonly Column[]>();
+
+function pushRows(flat: unknown[], { id, tenant, sequence }: Reply<'answer'>, { columns, rows }: Rows): void {
+  let text = textsOfColumns.get(columns);
+  if (text === undefined) {
+    text = JSON.stringify(columns);
+    textsOfColumns.set(columns, text);
+  }
+  flat.push(mark.rows, id, tenant, sequence, text, rows.length, rows[0]?.length);
+  for (const row of rows) for (const cell of row) flat.push(cell);
+}
+
+function readRows(values: Values): Reply<'answer'> {
+  const id = values.number();
+  const tenant = values.number();
+  const sequence = values.number();
+  const columns = columnsOf(values.next() as string);
+  const count = values.number();
+  const width = values.number();
+  const rows: Cell[][] = [];
+  while (rows.length < count) rows.push(values.take(width) as Cell[]);
+  return { kind: 'answer', id, tenant, sequence, value: { kind: 'rows', columns, rows } };
+}
+
+function columnsOf(text: string): readonly Column[] {
+  const known = columnsOfTexts.get(text);
+  if (known !== undefined) return known;
+  const columns = JSON.parse(text) as readonly Column[];
+  if (columnsOfTexts.size >= columnListsKeptMax) columnsOfTexts.clear();
+  if (text.length <= columnListTextMax) columnsOfTexts.set(text, columns);
+  return columns;
+}
 
 /** The body as text, a character a byte: as bytes it would need a memory of its own on either side. */
 function pushCaptured(flat: unknown[], { tenant, sequence, body, bytes, storage }: Reply<'captured'>): void {
@@ -152,7 +241,10 @@ class Values {
   }
 
   list(): unknown[] {
-    const length = this.number();
+    return this.take(this.number());
+  }
+
+  take(length: number): unknown[] {
     this.#at += length;
     return this.#flat.slice(this.#at - length, this.#at);
   }

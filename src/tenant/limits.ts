@@ -50,6 +50,9 @@ export const fastRowsMax = 512;
 export const fastColumnsMax = 100;
 /** Memory that a result of that fast path may use. */
 export const fastBytesMax = 33_554_432;
+/** Column lists of results that the main thread keeps decoded, and the longest one as JSON. */
+export const columnListsKeptMax = 512;
+export const columnListTextMax = 8_192;
 /** A larger result is streamed, if the caller can take it so. The first batch has this size. */
 export const streamFromBytes = 2_097_152;
 /** Rows of a streamed result that SQLite searches, in one call, for values that need a wider column type. */

@@ -93,9 +93,12 @@ export class PreparedStatement {
     // With the limit outside SQLite makes one SELECT of both: quicker, but expressions run twice, and no order is promised.
     const isPlain = !/\border\b/i.test(text) && columns.every(({ column }) => column !== null);
     const [inside, outside] = isPlain ? ['', limit] : [limit, ''];
-    this.#limited = this.#connection
-      .prepare(`WITH __obs_rows(${names.join()}) AS (${text}${inside}) ${check}${outside}`)
-      .raw(true);
+    this.#limited = this.#connection.prepare(
+      `WITH __obs_rows(${names.join()}) AS (${text}${inside}) ${check}${outside}`,
+    );
+    // The binding takes much longer than JavaScript to create a row.
+    if (names.length === 1) this.#limited.pluck(true);
+    else this.#limited.raw(true);
   }
 
   /** By its plan, and by the size of the database now. `bound` comes from `bindable`. */
@@ -173,7 +176,7 @@ export class PreparedStatement {
 
   #readNumbers(bound: readonly unknown[], rowsMax: number): Cell[][] {
     if (this.#limited !== undefined && rowsMax >= fastRowsMax) {
-      const rows = allOf(this.#limited, bound);
+      const rows = allOf(this.#limited, bound, this.columns().length);
       if (rows !== undefined && rows.length <= fastRowsMax) return rows;
       this.#limited = undefined;
     }
@@ -246,9 +249,14 @@ export class PreparedStatement {
 const failing = 'abs(-9223372036854775807 - 1)';
 
 /** Undefined if it failed, for a value too large or by itself: who reads row by row learns why. */
-function allOf(statement: Database.Statement, bound: readonly unknown[]): Cell[][] | undefined {
+function allOf(
+  statement: Database.Statement,
+  bound: readonly unknown[],
+  columns: number,
+): Cell[][] | undefined {
   try {
-    return statement.all(bound) as Cell[][];
+    const all = statement.all(bound);
+    return (columns === 1 ? all.map(value => [value]) : all) as Cell[][];
   } catch {
     return undefined;
   }

@@ -183,6 +183,7 @@ export function guardStatement(sql: string, options: { internal: boolean }): Sta
 export function startsAsRead(sql: string): boolean {
   // Asked of every statement: UPDATE, INSERT, DELETE and REPLACE show by their first letter.
   if ('UIDRuidr'.includes(sql.charAt(0))) return false;
+  if (sql.startsWith('SELECT ') || sql.startsWith('select ')) return true;
   const first = new Tokens(sql).next();
   return first.kind === 'word' && readingWords.has(first.text);
 }

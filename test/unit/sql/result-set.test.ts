@@ -4,6 +4,7 @@ import type { Cell, Column } from '../../../src/base/cell.ts';
 import { ObError } from '../../../src/base/errors.ts';
 import { encodeError, encodeOk, errorFields } from '../../../src/mysql/answers.ts';
 import { ByteReader } from '../../../src/mysql/byte-reader.ts';
+import { characterSet } from '../../../src/mysql/character-sets.ts';
 import { PacketWriter } from '../../../src/mysql/packet-writer.ts';
 import { encodeResultSet } from '../../../src/mysql/result-set.ts';
 import { clientCapabilities, packetsIn, readResult, type WireCell } from '../../support/mysql-wire.ts';
@@ -128,4 +129,25 @@ test('what is not a catalogued error tells a client nothing of our insides', () 
   const writer = new PacketWriter().start(1);
   encodeError(writer, new TypeError('secret path /data/x'));
   expect(writer.take().toString('latin1')).not.toContain('secret');
+});
+
+test('a column that is sent again follows the values, the database and the character set of each result', () => {
+  const column: Column = { name: 'é', declaredType: 'INT', table: 't', originColumn: 'a' };
+  const encoded = (columns: Column[], value: Cell, other: object) => {
+    const writer = new PacketWriter().start(1);
+    encodeResultSet(writer, { columns, rows: [[value]] }, 'binary', { ...frame, ...other });
+    return writer.take();
+  };
+  const latin1 = { characterSet: characterSet('latin1') };
+  const results: [Cell, object][] = [
+    [1, {}],
+    [2, {}],
+    ['x', {}],
+    [1, {}],
+    [1, latin1],
+    [1, {}],
+    [1, { schema: 'b' }],
+  ];
+  for (const [value, other] of results)
+    expect(encoded([column], value, other)).toEqual(encoded([{ ...column }], value, other));
 });

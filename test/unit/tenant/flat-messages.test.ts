@@ -13,6 +13,30 @@ import type { WorkerMessage, WorkerReply, WorkerRequest } from '../../../src/ten
 const count = fc.oneof(fc.nat(4), fc.maxSafeNat());
 const cell = fc.oneof(fc.constant(null), count, fc.double(), fc.bigInt(), fc.string(), fc.uint8Array());
 
+const statement = fc.record({
+  sql: fc.string({ unit: 'grapheme' }),
+  parameters: fc.array(cell),
+  rowsMax: count,
+  internal: fc.boolean(),
+  bytesMax: fc.option(count, { nil: undefined }),
+  requestId: fc.option(fc.record({ slot: count, nonce: count, sequence: count }), { nil: undefined }),
+});
+
+const name = fc.string({ unit: 'binary' });
+const column = fc.record({
+  name,
+  declaredType: fc.option(name),
+  table: fc.option(name),
+  originColumn: fc.option(name),
+});
+const result = fc.integer({ min: 1, max: 3 }).chain(width =>
+  fc.record({
+    kind: fc.constant('rows' as const),
+    columns: fc.array(column, { minLength: width, maxLength: width }),
+    rows: fc.array(fc.array(cell, { minLength: width, maxLength: width })),
+  }),
+);
+
 const request: fc.Arbitrary<WorkerRequest> = fc.oneof(
   fc.record({
     kind: fc.constant('writes' as const),
@@ -25,6 +49,14 @@ const request: fc.Arbitrary<WorkerRequest> = fc.oneof(
     ids: fc.array(count),
     parameters: fc.array(cell),
   }),
+  fc.record({
+    kind: fc.constant('read' as const),
+    id: count,
+    tenant: count,
+    mayLeave: fc.boolean(),
+    statement,
+  }),
+  fc.record({ kind: fc.constant('step' as const), id: count, tenant: count, session: count, statement }),
   fc.record({ kind: fc.constant('undo' as const), id: count, tenant: count, sequence: count }),
 );
 
@@ -53,7 +85,7 @@ const reply: fc.Arbitrary<WorkerReply> = fc.oneof(
     id: count,
     tenant: count,
     sequence: count,
-    value: count,
+    value: fc.oneof(count, fc.constant(null), result),
   }),
 );
 
