@@ -33,6 +33,9 @@ export class SiteRoutes {
   #live: ReadonlySet<number> = new Set();
   readonly #routes = new Map<number, Versioned<TenantRoute>>();
   readonly #links = new Map<number, Map<string, Versioned<RouteLink>>>();
+  /** the records in order of version, with replaced ones until the next compaction */
+  #log: Versioned<TenantRoute | RouteLink>[] = [];
+  #compactedLength = 0;
   #version = 0;
 
   /** Increases with every change. It has no meaning outside this object. */
@@ -84,12 +87,9 @@ export class SiteRoutes {
     only: ReadonlySet<number> | null = null,
   ): RouteChanges & { readonly version: number } {
     const isVisible = (tenantId: number): boolean => only?.has(tenantId) ?? true;
-    const changed = [
-      ...this.#routes.values(),
-      ...[...this.#links.values()].flatMap(links => [...links.values()]),
-    ]
-      .filter(entry => entry.version > version && isVisible(entry.value.tenantId))
-      .sort((one, other) => one.version - other.version);
+    const changed = this.#log
+      .slice(this.#log.findLastIndex(entry => entry.version <= version) + 1)
+      .filter(entry => isVisible(entry.value.tenantId) && this.#isCurrent(entry));
     const tenants: TenantRoute[] = [];
     const links: RouteLink[] = [];
     let bytes = 0;
@@ -117,6 +117,26 @@ export class SiteRoutes {
     return { value, version: this.#version };
   }
 
+  #record<Value extends TenantRoute | RouteLink>(value: Value): Versioned<Value> {
+    if (this.#log.length > 2 * this.#compactedLength) {
+      this.#log = this.#log.filter(entry => this.#isCurrent(entry));
+      this.#compactedLength = this.#log.length;
+    }
+    const entry = this.#next(value);
+    this.#log.push(entry);
+    return entry;
+  }
+
+  #isCurrent(entry: Versioned<TenantRoute | RouteLink>): boolean {
+    const { value } = entry;
+    return (
+      entry ===
+      ('ticket' in value
+        ? this.#links.get(value.tenantId)?.get(linkKey(value))
+        : this.#routes.get(value.tenantId))
+    );
+  }
+
   #mergeCatalog(catalog: Catalog): void {
     const { site } = this;
     if (site !== null && (catalog.site.id !== site.id || !isNewerSite(catalog.site, site))) return;
@@ -130,7 +150,7 @@ export class SiteRoutes {
     if (route.site !== this.site?.id || !this.#live.has(route.tenantId)) return;
     const known = this.route(route.tenantId);
     if (known === undefined || isNewerRoute(route, known))
-      this.#routes.set(route.tenantId, this.#next(route));
+      this.#routes.set(route.tenantId, this.#record(route));
   }
 
   #mergeLink(link: RouteLink): void {
@@ -140,7 +160,7 @@ export class SiteRoutes {
     this.#links.set(link.tenantId, links);
     const known = links.get(linkKey(link))?.value;
     if (known === undefined) {
-      if (links.size < linksPerTenantMax) links.set(linkKey(link), this.#next(link));
+      if (links.size < linksPerTenantMax) links.set(linkKey(link), this.#record(link));
       return;
     }
     const newer = isNewerRoute(link.route, known.route) ? link : known;
@@ -149,6 +169,6 @@ export class SiteRoutes {
     const site = isNewerSite(link.site, known.site) ? link.site : known.site;
     const expires = Math.max(link.expires, known.expires);
     if (route !== known.route || site !== known.site || key !== known.key || expires !== known.expires)
-      links.set(linkKey(link), this.#next({ ...known, site, route, ticket, key, expires }));
+      links.set(linkKey(link), this.#record({ ...known, site, route, ticket, key, expires }));
   }
 }

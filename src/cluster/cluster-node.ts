@@ -3,7 +3,6 @@
  * election priority of its replicas, recycles their logs when disk space is low, and runs the root service while it leads the
  * sys tenant. A standalone server is a cluster of one and uses the same code.
  */
-import { z } from 'zod';
 import { isSurvivable, ObError } from '../base/errors.ts';
 import { rootCallMs } from '../base/limits.ts';
 import type { NodeId, TenantId } from '../base/scalars.ts';
@@ -19,15 +18,23 @@ import type { NodeCalls } from '../rpc/node-calls.ts';
 import { type ArbitrationPicture, noArbitration } from './arbitration.ts';
 import { ArbitrationWatch } from './arbitration-watch.ts';
 import type { ClusterServer } from './cluster-file.ts';
+import { HeartbeatSender } from './heartbeat.ts';
 import { heartbeatMs, leaderDiskRoomBytes, logDiskRoomBytes } from './limits.ts';
 import { NodeAgent } from './node-agent.ts';
 import type { RootService } from './root/root-service.ts';
-import { replicaPriorities, sysTenant } from './root/root-state.ts';
-import { heartbeatSchema, isNewer, type ServerFacts, type Topology, topologySchema } from './topology.ts';
+import { replicaPriority, sysTenant } from './root/root-state.ts';
+import {
+  heartbeatSchema,
+  reportSchema,
+  type ServerFacts,
+  type TenantEntry,
+  type Topology,
+  topologyPageRequestSchema,
+} from './topology.ts';
+import { type TopologyCopy, tenantChanges, tenantEntry } from './topology-copy.ts';
 
 /** Before a server that is stopped. */
 const fullDiskPriority = unfitPriority;
-const beatAnswer = z.object({ picture: topologySchema.nullable() });
 
 export interface ClusterNodeOptions {
   readonly self: NodeId;
@@ -61,7 +68,17 @@ export class ClusterNode {
   readonly #agent: NodeAgent;
   readonly #watch: ArbitrationWatch;
   readonly #stops: (() => void)[];
-  #picture: Topology | null = null;
+  readonly #sender: HeartbeatSender;
+  readonly #takeChanged: () => Iterable<TenantId>;
+  /** replicas that changed since their priorities were set */
+  readonly #unplaced = new Set<TenantId>();
+  /** what the priorities were set by */
+  #placedBy: { readonly tenants: readonly TenantEntry[]; readonly server: string } = {
+    tenants: [],
+    server: '',
+  };
+  /** the topology that `#news` was last taken from */
+  #taken: Topology | null = null;
   #root: RootService | null = null;
   #timer: Timer | null = null;
   #problem: string | null = 'no response from the root service yet';
@@ -84,6 +101,8 @@ export class ClusterNode {
     const { self, calls, replicas, clock } = options;
     this.#options = options;
     this.#agent = new NodeAgent({ self, calls, replicas });
+    this.#sender = new HeartbeatSender(replicas);
+    this.#takeChanged = replicas.changes();
     this.#watch = new ArbitrationWatch({
       ...options,
       picture: () => this.arbitration,
@@ -101,6 +120,10 @@ export class ClusterNode {
     this.#stops = [
       () => this.#agent.stop(),
       () => this.#watch.stop(),
+      calls.onRequest('root.report', body => this.root().report(parseBody(reportSchema, body))),
+      calls.onRequest('root.topology', body =>
+        Promise.resolve(this.root().feed.nextPage(parseBody(topologyPageRequestSchema, body))),
+      ),
       calls.onRequest('root.heartbeat', body => this.root().hear(parseBody(heartbeatSchema, body))),
       calls.onRequest('root.picture', () => Promise.resolve({ picture: this.root().facts.picture })),
     ];
@@ -144,7 +167,15 @@ export class ClusterNode {
 
   /** The newest picture there is here; null before the first. */
   get picture(): Topology | null {
-    return this.#root?.facts.picture ?? this.#picture;
+    return this.#topology.current;
+  }
+
+  get #topology(): TopologyCopy {
+    return this.#root?.facts.topology ?? this.#sender.topology;
+  }
+
+  tenantNamed(name: string): TenantEntry | undefined {
+    return this.#topology.named(name);
   }
 
   /** The arbiter and its terms, as far as is known here: as they were when nobody can tell. */
@@ -177,9 +208,8 @@ export class ClusterNode {
 
   /** Throws OBS_SERVER_NO_SUCH_TENANT when the root service does not know it either, OBS_CLUSTER_NO_LEADER when it cannot be asked. */
   async tenantId(name: string): Promise<TenantId> {
-    const find = (picture: Topology | null): TenantId | undefined =>
-      picture?.tenants.find(tenant => tenant.name === name)?.tenantId;
-    const id = find(this.picture) ?? find(await this.freshPicture());
+    if (this.tenantNamed(name) === undefined) await this.freshPicture();
+    const id = this.tenantNamed(name)?.tenantId;
     if (id !== undefined) return id;
     const { problem } = this;
     if (problem !== null)
@@ -196,13 +226,13 @@ export class ClusterNode {
 
   /** Those that may lead first. */
   replicasOf(tenantName: string): readonly NodeId[] {
-    const tenant = this.picture?.tenants.find(({ name }) => name === tenantName);
+    const tenant = this.tenantNamed(tenantName);
     return tenant === undefined ? [] : this.#nodesOf(tenant.tenantId);
   }
 
   #nodesOf(tenant: TenantId): readonly NodeId[] {
     const { known } = this.#options;
-    const replicas = this.picture?.tenants.find(({ tenantId }) => tenantId === tenant)?.replicas ?? [];
+    const replicas = tenantEntry(this.picture, tenant)?.replicas ?? [];
     const nodes = [...replicas]
       .sort((one, other) => (one.type < other.type ? -1 : 1))
       .map(({ node }) => node);
@@ -238,27 +268,21 @@ export class ClusterNode {
   async #beat(): Promise<void> {
     const { facts, leaseMs } = this.#options;
     await this.#lookAtDisk();
-    const beat = {
-      server: facts(),
-      leaseMs,
-      replicas: this.#agent.reports(),
-      revision: this.#picture?.revision ?? null,
-      events: this.#watch.events,
-    };
+    for (const id of this.#takeChanged()) {
+      this.#sender.mayHaveChanged(id);
+      this.#unplaced.add(id);
+    }
+    const beat = { server: facts(), leaseMs, events: this.#watch.events };
     const options = { findMs: 0, timeoutMs: rootCallMs, repeatable: true };
     try {
-      const answer = await this.leaders.ask(
-        sysTenant.id,
-        'the root service',
-        'root.heartbeat',
+      await this.#sender.send(
+        (op, body) => this.leaders.ask(sysTenant.id, 'the root service', op, body, options),
         beat,
-        options,
       );
       this.#problem = null;
       this.#watch.forgetEvents(beat.events);
-      const { picture } = parseBody(beatAnswer, answer);
-      if (picture !== null) this.#take(picture);
-      else this.#place();
+      this.#take(this.#sender.topology.current);
+      this.#place();
       await this.#remember();
     } catch (error) {
       if (!isSurvivable(error)) throw error;
@@ -266,11 +290,12 @@ export class ClusterNode {
     }
   }
 
-  #take(picture: Topology): void {
-    if (this.#picture !== null && isNewer(this.#picture.revision, picture.revision)) return;
-    this.#picture = picture;
-    this.leaders.keepOnly(new Set(picture.tenants.map(({ tenantId }) => tenantId)));
-    this.#place();
+  #take(picture: Topology | null): void {
+    const before = this.#taken;
+    if (picture === null || picture === before) return;
+    this.#taken = picture;
+    if (tenantChanges(before?.tenants ?? [], picture.tenants).removed.length > 0)
+      this.leaders.keepOnly(new Set(picture.tenants.map(({ tenantId }) => tenantId)));
     // Of two servers at one address the newer one is there.
     const servers = picture.servers
       .filter(({ address, id }) =>
@@ -315,12 +340,24 @@ export class ClusterNode {
     this.#place();
   }
 
-  /** Gives the replicas here their place in elections; again and again, since one may have been opened anew. */
+  /** Sets the election priority of the replicas for which it may have changed, including those that were opened anew. */
   #place(): void {
+    const { self, replicas } = this.#options;
     const { picture } = this;
     if (picture === null) return;
-    const priorities = replicaPriorities(picture, this.#options.self);
-    for (const replica of this.#options.replicas.all())
-      replica.setPriority((priorities.get(replica.tenantId) ?? 0) + (this.#isFull ? fullDiskPriority : 0));
+    const { zone, stopTime, status } = picture.servers.find(({ nodeId }) => nodeId === self) ?? {};
+    const server = [zone, stopTime, status === 'DELETING', this.#isFull].join();
+    const { tenants } = picture;
+    const placed = server === this.#placedBy.server ? this.#placedBy.tenants : [];
+    if (placed !== tenants)
+      for (const { tenantId } of tenantChanges(placed, tenants).tenants) this.#unplaced.add(tenantId);
+    this.#placedBy = { tenants, server };
+    for (const id of this.#unplaced) {
+      // A new replica keeps the priority that it was created with until the topology has its tenant.
+      const priority = replicaPriority(picture, self, id);
+      if (priority !== undefined)
+        replicas.find(id)?.setPriority(priority + (this.#isFull ? fullDiskPriority : 0));
+    }
+    this.#unplaced.clear();
   }
 }

@@ -15,8 +15,25 @@ export const logDiskRoomBytes = 1_073_741_824;
 /** Intervals at which the root service checks servers and tasks, and probes unreachable servers. */
 export const rootTickMs = 500;
 export const silentServerProbeMs = 2_000;
-/** No tenant is added beyond this topology size. The topology must fit one message, with headroom for tenants to grow. */
-export const pictureBytesMax = 786_432;
+/** User tenants in one cluster. The longest lists that travel in one message have about 100 bytes per tenant. */
+export const tenantsMax = 10_000;
+/** Release 0.1.0 needs the topology in one message. While such a server is a member, no tenant is added beyond this size. */
+export const legacyTopologyBytesMax = 786_432;
+/** Tenants and bytes in one page of topology changes, and the topologies from which the root service can send changes. */
+export const topologyPageTenants = 500;
+export const topologyPageBytes = 262_144;
+export const topologiesKept = 64;
+/** Replicas in one heartbeat. */
+export const reportedReplicasMax = 500;
+/** Tenants whose rows are read in one query. */
+export const tenantRowsBatchMax = 500;
+/** Replica moves that start while earlier ones run. A move that has taken longer than the time no longer counts. */
+export const movesAtOnceMax = 32;
+export const moveCountsMs = 60_000;
+/** Leader transfers that STOP SERVER has in progress. */
+export const transfersAtOnceMax = 64;
+/** Tenants that a message names. */
+export const namedTenantsMax = 20;
 /** How long a command waits for leadership to reach the target server, and the interval between transfer attempts. */
 export const leaderTransferMs = 30_000;
 export const leaderTransferPauseMs = 1_000;

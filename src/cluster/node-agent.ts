@@ -10,7 +10,7 @@ import { compareVersions } from '../codec/config-record.ts';
 import { type LocalReplica, type LocalReplicas, replicaSpecSchema } from '../replica/local-replicas.ts';
 import { nodeShape, parseBody, tenantShape, versionShape } from '../rpc/node-body.ts';
 import type { NodeCalls } from '../rpc/node-calls.ts';
-import { isNewer, type ReplicaReport, type Revision, revisionSchema } from './topology.ts';
+import { isNewer, type Revision, revisionSchema } from './topology.ts';
 
 const ofTenant = z.object({ tenantId: tenantShape });
 const numberOrder = z.object({ tenantId: tenantShape, replicaId: z.int() });
@@ -81,23 +81,6 @@ export class NodeAgent {
 
   stop(): void {
     for (const stop of this.#stops) stop();
-  }
-
-  /** What the root service is told of the replicas here. */
-  reports(): ReplicaReport[] {
-    return this.#options.replicas.all().map(replica => {
-      const { isActive, config, end } = replica.state();
-      return {
-        tenantId: replica.tenantId,
-        replicaId: replica.replicaId,
-        leads: isActive,
-        members: isActive ? [...config.members] : [],
-        learners: isActive ? [...config.learners] : [],
-        degraded: isActive ? [...config.degraded] : [],
-        arbiter: isActive ? config.arbiter : null,
-        endLsn: end.lsn,
-      };
-    });
   }
 
   async #create(body: unknown): Promise<void> {

@@ -61,6 +61,7 @@ export const topologySchema = z.object({
   root: nodeShape,
   arbitration: arbitrationPictureSchema.default(noArbitration as z.output<typeof arbitrationPictureSchema>),
   servers: z.array(serverEntrySchema),
+  /** ordered by id */
   tenants: z.array(tenantEntrySchema),
 });
 export type Topology = Readonly<z.output<typeof topologySchema>>;
@@ -88,8 +89,6 @@ const replicaReportSchema = z.object({
   learners: z.array(nodeShape),
   degraded: z.array(nodeShape).default([]),
   arbiter: nodeShape.nullable().default(null),
-  /** committed end */
-  endLsn: z.int(),
 });
 export type ReplicaReport = Readonly<z.output<typeof replicaReportSchema>>;
 
@@ -107,6 +106,7 @@ const serverEventSchema = z.object({
 /** Something that happened on a server, for DBA_OB_SERVER_EVENT_HISTORY. */
 export type ServerEvent = Readonly<z.output<typeof serverEventSchema>>;
 
+/** The heartbeat of release 0.1.0, with all replicas. */
 export const heartbeatSchema = z.object({
   server: serverFactsSchema,
   leaseMs: z.int().optional(),
@@ -117,3 +117,40 @@ export const heartbeatSchema = z.object({
   events: z.array(serverEventSchema).max(serverEventsReportMax).default([]),
 });
 export type Heartbeat = Readonly<z.output<typeof heartbeatSchema>>;
+
+const replicaChangesSchema = z.object({
+  /** the `number` of the report that this one continues; null if it starts from no replicas */
+  after: z.int().nullable(),
+  number: z.int(),
+  changed: z.array(replicaReportSchema),
+  gone: z.array(tenantShape),
+  /** false if more changes follow at once */
+  isComplete: z.boolean(),
+});
+export type ReplicaChanges = Readonly<z.output<typeof replicaChangesSchema>>;
+
+/** The heartbeat. `replicas` is null if another heartbeat is reporting them. */
+export const reportSchema = heartbeatSchema.extend({ replicas: replicaChangesSchema.nullable() });
+export type Report = Readonly<z.output<typeof reportSchema>>;
+
+export const topologyPageSchema = z.object({
+  /** the topology that the tenants differ from; null for an empty one */
+  base: revisionSchema.nullable(),
+  head: topologySchema.omit({ tenants: true }),
+  tenants: z.array(tenantEntrySchema).readonly(),
+  removed: z.array(tenantShape).readonly(),
+  /** the `after` of the next page; null for the last */
+  next: z.int().nullable(),
+});
+export type TopologyPage = Readonly<z.output<typeof topologyPageSchema>>;
+
+export const topologyPageRequestSchema = z.object({
+  base: revisionSchema.nullable(),
+  revision: revisionSchema,
+  after: z.int(),
+});
+export type TopologyPageRequest = Readonly<z.output<typeof topologyPageRequestSchema>>;
+
+/** `isTaken` is false if the root service lacks the report that the replica changes continue. */
+export const reportResponseSchema = z.object({ isTaken: z.boolean(), page: topologyPageSchema.nullable() });
+export type ReportResponse = Readonly<z.output<typeof reportResponseSchema>>;

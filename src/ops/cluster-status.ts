@@ -4,6 +4,7 @@
  */
 import { z } from 'zod';
 import type { ClusterInfo, PlacedTenant, ReplicaInfo } from '../api/cluster-types.ts';
+import type { Lags } from '../api/overview-types.ts';
 import type { TenantInfo } from '../api/tenant-types.ts';
 import { isObError, ObError } from '../base/errors.ts';
 import { rootCallMs } from '../base/limits.ts';
@@ -11,14 +12,21 @@ import { type NodeId, type TenantId, wallMicros } from '../base/scalars.ts';
 import type { ClusterNode } from '../cluster/cluster-node.ts';
 import { sysTenant } from '../cluster/root/root-state.ts';
 import type { ServerEntry, TenantEntry, Topology } from '../cluster/topology.ts';
+import { tenantEntry } from '../cluster/topology-copy.ts';
 import type { LocalReplica, LocalReplicas } from '../replica/local-replicas.ts';
 import { silentTenantInfo } from '../replica/tenant-info.ts';
 import { parseBody } from '../rpc/node-body.ts';
 import type { NodeCalls } from '../rpc/node-calls.ts';
+import { lagsOf } from './dashboard/protection.ts';
 import { nodeTenantsBytes, nodeTenantsMax } from './limits.ts';
 
 /** Requests at most `max` tenants with an id greater than `after`. */
-const pageRequest = z.object({ after: z.int(), max: z.int().min(1).max(nodeTenantsMax).optional() });
+const pageRequest = z.object({
+  after: z.int(),
+  max: z.int().min(1).max(nodeTenantsMax).optional(),
+  /** Release 0.1.0 ignores this. */
+  withFollowers: z.boolean().default(true),
+});
 
 type PageRequest = Readonly<z.output<typeof pageRequest>>;
 
@@ -33,13 +41,23 @@ interface Page<Info> {
   readonly isLast: boolean;
 }
 
+export interface TenantLags extends Pick<TenantInfo, 'tenantId' | 'name'> {
+  readonly lags: Lags;
+}
+
+const unknownLags: Lags = { atRisk: null, transport: null, flush: null, apply: null, archive: null };
+
+export interface LocalTenants {
+  /** Undefined if the tenant has no replica on this server, or if that is a follower and those are not wanted. */
+  tenantInfo(id: TenantId, withFollowers: boolean): TenantInfo | undefined;
+}
+
 export interface ClusterStatusOptions {
   readonly node: ClusterNode;
   readonly self: NodeId;
   readonly calls: NodeCalls;
   readonly replicas: LocalReplicas;
-  /** The tenants that have a replica on this server. */
-  readonly local: { tenants(): Promise<readonly TenantInfo[]> };
+  readonly local: LocalTenants;
   readonly clusterId: string;
   readonly clusterName: string;
 }
@@ -49,7 +67,12 @@ export class ClusterStatus {
 
   constructor(options: ClusterStatusOptions) {
     this.#options = options;
-    options.calls.onRequest('node.tenants', body => this.#serveTenants(parseBody(pageRequest, body)));
+    options.calls.onRequest('node.tenants', body =>
+      Promise.resolve(this.#serveTenants(parseBody(pageRequest, body))),
+    );
+    options.calls.onRequest('node.lags', body =>
+      Promise.resolve(this.#serveLags(parseBody(pageRequest, body))),
+    );
   }
 
   /** Call once all local replicas are known. A replica missing from an earlier report would be taken for lost. */
@@ -61,12 +84,16 @@ export class ClusterStatus {
 
   async tenants(): Promise<readonly TenantInfo[]> {
     const topology = await this.#options.node.freshPicture();
-    const reports = await this.#gather<TenantInfo>(topology, 'node.tenants', info => info.tenantId);
-    const best = new Map<TenantId, Report<TenantInfo>>();
-    for (const each of reports) {
-      const before = best.get(each.info.tenantId);
-      if (before === undefined || rank(each.info) < rank(before.info)) best.set(each.info.tenantId, each);
-    }
+    const lost = new Set<NodeId>();
+    const best = await this.#bestReports(topology, { withFollowers: topology === null }, lost);
+    // The reports of followers matter only for a tenant that has no leader.
+    const isLed = ({ tenantId }: TenantEntry): boolean => {
+      const report = best.get(tenantId);
+      return tenantId === sysTenant.id || (report !== undefined && rank(report.info) === 0);
+    };
+    if (topology !== null && !topology.tenants.every(isLed))
+      for (const [id, report] of await this.#bestReports(topology, { withFollowers: true }, lost))
+        best.set(id, report);
     // No server reports a tenant whose servers are all down. A tenant being created or dropped may have no replica.
     for (const entry of topology?.tenants ?? []) {
       const { tenantId, status } = entry;
@@ -76,6 +103,31 @@ export class ClusterStatus {
     return [...best.values()]
       .sort((one, other) => one.info.tenantId - other.info.tenantId)
       .map(each => this.#withPlace(each, topology));
+  }
+
+  async #bestReports(
+    topology: Topology | null,
+    request: Pick<PageRequest, 'withFollowers'>,
+    lost: Set<NodeId>,
+  ): Promise<Map<TenantId, Report<TenantInfo>>> {
+    const best = new Map<TenantId, Report<TenantInfo>>();
+    for (const each of await this.#gather<TenantInfo>(topology, 'node.tenants', request, lost)) {
+      const before = best.get(each.info.tenantId);
+      if (before === undefined || rank(each.info) < rank(before.info)) best.set(each.info.tenantId, each);
+    }
+    return best;
+  }
+
+  /** The lag of every tenant; unknown if it has no leader, or one of release 0.1.0. Throws OBS_CLUSTER_NO_LEADER. */
+  async lags(): Promise<readonly TenantLags[]> {
+    const { picture, problem } = this.#options.node;
+    if (picture === null)
+      throw new ObError('OBS_CLUSTER_NO_LEADER', { what: 'the root service', why: problem ?? '' });
+    const reports = await this.#gather<Omit<TenantLags, 'name'>>(picture, 'node.lags', {}, new Set());
+    const known = new Map(reports.map(({ info }) => [info.tenantId, info.lags]));
+    return picture.tenants
+      .filter(({ tenantId }) => tenantId !== sysTenant.id)
+      .map(({ tenantId, name }) => ({ tenantId, name, lags: known.get(tenantId) ?? unknownLags }));
   }
 
   async tenant(name: string): Promise<TenantInfo> {
@@ -108,11 +160,8 @@ export class ClusterStatus {
   async cluster(): Promise<ClusterInfo> {
     const { node, self, clusterId, clusterName } = this.#options;
     const topology = await node.freshPicture();
-    const unreachable: NodeId[] = [];
-    const key = (info: ReplicaInfo): number => info.tenantId;
-    const replicas = await this.#gather<ReplicaInfo>(topology, 'node.replicas', key, lost =>
-      unreachable.push(lost),
-    );
+    const unreachable = new Set<NodeId>();
+    const replicas = await this.#gather<ReplicaInfo>(topology, 'node.replicas', {}, unreachable);
     return {
       clusterId,
       clusterName,
@@ -125,29 +174,30 @@ export class ClusterStatus {
       replicas: typedByLeader(replicas.map(({ info }) => info)).sort(
         (one, other) => one.tenantId - other.tenantId,
       ),
-      silent: unreachable,
+      silent: [...unreachable],
       problem: node.problem,
     };
   }
 
-  /** Fetches all pages from every reachable server. */
-  async #gather<Info>(
+  /** Fetches all pages from every server that is not in `lost`, and adds those to it that do not respond. */
+  async #gather<Info extends { readonly tenantId: TenantId }>(
     topology: Topology | null,
     op: string,
-    keyOf: (info: Info) => number,
-    onLost: (node: NodeId) => void = () => {},
+    request: Partial<PageRequest>,
+    lost: Set<NodeId>,
   ): Promise<readonly Report<Info>[]> {
     const { calls, self } = this.#options;
     const nodes = new Set([self, ...(topology?.servers ?? []).map(({ nodeId }) => nodeId)]);
+    for (const node of lost) nodes.delete(node);
     const ask = async (node: NodeId): Promise<readonly Info[]> => {
       const all: Info[] = [];
       for (let after = 0; ; ) {
-        const response = await calls.request(node, op, { after }, { timeoutMs: rootCallMs });
+        const response = await calls.request(node, op, { ...request, after }, { timeoutMs: rootCallMs });
         const { infos, isLast } = response as Page<Info>;
         all.push(...infos);
         const last = infos.at(-1);
         if (last === undefined || isLast) return all;
-        after = keyOf(last);
+        after = last.tenantId;
       }
     };
     const responses = await Promise.allSettled([...nodes].map(ask));
@@ -155,13 +205,13 @@ export class ClusterStatus {
       const from = [...nodes][index] ?? self;
       if (response.status === 'fulfilled') return response.value.map(info => ({ info, from }));
       if (!isObError(response.reason)) throw response.reason;
-      onLost(from);
+      lost.add(from);
       return [];
     });
   }
 
   #withPlace({ info, from }: Report<TenantInfo>, topology: Topology | null): TenantInfo {
-    const entry = topology?.tenants.find(({ tenantId }) => tenantId === info.tenantId);
+    const entry = tenantEntry(topology, info.tenantId);
     if (entry === undefined) return info;
     // The cached leader may have failed since it was last polled.
     const leader = rank(info) === 0 ? from : this.#options.node.leaders.leaderOf(info.tenantId);
@@ -180,34 +230,44 @@ export class ClusterStatus {
     };
   }
 
-  async #serveTenants(request: PageRequest): Promise<Page<TenantInfo>> {
-    return pageOf(await this.#options.local.tenants(), request, info => info);
+  #serveTenants(request: PageRequest): Page<TenantInfo> {
+    const { replicas, local } = this.#options;
+    return pageOf(replicas.ids(), request, id => local.tenantInfo(id, request.withFollowers));
+  }
+
+  #serveLags(request: PageRequest): Page<Omit<TenantLags, 'name'>> {
+    const { replicas, local } = this.#options;
+    return pageOf(replicas.ids(), request, tenantId => {
+      const info = local.tenantInfo(tenantId, false);
+      return info === undefined || rank(info) > 0 ? undefined : { tenantId, lags: lagsOf(info) };
+    });
   }
 
   #serveReplicas(request: PageRequest): Page<ReplicaInfo> {
     const { replicas, self } = this.#options;
-    return pageOf(replicas.all(), request, replica => replicaInfo(replica, self));
+    return pageOf(replicas.ids(), request, id => {
+      const replica = replicas.find(id);
+      return replica === undefined ? undefined : replicaInfo(replica, self);
+    });
   }
 }
 
 /** One page, ordered by tenant id and limited in count and bytes. */
-function pageOf<Item extends { readonly tenantId: TenantId }, Info>(
-  items: Iterable<Item>,
-  { after, max = nodeTenantsMax }: PageRequest,
-  infoOf: (item: Item) => Info,
+function pageOf<Info>(
+  ids: readonly TenantId[],
+  { after, max = nodeTenantsMax }: Pick<PageRequest, 'after' | 'max'>,
+  infoOf: (id: TenantId) => Info | undefined,
 ): Page<Info> {
-  const wanted = [...items]
-    .filter(({ tenantId }) => tenantId > after)
-    .sort((one, other) => one.tenantId - other.tenantId);
   const infos: Info[] = [];
   let bytes = 0;
-  for (const item of wanted) {
-    if (infos.length >= max || bytes >= nodeTenantsBytes) break;
-    const info = infoOf(item);
+  for (const id of ids.filter(each => each > after).sort((one, other) => one - other)) {
+    if (infos.length >= max || bytes >= nodeTenantsBytes) return { infos, isLast: false };
+    const info = infoOf(id);
+    if (info === undefined) continue;
     infos.push(info);
     bytes += Buffer.byteLength(JSON.stringify(info));
   }
-  return { infos, isLast: infos.length === wanted.length };
+  return { infos, isLast: true };
 }
 
 /** Lower is more complete: the leader's report, then a follower's, then that of a replica that failed to open. */

@@ -19,15 +19,15 @@ export const copyPollMs = 100;
 export const atRiskWarningSeconds = 30;
 /** Next steps in one overview. The others are on the pages of their tenants. */
 export const overviewStepsMax = 5;
-/** Between samples of the site's status while no dashboard is open. */
+/** Between samples of the tenants' lag while no dashboard is open: at least this. Twice the interval is a gap in the history. */
 export const idleSampleMs = 10_000;
+export const sampleMsWithoutViewers = (tenants: number): number => Math.max(idleSampleMs, tenants * 12);
 /** The same while one is open: at least this long, and this much for each tenant. */
 export const watchedSampleMs = 1_000;
 export const watchedSampleMsPerTenant = 5;
-/** A longer time between two samples is a gap in the lag history. */
-export const sampleHoldMs = 20_000;
-/** Between saves of the lag history. A crash loses at most this much of it. */
+/** Between saves of the lag history: at least this long, and this much for each tenant. A crash loses at most that much of it. */
 export const historySaveMs = 60_000;
+export const historySaveMsPerTenant = 1_000;
 /** Open dashboards of one server. */
 export const eventStreamsMax = 32;
 /** Unused login codes, and how long each is valid. */

@@ -57,7 +57,7 @@ export class RootHandlers implements Omit<RootOperations, keyof FleetOperations>
     if (ifNotExists && this.#exists(name)) return;
     const incarnation = options.creationId ?? this.#options.random.uuid();
     // The previous leader finished this very call, and lost its leadership before it could say so.
-    if (this.#root.facts.tenants.some(each => each.name === name && each.incarnation === incarnation)) return;
+    if (this.#root.facts.named(name)?.incarnation === incarnation) return;
     await this.#root.tenants.createTenant({
       name,
       incarnation,
@@ -128,7 +128,7 @@ export class RootHandlers implements Omit<RootOperations, keyof FleetOperations>
     try {
       while (clock.now() - started < localityWaitMs) {
         const { id } = facts.tenant(name);
-        const job = facts.jobs.find(({ tenantId, status }) => tenantId === id && status === 'INPROGRESS');
+        const job = facts.runningJob(id);
         if (job === undefined) return;
         const zones = new Set(parseLocality(job.target).map(({ zone }) => zone));
         if (facts.seenServers(id).some(({ zone, takes }) => zones.has(zone) && !takes)) return;
@@ -137,7 +137,7 @@ export class RootHandlers implements Omit<RootOperations, keyof FleetOperations>
           progress({ step: 'replicas', site: '', state: 'running', detail, ms: clock.now() - started });
         reported = detail;
         await sleep(clock, copyPollMs);
-        await facts.refresh();
+        await facts.refreshTenant(id);
       }
     } catch (error) {
       if (!isSurvivable(error)) throw error;
@@ -214,7 +214,7 @@ export class RootHandlers implements Omit<RootOperations, keyof FleetOperations>
     return facts.jobs.map(job => ({
       id: job.id,
       tenantId: job.tenantId,
-      tenant: facts.tenants.find(({ id }) => id === job.tenantId)?.name ?? '',
+      tenant: facts.withId(job.tenantId)?.name ?? '',
       type: job.kind,
       status: job.status,
       previousLocality: job.previous,
@@ -259,7 +259,7 @@ export class RootHandlers implements Omit<RootOperations, keyof FleetOperations>
   readonly changeRoles: SiteOperations['changeRoles'] = (...all) => this.#options.site().changeRoles(...all);
 
   #exists(name: string): boolean {
-    return this.#root.facts.tenants.some(tenant => tenant.name === name);
+    return this.#root.facts.named(name) !== undefined;
   }
 }
 

@@ -35,16 +35,23 @@ import { parseBody } from '../rpc/node-body.ts';
 import type { SecretBox } from '../rpc/secret-box.ts';
 import type { ApiTokens } from './api-tokens.ts';
 import { gatherArbitration } from './arbitration-info.ts';
-import { ClusterStatus, type ClusterStatusOptions } from './cluster-status.ts';
+import {
+  ClusterStatus,
+  type ClusterStatusOptions,
+  type LocalTenants,
+  type TenantLags,
+} from './cluster-status.ts';
 import type { EventLog } from './events/event-log.ts';
 import { acrossLeaderChanges, roleChanges } from './role-retry.ts';
 
 /** The tenant operations of this server. */
-export interface LocalOperations extends LeaderOperations, Pick<ServerOperations, 'tenants'> {
+export interface LocalOperations extends LeaderOperations, LocalTenants {
   /** Resolves once this server is no longer in the middle of taking over as the tenant's leader. */
   settled(name: string): Promise<void>;
   /** Throws OBS_TENANT_NOT_LEADER, naming the leader, unless this server leads the tenant. */
   mustLead(name: string): void;
+  /** Whether the tenant has a replica here that failed to open. */
+  isClosed(name: string): boolean;
 }
 
 export interface RouterOptions extends ClusterStatusOptions {
@@ -170,6 +177,10 @@ export class Router extends Forwarder implements ServerOperations {
     return this.#status.tenants();
   }
 
+  lags(): Promise<readonly TenantLags[]> {
+    return this.#status.lags();
+  }
+
   tenant(name: string): Promise<TenantInfo> {
     return this.#status.tenant(name);
   }
@@ -262,8 +273,7 @@ export class Router extends Forwarder implements ServerOperations {
 
   /** A local replica that failed to open is retried here, not at the leader. */
   async openTenant(name: string): Promise<void> {
-    const here = (await this.#options.local.tenants()).find(info => info.name === name);
-    if (here !== undefined && here.failure !== null) return this.#options.local.openTenant(name);
+    if (this.#options.local.isClosed(name)) return this.#options.local.openTenant(name);
     return this.#call('openTenant', name);
   }
 

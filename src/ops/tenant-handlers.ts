@@ -23,7 +23,7 @@ import type { StoreAccess } from '../archive/store-location.ts';
 import type { ArchiveAudit } from '../archive/verify.ts';
 import { ObError } from '../base/errors.ts';
 import { admitPollMs, storePreflightMs, storePreflightRequestMs, tenantOpenMs } from '../base/limits.ts';
-import { type Lsn, type Scn, scnUnlimited } from '../base/scalars.ts';
+import { type Lsn, type Scn, scnUnlimited, type TenantId } from '../base/scalars.ts';
 import { sleep } from '../platform/clock.ts';
 import type { TenantHost } from '../replica/host.ts';
 import { openHostStore } from '../replica/host-store.ts';
@@ -75,6 +75,18 @@ export class TenantHandlers implements LocalOperations {
       ...units.map(unit => tenantInfo(this.#host, unit)),
       ...closed.map(tenant => closedTenantInfo(tenant)),
     ]);
+  }
+
+  tenantInfo(id: TenantId, withFollowers = true): TenantInfo | undefined {
+    const { unit } = this.#registry.replica(id) ?? {};
+    if (unit !== undefined)
+      return withFollowers || unit.leadership !== null ? tenantInfo(this.#host, unit) : undefined;
+    const closed = this.#registry.closedReplica(id);
+    return closed === undefined ? undefined : closedTenantInfo(closed);
+  }
+
+  isClosed(name: string): boolean {
+    return this.#registry.findClosed(name) !== undefined;
   }
 
   /** If this server is taking over as the tenant's leader, waits until that has succeeded or failed. */

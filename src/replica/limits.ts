@@ -53,3 +53,5 @@ export const copyRedoBytes = 1_048_576;
 /** Time limit of one SQL check of a drill, and the length of its reported result. */
 export const drillCheckMs = 600_000;
 export const drillResultLengthMax = 500;
+/** Unchanged replicas that a periodic task looks at in each round. */
+export const sweptReplicas = 50;

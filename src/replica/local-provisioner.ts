@@ -138,7 +138,7 @@ export class LocalProvisioner implements Provisioner {
    */
   async #mustBeWanted({ id, name }: StoredTenant): Promise<void> {
     const { store } = this.#options.host;
-    const known = (await store.tenants()).find(tenant => tenant.id === id);
+    const known = (await store.tenants([id])).find(tenant => tenant.id === id);
     if (known?.status === 'CREATING') return;
     if (known === undefined) await store.removeTenant(id);
     throw new ObError('OBS_SERVER_NO_SUCH_TENANT', { tenant: name });

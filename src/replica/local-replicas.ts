@@ -62,6 +62,12 @@ export interface LocalReplica {
 export interface LocalReplicas {
   find(tenant: TenantId): LocalReplica | undefined;
   all(): readonly LocalReplica[];
+  ids(): readonly TenantId[];
+  /**
+   * Returns a function for a periodic task. Each call of it gives the replicas that were opened or removed, or whose role, leader,
+   * lease or membership changed, since the previous call, and a few of the others in rotation.
+   */
+  changes(): () => Iterable<TenantId>;
   /** Makes the files of a replica and opens it. One is there with that id: nothing to do; with a lower one: that one is replaced. */
   create(spec: ReplicaSpec): Promise<void>;
   /** Ends the making of that replica from a copy, if it is being made; resolves when nothing is done for it any more. */

@@ -3,12 +3,14 @@
  * replica, which is held separately. Must never leave open a replica that finished opening during shutdown.
  */
 import { join } from 'node:path';
+import { ChangeCursor } from '../base/change-cursor.ts';
 import { ObError } from '../base/errors.ts';
 import type { LogState } from '../base/log-access.ts';
 import { lsn, proposalId, scn, sysTenantId, type TenantId } from '../base/scalars.ts';
 import { SerialQueue } from '../base/serial-queue.ts';
 import { failureInfo } from './closed-tenant.ts';
 import type { ReplicaHost } from './host.ts';
+import { sweptReplicas } from './limits.ts';
 import type { LocalReplica, LocalReplicas, ReplicaSpec } from './local-replicas.ts';
 import { transferAfterWrites } from './planned-transfer.ts';
 import {
@@ -93,6 +95,18 @@ export class ReplicaSet implements LocalReplicas {
     const sys = this.#sysReplica();
     const others = this.#options.registry.replicas.map(replica => localReplica(replica, this.#options.host));
     return sys === undefined ? others : [sys, ...others];
+  }
+
+  ids(): readonly TenantId[] {
+    return [...(this.#sys === null ? [] : [sysTenantId]), ...this.#options.registry.ids()];
+  }
+
+  changes(): () => Iterable<TenantId> {
+    const { registry } = this.#options;
+    const cursor = new ChangeCursor(() => registry.ids(), sweptReplicas);
+    for (const id of registry.ids()) cursor.mark(id);
+    registry.onChange(id => cursor.mark(id));
+    return () => [sysTenantId, ...cursor.take()];
   }
 
   async create(spec: ReplicaSpec): Promise<void> {

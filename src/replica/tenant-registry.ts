@@ -69,6 +69,8 @@ export class TenantRegistry {
   #retry: Timer | null = null;
   /** the closed one that is being tried again by itself */
   #retried: { readonly id: TenantId; readonly ended: Promise<void> } | null = null;
+  readonly #changeListeners: ((id: TenantId) => void)[] = [];
+  readonly #commitListeners: ((id: TenantId) => void)[] = [];
   #isClosed = false;
 
   constructor(host: TenantHost) {
@@ -77,6 +79,32 @@ export class TenantRegistry {
 
   get units(): readonly UserTenant[] {
     return [...this.#tenants.values()];
+  }
+
+  /** Of all replicas, open or not. The iterator stays valid while replicas come and go. */
+  ids(): MapIterator<TenantId> {
+    return this.#files.keys();
+  }
+
+  /** Calls `listener` when a replica is opened, numbered or removed, and when the state of its log changes. */
+  onChange(listener: (id: TenantId) => void): void {
+    this.#changeListeners.push(listener);
+  }
+
+  /** Calls `listener` when a replica's log grows. This is on the path of every commit. */
+  onCommit(listener: (id: TenantId) => void): void {
+    this.#commitListeners.push(listener);
+  }
+
+  #changed(id: TenantId): void {
+    for (const listener of this.#changeListeners) listener(id);
+  }
+
+  #watch({ log, record: { id } }: UserTenant): void {
+    log.onStateChanged(() => this.#changed(id));
+    log.onCommitted(() => {
+      for (const listener of this.#commitListeners) listener(id);
+    });
   }
 
   find(name: string): UserTenant | undefined {
@@ -109,6 +137,10 @@ export class TenantRegistry {
   /** Tenants that did not open. */
   get closed(): readonly ClosedTenant[] {
     return [...this.#closed.values()];
+  }
+
+  closedReplica(id: TenantId): ClosedTenant | undefined {
+    return this.#closed.get(id);
   }
 
   findClosed(name: string): ClosedTenant | undefined {
@@ -167,7 +199,8 @@ export class TenantRegistry {
     if (this.#files.has(id)) await this.drop(id);
     await this.#alone(spec, async () => {
       // What nobody can say anything of is no part of the new one.
-      await this.#erase(id);
+      const { disk, dataDirectory } = this.#host;
+      if ((await disk.list(tenantPaths(dataDirectory, id).directory)).length > 0) await this.#erase(id);
       const file: ReplicaFile = { ...spec, state: 'HERE', hasLog: false };
       await this.#write(file);
       await this.#open(file);
@@ -293,6 +326,8 @@ export class TenantRegistry {
       if (before !== undefined) logger.info({ tenant: name }, 'tenant opened after an earlier failure');
       this.#closed.delete(id);
       this.#tenants.set(id, userTenant);
+      this.#watch(userTenant);
+      this.#changed(id);
       if (!file.hasLog) await this.#write({ ...must(this.#files.get(id), 'its file'), hasLog: true });
     } catch (error) {
       if (!isObError(error) || error.kind === 'bug') throw error;
@@ -353,13 +388,13 @@ export class TenantRegistry {
   /** What the directories say, those of an older version completed from this server's own tables. */
   async #filesHere(): Promise<ReplicaFile[]> {
     const { cluster, disk, dataDirectory, logger, store } = this.#host;
-    const old = cluster === null ? await store.tenants() : [];
+    const old = new Map((cluster === null ? await store.tenants() : []).map(row => [row.id, row]));
     const files: ReplicaFile[] = [];
     for (const entry of await disk.list(join(dataDirectory, 'tenants'))) {
       if (!/^\d+$/.test(entry) || Number(entry) === sysTenantId) continue;
       const id = tenantId(Number(entry));
       if (this.#isTaken(id)) continue;
-      const row = old.find(tenant => tenant.id === id);
+      const row = old.get(id);
       try {
         const file = await readReplicaFile(disk, dataDirectory, id);
         const isLeft = file === null ? row !== undefined && row.status !== 'NORMAL' : file.state !== 'HERE';
@@ -406,12 +441,14 @@ export class TenantRegistry {
   #learn(file: ReplicaFile): void {
     const { id, name } = file.tenant;
     this.#files.set(id, file);
+    this.#changed(id);
     if ((this.#ids.get(name) ?? 0) < id) this.#ids.set(name, id);
   }
 
   #forget(id: TenantId): void {
     const name = this.#files.get(id)?.tenant.name;
     this.#files.delete(id);
+    this.#changed(id);
     if (name === undefined || this.#ids.get(name) !== id) return;
     this.#ids.delete(name);
     for (const file of this.#files.values()) if (file.tenant.name === name) this.#learn(file);

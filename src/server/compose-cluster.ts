@@ -213,7 +213,7 @@ export class ClusterComponents {
     calls.onRequest('tenant.info', async body => {
       const { tenantId } = parseBody(ofTenant, body);
       mustLead(tenantId);
-      return (await local.tenants()).find(info => info.tenantId === tenantId);
+      return local.tenantInfo(tenantId, true);
     });
     calls.onRequest('tenant.finish', async body => {
       const { tenantId, autoVacuum, sealed } = parseBody(finishOrderSchema, body);

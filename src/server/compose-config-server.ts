@@ -1,5 +1,5 @@
 /** Connects the config server to this server's replicas, to the other servers and to the listener for remote sites. */
-import { roleEpoch, sysTenantId } from '../base/scalars.ts';
+import { roleEpoch, sysTenantId, type TenantId } from '../base/scalars.ts';
 import type { TenantEntry } from '../cluster/topology.ts';
 import { tenantProxyKey } from '../mysql/proxy-login.ts';
 import type { ReadProgress } from '../ops/config-server/cluster-relay.ts';
@@ -27,7 +27,7 @@ export function createConfigServer(
   { http }: ServerConfig,
 ): ConfigServer {
   const { self, clusterName, clock, random, logger, onFatal } = parts.host;
-  return new ConfigServer({
+  const server = new ConfigServer({
     self,
     clusterName,
     clock,
@@ -46,9 +46,13 @@ export function createConfigServer(
     knownServers: directory.cluster?.servers.map(({ nodeId }) => nodeId) ?? [],
     topology: () => parts.control.node.picture,
     leaderState: tenant => leaderState(parts, tenant),
-    progress: () => readProgress(parts),
+    progress: tenants => readProgress(parts, tenants),
     sourceOf: tenant => sourceOf(parts, tenant),
   });
+  const touched = (tenant: TenantId): void => server.publisher.touched(tenant);
+  parts.registry.onChange(touched);
+  parts.registry.onCommit(touched);
+  return server;
 }
 
 /**
@@ -102,10 +106,14 @@ function leaderState(
   };
 }
 
-const readProgress = ({ registry }: TenantComponents): ReadProgress =>
-  registry.units
-    .filter(({ replica }) => replica.hasEngine)
-    .map(({ record, engine }) => [record.id, engine.state().readableScn]);
+const readProgress = (
+  { registry }: TenantComponents,
+  tenants: Iterable<number> = registry.ids(),
+): ReadProgress =>
+  [...tenants].flatMap(id => {
+    const replica = registry.replica(id as TenantId)?.unit?.replica;
+    return replica?.hasEngine === true ? [[id, replica.engine.state().readableScn]] : [];
+  });
 
 function sourceOf({ host, registry }: TenantComponents, tenant: string): LinkSource | null {
   const unit = registry.find(tenant);

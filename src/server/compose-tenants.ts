@@ -237,9 +237,10 @@ export class TenantComponents {
       detail: { version: this.#options.version },
     });
     events.start();
+    const takeChanged = replicas.changes();
     const stopWatching = watchLeaderChanges({
       ...this.host,
-      leaders: () => replicas.all().map(replica => [replica.tenantId, replica.state().leader]),
+      leaders: () => [...takeChanged()].map(id => [id, replicas.find(id)?.state().leader]),
       topology: () => control.node.picture,
       record: (event, time) => events.record(event, time),
     });

@@ -296,6 +296,7 @@ async function start(
     proxies: () => configServer.proxies.list(),
     registered: () => configServer.feed.routes.all().links,
     operations,
+    lags: () => operations.lags(),
     siteNames: () => siteNames.all(),
     history: await readHistory(historyPath, logger),
     save: history => writeHistory(historyPath, history, logger),

@@ -164,7 +164,7 @@ export function peerDirectory(parts: Parts): PeerDirectory {
 function nodesFor({ host, control }: Parts, name: string): readonly NodeId[] {
   const { picture, leaders } = control.node;
   const replicas = host.cluster?.replicasOf(name) ?? [];
-  const tenant = picture?.tenants.find(each => each.name === name);
+  const tenant = control.node.tenantNamed(name);
   const leader = tenant === undefined ? null : leaders.leaderOf(tenantId(tenant.tenantId));
   const nodes = leader === null ? replicas : [leader, ...replicas];
   const up = new Set(picture?.servers.flatMap(({ nodeId, status }) => (status === 'ACTIVE' ? [nodeId] : [])));

@@ -5,7 +5,7 @@ import type { TenantId } from '../base/scalars.ts';
 import type { RoleStore } from '../role/ports.ts';
 import type { RoleRow } from '../role/row.ts';
 import type { JournalEntry, StepId } from '../role/steps.ts';
-import type { Statements, SysSession } from './sys-session.ts';
+import type { Statements, SysRow, SysSession } from './sys-session.ts';
 
 const latestOperations =
   'SELECT operation_id FROM __obs_role_journal WHERE tenant_id = ? GROUP BY operation_id ORDER BY max(begun) DESC LIMIT ?';
@@ -21,8 +21,8 @@ export class SysRoleStore implements RoleStore {
     this.#onStep = onStep;
   }
 
-  load(): Promise<RoleRow> {
-    return loadRow({ query: (sql, ...parameters) => this.#session.query(sql, ...parameters) }, this.#id);
+  async load(): Promise<RoleRow> {
+    return roleRow(await this.#session.rowsOf('__obs_role', this.#id), this.#id);
   }
 
   async compareAndSet(
@@ -47,7 +47,10 @@ export class SysRoleStore implements RoleStore {
         expected.epoch,
         expected.step,
       );
-      if (changed === 0) return { stored: false, row: await loadRow(statements, this.#id) };
+      if (changed === 0) {
+        const rows = await statements.query('SELECT row FROM __obs_role WHERE tenant_id = ?', this.#id);
+        return { stored: false, row: roleRow(rows, this.#id) };
+      }
       await this.#write(statements, journal);
       return { stored: true, row: next };
     });
@@ -102,8 +105,7 @@ export class SysRoleStore implements RoleStore {
   }
 }
 
-async function loadRow({ query }: Pick<Statements, 'query'>, id: TenantId): Promise<RoleRow> {
-  const [row] = await query('SELECT row FROM __obs_role WHERE tenant_id = ?', id);
+function roleRow([row]: readonly SysRow[], id: TenantId): RoleRow {
   if (row === undefined) throw new ObError('OBS_SERVER_TENANT_NO_ROLE', { tenant: id });
   return JSON.parse(String(row['row'])) as RoleRow;
 }

@@ -26,7 +26,7 @@ type Of<Method extends keyof SysStore> = Parameters<SysStore[Method]>;
 type OfRole<Method extends keyof RoleStore> = [id: TenantId, ...Parameters<RoleStore[Method]>];
 
 const calls = {
-  tenants: repeatable((store: SysStore) => store.tenants()),
+  tenants: repeatable((store, ...of: Of<'tenants'>) => store.tenants(...of)),
   addTenant: repeatable((store, ...of: Of<'addTenant'>) => store.addTenant(...of)),
   updateTenant: repeatable((store, ...of: Of<'updateTenant'>) => store.updateTenant(...of)),
   removeTenant: repeatable((store, ...of: Of<'removeTenant'>) => store.removeTenant(...of)),

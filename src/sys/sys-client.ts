@@ -56,8 +56,8 @@ export class SysClient implements SysStore {
     this.#options = options;
   }
 
-  tenants(): Promise<readonly StoredTenant[]> {
-    return this.#ask('tenants', []);
+  tenants(...parameters: SysParameters<'tenants'>): Promise<readonly StoredTenant[]> {
+    return this.#ask('tenants', parameters);
   }
 
   addTenant(tenant: Omit<StoredTenant, 'id' | 'status'>): Promise<StoredTenant> {

@@ -78,6 +78,8 @@ export const sysAdditions: readonly string[] = [
   // Pairings, the default archive and an unfinished role change of many tenants, in one encrypted row.
   'CREATE TABLE IF NOT EXISTS __obs_site (id INTEGER PRIMARY KEY, sealed TEXT NOT NULL)',
   'CREATE TABLE IF NOT EXISTS __obs_proxy_fleet (name TEXT PRIMARY KEY, row TEXT NOT NULL)',
+  // Servers that read the topology in pages. Any other one limits the number of tenants.
+  'CREATE TABLE IF NOT EXISTS __obs_topology_reader (node_id TEXT PRIMARY KEY) WITHOUT ROWID',
   // Background jobs. The scheduler removes the rows of dropped tenants, because an earlier release may have dropped them.
   `CREATE TABLE IF NOT EXISTS __obs_schedule (
     tenant_id INTEGER NOT NULL, kind TEXT NOT NULL, row TEXT NOT NULL, PRIMARY KEY (tenant_id, kind))`,

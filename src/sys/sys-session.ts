@@ -4,16 +4,23 @@
  */
 import { assert } from '../base/assert.ts';
 import type { Cell } from '../base/cell.ts';
+import { coalesced } from '../base/coalesced.ts';
 import { ObError } from '../base/errors.ts';
 import { sysRowsMax } from '../base/limits.ts';
+import type { TenantId } from '../base/scalars.ts';
 import { SerialQueue } from '../base/serial-queue.ts';
 import type { EngineSession, TenantEngine } from '../tenant/engine.ts';
 
 export type SysRow = Readonly<Record<string, Cell>>;
 
+/** Tenants whose rows are read in one query. */
+const tenantsPerQueryMax = 500;
+
 export class SysSession {
   readonly #session: EngineSession;
   readonly #turns = new SerialQueue();
+  /** by table */
+  readonly #readers = new Map<string, (id: TenantId) => Promise<ReadonlyMap<unknown, SysRow[]>>>();
   #isClosed = false;
 
   constructor(engine: TenantEngine) {
@@ -22,6 +29,27 @@ export class SysSession {
 
   async query(sql: string, ...parameters: Cell[]): Promise<SysRow[]> {
     return this.#inTurn(() => this.#rows(sql, parameters));
+  }
+
+  /** The rows of these tenants, or of all. */
+  tenantRows(table: string, ids: readonly TenantId[] | undefined, order: string): Promise<SysRow[]> {
+    if (ids === undefined) return this.query(`SELECT * FROM ${table} ORDER BY ${order}`);
+    const key = table === '__obs_tenant' ? 'id' : 'tenant_id';
+    const sql = `SELECT * FROM ${table} WHERE ${key} IN (SELECT value FROM json_each(?)) ORDER BY ${order}`;
+    return this.query(sql, JSON.stringify(ids));
+  }
+
+  /** The rows of one tenant. Concurrent calls share a query: after a server fails, thousands of new leaders ask at once. */
+  async rowsOf(table: string, id: TenantId): Promise<readonly SysRow[]> {
+    const read =
+      this.#readers.get(table) ??
+      coalesced(
+        async (ids: readonly TenantId[]) =>
+          Map.groupBy(await this.tenantRows(table, ids, 'tenant_id'), row => Number(row['tenant_id'])),
+        tenantsPerQueryMax,
+      );
+    this.#readers.set(table, read);
+    return (await read(id)).get(id) ?? [];
   }
 
   async run(sql: string, ...parameters: Cell[]): Promise<number> {

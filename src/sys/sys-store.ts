@@ -79,7 +79,8 @@ export interface UnitState {
 }
 
 export interface SysStore {
-  tenants(): Promise<readonly StoredTenant[]>;
+  /** Ordered by id. With `ids`, at least those of them that exist: a leader of release 0.1.0 returns all. */
+  tenants(ids?: readonly TenantId[]): Promise<readonly StoredTenant[]>;
   /**
    * Reserves a name and an id; a repeat for the same incarnation gets the same row. Throws OBS_SERVER_TENANT_EXISTS.
    */

@@ -78,8 +78,8 @@ export class SysTables implements SysStore {
 
   // --- tenants ---
 
-  async tenants(): Promise<StoredTenant[]> {
-    return (await this.#session.query('SELECT * FROM __obs_tenant ORDER BY id')).map(storedTenant);
+  async tenants(ids?: readonly TenantId[]): Promise<StoredTenant[]> {
+    return (await this.#session.tenantRows('__obs_tenant', ids, 'id')).map(storedTenant);
   }
 
   async addTenant(tenant: Omit<StoredTenant, 'id' | 'status'>): Promise<StoredTenant> {
@@ -153,16 +153,12 @@ export class SysTables implements SysStore {
   }
 
   async unitState(id: TenantId): Promise<UnitState> {
-    const row = await this.role(id);
-    const [source] = await this.#session.query(
-      'SELECT sealed FROM __obs_restore_source WHERE tenant_id = ?',
-      id,
-    );
-    const [end] = await this.#session.query(
-      'SELECT source_end FROM __obs_source_end WHERE tenant_id = ?',
-      id,
-    );
-    const [dest] = await this.#session.query('SELECT sealed FROM __obs_archive_dest WHERE tenant_id = ?', id);
+    const [row, [source], [end], [dest]] = await Promise.all([
+      this.role(id),
+      this.#session.rowsOf('__obs_restore_source', id),
+      this.#session.rowsOf('__obs_source_end', id),
+      this.#session.rowsOf('__obs_archive_dest', id),
+    ]);
     return {
       epoch: row.epoch,
       recoveryUntilScn: row.recoveryUntilScn,
@@ -216,10 +212,7 @@ export class SysTables implements SysStore {
   }
 
   async followers(id: TenantId): Promise<KnownFollower[]> {
-    const rows = await this.#session.query(
-      'SELECT site, address, sealed FROM __obs_follower WHERE tenant_id = ?',
-      id,
-    );
+    const rows = await this.#session.rowsOf('__obs_follower', id);
     return rows.map(row => {
       const site = String(row['site']);
       const json: unknown = JSON.parse(this.#box.open(bytesOf(row), `follower ${id} ${site}`));
@@ -237,6 +230,11 @@ export class SysTables implements SysStore {
     const former = (isKnown ? before.former : before?.route) ?? null;
     const routes =
       former === null ? json : JSON.stringify({ ...routeToJson(route), former: routeToJson(former) });
+    // Every standby logs in again after a leader change, and a new leader of the sys tenant has no cache.
+    if (before?.address === address && JSON.stringify(routeToJson(before.route)) === json) {
+      this.#knownFollowers.set(key, json);
+      return;
+    }
     // A primary that restarts asks all of them, so there is a bound; who is known is kept, since it may have been promoted.
     const stored = await this.#session.run(
       `INSERT OR REPLACE INTO __obs_follower (tenant_id, site, address, sealed) SELECT ?, ?, ?, ?

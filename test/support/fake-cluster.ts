@@ -3,6 +3,7 @@
  * elects whoever it can. Time passes only while somebody waits for it.
  */
 import { ObError } from '../../src/base/errors.ts';
+import { nodeJsonBytesMax } from '../../src/base/limits.ts';
 import type { ConfigVersion, LogState } from '../../src/base/log-access.ts';
 import {
   lsn,
@@ -15,13 +16,20 @@ import {
   type TenantId,
   wallMicros,
 } from '../../src/base/scalars.ts';
+import { HeartbeatSender } from '../../src/cluster/heartbeat.ts';
 import type { ServerDescription } from '../../src/cluster/join/join-plan.ts';
 import { NodeAgent } from '../../src/cluster/node-agent.ts';
 import { ArbitrationStore } from '../../src/cluster/root/arbitration-store.ts';
 import { RootService } from '../../src/cluster/root/root-service.ts';
-import { replicaPriorities, sysRow } from '../../src/cluster/root/root-state.ts';
+import { replicaPriority, sysRow } from '../../src/cluster/root/root-state.ts';
 import { RootStore } from '../../src/cluster/root/root-store.ts';
-import type { Topology, ServerEvent } from '../../src/cluster/topology.ts';
+import {
+  heartbeatSchema,
+  reportSchema,
+  type ServerEvent,
+  type Topology,
+  topologyPageRequestSchema,
+} from '../../src/cluster/topology.ts';
 import type { ConfigChange } from '../../src/palf/inputs.ts';
 import type { Clock } from '../../src/platform/clock.ts';
 import { silentLogger } from '../../src/platform/logger.ts';
@@ -164,7 +172,9 @@ export class FakeServer implements LocalReplicas {
   leaseMs = 1_200;
   /** part of the cluster */
   isMember: boolean;
-  picture: Topology | null = null;
+  /** it sends the heartbeat of release 0.1.0 */
+  isLegacy = false;
+  sender = new HeartbeatSender(this);
   agent: NodeAgent;
   /** for its next report */
   readonly events: ServerEvent[] = [];
@@ -201,8 +211,12 @@ export class FakeServer implements LocalReplicas {
     this.replicas.clear();
     this.node = nodeId(`${this.node}-again`);
     this.isMember = false;
-    this.picture = null;
+    this.sender = new HeartbeatSender(this);
     this.agent = this.#start();
+  }
+
+  get picture(): Topology | null {
+    return this.sender.topology.current;
   }
 
   describe(): ServerDescription {
@@ -227,6 +241,14 @@ export class FakeServer implements LocalReplicas {
 
   all(): readonly FakeReplica[] {
     return [...this.replicas.values()];
+  }
+
+  ids(): readonly TenantId[] {
+    return [...this.replicas.keys()];
+  }
+
+  changes(): () => Iterable<TenantId> {
+    return () => this.cluster.streams.keys();
   }
 
   create({ tenant, replicaId, birth, priority }: ReplicaSpec): Promise<void> {
@@ -309,6 +331,7 @@ export class FakeCluster {
   #arbitration: ArbitrationStore | null = null;
   readonly arbiters: FakeArbiter[] = [];
   root: RootService | null = null;
+  heartbeatBytes = 0;
 
   static async start(zones: readonly string[], sysCount?: number): Promise<FakeCluster> {
     const cluster = await FakeCluster.make(zones, sysCount);
@@ -513,14 +536,12 @@ export class FakeCluster {
       const { nodeId: node, address, zone, region, version } = server.describe();
       const addresses = { sqlAddress: null, peerAddress: null, httpAddress: null };
       try {
-        const { picture } = await this.root.hear({
+        for (const id of server.changes()()) server.sender.mayHaveChanged(id);
+        await server.sender.send((op, body) => this.#askRoot(server, op, body), {
           server: { nodeId: node, address, zone, region, version, startTime: 1, ...addresses },
           leaseMs: server.describe().leaseMs,
-          replicas: server.agent.reports(),
-          revision: server.picture?.revision ?? null,
           events: server.events.splice(0),
         });
-        if (picture !== null) server.picture = picture;
       } catch (error) {
         if (!(error instanceof ObError) || error.code !== 'OBS_CLUSTER_NO_SUCH_SERVER') throw error;
         server.isMember = false;
@@ -528,8 +549,23 @@ export class FakeCluster {
       const { picture } = server;
       if (picture !== null)
         for (const replica of server.all())
-          replica.setPriority(replicaPriorities(picture, server.node).get(replica.tenantId) ?? 0);
+          replica.setPriority(replicaPriority(picture, server.node, replica.tenantId) ?? 0);
     }
+  }
+
+  async #askRoot(server: FakeServer, op: string, body: object): Promise<unknown> {
+    const root = this.rootService;
+    if (server.isLegacy && op !== 'root.heartbeat') throw new ObError('OBS_NODE_BAD_REQUEST', { what: op });
+    const response =
+      op === 'root.heartbeat'
+        ? await root.hear(heartbeatSchema.parse(body))
+        : op === 'root.report'
+          ? await root.report(reportSchema.parse(body))
+          : root.feed.nextPage(topologyPageRequestSchema.parse(body));
+    const bytes = JSON.stringify(body).length + JSON.stringify(response).length;
+    if (bytes > nodeJsonBytesMax) throw new Error(`${op} does not fit a message`);
+    this.heartbeatBytes += bytes;
+    return response;
   }
 
   /** `node:type`, as the stream of a tenant is now. */

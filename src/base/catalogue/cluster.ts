@@ -87,8 +87,13 @@ export const clusterErrors = {
   OBS_CLUSTER_TENANTS_MAX: {
     kind: 'invalid',
     message:
-      'the cluster has {count} tenants and cannot hold another: its topology takes {bytes} bytes, and the limit is {limit}',
-    hint: 'The tenant was not created. Create it in another cluster, or drop unused tenants. Shorter zone names make the topology smaller.',
+      'the cluster has {count} tenants and cannot hold another until server {address} is upgraded: the topology takes {bytes} bytes, and the limit of that server is {limit}',
+    hint: 'The tenant was not created. Upgrade that server and start it, or remove it from the cluster.',
+  },
+  OBS_CLUSTER_FULL: {
+    kind: 'invalid',
+    message: 'the cluster has reached its limit of {limit} tenants',
+    hint: 'The tenant was not created. Create it in another cluster, or drop unused tenants.',
   },
   OBS_REPLICA_FILE_DAMAGED: {
     kind: 'corrupt',

@@ -45,6 +45,8 @@ export class ArbitrationSweep {
   /** what the stream's leader said last */
   readonly #seen = new Map<TenantId, NodeId | null>();
   readonly #busy = new Set<TenantId>();
+  /** the context's stamp when nothing was to be done */
+  #idleStamp = '';
 
   constructor(context: RootContext) {
     this.#context = context;
@@ -62,7 +64,8 @@ export class ArbitrationSweep {
 
   /** Looks at once, where something is to be done. */
   look(): void {
-    const { facts, options } = this.#context;
+    const { facts, options, stamp } = this.#context;
+    if (stamp === this.#idleStamp) return;
     for (const tenant of facts.tenants) {
       if (this.#busy.has(tenant.id) || !this.#isDue(tenant)) continue;
       this.#busy.add(tenant.id);
@@ -73,6 +76,7 @@ export class ArbitrationSweep {
         })
         .finally(() => this.#busy.delete(tenant.id));
     }
+    if (this.#busy.size === 0) this.#idleStamp = stamp;
   }
 
   /** The servers need no way to the arbiters that were replaced, once every log stream counts the one there is. */
@@ -87,14 +91,14 @@ export class ArbitrationSweep {
     };
     if (!facts.tenants.every(hasMoved)) return;
     await options.arbitration.dropReplaced(arbitration.nodeId);
-    await facts.refresh();
+    await facts.refreshCluster();
   }
 
   #isDue({ id, status }: StoredTenant): boolean {
     const { facts, over } = this.#context;
     if (over || status !== 'NORMAL') return false;
     // Locality tasks take the arbiter away and leave it to this to set it again.
-    if (facts.jobs.some(job => job.tenantId === id && job.status === 'INPROGRESS')) return false;
+    if (facts.runningJob(id) !== undefined) return false;
     const state = facts.arbitrationOf(id);
     if (state === 'ENABLING' || state === 'DISABLING') return true;
     // `isSet` goes by what the stream's leader answered here: a new root service has asked none yet.
@@ -146,7 +150,7 @@ export class ArbitrationSweep {
     const service = facts.arbitration?.address ?? '';
     await options.arbitration.setState(id, [state], to, service, options.clock.wall());
     options.logger.info({ tenant: id, arbitration: to }, 'the arbitration service of a tenant changed');
-    await facts.refresh();
+    await facts.refreshTenant(id);
   }
 
   async #tell(id: TenantId, detail: string): Promise<void> {

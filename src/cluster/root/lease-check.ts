@@ -19,7 +19,7 @@ export class LeaseCheck {
     this.#logger = logger;
   }
 
-  look({ server, leaseMs }: Heartbeat, now: MonoMs): void {
+  look({ server, leaseMs }: Pick<Heartbeat, 'server' | 'leaseMs'>, now: MonoMs): void {
     const { nodeId, address } = server;
     if (leaseMs === undefined || leaseMs === this.#leaseMs) {
       this.#toldAt.delete(nodeId);

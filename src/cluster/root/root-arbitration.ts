@@ -192,7 +192,7 @@ export class RootArbitration {
           ? facts.tenants.map(({ id }) => id)
           : [0];
     for (const tenantId of ids) await options.arbitration.setParameter({ tenantId, name, value: checked });
-    await facts.refresh();
+    await facts.refreshCluster();
   }
 
   /** The lease of the cluster may have become another one. */
@@ -340,7 +340,7 @@ export class RootArbitration {
   }
 
   #isBusy(tenant: TenantId): boolean {
-    return this.#context.facts.jobs.some(job => job.tenantId === tenant && job.status === 'INPROGRESS');
+    return this.#context.facts.runningJob(tenant) !== undefined;
   }
 
   async #enable(tenant: Pick<StoredTenant, 'id' | 'name'>, progress: Progress): Promise<void> {
@@ -362,7 +362,7 @@ export class RootArbitration {
     const service = to === 'ENABLING' ? this.#lasting() : facts.arbitration;
     await options.arbitration.setState(id, from, to, service?.address ?? '', options.clock.wall());
     options.reached(`arbitration:${to}`);
-    await facts.refresh();
+    await facts.refreshTenant(id);
   }
 
   async #until(

@@ -1,6 +1,6 @@
 /** State shared by the components of the root service: its rows, server liveness, calls to servers, and its lifetime. */
 import { isSurvivable, ObError } from '../../base/errors.ts';
-import { type MonoMs, monoMs, type NodeId } from '../../base/scalars.ts';
+import { type MonoMs, monoMs, type NodeId, type TenantId } from '../../base/scalars.ts';
 import { type Clock, sleep } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/logger.ts';
 import type { LeaderCalls } from '../../rpc/leader-calls.ts';
@@ -68,12 +68,12 @@ export class RootContext {
       epoch,
       store,
       arbitration,
-      tenants: () => tenants.tenants(),
+      tenants: ids => tenants.tenants(ids),
       sys,
       watch: this.watch,
       clock,
     });
-    const onEnd = (): Promise<void> => this.facts.refresh();
+    const onEnd = (tenant: TenantId): Promise<void> => this.facts.refreshTenant(tenant);
     this.tasks = new RootTasks({ epoch, store, facts: this.facts, calls, leaders, clock, onEnd, onFatal });
     this.arbiters = new ArbitrationSweep(this);
   }
@@ -84,6 +84,12 @@ export class RootContext {
 
   get over(): boolean {
     return this.#over;
+  }
+
+  /** Differs from an earlier value if a row, a report or the set of live servers may have changed since. */
+  get stamp(): string {
+    const { facts, watch } = this;
+    return [facts.version, watch.version, ...facts.servers.map(({ nodeId }) => facts.isAlive(nodeId))].join();
   }
 
   end(): void {

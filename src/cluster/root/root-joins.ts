@@ -42,7 +42,7 @@ export class RootJoins {
     if (zone !== null && zone !== server.zone)
       throw new ObError('OBS_CLUSTER_ZONE_MISMATCH', { address, configured: server.zone, zone });
     await options.store.addServer(server, options.clock.wall());
-    await facts.refresh();
+    await facts.refreshCluster();
     await this.#order(address, 'join.admit', this.#admission());
     progress({ step: 'admit', site: '', state: 'done', detail: `node ${server.nodeId}`, ms: 0 });
     const isHeard = await this.#context.until(rootOrderMs, () => facts.isAlive(server.nodeId));
@@ -78,7 +78,7 @@ export class RootJoins {
     this.#mustFit(found);
     if (found.nodeId !== nodeId) {
       await options.store.replaceServer(nodeId, found, options.clock.wall());
-      await facts.refresh();
+      await facts.refreshCluster();
       const names = { old: nodeId, node: found.nodeId, address };
       options.logger.info(names, 'a server restarted without its data and joins as a new node');
     }

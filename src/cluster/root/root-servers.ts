@@ -5,7 +5,13 @@ import { rootCallMs } from '../../base/limits.ts';
 import type { MonoMs, TenantId } from '../../base/scalars.ts';
 import { SerialQueue } from '../../base/serial-queue.ts';
 import type { StoredTenant } from '../../sys/sys-store.ts';
-import { localityWaitMs, serverSilenceMs, stopServerMs } from '../limits.ts';
+import {
+  localityWaitMs,
+  namedTenantsMax,
+  serverSilenceMs,
+  stopServerMs,
+  transfersAtOnceMax,
+} from '../limits.ts';
 import { parseLocality } from '../locality.ts';
 import type { ServerEntry } from '../topology.ts';
 import { transferLeader } from './leader-transfer.ts';
@@ -26,11 +32,7 @@ export class RootServers {
     const { facts } = this.#context;
     await this.#context.untilHeard();
     const server = await this.#decisions.run(() => this.#noteRemoval(address));
-    const held = (): string =>
-      facts
-        .tenantsOn(server.nodeId)
-        .map(({ name }) => name)
-        .join(', ');
+    const held = (): string => namesOf(facts.tenantsOn(server.nodeId));
     let told = '';
     const isGone = await this.#context.until(localityWaitMs, () => {
       const detail = `replicas remaining: ${held()}`;
@@ -46,7 +48,7 @@ export class RootServers {
     const server = facts.serverAt(address);
     for (const tenant of facts.tenantsOn(server.nodeId)) this.#mustBeSpared(server, tenant);
     await options.store.setServerStatus(server.nodeId, 'DELETING');
-    await facts.refresh();
+    await facts.refreshCluster();
     return server;
   }
 
@@ -56,27 +58,29 @@ export class RootServers {
     await this.#context.untilHeard();
     await this.#untilVotersAreTold(address);
     const server = await this.#decisions.run(() => this.#noteStop(address));
-    const led = (): readonly StoredTenant[] => {
-      const reports = watch.beat(server.nodeId)?.replicas ?? [];
-      return facts.tenants.filter(({ id }) =>
-        reports.some(({ tenantId, leads }) => leads && tenantId === id),
-      );
-    };
+    const led = (): readonly StoredTenant[] =>
+      facts.tenants.filter(({ id }) => watch.replicas(server.nodeId).get(id)?.leads === true);
     const askedAt = new Map<TenantId, MonoMs>();
     const stoppedAt = this.#context.now;
+    let transfers = 0;
     const isFree = await this.#context.until(stopServerMs, () => {
       if (!facts.isAlive(server.nodeId)) return true;
-      for (const tenant of led()) {
-        const before = askedAt.get(tenant.id);
-        if (before !== undefined && this.#context.now - before < rootCallMs) continue;
-        askedAt.set(tenant.id, this.#context.now);
-        void this.#moveLeader(server, tenant);
+      const { now } = this.#context;
+      const askedLast = ({ id }: StoredTenant): number => askedAt.get(id) ?? now - rootCallMs;
+      const due = led().filter(tenant => now - askedLast(tenant) >= rootCallMs);
+      // Tenants that cannot move must not keep the others from their first attempt.
+      due.sort((one, other) => Number(askedAt.has(one.id)) - Number(askedAt.has(other.id)));
+      for (const tenant of due.slice(0, transfersAtOnceMax - transfers)) {
+        askedAt.set(tenant.id, now);
+        transfers += 1;
+        void this.#moveLeader(server, tenant).then(() => {
+          transfers -= 1;
+        });
       }
       // A report from before says nothing of what came to be led there since.
       return led().length === 0 && this.#isHeardSince(stoppedAt, server);
     });
-    const tenants = led().map(({ name }) => name);
-    if (!isFree) throw new ObError('OBS_CLUSTER_LEADERS_LEFT', { address, tenants: tenants.join(', ') });
+    if (!isFree) throw new ObError('OBS_CLUSTER_LEADERS_LEFT', { address, tenants: namesOf(led()) });
   }
 
   async #noteStop(address: string): Promise<ServerEntry> {
@@ -88,7 +92,7 @@ export class RootServers {
     if (elsewhere !== undefined) throw new ObError('OBS_CLUSTER_STOPS_ELSEWHERE', { zone: elsewhere.zone });
     for (const tenant of facts.tenantsOn(server.nodeId)) this.#mustDoWithout(server, tenant);
     if (server.stopTime === null) await options.store.setServerStopped(server.nodeId, options.clock.wall());
-    await facts.refresh();
+    await facts.refreshCluster();
     return server;
   }
 
@@ -105,9 +109,7 @@ export class RootServers {
   }
 
   #isHeardSince(at: MonoMs, { nodeId }: ServerEntry): boolean {
-    const { watch, now } = this.#context;
-    const ageMs = watch.silentMs(nodeId, now);
-    return ageMs !== null && now - ageMs > at;
+    return (this.#context.watch.reportedAt(nodeId) ?? at) > at;
   }
 
   /** Ends a stop, and a removal that is under way. */
@@ -117,7 +119,7 @@ export class RootServers {
     if (stopTime !== null) await options.store.setServerStopped(nodeId, null);
     if (status === 'DELETING')
       await options.store.setServerStatus(nodeId, facts.isAlive(nodeId) ? 'ACTIVE' : 'INACTIVE');
-    await facts.refresh();
+    await facts.refreshCluster();
   }
 
   /** Resolves when that server leads. Throws OBS_LOCALITY_NO_REPLICA, OBS_LOCALITY_LEADER_NOT_MOVED. */
@@ -196,4 +198,11 @@ export class RootServers {
     const why = `tenant '${tenant.name}' would have ${others.length} of ${full.length} full replicas left`;
     throw new ObError('OBS_CLUSTER_SERVER_NEEDED', { address, what: 'be stopped', why });
   }
+}
+
+function namesOf(tenants: readonly StoredTenant[]): string {
+  const names = tenants.slice(0, namedTenantsMax).map(({ name }) => name);
+  return (
+    names.join(', ') + (tenants.length > names.length ? ` and ${tenants.length - names.length} more` : '')
+  );
 }

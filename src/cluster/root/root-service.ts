@@ -7,7 +7,15 @@ import { isSurvivable, ObError } from '../../base/errors.ts';
 import { type MonoMs, monoMs, type NodeId } from '../../base/scalars.ts';
 import type { Timer } from '../../platform/clock.ts';
 import { readoptMs, rootTickMs, serverSilenceMs } from '../limits.ts';
-import { type Heartbeat, isNewer, type ServerEntry, type ServerFacts, type Topology } from '../topology.ts';
+import {
+  type Heartbeat,
+  isNewer,
+  type Report,
+  type ReportResponse,
+  type ServerEntry,
+  type ServerFacts,
+  type Topology,
+} from '../topology.ts';
 import { LeaseCheck } from './lease-check.ts';
 import { RootArbitration } from './root-arbitration.ts';
 import { RootContext, type RootServiceOptions } from './root-context.ts';
@@ -16,12 +24,14 @@ import { RootServers } from './root-servers.ts';
 import type { RootState } from './root-state.ts';
 import { RootSweeps } from './root-sweeps.ts';
 import { RootTenants } from './root-tenants.ts';
+import { TopologyFeed } from './topology-feed.ts';
 
 export class RootService {
   readonly joins: RootJoins;
   readonly servers: RootServers;
   readonly tenants: RootTenants;
   readonly arbitration: RootArbitration;
+  readonly feed = new TopologyFeed();
   readonly #context: RootContext;
   readonly #sweeps: RootSweeps;
   readonly #leaseCheck: LeaseCheck;
@@ -59,24 +69,41 @@ export class RootService {
     return this.#context.facts;
   }
 
-  /** Answers with the picture, if the server's is another. Throws OBS_CLUSTER_NO_SUCH_SERVER for one that was removed. */
+  /** A heartbeat. Throws OBS_CLUSTER_NO_SUCH_SERVER for a server that was removed. */
+  async report(report: Report): Promise<ReportResponse> {
+    const isTaken = await this.#hear(report, true);
+    return { isTaken, page: this.feed.firstPage(report.revision, this.facts.picture) };
+  }
+
+  /** The heartbeat of release 0.1.0. Responds with the whole topology if the server has another one. */
   async hear(beat: Heartbeat): Promise<{ readonly picture: Topology | null }> {
-    const { watch, facts, options, now } = this.#context;
-    const { server, revision } = beat;
-    const known = facts.server(server.nodeId);
-    if (known === undefined) throw new ObError('OBS_CLUSTER_NO_SUCH_SERVER', { address: server.address });
-    const hasOtherLease = watch.beat(server.nodeId)?.leaseMs !== beat.leaseMs;
-    watch.hear(beat, now);
-    this.#leaseCheck.look(beat, now);
-    if (beat.events.length > 0) await options.arbitration.addServerEvents(server.address, beat.events);
-    if (!isReported(known, server)) {
-      await options.store.updateServer(server);
-      await facts.refresh();
-    } else if (hasOtherLease) await facts.refresh();
-    const { picture } = facts;
+    const replicas = { after: null, number: 0, changed: beat.replicas, gone: [], isComplete: true };
+    await this.#hear({ ...beat, replicas }, false);
+    const { revision } = beat;
+    const { picture } = this.facts;
     const has =
       revision !== null && !isNewer(picture.revision, revision) && !isNewer(revision, picture.revision);
     return { picture: has ? null : picture };
+  }
+
+  /** Resolves with whether the replica changes were taken. */
+  async #hear(beat: Report, readsPages: boolean): Promise<boolean> {
+    const { watch, facts, options, now } = this.#context;
+    const { server, leaseMs, replicas, events } = beat;
+    const { nodeId } = server;
+    const known = facts.server(nodeId);
+    if (known === undefined) throw new ObError('OBS_CLUSTER_NO_SUCH_SERVER', { address: server.address });
+    const hasOtherLease = watch.leaseMs(nodeId) !== leaseMs;
+    const hasOtherRelease = facts.pageReaders.has(nodeId) !== readsPages;
+    const hasOtherFacts = !isReported(known, server);
+    watch.hear(nodeId, leaseMs, now);
+    const isTaken = replicas !== null && watch.report(nodeId, replicas, now);
+    this.#leaseCheck.look(beat, now);
+    if (events.length > 0) await options.arbitration.addServerEvents(server.address, events);
+    if (hasOtherRelease) await options.store.setReadsPages(nodeId, readsPages);
+    if (hasOtherFacts) await options.store.updateServer(server);
+    if (hasOtherLease || hasOtherRelease || hasOtherFacts) await facts.refreshCluster();
+    return isTaken;
   }
 
   /** How long ago a server was heard, or null: not by this leader. */
@@ -101,6 +128,7 @@ export class RootService {
   async #tick(): Promise<void> {
     const { facts, tasks, arbiters, options } = this.#context;
     for (const work of [
+      () => facts.retryFailedReads(),
       () => this.#sweeps.noteStatuses(),
       () => this.#sweeps.orderReplicas(),
       () => this.#sweeps.moveAway(),

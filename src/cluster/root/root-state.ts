@@ -1,8 +1,9 @@
 /**
- * The root service leader's view of the cluster: its rows, reloaded after each change, and which servers are alive. Builds the
+ * The root service leader's view of the cluster: its rows, reloaded tenant by tenant after each change, and which servers are alive. Builds the
  * topology that is sent to all servers, and the server list used for placement. Makes no decisions.
  */
 import type { ArbitrationState } from '../../api/parameters.ts';
+import { coalesced } from '../../base/coalesced.ts';
 import { parseDuration } from '../../base/duration.ts';
 import { ObError } from '../../base/errors.ts';
 import { type NodeId, type TenantId, tenantId, wallMicros } from '../../base/scalars.ts';
@@ -14,9 +15,10 @@ import {
   degradationPolicies,
   noArbitration,
 } from '../arbitration.ts';
-import { pictureBytesMax } from '../limits.ts';
+import { legacyTopologyBytesMax, tenantRowsBatchMax, tenantsMax } from '../limits.ts';
 import { type PrimaryZone, parsePrimaryZone, zonePriority } from '../locality.ts';
-import type { ReplicaReport, ServerEntry, Topology } from '../topology.ts';
+import type { ReplicaReport, ServerEntry, TenantEntry, Topology } from '../topology.ts';
+import { TopologyCopy, tenantEntry } from '../topology-copy.ts';
 import type { ArbitrationService, ArbitrationStore, StoredParameter } from './arbitration-store.ts';
 import type { SeenServer } from './locality-core.ts';
 import type { PlacedReplica, RootJob, RootStore, StreamRow } from './root-store.ts';
@@ -33,66 +35,194 @@ export interface RootStateOptions {
   readonly epoch: number;
   readonly store: RootStore;
   readonly arbitration: ArbitrationStore;
-  readonly tenants: () => Promise<readonly StoredTenant[]>;
+  readonly tenants: (ids?: readonly TenantId[]) => Promise<readonly StoredTenant[]>;
   /** the sys tenant's row, which is in no table */
   readonly sys: StoredTenant;
   readonly watch: ServerWatch;
   readonly clock: Clock;
 }
 
+interface TenantRows {
+  readonly tenant: StoredTenant;
+  readonly stream: StreamRow | undefined;
+  readonly replicas: readonly PlacedReplica[];
+  readonly jobs: readonly RootJob[];
+}
+
+/** What to read again. `cluster` is the rows that belong to no tenant. */
+type Part = TenantId | 'cluster' | 'all';
+
 export class RootState {
   readonly #options: RootStateOptions;
+  readonly topology = new TopologyCopy();
   servers: readonly ServerEntry[] = [];
-  streams: readonly StreamRow[] = [];
-  replicas: readonly PlacedReplica[] = [];
-  tenants: readonly StoredTenant[] = [];
-  jobs: readonly RootJob[] = [];
+  /** servers that can read a topology of any size */
+  pageReaders: ReadonlySet<NodeId> = new Set();
   /** the cluster's arbiter; null: it has none */
   arbitration: ArbitrationService | null = null;
   /** arbiters before it that a log stream may still count */
   replacedArbiters: readonly ArbiterPlace[] = [];
   parameters: readonly StoredParameter[] = [];
-  #picture: Topology | null = null;
-  #number = 0;
+  /** Increases whenever rows are read. */
+  version = 0;
+  readonly #rows = new Map<TenantId, TenantRows>();
+  #tenants: readonly StoredTenant[] | null = null;
+  #jobs: readonly RootJob[] | null = null;
+  /** replicas by server */
+  readonly #loads = new Map<NodeId, number>();
+  /** of the tenants in the topology, as JSON */
+  #tenantBytes = 0;
+  /** parts whose last read failed */
+  readonly #stale = new Set<Part>();
+  readonly #refresh = coalesced((parts: readonly Part[]) => this.#read(parts), tenantRowsBatchMax);
 
   constructor(options: RootStateOptions) {
     this.#options = options;
   }
 
-  /** Reads everything again; the picture is a new one if anything in it changed. */
-  async refresh(): Promise<void> {
+  /** Reads all rows again. The cost grows with the number of tenants. */
+  refresh(): Promise<void> {
+    return this.#refresh('all');
+  }
+
+  /** Reads the servers, the arbiter and the parameters again. */
+  refreshCluster(): Promise<void> {
+    return this.#refresh('cluster');
+  }
+
+  refreshTenant(id: TenantId): Promise<void> {
+    return this.#refresh(id);
+  }
+
+  async retryFailedReads(): Promise<void> {
+    await Promise.all([...this.#stale].map(this.#refresh));
+  }
+
+  /** Nothing changes until everything is read. The topology gets a new revision if anything in it changed. */
+  async #read(parts: readonly Part[]): Promise<void> {
     const { store, arbitration, tenants, sys } = this.#options;
-    this.servers = await store.servers();
-    this.streams = await store.streams();
-    this.replicas = await store.replicas();
-    this.tenants = [sys, ...(await tenants())];
-    this.jobs = await store.jobs();
-    this.arbitration = await arbitration.service();
-    this.replacedArbiters = await arbitration.replaced();
-    this.parameters = await arbitration.parameters();
-    const next = this.#draw();
-    const before = this.#picture;
-    if (
-      before !== null &&
-      JSON.stringify({ ...before, revision: 0 }) === JSON.stringify({ ...next, revision: 0 })
-    )
-      return;
-    this.#number += 1;
-    this.#picture = { ...next, revision: { epoch: this.#options.epoch, number: this.#number } };
+    for (const part of parts) this.#stale.add(part);
+    const ids = new Set(parts.filter(part => typeof part === 'number'));
+    if (parts.includes('all')) {
+      for (const { id } of [sys, ...(await tenants())]) ids.add(id);
+      for (const id of this.#rows.keys()) ids.add(id);
+    }
+    const rows = await this.#readTenants([...ids]);
+    if (parts.some(part => typeof part === 'string'))
+      [this.servers, this.pageReaders, this.arbitration, this.replacedArbiters, this.parameters] =
+        await Promise.all([
+          store.servers(),
+          store.pageReaders(),
+          arbitration.service(),
+          arbitration.replaced(),
+          arbitration.parameters(),
+        ]);
+    for (const id of ids) this.#put(id, rows.get(id));
+    for (const part of parts) this.#stale.delete(part);
+    this.version += 1;
+    this.#publish(ids);
+  }
+
+  async #readTenants(all: readonly TenantId[]): Promise<ReadonlyMap<TenantId, TenantRows>> {
+    const { store, tenants, sys } = this.#options;
+    const byTenant = async <Row extends { readonly tenantId: TenantId }>(rows: Promise<Row[]>) =>
+      Map.groupBy(await rows, row => row.tenantId);
+    const rows = new Map<TenantId, TenantRows>();
+    for (let start = 0; start < all.length; start += tenantRowsBatchMax) {
+      const ids = all.slice(start, start + tenantRowsBatchMax);
+      // The tenant's row first: it becomes NORMAL after its other rows are written.
+      const stored = await tenants(ids);
+      const [streams, replicas, jobs] = await Promise.all([
+        byTenant(store.streams(ids)),
+        byTenant(store.replicas(ids)),
+        byTenant(store.jobs(ids)),
+      ]);
+      for (const tenant of ids.includes(sys.id) ? [sys, ...stored] : stored) {
+        const { id } = tenant;
+        const [stream] = streams.get(id) ?? [];
+        rows.set(id, { tenant, stream, replicas: replicas.get(id) ?? [], jobs: jobs.get(id) ?? [] });
+      }
+    }
+    return rows;
+  }
+
+  #put(id: TenantId, rows: TenantRows | undefined): void {
+    const count = (change: number): void => {
+      for (const { node } of this.replicasOf(id))
+        this.#loads.set(node, (this.#loads.get(node) ?? 0) + change);
+    };
+    const before = this.#rows.get(id);
+    if (JSON.stringify(before?.tenant) !== JSON.stringify(rows?.tenant)) this.#tenants = null;
+    if ((before?.jobs.length ?? 0) + (rows?.jobs.length ?? 0) > 0) this.#jobs = null;
+    count(-1);
+    if (rows === undefined) this.#rows.delete(id);
+    else this.#rows.set(id, rows);
+    count(1);
+  }
+
+  #publish(ids: Iterable<TenantId>): void {
+    const before = this.topology.current;
+    const tenants: TenantEntry[] = [];
+    const removed: TenantId[] = [];
+    for (const id of ids) {
+      const entry = this.#entry(id);
+      const [old = '', next = ''] = [tenantEntry(before, id), entry].map(
+        each => each && JSON.stringify(each),
+      );
+      if (old === next) continue;
+      this.#tenantBytes += Buffer.byteLength(next) - Buffer.byteLength(old);
+      if (entry === undefined) removed.push(id);
+      else tenants.push(entry);
+    }
+    const head = this.#head();
+    const isSame =
+      JSON.stringify({ ...before, revision: undefined, tenants: undefined }) === JSON.stringify(head);
+    if (isSame && tenants.length + removed.length === 0) return;
+    const revision = { epoch: this.#options.epoch, number: (before?.revision.number ?? 0) + 1 };
+    this.topology.apply({ ...head, revision }, { tenants, removed });
   }
 
   get picture(): Topology {
-    if (this.#picture === null)
+    const { current } = this.topology;
+    if (current === null)
       throw new ObError('OBS_BUG', { what: 'the topology was requested before the rows were read' });
-    return this.#picture;
+    return current;
   }
 
-  /** Throws OBS_CLUSTER_TENANTS_MAX when what all servers are told would become too long. */
+  /** Ordered by id; the same array until a tenant's row changes. */
+  get tenants(): readonly StoredTenant[] {
+    this.#tenants ??= [...this.#rows.values()]
+      .map(({ tenant }) => tenant)
+      .sort((one, other) => one.id - other.id);
+    return this.#tenants;
+  }
+
+  /** Ordered by id. */
+  get jobs(): readonly RootJob[] {
+    this.#jobs ??= [...this.#rows.values()]
+      .flatMap(({ jobs }) => jobs)
+      .sort((one, other) => one.id - other.id);
+    return this.#jobs;
+  }
+
+  jobsOf(tenant: TenantId): readonly RootJob[] {
+    return this.#rows.get(tenant)?.jobs ?? [];
+  }
+
+  runningJob(tenant: TenantId): RootJob | undefined {
+    return this.jobsOf(tenant).find(({ status }) => status === 'INPROGRESS');
+  }
+
+  /** Throws OBS_CLUSTER_FULL, or OBS_CLUSTER_TENANTS_MAX if a server that is not upgraded could not read a larger topology. */
   mustHaveRoom(): void {
-    const bytes = Buffer.byteLength(JSON.stringify(this.picture));
-    const count = this.tenants.length;
-    if (bytes > pictureBytesMax)
-      throw new ObError('OBS_CLUSTER_TENANTS_MAX', { count, bytes, limit: pictureBytesMax });
+    const count = this.#rows.size;
+    if (count > tenantsMax) throw new ObError('OBS_CLUSTER_FULL', { limit: tenantsMax });
+    const old = this.servers.find(
+      ({ nodeId, status }) => status !== 'DELETING' && !this.pageReaders.has(nodeId),
+    );
+    const [bytes, limit] = [this.#tenantBytes, legacyTopologyBytesMax];
+    if (old !== undefined && bytes > limit)
+      throw new ObError('OBS_CLUSTER_TENANTS_MAX', { count, bytes, limit, address: old.address });
   }
 
   /** Throws OBS_CLUSTER_NO_SUCH_SERVER. */
@@ -108,13 +238,22 @@ export class RootState {
 
   /** Throws OBS_SERVER_NO_SUCH_TENANT. */
   tenant(name: string): StoredTenant {
-    const tenant = this.tenants.find(entry => entry.name === name);
+    const tenant = this.named(name);
     if (tenant === undefined) throw new ObError('OBS_SERVER_NO_SUCH_TENANT', { tenant: name });
     return tenant;
   }
 
+  named(name: string): StoredTenant | undefined {
+    const entry = this.topology.named(name);
+    return entry === undefined ? undefined : this.withId(entry.tenantId);
+  }
+
+  withId(tenant: TenantId): StoredTenant | undefined {
+    return this.#rows.get(tenant)?.tenant;
+  }
+
   stream(tenant: TenantId): StreamRow | undefined {
-    return this.streams.find(({ tenantId: id }) => id === tenant);
+    return this.#rows.get(tenant)?.stream;
   }
 
   arbitrationOf(tenant: TenantId): ArbitrationState {
@@ -123,18 +262,24 @@ export class RootState {
 
   /** The newest report of the stream's leader, of servers that are alive: what one said before it died is the past. */
   leaderReport(tenant: TenantId): ReplicaReport | undefined {
-    const { watch, clock } = this.#options;
-    const reports = this.servers.flatMap(({ nodeId }) => {
-      if (!this.isAlive(nodeId)) return [];
-      const report = watch.beat(nodeId)?.replicas.find(({ tenantId, leads }) => leads && tenantId === tenant);
-      return report === undefined ? [] : [{ report, ageMs: watch.silentMs(nodeId, clock.now()) ?? 0 }];
-    });
-    return reports.sort((one, other) => one.ageMs - other.ageMs)[0]?.report;
+    const { watch } = this.#options;
+    let newest: { readonly report: ReplicaReport; readonly at: number } | undefined;
+    for (const { nodeId } of this.servers) {
+      const report = watch.replicas(nodeId).get(tenant);
+      if (report?.leads !== true || !this.isAlive(nodeId)) continue;
+      const at = watch.reportedAt(nodeId) ?? 0;
+      if (newest === undefined || at > newest.at) newest = { report, at };
+    }
+    return newest?.report;
   }
 
   /** Replicas that are there or are to be: not those on their way out. */
   replicasOf(tenant: TenantId): readonly PlacedReplica[] {
-    return this.replicas.filter(row => row.tenantId === tenant && !row.dropping);
+    return this.allReplicasOf(tenant).filter(row => !row.dropping);
+  }
+
+  allReplicasOf(tenant: TenantId): readonly PlacedReplica[] {
+    return this.#rows.get(tenant)?.replicas ?? [];
   }
 
   tenantsOn(node: NodeId): readonly StoredTenant[] {
@@ -174,7 +319,7 @@ export class RootState {
         alive,
         takes: alive && status !== 'DELETING' && stopTime === null,
         keeps: status !== 'DELETING',
-        load: this.replicas.filter(row => row.node === node && !row.dropping).length,
+        load: this.#loads.get(node) ?? 0,
         priority: zonePriority(primaryZone, zone) + (stopTime === null ? 0 : stoppedPriority),
       };
     });
@@ -200,30 +345,33 @@ export class RootState {
     };
   }
 
-  #draw(): Omit<Topology, 'revision'> {
+  #head(): Omit<Topology, 'revision' | 'tenants'> {
     const { clusterId, self, watch } = this.#options;
     return {
       clusterId,
       root: self,
       arbitration: this.#arbitrationPicture(),
       servers: this.servers.map(server => {
-        const leaseMs = watch.beat(server.nodeId)?.leaseMs;
+        const leaseMs = watch.leaseMs(server.nodeId);
         return leaseMs === undefined ? server : { ...server, leaseMs };
       }),
-      tenants: this.tenants.map(({ id, name, incarnation, status }) => {
-        const stream = this.stream(id);
-        return {
-          tenantId: id,
-          name,
-          incarnation,
-          status,
-          locality: stream?.locality ?? '',
-          previousLocality: stream?.previousLocality ?? null,
-          primaryZone: stream?.primaryZone ?? 'RANDOM',
-          arbitration: stream?.arbitration ?? 'DISABLED',
-          replicas: this.replicasOf(id).map(({ node, type, replicaId }) => ({ node, type, replicaId })),
-        };
-      }),
+    };
+  }
+
+  #entry(id: TenantId): TenantEntry | undefined {
+    const rows = this.#rows.get(id);
+    if (rows === undefined) return undefined;
+    const { tenant, stream } = rows;
+    return {
+      tenantId: id,
+      name: tenant.name,
+      incarnation: tenant.incarnation,
+      status: tenant.status,
+      locality: stream?.locality ?? '',
+      previousLocality: stream?.previousLocality ?? null,
+      primaryZone: stream?.primaryZone ?? 'RANDOM',
+      arbitration: stream?.arbitration ?? 'DISABLED',
+      replicas: this.replicasOf(id).map(({ node, type, replicaId }) => ({ node, type, replicaId })),
     };
   }
 }
@@ -231,17 +379,13 @@ export class RootState {
 /** A stored primary zone; its zones were checked when it was set and may be gone since. */
 const primaryZoneOf = (text: string): PrimaryZone => parsePrimaryZone(text, new Set(text.split(/[;,]/)));
 
-/** What an election of each tenant compares at a server: lower leads rather. */
-export function replicaPriorities(picture: Topology, node: NodeId): ReadonlyMap<TenantId, number> {
+/** The election priority of a tenant's replica at a server; lower is preferred. Undefined if the topology lacks either. */
+export function replicaPriority(picture: Topology, node: NodeId, tenant: TenantId): number | undefined {
   const server = picture.servers.find(({ nodeId }) => nodeId === node);
-  if (server === undefined) return new Map();
+  const entry = tenantEntry(picture, tenant);
+  if (server === undefined || entry === undefined) return undefined;
   const base = server.stopTime === null && server.status !== 'DELETING' ? 0 : stoppedPriority;
-  return new Map(
-    picture.tenants.map(({ tenantId: id, primaryZone }) => [
-      id,
-      base + zonePriority(primaryZoneOf(primaryZone), server.zone),
-    ]),
-  );
+  return base + zonePriority(primaryZoneOf(entry.primaryZone), server.zone);
 }
 
 /** The row of the sys tenant, which the tables do not have. */

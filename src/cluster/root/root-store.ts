@@ -150,16 +150,31 @@ export class RootStore {
 
   async removeServer(node: NodeId): Promise<void> {
     await this.#session.run('DELETE FROM __obs_server WHERE node_id = ?', node);
+    await this.setReadsPages(node, false);
+  }
+
+  /** The servers whose last heartbeat showed that they read the topology in pages. */
+  async pageReaders(): Promise<ReadonlySet<NodeId>> {
+    const rows = await this.#session.query('SELECT node_id FROM __obs_topology_reader');
+    return new Set(rows.map(row => nodeId(String(row['node_id']))));
+  }
+
+  async setReadsPages(node: NodeId, readsPages: boolean): Promise<void> {
+    const sql = readsPages
+      ? 'INSERT OR IGNORE INTO __obs_topology_reader (node_id) VALUES (?)'
+      : 'DELETE FROM __obs_topology_reader WHERE node_id = ?';
+    await this.#session.run(sql, node);
   }
 
   // --- streams and replicas ---
 
-  async streams(): Promise<StreamRow[]> {
-    return (await this.#session.query('SELECT * FROM __obs_ls ORDER BY tenant_id')).map(streamRow);
+  /** Of these tenants, or of all. */
+  async streams(ids?: readonly TenantId[]): Promise<StreamRow[]> {
+    return (await this.#session.tenantRows('__obs_ls', ids, 'tenant_id')).map(streamRow);
   }
 
-  async replicas(): Promise<PlacedReplica[]> {
-    return (await this.#session.query('SELECT * FROM __obs_replica ORDER BY replica_id')).map(placedReplica);
+  async replicas(ids?: readonly TenantId[]): Promise<PlacedReplica[]> {
+    return (await this.#session.tenantRows('__obs_replica', ids, 'replica_id')).map(placedReplica);
   }
 
   /** The place of a new stream, or of one from before there were any rows; nothing when it is known. */
@@ -229,8 +244,8 @@ export class RootStore {
 
   // --- tasks ---
 
-  async jobs(): Promise<RootJob[]> {
-    return (await this.#session.query('SELECT * FROM __obs_job ORDER BY id')).map(rootJob);
+  async jobs(ids?: readonly TenantId[]): Promise<RootJob[]> {
+    return (await this.#session.tenantRows('__obs_job', ids, 'id')).map(rootJob);
   }
 
   async runningJob(tenant: TenantId): Promise<RootJob | null> {

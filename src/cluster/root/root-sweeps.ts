@@ -6,11 +6,11 @@
 import { rootCallMs, rootOrderMs } from '../../base/limits.ts';
 import type { NodeId, TenantId } from '../../base/scalars.ts';
 import type { StoredTenant } from '../../sys/sys-store.ts';
+import { moveCountsMs, movesAtOnceMax } from '../limits.ts';
 import { localityText, parseLocality } from '../locality.ts';
 import type { Assignment } from './placement.ts';
 import type { RootContext } from './root-context.ts';
 import { sysTenant } from './root-state.ts';
-import type { PlacedReplica } from './root-store.ts';
 
 /** A replica that no row describes; `number`: of the row that one without a number belongs to. */
 interface Stray {
@@ -22,6 +22,8 @@ interface Stray {
 
 export class RootSweeps {
   readonly #context: RootContext;
+  /** the context's stamp when no stray was found */
+  #cleanStamp = '';
 
   constructor(context: RootContext) {
     this.#context = context;
@@ -75,17 +77,18 @@ export class RootSweeps {
         options.logger.info({ node: nodeId, address, status: next }, 'server status changed');
       changed = true;
     }
-    if (changed) await facts.refresh();
+    if (changed) await facts.refreshCluster();
   }
 
   /** Replicas without a number get the one of their row; those whose number is in no row go: they were removed while their server was away. */
   async orderReplicas(): Promise<void> {
-    const { facts, options } = this.#context;
-    if (this.#strays(facts.replicas).length === 0) return;
+    const { facts, stamp } = this.#context;
+    if (stamp === this.#cleanStamp) return;
+    const suspects = this.#strays();
+    if (suspects.length === 0) this.#cleanStamp = stamp;
     // A row is written before its replica is made: rows that are read now tell of every replica that was reported before.
-    const reported = this.#strays(await options.store.replicas());
-    await facts.refresh();
-    for (const stray of reported) {
+    await Promise.all(suspects.map(({ tenantId }) => facts.refreshTenant(tenantId)));
+    for (const stray of suspects.flatMap(suspect => this.#stray(suspect.node, suspect) ?? [])) {
       const { node, tenantId } = stray;
       await this.#context.attempt({ node, tenant: tenantId }, () => this.#orderStray(stray));
     }
@@ -98,37 +101,32 @@ export class RootSweeps {
       await options.calls.request(node, 'replica.number', order, { timeoutMs: rootCallMs });
     } else if (replicaId !== 0 && !this.#mayTakePart(tenantId, node)) {
       options.logger.info({ node, tenant: tenantId, replica: replicaId }, 'removing an obsolete replica');
-      const tenantGone = !facts.tenants.some(({ id }) => id === tenantId);
+      const tenantGone = facts.withId(tenantId) === undefined;
       const order = { tenantId, replicaId, tenantGone };
       await options.calls.request(node, 'replica.drop', order, { timeoutMs: rootOrderMs });
     }
   }
 
   /** On living servers. */
-  #strays(rows: readonly PlacedReplica[]): readonly Stray[] {
+  #strays(): readonly Stray[] {
     const { facts, watch } = this.#context;
-    const byPlace = new Map<string, PlacedReplica[]>();
-    for (const row of rows) {
-      if (row.dropping) continue;
-      const key = `${row.tenantId} ${row.node}`;
-      byPlace.set(key, [...(byPlace.get(key) ?? []), row]);
-    }
-    return facts.servers.flatMap(({ nodeId: node }) => {
-      if (!facts.isAlive(node)) return [];
-      const reports = watch.beat(node)?.replicas ?? [];
-      return reports.flatMap(({ tenantId, replicaId }) => {
-        const own = byPlace.get(`${tenantId} ${node}`) ?? [];
-        if (own.some(row => row.replicaId === replicaId)) return [];
-        const number = replicaId === 0 ? (own.at(0)?.replicaId ?? null) : null;
-        return [{ node, tenantId, replicaId, number }];
-      });
-    });
+    return facts.servers
+      .filter(({ nodeId }) => facts.isAlive(nodeId))
+      .flatMap(({ nodeId }) =>
+        [...watch.replicas(nodeId).values()].flatMap(each => this.#stray(nodeId, each) ?? []),
+      );
+  }
+
+  #stray(node: NodeId, { tenantId, replicaId }: Pick<Stray, 'tenantId' | 'replicaId'>): Stray | null {
+    const own = this.#context.facts.allReplicasOf(tenantId).filter(row => row.node === node && !row.dropping);
+    if (own.some(row => row.replicaId === replicaId)) return null;
+    return { node, tenantId, replicaId, number: replicaId === 0 ? (own.at(0)?.replicaId ?? null) : null };
   }
 
   /** The configuration names it, as the stream's leader reports; or nobody reported, and the tenant exists. */
   #mayTakePart(tenant: TenantId, node: NodeId): boolean {
     const { facts } = this.#context;
-    if (!facts.tenants.some(({ id }) => id === tenant)) return false;
+    if (facts.withId(tenant) === undefined) return false;
     const report = facts.leaderReport(tenant);
     return report === undefined || [...report.members, ...report.learners, ...report.degraded].includes(node);
   }
@@ -136,21 +134,22 @@ export class RootSweeps {
   /** Replicas leave servers that are being removed; a server without any is forgotten. */
   async moveAway(): Promise<void> {
     const { facts, watch, options } = this.#context;
-    let changed = false;
     for (const { nodeId, status, address } of facts.servers) {
       if (status !== 'DELETING') continue;
       const tenants = facts.tenantsOn(nodeId);
-      for (const { id } of tenants) {
-        if (facts.jobs.some(job => job.tenantId === id && job.status === 'INPROGRESS')) continue;
-        if ((await options.store.moveReplicas(id, options.clock.wall())) !== null) changed = true;
+      const since = options.clock.wall() - moveCountsMs * 1_000;
+      const moving = facts.jobs.filter(job => job.status === 'INPROGRESS' && job.startTime > since).length;
+      const waiting = tenants.filter(({ id }) => facts.runningJob(id) === undefined);
+      for (const { id } of waiting.slice(0, Math.max(0, movesAtOnceMax - moving))) {
+        await options.store.moveReplicas(id, options.clock.wall());
+        await facts.refreshTenant(id);
       }
       // The server that leads the root service leaves when another one leads it.
       if (tenants.length > 0 || nodeId === options.self) continue;
       await options.store.removeServer(nodeId);
       watch.forget(nodeId);
       options.logger.info({ node: nodeId, address }, 'server removed from the cluster');
-      changed = true;
+      await facts.refreshCluster();
     }
-    if (changed) await facts.refresh();
   }
 }

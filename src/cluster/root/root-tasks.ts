@@ -30,7 +30,7 @@ export interface RootTasksOptions {
   readonly leaders: LeaderCalls;
   readonly clock: Clock;
   /** a task ended: its tenant is where it was to be, or its task was replaced */
-  readonly onEnd: () => Promise<void>;
+  readonly onEnd: (tenant: TenantId) => Promise<void>;
   readonly onFatal: (error: unknown) => void;
 }
 
@@ -51,7 +51,7 @@ export class RootTasks {
     for (const job of jobs) {
       if (job.status !== 'INPROGRESS' || this.#drivers.has(job.id) || this.#stopped) continue;
       // One that is half made or half removed goes as a whole.
-      if (!facts.tenants.some(({ id, status }) => id === job.tenantId && status === 'NORMAL')) continue;
+      if (facts.withId(job.tenantId)?.status !== 'NORMAL') continue;
       this.#drivers.set(job.id, this.#drive(job));
     }
   }
@@ -101,7 +101,7 @@ export class RootTasks {
     const end = async (): Promise<void> => {
       await driver.ended;
       this.#drivers.delete(job.id);
-      if (!this.#stopped) await onEnd();
+      if (!this.#stopped) await onEnd(job.tenantId);
     };
     end().catch((error: unknown) => {
       // Led elsewhere by now, or not to be asked at this moment: whoever looks next sees what there is.
@@ -112,7 +112,7 @@ export class RootTasks {
 
   async #sight(job: RootJob, look: StreamLook | null): Promise<LocalitySight> {
     const { facts, store } = this.#options;
-    const rows = (await store.replicas()).filter(row => row.tenantId === job.tenantId);
+    const rows = await store.replicas([job.tenantId]);
     const nodes = new Set([
       ...rows.map(({ node }) => node),
       ...(look?.members ?? []),
@@ -173,9 +173,9 @@ export class RootTasks {
         return store.assign(job, action.revision, action.choices, clock.wall());
       case 'finish':
         await store.finish(job, action.revision, clock.wall());
-        return facts.refresh();
+        return facts.refreshTenant(tenantId);
       case 'create': {
-        const tenant = facts.tenants.find(({ id }) => id === tenantId);
+        const tenant = facts.withId(tenantId);
         if (tenant === undefined || seen === null)
           throw new ObError('OBS_CLUSTER_STALE_ORDER', { what: 'create a replica' });
         const spec: ReplicaSpec = {

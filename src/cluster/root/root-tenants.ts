@@ -77,7 +77,7 @@ export class RootTenants {
         const row = newPrimaryRow({ tenant: name, incarnation, site: options.clusterId }, createTime);
         await options.tenants.insertRole(record.id, row);
         options.reached(`role:${row.step}`);
-        await facts.refresh();
+        await facts.refreshTenant(record.id);
         await Promise.all(replicas.map(replica => this.#createReplica(record, replica, replicas)));
         const call = { findMs: tenantOpenMs, timeoutMs: tenantOpenMs, repeatable: true };
         const body = {
@@ -140,7 +140,7 @@ export class RootTenants {
         primaryZone: whole.primaryZone,
       };
       const [replica] = await options.store.addStream(stream, [{ node: first.node, type: 'F' }]);
-      await facts.refresh();
+      await facts.refreshTenant(record.id);
       const body = { record, replicaId: replica?.replicaId ?? 0, sealed: options.seal(request) };
       const onProgress = (report: unknown): void => progress(report as Parameters<Progress>[0]);
       const call = { timeoutMs: routedVerbMs, onProgress };
@@ -206,7 +206,7 @@ export class RootTenants {
     try {
       const stream = { tenantId: record.id, locality: `FULL{1}@${zone}`, primaryZone };
       const [replica] = await options.store.addStream(stream, [{ node, type: 'F' }]);
-      await facts.refresh();
+      await facts.refreshTenant(record.id);
       const body = { tenantId: old.id, record, replicaId: replica?.replicaId ?? 0, sealed };
       const onProgress = (report: unknown): void => progress(report as Parameters<Progress>[0]);
       const call = { timeoutMs: routedVerbMs, onProgress };
@@ -220,12 +220,18 @@ export class RootTenants {
       if (arbitration === 'ENABLED' || arbitration === 'ENABLING') await this.#arbitration.note(record);
       await options.store.replaceTenant(old, record.id, revision);
       options.reached('reinstate:swapped');
+      // Both at once, so that the name is never without a tenant.
+      await Promise.all([
+        facts.refreshTenant(old.id),
+        facts.refreshTenant(record.id),
+        facts.refreshCluster(),
+      ]);
       await this.#context.attempt({ tenant: name }, () => this.#erase(old));
-      tasks.run(facts.jobs);
+      tasks.run(facts.jobsOf(record.id));
       return outcome;
     } finally {
       // The sweep must see the swap before it may look at the replacement.
-      await facts.refresh();
+      await Promise.all([facts.refreshTenant(old.id), facts.refreshTenant(record.id)]);
       this.#busy.delete(record.id);
     }
   }
@@ -257,8 +263,8 @@ export class RootTenants {
       await options.store.alterLocality(record, locality, options.clock.wall());
       if (place.arbitration === true) await this.#arbitration.note(record);
       await options.tenants.updateTenant(record.id, { ...made, status: 'NORMAL' });
-      await facts.refresh();
-      tasks.run(facts.jobs);
+      await facts.refreshTenant(record.id);
+      tasks.run(facts.jobsOf(record.id));
       return record.id;
     } catch (error) {
       // What is left is removed by whoever leads then; why it could not be made is what is told.
@@ -314,9 +320,9 @@ export class RootTenants {
   /** Tenants that another leadership left half made or half removed. */
   async removeHalfMade(): Promise<void> {
     const { facts } = this.#context;
-    for (const { id } of facts.tenants) {
+    for (const { id } of facts.tenants.filter(({ status }) => status !== 'NORMAL')) {
       // As it is now: one that was being made may have been finished while the one before it was removed.
-      const tenant = facts.tenants.find(each => each.id === id);
+      const tenant = facts.withId(id);
       if (tenant === undefined || tenant.status === 'NORMAL' || this.#busy.has(id)) continue;
       await this.#context.attempt({ tenant: tenant.name }, () => this.#erase(tenant));
     }
@@ -327,11 +333,10 @@ export class RootTenants {
    * for one that is being made or removed at this moment.
    */
   async clearName(name: string): Promise<void> {
-    for (const tenant of this.#context.facts.tenants) {
-      if (tenant.name !== name || tenant.status === 'NORMAL') continue;
-      if (this.#busy.has(tenant.id)) throw new ObError('OBS_SERVER_TENANT_BUSY', { tenant: name });
-      await this.#erase(tenant);
-    }
+    const tenant = this.#context.facts.named(name);
+    if (tenant === undefined || tenant.status === 'NORMAL') return;
+    if (this.#busy.has(tenant.id)) throw new ObError('OBS_SERVER_TENANT_BUSY', { tenant: name });
+    await this.#erase(tenant);
   }
 
   /** Servers that do not answer remove their replica when they are back: no row will have its number. */
@@ -339,8 +344,8 @@ export class RootTenants {
     const { facts, options } = this.#context;
     const { id: tenantId, incarnation, pageBytes } = tenant;
     await options.tenants.updateTenant(tenantId, { incarnation, pageBytes, status: 'DROPPING' });
-    await facts.refresh();
-    const rows = facts.replicas.filter(row => row.tenantId === tenantId);
+    await facts.refreshTenant(tenantId);
+    const rows = facts.allReplicasOf(tenantId);
     const drop = async ({ node, replicaId }: TaskReplica): Promise<void> => {
       const order = { tenantId, replicaId, tenantGone: true };
       try {
@@ -353,7 +358,7 @@ export class RootTenants {
     };
     await Promise.all(rows.map(drop));
     await options.tenants.removeTenant(tenantId);
-    await facts.refresh();
+    await Promise.all([facts.refreshTenant(tenantId), facts.refreshCluster()]);
     await this.#arbitration.forget(tenantId);
   }
 
@@ -378,25 +383,29 @@ export class RootTenants {
       target === null ? null : await options.store.alterLocality(tenant, target, options.clock.wall());
     if (job === null && place.arbitration === true) await this.#arbitration.mustBeReady(tenant);
     if (primaryZone !== null) await options.store.setPrimaryZone(tenant.id, primaryZone);
-    await facts.refresh();
+    await facts.refreshTenant(tenant.id);
     // The change may go on without this command, and what comes behind it then comes as well.
     if (job !== null && place.arbitration === true) await this.#arbitration.note(tenant);
     if (target !== null && !isArbitrable(fullReplicas(target))) await this.#arbitration.takeBack(tenant);
     if (job !== null) {
-      tasks.run(facts.jobs);
+      tasks.run(facts.jobsOf(tenant.id));
       tasks.look(job.id);
       await this.#untilDone(name, job, progress);
     }
     if (place.arbitration === true) await this.#arbitration.enable(tenant, progress);
   }
 
-  async #untilDone(name: string, { id, target, previous }: RootJob, progress: Progress): Promise<void> {
+  async #untilDone(
+    name: string,
+    { id, tenantId, target, previous }: RootJob,
+    progress: Progress,
+  ): Promise<void> {
     const { facts } = this.#context;
     let told = '';
     let end: RootJob | undefined;
     const isDone = await this.#context.until(localityWaitMs, async () => {
-      await facts.refresh();
-      end = facts.jobs.find(job => job.id === id);
+      await facts.refreshTenant(tenantId);
+      end = facts.jobsOf(tenantId).find(job => job.id === id);
       const { detail = '' } = end ?? {};
       if (detail !== told && detail !== '')
         progress({ step: 'replicas', site: '', state: 'running', detail, ms: 0 });

@@ -1,30 +1,55 @@
 /**
- * Tracks which servers are alive from the heartbeats they send to the root service leader every second. Pure. A new leader
+ * Tracks which servers are alive, and which replicas they have, from the heartbeats they send to the root service leader every second. Pure. A new leader
  * considers no server dead until it has listened for one full heartbeat timeout.
  */
-import { type MonoMs, monoMs, type NodeId } from '../../base/scalars.ts';
+import { type MonoMs, monoMs, type NodeId, type TenantId } from '../../base/scalars.ts';
 import { serverSilenceMs } from '../limits.ts';
-import type { Heartbeat } from '../topology.ts';
+import type { ReplicaChanges, ReplicaReport } from '../topology.ts';
 
 interface Heard {
-  readonly beat: Heartbeat;
+  readonly leaseMs: number | undefined;
   readonly at: MonoMs;
 }
 
+interface Reported {
+  readonly replicas: Map<TenantId, ReplicaReport>;
+  readonly number: number;
+  /** when the replicas were last known to be complete and current */
+  readonly at: MonoMs | null;
+}
+
+const noReplicas: ReadonlyMap<TenantId, ReplicaReport> = new Map();
+
 export class ServerWatch {
+  /** Increases when a report of a replica changes. */
+  version = 0;
   readonly #startedAt: MonoMs;
   readonly #heard = new Map<NodeId, Heard>();
+  readonly #reported = new Map<NodeId, Reported>();
 
   constructor(startedAt: MonoMs) {
     this.#startedAt = startedAt;
   }
 
-  hear(beat: Heartbeat, now: MonoMs): void {
-    this.#heard.set(beat.server.nodeId, { beat, at: now });
+  hear(node: NodeId, leaseMs: number | undefined, now: MonoMs): void {
+    this.#heard.set(node, { leaseMs, at: now });
+  }
+
+  /** False if the changes continue a report that is not the last one here. */
+  report(node: NodeId, { after, number, changed, gone, isComplete }: ReplicaChanges, now: MonoMs): boolean {
+    const known = after === null ? undefined : this.#reported.get(node);
+    if (after !== null && after !== known?.number) return false;
+    const replicas = known?.replicas ?? new Map<TenantId, ReplicaReport>();
+    for (const report of changed) replicas.set(report.tenantId, report);
+    for (const id of gone) replicas.delete(id);
+    if (after === null || changed.length + gone.length > 0) this.version += 1;
+    this.#reported.set(node, { replicas, number, at: isComplete ? now : (known?.at ?? null) });
+    return true;
   }
 
   forget(node: NodeId): void {
     this.#heard.delete(node);
+    this.#reported.delete(node);
   }
 
   /** It answered lately. */
@@ -44,9 +69,17 @@ export class ServerWatch {
     return nodes.every(node => this.isAlive(node, now) || this.isSilent(node, now));
   }
 
-  /** The last report of a server. */
-  beat(node: NodeId): Heartbeat | undefined {
-    return this.#heard.get(node)?.beat;
+  leaseMs(node: NodeId): number | undefined {
+    return this.#heard.get(node)?.leaseMs;
+  }
+
+  replicas(node: NodeId): ReadonlyMap<TenantId, ReplicaReport> {
+    return this.#reported.get(node)?.replicas ?? noReplicas;
+  }
+
+  /** When the server last finished a report of its replicas; null if it has not. */
+  reportedAt(node: NodeId): MonoMs | null {
+    return this.#reported.get(node)?.at ?? null;
   }
 
   /** Microseconds of silence make no sense to people: how long ago it answered last, or null. */

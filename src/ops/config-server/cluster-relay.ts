@@ -17,12 +17,15 @@ import type { RouteFeed } from './route-feed.ts';
 const progressSchema = z.array(z.tuple([z.int(), z.int()]));
 export type ReadProgress = z.output<typeof progressSchema>;
 
+/** Release 0.1.0 names no tenants, and responds with all whatever is asked. */
+const progressRequest = z.object({ tenants: z.array(z.int()).optional() });
+
 export interface ClusterRelayOptions {
   readonly calls: NodeCalls;
   readonly feed: RouteFeed;
   readonly clock: Clock;
-  /** of the readable replicas on this server */
-  readonly progress: () => ReadProgress;
+  /** of the readable replicas of these tenants, or of all, on this server */
+  readonly progress: (tenants?: readonly number[]) => ReadProgress;
   readonly onFatal: (error: unknown) => void;
 }
 
@@ -32,14 +35,16 @@ export class ClusterRelay {
   #servers: ReadonlySet<NodeId> = new Set();
   readonly #watched = new Set<NodeId>();
   /** by server, then by tenant */
-  #lagMs: ReadonlyMap<string, ReadonlyMap<number, number>> = new Map();
+  readonly #lagMs = new Map<string, Map<number, number>>();
 
   constructor(options: ClusterRelayOptions) {
     const { calls, feed, progress } = options;
     this.#options = options;
     this.#stops = [
       calls.onRequest('routes.watch', body => feed.watch(parseBody(watchRequestSchema, body))),
-      calls.onRequest('routes.progress', () => Promise.resolve(progress())),
+      calls.onRequest('routes.progress', body =>
+        Promise.resolve(progress(parseBody(progressRequest, body).tenants)),
+      ),
     ];
   }
 
@@ -55,18 +60,25 @@ export class ClusterRelay {
     return this.#lagMs.get(server)?.get(tenantId) ?? null;
   }
 
-  async measureLag(): Promise<void> {
-    if (this.#servers.size === 0) return;
+  /** Measures the lag of the replicas of `tenants`, and forgets that of `others`. */
+  async measureLag(tenants: readonly number[], others: readonly number[]): Promise<void> {
+    for (const lags of this.#lagMs.values()) for (const id of others) lags.delete(id);
+    if (this.#servers.size === 0 || tenants.length === 0) return;
     // Read first: log that arrives while the requests travel is no lag.
-    const own = new Map(this.#options.progress());
-    const measure = async (server: NodeId): Promise<[NodeId, Map<number, number>]> => {
-      const theirs = (await this.#ask(server, 'routes.progress', {}, progressSchema, tenantSampleMs)) ?? [];
-      return [
-        server,
-        new Map(theirs.map(([id, scn]) => [id, Math.max(0, (own.get(id) ?? scn) - scn) / 1_000])),
-      ];
+    const own = new Map(this.#options.progress(tenants));
+    const measure = async (server: NodeId): Promise<void> => {
+      const theirs = new Map(
+        await this.#ask(server, 'routes.progress', { tenants }, progressSchema, tenantSampleMs),
+      );
+      const lags = this.#lagMs.get(server) ?? new Map<number, number>();
+      this.#lagMs.set(server, lags);
+      for (const id of tenants) {
+        const scn = theirs.get(id);
+        if (scn === undefined) lags.delete(id);
+        else lags.set(id, Math.max(0, (own.get(id) ?? scn) - scn) / 1_000);
+      }
     };
-    this.#lagMs = new Map(await Promise.all([...this.#servers].map(measure)));
+    await Promise.all([...this.#servers].map(measure));
   }
 
   stop(): void {
@@ -91,6 +103,7 @@ export class ClusterRelay {
       feed.merge(response);
     }
     this.#watched.delete(server);
+    this.#lagMs.delete(server);
   }
 
   async #ask<Shape extends z.ZodType>(

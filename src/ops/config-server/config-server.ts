@@ -7,7 +7,7 @@ import type { Timer } from '../../platform/clock.ts';
 import type { Random } from '../../platform/random.ts';
 import type { FleetService } from '../fleet/fleet-service.ts';
 import { ClusterRelay, type ClusterRelayOptions } from './cluster-relay.ts';
-import { tenantSampleMs, topologySampleMs } from './limits.ts';
+import { tenantSampleMs, tenantSampleMsPerTenant, topologySampleMs } from './limits.ts';
 import { ProxyList } from './proxy-list.ts';
 import { type PublisherOptions, RoutePublisher } from './publisher.ts';
 import { RouteFeed } from './route-feed.ts';
@@ -15,7 +15,7 @@ import { SiteLinks, type SiteLinksOptions } from './site-links.ts';
 
 export type ConfigServerOptions = Omit<
   PublisherOptions & ClusterRelayOptions & SiteLinksOptions,
-  'feed' | 'replicaLagMs' | 'onLeading'
+  'feed' | 'replicaLagMs' | 'measureLag' | 'onLeading'
 > & {
   readonly random: Random;
   readonly fleets: FleetService;
@@ -31,7 +31,7 @@ export class ConfigServer {
   readonly fleets: FleetService;
   readonly #relay: ClusterRelay;
   readonly #options: ConfigServerOptions;
-  readonly #timers = new Map<number, Timer>();
+  readonly #timers = new Map<() => Promise<number>, Timer>();
   #stopped = false;
 
   constructor(options: ConfigServerOptions) {
@@ -46,22 +46,22 @@ export class ConfigServer {
       ...options,
       feed,
       replicaLagMs: (tenantId, server) => this.#relay.lagMs(tenantId, server),
+      measureLag: (led, others) => this.#relay.measureLag(led, others),
       onLeading: route => this.links.renew(route),
     });
   }
 
   start(): void {
     const { self, topology, knownServers } = this.#options;
-    this.#repeat(topologySampleMs, async () => {
+    this.#repeat(async () => {
       const servers = topology()?.servers.map(({ nodeId }) => nodeId) ?? knownServers;
       this.#relay.setServers(servers.filter(server => server !== self));
       this.publisher.sampleTopology();
+      return topologySampleMs;
     });
-    this.#repeat(tenantSampleMs, async () => {
-      await this.#relay.measureLag();
-      if (this.#stopped) return;
+    this.#repeat(async () => {
       this.links.prune();
-      this.publisher.sampleTenants();
+      return Math.max(tenantSampleMs, (await this.publisher.sampleTenants()) * tenantSampleMsPerTenant);
     });
   }
 
@@ -71,11 +71,12 @@ export class ConfigServer {
     for (const part of [this.publisher, this.#relay, this.links, this.feed]) part.stop();
   }
 
-  #repeat(intervalMs: number, work: () => Promise<void>): void {
+  /** `work` resolves with the pause before its next run. */
+  #repeat(work: () => Promise<number>): void {
     const { clock, onFatal } = this.#options;
-    const again = (): void => this.#repeat(intervalMs, work);
-    work().then(() => {
-      if (!this.#stopped) this.#timers.set(intervalMs, clock.after(intervalMs, again));
+    const again = (): void => this.#repeat(work);
+    work().then(pauseMs => {
+      if (!this.#stopped) this.#timers.set(work, clock.after(pauseMs, again));
     }, onFatal);
   }
 }

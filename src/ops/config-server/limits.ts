@@ -4,10 +4,18 @@
 export const changeSampleMs = 10;
 export const changeWindowMs = 1_000;
 /** With more tenants changing at once, the interval grows in proportion. */
-export const changeSampleTenants = 100;
-/** Intervals at which the topology, and all tenants with the lag of their replicas, are sampled. */
+export const changeSampleTenants = 25;
+/** Intervals at which the topology, and the active tenants with the lag of their replicas, are sampled. */
 export const topologySampleMs = 200;
 export const tenantSampleMs = 1_000;
+/** A round of many tenants is followed by a longer pause: this much for each. */
+export const tenantSampleMsPerTenant = 1;
+/** Idle tenants that each round also samples, in rotation. */
+export const sweptTenants = 100;
+/** The least time between two catalogs, for each tenant that they list. */
+export const topologyMsPerTenant = 0.04;
+/** Interval at which expired links are removed. */
+export const pruneMs = 60_000;
 /** Records in one response. It must fit a message between servers, together with the catalog. */
 export const changesBytesMax = 262_144;
 /** Watch requests that are held at once. */
@@ -16,8 +24,13 @@ export const watchersMax = 4_096;
 export const relayWaitMs = 10_000;
 export const relayRetryMsMin = 50;
 export const relayRetryMsMax = 500;
-/** A tenant registers with its source at every change and at this interval. Each registration is a login. */
-export const registerMs = 600_000;
+/**
+ * A tenant registers with its source at every change and at an interval that grows with the number of tenants, because each
+ * registration is a login, which opens the source's database.
+ */
+export const registerMsMin = 600_000;
+export const registerMsMax = 43_200_000;
+export const registerMsPerTenant = 10_000;
 export const registerRetryMsMin = 500;
 export const registerRetryMsMax = 30_000;
 export const registerTimeoutMs = 3_000;

@@ -1,15 +1,22 @@
 /**
  * Publishes the routes of the tenants that this server leads. Only a leader writes a tenant's route, so its term and a counter order
  * the records. The route is sampled, because several components decide whether a leader accepts writes: often just after a change
- * of leader or role, and otherwise once a second.
+ * of leader or role, once a second while the tenant is written or a replica lags, and otherwise in a slow rotation.
  */
-import { isDeepStrictEqual } from 'node:util';
 import type { TenantRoute } from '../../api/route-types.ts';
-import type { NodeId } from '../../base/scalars.ts';
+import { ChangeCursor } from '../../base/change-cursor.ts';
+import { type NodeId, sysTenantId } from '../../base/scalars.ts';
 import type { TenantEntry, Topology } from '../../cluster/topology.ts';
+import { tenantChanges } from '../../cluster/topology-copy.ts';
 import type { Clock, Timer } from '../../platform/clock.ts';
-import { changeSampleMs, changeSampleTenants, changeWindowMs } from './limits.ts';
-import { catalogOf, unreportedRoute } from './records-core.ts';
+import {
+  changeSampleMs,
+  changeSampleTenants,
+  changeWindowMs,
+  sweptTenants,
+  topologyMsPerTenant,
+} from './limits.ts';
+import { catalogOf, isSameRoute, unreportedRoute } from './records-core.ts';
 import type { RouteFeed } from './route-feed.ts';
 
 /** What the leader of a tenant knows. */
@@ -30,6 +37,8 @@ export interface PublisherOptions {
   readonly leaderState: (tenant: TenantEntry) => LeaderState | null;
   /** how far a replica is behind this server's; null if unknown */
   readonly replicaLagMs: (tenantId: number, server: string) => number | null;
+  /** measures the lag of the replicas of `led`, and forgets that of `others` */
+  readonly measureLag: (led: readonly number[], others: readonly number[]) => Promise<void>;
   /** called with every sample of a tenant that this server leads */
   readonly onLeading: (route: TenantRoute) => void;
 }
@@ -37,7 +46,10 @@ export interface PublisherOptions {
 export class RoutePublisher {
   readonly #options: PublisherOptions;
   #topology: Topology | null = null;
-  #tenants: ReadonlyMap<number, TenantEntry> = new Map();
+  /** the earliest time at which a changing tenant causes the topology to be sampled again */
+  #topologyDueAt = 0;
+  readonly #tenants = new Map<number, TenantEntry>();
+  readonly #cursor = new ChangeCursor(() => this.#tenants.keys(), sweptTenants);
   /** tenants that changed recently, and until when they are sampled often */
   readonly #changing = new Map<number, number>();
   #timer: Timer | null = null;
@@ -51,28 +63,56 @@ export class RoutePublisher {
   changed(tenantId: number): void {
     if (this.#stopped) return;
     const { clock } = this.#options;
+    this.#cursor.mark(tenantId);
     this.#changing.set(tenantId, clock.now() + changeWindowMs);
     this.#timer ??= clock.after(0, () => this.#sampleChanging());
   }
 
+  /** The tenant's log has grown, or its state has changed. */
+  touched(tenantId: number): void {
+    this.#cursor.mark(tenantId);
+  }
+
   /** Cheap if the topology is unchanged. */
   sampleTopology(): void {
-    const { topology, feed, clusterName, scheme } = this.#options;
+    const { topology, feed, clusterName, scheme, clock } = this.#options;
     const next = topology();
     if (next === null || next === this.#topology) return;
+    const { tenants, removed } = tenantChanges(this.#topology?.tenants ?? [], next.tenants);
     this.#topology = next;
+    this.#topologyDueAt = clock.now() + Math.floor(next.tenants.length * topologyMsPerTenant);
+    for (const tenantId of [...removed, ...tenants.map(tenant => tenant.tenantId)]) {
+      this.#tenants.delete(tenantId);
+      this.#cursor.mark(tenantId);
+    }
     // A standby that is being created does not know its identity yet.
-    const served = next.tenants.filter(({ status }) => status === 'NORMAL');
-    this.#tenants = new Map(served.map(tenant => [tenant.tenantId, tenant]));
+    const served = tenants.filter(({ status }) => status === 'NORMAL');
+    for (const tenant of served) this.#tenants.set(tenant.tenantId, tenant);
     feed.merge({
       catalog: catalogOf(next, clusterName, scheme),
       tenants: served.map(tenant => unreportedRoute(next.clusterId, tenant)),
     });
-    this.sampleTenants();
+    for (const { tenantId } of served) this.#sample(tenantId);
   }
 
-  sampleTenants(): void {
-    for (const tenantId of this.#tenants.keys()) this.#sample(tenantId);
+  /** Samples the tenants that may have changed, and a few others. Resolves with their number. */
+  async sampleTenants(): Promise<number> {
+    const { leaderState, measureLag } = this.#options;
+    // Nothing announces the changes of the sys tenant.
+    this.#cursor.mark(sysTenantId);
+    const { marked } = this.#cursor;
+    const due = this.#cursor.take();
+    const { led = [], others = [] } = Object.groupBy(due, tenantId => {
+      const tenant = this.#tenants.get(tenantId);
+      return tenant !== undefined && leaderState(tenant) !== null ? 'led' : 'others';
+    });
+    await measureLag(led, others);
+    if (this.#stopped) return 0;
+    let isSurprised = false;
+    for (const tenantId of due) if (this.#sample(tenantId) && !marked.has(tenantId)) isSurprised = true;
+    // An unannounced change usually has a cause that many tenants share, such as a server or a source that is down.
+    if (isSurprised) for (const tenantId of this.#tenants.keys()) this.#cursor.mark(tenantId);
+    return due.size;
   }
 
   stop(): void {
@@ -82,7 +122,7 @@ export class RoutePublisher {
 
   #sampleChanging(): void {
     const { clock } = this.#options;
-    this.sampleTopology();
+    if (clock.now() >= this.#topologyDueAt) this.sampleTopology();
     for (const [tenantId, until] of this.#changing) {
       this.#sample(tenantId);
       if (clock.now() > until) this.#changing.delete(tenantId);
@@ -91,16 +131,17 @@ export class RoutePublisher {
     this.#timer = this.#changing.size === 0 ? null : clock.after(intervalMs, () => this.#sampleChanging());
   }
 
-  #sample(tenantId: number): void {
+  /** True if the route changed. */
+  #sample(tenantId: number): boolean {
     const { self, feed, leaderState, replicaLagMs, onLeading } = this.#options;
     const tenant = this.#tenants.get(tenantId);
-    if (tenant === undefined || this.#topology === null) return;
+    if (tenant === undefined || this.#topology === null) return false;
     const known = feed.routes.route(tenantId);
     const state = leaderState(tenant);
     if (state === null) {
-      if (known?.leader === self)
-        feed.merge({ tenants: [{ ...known, leader: null, writable: false, sequence: known.sequence + 1 }] });
-      return;
+      if (known?.leader !== self) return false;
+      feed.merge({ tenants: [{ ...known, leader: null, writable: false, sequence: known.sequence + 1 }] });
+      return true;
     }
     const { lagMs, ...leading } = state;
     const lagMsOf = (server: string): number | null => {
@@ -113,8 +154,12 @@ export class RoutePublisher {
       leader: self,
       sequence: known?.sequence ?? 0,
     };
-    if (!isDeepStrictEqual(route, known))
+    const { version } = feed.routes;
+    if (known === undefined || !isSameRoute(route, known))
       feed.merge({ tenants: [{ ...route, sequence: route.sequence + 1 }] });
+    if (route.replicas.some(replica => (replica.lagMs ?? 0) > 0)) this.#cursor.mark(tenantId);
+    const isChanged = feed.routes.version !== version;
     onLeading(route);
+    return isChanged;
   }
 }

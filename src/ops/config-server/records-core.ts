@@ -69,6 +69,17 @@ export const unreportedRoute = (
   })),
 });
 
+const routeFields = ['name', 'identity', 'role', 'writable', 'epoch', 'leader', 'term'] as const;
+
+/** Compares two routes of one tenant, apart from their sequence numbers. */
+export const isSameRoute = (one: TenantRoute, other: TenantRoute): boolean =>
+  routeFields.every(field => one[field] === other[field]) &&
+  one.replicas.length === other.replicas.length &&
+  one.replicas.every(({ server, type, lagMs }, index) => {
+    const replica = other.replicas[index];
+    return server === replica?.server && type === replica.type && lagMs === replica.lagMs;
+  });
+
 /** Coarse, so that a healthy replica causes no updates and a stalled one ever fewer: 0, 2 s, 3 s … 10 s, 20 s … 100 s, 200 s … */
 export function roundedLagMs(lagMs: number | null): number | null {
   if (lagMs === null) return null;

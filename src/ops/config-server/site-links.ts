@@ -20,7 +20,10 @@ import type { Clock } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/logger.ts';
 import {
   linkPeriodMs,
-  registerMs,
+  pruneMs,
+  registerMsMax,
+  registerMsMin,
+  registerMsPerTenant,
   registerRetryMsMax,
   registerRetryMsMin,
   registrationsAtOnceMax,
@@ -68,6 +71,7 @@ export class SiteLinks {
   readonly #registrations = new Map<number, Registration>();
   readonly #queue: (() => Promise<void>)[] = [];
   #running = 0;
+  #prunedAt = 0;
   #described: { readonly site: SiteRecord | null; readonly servers: string } = { site: null, servers: '' };
 
   constructor(options: SiteLinksOptions) {
@@ -148,6 +152,8 @@ export class SiteLinks {
   /** Forgets expired links and dropped tenants. */
   prune(): void {
     const { routes, time } = this.#options.feed;
+    if (Math.abs(time - this.#prunedAt) < pruneMs) return;
+    this.#prunedAt = time;
     routes.removeLinks(({ expires }) => expires <= time);
     for (const tenantId of this.#registrations.keys())
       if (routes.route(tenantId) === undefined) this.#registrations.delete(tenantId);
@@ -165,7 +171,9 @@ export class SiteLinks {
 
   async #register(tenantId: number, tenant: string, registration: Registration): Promise<void> {
     const { sourceOf, clock, logger } = this.#options;
-    let delayMs = registerMs;
+    // Spread by tenant id, or tenants that registered together would always be woken together.
+    const periodMs = Math.min(registerMsMax, this.#registrations.size * registerMsPerTenant);
+    let delayMs = Math.max(registerMsMin, periodMs * (1 - (tenantId % 1_000) / 2_000));
     try {
       const source = sourceOf(tenant);
       if (source !== null) this.receive(tenantId, await source.exchange(this.message(tenantId, true)));

@@ -10,7 +10,7 @@ import {
   type Lags,
   lagSeries,
 } from '../../api/overview-types.ts';
-import { sampleHoldMs } from '../limits.ts';
+import { sampleMsWithoutViewers } from '../limits.ts';
 
 interface Ring {
   readonly stepMs: number;
@@ -24,6 +24,7 @@ const rings: Readonly<Record<HistoryRange, Ring>> = {
   '1h': { stepMs: 20_000, steps: 180, offset: 150 },
   '24h': { stepMs: 300_000, steps: 288, offset: 330 },
 };
+const allRings = Object.values(rings);
 const valuesPerTenant = (rings['24h'].offset + rings['24h'].steps) * lagSeries.length;
 
 /** The first line of an encoded history. Each tenant's values follow as 32-bit floats; NaN means unknown. */
@@ -41,21 +42,25 @@ export class LagHistory {
   record(time: number, samples: ReadonlyMap<string, Lags>): void {
     const before = this.#tenants;
     this.#tenants = new Map();
+    const holdMs = 2 * sampleMsWithoutViewers(before.size);
     for (const [tenant, lags] of samples) {
       const known = before.get(tenant);
       const values = known ?? new Float32Array(valuesPerTenant).fill(Number.NaN);
       this.#tenants.set(tenant, values);
       // A sample stands for the time since the previous one, unless the server was down meanwhile or the clock jumped.
-      const isContinuous = known !== undefined && time >= this.#time && time - this.#time <= sampleHoldMs;
-      for (const ring of Object.values(rings)) {
-        const [last, now] = [Math.floor(this.#time / ring.stepMs), Math.floor(time / ring.stepMs)];
-        const [low, high] = [Math.min(last, now), Math.max(last, now)];
+      const isContinuous = known !== undefined && time >= this.#time && time - this.#time <= holdMs;
+      const seconds = lagSeries.map(series => lags[series]?.seconds ?? Number.NaN);
+      for (const ring of allRings) {
+        const last = Math.floor(this.#time / ring.stepMs);
+        const now = Math.floor(time / ring.stepMs);
+        const low = Math.min(last, now);
+        const high = Math.max(last, now);
         for (let step = Math.max(low + 1, high - ring.steps + 1); step <= high; step++) {
           const at = indexOf(ring, step);
-          values.fill(Number.NaN, at, at + lagSeries.length);
-          if (isContinuous) keepLargest(values, at, lags);
+          for (let column = 0; column < seconds.length; column++)
+            values[at + column] = (isContinuous ? seconds[column] : undefined) ?? Number.NaN;
         }
-        keepLargest(values, indexOf(ring, now), lags);
+        keepLargest(values, indexOf(ring, now), seconds);
       }
     }
     this.#time = time;
@@ -120,11 +125,9 @@ export class LagHistory {
   }
 }
 
-function keepLargest(values: Float32Array, at: number, lags: Lags): void {
-  lagSeries.forEach((series, column) => {
-    const seconds = lags[series]?.seconds;
+function keepLargest(values: Float32Array, at: number, seconds: readonly number[]): void {
+  seconds.forEach((value, column) => {
     // Also true if the stored value is NaN.
-    if (seconds !== undefined && !(seconds <= (values[at + column] ?? Number.NaN)))
-      values[at + column] = seconds;
+    if (!Number.isNaN(value) && !(value <= (values[at + column] ?? Number.NaN))) values[at + column] = value;
   });
 }

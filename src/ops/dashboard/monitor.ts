@@ -9,13 +9,23 @@ import type { TenantInfo } from '../../api/tenant-types.ts';
 import { isSurvivable, ObError } from '../../base/errors.ts';
 import type { Clock, Timer } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/logger.ts';
-import { historySaveMs, idleSampleMs, watchedSampleMs, watchedSampleMsPerTenant } from '../limits.ts';
+import type { TenantLags } from '../cluster-status.ts';
+import {
+  historySaveMs,
+  historySaveMsPerTenant,
+  idleSampleMs,
+  sampleMsWithoutViewers,
+  watchedSampleMs,
+  watchedSampleMsPerTenant,
+} from '../limits.ts';
 import type { LagHistory } from './lag-history.ts';
 import { overviewOf, replicasOf, type SiteStatus } from './overview.ts';
 import { lagsOf } from './protection.ts';
 
 export interface MonitorOptions {
   readonly operations: Pick<ServerOperations, 'tenants' | 'cluster' | 'jobs'>;
+  /** much cheaper than the status of the tenants */
+  readonly lags: () => Promise<readonly TenantLags[]>;
   readonly siteNames: () => Overview['siteNames'];
   readonly proxies: () => Overview['proxies'];
   readonly registered: () => SiteStatus['registered'];
@@ -33,7 +43,7 @@ interface Sample {
 }
 
 /** A tenant that is dropped and created again starts a new history. */
-const keyOf = ({ name, tenantId }: TenantInfo): string => `${tenantId}/${name}`;
+const keyOf = ({ name, tenantId }: Pick<TenantInfo, 'name' | 'tenantId'>): string => `${tenantId}/${name}`;
 
 export class Monitor {
   readonly #options: MonitorOptions;
@@ -44,6 +54,7 @@ export class Monitor {
   #isAskingForJobs = false;
   #saving: Promise<void> | null = null;
   #savedAt: number;
+  #tenantCount = 0;
   #timer: Timer | null = null;
   #isClosed = false;
 
@@ -100,24 +111,27 @@ export class Monitor {
   }
 
   async #tick(): Promise<void> {
-    const { operations, clock, history, logger, save } = this.#options;
+    const { lags, clock, history, logger, save } = this.#options;
     try {
       if (this.#watchers.size > 0) await this.#sample();
-      else this.#record(await operations.tenants());
+      else this.#record(await lags());
     } catch (error) {
       // Monitoring must not end a server that serves.
       if (!isSurvivable(error))
         logger.error({ error: String(error) }, 'cannot sample the status of the site');
     }
     if (this.#isClosed) return;
-    if (this.#saving === null && clock.now() - this.#savedAt >= historySaveMs) {
+    const saveMs = Math.max(historySaveMs, this.#tenantCount * historySaveMsPerTenant);
+    if (this.#saving === null && clock.now() - this.#savedAt >= saveMs) {
       this.#savedAt = clock.now();
       this.#saving = save(history).then(() => {
         this.#saving = null;
       });
     }
     this.#schedule(
-      this.#watchers.size > 0 ? (this.#latest?.overview.intervalMs ?? watchedSampleMs) : idleSampleMs,
+      this.#watchers.size > 0
+        ? (this.#latest?.overview.intervalMs ?? watchedSampleMs)
+        : sampleMsWithoutViewers(this.#tenantCount),
     );
   }
 
@@ -132,7 +146,9 @@ export class Monitor {
     const { operations, siteNames, proxies, registered, history, clock } = this.#options;
     void this.#askForJobs();
     const [tenants, cluster] = await Promise.all([operations.tenants(), operations.cluster()]);
-    const time = this.#record(tenants);
+    const time = this.#record(
+      tenants.map(info => ({ tenantId: info.tenantId, name: info.name, lags: lagsOf(info) })),
+    );
     const status = {
       time,
       jobs: this.#jobs,
@@ -141,10 +157,7 @@ export class Monitor {
       registered: registered(),
       siteNames: siteNames(),
     };
-    const intervalMs = Math.min(
-      idleSampleMs,
-      Math.max(watchedSampleMs, tenants.length * watchedSampleMsPerTenant),
-    );
+    const intervalMs = Math.max(watchedSampleMs, tenants.length * watchedSampleMsPerTenant);
     const overview = {
       time,
       intervalMs,
@@ -167,10 +180,11 @@ export class Monitor {
   }
 
   /** Returns the time of the sample. */
-  #record(tenants: readonly TenantInfo[]): number {
+  #record(tenants: readonly TenantLags[]): number {
     const { history, clock } = this.#options;
     const time = Math.floor(clock.wall() / 1_000);
-    history.record(time, new Map(tenants.map(info => [keyOf(info), lagsOf(info)])));
+    history.record(time, new Map(tenants.map(each => [keyOf(each), each.lags])));
+    this.#tenantCount = tenants.length;
     return time;
   }
 }

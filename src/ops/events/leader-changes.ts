@@ -10,8 +10,8 @@ import { leaderBatchMs, leaderEventsMax, leaderPollMs, leaderQuietMs } from './l
 
 export interface LeaderChangesOptions {
   readonly self: NodeId;
-  /** the leader of each local replica, as far as the replica knows */
-  readonly leaders: () => readonly (readonly [TenantId, NodeId | null])[];
+  /** the leaders, as far as they know, of the local replicas that may have changed; undefined for one that is gone */
+  readonly leaders: () => readonly (readonly [TenantId, NodeId | null | undefined])[];
   readonly topology: () => Pick<Topology, 'servers' | 'tenants'> | null;
   /** `time`: microseconds since 1970 */
   readonly record: (event: NewEvent, time: number) => void;
@@ -28,17 +28,16 @@ interface Batch {
 /** Returns the function that stops watching. */
 export function watchLeaderChanges(options: LeaderChangesOptions): () => void {
   const { self, clock } = options;
-  let known = new Map<TenantId, NodeId | null>();
+  const known = new Map<TenantId, NodeId | null>();
   /** by the previous leader */
   const batches = new Map<NodeId, Batch>();
   let timer: Timer;
   const poll = (): void => {
     const now = clock.now();
-    const before = known;
-    known = new Map();
     for (const [tenant, leader] of options.leaders()) {
-      const previous = before.get(tenant) ?? null;
-      known.set(tenant, leader ?? previous);
+      const previous = known.get(tenant) ?? null;
+      if (leader === undefined) known.delete(tenant);
+      else known.set(tenant, leader ?? previous);
       if (leader !== self || previous === null || previous === self) continue;
       const batch = batches.get(previous) ?? { tenants: [], time: clock.wall(), firstAt: now, lastAt: now };
       batch.tenants.push(tenant);

@@ -63,8 +63,10 @@ export class JobStore {
 
   /** The ids of the tenants that have an archive destination. */
   async archivedTenants(): Promise<ReadonlySet<number>> {
-    const rows = await this.#session.query('SELECT tenant_id FROM __obs_archive_dest');
-    return new Set(rows.map(row => Number(row['tenant_id'])));
+    const [row] = await this.#session.query(
+      'SELECT json_group_array(tenant_id) AS ids FROM __obs_archive_dest',
+    );
+    return new Set(JSON.parse(String(row?.['ids'])) as number[]);
   }
 
   close(): Promise<void> {

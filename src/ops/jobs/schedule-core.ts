@@ -104,6 +104,8 @@ interface Job {
   readonly kind: JobKind;
   /** the next occurrence with its jitter; undefined until it is computed */
   due: number | undefined;
+  /** `step` has nothing to do for the job before this time; 0 after a change */
+  wakeTime: number;
 }
 
 const keyOf = (tenantId: number, kind: JobKind): string => `${tenantId}/${kind}`;
@@ -115,7 +117,12 @@ export class ScheduleCore {
   readonly #rows = new Map<string, JobRow>();
   /** rows with an unfinished run, by run id */
   readonly #active = new Map<number, JobRow>();
-  #jobs = new Map<string, Job>();
+  /** by tenant id, in the order of `jobKinds` */
+  readonly #jobs = new Map<number, readonly Job[]>();
+  /** ids of the tenants that have rows */
+  readonly #stored = new Set<number>();
+  /** ids of the tenants that have a run that is unfinished or was the last and failed */
+  readonly #troubled = new Set<number>();
   /** runs that hold a slot */
   readonly #dispatched = new Set<number>();
   #changes: Changes = { rows: [], finished: [], droppedTenants: [] };
@@ -127,8 +134,7 @@ export class ScheduleCore {
     this.#options = options;
     this.#lastRunId = options.lastRunId;
     for (const row of options.rows) {
-      this.#rows.set(keyOf(row.tenantId, row.kind), row);
-      if (row.activeRun !== null) this.#active.set(row.activeRun.id, row);
+      this.#remember(row);
       if (row.activeRun?.state === 'running') this.#dispatched.add(row.activeRun.id);
       this.#lastRunId = Math.max(this.#lastRunId, row.activeRun?.id ?? 0, row.lastRun?.id ?? 0);
     }
@@ -158,25 +164,43 @@ export class ScheduleCore {
 
   /** False if `step` would do nothing. */
   isStepDue(now: WallMicros): boolean {
-    return now >= this.#wakeTime || now < this.#lastStepTime;
+    if (now < this.#lastStepTime) return true;
+    if (now < this.#wakeTime) return false;
+    this.#wakeTime = never;
+    for (const jobs of this.#jobs.values())
+      for (const job of jobs) {
+        if (job.wakeTime <= now) job.wakeTime = this.#readyTime(job, now);
+        this.#wakeTime = Math.min(this.#wakeTime, job.wakeTime);
+      }
+    this.#lastStepTime = now;
+    return now >= this.#wakeTime;
   }
 
   setTenants(tenants: readonly ScheduledTenant[], now: WallMicros): void {
-    const known = this.#jobs;
-    this.#jobs = new Map();
     for (const tenant of tenants)
-      for (const kind of jobKinds) {
-        const key = keyOf(tenant.id, kind);
-        this.#jobs.set(key, known.get(key) ?? { tenant, kind, due: undefined });
-      }
-    const dropped = new Set<number>();
-    for (const [key, row] of this.#rows) {
-      if (row.tenantId === siteId || this.#jobs.has(key)) continue;
-      this.#end(row, { outcome: 'skipped', detail: 'the tenant was dropped', error: null }, now);
-      this.#rows.delete(key);
-      dropped.add(row.tenantId);
+      if (!this.#jobs.has(tenant.id))
+        this.#jobs.set(
+          tenant.id,
+          jobKinds.map(kind => ({ tenant, kind, due: undefined, wakeTime: 0 })),
+        );
+    if (this.#jobs.size > tenants.length) {
+      const ids = new Set(tenants.map(({ id }) => id));
+      for (const id of this.#jobs.keys()) if (!ids.has(id)) this.#jobs.delete(id);
     }
-    this.#changes.droppedTenants.push(...dropped);
+    for (const id of this.#stored) {
+      if (id === siteId || this.#jobs.has(id)) continue;
+      for (const kind of jobKinds) {
+        this.#end(
+          this.#row(id, kind),
+          { outcome: 'skipped', detail: 'the tenant was dropped', error: null },
+          now,
+        );
+        this.#rows.delete(keyOf(id, kind));
+      }
+      this.#stored.delete(id);
+      this.#troubled.delete(id);
+      this.#changes.droppedTenants.push(id);
+    }
     this.#wakeTime = 0;
   }
 
@@ -186,17 +210,23 @@ export class ScheduleCore {
     this.#lastStepTime = now;
     this.#wakeTime = never;
     const waiting: { readonly job: Job; readonly rank: number }[] = [];
-    for (const job of this.#jobs.values()) {
-      const { activeRun, retryTime } = this.#row(job.tenant.id, job.kind);
-      if (activeRun !== null && this.#dispatched.has(activeRun.id)) continue;
-      const isManual = activeRun?.trigger === 'manual';
-      if (this.#isPaused(job.tenant.id, job.kind) && !isManual) continue;
-      // An occurrence passes unused while the tenant has no archive.
-      if (!applies(job, archived) && this.#due(job, now) <= now) job.due = this.#after(job, now, now);
-      const readyTime = activeRun === null ? this.#due(job, now) : trusted(retryTime, now);
-      if (readyTime > now) this.#wakeTime = Math.min(this.#wakeTime, readyTime);
-      else waiting.push({ job, rank: isManual ? activeRun.id : (activeRun?.dueTime ?? readyTime) });
-    }
+    for (const jobs of this.#jobs.values())
+      for (const job of jobs) {
+        if (job.wakeTime <= now) {
+          // An occurrence passes unused while the tenant has no archive.
+          const isUnused =
+            !applies(job, archived) && this.#readyTime(job, now) <= now && this.#due(job, now) <= now;
+          if (isUnused) job.due = this.#after(job, now, now);
+          job.wakeTime = this.#readyTime(job, now);
+        }
+        if (job.wakeTime > now) {
+          this.#wakeTime = Math.min(this.#wakeTime, job.wakeTime);
+          continue;
+        }
+        const { activeRun } = this.#row(job.tenant.id, job.kind);
+        const rank = activeRun?.trigger === 'manual' ? activeRun.id : (activeRun?.dueTime ?? job.wakeTime);
+        waiting.push({ job, rank });
+      }
     const busy = new Set(this.dispatched.map(id => this.#active.get(id)?.tenantId));
     for (const { job } of waiting.sort((one, other) => one.rank - other.rank)) {
       if (this.#dispatched.size >= this.#options.concurrency) return;
@@ -207,9 +237,17 @@ export class ScheduleCore {
     }
   }
 
+  /** When the job next wants a slot. */
+  #readyTime(job: Job, now: WallMicros): number {
+    const { activeRun, retryTime } = this.#row(job.tenant.id, job.kind);
+    if (activeRun !== null && this.#dispatched.has(activeRun.id)) return never;
+    if (this.#isPaused(job.tenant.id, job.kind) && activeRun?.trigger !== 'manual') return never;
+    return activeRun === null ? this.#due(job, now) : trusted(retryTime, now);
+  }
+
   /** Queues a run, or returns the unfinished one. Throws OBS_JOB_NO_RETENTION_WINDOW. */
   run(tenantId: number, kind: JobKind, now: WallMicros): JobRun {
-    const job = this.#jobs.get(keyOf(tenantId, kind));
+    const job = this.#job(tenantId, kind);
     if (job === undefined) throw new ObError('OBS_SERVER_NO_SUCH_TENANT', { tenant: tenantId });
     if (kind === 'retention' && this.#scheduleOf(tenantId, kind).schedule.keepMs === null)
       throw new ObError('OBS_JOB_NO_RETENTION_WINDOW');
@@ -250,7 +288,7 @@ export class ScheduleCore {
       worker: worker.address,
     };
     this.#put({ ...row, activeRun, holder: worker.node });
-    const job = this.#jobs.get(keyOf(tenantId, kind));
+    const job = this.#job(tenantId, kind);
     const period =
       job === undefined || run.trigger === 'manual' ? never : this.#period(job, run.dueTime, now);
     const standbySince = period === never ? null : wallMicros(Math.max(0, run.queueTime - period));
@@ -307,7 +345,7 @@ export class ScheduleCore {
   /** The jobs that apply to a tenant, or that it has a run or a schedule for. */
   jobsOf(tenantId: number, archived: ReadonlySet<number>, now: WallMicros): JobInfo[] {
     return jobKinds.flatMap(kind => {
-      const job = this.#jobs.get(keyOf(tenantId, kind));
+      const job = this.#job(tenantId, kind);
       const { activeRun, lastRun, lastSuccessTime, schedule: own } = this.#row(tenantId, kind);
       if (job === undefined || (!applies(job, archived) && (activeRun ?? lastRun ?? own) === null)) return [];
       const { schedule, scheduleSource } = this.#scheduleOf(tenantId, kind);
@@ -329,6 +367,13 @@ export class ScheduleCore {
         lastSuccessTime,
       };
     });
+  }
+
+  /** The failed and overdue jobs of a tenant. Cheap if it has none. */
+  problemsOf(tenantId: number, archived: ReadonlySet<number>, now: WallMicros): JobInfo[] {
+    const isWaiting = this.#jobs.get(tenantId)?.some(({ wakeTime }) => wakeTime <= now) ?? false;
+    if (!isWaiting && !this.#troubled.has(tenantId)) return [];
+    return this.jobsOf(tenantId, archived, now).filter(({ failed, overdue }) => failed || overdue);
   }
 
   #check(kind: JobKind, schedule: JobSchedule, now: WallMicros): void {
@@ -375,10 +420,28 @@ export class ScheduleCore {
   }
 
   #put(row: JobRow): void {
-    this.#rows.set(keyOf(row.tenantId, row.kind), row);
-    if (row.activeRun !== null) this.#active.set(row.activeRun.id, row);
+    this.#remember(row);
     this.#changes.rows.push(row);
     this.#wakeTime = 0;
+    for (const tenantId of row.tenantId === siteId ? this.#jobs.keys() : [row.tenantId]) {
+      const job = this.#job(tenantId, row.kind);
+      if (job !== undefined) job.wakeTime = 0;
+    }
+  }
+
+  #remember(row: JobRow): void {
+    const { tenantId, kind, activeRun } = row;
+    this.#rows.set(keyOf(tenantId, kind), row);
+    this.#stored.add(tenantId);
+    if (activeRun !== null) this.#active.set(activeRun.id, row);
+    const rows = jobKinds.flatMap(each => this.#rows.get(keyOf(tenantId, each)) ?? []);
+    if (rows.some(each => each.activeRun !== null || each.lastRun?.state === 'failed'))
+      this.#troubled.add(tenantId);
+    else this.#troubled.delete(tenantId);
+  }
+
+  #job(tenantId: number, kind: JobKind): Job | undefined {
+    return this.#jobs.get(tenantId)?.[jobKinds.indexOf(kind)];
   }
 
   #row(tenantId: number, kind: JobKind): JobRow {
@@ -423,7 +486,8 @@ export class ScheduleCore {
   }
 
   #forgetDueTimes(): void {
-    for (const job of this.#jobs.values()) job.due = undefined;
+    for (const jobs of this.#jobs.values())
+      for (const job of jobs) Object.assign(job, { due: undefined, wakeTime: 0 });
   }
 }
 

@@ -65,7 +65,7 @@ export class Scheduler {
   /** From memory, for metrics. */
   problemCounts(): { readonly failed: number; readonly overdue: number } {
     const now = this.#options.clock.wall();
-    const jobs = this.#tenants.flatMap(({ id }) => this.#core?.jobsOf(id, this.#archived, now) ?? []);
+    const jobs = this.#tenants.flatMap(({ id }) => this.#core?.problemsOf(id, this.#archived, now) ?? []);
     return { failed: jobs.filter(job => job.failed).length, overdue: jobs.filter(job => job.overdue).length };
   }
 
@@ -73,7 +73,7 @@ export class Scheduler {
     // `status` asks for the problems, and must not wait behind a commit that hangs.
     if (filter.problemsOnly && this.#core !== null) return this.#pageOf(this.#core, filter, after);
     return this.#withCore(async core => {
-      this.#archived = await this.#options.store.archivedTenants();
+      if (after === 0) this.#archived = await this.#options.store.archivedTenants();
       return this.#pageOf(core, filter, after);
     });
   }
@@ -86,8 +86,7 @@ export class Scheduler {
     let next = null;
     for (const { id } of this.#tenants) {
       if (id <= after || (only !== null && id !== only)) continue;
-      const all = core.jobsOf(id, this.#archived, now);
-      jobs.push(...all.filter(({ failed, overdue }) => !problemsOnly || failed || overdue));
+      jobs.push(...core[problemsOnly ? 'problemsOf' : 'jobsOf'](id, this.#archived, now));
       if (jobs.length < jobsPerPage) continue;
       next = id;
       break;

@@ -36,6 +36,10 @@ const picture: Topology = {
   arbitration: noArbitration,
 };
 
+const noReplicas = { find: () => undefined, all: () => [], ids: () => [], changes: () => () => [] };
+const unchanged = { isTaken: true, page: null };
+const whole = { isTaken: true, page: { base: null, head: picture, tenants: [], removed: [], next: null } };
+
 const nodeOf = (
   clock: ManualClock,
   calls: NodeCalls,
@@ -44,7 +48,7 @@ const nodeOf = (
   new ClusterNode({
     self,
     calls,
-    replicas: { find: () => undefined, all: () => [] } as unknown as LocalReplicas,
+    replicas: noReplicas as unknown as LocalReplicas,
     clock,
     logger: silentLogger,
     facts: () => ({ ...own, ...addresses, startTime: 1, version: '1' }),
@@ -65,11 +69,11 @@ test('a server that comes to lead the root service in the middle of a heartbeat 
     onRequest: () => () => {},
     request: () => new Promise(resolve => asked.push(resolve)),
   } as unknown as NodeCalls;
-  const root = { stop: () => {}, facts: { picture } } as unknown as RootService;
+  const root = { stop: () => {}, facts: { topology: { current: picture } } } as unknown as RootService;
   const node = nodeOf(clock, calls);
   const turn = () => new Promise(setImmediate);
   const answer = async (): Promise<void> => {
-    asked.shift()?.({ picture: null });
+    asked.shift()?.(unchanged);
     await turn();
   };
   node.start();
@@ -104,7 +108,7 @@ test('a disk without room for the list of servers ends nothing: it is noted when
     onRequest: () => () => {},
     request: () => {
       asked += 1;
-      return Promise.resolve({ picture: asked === 1 ? picture : null });
+      return Promise.resolve(asked === 1 ? whole : unchanged);
     },
   } as unknown as NodeCalls;
   const node = nodeOf(clock, calls, {
@@ -148,9 +152,9 @@ test('while the disk has little room every log gives up what nobody needs, howev
   let freeBytes = logDiskRoomBytes;
   const calls = {
     onRequest: () => () => {},
-    request: () => Promise.resolve({ picture: null }),
+    request: () => Promise.resolve(unchanged),
   } as unknown as NodeCalls;
-  const replicas = { find: () => undefined, all: () => logs } as unknown as LocalReplicas;
+  const replicas = { ...noReplicas, all: () => logs } as unknown as LocalReplicas;
   const node = nodeOf(clock, calls, { replicas, freeBytes: () => Promise.resolve(freeBytes) });
   onTestFinished(() => node.stop());
   /** oldest blocks after another look at the disk */

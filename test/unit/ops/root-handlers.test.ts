@@ -8,7 +8,7 @@ import type { TenantRole } from '../../../src/role/row.ts';
 /** Asks for a standby `orders`, if there is none, where a tenant of that name has this role. */
 function createStandby(role: TenantRole): Promise<void> {
   const tenants = { clearName: () => Promise.resolve(), roleOf: () => Promise.resolve(role) };
-  const root = { facts: { tenants: [{ name: 'orders' }] }, tenants } as unknown as RootService;
+  const root = { facts: { named: () => ({ name: 'orders' }) }, tenants } as unknown as RootService;
   const verbs = new RootHandlers(root, { clock: nodeClock, random: nodeRandom, pageBytes: 4096 });
   return verbs.createStandbyTenant({ name: 'orders', source: 'LOCATION=x', ifNotExists: true }, () => {});
 }
@@ -23,7 +23,7 @@ test('a repeated CREATE TENANT succeeds on the tenant that it created, and on no
     clearName: () => Promise.resolve(),
     createTenant: () => Promise.reject(new Error('exists')),
   };
-  const facts = { tenants: [{ name: 'orders', incarnation: 'first' }] };
+  const facts = { named: () => ({ name: 'orders', incarnation: 'first' }) };
   const verbs = new RootHandlers({ facts, tenants } as unknown as RootService, {
     clock: nodeClock,
     random: nodeRandom,
@@ -41,14 +41,14 @@ test.each([
 ])('a restore returns with its locality job in $status when $servers', async ({ takes, status }) => {
   const job = { tenantId: 7, status: 'INPROGRESS', target: 'F@z1, F@z2', detail: '' };
   const facts = {
-    jobs: [job],
+    runningJob: () => (job.status === 'INPROGRESS' ? job : undefined),
     tenant: () => ({ id: 7 }),
     seenServers: () => [
       { zone: 'z1', takes: true },
       { zone: 'z2', takes },
       { zone: 'unused', takes: false },
     ],
-    refresh: () => Promise.resolve(Object.assign(job, { status: 'SUCCESS' })),
+    refreshTenant: () => Promise.resolve(Object.assign(job, { status: 'SUCCESS' })),
   };
   const root = { facts, tenants: { copyTenant: () => Promise.resolve() } } as unknown as RootService;
   const handlers = new RootHandlers(root, { clock: nodeClock, random: nodeRandom, pageBytes: 4096 });

@@ -162,8 +162,8 @@ test('a server with more tenants than one answer holds tells of them all', async
     } as unknown as ClusterNode,
     self: a,
     calls,
-    replicas: {} as LocalReplicas,
-    local: { tenants: () => Promise.resolve(infos.toReversed()) } as unknown as LocalOperations,
+    replicas: { ids: () => infos.map(info => info.tenantId).reverse() } as unknown as LocalReplicas,
+    local: { tenantInfo: (id: number) => infos[id - 1_002] } as unknown as LocalOperations,
     root: () => {
       throw new Error('nobody asks it');
     },

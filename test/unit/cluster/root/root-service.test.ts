@@ -196,10 +196,10 @@ test('a task that ends while the leadership is being lost ends nothing else', as
   await start(['z1', 'z2']);
   const id = await createTenant(cluster, 'shop', 'F@z1');
   const { facts } = cluster.rootService;
-  const refresh = facts.refresh.bind(facts);
+  const refresh = facts.refreshTenant.bind(facts);
   let lost = 0;
-  facts.refresh = () => {
-    if (facts.jobs.length === 0 || cluster.placed(id) !== 'node-1:F node-2:F') return refresh();
+  facts.refreshTenant = tenant => {
+    if (facts.jobs.length === 0 || cluster.placed(id) !== 'node-1:F node-2:F') return refresh(tenant);
     lost += 1;
     return Promise.reject(new ObError('OBS_TENANT_NOT_LEADER', { tenant: 'sys', leader: 'x', node: 'x' }));
   };
@@ -279,6 +279,7 @@ test('a tenant that is finished while one that was half made before is being rem
   };
   await sys.addTenant({ name: 'half', incarnation: 'i-half', createTime, pageBytes: 4096 });
   const { tenants, facts } = cluster.rootService;
+  await facts.refresh();
   const making = createTenant(cluster, 'shop');
   while (!facts.tenants.some(({ name }) => name === 'shop')) await cluster.pass(50);
   expect(facts.tenants.map(({ name, status }) => `${name} ${status}`)).toEqual([
@@ -292,27 +293,6 @@ test('a tenant that is finished while one that was half made before is being rem
   await cluster.run(removing);
   expect((await sys.tenants()).map(({ name, status }) => `${name} ${status}`)).toEqual(['shop NORMAL']);
   expect(cluster.servers.every(server => server.find(id) !== undefined)).toBe(true);
-});
-
-test('no tenant is made that would make what all servers are told too long', async () => {
-  await start(['z1']);
-  const id = await createTenant(cluster, 'shop');
-  const name = (number: number) => `t${number}`.padEnd(64, 'x');
-  for (let number = 0; number < 3_000; number++)
-    await cluster.sys.addTenant({
-      name: name(number),
-      incarnation: name(number),
-      createTime,
-      pageBytes: 4096,
-    });
-  await cluster.rootService.facts.refresh();
-  expect(await failureOf(cluster, createTenant(cluster, 'late'))).toMatchObject({
-    code: 'OBS_CLUSTER_TENANTS_MAX',
-    details: { count: 3_002 },
-  });
-  const names = (await cluster.sys.tenants()).map(tenant => tenant.name);
-  expect(names).not.toContain('late');
-  expect(cluster.placed(id)).toBe('node-1:F');
 });
 
 test('a tenant comes to its locality, with its arbiter, when the root service changes hands once it exists', async () => {

@@ -31,6 +31,7 @@ beforeEach(async () => {
   const common = { clock, logger: silentLogger };
   const monitor = new Monitor({
     proxies: () => [],
+    lags: async () => [],
     ...common,
     operations,
     siteNames: () => ({}),

@@ -1,0 +1,146 @@
+/**
+ * A server's side of the heartbeat. It reports the replicas that have changed, and applies the changes of the topology from the
+ * response. A root service of release 0.1.0 is sent all replicas instead, and responds with the whole topology.
+ */
+import { z } from 'zod';
+import { isObError } from '../base/errors.ts';
+import type { TenantId } from '../base/scalars.ts';
+import type { LocalReplica, LocalReplicas } from '../replica/local-replicas.ts';
+import { parseBody } from '../rpc/node-body.ts';
+import { reportedReplicasMax } from './limits.ts';
+import {
+  type Heartbeat,
+  isNewer,
+  type ReplicaChanges,
+  type ReplicaReport,
+  reportResponseSchema,
+  type TopologyPage,
+  topologyPageSchema,
+  topologySchema,
+} from './topology.ts';
+import { TopologyCopy } from './topology-copy.ts';
+
+type AskRoot = (op: string, body: object) => Promise<unknown>;
+
+const legacyResponse = z.object({ picture: topologySchema.nullable() });
+
+export class HeartbeatSender {
+  readonly topology = new TopologyCopy();
+  readonly #replicas: LocalReplicas;
+  /** what the root service has of each replica, as JSON */
+  readonly #reported = new Map<TenantId, string>();
+  /** replicas that may differ from that */
+  readonly #unsure = new Set<TenantId>();
+  /** of the last report that the root service took; null if it needs all replicas */
+  #acknowledged: number | null = null;
+  #number = 0;
+  #isReporting = false;
+
+  constructor(replicas: LocalReplicas) {
+    this.#replicas = replicas;
+  }
+
+  mayHaveChanged(tenant: TenantId): void {
+    this.#unsure.add(tenant);
+  }
+
+  /** May be called concurrently; only one of the calls reports replicas. Throws what `ask` throws. */
+  async send(ask: AskRoot, beat: Omit<Heartbeat, 'replicas' | 'revision'>): Promise<void> {
+    try {
+      if (this.#isReporting) await this.#exchange(ask, beat, null);
+      else await this.#report(ask, beat);
+    } catch (error) {
+      if (!isObError(error, 'OBS_NODE_BAD_REQUEST')) throw error;
+      const replicas = this.#replicas
+        .all()
+        .map(each => ({ ...reportOf(each), endLsn: each.state().end.lsn }));
+      const body = { ...beat, replicas, revision: this.topology.current?.revision ?? null };
+      const { picture } = parseBody(legacyResponse, await ask('root.heartbeat', body));
+      if (picture !== null && this.#isNews(picture)) this.topology.replace(picture);
+    }
+  }
+
+  async #report(ask: AskRoot, beat: object): Promise<void> {
+    this.#isReporting = true;
+    try {
+      for (let isDone = false; !isDone; ) {
+        const changes = this.#takeChanges();
+        const isTaken = await this.#exchange(ask, beat, changes).catch((error: unknown) => {
+          for (const id of [...changes.gone, ...changes.changed.map(each => each.tenantId)])
+            this.#unsure.add(id);
+          throw error;
+        });
+        this.#acknowledged = isTaken ? changes.number : null;
+        for (const report of changes.changed) this.#reported.set(report.tenantId, JSON.stringify(report));
+        for (const id of changes.gone) this.#reported.delete(id);
+        isDone = isTaken && changes.isComplete;
+      }
+    } finally {
+      this.#isReporting = false;
+    }
+  }
+
+  #takeChanges(): ReplicaChanges {
+    if (this.#acknowledged === null) {
+      this.#reported.clear();
+      for (const id of this.#replicas.ids()) this.#unsure.add(id);
+    }
+    const changed: ReplicaReport[] = [];
+    const gone: TenantId[] = [];
+    for (const id of this.#unsure) {
+      if (changed.length + gone.length >= reportedReplicasMax) break;
+      this.#unsure.delete(id);
+      const replica = this.#replicas.find(id);
+      const report = replica === undefined ? undefined : reportOf(replica);
+      if (JSON.stringify(report) === this.#reported.get(id)) continue;
+      if (report === undefined) gone.push(id);
+      else changed.push(report);
+    }
+    this.#number += 1;
+    return {
+      after: this.#acknowledged,
+      number: this.#number,
+      changed,
+      gone,
+      isComplete: this.#unsure.size === 0,
+    };
+  }
+
+  /** Resolves with whether the root service took the changes. */
+  async #exchange(ask: AskRoot, beat: object, replicas: ReplicaChanges | null): Promise<boolean> {
+    const before = this.topology.current;
+    const body = { ...beat, replicas, revision: before?.revision ?? null };
+    const { page, isTaken } = parseBody(reportResponseSchema, await ask('root.report', body));
+    if (page === null) return isTaken;
+    const { base, head } = page;
+    const pages: TopologyPage[] = [page];
+    for (let after = page.next; after !== null; after = pages.at(-1)?.next ?? null)
+      pages.push(
+        parseBody(topologyPageSchema, await ask('root.topology', { base, revision: head.revision, after })),
+      );
+    if (!this.#isNews(head)) return isTaken;
+    const tenants = pages.flatMap(each => each.tenants);
+    const removed = pages.flatMap(each => each.removed);
+    // A concurrent heartbeat may have advanced the topology, so the pages are applied to the one that they were made for.
+    this.topology.apply(head, { tenants, removed }, base === null ? [] : before?.tenants);
+    return isTaken;
+  }
+
+  #isNews({ revision }: TopologyPage['head']): boolean {
+    const { current } = this.topology;
+    return current === null || isNewer(revision, current.revision);
+  }
+}
+
+function reportOf(replica: LocalReplica): ReplicaReport {
+  const { isActive, config } = replica.state();
+  return {
+    tenantId: replica.tenantId,
+    replicaId: replica.replicaId,
+    leads: isActive,
+    members: isActive ? [...config.members] : [],
+    learners: isActive ? [...config.learners] : [],
+    degraded: isActive ? [...config.degraded] : [],
+    arbiter: isActive ? config.arbiter : null,
+  };
+}

@@ -1,0 +1,90 @@
+import { afterEach, expect, test, vi } from 'vitest';
+import { wallMicros } from '../../../../src/base/scalars.ts';
+import { movesAtOnceMax } from '../../../../src/cluster/limits.ts';
+import { FakeCluster } from '../../../support/fake-cluster.ts';
+import { createTenant, failureOf } from '../../../support/root-requests.ts';
+
+let cluster: FakeCluster;
+afterEach(() => cluster.close());
+
+/** Adds the rows of tenants without replicas, and lets the servers learn of them. */
+async function addRows(count: number, zones = ['z1', 'z2'], nameLength = 64): Promise<void> {
+  cluster = await FakeCluster.make(zones, 1);
+  for (let number = 0; number < count; number++) {
+    const name = `t${number}`.padEnd(nameLength, 'x');
+    const row = { name, incarnation: name, createTime: wallMicros(1), pageBytes: 4096 };
+    const { id } = await cluster.sys.addTenant(row);
+    await cluster.sys.updateTenant(id, { ...row, status: 'NORMAL' });
+  }
+  await cluster.lead(cluster.at(0));
+}
+
+const expectSameTopology = () => {
+  const expected = JSON.stringify(cluster.rootService.facts.picture.tenants);
+  for (const { picture } of cluster.servers) expect(JSON.stringify(picture?.tenants)).toBe(expected);
+};
+
+test('a topology of several messages reaches every server, and then only its changes travel', async () => {
+  await addRows(2_800, ['z1', 'z2'], 128);
+  await cluster.pass(2_000);
+  expect(JSON.stringify(cluster.at(1).picture).length).toBeGreaterThan(1_048_576);
+  expectSameTopology();
+
+  const { facts, tenants } = cluster.rootService;
+  const reads = vi.spyOn(cluster.sys, 'tenants');
+  cluster.heartbeatBytes = 0;
+  await createTenant(cluster, 'late');
+  await cluster.run(tenants.dropTenant(facts.tenants[7]));
+  await cluster.pass(2_000);
+  expectSameTopology();
+  expect(cluster.heartbeatBytes).toBeLessThan(20_000);
+  expect(reads.mock.calls.every(([ids]) => ids?.length === 1)).toBe(true);
+
+  reads.mockClear();
+  const lookups = vi.spyOn(facts, 'arbitrationOf');
+  await cluster.pass(5_000);
+  expect([reads.mock.calls.length, lookups.mock.calls.length]).toEqual([0, 0]);
+});
+
+test('the old limit holds while a server is not upgraded, also when it is down and the root service has moved', async () => {
+  await addRows(3_000, ['z1', 'z2', 'z3']);
+  cluster.at(2).isLegacy = true;
+  await cluster.pass(2_000);
+  expectSameTopology();
+  const refusal = {
+    code: 'OBS_CLUSTER_TENANTS_MAX',
+    details: { count: 3_001, address: cluster.at(2).address },
+  };
+  expect(await failureOf(cluster, createTenant(cluster, 'late'))).toMatchObject(refusal);
+  cluster.at(2).isUp = false;
+  await cluster.lead(cluster.at(0));
+  expect(await failureOf(cluster, createTenant(cluster, 'late'))).toMatchObject(refusal);
+
+  Object.assign(cluster.at(2), { isLegacy: false, isUp: true });
+  await cluster.pass(2_000);
+  cluster.at(2).isUp = false;
+  await cluster.lead(cluster.at(0));
+  expect(cluster.placed(await createTenant(cluster, 'late', 'F@z1'))).toBe('node-1:F');
+});
+
+test('a new root service is told all replicas again, and a removal moves a few of them at a time', async () => {
+  await addRows(0, ['z1', 'z2']);
+  await cluster.pass(1_000);
+  const names = Array.from({ length: movesAtOnceMax + 3 }, (_, number) => `t${number}`);
+  const ids = await Promise.all(names.map(name => createTenant(cluster, name, 'F@z2')));
+  await cluster.lead(cluster.at(0));
+  const { facts, joins, servers } = cluster.rootService;
+  await cluster.pass(1_000);
+  expect(ids.map(id => facts.leaderReport(id)?.members)).toEqual(ids.map(() => ['node-2']));
+
+  await cluster.run(joins.addServer(cluster.add('z2', false).address, null, () => {}));
+  let most = 0;
+  const move = cluster.store.moveReplicas.bind(cluster.store);
+  cluster.store.moveReplicas = (...all) => {
+    most = Math.max(most, 1 + facts.jobs.filter(({ status }) => status === 'INPROGRESS').length);
+    return move(...all);
+  };
+  await cluster.run(servers.removeServer(cluster.at(1).address, () => {}));
+  expect(most).toBe(movesAtOnceMax);
+  expect(ids.map(id => cluster.placed(id))).toEqual(ids.map(() => 'node-3:F'));
+});
