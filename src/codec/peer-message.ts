@@ -145,8 +145,33 @@ const subscribe = z.object({
   from: position,
   proposalHistory: eras,
   creditBytes: whole.max(peerCreditBytesMax),
+  /** absent from a standby of an earlier release, which needs keep-alive entries */
+  canQuiesce: z.boolean().optional(),
 });
-const subscribed = z.object({ id: requestId, end: position, staleMicros: whole });
+/** Without `canQuiesce`, the source knows neither links nor `keep-awake`. */
+const subscribed = z.object({
+  id: requestId,
+  end: position,
+  staleMicros: whole,
+  canQuiesce: z.boolean().optional(),
+});
+/** The standby is followed by one that needs keep-alive entries, or is no longer. */
+const keepAwake = z.object({ isOn: z.boolean() });
+/** The last heartbeat before a quiet period, which lasts until the next chunk or heartbeat. */
+const quiet = z.object({ sourceEnd: position, isRelayed: z.boolean(), peer: description });
+
+const streamId = z.int().min(1).max(0xffff_ffff);
+const linkHello = z.object({ key: base64, isShared: z.boolean() });
+const quietStatement = z.object({ closedScn: whole.transform(scn), staleMicros: whole });
+export type QuietStatement = z.output<typeof quietStatement>;
+/** For the quiet subscriptions to primaries, and to standbys; null if there are none. */
+const linkBeat = z.object({ direct: quietStatement.nullable(), relayed: quietStatement.nullable() });
+export type LinkBeat = z.output<typeof linkBeat>;
+const streamClosed = z.object({ stream: streamId });
+const move = z.object({ link: base64, stream: streamId });
+const moved = z.object({ isMoved: z.boolean() });
+const empty = z.object({}).transform((): object => ({}));
+
 const snapshot = z.object({ id: requestId, creditBytes: whole.max(peerCreditBytesMax) });
 const snapshotBegin = z.object({
   id: requestId,
@@ -162,15 +187,24 @@ const jsonMessages = {
   proof: { type: 3, shape: proof, bytesMax: peerHandshakeFrameBytesMax },
   error: { type: 4, shape: errorMessage, bytesMax: 65_536 },
   welcome: { type: 5, shape: welcome, bytesMax: peerControlBytesMax },
+  'link-hello': { type: 6, shape: linkHello, bytesMax: peerHandshakeFrameBytesMax },
   describe: { type: 10, shape: describe, bytesMax: peerControlBytesMax },
   described: { type: 11, shape: described, bytesMax: peerControlBytesMax },
   control: { type: 12, shape: control, bytesMax: peerControlBytesMax },
   reply: { type: 13, shape: reply, bytesMax: peerControlBytesMax },
   subscribe: { type: 20, shape: subscribe, bytesMax: peerControlBytesMax },
   subscribed: { type: 21, shape: subscribed, bytesMax: peerControlBytesMax },
+  quiet: { type: 25, shape: quiet, bytesMax: peerControlBytesMax },
+  'keep-awake': { type: 26, shape: keepAwake, bytesMax: peerHandshakeFrameBytesMax },
   snapshot: { type: 30, shape: snapshot, bytesMax: peerControlBytesMax },
   'snapshot-begin': { type: 31, shape: snapshotBegin, bytesMax: peerControlBytesMax },
   'snapshot-end': { type: 33, shape: snapshotEnd, bytesMax: peerControlBytesMax },
+  'link-ping': { type: 41, shape: empty, bytesMax: peerHandshakeFrameBytesMax },
+  'link-alive': { type: 42, shape: empty, bytesMax: peerHandshakeFrameBytesMax },
+  'link-beat': { type: 43, shape: linkBeat, bytesMax: peerHandshakeFrameBytesMax },
+  'stream-closed': { type: 44, shape: streamClosed, bytesMax: peerHandshakeFrameBytesMax },
+  move: { type: 45, shape: move, bytesMax: peerHandshakeFrameBytesMax },
+  moved: { type: 46, shape: moved, bytesMax: peerHandshakeFrameBytesMax },
 } as const;
 
 type JsonMessages = {
@@ -221,7 +255,15 @@ interface CreditMessage {
   readonly bytes: number;
 }
 
+/** A session's message on a link: stream u32, the message's type u8, its payload. */
+interface CarriedMessage {
+  readonly kind: 'carried';
+  readonly stream: number;
+  readonly message: PeerMessage;
+}
+
 export type PeerMessage =
+  | CarriedMessage
   | JsonMessages[keyof JsonMessages]
   | ChunkMessage
   | HeartbeatMessage
@@ -241,6 +283,7 @@ const heartbeatType = 23;
 const ackType = 24;
 const pieceType = 32;
 const creditType = 34;
+const carriedType = 40;
 
 const positionBytes = 20;
 const chunkHeadBytes = positionBytes * 3 + 8;
@@ -248,6 +291,7 @@ const heartbeatBytes = positionBytes + 16;
 const ackBytes = 36;
 const pieceHeadBytes = 8;
 const creditBytes = 4;
+const carriedHeadBytes = 5;
 
 type JsonRow = { readonly kind: keyof JsonMessages; readonly shape: z.ZodType; readonly bytesMax: number };
 const jsonByType = new Map<number, JsonRow>(
@@ -257,6 +301,8 @@ const jsonByType = new Map<number, JsonRow>(
 /** The largest payload a frame of this type may have, or undefined for an unknown type. */
 export function peerPayloadBytesMax(type: number): number | undefined {
   switch (type) {
+    case carriedType:
+      return carriedHeadBytes + peerChunkFrameBytesMax;
     case chunkType:
     case pieceType:
       return peerChunkFrameBytesMax;
@@ -272,11 +318,18 @@ export function peerPayloadBytesMax(type: number): number | undefined {
 }
 
 /** Types a server listens to before the caller is known, and a caller before the server is. */
-export const isHandshakeType = (type: number): boolean => type >= 1 && type <= 5;
+export const isHandshakeType = (type: number): boolean => type >= 1 && type <= 6;
 
 /** A message as frame type and payload parts. */
 export function encodePeerMessage(message: PeerMessage): { type: number; payload: Uint8Array[] } {
   switch (message.kind) {
+    case 'carried': {
+      const { type, payload } = encodePeerMessage(message.message);
+      const head = Buffer.allocUnsafe(carriedHeadBytes);
+      head.writeUInt32LE(message.stream, 0);
+      head.writeUInt8(type, 4);
+      return { type: carriedType, payload: [head, ...payload] };
+    }
     case 'chunk': {
       const head = new Uint8Array(chunkHeadBytes);
       const view = viewOf(head);
@@ -327,6 +380,8 @@ export function encodePeerMessage(message: PeerMessage): { type: number; payload
 /** The message in a frame's payload. Bytes of chunks and pieces are views of `payload`. */
 export function decodePeerMessage(type: number, payload: Uint8Array): PeerMessage | MessageProblem {
   switch (type) {
+    case carriedType:
+      return decodeCarried(payload);
     case chunkType:
       return decodeChunk(payload);
     case heartbeatType:
@@ -345,6 +400,15 @@ export function decodePeerMessage(type: number, payload: Uint8Array): PeerMessag
     default:
       return decodeJson(type, payload);
   }
+}
+
+function decodeCarried(payload: Uint8Array): CarriedMessage | MessageProblem {
+  if (payload.length < carriedHeadBytes) return problem('a link message without a header');
+  const view = viewOf(payload);
+  const [stream, type] = [view.getUint32(0, true), view.getUint8(4)];
+  if (stream === 0 || type === carriedType) return problem('a link message with an invalid header');
+  const message = decodePeerMessage(type, payload.subarray(carriedHeadBytes));
+  return message.kind === 'problem' ? message : { kind: 'carried', stream, message };
 }
 
 function decodeChunk(payload: Uint8Array): ChunkMessage | MessageProblem {

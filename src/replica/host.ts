@@ -13,6 +13,7 @@ import type { Random } from '../platform/random.ts';
 import type { ByteStream } from '../rpc/byte-stream.ts';
 import type { MemberNet } from '../rpc/member-net.ts';
 import type { FollowerView } from '../standby/network/peer-tenant.ts';
+import type { SourceServers } from '../standby/network/source-servers.ts';
 import type { SysStore } from '../sys/sys-store.ts';
 import type { TenantEngine } from '../tenant/engine.ts';
 import type { EngineLimits } from '../tenant/engine-limits.ts';
@@ -91,6 +92,7 @@ export interface TenantHost extends ReplicaHost {
   readonly random: Random;
   readonly store: SysStore;
   readonly siteNames: SiteNames;
+  readonly sourceServers: SourceServers;
   /** AWS_* and the like, for object stores */
   readonly variables: Readonly<Record<string, string | undefined>>;
   /** standbys that pull from the tenant now, or lately did */

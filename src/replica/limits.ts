@@ -37,7 +37,8 @@ export const uploadsMax = 64;
 /** Exports that one server copies at once, and the disk space that they leave free. */
 export const exportsMax = 16;
 export const exportReserveBytes = 134_217_728;
-/** How long a source holds a standby's protection poll: in an asynchronous mode, and at most while it renews a lease. */
+/** How long a source holds a standby's protection poll: in maximum performance, with a bounded RPO, and at most while it renews a lease. */
+export const protectionIdlePollMs = 3_600_000;
 export const protectionPollMs = 10_000;
 export const protectionRenewMs = 1_000;
 /** Interval at which a protected primary checks its timeouts. */

@@ -33,6 +33,7 @@ import { holds } from '../sql/privileges.ts';
 import { createStatementServices } from '../sql/statement-services.ts';
 import { readUser } from '../sql/users.ts';
 import type { ServerRow } from '../sql/views/view-types.ts';
+import { SourceServers } from '../standby/network/source-servers.ts';
 import { LogServer } from '../standby/network/log-server.ts';
 import { ownMachineAddress, siteAddressText } from '../standby/site-address.ts';
 import { provePages } from '../tenant/pages/self-test.ts';
@@ -203,6 +204,13 @@ async function start(
       logger,
       pool,
       siteNames,
+      sourceServers: new SourceServers({
+        net: nodeNet,
+        clock: nodeClock,
+        random: nodeRandom,
+        tls: peer?.client,
+        onFatal,
+      }),
       variables: process.env,
       followers: incarnation => logServer?.followers(incarnation) ?? [],
       forgetFollowers: incarnation => logServer?.forget(incarnation),

@@ -37,6 +37,32 @@ export const siteAddressAskMs = 5_000;
 /** Nodes tried in one attempt to reach a tenant's leader at a site, including redirects. */
 export const leaderHopsMax = 32;
 
+/** A source that has not been heard for this long is silent. A standby as a source may itself be one heartbeat behind. */
+export const sourceSilenceMicros = 3 * peerHeartbeatMs * 1_000;
+
+// --- idle tenants ---
+/** A tenant is idle when its closed SCN is this far past its last entry. */
+export const idleAfterMicros = 1_500_000;
+/** A beat covers no tenant whose closed SCN is further behind the clock: at a primary, and at a standby that is a source. */
+export const quietClosedLagMicrosMax = 1_000_000;
+export const quietRelayedLagMicrosMax = 3_000_000;
+/** Log that a tenant receives on the shared link before it gets a connection of its own. */
+export const sharedLinkBytesMax = 1_048_576;
+/** Pulls from one server that have a connection of their own; any further ones use the shared link. */
+export const separateSessionsMax = 128;
+/** Delay after a failed move to another connection, and the bytes that may arrive there before the move is confirmed. */
+export const moveRetryMs = 5_000;
+export const moveBacklogBytesMax = 4 * peerCreditBytes;
+/** Logins of pulls at one server: in progress (well below `peerHandshakesMax`), waiting, and their pace after a burst. */
+export const pullLoginsMax = 8;
+export const pullLoginsWaitingMax = 65_536;
+export const pullLoginBurst = 64;
+export const pullLoginGapMs = 5;
+/** Delay between two attempts to reach a server that does not respond, for all standbys together. */
+export const silentProbeGapMs = 50;
+/** Source servers that are remembered. */
+export const sourceServersMax = 1_024;
+
 // --- standby ---
 /** A shorter pause between two log entries is not worth a closed SCN. */
 export const quietGapMicros = 50_000;

@@ -10,6 +10,7 @@ import { must } from '../base/assert.ts';
 import { isObError } from '../base/errors.ts';
 import type { RoleEpoch } from '../base/scalars.ts';
 import type { PeerDescription } from '../codec/peer-message.ts';
+import type { Timer } from '../platform/clock.ts';
 import { siteAddressAskMs } from './limits.ts';
 import { connectLeader, type LeaderConnectOptions } from './network/leader-connect.ts';
 import type { PeerConnection } from './network/peer-connection.ts';
@@ -46,7 +47,7 @@ export class PeerNetworkSource implements NetworkSource {
       knownEpoch,
     });
     this.#learn(connection.peer);
-    this.#askAgain(connection);
+    this.#keepLearning(connection);
     this.#options.onConnected?.(connection);
     return connection;
   }
@@ -56,10 +57,17 @@ export class PeerNetworkSource implements NetworkSource {
     this.#options.onTold?.(this.#told, archive ?? null);
   }
 
-  #askAgain(connection: PeerConnection): void {
-    this.#options.clock.after(siteAddressAskMs, () => {
-      if (connection.open) void this.#ask(connection);
-    });
+  /** A quiet source is not asked: it wakes when its description changes, and sends it before each quiet period. */
+  #keepLearning(connection: PeerConnection): void {
+    let timer: Timer | null = null;
+    const askLater = (): void => {
+      timer?.cancel();
+      timer = this.#options.clock.after(siteAddressAskMs, () => {
+        if (connection.open && !connection.isQuiet) void this.#ask(connection).then(askLater);
+      });
+    };
+    askLater();
+    connection.onQuietChange(peer => (peer === null ? askLater() : this.#learn(peer)));
   }
 
   async #ask(connection: PeerConnection): Promise<void> {
@@ -69,6 +77,5 @@ export class PeerNetworkSource implements NetworkSource {
       // What it told before is as good as ever.
       if (!isObError(error)) throw error;
     }
-    this.#askAgain(connection);
   }
 }

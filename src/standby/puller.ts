@@ -76,6 +76,8 @@ export interface StandbyPullerOptions {
   readonly onSourceEnd: (end: SourceEnd) => void;
   /** A source told of a role epoch above `knownEpoch`. */
   readonly onEpoch: (epoch: RoleEpoch) => void;
+  /** The sync status is another. */
+  readonly onStatus?: (() => void) | undefined;
   /** The process must end: a failed disk or a broken invariant. */
   readonly onFatal: (error: unknown) => void;
 }
@@ -136,7 +138,7 @@ export class StandbyPuller {
       bandwidthBytesPerSecond: options.bandwidthBytesPerSecond,
       jitterSeed: Math.floor(options.random.fraction() * 0xffff_ffff),
     });
-    this.#unsubscribe = options.apply?.onApplied(() => this.#settleWaiters()) ?? (() => {});
+    this.#unsubscribe = options.apply?.onApplied(() => this.#applied()) ?? (() => {});
   }
 
   /** Begins to pull. No effect when it pulls already. */
@@ -294,6 +296,7 @@ export class StandbyPuller {
 
   /** Nothing steps a quiet puller, so whoever looks at it first gives the core the latest statement of its source. */
   #refresh(): void {
+    for (const connection of this.#links.values()) connection?.refresh();
     const closed = this.#sources.archive?.closedEnd?.() ?? null;
     if (closed === null || closed === this.#archiveClosed) return;
     this.#archiveClosed = closed;
@@ -303,6 +306,13 @@ export class StandbyPuller {
       epoch: closed.epoch,
       wall: this.#options.clock.wall(),
     });
+  }
+
+  /** A delayed standby applies log while its source is quiet, so no heartbeat asks for its position. */
+  #applied(): void {
+    this.#settleWaiters();
+    for (const [link, connection] of this.#links)
+      if (connection?.isQuiet === true) this.#do({ kind: 'ack', link, creditBytes: 0 });
   }
 
   #unwatch(): void {
@@ -419,11 +429,15 @@ export class StandbyPuller {
             epoch: must(datum.epoch, 'the epoch of a heartbeat'),
             wall: clock.wall(),
           }),
+        onQuiet: () => this.#storeSourceEnd(this.#core.view().sourceEnd),
+        onBeat: (sourceEnd, staleMicros, wall) => {
+          if (this.#links.has(link)) take({ kind: 'still-quiet', link, sourceEnd, staleMicros, wall });
+        },
         onEnded: error => this.#linkLost(link, error),
       });
       accepted = true;
       this.#step({ kind: 'subscribed', link, end, staleMicros, wall: clock.wall() });
-      for (const input of early) this.#step(input);
+      for (const input of early.splice(0)) this.#step(input);
     } catch (error) {
       this.#linkLost(link, error);
     }
@@ -493,7 +507,8 @@ export class StandbyPuller {
   #tellStatus(view: PullerView): void {
     if (view.status === this.#shown) return;
     this.#shown = view.status;
-    const { logger } = this.#options;
+    const { logger, onStatus } = this.#options;
+    onStatus?.();
     const context = { status: view.status, comment: view.comment, lsn: view.flushed.lsn };
     if (view.status === 'NORMAL') logger.info(context, 'standby is following its source');
     else logger.warn(context, 'standby is not following its source');

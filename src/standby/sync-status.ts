@@ -9,7 +9,7 @@
 import type { LogPosition } from '../base/log-access.ts';
 import { type Lsn, type RoleEpoch, type Scn, type WallMicros, wallMicros } from '../base/scalars.ts';
 import { type ClosedEnd, laterScn } from './closed-scn.ts';
-import { peerHeartbeatMs } from './limits.ts';
+import { sourceSilenceMicros } from './limits.ts';
 
 export type SyncStatus =
   | 'NORMAL'
@@ -92,12 +92,6 @@ const unknown: LagPair = { bytes: null, seconds: null };
 export const unknownLag: StandbyLag = { transport: unknown, flush: unknown, apply: unknown, datumTime: null };
 
 /**
- * A source that is there tells its end this often, though it may be a standby that heard its own one heartbeat ago; what is
- * longer is silence, and counts from its beginning.
- */
-const silenceMicros = 3 * peerHeartbeatMs * 1_000;
-
-/**
  * Log beyond what was told last came from a primary as well: from this site, while it was one. Other log has the time of the
  * primary's clock, which may be ahead of this one: it does not tell when the primary was heard.
  */
@@ -124,7 +118,7 @@ export function staleSince(
 export function lagBehind(source: SourceEnd | null, stages: StagePositions, now: WallMicros): StandbyLag {
   if (source === null) return unknownLag;
   const heard = primaryHeard(source, stages.flushed, now);
-  const silentMicros = now - heard > silenceMicros ? now - heard : 0;
+  const silentMicros = now - heard > sourceSilenceMicros ? now - heard : 0;
   const pair = (stage: Pick<LogPosition, 'lsn' | 'scn'>): LagPair => {
     const behindMicros = stage.lsn >= source.lsn ? 0 : Math.max(0, source.scn - stage.scn);
     return {

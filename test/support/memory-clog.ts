@@ -90,6 +90,16 @@ export class MemoryClog implements ReplicatedLog {
     this.#begin = must(this.#groups.find(({ end }) => end.lsn > below)?.start, 'a group to keep').lsn;
   }
 
+  /** The bytes of the group that was appended last. */
+  lastGroup(): Uint8Array {
+    return must(this.#groups.at(-1), 'a group').bytes;
+  }
+
+  /** Its process has died. */
+  forgetListeners(): void {
+    this.#listeners.clear();
+  }
+
   /** All committed bytes from the origin on. */
   bytes(): Uint8Array {
     return new Uint8Array(Buffer.concat(this.#groups.slice(0, this.#committed).map(group => group.bytes)));

@@ -32,6 +32,7 @@ import { newPrimaryRow, newStandbyRow } from '../../src/role/row.ts';
 import type { ByteStream, StreamItem } from '../../src/rpc/byte-stream.ts';
 import type { StreamKey } from '../../src/rpc/member-net.ts';
 import { SecretBox } from '../../src/rpc/secret-box.ts';
+import { SourceServers } from '../../src/standby/network/source-servers.ts';
 import { LogServer } from '../../src/standby/network/log-server.ts';
 import type { PeerTenant } from '../../src/standby/network/peer-tenant.ts';
 import { siteAddressText } from '../../src/standby/site-address.ts';
@@ -517,6 +518,12 @@ export class TenantNodes {
       store: this.store,
       settings,
       siteNames: new SiteNames(),
+      sourceServers: new SourceServers({
+        net: nodeNet,
+        clock: nodeClock,
+        random: nodeRandom,
+        onFatal: error => node.fatal.push(error),
+      }),
       variables: {},
       cluster: this.#options.isAlone === true ? null : cluster,
       followers: incarnation => node.server.followers(incarnation),

@@ -73,12 +73,22 @@ export class PeerLink {
     throw refusal ?? noRouteTo(address);
   }
 
-  /** The route as a source to pull from, with what it told of its nodes before, and who wants to hear of them. */
+  /**
+   * The route as a source to pull from, with what it told of its nodes before, and who wants to hear of them. `isUrgent`:
+   * commits wait for this standby, so it reconnects before others.
+   */
   source(
     route: PeerRoute,
     nodes: Pick<NetworkSourceOptions, 'told' | 'onTold' | 'onConnected'> = {},
+    isUrgent: () => boolean = () => true,
   ): PeerNetworkSource {
-    return new PeerNetworkSource({ ...this.#identity(route), addresses: route.addresses, ...nodes });
+    const { sourceServers } = this.#options.host;
+    return new PeerNetworkSource({
+      ...this.#identity(route),
+      addresses: route.addresses,
+      ...nodes,
+      inTurn: (address, login) => sourceServers.login(address, isUrgent(), login),
+    });
   }
 
   #identity(route: PeerRoute) {

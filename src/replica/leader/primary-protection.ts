@@ -4,6 +4,7 @@
  * reads `isOpen`. The queue is bounded by the engine's sessions, each of which waits for one reply.
  */
 import { isSurvivable, ObError } from '../../base/errors.ts';
+import { followersMax } from '../../base/limits.ts';
 import type { LogAccess } from '../../base/log-access.ts';
 import type { Lsn, MonoMs } from '../../base/scalars.ts';
 import type { Timer } from '../../platform/clock.ts';
@@ -19,7 +20,7 @@ import {
 import { holdsWrites, type RoleRow } from '../../role/row.ts';
 import type { ReplyHold, ReplyWaiter } from '../../tenant/commit-pipeline.ts';
 import type { TenantHost } from '../host.ts';
-import { protectionPollMs, protectionRenewMs, protectionTickMs } from '../limits.ts';
+import { protectionIdlePollMs, protectionPollMs, protectionRenewMs, protectionTickMs } from '../limits.ts';
 import type { MemberReleases } from './member-releases.ts';
 import { type ProtectionReply, type ProtectionRequest, protectionRequest } from './protection-messages.ts';
 
@@ -105,7 +106,9 @@ export class PrimaryProtection implements ReplyHold {
     else if (this.#closed) waiter.release(this.#leaderLost());
     else {
       this.#held.push(held);
-      if (this.#held.length === 1) this.#release();
+      if (this.#held.length > 1) return;
+      this.#release();
+      this.#scheduleTick();
     }
   }
 
@@ -127,13 +130,15 @@ export class PrimaryProtection implements ReplyHold {
     if (mode !== 'maximum-performance') releases.check().catch(host.onFatal);
     const key = `${standby.site}/${standby.tenant}`;
     this.#polls.get(key)?.answer();
+    if (this.#polls.size >= followersMax) this.polls[0]?.answer();
     return new Promise(resolve => {
       const answer = (): void => {
         timer.cancel();
         this.#polls.delete(key);
         resolve(this.#reply(standby, request));
       };
-      const holdMs = isSynchronous(mode) ? Math.min(protectionRenewMs, timeoutMs / 8) : protectionPollMs;
+      const asyncMs = mode === 'maximum-performance' ? protectionIdlePollMs : protectionPollMs;
+      const holdMs = isSynchronous(mode) ? Math.min(protectionRenewMs, timeoutMs / 8) : asyncMs;
       const timer = host.clock.after(holdMs, answer);
       this.#polls.set(key, { standby, request, since: host.clock.now(), answer });
       this.#advance();
@@ -151,14 +156,20 @@ export class PrimaryProtection implements ReplyHold {
 
   #advance(): void {
     if (this.#closed) return;
-    const { clock } = this.#options.host;
     this.#release();
     this.#storeTransition();
     for (const poll of this.polls) if (!this.isUpToDate(poll)) poll.answer();
+    this.#scheduleTick();
+  }
+
+  /** Only a lease, a timeout or a waiting reply needs the clock. */
+  #scheduleTick(): void {
+    if (this.#tick !== null) return;
+    const { clock } = this.#options.host;
     const { mode, lease } = this.#core.record;
-    const isProtected = mode !== 'maximum-performance' || lease !== null;
+    const isProtected = isSynchronous(mode) || lease !== null;
     if (!(isProtected && holdsWrites(this.#row)) && this.#held.length === 0) return;
-    this.#tick ??= clock.after(protectionTickMs, () => {
+    this.#tick = clock.after(protectionTickMs, () => {
       this.#tick = null;
       this.#advance();
     });

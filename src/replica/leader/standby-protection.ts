@@ -82,7 +82,10 @@ export class StandbyProtection {
         releases.check().catch(host.onFatal);
         const asked = momentOf(host.clock);
         const request: ProtectionRequest = { taken, obstacle: this.#obstacle(role) };
-        const parsed = protectionReply.safeParse(await connection.control(protectionOp, request));
+        // The source holds the poll until it has news. The subscription notices if the source is gone.
+        const parsed = protectionReply.safeParse(
+          await connection.control(protectionOp, request, Number.POSITIVE_INFINITY),
+        );
         if (!isCurrent() || !parsed.success) return;
         const reply = parsed.data;
         this.#take(reply, asked);

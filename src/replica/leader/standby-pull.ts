@@ -55,6 +55,10 @@ export interface StandbyPullOptions {
   /** how to log in at a site of this tenant, the likeliest first; none when no credential is known */
   readonly routesTo: (address: string) => Promise<readonly PeerRoute[]>;
   readonly onEpoch: (epoch: RoleEpoch) => void;
+  /** commits of the primary wait for this standby */
+  readonly isProtecting?: () => boolean;
+  /** the sync status is another */
+  readonly onStatus?: () => void;
   readonly onConnected?: (connection: PeerConnection) => void;
 }
 
@@ -63,6 +67,8 @@ export class StandbyPull implements TenantPull {
   #source: StoredRestoreSource | null;
   #sourceEnd: SourceEnd | null;
   #puller: StandbyPuller | null = null;
+  #connection: PeerConnection | null = null;
+  #keepsSourceAwake = false;
   #storing: Promise<void> = Promise.resolve();
   #storedEnd: SourceEnd | null = null;
   #site: SourceSite | null;
@@ -134,6 +140,12 @@ export class StandbyPull implements TenantPull {
   /** `position` of the local log with its closed SCN, as far as the source has told it. */
   closed(position: ClosedEnd): ClosedEnd {
     return this.#puller?.closed(position) ?? position;
+  }
+
+  /** Asks the source for keep-alive entries, or no longer. */
+  keepSourceAwake(isOn: boolean): void {
+    this.#keepsSourceAwake = isOn;
+    this.#connection?.keepAwake(isOn);
   }
 
   start(): Promise<void> {
@@ -224,19 +236,27 @@ export class StandbyPull implements TenantPull {
   }
 
   #networkSource(service: PeerRoute): NetworkSource {
-    return this.#options.link.source(service, {
-      told: parseSiteAddress(this.sourceNodes ?? '') ?? [],
-      onConnected: this.#options.onConnected,
-      onTold: (told, archive) => {
-        const nodes = siteAddressText(told);
-        // A link to the source before may still be there.
-        if (service !== this.#source?.service) return;
-        this.#archive = archive;
-        if (nodes === this.sourceNodes) return;
-        const source = siteAddressText(service.addresses);
-        this.#site = nodes === null || source === null ? null : { source, nodes };
+    return this.#options.link.source(
+      service,
+      {
+        told: parseSiteAddress(this.sourceNodes ?? '') ?? [],
+        onConnected: connection => {
+          this.#connection = connection;
+          connection.keepAwake(this.#keepsSourceAwake);
+          this.#options.onConnected?.(connection);
+        },
+        onTold: (told, archive) => {
+          const nodes = siteAddressText(told);
+          // A link to the source before may still be there.
+          if (service !== this.#source?.service) return;
+          this.#archive = archive;
+          if (nodes === this.sourceNodes) return;
+          const source = siteAddressText(service.addresses);
+          this.#site = nodes === null || source === null ? null : { source, nodes };
+        },
       },
-    });
+      this.#options.isProtecting,
+    );
   }
 
   /** Opened at the first read, and again after a failure: a dead archive must not keep the network from being used. */
@@ -296,6 +316,7 @@ export class StandbyPull implements TenantPull {
       logger: host.logger.child({ tenant }),
       onSourceEnd: end => this.#keepSourceEnd(end),
       onEpoch: this.#options.onEpoch,
+      onStatus: this.#options.onStatus,
       onFatal: host.onFatal,
     });
   }

@@ -16,6 +16,7 @@ import { sleep } from '../../platform/clock.ts';
 import type { RoleView } from '../../role/core.ts';
 import { RoleDriver } from '../../role/driver.ts';
 import { wroteHistory } from '../../role/fence.ts';
+import { isSynchronous, protectionOf } from '../../role/protection/record.ts';
 import { holdsWrites, isUnfinished, ownOpenings, type RoleRow } from '../../role/row.ts';
 import type { PeerTenant } from '../../standby/network/peer-tenant.ts';
 import { joinAddresses, parseSiteAddress } from '../../standby/site-address.ts';
@@ -25,6 +26,7 @@ import type { TenantHost } from '../host.ts';
 import type { Leadership, LeaderTerm } from '../leader-term.ts';
 import { userLogStream } from '../replica-log.ts';
 import type { TenantReplica } from '../tenant-replica.ts';
+import { KeepAwake } from './keep-awake.ts';
 import { SiteArchives } from './known-archives.ts';
 import { MemberReleases } from './member-releases.ts';
 import { archiveBefore, isConfirming, isUnanswered } from './next-step.ts';
@@ -78,6 +80,11 @@ export class TenantLeader implements Leadership {
   #peerTenant: PeerTenant | null = null;
   /** as of the last `follow`; the role manager's view is too costly to build for every idle tenant */
   #stance: 'serving' | 'closed' | 'standby' = 'closed';
+  readonly #keepAwake: KeepAwake;
+  /** counts the changes of what standbys are told, and what the last look found */
+  #revision = 0;
+  #described: { readonly dest: unknown; readonly source: unknown; readonly archive: unknown } | null = null;
+  #isSynchronous = false;
   #isStaying = false;
   #loggedRefusal: string | null = null;
   #closed = false;
@@ -92,6 +99,7 @@ export class TenantLeader implements Leadership {
     this.standbyProtection = parts.standbyProtection;
     this.releases = parts.releases;
     this.sharedProbe = parts.sharedProbe;
+    this.#keepAwake = new KeepAwake(options.replica, parts.pull);
   }
 
   /** Loads the tenant's row and boots its role. Throws what the store throws, and OBS_ROLE_STOPPED with the term. */
@@ -153,7 +161,9 @@ export class TenantLeader implements Leadership {
       storeSource: source => term.race(store.setRestoreSource(record.id, source)),
       storeSourceEnd: end => term.race(store.setSourceEnd(record.id, end)),
       routesTo: routesToSite,
+      onStatus: () => host.routeChanged?.(record.id),
       onEpoch: epoch => void tellEpoch(epoch),
+      isProtecting: () => row !== null && protectionOf(row).mode !== 'maximum-performance',
       onConnected: connection => standbyProtection.follow(connection),
     });
     const archive = new TenantArchive({
@@ -310,6 +320,18 @@ export class TenantLeader implements Leadership {
     return replica.log.holdsLease() ? 0 : Math.max(1, host.clock.wall() - replica.log.closedScn());
   }
 
+  /** Null in a synchronous mode, where the standby's acknowledgements show that it is alive. */
+  #quietRevision(): number | null {
+    const { dest } = this.archive;
+    const { source, reportedArchive: archive } = this.pull;
+    const before = this.#described;
+    if (before === null || before.dest !== dest || before.source !== source || before.archive !== archive) {
+      this.#described = { dest, source, archive };
+      this.#revision += 1;
+    }
+    return this.#isSynchronous || this.#closed ? null : this.#revision;
+  }
+
   protectionInfo(): ProtectionInfo {
     const { host, record } = this.#options;
     return protectionInfo(this, host.followers(record.incarnation));
@@ -321,6 +343,9 @@ export class TenantLeader implements Leadership {
     const { row, writesRefused, running } = view;
     if (row.role !== 'PRIMARY') this.#stance = 'standby';
     else this.#stance = writesRefused === null ? 'serving' : 'closed';
+    this.#revision += 1;
+    this.#isSynchronous = holdsWrites(row) && isSynchronous(protectionOf(row).mode);
+    this.#keepAwake.refresh();
     this.protection.observe(row);
     this.#options.host.routeChanged?.(this.#options.record.id);
     this.#stay(running !== null);
@@ -403,6 +428,12 @@ export class TenantLeader implements Leadership {
         };
       },
       refusal: () => role.view().logRefused,
+      quiet: {
+        revision: () => this.#quietRevision(),
+        closedScn: () => this.closedScn(),
+        staleMicros: () => this.#staleMicros(),
+      },
+      keepAwake: () => this.#keepAwake.hold(),
       // The engine may be opened anew while this leadership lasts.
       openSnapshot: async () => replica.engine.snapshot(),
       acked: (peer, position) => connections.acked(peer, position),

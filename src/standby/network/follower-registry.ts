@@ -16,6 +16,8 @@ import type { FollowerView, PeerIdentity } from './peer-tenant.ts';
 export interface FollowerSession {
   /** It speaks for the follower no longer: ends the connection, telling why. */
   dismiss(why: string): void;
+  /** A quiet follower sends no acknowledgements: reports the last beat in their place. */
+  refresh(): void;
 }
 
 interface Follower {
@@ -45,6 +47,7 @@ export class FollowerRegistry {
   }
 
   view(): FollowerView[] {
+    for (const { session } of this.#followers.values()) session?.refresh();
     return [...this.#followers.values()].map(follower => ({
       site: follower.peer.site,
       localTenant: follower.peer.localTenant,
@@ -95,12 +98,16 @@ export class FollowerRegistry {
     follower.heldFrom = positions.flushedLsn;
   }
 
-  /** Raises the follower's SCNs to a closed SCN. True if its last acknowledgement is for exactly that LSN. */
-  closedAt(peer: PeerIdentity, session: FollowerSession, end: ClosedEnd): boolean {
+  /**
+   * Raises the follower's SCNs to a closed SCN. True if its last acknowledgement is for exactly that LSN. `heard`: when it
+   * was last known to be there.
+   */
+  closedAt(peer: PeerIdentity, session: FollowerSession, end: ClosedEnd, heard?: WallMicros): boolean {
     const follower = this.#followers.get(keyOf(peer));
     if (follower === undefined || follower.session !== session) return false;
     follower.ackedScn = closedAt(follower.ackedScn, end, follower.ackedLsn);
     follower.appliedScn = closedAt(follower.appliedScn, end, follower.appliedLsn);
+    follower.ackedTime = heard ?? follower.ackedTime;
     return follower.ackedLsn === end.lsn;
   }
 

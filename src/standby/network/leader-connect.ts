@@ -15,12 +15,16 @@ import type { PeerConnection } from './peer-connection.ts';
 export interface LeaderConnectOptions extends Omit<PeerConnectOptions, 'address'> {
   /** tried in this order */
   readonly addresses: readonly NetAddress[];
+  /** runs a login when its turn has come; the wait does not count towards the time limit */
+  readonly inTurn?:
+    | ((address: NetAddress, login: () => Promise<PeerConnection>) => Promise<PeerConnection>)
+    | undefined;
 }
 
 /** Throws what `connectPeer` throws: of the node that told most, when none leads. OBS_PEER_NOT_LEADER if none does yet. */
 export async function connectLeader(options: LeaderConnectOptions): Promise<PeerConnection> {
-  const { addresses, clock, timeoutMs = peerHandshakeTimeoutMs, ...login } = options;
-  const deadline = clock.now() + timeoutMs;
+  const { addresses, clock, inTurn, timeoutMs = peerHandshakeTimeoutMs, ...login } = options;
+  let deadline = clock.now() + timeoutMs;
   const waiting = [...addresses];
   const asked: NetAddress[] = [];
   let failure: ObError | null = null;
@@ -31,8 +35,13 @@ export async function connectLeader(options: LeaderConnectOptions): Promise<Peer
     // A node that swallows what it gets must leave time for the others.
     const leftMs = Math.floor((deadline - clock.now()) / (waiting.length + 1));
     if (leftMs <= 0) break;
+    const queuedAt = clock.now();
+    const connect = (): Promise<PeerConnection> => {
+      deadline += clock.now() - queuedAt;
+      return connectPeer({ ...login, clock, address, timeoutMs: leftMs });
+    };
     try {
-      return await connectPeer({ ...login, clock, address, timeoutMs: leftMs });
+      return await (inTurn?.(address, connect) ?? connect());
     } catch (error) {
       if (!isObError(error) || !mayLeadElsewhere(error)) throw error;
       const isNewer = error.kind === 'not-leader' && failure !== null && isLeaderless(failure);

@@ -67,8 +67,8 @@ class LoginInbox {
 
   /** Gives what came after the login, and the end if it came, to the connection. */
   handOver(connection: PeerConnection): void {
-    for (const { message } of this.#arrived.splice(0)) connection.message(message);
-    if (this.#failure !== null) connection.closed(this.#failure);
+    for (const { message } of this.#arrived.splice(0)) connection.channel.received(null, message);
+    if (this.#failure !== null) connection.channel.lost(null, this.#failure);
   }
 
   async take(): Promise<{ message: PeerMessage; payload: Uint8Array }> {
@@ -101,11 +101,11 @@ export async function connectPeer(options: PeerConnectOptions): Promise<PeerConn
   let peerConnection: PeerConnection | null = null;
   const channel = new PeerChannel(connection, {
     onMessage: (message, payload) => {
-      if (peerConnection !== null) peerConnection.message(message);
+      if (peerConnection !== null) peerConnection.channel.received(null, message);
       else inbox.push(message, payload);
     },
     onClosed: error => {
-      if (peerConnection !== null) peerConnection.closed(error);
+      if (peerConnection !== null) peerConnection.channel.lost(null, error);
       else inbox.fail(error);
     },
   });

@@ -2,13 +2,21 @@
  * The listener for remote sites: authenticates each connection and hands it to a session.
  *
  * Unauthenticated connections are limited in number, frame size and duration, and nothing they send is acted on. A report of
- * a newer role epoch is trusted only after login, and is then passed to the tenant (W6).
+ * a newer role epoch is trusted only after login, and is then passed to the tenant (W6). A link counts as unauthenticated
+ * until a session has moved to it.
  */
 import type { NetAddress } from '../../base/address.ts';
 import { refuseEpochLeap } from '../../base/epoch-leap.ts';
 import { isFatal, ObError } from '../../base/errors.ts';
 import { drawNonce, transcriptOf } from '../../codec/handshake-transcript.ts';
-import type { Challenge, Hello, PeerDescription, PeerMessage } from '../../codec/peer-message.ts';
+import { peerHandshakeFrameBytesMax } from '../../codec/limits.ts';
+import type {
+  Challenge,
+  Hello,
+  PeerDescription,
+  PeerMessage,
+  PeerMessageOf,
+} from '../../codec/peer-message.ts';
 import { type ScramVerifier, scramIterationsMin } from '../../codec/scram.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/logger.ts';
@@ -23,8 +31,10 @@ import {
 } from '../limits.ts';
 import { FollowerRegistry } from './follower-registry.ts';
 import { acceptProof, addressRefusal, agreeVersion, decoyVerifier } from './handshake.ts';
+import { beginKeyExchange } from './link.ts';
 import { PeerChannel } from './peer-channel.ts';
 import type { FollowerView, PeerDirectory, PeerIdentity, PeerTenant } from './peer-tenant.ts';
+import { ServedLink } from './served-link.ts';
 import { ServerSession } from './server-session.ts';
 
 export interface LogServerOptions {
@@ -57,6 +67,7 @@ type Login =
       readonly verifier: ScramVerifier;
       readonly known: boolean;
     }
+  | { readonly kind: 'link'; readonly link: ServedLink }
   | { readonly kind: 'done'; readonly session: ServerSession };
 
 export class LogServer {
@@ -65,6 +76,7 @@ export class LogServer {
   readonly #channels = new Set<PeerChannel>();
   /** by incarnation: a tenant dropped and made again has other followers */
   readonly #followers = new Map<string, FollowerRegistry>();
+  readonly #links = new Map<string, ServedLink>();
   #listener: Listener | null = null;
   /** not logged in yet, oldest first */
   readonly #strangers = new Set<PeerChannel>();
@@ -138,7 +150,15 @@ export class LogServer {
     const channel: PeerChannel = new PeerChannel(connection, {
       onMessage: (message, payload) => {
         if (login.kind === 'done') {
-          login.session.message(message);
+          login.session.channel.received(null, message);
+          return;
+        }
+        if (login.kind === 'link') {
+          login.link.message(message);
+          return;
+        }
+        if (login.kind === 'hello' && message.kind === 'link-hello') {
+          login = this.#acceptLink(channel, message, finishHandshake);
           return;
         }
         const before = login;
@@ -146,7 +166,7 @@ export class LogServer {
         this.#continueLogin(channel, before, message, payload)
           .then(next => {
             if (!channel.open) {
-              if (next.kind === 'done') next.session.closed();
+              if (next.kind === 'done') next.session.dismiss('closed during the login');
               return;
             }
             login = next;
@@ -159,9 +179,12 @@ export class LogServer {
       },
       onClosed: error => {
         this.#channels.delete(channel);
-        if (login.kind === 'done') login.session.closed();
-        else {
-          finishHandshake();
+        finishHandshake();
+        if (login.kind === 'done') login.session.channel.lost(null, error);
+        else if (login.kind === 'link') {
+          this.#links.delete(login.link.id);
+          login.link.closed(error);
+        } else {
           logger.info({ err: error, remote: channel.remoteAddress }, 'peer login failed');
         }
       },
@@ -179,6 +202,36 @@ export class LogServer {
     this.#strangers.add(channel);
   }
 
+  #acceptLink(channel: PeerChannel, hello: PeerMessageOf<'link-hello'>, onTrusted: () => void): Login {
+    const { random, clock, advertise } = this.#options;
+    const { isShared } = hello;
+    const exchange = beginKeyExchange(random, 'server');
+    const keys = exchange.agree(hello.key);
+    if (keys === undefined) {
+      channel.refuse(
+        new ObError('OBS_PEER_PROTOCOL', { address: channel.remoteAddress, what: 'an invalid link key' }),
+      );
+      return { kind: 'verifying' };
+    }
+    channel.send({ kind: 'link-hello', key: exchange.key, isShared });
+    channel.frameBytesMax = peerHandshakeFrameBytesMax;
+    channel.sealWith(keys, 'server');
+    channel.verifyWith(keys, 'client');
+    const link = new ServedLink({
+      channel,
+      clock,
+      id: keys.id,
+      isShared,
+      advertise,
+      onTrusted: () => {
+        channel.frameBytesMax = Number.POSITIVE_INFINITY;
+        onTrusted();
+      },
+    });
+    this.#links.set(link.id, link);
+    return { kind: 'link', link };
+  }
+
   /** A login takes milliseconds: under a flood the one that has waited longest goes, and peers that log in get through. */
   #makeRoom(): void {
     if (this.#strangers.size < peerHandshakesMax) return;
@@ -190,7 +243,7 @@ export class LogServer {
 
   async #continueLogin(
     channel: PeerChannel,
-    login: Exclude<Login, { kind: 'done' }>,
+    login: Exclude<Login, { kind: 'done' | 'link' }>,
     message: PeerMessage,
     payload: Uint8Array,
   ): Promise<Login> {
@@ -283,8 +336,8 @@ export class LogServer {
     if (refusal !== undefined) throw refusal;
     channel.send({ kind: 'described', id: 0, peer: described });
     const isKnown = tenant.peerSeen(peer, { kind: 'keys', user: hello.user, ...accepted.keys });
-    const session = new ServerSession({
-      channel,
+    const session = new ServerSession(channel, {
+      findLink: id => this.#links.get(id),
       peer,
       tenant,
       followers: this.#followersOf(tenant.incarnation),

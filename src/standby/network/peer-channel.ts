@@ -25,6 +25,8 @@ export interface PeerChannelEvents {
 }
 
 export class PeerChannel {
+  /** lowers the limit of every frame type, for a link that nobody has authenticated yet */
+  frameBytesMax = Number.POSITIVE_INFINITY;
   readonly #connection: Connection;
   readonly #frames: SealedFrames;
   readonly #events: PeerChannelEvents;
@@ -38,8 +40,10 @@ export class PeerChannel {
     this.#connection = connection;
     this.#events = events;
     this.#frames = new SealedFrames({
-      payloadBytesMax: (type, isSealed) =>
-        isSealed || isHandshakeType(type) ? peerPayloadBytesMax(type) : undefined,
+      payloadBytesMax: (type, isSealed) => {
+        const bytesMax = isSealed || isHandshakeType(type) ? peerPayloadBytesMax(type) : undefined;
+        return bytesMax === undefined ? undefined : Math.min(bytesMax, this.frameBytesMax);
+      },
       withoutSeal: 'a frame without a MAC',
       isReading: () => this.#open && !this.#held,
       onFrame: (type, payload) => this.#came(type, payload),
@@ -103,6 +107,11 @@ export class PeerChannel {
   /** Tells the other end why, then closes after the message was sent. */
   refuse(error: ObError, id = 0): void {
     this.send(errorMessage(id, error));
+    this.end(error);
+  }
+
+  /** Closes after what is queued was sent. */
+  end(error: ObError): void {
     this.#connection.end();
     this.#closed(error);
   }

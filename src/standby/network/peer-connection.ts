@@ -4,29 +4,16 @@
  * bug is never mistaken for a local one.
  */
 import { ObError, reviveError } from '../../base/errors.ts';
-import type { LogChunk, LogPosition, ProposalEra } from '../../base/log-access.ts';
-import type { Lsn, RoleEpoch, Scn } from '../../base/scalars.ts';
+import type { LogPosition, ProposalEra } from '../../base/log-access.ts';
+import type { Lsn, Scn } from '../../base/scalars.ts';
 import type { PeerDescription, PeerMessage, PeerMessageOf } from '../../codec/peer-message.ts';
 import type { Clock, Timer } from '../../platform/clock.ts';
 import { peerCreditBytes, peerRequestTimeoutMs, peerSilenceMs, peerSnapshotStillMs } from '../limits.ts';
 import { addressRefusal } from './handshake.ts';
 import type { PeerChannel } from './peer-channel.ts';
+import { PullStream, type ServerLinks, type SourceDatum, type SubscriptionEvents } from './pull-stream.ts';
+import { SessionChannel } from './session-channel.ts';
 import { SnapshotDownload } from './snapshot-download.ts';
-
-/** Where a source stands, and for how long the primary may have gone on without its knowing. */
-interface SourceDatum {
-  readonly end: LogPosition;
-  readonly staleMicros: number;
-  /** known from heartbeats; null with chunks */
-  readonly epoch: RoleEpoch | null;
-}
-
-export interface SubscriptionEvents {
-  onChunk(chunk: LogChunk, datum: SourceDatum): void;
-  onHeartbeat(datum: SourceDatum): void;
-  /** Once: the stream ended, by the source's refusal, silence, or the connection's end. */
-  onEnded(error: ObError): void;
-}
 
 export interface AckPositions {
   readonly flushedLsn: Lsn;
@@ -38,29 +25,64 @@ export interface AckPositions {
 interface Waiting {
   readonly resolve: (message: PeerMessage) => void;
   readonly reject: (error: ObError) => void;
-  readonly timer: Timer;
+  readonly timer: Timer | null;
 }
 
 export class PeerConnection {
   /** what the server said of the tenant at login */
   readonly peer: PeerDescription;
-  readonly #channel: PeerChannel;
+  /** for the owner of the login's connection, which passes on its messages and its end */
+  readonly channel: SessionChannel;
   readonly #clock: Clock;
   readonly #waiting = new Map<number, Waiting>();
   #nextId = 1;
-  #stream: { readonly id: number; readonly events: SubscriptionEvents } | null = null;
+  #stream: PullStream | null = null;
+  #links: ServerLinks | null = null;
+  #onQuietChange: ((peer: PeerDescription | null) => void) | null = null;
+  #keepsAwake = false;
+  /** the source has accepted the subscription, and knows `keep-awake` */
+  #canQuiesce = false;
   #snapshot: { readonly id: number; readonly download: SnapshotDownload } | null = null;
   #closed: ObError | null = null;
   #onClosed: ((error: ObError) => void) | null = null;
 
   constructor(channel: PeerChannel, clock: Clock, peer: PeerDescription) {
-    this.#channel = channel;
+    this.channel = new SessionChannel(channel, {
+      onMessage: message => this.#message(message),
+      onClosed: error => this.#ended(error),
+    });
     this.#clock = clock;
     this.peer = peer;
   }
 
   get open(): boolean {
     return this.#closed === null;
+  }
+
+  /** The source sends no heartbeats, because the tenant is idle. */
+  get isQuiet(): boolean {
+    return this.#stream?.isQuiet === true;
+  }
+
+  /** Lets a later subscription move to these links. */
+  useLinks(links: ServerLinks): void {
+    this.#links = links;
+  }
+
+  /** At most one listener. It gets the source's description when a quiet period begins, and null when it ends. */
+  onQuietChange(listener: (peer: PeerDescription | null) => void): void {
+    this.#onQuietChange = listener;
+  }
+
+  /** Reports the last beat to a quiet subscription's `onBeat`. */
+  refresh(): void {
+    this.#stream?.refresh();
+  }
+
+  /** Asks for keep-alive entries, or no longer. A source of an earlier release always has them. */
+  keepAwake(isOn: boolean): void {
+    if (isOn !== this.#keepsAwake && this.#canQuiesce) this.channel.send({ kind: 'keep-awake', isOn });
+    this.#keepsAwake = isOn;
   }
 
   /** At most one listener; called once, at once if the connection has ended already. */
@@ -74,12 +96,12 @@ export class PeerConnection {
     const id = this.#takeId();
     const answer = await this.#ask({ kind: 'describe', id }, 'describe', timeoutMs);
     if (answer.kind !== 'described') throw this.#unexpected(answer);
-    const unreachable = addressRefusal(answer.peer, this.#channel);
+    const unreachable = addressRefusal(answer.peer, this.channel);
     if (unreachable !== undefined) throw unreachable;
     return answer.peer;
   }
 
-  /** A request to the role manager there. Throws what its handler threw. */
+  /** A request to the role manager there. Throws what its handler threw. The timeout may be infinite. */
   async control(op: string, body: unknown, timeoutMs = peerRequestTimeoutMs): Promise<unknown> {
     const id = this.#takeId();
     const answer = await this.#ask({ kind: 'control', id, op, body }, op, timeoutMs);
@@ -95,15 +117,19 @@ export class PeerConnection {
     creditBytes = peerCreditBytes,
   ): Promise<Pick<SourceDatum, 'end' | 'staleMicros'>> {
     const id = this.#takeId();
-    this.#stream = { id, events };
+    const stream = new PullStream(id, from, events, this.channel, this.#clock);
+    this.#stream = stream;
     try {
       const answer = await this.#ask(
-        { kind: 'subscribe', id, from, proposalHistory: [...proposalHistory], creditBytes },
+        { kind: 'subscribe', id, from, proposalHistory: [...proposalHistory], creditBytes, canQuiesce: true },
         'subscribe',
         peerRequestTimeoutMs,
       );
       if (answer.kind !== 'subscribed') throw this.#unexpected(answer);
-      this.#watchSilence(this.#channel.receivedBytes, this.#clock.now());
+      this.#watchSilence(this.channel.receivedBytes, this.#clock.now());
+      this.#canQuiesce = answer.canQuiesce === true && this.#stream === stream;
+      if (this.#canQuiesce && this.#keepsAwake) this.channel.send({ kind: 'keep-awake', isOn: true });
+      if (this.#canQuiesce && this.#links !== null) stream.useLinks(this.#links, answer.end);
       return answer;
     } catch (error) {
       this.#stream = null;
@@ -113,14 +139,14 @@ export class PeerConnection {
 
   /** Tells what is durable and visible here, and lets the source send `creditBytes` more. */
   ack(positions: AckPositions, creditBytes: number): void {
-    this.#channel.send({ kind: 'ack', ...positions, creditBytes });
+    this.channel.send({ kind: 'ack', ...positions, creditBytes });
   }
 
   /** Asks for a hot copy of the database file. */
   async snapshot(creditBytes = peerCreditBytes): Promise<SnapshotDownload> {
     const id = this.#takeId();
     const giveCredit = (bytes: number): void => {
-      this.#channel.send({ kind: 'credit', bytes });
+      this.channel.send({ kind: 'credit', bytes });
     };
     const download = new SnapshotDownload(giveCredit, this.#clock, () =>
       this.#giveUp('the request for more snapshot data', peerSnapshotStillMs),
@@ -137,13 +163,12 @@ export class PeerConnection {
   }
 
   close(): void {
-    this.#channel.close(
-      new ObError('OBS_PEER_CLOSED', { address: this.#channel.remoteAddress, why: 'closed by this side' }),
+    this.channel.close(
+      new ObError('OBS_PEER_CLOSED', { address: this.channel.remoteAddress, why: 'closed by this side' }),
     );
   }
 
-  /** For the owner of the channel: a message came. */
-  message(message: PeerMessage): void {
+  #message(message: PeerMessage): void {
     switch (message.kind) {
       case 'described':
       case 'reply':
@@ -155,18 +180,18 @@ export class PeerConnection {
         this.#failed(message);
         return;
       case 'chunk':
-        this.#stream?.events.onChunk(message.chunk, {
-          end: message.sourceEnd,
-          staleMicros: message.staleMicros,
-          epoch: null,
-        });
+        this.#stream?.chunk(message);
         return;
       case 'heartbeat':
-        this.#stream?.events.onHeartbeat({
-          end: message.sourceEnd,
-          staleMicros: message.staleMicros,
-          epoch: message.epoch,
-        });
+        // A quiet period always ends with a heartbeat.
+        if (this.isQuiet) this.#onQuietChange?.(null);
+        this.#stream?.heartbeat(message);
+        return;
+      case 'quiet':
+        this.#onQuietChange?.(
+          addressRefusal(message.peer, this.channel) === undefined ? message.peer : this.peer,
+        );
+        this.#stream?.quiet(message);
         return;
       case 'snapshot-piece':
         this.#snapshot?.download.piece(message);
@@ -175,21 +200,20 @@ export class PeerConnection {
         this.#snapshot?.download.end(message);
         return;
       default:
-        this.#channel.close(
+        this.channel.close(
           new ObError('OBS_PEER_PROTOCOL', {
-            address: this.#channel.remoteAddress,
+            address: this.channel.remoteAddress,
             what: `unexpected ${message.kind} message from a server`,
           }),
         );
     }
   }
 
-  /** For the owner of the channel: it ended. */
-  closed(error: ObError): void {
+  #ended(error: ObError): void {
     if (this.#closed !== null) return;
     this.#closed = error;
     for (const { reject, timer } of this.#waiting.values()) {
-      timer.cancel();
+      timer?.cancel();
       reject(error);
     }
     this.#waiting.clear();
@@ -210,12 +234,13 @@ export class PeerConnection {
         reject(this.#closed);
         return;
       }
-      const timer = this.#clock.after(timeoutMs, () => {
+      const expire = (): void => {
         this.#waiting.delete(message.id);
-        reject(new ObError('OBS_PEER_TIMEOUT', { address: this.#channel.remoteAddress, what, timeoutMs }));
-      });
+        reject(new ObError('OBS_PEER_TIMEOUT', { address: this.channel.remoteAddress, what, timeoutMs }));
+      };
+      const timer = Number.isFinite(timeoutMs) ? this.#clock.after(timeoutMs, expire) : null;
       this.#waiting.set(message.id, { resolve, reject, timer });
-      this.#channel.send(message);
+      this.channel.send(message);
     });
   }
 
@@ -224,7 +249,7 @@ export class PeerConnection {
     // An answer nobody waits for any more came after its time limit.
     if (waiting === undefined) return;
     this.#waiting.delete(id);
-    waiting.timer.cancel();
+    waiting.timer?.cancel();
     waiting.resolve(message);
   }
 
@@ -233,10 +258,10 @@ export class PeerConnection {
     const waiting = this.#waiting.get(message.id);
     if (waiting !== undefined) {
       this.#waiting.delete(message.id);
-      waiting.timer.cancel();
+      waiting.timer?.cancel();
       waiting.reject(error);
     } else if (message.id === 0) {
-      this.#channel.close(error);
+      this.channel.close(error);
     } else if (message.id === this.#stream?.id) {
       this.#endStream(error);
     } else if (message.id === this.#snapshot?.id) {
@@ -247,15 +272,15 @@ export class PeerConnection {
   #endStream(error: ObError): void {
     const stream = this.#stream;
     this.#stream = null;
-    stream?.events.onEnded(error);
+    stream?.end(error);
   }
 
   /** A source that says nothing for long is gone, whatever TCP believes. */
   #watchSilence(heardBytes: number, heardAt: number): void {
     this.#clock.after(peerSilenceMs / 4, () => {
-      if (this.#closed !== null || this.#stream === null) return;
+      if (this.#closed !== null || this.#stream === null || this.channel.link !== null) return;
       const now = this.#clock.now();
-      const bytes = this.#channel.receivedBytes;
+      const bytes = this.channel.receivedBytes;
       if (bytes !== heardBytes) {
         this.#watchSilence(bytes, now);
         return;
@@ -269,13 +294,13 @@ export class PeerConnection {
   }
 
   #giveUp(what: string, timeoutMs: number): void {
-    const address = this.#channel.remoteAddress;
-    this.#channel.close(new ObError('OBS_PEER_TIMEOUT', { address, what, timeoutMs }));
+    const address = this.channel.remoteAddress;
+    this.channel.close(new ObError('OBS_PEER_TIMEOUT', { address, what, timeoutMs }));
   }
 
   #unexpected(message: PeerMessage): ObError {
     return new ObError('OBS_PEER_PROTOCOL', {
-      address: this.#channel.remoteAddress,
+      address: this.channel.remoteAddress,
       what: `unexpected ${message.kind} message as a response`,
     });
   }

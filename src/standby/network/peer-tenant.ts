@@ -7,6 +7,7 @@ import type { LogReader, LogTailReader } from '../../base/log-access.ts';
 import type { Lsn, RoleEpoch, Scn, WallMicros } from '../../base/scalars.ts';
 import type { PeerDescription } from '../../codec/peer-message.ts';
 import type { ScramVerifier } from '../../codec/scram.ts';
+import type { QuietSource } from '../quiet-rule.ts';
 import type { PeerCredential } from './handshake.ts';
 
 /** A peer that has proven its user's password. */
@@ -56,6 +57,10 @@ export interface PeerTenant {
   state(): PeerTenantState;
   /** why nobody may copy the log or the database: a newer primary may not have all of it; null when they may */
   refusal(): ObError | null;
+  /** without it, subscriptions never go quiet */
+  readonly quiet?: QuietSource;
+  /** A standby needs keep-alive entries until the returned function is called. */
+  keepAwake?(): () => void;
   openSnapshot(): Promise<SnapshotSource>;
   /** A request of the role manager at the peer's site. `body` is unchecked JSON; so is the answer. */
   control(op: string, body: unknown, peer: PeerIdentity): Promise<unknown>;

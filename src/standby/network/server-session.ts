@@ -15,12 +15,15 @@ import { peerIdleMs, peerRequestsMax, peerSilenceMs } from '../limits.ts';
 import type { FollowerRegistry, FollowerSession } from './follower-registry.ts';
 import { errorMessage, type PeerChannel } from './peer-channel.ts';
 import type { PeerIdentity, PeerTenant } from './peer-tenant.ts';
+import type { ServedLink } from './served-link.ts';
+import { SessionChannel } from './session-channel.ts';
 import { KnownPages, pageHashesOp } from './snapshot-delta.ts';
 import { SnapshotSender } from './snapshot-sender.ts';
 import { Subscription } from './subscription.ts';
 
 export interface ServerSessionOptions {
-  readonly channel: PeerChannel;
+  readonly channel: SessionChannel;
+  readonly findLink: (id: string) => ServedLink | undefined;
   readonly peer: PeerIdentity;
   readonly tenant: PeerTenant;
   readonly followers: FollowerRegistry;
@@ -33,10 +36,12 @@ export interface ServerSessionOptions {
 }
 
 export class ServerSession implements FollowerSession {
+  readonly channel: SessionChannel;
   readonly #options: ServerSessionOptions;
   #subscription: Subscription | null = null;
   #snapshot: SnapshotSender | null = null;
   readonly #knownPages = new KnownPages();
+  #releaseAwake: (() => void) | undefined;
   #starting = false;
   #requests = 0;
   #closed = false;
@@ -45,13 +50,17 @@ export class ServerSession implements FollowerSession {
   #heardAt: number;
   #heardBytes = 0;
 
-  constructor(options: ServerSessionOptions) {
-    this.#options = options;
+  constructor(connection: PeerChannel, options: Omit<ServerSessionOptions, 'channel'>) {
+    this.channel = new SessionChannel(connection, {
+      onMessage: message => this.#message(message),
+      onClosed: () => this.#ended(),
+    });
+    this.#options = { ...options, channel: this.channel };
     this.#heardAt = options.clock.now();
     this.#watchSilence();
   }
 
-  message(message: PeerMessage): void {
+  #message(message: PeerMessage): void {
     switch (message.kind) {
       case 'describe':
         this.#request(message.id, async () => {
@@ -69,6 +78,12 @@ export class ServerSession implements FollowerSession {
         return;
       case 'snapshot':
         this.#request(message.id, () => this.#sendSnapshot(message));
+        return;
+      case 'move':
+        this.#move(message);
+        return;
+      case 'keep-awake':
+        this.#keepAwake(message.isOn && this.#subscription !== null);
         return;
       case 'credit':
         this.#snapshot?.addCredit(message.bytes);
@@ -88,6 +103,10 @@ export class ServerSession implements FollowerSession {
     channel.close(new ObError('OBS_PEER_CLOSED', { address: channel.remoteAddress, why }));
   }
 
+  refresh(): void {
+    this.#subscription?.refresh();
+  }
+
   /** It may not follow. What else it asks is answered: it may be the one who tells of a newer epoch. */
   refuse(error: unknown): void {
     this.#refusal = { error };
@@ -95,13 +114,34 @@ export class ServerSession implements FollowerSession {
       this.dismiss(error instanceof Error ? error.message : 'replication is not permitted');
   }
 
-  closed(): void {
+  #ended(): void {
     if (this.#closed) return;
     this.#closed = true;
     this.#watch?.cancel();
     this.#subscription?.close();
+    this.#keepAwake(false);
     this.#snapshot?.close();
     this.#options.followers.left(this.#options.peer, this);
+  }
+
+  /** Only a subscriber may use a link, so the limit on a tenant's followers bounds the sessions on links. */
+  #move({ link: id, stream }: PeerMessageOf<'move'>): void {
+    const subscription = this.#subscription;
+    const link = subscription === null ? undefined : this.#options.findLink(id);
+    subscription?.wake();
+    this.channel.acceptMove(link, stream);
+    if (link === undefined || this.channel.link !== link) return;
+    this.#watch?.cancel();
+    this.#watch = null;
+    subscription?.movedTo(link);
+  }
+
+  #keepAwake(isOn: boolean): void {
+    if (isOn) this.#releaseAwake ??= this.#options.tenant.keepAwake?.();
+    else {
+      this.#releaseAwake?.();
+      this.#releaseAwake = undefined;
+    }
   }
 
   /** Runs a request within the bound; what it throws is its answer. */
@@ -168,7 +208,10 @@ export class ServerSession implements FollowerSession {
       id: message.id,
       end: withClosed(log.state().end, closedScn),
       staleMicros,
+      canQuiesce: true,
     });
+    const { id } = message;
+    this.#keepAwake(message.canQuiesce !== true);
     this.#subscription = new Subscription({
       log,
       channel,
@@ -177,14 +220,20 @@ export class ServerSession implements FollowerSession {
       creditBytes: message.creditBytes,
       state: () => tenant.state(),
       refusal: () => tenant.refusal(),
+      quiet: tenant.quiet && { source: tenant.quiet, describe: this.#options.describe },
+      onBeat: (end, heard) => {
+        if (followers.closedAt(peer, this, end, heard)) tenant.acked?.(peer, end);
+      },
       onClosed: end => {
         if (followers.closedAt(peer, this, end)) tenant.acked?.(peer, end);
       },
       onFailed: error => {
         logger.warn({ err: error, site: peer.site, tenant: peer.tenant }, 'log stream to a standby ended');
-        channel.send(errorMessage(message.id, error));
+        channel.send(errorMessage(id, error));
         this.#subscription = null;
+        this.#keepAwake(false);
         followers.left(peer, this);
+        if (channel.link !== null) this.dismiss('its subscription has ended');
       },
     });
     logger.info(
@@ -201,6 +250,7 @@ export class ServerSession implements FollowerSession {
       return;
     }
     followers.acked(peer, this, message, endLsn);
+    this.#subscription.acked(message.flushedLsn);
     this.#subscription.addCredit(message.creditBytes);
     if (message.flushedLsn <= endLsn)
       tenant.acked?.(peer, { lsn: message.flushedLsn, scn: message.flushedScn });

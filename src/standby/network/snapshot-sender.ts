@@ -9,12 +9,12 @@ import { scn } from '../../base/scalars.ts';
 import type { Clock } from '../../platform/clock.ts';
 import { peerChunkBytes, peerSnapshotStillMs } from '../limits.ts';
 import type { FollowerRegistry } from './follower-registry.ts';
-import type { PeerChannel } from './peer-channel.ts';
 import type { PeerIdentity, PeerTenant, SnapshotSource } from './peer-tenant.ts';
+import type { SessionChannel } from './session-channel.ts';
 import type { KnownPages } from './snapshot-delta.ts';
 
 export class SnapshotSender {
-  readonly #channel: PeerChannel;
+  readonly #channel: SessionChannel;
   readonly #id: number;
   readonly #clock: Clock;
   #creditBytes: number;
@@ -22,7 +22,7 @@ export class SnapshotSender {
   #closed = false;
 
   constructor(
-    channel: PeerChannel,
+    channel: SessionChannel,
     { id, creditBytes }: { readonly id: number; readonly creditBytes: number },
     clock: Clock,
   ) {

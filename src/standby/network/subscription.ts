@@ -4,36 +4,57 @@
  * Newly committed log is written to the socket inside the commit listener, before any client reply that waits for it. A
  * process that dies right after a reply has therefore most likely handed the bytes to the kernel. Only committed bytes are
  * ever sent (S1).
+ *
+ * On a shared link, the subscription of an idle tenant goes quiet: it has no timer, and the link's beats speak for it. It
+ * wakes with a heartbeat as soon as they no longer could (S8).
  */
 import { ObError } from '../../base/errors.ts';
 import { peerCreditBytesMax } from '../../base/limits.ts';
 import type { LogChunk, LogPosition, LogReader, LogTailReader } from '../../base/log-access.ts';
-import type { Lsn, RoleEpoch } from '../../base/scalars.ts';
+import type { Lsn, RoleEpoch, Scn, WallMicros } from '../../base/scalars.ts';
+import type { PeerDescription } from '../../codec/peer-message.ts';
 import type { Clock, Timer } from '../../platform/clock.ts';
 import { type ClosedEnd, closedBefore, withClosed } from '../closed-scn.ts';
 import { peerChunkBytes, peerHeartbeatMs } from '../limits.ts';
-import type { PeerChannel } from './peer-channel.ts';
+import { BeatBuilder, isIdle, type QuietPromise, type QuietSource } from '../quiet-rule.ts';
 import type { PeerTenantState } from './peer-tenant.ts';
+import type { QuietSubscription, ServedLink } from './served-link.ts';
+import type { SessionChannel } from './session-channel.ts';
 
 export interface SubscriptionOptions {
   readonly log: LogReader & LogTailReader;
-  readonly channel: PeerChannel;
+  readonly channel: Pick<SessionChannel, 'send'>;
   readonly clock: Clock;
   readonly from: LogPosition;
   readonly creditBytes: number;
   readonly state: () => Pick<PeerTenantState, 'roleEpoch' | 'staleMicros' | 'closedScn'>;
   /** asked before anything is sent: a site that was left behind by a failover stops at once */
   readonly refusal: () => ObError | null;
+  /** what going quiet needs */
+  readonly quiet?: { readonly source: QuietSource; readonly describe: () => PeerDescription } | undefined;
   /** a copy that has the log up to that LSN is current up to that SCN */
   readonly onClosed?: (end: ClosedEnd) => void;
+  /** while quiet: the standby's server has asked for a beat, which had this closed SCN. See `refresh`. */
+  readonly onBeat?: (end: ClosedEnd, heard: WallMicros | undefined) => void;
   /** the log could not be read any more, or lost what was sent; called once */
   readonly onFailed: (error: unknown) => void;
 }
 
-export class Subscription {
+interface Quiet extends QuietPromise {
+  readonly source: QuietSource;
+  /** as of the last beat, and whether `onBeat` has been told */
+  closedScn: Scn;
+  isReported: boolean;
+}
+
+export class Subscription implements QuietSubscription {
   readonly #options: SubscriptionOptions;
   readonly #unsubscribe: () => void;
   #next: Lsn;
+  /** durable at the standby */
+  #acked: Lsn;
+  #link: ServedLink | null = null;
+  #quiet: Quiet | null = null;
   #creditBytes: number;
   #reading = false;
   #closed = false;
@@ -45,6 +66,7 @@ export class Subscription {
   constructor(options: SubscriptionOptions) {
     this.#options = options;
     this.#next = options.from.lsn;
+    this.#acked = options.from.lsn;
     this.#creditBytes = options.creditBytes;
     this.#unsubscribe = options.log.onCommitted(() => this.#pump());
     this.#scheduleHeartbeat();
@@ -56,8 +78,45 @@ export class Subscription {
     this.#pump();
   }
 
+  acked(flushedLsn: Lsn): void {
+    this.#acked = flushedLsn;
+  }
+
+  /** The session has moved, and was woken before it did. */
+  movedTo(link: ServedLink): void {
+    this.#link = link.isShared ? link : null;
+    this.#goQuiet();
+  }
+
+  joinBeat(beat: BeatBuilder): void {
+    const quiet = this.#quiet;
+    if (quiet === null) return;
+    const closedScn = beat.cover(quiet.source, quiet);
+    if (closedScn === null) {
+      this.wake();
+      return;
+    }
+    quiet.closedScn = closedScn;
+    quiet.isReported = false;
+  }
+
+  /** Reports the last beat, if that is new. */
+  refresh(): void {
+    const quiet = this.#quiet;
+    if (quiet === null || quiet.isReported) return;
+    quiet.isReported = true;
+    this.#options.onBeat?.({ lsn: this.#next, scn: quiet.closedScn }, this.#link?.pingedAt);
+  }
+
+  wake(): void {
+    if (!this.#leaveQuiet()) return;
+    this.#sendHeartbeat();
+    this.#scheduleHeartbeat();
+  }
+
   close(): void {
     if (this.#closed) return;
+    this.#leaveQuiet();
     this.#closed = true;
     this.#unsubscribe();
     this.#heartbeat?.cancel();
@@ -66,6 +125,8 @@ export class Subscription {
   /** Called by the log and by the connection, neither of which is there for what a read throws. */
   #pump(): void {
     try {
+      // Also without credit: no later beat may cover a log that has grown.
+      if (this.#quiet !== null && this.#options.log.state().end.lsn !== this.#next) this.wake();
       this.#sendCommitted();
     } catch (error) {
       this.#fail(error);
@@ -142,12 +203,42 @@ export class Subscription {
 
   #scheduleHeartbeat(): void {
     this.#heartbeat = this.#options.clock.after(peerHeartbeatMs, () => {
-      if (this.#closed) return;
+      if (this.#closed || this.#goQuiet()) return;
       // While chunks flow they carry the same datum.
       if (!this.#sentSinceHeartbeat) this.#sendHeartbeat();
       this.#sentSinceHeartbeat = false;
       this.#scheduleHeartbeat();
     });
+  }
+
+  #goQuiet(): boolean {
+    const { log, clock, channel, quiet, refusal } = this.#options;
+    const link = this.#link;
+    if (link === null || quiet === undefined || this.#acked !== this.#next) return false;
+    const { source } = quiet;
+    const { end } = log.state();
+    const revision = source.revision();
+    if (revision === null || end.lsn !== this.#next || !isIdle(end.scn, source.closedScn())) return false;
+    if (refusal() !== null) return false;
+    const peer = quiet.describe();
+    const isRelayed = peer.role !== 'PRIMARY';
+    const closedScn = new BeatBuilder(clock.wall()).cover(source, { revision, isRelayed });
+    if (closedScn === null) return false;
+    this.#heartbeat?.cancel();
+    this.#heartbeat = null;
+    this.#quiet = { source, revision, isRelayed, closedScn, isReported: true };
+    link.quiet.add(this);
+    channel.send({ kind: 'quiet', sourceEnd: withClosed(end, closedScn), isRelayed, peer });
+    return true;
+  }
+
+  /** False if it was not quiet. */
+  #leaveQuiet(): boolean {
+    if (this.#quiet === null) return false;
+    this.refresh();
+    this.#quiet = null;
+    this.#link?.quiet.delete(this);
+    return true;
   }
 
   #fail(error: unknown): void {

@@ -19,6 +19,7 @@ import { openDataDirectory } from '../../../src/server/data-directory.ts';
 import { unitSettings } from '../../../src/server/live-settings.ts';
 import { peerDirectory, sqlDirectory } from '../../../src/server/tenant-access.ts';
 import type { TenantDirectory } from '../../../src/sql/directory.ts';
+import { SourceServers } from '../../../src/standby/network/source-servers.ts';
 import { LogServer } from '../../../src/standby/network/log-server.ts';
 import type { WorkerPool } from '../../../src/tenant/worker-pool.ts';
 import type { SimRandom } from '../../support/sim/random.ts';
@@ -224,6 +225,7 @@ export class Server {
         pool,
         peerTls: null,
         siteNames,
+        sourceServers: new SourceServers(platform),
         variables: {},
         followers: incarnation => logServer.followers(incarnation),
         forgetFollowers: incarnation => logServer.forget(incarnation),

@@ -1,0 +1,166 @@
+/**
+ * A link: a connection between two servers that carries the sessions of many tenants, each as a numbered stream. This file
+ * has what both ends share.
+ *
+ * A link has no login. Its frames are authenticated with keys from an ephemeral key exchange, and its id is derived from the
+ * same secret. A session that has logged in names that id when it moves here, which proves to both ends that nobody stands
+ * between them (channel binding). Each tenant's messages are thus as authentic as on its own connection.
+ */
+import { createECDH } from 'node:crypto';
+import { ObError } from '../../base/errors.ts';
+import type { PeerMessage } from '../../codec/peer-message.ts';
+import { sessionKey } from '../../codec/scram.ts';
+import type { Clock, Timer } from '../../platform/clock.ts';
+import type { Random } from '../../platform/random.ts';
+import { peerHeartbeatMs, peerSilenceMs } from '../limits.ts';
+import type { ChannelKeys } from './handshake.ts';
+import type { PeerChannel } from './peer-channel.ts';
+
+export interface LinkKeys extends ChannelKeys {
+  readonly id: string;
+}
+
+/** One end of the key exchange. `agree` returns undefined for a key that is not on the curve. */
+export function beginKeyExchange(
+  random: Random,
+  side: 'client' | 'server',
+): { readonly key: string; agree(theirs: string): LinkKeys | undefined } {
+  const ecdh = createECDH('prime256v1');
+  // 31 bytes are always below the order of the curve.
+  ecdh.setPrivateKey(random.bytes(31));
+  const key = ecdh.getPublicKey('base64');
+  return {
+    key,
+    agree(theirs) {
+      let secret: Buffer;
+      try {
+        secret = ecdh.computeSecret(theirs, 'base64');
+      } catch {
+        return undefined;
+      }
+      const transcript = Buffer.from(side === 'client' ? `${key} ${theirs}` : `${theirs} ${key}`);
+      return {
+        id: sessionKey(secret, transcript, 'link id').toString('base64'),
+        fromClient: sessionKey(secret, transcript, 'link frames from the client'),
+        fromServer: sessionKey(secret, transcript, 'link frames from the server'),
+      };
+    },
+  };
+}
+
+/** The session that a stream belongs to. */
+export interface StreamOwner {
+  received(from: LinkStream, message: PeerMessage): void;
+  lost(from: LinkStream, error: ObError): void;
+}
+
+export class LinkStream {
+  readonly link: Link;
+  readonly id: number;
+  readonly owner: StreamOwner;
+
+  constructor(link: Link, id: number, owner: StreamOwner) {
+    this.link = link;
+    this.id = id;
+    this.owner = owner;
+  }
+
+  send(message: PeerMessage): void {
+    this.link.send({ kind: 'carried', stream: this.id, message });
+  }
+
+  close(): void {
+    this.link.release(this);
+    this.link.send({ kind: 'stream-closed', stream: this.id });
+  }
+}
+
+export abstract class Link {
+  readonly id: string;
+  /** false for a link that one busy tenant has to itself */
+  readonly isShared: boolean;
+  protected readonly channel: PeerChannel;
+  protected readonly clock: Clock;
+  protected readonly streams = new Map<number, LinkStream>();
+  #timer: Timer;
+  #heardBytes = 0;
+  #silentTicks = 0;
+
+  constructor(channel: PeerChannel, clock: Clock, id: string, isShared: boolean) {
+    this.channel = channel;
+    this.clock = clock;
+    this.id = id;
+    this.isShared = isShared;
+    this.#timer = clock.after(peerHeartbeatMs, () => this.#tick());
+  }
+
+  get open(): boolean {
+    return this.channel.open;
+  }
+
+  send(message: PeerMessage): void {
+    this.channel.send(message);
+  }
+
+  /** Undefined if the link has ended or the number is in use. */
+  attach(id: number, owner: StreamOwner): LinkStream | undefined {
+    if (!this.open || this.streams.has(id)) return undefined;
+    const stream = new LinkStream(this, id, owner);
+    this.streams.set(id, stream);
+    return stream;
+  }
+
+  /** Forgets a stream without telling the other end. */
+  release(stream: LinkStream): void {
+    this.streams.delete(stream.id);
+  }
+
+  /** For the owner of the channel: a message came. */
+  message(message: PeerMessage): void {
+    if (message.kind === 'carried') {
+      const stream = this.streams.get(message.stream);
+      // A session that ended while it moved may be attached at the other end only.
+      if (stream === undefined) this.send({ kind: 'stream-closed', stream: message.stream });
+      else stream.owner.received(stream, message.message);
+    } else if (message.kind === 'stream-closed') {
+      const stream = this.streams.get(message.stream);
+      this.streams.delete(message.stream);
+      stream?.owner.lost(stream, this.closedError('closed by the remote side'));
+    } else if (!this.take(message)) {
+      const what = `unexpected ${message.kind} message on a link`;
+      this.channel.close(new ObError('OBS_PEER_PROTOCOL', { address: this.channel.remoteAddress, what }));
+    }
+  }
+
+  /** For the owner of the channel: it ended. */
+  closed(error: ObError): void {
+    this.#timer.cancel();
+    const streams = [...this.streams.values()];
+    this.streams.clear();
+    for (const stream of streams) stream.owner.lost(stream, error);
+  }
+
+  protected closedError(why: string): ObError {
+    return new ObError('OBS_PEER_CLOSED', { address: this.channel.remoteAddress, why });
+  }
+
+  /** Handles a message of the link itself; false if this end expects none of that kind. */
+  protected abstract take(message: PeerMessage): boolean;
+
+  /** Called every `peerHeartbeatMs`. */
+  protected tick(): void {}
+
+  /** Silence is counted in ticks, so that a pause of this process does not end the sessions of all tenants. */
+  #tick(): void {
+    const { receivedBytes, remoteAddress: address } = this.channel;
+    this.#silentTicks = receivedBytes === this.#heardBytes ? this.#silentTicks + 1 : 0;
+    this.#heardBytes = receivedBytes;
+    if (this.#silentTicks * peerHeartbeatMs >= peerSilenceMs) {
+      const what = 'the log subscription';
+      this.channel.close(new ObError('OBS_PEER_TIMEOUT', { address, what, timeoutMs: peerSilenceMs }));
+      return;
+    }
+    this.#timer = this.clock.after(peerHeartbeatMs, () => this.#tick());
+    this.tick();
+  }
+}

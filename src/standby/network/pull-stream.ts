@@ -1,0 +1,177 @@
+/**
+ * The standby's side of one subscription: delivers its messages, and chooses the connection that they travel on.
+ *
+ * An idle tenant moves to the link that all tenants of this pair of servers share, where its subscription goes quiet. Its
+ * next commits arrive there at once. It gets a connection of its own again when it has much to send, so that its log does
+ * not delay the others.
+ */
+import { isSurvivable, type ObError } from '../../base/errors.ts';
+import type { LogChunk, LogPosition } from '../../base/log-access.ts';
+import type { RoleEpoch, WallMicros } from '../../base/scalars.ts';
+import type { PeerMessageOf } from '../../codec/peer-message.ts';
+import type { Clock } from '../../platform/clock.ts';
+import { type ClosedEnd, laterScn } from '../closed-scn.ts';
+import { moveRetryMs, sharedLinkBytesMax } from '../limits.ts';
+import { isIdle, statementFor } from '../quiet-rule.ts';
+import type { SessionChannel } from './session-channel.ts';
+import type { HeardBeat, SourceLink } from './source-link.ts';
+
+/** Where a source stands, and for how long the primary may have gone on without its knowing. */
+export interface SourceDatum {
+  /** with its closed SCN */
+  readonly end: LogPosition;
+  readonly staleMicros: number;
+  /** known from heartbeats; null with chunks */
+  readonly epoch: RoleEpoch | null;
+}
+
+export interface SubscriptionEvents {
+  onChunk(chunk: LogChunk, datum: SourceDatum): void;
+  onHeartbeat(datum: SourceDatum): void;
+  /** That was the last heartbeat for now. */
+  onQuiet?(): void;
+  /** A beat has confirmed the last heartbeat as of `wall`. Called on `refresh`, and before the quiet period ends. */
+  onBeat?(end: ClosedEnd, staleMicros: number, wall: WallMicros): void;
+  /** Once: the stream ended, by the source's refusal, silence, or the connection's end. */
+  onEnded(error: ObError): void;
+}
+
+/** The links to one server of the source's site. */
+export interface ServerLinks {
+  /** sessions that have a connection of their own; each adds and removes itself */
+  readonly separate: Set<object>;
+  /** no further session should keep a connection of its own */
+  readonly isCrowded: boolean;
+  open(isShared: boolean): Promise<SourceLink>;
+  readonly onFatal: (error: unknown) => void;
+}
+
+interface Quiet {
+  readonly end: ClosedEnd;
+  readonly isRelayed: boolean;
+  /** the last beat that was reported, or that came too early to cover this subscription */
+  seen: HeardBeat | null;
+}
+
+export class PullStream {
+  readonly id: number;
+  readonly #events: SubscriptionEvents;
+  readonly #channel: SessionChannel;
+  readonly #clock: Clock;
+  /** null while the session cannot move: the source runs an earlier release, or has not accepted yet */
+  #links: ServerLinks | null = null;
+  #shared: SourceLink | null = null;
+  #received: LogPosition;
+  #quiet: Quiet | null = null;
+  /** log that came on the shared link since the last quiet period */
+  #sharedBytes = 0;
+  /** infinite during a move */
+  #moveAt = 0;
+
+  constructor(
+    id: number,
+    from: LogPosition,
+    events: SubscriptionEvents,
+    channel: SessionChannel,
+    clock: Clock,
+  ) {
+    this.id = id;
+    this.#received = from;
+    this.#events = events;
+    this.#channel = channel;
+    this.#clock = clock;
+  }
+
+  get isQuiet(): boolean {
+    return this.#quiet !== null;
+  }
+
+  /** The source has accepted the subscription, and supports links. */
+  useLinks(links: ServerLinks, sourceEnd: LogPosition): void {
+    const { isCrowded } = links;
+    this.#links = links;
+    links.separate.add(this);
+    if (isCrowded) this.#move(true);
+    else this.#shareIfIdle(sourceEnd);
+  }
+
+  chunk({ chunk, sourceEnd, staleMicros }: PeerMessageOf<'chunk'>): void {
+    this.#wake();
+    this.#received = chunk.end;
+    this.#events.onChunk(chunk, { end: sourceEnd, staleMicros, epoch: null });
+    if (this.#shared === null) return;
+    this.#sharedBytes += chunk.bytes.length;
+    if (this.#sharedBytes > sharedLinkBytesMax && this.#links?.isCrowded === false) this.#move(false);
+  }
+
+  heartbeat({ sourceEnd, staleMicros, epoch }: Omit<PeerMessageOf<'heartbeat'>, 'kind'>): void {
+    this.#wake();
+    this.#events.onHeartbeat({ end: sourceEnd, staleMicros, epoch });
+    this.#shareIfIdle(sourceEnd);
+  }
+
+  /** The source's last heartbeat: from here on, the beats of the shared link repeat it. */
+  quiet({ sourceEnd, isRelayed, peer }: PeerMessageOf<'quiet'>): void {
+    this.heartbeat({ sourceEnd, staleMicros: peer.staleMicros, epoch: peer.roleEpoch });
+    if (this.#shared === null || !this.#channel.open) return;
+    this.#quiet = { end: sourceEnd, isRelayed, seen: this.#shared.beat };
+    this.#sharedBytes = 0;
+    this.#events.onQuiet?.();
+  }
+
+  /** Reports the link's last beat, if it is new and covers this subscription. */
+  refresh(): void {
+    const quiet = this.#quiet;
+    const beat = this.#shared?.beat ?? null;
+    if (quiet === null || beat === null || beat === quiet.seen) return;
+    quiet.seen = beat;
+    const stated = statementFor(beat, quiet.isRelayed);
+    if (stated === null) return;
+    const end = { lsn: quiet.end.lsn, scn: laterScn(quiet.end.scn, stated.closedScn) };
+    this.#events.onBeat?.(end, stated.staleMicros, beat.wall);
+  }
+
+  end(error: ObError): void {
+    this.#wake();
+    this.#links?.separate.delete(this);
+    this.#links = null;
+    this.#events.onEnded(error);
+  }
+
+  #wake(): void {
+    this.refresh();
+    this.#quiet = null;
+  }
+
+  #shareIfIdle(sourceEnd: LogPosition): void {
+    const received = this.#received;
+    if (this.#shared === null && sourceEnd.lsn === received.lsn && isIdle(received.scn, sourceEnd.scn))
+      this.#move(true);
+  }
+
+  /** A move that fails leaves the session where it is, and is tried again later. */
+  #move(isShared: boolean): void {
+    const links = this.#links;
+    if (links === null || this.#clock.now() < this.#moveAt) return;
+    this.#moveAt = Number.POSITIVE_INFINITY;
+    if (!isShared) links.separate.add(this);
+    links
+      .open(isShared)
+      .then(link => this.#channel.moveTo(link, isMoved => this.#settle(links, isMoved ? link : null)))
+      .catch((error: unknown) => {
+        if (!isSurvivable(error)) links.onFatal(error);
+        this.#settle(links, null);
+      });
+  }
+
+  /** `link` is null if the move failed. */
+  #settle(links: ServerLinks, link: SourceLink | null): void {
+    this.#moveAt = link === null ? this.#clock.now() + moveRetryMs : 0;
+    if (link !== null) {
+      this.#wake();
+      this.#shared = link.isShared ? link : null;
+      this.#sharedBytes = 0;
+    }
+    if (this.#shared !== null) links.separate.delete(this);
+  }
+}

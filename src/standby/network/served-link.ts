@@ -1,0 +1,66 @@
+/**
+ * The source's end of a link. It answers each ping with one beat for all quiet subscriptions.
+ *
+ * A subscription that the beat cannot cover is woken first. Its heartbeat then precedes the beat on the same connection, so
+ * the standby never applies a beat to it (S8).
+ */
+import type { WallMicros } from '../../base/scalars.ts';
+import type { PeerMessage } from '../../codec/peer-message.ts';
+import type { Clock } from '../../platform/clock.ts';
+import { BeatBuilder } from '../quiet-rule.ts';
+import { Link, type LinkStream, type StreamOwner } from './link.ts';
+import type { PeerChannel } from './peer-channel.ts';
+
+export interface QuietSubscription {
+  /** Adds itself to the beat, or wakes. */
+  joinBeat(beat: BeatBuilder): void;
+  wake(): void;
+}
+
+export interface ServedLinkOptions {
+  readonly channel: PeerChannel;
+  readonly clock: Clock;
+  readonly id: string;
+  readonly isShared: boolean;
+  /** the addresses of this site, which standbys must be told when they change */
+  readonly advertise: () => string | null;
+  /** a session that has logged in has moved here */
+  readonly onTrusted: () => void;
+}
+
+export class ServedLink extends Link {
+  readonly quiet = new Set<QuietSubscription>();
+  readonly #options: ServedLinkOptions;
+  #advertised: string | null;
+  #pingedAt: WallMicros;
+
+  constructor(options: ServedLinkOptions) {
+    super(options.channel, options.clock, options.id, options.isShared);
+    this.#options = options;
+    this.#advertised = options.advertise();
+    this.#pingedAt = options.clock.wall();
+  }
+
+  /** When the standby's server last asked for a beat. */
+  get pingedAt(): WallMicros {
+    return this.#pingedAt;
+  }
+
+  override attach(id: number, owner: StreamOwner): LinkStream | undefined {
+    const stream = super.attach(id, owner);
+    if (stream !== undefined) this.#options.onTrusted();
+    return stream;
+  }
+
+  protected take(message: PeerMessage): boolean {
+    if (message.kind !== 'link-ping') return message.kind === 'link-alive';
+    const advertised = this.#options.advertise();
+    if (advertised !== this.#advertised) for (const subscription of this.quiet) subscription.wake();
+    this.#advertised = advertised;
+    this.#pingedAt = this.clock.wall();
+    const beat = new BeatBuilder(this.#pingedAt);
+    for (const subscription of this.quiet) subscription.joinBeat(beat);
+    this.send({ kind: 'link-beat', ...beat.beat() });
+    return true;
+  }
+}

@@ -1,0 +1,164 @@
+/**
+ * What all standbys of this server share about each server that they pull from: the link for idle tenants, and the queue of
+ * logins.
+ *
+ * When a source server dies, thousands of standbys reconnect. Their logins are paced, so that they neither exceed the other
+ * side's limit on handshakes nor take the processor from its elections. A server that does not respond is probed by one
+ * login at a time, and the others fail at once. Role changes log in directly and never wait here.
+ */
+import { addressText, type NetAddress } from '../../base/address.ts';
+import { isObError, ObError } from '../../base/errors.ts';
+import { isSilence } from '../../base/silence.ts';
+import type { Timer } from '../../platform/clock.ts';
+import {
+  pullLoginBurst,
+  pullLoginGapMs,
+  pullLoginsMax,
+  pullLoginsWaitingMax,
+  separateSessionsMax,
+  silentProbeGapMs,
+  sourceServersMax,
+} from '../limits.ts';
+import type { PeerConnection } from './peer-connection.ts';
+import type { ServerLinks } from './pull-stream.ts';
+import { SourceLink, type SourceLinkOptions } from './source-link.ts';
+
+export interface SourceServersOptions extends Omit<SourceLinkOptions, 'address'> {
+  readonly onFatal: (error: unknown) => void;
+}
+
+export class SourceServers {
+  readonly #options: SourceServersOptions;
+  readonly #servers = new Map<string, SourceServer>();
+
+  constructor(options: SourceServersOptions) {
+    this.#options = options;
+  }
+
+  /** Runs `login` in its turn, and lets its session use that server's links. Urgent logins go first. */
+  login(
+    address: NetAddress,
+    isUrgent: boolean,
+    login: () => Promise<PeerConnection>,
+  ): Promise<PeerConnection> {
+    const name = addressText(address);
+    const server = this.#servers.get(name) ?? new SourceServer({ ...this.#options, address });
+    // The map is in order of use.
+    this.#servers.delete(name);
+    this.#servers.set(name, server);
+    const [oldest = name] = this.#servers.keys();
+    if (this.#servers.size > sourceServersMax) this.#servers.delete(oldest);
+    return server.login(isUrgent, login);
+  }
+}
+
+type Waiter = PromiseWithResolvers<void>;
+
+class SourceServer implements ServerLinks {
+  readonly separate = new Set<object>();
+  readonly onFatal: (error: unknown) => void;
+  readonly #options: SourceLinkOptions;
+  #shared: SourceLink | null = null;
+  #opening: Promise<SourceLink> | null = null;
+  readonly #urgent = new Set<Waiter>();
+  readonly #waiting = new Set<Waiter>();
+  #logins = 0;
+  /** when the logins so far would have begun, had each waited for its gap */
+  #pacedUntil = 0;
+  #timer: Timer | null = null;
+  #responses = 0;
+  #silence: { readonly error: ObError; readonly at: number } | null = null;
+
+  constructor(options: SourceLinkOptions & SourceServersOptions) {
+    this.#options = options;
+    this.onFatal = options.onFatal;
+  }
+
+  get isCrowded(): boolean {
+    return this.separate.size >= separateSessionsMax;
+  }
+
+  async open(isShared: boolean): Promise<SourceLink> {
+    if (!isShared) return this.#inTurn(false, () => SourceLink.open(this.#options, false));
+    if (this.#shared?.open === true) return this.#shared;
+    this.#opening ??= SourceLink.open(this.#options, true).finally(() => {
+      this.#opening = null;
+    });
+    this.#shared = await this.#opening;
+    return this.#shared;
+  }
+
+  async login(isUrgent: boolean, login: () => Promise<PeerConnection>): Promise<PeerConnection> {
+    const connection = await this.#inTurn(isUrgent, login);
+    connection.useLinks(this);
+    return connection;
+  }
+
+  async #inTurn<Value>(isUrgent: boolean, connect: () => Promise<Value>): Promise<Value> {
+    await this.#turn(isUrgent);
+    const responses = this.#responses;
+    try {
+      const value = await connect();
+      this.#responded();
+      return value;
+    } catch (error) {
+      if (!isObError(error) || !isSilence(error)) this.#responded();
+      // One tenant may hang while its server is well.
+      else if (responses === this.#responses && this.#shared?.open !== true) this.#fellSilent(error);
+      throw error;
+    } finally {
+      this.#logins -= 1;
+      this.#admit();
+    }
+  }
+
+  #turn(isUrgent: boolean): Promise<void> {
+    const silence = this.#silence;
+    if (silence !== null && (this.#logins > 0 || this.#options.clock.now() - silence.at < silentProbeGapMs))
+      return Promise.reject(silence.error);
+    const queue = isUrgent ? this.#urgent : this.#waiting;
+    if (queue.size >= pullLoginsWaitingMax) {
+      const what = 'the number of standbys waiting to connect';
+      return Promise.reject(new ObError('OBS_PEER_BUSY', { what, limit: pullLoginsWaitingMax }));
+    }
+    const waiter = Promise.withResolvers<void>();
+    queue.add(waiter);
+    this.#admit();
+    return waiter.promise;
+  }
+
+  #admit(): void {
+    const { clock } = this.#options;
+    while (this.#logins < pullLoginsMax && this.#timer === null) {
+      const queue = this.#urgent.size > 0 ? this.#urgent : this.#waiting;
+      const [next] = queue;
+      if (next === undefined) return;
+      const now = clock.now();
+      const waitMs = this.#pacedUntil - now - pullLoginBurst * pullLoginGapMs;
+      if (waitMs > 0) {
+        this.#timer = clock.after(Math.ceil(waitMs), () => {
+          this.#timer = null;
+          this.#admit();
+        });
+        return;
+      }
+      this.#pacedUntil = Math.max(this.#pacedUntil, now) + pullLoginGapMs;
+      this.#logins += 1;
+      queue.delete(next);
+      next.resolve();
+    }
+  }
+
+  #responded(): void {
+    this.#responses += 1;
+    this.#silence = null;
+  }
+
+  #fellSilent(error: ObError): void {
+    this.#silence = { error, at: this.#options.clock.now() };
+    for (const queue of [this.#urgent, this.#waiting]) {
+      for (const waiter of queue) waiter.reject(error);
+      queue.clear();
+    }
+  }
+}

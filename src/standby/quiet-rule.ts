@@ -1,0 +1,75 @@
+/**
+ * When the subscription of an idle tenant may go quiet, and what one beat of a shared link then states for all quiet
+ * subscriptions on it: their logs still end where their last heartbeats said. Pure.
+ *
+ * A beat states the worst value of any subscription that it covers. One that would make it much worse is woken first, and
+ * sends heartbeats of its own. Must never cover a tenant whose role, lease or source has changed (S8).
+ */
+import { type Scn, scn, type WallMicros } from '../base/scalars.ts';
+import type { LinkBeat, QuietStatement } from '../codec/peer-message.ts';
+import {
+  idleAfterMicros,
+  quietClosedLagMicrosMax,
+  quietRelayedLagMicrosMax,
+  sourceSilenceMicros,
+} from './limits.ts';
+
+/** A source tenant, as each beat asks it. The calls must be cheap. */
+export interface QuietSource {
+  /** changes with anything that a standby must be told; null while its standbys need heartbeats */
+  revision(): number | null;
+  closedScn(): Scn;
+  staleMicros(): number;
+}
+
+/** What a subscription promised when it went quiet. */
+export interface QuietPromise {
+  readonly revision: number;
+  /** the source is itself a standby */
+  readonly isRelayed: boolean;
+}
+
+/** The clock has moved on for some time without a log entry. */
+export const isIdle = (lastScn: Scn, closedScn: Scn): boolean => closedScn - lastScn >= idleAfterMicros;
+
+/** Collects one beat. Primaries and relaying standbys are stated separately, because the latter are always a little stale. */
+export class BeatBuilder {
+  readonly #wall: WallMicros;
+  readonly #direct = { closedScn: Number.POSITIVE_INFINITY, staleMicros: 0 };
+  readonly #relayed = { closedScn: Number.POSITIVE_INFINITY, staleMicros: 0 };
+
+  constructor(wall: WallMicros) {
+    this.#wall = wall;
+  }
+
+  /** Covers a subscription and returns its closed SCN. Null if it must be woken instead. */
+  cover(source: QuietSource, promise: QuietPromise): Scn | null {
+    if (source.revision() !== promise.revision) return null;
+    const closedScn = source.closedScn();
+    const staleMicros = source.staleMicros();
+    const { isRelayed } = promise;
+    if (staleMicros > (isRelayed ? sourceSilenceMicros : 0)) return null;
+    if (this.#wall - closedScn > (isRelayed ? quietRelayedLagMicrosMax : quietClosedLagMicrosMax))
+      return null;
+    const worst = isRelayed ? this.#relayed : this.#direct;
+    worst.closedScn = Math.min(worst.closedScn, closedScn);
+    worst.staleMicros = Math.max(worst.staleMicros, staleMicros);
+    return closedScn;
+  }
+
+  beat(): LinkBeat {
+    return { direct: statementOf(this.#direct), relayed: statementOf(this.#relayed) };
+  }
+}
+
+const statementOf = ({
+  closedScn,
+  staleMicros,
+}: {
+  closedScn: number;
+  staleMicros: number;
+}): QuietStatement | null => (Number.isFinite(closedScn) ? { closedScn: scn(closedScn), staleMicros } : null);
+
+/** What a beat states for a subscription that went quiet before it. */
+export const statementFor = (beat: LinkBeat, isRelayed: boolean): QuietStatement | null =>
+  isRelayed ? beat.relayed : beat.direct;
