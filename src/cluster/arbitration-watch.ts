@@ -43,7 +43,7 @@ export interface ArbitrationWatchOptions {
 const healthSchema = z.object({
   isFull: z.boolean(),
   /** replicas here that take log as they should */
-  working: z.array(tenantShape),
+  working: z.array(tenantShape).transform(ids => new Set(ids)),
 });
 type Health = Readonly<z.output<typeof healthSchema>>;
 
@@ -63,6 +63,9 @@ export class ArbitrationWatch {
   readonly #probed = new Map<NodeId, Probed>();
   readonly #degraded = new Map<TenantId, readonly NodeId[]>();
   readonly #stops: (() => void)[];
+  readonly #takeChanged: () => Iterable<TenantId>;
+  /** the replicas whose stream has an arbiter */
+  readonly #arbitrated = new Set<TenantId>();
   #events: ServerEvent[] = [];
   #arbiterAnsweredAt: MonoMs | null = null;
   #timer: Timer | null = null;
@@ -71,6 +74,7 @@ export class ArbitrationWatch {
   constructor(options: ArbitrationWatchOptions) {
     this.#options = options;
     this.#lookedAt = options.clock.now();
+    this.#takeChanged = options.replicas.changes();
     const { calls } = options;
     this.#stops = [
       calls.onRequest('node.health', () => Promise.resolve(this.#health())),
@@ -125,12 +129,17 @@ export class ArbitrationWatch {
     if (arbiter !== null) this.#askArbiter(arbiter.nodeId);
     const reachable = isRootReachable();
     const wanted = new Set<NodeId>();
-    const held = new Set<TenantId>();
-    for (const replica of replicas.all()) {
-      held.add(replica.tenantId);
+    for (const id of new Set([...this.#takeChanged(), ...this.#arbitrated])) {
+      const replica = replicas.find(id);
+      this.#arbitrated.delete(id);
+      if (replica === undefined) {
+        this.#degraded.delete(id);
+        continue;
+      }
       const { config, isActive } = replica.state();
       this.#noteChanges(replica.tenantId, config, isActive);
       if (config.arbiter === null) continue;
+      this.#arbitrated.add(id);
       const isSys = replica.tenantId === sysTenant.id;
       const timeoutMs = timeoutMsOf(picture(), replica.tenantId);
       // The root service itself cannot wait for the root service.
@@ -142,7 +151,6 @@ export class ArbitrationWatch {
         wanted.add(node);
       }
     }
-    for (const tenant of this.#degraded.keys()) if (!held.has(tenant)) this.#degraded.delete(tenant);
     for (const node of this.#probed.keys()) if (!wanted.has(node)) this.#probed.delete(node);
     for (const node of wanted) this.#probe(node);
   }
@@ -155,7 +163,7 @@ export class ArbitrationWatch {
     if (probed.verdict !== 'alive') return probed.verdict;
     if (this.#options.stopped().has(node)) return 'stopped';
     if (probed.health?.isFull === true) return 'disk-full';
-    return probed.health?.working.includes(tenantId) === true ? 'alive' : 'rebuilding';
+    return probed.health?.working.has(tenantId) === true ? 'alive' : 'rebuilding';
   }
 
   #probe(node: NodeId): void {
@@ -201,7 +209,9 @@ export class ArbitrationWatch {
     if (probed.verdict !== verdict)
       this.#options.logger.info({ node, verdict }, 'server health verdict changed');
     probed.verdict = verdict;
-    for (const replica of this.#options.replicas.all()) {
+    for (const id of this.#arbitrated) {
+      const replica = this.#options.replicas.find(id);
+      if (replica === undefined) continue;
       const { members, degraded, arbiter } = replica.state().config;
       if (arbiter === null || !(members.includes(node) || degraded.includes(node))) continue;
       replica.inform({ kind: 'verdict', node, verdict: this.#verdictOn(node, replica) });
@@ -240,7 +250,7 @@ export class ArbitrationWatch {
 
   // --- what others ask of this server ---
 
-  #health(): Health {
+  #health(): z.input<typeof healthSchema> {
     const { replicas, isFull } = this.#options;
     const works = ({ isImpaired, isStuck }: LogState) => !isImpaired && !isStuck;
     const working = replicas.all().filter(replica => works(replica.state()));

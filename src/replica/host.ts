@@ -3,6 +3,7 @@
  * identity, the settings and the sys tenant's tables.
  */
 import type { NodeId, TenantId } from '../base/scalars.ts';
+import type { TaskLimiter } from '../base/task-limiter.ts';
 import type { PalfSettings } from '../palf/settings.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { Disk } from '../platform/disk.ts';
@@ -73,6 +74,9 @@ export interface ReplicaHost {
   readonly logger: Logger;
   readonly observer?: ReplicaObserver;
   readonly pool: WorkerPool;
+  /** These bound the work when a server fails or returns, and thousands of leaders move. Without them there is no bound. */
+  readonly takeovers?: TaskLimiter;
+  readonly returns?: TaskLimiter;
   readonly settings: TenantSettings;
   /** null in a cluster of one */
   readonly cluster: ClusterPorts | null;

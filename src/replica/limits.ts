@@ -56,3 +56,6 @@ export const drillCheckMs = 600_000;
 export const drillResultLengthMax = 500;
 /** Unchanged replicas that a periodic task looks at in each round. */
 export const sweptReplicas = 50;
+/** Leaderships that one server begins at once, and leaders that it returns to their primary zone at once. */
+export const takeoversAtOnceMax = 64;
+export const returnsAtOnceMax = 16;

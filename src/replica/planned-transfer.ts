@@ -61,10 +61,9 @@ export function followSuccessors(replica: Replica, host: ReplicaHost): (node: No
   return node => {
     if (isRunning) return;
     isRunning = true;
-    transferAfterWrites(replica, node, host, { isOptional: true })
-      .catch(ignoreSurvivable)
-      .then(() => {
-        isRunning = false;
-      }, host.onFatal);
+    const transfer = (): Promise<void> => transferAfterWrites(replica, node, host, { isOptional: true });
+    (host.returns?.run(transfer) ?? transfer()).catch(ignoreSurvivable).then(() => {
+      isRunning = false;
+    }, host.onFatal);
   };
 }

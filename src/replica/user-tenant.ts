@@ -40,7 +40,16 @@ export class UserTenant {
       isArchived: true,
       ...(birth === undefined ? {} : { birth }),
       ...(delayMs === null ? {} : { delayMs }),
-      lead: (led, term) => TenantLeader.begin({ host, record, replica: led, term }),
+      lead: (led, term) => {
+        const begin = (): Promise<TenantLeader> => {
+          term.mustLast();
+          return TenantLeader.begin({ host, record, replica: led, term });
+        };
+        const leading = host.takeovers?.run(begin, record.id) ?? begin();
+        // An open database has had clients or writes lately.
+        if (led.hasEngine && !led.engine.state().isSuspended) host.takeovers?.hurry(record.id);
+        return leading;
+      },
     });
     return new UserTenant(host, record, replica);
   }
@@ -68,6 +77,11 @@ export class UserTenant {
     if (this.replica.leads)
       throw this.replica.problem ?? new ObError('OBS_SERVER_TENANT_BUSY', { tenant: name });
     throw leadsElsewhere(this.#host, name, this.log.state().leader);
+  }
+
+  /** A client wants the tenant: if its takeover waits behind others, it goes first. */
+  hurry(): void {
+    if (this.replica.leads && this.leadership === null) this.#host.takeovers?.hurry(this.record.id);
   }
 
   /** Waits for a leadership that is being begun here. Throws what `lead` throws when there is none to wait for. */

@@ -9,6 +9,7 @@ import { must } from '../base/assert.ts';
 import { isObError, ObError } from '../base/errors.ts';
 import { admitPollMs, admitWaitMs } from '../base/limits.ts';
 import { sysTenantId, type TenantId, wallMicros } from '../base/scalars.ts';
+import { TaskLimiter } from '../base/task-limiter.ts';
 import { type ArbitrationPicture, noArbitration } from '../cluster/arbitration.ts';
 import type { ClusterServer } from '../cluster/cluster-file.ts';
 import type { ServerFacts } from '../cluster/topology.ts';
@@ -25,6 +26,7 @@ import { nodeRandom } from '../platform/random.ts';
 import type { ClusterPorts, TenantHost, TenantSettings } from '../replica/host.ts';
 import { protectionProbeOp } from '../replica/leader/member-releases.ts';
 import { guideOp, serveGuide } from '../replica/leader-poll.ts';
+import { returnsAtOnceMax, takeoversAtOnceMax } from '../replica/limits.ts';
 import { LocalProvisioner } from '../replica/local-provisioner.ts';
 import { copyStreamOp, serveCopy } from '../replica/rebuild.ts';
 import { ReplicaSet } from '../replica/replica-set.ts';
@@ -94,6 +96,8 @@ export class TenantComponents {
     this.host = {
       ...options.host,
       dataDirectory: config.dataDirectory,
+      takeovers: new TaskLimiter(takeoversAtOnceMax),
+      returns: new TaskLimiter(returnsAtOnceMax),
       settings,
       self,
       siteId,

@@ -73,6 +73,7 @@ export function sqlDirectory(parts: Parts): TenantDirectory {
       }
       const unit = registry.find(name);
       if (unit !== undefined) {
+        unit.hurry();
         return accessOf(
           unit,
           unit.record.id,

@@ -8,6 +8,7 @@
 import { isObError, type ObError } from '../base/errors.ts';
 import { sysCallMs, sysCallRetryMs } from '../base/limits.ts';
 import type { TenantId } from '../base/scalars.ts';
+import { TaskLimiter } from '../base/task-limiter.ts';
 import { type Clock, sleep } from '../platform/clock.ts';
 import type { RoleStore } from '../role/ports.ts';
 import type { RoleRow } from '../role/row.ts';
@@ -49,7 +50,11 @@ export interface SysClientOptions {
   readonly onRoleRow?: (before: RoleRow, after: RoleRow) => void;
 }
 
+/** Well below the requests that one connection allows, so that heartbeats pass while thousands of tenants ask. */
+const remoteCallsMax = 96;
+
 export class SysClient implements SysStore {
+  readonly #remoteCalls = new TaskLimiter(remoteCallsMax);
   readonly #options: SysClientOptions;
 
   constructor(options: SysClientOptions) {
@@ -171,7 +176,7 @@ export class SysClient implements SysStore {
     const deadline = clock.now() + sysCallMs;
     for (;;) {
       try {
-        return await this.#askOnce(method, parameters, deadline - clock.now());
+        return await this.#askOnce(method, parameters, deadline);
       } catch (error) {
         if (!mayRepeat(method, error) || clock.now() + sysCallRetryMs >= deadline) throw error;
       }
@@ -182,12 +187,14 @@ export class SysClient implements SysStore {
   async #askOnce<Method extends SysMethod>(
     method: Method,
     parameters: SysParameters<Method>,
-    timeoutMs: number,
+    deadline: number,
   ): Promise<SysValue<Method>> {
-    const { local, remote, box } = this.#options;
+    const { local, remote, box, clock } = this.#options;
     const store = local();
     if (store !== null) return runSysCall(store, method, parameters);
-    const body = await remote(sealSysRequest(box, method, parameters), timeoutMs);
+    const body = await this.#remoteCalls.run(() =>
+      remote(sealSysRequest(box, method, parameters), Math.max(sysCallRetryMs, deadline - clock.now())),
+    );
     return openSysReply(box, body) as SysValue<Method>;
   }
 }

@@ -75,7 +75,11 @@ function begin(servers: readonly NodeId[] = [self, peer]): void {
       }) as unknown as LogState,
     inform: (news: ArbitrationNews) => void told.push(news),
   } as unknown as LocalReplica;
-  const replicas = { all: () => [replica], find: () => replica } as unknown as LocalReplicas;
+  const replicas = {
+    all: () => [replica],
+    find: () => replica,
+    changes: () => () => [replica.tenantId],
+  } as unknown as LocalReplicas;
   watch = new ArbitrationWatch({
     self,
     calls,

@@ -1,0 +1,47 @@
+import { setImmediate } from 'node:timers/promises';
+import { expect, test } from 'vitest';
+import { ChangeCursor } from '../../../src/base/change-cursor.ts';
+import { coalesced } from '../../../src/base/coalesced.ts';
+import { TaskLimiter } from '../../../src/base/task-limiter.ts';
+
+test('a limiter starts a hurried task first, and a failure frees its place', async () => {
+  const limiter = new TaskLimiter(2);
+  const running = new Map<number, PromiseWithResolvers<void>>();
+  const start = (key: number) => running.set(key, Promise.withResolvers()).get(key).promise;
+  const all = Promise.allSettled([1, 2, 3, 4, 5].map(key => limiter.run(() => start(key), key)));
+  limiter.hurry(5);
+  limiter.hurry(1);
+  running.get(1).reject(new Error('failed'));
+  await setImmediate();
+  expect([...running.keys()]).toEqual([1, 2, 5]);
+  for (const key of [2, 5, 3, 4]) {
+    running.get(key).resolve();
+    await setImmediate();
+  }
+  expect((await all).filter(({ status }) => status === 'fulfilled')).toHaveLength(4);
+  expect(await limiter.run(() => Promise.resolve('free'))).toBe('free');
+});
+
+test('requests share a run only if it starts after them', async () => {
+  const first = Promise.withResolvers<void>();
+  const read = coalesced(async (keys: readonly number[]) => {
+    if (keys.includes(0)) await first.promise;
+    return keys.join();
+  }, 3);
+  const failing = read(0);
+  await setImmediate();
+  const later = Promise.all([1, 1, 2, 3, 4].map(read));
+  first.reject(new Error('failed'));
+  await expect(failing).rejects.toThrow('failed');
+  expect(await later).toEqual(['1,2,3', '1,2,3', '1,2,3', '1,2,3', '4']);
+});
+
+test('a cursor gives marked keys once, and all keys in rotation while they come and go', () => {
+  const keys = new Set([1, 2, 3, 4]);
+  const cursor = new ChangeCursor(() => keys.values(), 2);
+  cursor.mark(4);
+  expect([...cursor.take()]).toEqual([4, 1, 2]);
+  keys.delete(3);
+  keys.add(5).add(6);
+  expect([1, 2, 3].map(() => [...cursor.take()])).toEqual([[4, 5], [6], [1, 2]]);
+});
