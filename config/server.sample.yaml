@@ -100,9 +100,11 @@ log:
 
 # The SQLite engine.
 tenant:
-  # Number of threads that run SQLite. Each tenant is pinned to one thread. (1 … 64)
+  # Number of threads that run SQLite and are shared by the tenants. (1 … 64)
   workerThreads: 2
-  # If one statement blocks a worker thread for longer than this, the server exits so that other servers can lead its tenants. (1000 … 86400000)
+  # Further threads that are started for tenants with long statements or a heavy load. With 0, tenants never change threads. (0 … 64)
+  dedicatedThreadsMax: 8
+  # A statement is ended shortly before it has run for this long. If it cannot be interrupted, the server exits so that other servers can lead its tenants. (1000 … 86400000)
   stuckMs: 120000
   # WAL size that triggers a checkpoint. (65536 … 1073741824)
   checkpointWalBytes: 4194304

@@ -29,9 +29,13 @@ export class AwaitedReplies<Asker> {
     return this.#last;
   }
 
+  peek(request: number): Asker {
+    return must(this.#askers.get(request), 'the request of a reply');
+  }
+
   /** A request has one reply. */
   take(request: number): Asker {
-    const asker = must(this.#askers.get(request), 'the request of a reply');
+    const asker = this.peek(request);
     this.#askers.delete(request);
     return asker;
   }

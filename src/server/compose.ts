@@ -171,6 +171,7 @@ async function start(
 
   const pool = new WorkerPool({
     workers: config.tenant.workerThreads,
+    extraWorkers: config.tenant.dedicatedThreadsMax,
     stuckMs: config.tenant.stuckMs,
     onFatal,
   });

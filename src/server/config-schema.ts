@@ -175,17 +175,18 @@ export const configSchema = z.strictObject({
 
   tenant: section(
     {
-      workerThreads: whole(
-        1,
+      workerThreads: whole(1, 64, 2, 'Number of threads that run SQLite and are shared by the tenants.'),
+      dedicatedThreadsMax: whole(
+        0,
         64,
-        2,
-        'Number of threads that run SQLite. Each tenant is pinned to one thread.',
+        8,
+        'Further threads that are started for tenants with long statements or a heavy load. With 0, tenants never change threads.',
       ),
       stuckMs: whole(
         1_000,
         86_400_000,
         120_000,
-        'If one statement blocks a worker thread for longer than this, the server ' +
+        'A statement is ended shortly before it has run for this long. If it cannot be interrupted, the server ' +
           'exits so that other servers can lead its tenants.',
       ),
       checkpointWalBytes: whole(65_536, 1_073_741_824, 4_194_304, 'WAL size that triggers a checkpoint.'),

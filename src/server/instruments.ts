@@ -107,7 +107,7 @@ export class Instruments implements ReplicaObserver, SqlObserver {
       describe: sql => session.describe(sql),
       rollback: () => session.rollback(),
       setForeignKeys: on => session.setForeignKeys(on),
-      endLongRead: reason => session.endLongRead(reason),
+      interrupt: reason => session.interrupt(reason),
       close: () => session.close(),
     };
   }

@@ -1,6 +1,6 @@
 /**
- * Tracks a session's read in progress so that KILL QUERY can cancel it. The client gets its error at once. A read on a
- * shared worker cannot be stopped: it runs to completion and its result is discarded.
+ * Tracks a session's read in progress so that KILL QUERY can cancel it. The client gets its error at once. A read without
+ * interrupt checks runs to completion, and its result is discarded.
  *
  * Must never be used for a statement that may write, because the client could not be told whether the write happened.
  */

@@ -58,7 +58,7 @@ export class SessionSettings {
   /** of `innodb_lock_wait_timeout`; undefined: the server's limit */
   lockWaitMs: number | undefined;
   /** of `ob_query_timeout` */
-  #timeoutMs = queryTimeoutMsDefault;
+  #timeoutMs: number | undefined;
   /** of `max_execution_time`; 0: no limit of its own */
   #executionMs = 0;
   /** the tenant's default, as it was at login or as this session has set it since */
@@ -114,7 +114,7 @@ export class SessionSettings {
     this.clientCharacterSet = undefined;
     this.resultsCharacterSet = undefined;
     this.lockWaitMs = undefined;
-    this.#timeoutMs = queryTimeoutMsDefault;
+    this.#timeoutMs = undefined;
     this.#executionMs = 0;
     this.#isolation = 'SERIALIZABLE';
     this.dropNextTransaction();
@@ -131,7 +131,16 @@ export class SessionSettings {
 
   /** A read that takes for ever is ended after this. */
   get queryTimeoutMs(): number {
-    return this.#executionMs === 0 ? this.#timeoutMs : Math.min(this.#timeoutMs, this.#executionMs);
+    return Math.min(
+      this.#timeoutMs ?? queryTimeoutMsDefault,
+      this.chosenTimeoutMs(false) ?? Number.POSITIVE_INFINITY,
+    );
+  }
+
+  /** The timeout that the client has set, if any. The default would end migrations and bulk loads that are merely slow. */
+  chosenTimeoutMs(writes: boolean): number | undefined {
+    if (writes || this.#executionMs === 0) return this.#timeoutMs;
+    return Math.min(this.#executionMs, this.#timeoutMs ?? this.#executionMs);
   }
 
   /** The level that the next transaction will have. */

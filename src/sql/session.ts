@@ -312,7 +312,7 @@ export class Session {
   /** KILL QUERY, from another session. False: no read is under way. */
   interrupt(): boolean {
     const wasReading = this.#transaction.reading.interrupt();
-    this.#transaction.engine.endLongRead(new ObError('OBS_SQL_INTERRUPTED'));
+    this.#transaction.engine.interrupt(new ObError('OBS_SQL_INTERRUPTED'));
     return this.#locks.interrupt() || wasReading;
   }
 
@@ -475,6 +475,7 @@ export class Session {
       rowsMax: this.#host.limits.resultRowsMax,
       weak: this.#mayBeOld(plan),
       limitMs: this.#state.settings.queryTimeoutMs,
+      timeoutMs: this.#state.settings.chosenTimeoutMs(takesWriter(plan)),
       streamedRowsMax: this.#host.limits.streamedRowsMax,
       lockWaitMs: this.#state.settings.lockWaitMs,
     };
@@ -638,7 +639,7 @@ export class Session {
     }
     if (!query) connection.kill();
     else if (!connection.interrupt())
-      return { ...plainOk, info: 'No read was running; statements that may write cannot be interrupted' };
+      return { ...plainOk, info: 'No read was running; a write is interrupted only if it runs long' };
     return plainOk;
   }
 

@@ -89,7 +89,7 @@ function awaySession({ leaders, box, elsewhere }: RemoteSysOptions, internal: bo
     commit: () => Promise.resolve(),
     rollback: () => Promise.resolve(),
     setForeignKeys: () => Promise.resolve(),
-    endLongRead: () => {},
+    interrupt: () => {},
     close: () => Promise.resolve(),
   };
 }

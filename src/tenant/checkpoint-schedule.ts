@@ -32,6 +32,10 @@ interface Attempt {
   readonly waitsForReaders: boolean;
   /** the copy is made durable, and recorded */
   readonly flushes: boolean;
+  /** how long it waits for the writer; absent: as a client would */
+  readonly lockWaitMs?: number;
+  /** runs once the checkpoint is durable; the writer stays held until then */
+  readonly whileQuiet?: () => Promise<void>;
 }
 
 const checkpoint: Attempt = { waitsForReaders: false, flushes: true };
@@ -43,7 +47,7 @@ export interface CheckpointScheduleOptions {
   readonly limits: EngineLimits;
   /** how much of the log the database has */
   readonly end: () => Lsn;
-  readonly quiesce: () => Promise<Quiet>;
+  readonly quiesce: (lockWaitMs: number) => Promise<Quiet>;
   /** The file may get pages from up to there once this resolves. */
   readonly beforeCopy: (to: Lsn) => Promise<void>;
   readonly onStorage: (storage: StorageState) => void;
@@ -136,6 +140,11 @@ export class CheckpointSchedule {
     if (!this.#paused && this.#running === undefined) await this.#start(checkpoint);
   }
 
+  /** Tries one checkpoint, unless they are paused, and runs `work` while the file still has every change. */
+  async attemptThen(lockWaitMs: number, work: () => Promise<void>): Promise<void> {
+    if (!this.#paused) await this.#start({ ...checkpoint, lockWaitMs, whileQuiet: work });
+  }
+
   /** Waits for a running checkpoint; none starts before `resume`. */
   async pause(): Promise<void> {
     this.#paused = true;
@@ -172,7 +181,7 @@ export class CheckpointSchedule {
 
   async #copy(attempt: Attempt): Promise<LogPosition | undefined> {
     const { beforeCopy, channel, clock, limits, onStorage, quiesce } = this.#options;
-    const quiet = await quiesce();
+    const quiet = await quiesce(attempt.lockWaitMs ?? limits.lockWaitMs);
     try {
       const readersWaitMs = attempt.waitsForReaders ? limits.readersWaitMs : 0;
       this.#copiedMs = clock.now();
@@ -199,11 +208,19 @@ export class CheckpointSchedule {
         this.#dirty = true;
         return undefined;
       }
+      if (attempt.whileQuiet !== undefined) {
+        const position = await this.#makeDurable();
+        await attempt.whileQuiet();
+        return position;
+      }
     } finally {
       quiet.release();
     }
-    if (!attempt.flushes) return undefined;
-    this.#position = await channel.ask('makeDurable', {});
+    return attempt.flushes ? this.#makeDurable() : undefined;
+  }
+
+  async #makeDurable(): Promise<LogPosition> {
+    this.#position = await this.#options.channel.ask('makeDurable', {});
     this.#taken = true;
     this.#options.onCheckpoint(this.#position);
     return this.#position;

@@ -17,6 +17,9 @@ import type {
 } from './engine.ts';
 import { EngineTransaction, stateError, type TransactionHost } from './engine-transaction.ts';
 import { ask, askAgain, ignored } from './gated-requests.ts';
+import { sharedWorkerMsMax } from './isolation/interrupt-check.ts';
+import { textBytesPerMs } from './isolation/limits.ts';
+import { StatementLimit } from './isolation/statement-limit.ts';
 import { streamFromBytes } from './limits.ts';
 import type { LongRead, LongReadOrder } from './long-reads.ts';
 import { type AnswerTaker, PendingAnswer, UndoneAnswer } from './pending-answer.ts';
@@ -33,6 +36,8 @@ export interface SessionHost extends TransactionHost {
   forget(session: TenantSession): void;
   /** Throws OBS_TENANT_OVERLOADED. */
   startLongRead(order: Omit<LongReadOrder, 'path'>, limitMs: number): LongRead;
+  /** Resolves when the tenant's long statements delay no other tenant. `canMove`: the caller has no transaction open. */
+  isolate(canMove: boolean): Promise<void>;
   readonly undone: UndoCount;
 }
 
@@ -42,12 +47,15 @@ export interface UndoCount {
   readonly ended: number;
 }
 
+type Run = () => Promise<StatementResult>;
+
 export class TenantSession implements EngineSession {
   readonly #host: SessionHost;
   readonly #handle: SessionHandle;
   readonly #internal: boolean;
   readonly #weak: boolean;
   readonly #transaction: EngineTransaction;
+  readonly #limit: StatementLimit;
   #foreignKeys = true;
   /** a call runs */
   #busy = false;
@@ -68,6 +76,7 @@ export class TenantSession implements EngineSession {
     this.#internal = options.internal ?? false;
     const idleMs = options.idleInTransactionMs ?? host.limits.idleInTransactionMs;
     this.#transaction = new EngineTransaction(host, handle, this.#internal, idleMs);
+    this.#limit = new StatementLimit(host.clock);
     this.#weak = options.weak ?? false;
   }
 
@@ -85,18 +94,55 @@ export class TenantSession implements EngineSession {
     const bytesMax = streamedRowsMax === undefined ? undefined : streamFromBytes;
     const statement: Statement = { sql, parameters, rowsMax, internal: this.#internal, bytesMax, requestId };
     this.#lockWaitMs = request.lockWaitMs;
-    if (this.#isFree && !startsAsRead(sql)) return this.#writeNow(statement);
+    const isLarge = sql.length >= textBytesPerMs * sharedWorkerMsMax(this.inTransaction);
+    if (this.#isFree && !isLarge && !startsAsRead(sql)) return this.#writeNow(statement, request.timeoutMs);
+    const run: Run = () => {
+      if (this.inTransaction) return this.#transaction.step(statement, this.#claimOf(weak), this.#limit);
+      return startsAsRead(sql) ? this.#read(statement, weak, limitMs) : this.#write(statement);
+    };
     return this.#inOrder(async () => {
       const { inTransaction } = this;
+      this.#limit.begin(request.timeoutMs);
       try {
-        if (inTransaction) return await this.#transaction.step(statement, this.#claimOf(weak));
-        return await (startsAsRead(sql) ? this.#read(statement, weak, limitMs) : this.#write(statement));
-      } catch (error) {
-        if (streamedRowsMax === undefined || !isWorthStreaming(error)) throw error;
-        this.#transaction.throwNotice();
-        return this.#openStream({ ...statement, rowsMax: streamedRowsMax }, weak, inTransaction);
+        return await (isLarge ? this.#runIsolated(run) : run());
+      } catch (failure) {
+        return this.#afterFailure(failure, inTransaction, run).catch((error: unknown) => {
+          if (streamedRowsMax === undefined || !isWorthStreaming(error)) throw error;
+          this.#transaction.throwNotice();
+          return this.#openStream({ ...statement, rowsMax: streamedRowsMax }, weak, inTransaction);
+        });
       }
     });
+  }
+
+  /** A statement that was too long for a shared worker has changed nothing, and runs again. */
+  async #afterFailure(error: unknown, inTransaction: boolean, run: Run): Promise<StatementResult> {
+    for (let failure = error; ; ) {
+      this.#limit.end();
+      if (isObError(failure, 'OBS_SQL_INTERRUPTED')) this.#throwIfEnded();
+      if (!isObError(failure, 'OBS_TENANT_STATEMENT_LONG')) throw failure;
+      this.#throwIfEnded();
+      if (inTransaction !== this.inTransaction)
+        throw new ObError('OBS_TENANT_TRANSACTION_ENDED', { why: failure.message });
+      try {
+        return await this.#runIsolated(run);
+      } catch (next) {
+        failure = next;
+      }
+    }
+  }
+
+  async #runIsolated(run: Run): Promise<StatementResult> {
+    await this.#host.isolate(!this.inTransaction);
+    this.#host.refuseAll();
+    this.#throwIfEnded();
+    return run();
+  }
+
+  /** The statement, or its transaction, was ended from outside. */
+  #throwIfEnded(): void {
+    this.#transaction.throwNotice();
+    if (this.#limit.reason !== undefined) throw this.#limit.reason;
   }
 
   describe(sql: string): Promise<StatementDescription> {
@@ -132,7 +178,13 @@ export class TenantSession implements EngineSession {
     });
   }
 
-  endLongRead(reason: Error): void {
+  /** Ends the running statement if it is a long one, and has interrupt checks. */
+  interruptStatement(reason: Error): void {
+    this.#limit.interrupt(reason);
+  }
+
+  interrupt(reason: Error): void {
+    this.interruptStatement(reason);
     this.#longRead?.cancel(reason);
     if (this.#stream !== undefined) this.#stream.interruption = reason;
   }
@@ -142,7 +194,7 @@ export class TenantSession implements EngineSession {
     this.#closed = true;
     this.#transaction.stopWaiting(this.#closedError());
     this.#cancelWait?.(this.#closedError());
-    this.endLongRead(this.#closedError());
+    this.interrupt(this.#closedError());
     // what runs is finished first; its failure is its caller's
     if (this.#busy) await new Promise<void>(resolve => this.#waiting.push(resolve));
     this.#closeStream();
@@ -155,6 +207,7 @@ export class TenantSession implements EngineSession {
    * `rolledBack`: the worker has ended it already.
    */
   endTransaction(notice: ObError, rolledBack: boolean): void {
+    if (this.inTransaction) this.interruptStatement(notice);
     this.#transaction.end(notice, rolledBack);
   }
 
@@ -183,6 +236,7 @@ export class TenantSession implements EngineSession {
 
   /** A call has run: the next one may. */
   #ran(): void {
+    this.#limit.end();
     this.#transaction.startIdleTimer();
     const next = this.#waiting.shift();
     if (next === undefined) this.#busy = false;
@@ -201,7 +255,13 @@ export class TenantSession implements EngineSession {
 
   async #read(statement: Statement, weak: boolean, limitMs: number | undefined): Promise<StatementResult> {
     const mayLeave = limitMs !== undefined;
-    const result = await askAgain(this.#host, 'read', { statement, mayLeave }, this.#claimOf(weak));
+    const result = await askAgain(
+      this.#host,
+      'read',
+      { statement, mayLeave },
+      this.#claimOf(weak),
+      this.#limit,
+    );
     if (result.kind === 'needs-writer') return this.#write(statement);
     if (result.kind !== 'runs-long') return result;
     assert(mayLeave, 'a read leaves its worker if it may');
@@ -280,19 +340,21 @@ export class TenantSession implements EngineSession {
   }
 
   /** What nearly every statement is, a write of a free session: as `#run` does it, without the promises in between. */
-  #writeNow(statement: Statement): Promise<StatementResult> {
+  #writeNow(statement: Statement, timeoutMs: number | undefined): Promise<StatementResult> {
     return new Promise((resolve, reject) => {
       this.#host.beginCall();
       this.#host.refuseWrites();
       this.#busy = true;
+      this.#limit.begin(timeoutMs);
       this.#startWrite(statement, {
         resolve: result => {
           this.#ran();
           resolve(result);
         },
         reject: error => {
-          this.#ran();
-          reject(error);
+          this.#afterFailure(error, false, () => this.#write(statement))
+            .finally(() => this.#ran())
+            .then(resolve, reject);
         },
       });
     });
@@ -329,7 +391,7 @@ export class TenantSession implements EngineSession {
   }
 
   #sendWrite(statement: Statement, taker: AnswerTaker<StatementResult>): void {
-    const pending = new PendingAnswer(this.#host, 'write', this.#claimOf(false), taker);
+    const pending = new PendingAnswer(this.#host, 'write', this.#claimOf(false), taker, this.#limit);
     this.#host.channel.send('write', { statement, foreignKeys: this.#foreignKeys }, pending);
   }
 

@@ -10,6 +10,7 @@ import { isObError, ObError } from '../base/errors.ts';
 import type { Clock, Timer } from '../platform/clock.ts';
 import type { BeginOptions, StatementResult } from './engine.ts';
 import { ask, askAgain, ignored, type RequestHost } from './gated-requests.ts';
+import type { StatementLimit } from './isolation/statement-limit.ts';
 import { EndedTransaction, PendingAnswer, UndoneAnswer, UntoldStep } from './pending-answer.ts';
 import { firstWord } from './statement-guard.ts';
 import type { SessionHandle, Statement, TransactionStart } from './worker-messages.ts';
@@ -132,12 +133,16 @@ export class EngineTransaction {
     }
   }
 
-  async step(statement: Statement, claim: number | undefined): Promise<StatementResult> {
+  async step(
+    statement: Statement,
+    claim: number | undefined,
+    limit: StatementLimit,
+  ): Promise<StatementResult> {
     const open = this.#open;
     assert(open !== undefined, 'a step runs in a transaction');
     if (open.kind === 'write') open.changesSchema ||= definingWords.has(firstWord(statement.sql));
     try {
-      return await this.#sendStep(statement, claim, open.kind === 'write' && open.pipelined);
+      return await this.#sendStep(statement, claim, limit, open.kind === 'write' && open.pipelined);
     } catch (error) {
       if (error instanceof EndedTransaction) {
         this.#ended(open);
@@ -161,10 +166,15 @@ export class EngineTransaction {
    * In a pipelined transaction, a write that changed rows is answered without waiting for earlier commits. Its effect is
    * provisional anyway: COMMIT waits for them, and an undo ends the transaction. Rows, errors and "no row matched" are reads.
    */
-  #sendStep(statement: Statement, claim: number | undefined, pipelined: boolean): Promise<StatementResult> {
+  #sendStep(
+    statement: Statement,
+    claim: number | undefined,
+    limit: StatementLimit,
+    pipelined: boolean,
+  ): Promise<StatementResult> {
     const host = this.#host;
     const request = { session: this.#session, statement };
-    if (!pipelined) return ask(host, 'step', request, claim);
+    if (!pipelined) return ask(host, 'step', request, claim, limit);
     return new Promise((resolve, reject) => {
       const pending = new PendingAnswer(host, 'step', claim, { resolve, reject });
       const settle = (settled: Settled<StatementResult>) => {
@@ -173,7 +183,7 @@ export class EngineTransaction {
           resolve(settled.value);
         else pending.settle(settled);
       };
-      host.channel.send('step', request, { settle });
+      host.channel.send('step', request, { settle, limit });
     });
   }
 

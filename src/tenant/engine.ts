@@ -31,9 +31,11 @@ export interface StatementRequest {
   readonly weak?: boolean;
   /**
    * Outside transactions, a read that may take for ever runs in a process of its own, and is ended after this. Absent: it runs
-   * with all others of its worker, which wait for it.
+   * in the tenant's worker.
    */
   readonly limitMs?: number;
+  /** A long statement that runs in the tenant's worker is ended after this. Absent: shortly before the worker counts as stuck. */
+  readonly timeoutMs?: number | undefined;
   /** The caller can read a large result in batches, up to this many rows. Absent: every result comes whole. */
   readonly streamedRowsMax?: number;
   /** how long a write outside transactions waits for the writer; absent: the engine's limit */
@@ -106,8 +108,8 @@ export interface EngineSession {
   rollback(): Promise<void>;
   /** SQLite's foreign key enforcement for this session; only outside transactions, or in one that is still upgradable. */
   setForeignKeys(on: boolean): Promise<void>;
-  /** Ends a read that is streamed or runs in a process of its own, if there is one; its caller gets `reason`. */
-  endLongRead(reason: Error): void;
+  /** Ends a long statement or a streamed read. Its caller gets `reason`, and nothing has changed. Others run to their end. */
+  interrupt(reason: Error): void;
   /** Rolls back what is open and frees everything. Never rejects. */
   close(): Promise<void>;
 }

@@ -1,4 +1,5 @@
 /** Sends a session's requests to its worker so that their responses pass the commit pipeline (`pending-answer.ts`). */
+import type { StatementLimit } from './isolation/statement-limit.ts';
 import { type AnswerHost, PendingAnswer, UndoneAnswer } from './pending-answer.ts';
 import type { OperationName, WorkerOperations } from './worker-messages.ts';
 import type { Settler, WorkerChannel } from './worker-pool.ts';
@@ -18,9 +19,10 @@ export function ask<Name extends OperationName>(
   kind: Name,
   request: WorkerOperations[Name]['request'],
   claim: number | undefined,
+  limit?: StatementLimit,
 ): Promise<WorkerOperations[Name]['answer']> {
   return new Promise((resolve, reject) =>
-    host.channel.send(kind, request, new PendingAnswer(host, kind, claim, { resolve, reject })),
+    host.channel.send(kind, request, new PendingAnswer(host, kind, claim, { resolve, reject }, limit)),
   );
 }
 
@@ -30,10 +32,11 @@ export async function askAgain<Name extends OperationName>(
   kind: Name,
   request: WorkerOperations[Name]['request'],
   claim: number | undefined,
+  limit?: StatementLimit,
 ): Promise<WorkerOperations[Name]['answer']> {
   for (;;) {
     try {
-      return await ask(host, kind, request, claim);
+      return await ask(host, kind, request, claim, limit);
     } catch (error) {
       // An undo ends the read transactions that it concerns, so a `begin` can be repeated too.
       if (!(error instanceof UndoneAnswer)) throw error;

@@ -6,6 +6,7 @@
 import { must } from '../base/assert.ts';
 import type { ObError } from '../base/errors.ts';
 import type { CommitPipeline, ReplyWaiter } from './commit-pipeline.ts';
+import type { StatementLimit } from './isolation/statement-limit.ts';
 import type { OperationName, WorkerOperations } from './worker-messages.ts';
 import type { Settled, Settler } from './worker-pool.ts';
 
@@ -24,6 +25,7 @@ export interface AnswerTaker<Value> {
 export class PendingAnswer<Name extends OperationName>
   implements Settler<WorkerOperations[Name]['answer']>, ReplyWaiter
 {
+  readonly limit: StatementLimit | undefined;
   readonly #host: AnswerHost;
   readonly #kind: Name;
   /** the term it must still be, or undefined for what may be old */
@@ -37,7 +39,9 @@ export class PendingAnswer<Name extends OperationName>
     kind: Name,
     claim: number | undefined,
     taker: AnswerTaker<WorkerOperations[Name]['answer']>,
+    limit?: StatementLimit,
   ) {
+    this.limit = limit;
     this.#host = host;
     this.#kind = kind;
     this.#claim = claim;

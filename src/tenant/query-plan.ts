@@ -1,32 +1,47 @@
 /**
- * Uses SQLite's query plan to detect potentially unbounded reads: those whose cost is a product of tables that are not tiny,
- * or has no bound at all. A single table scan does not count, whatever its size. A wrong guess in either direction costs only
- * a short delay.
+ * Uses SQLite's query plan to detect potentially unbounded statements: those whose cost is a product of tables that are not
+ * tiny, or has no bound at all. A wrong guess in either direction costs only a short delay.
  */
 import type { Connection } from './pages/connection.ts';
 
-/** Only such a text can have a plan with more than one pass; most texts are told by this alone. */
-const mayCombine = /\brecursive\b|\bjoin\b|\bfrom\b[^()]*,|\bfrom\b[\s\S]*\bfrom\b/i;
-const isRecursive = /\brecursive\b/i;
+const combining = /\bwith\b|\bjoin\b|\bfrom\b[^()]*,|(?:\bfrom|^\s*update)\b[\s\S]*\bfrom\b/i;
+const inserting = /^\s*(?:insert|replace|create)\b/i;
+const selecting = /\bselect\b/i;
+const endsWithEquality = /\bwhere\s+[\w."`]+\s*=\s*(?:\?|\d+|'[^']*')\s*$/i;
 
 /** A guess: rows are rarely shorter than a hundredth of a page. */
 const rowsPerPage = 50;
 /** As many rows looked at are some tenths of a second. */
 const shortReadRows = 10_000_000;
 
-/**
- * How many passes over tables multiply each other; infinite if nobody can tell. `sql` can be prepared on `connection` and takes `bound`:
- * its plan is the same whatever they are.
- */
-export function passesOf(connection: Connection, sql: string, bound: readonly unknown[]): number {
-  if (!mayCombine.test(sql)) return 1;
-  if (isRecursive.test(sql)) return Number.POSITIVE_INFINITY;
+const readsTables = (sql: string): boolean => !inserting.test(sql) || selecting.test(sql);
+
+/** Only such a text, or one that names a view, can have a plan with more than one loop. */
+export const mayCombineTables = (sql: string): boolean => readsTables(sql) && combining.test(sql);
+
+/** False for the commonest statements, which insert values or look up a key. */
+export const mayScan = (sql: string): boolean => readsTables(sql) && !endsWithEquality.test(sql);
+
+/** The loops of a plan, which may multiply each other. */
+export interface Loops {
+  /** over whole tables; infinite for recursion */
+  readonly scans: number;
+  /** over a part of an index */
+  readonly searches: number;
+}
+
+/** `sql` can be prepared on `connection` and takes `bound`: its plan is the same whatever they are. */
+export function loopsOf(connection: Connection, sql: string, bound: readonly unknown[]): Loops {
   const plan = connection.prepare(`EXPLAIN QUERY PLAN ${sql}`).all(bound) as readonly {
     readonly detail: string;
   }[];
-  return plan.filter(({ detail }) => detail.startsWith('SCAN ') && detail !== 'SCAN CONSTANT ROW').length;
+  const count = (step: RegExp): number => plan.filter(({ detail }) => step.test(detail)).length;
+  return {
+    scans: count(/^RECURSIVE STEP/) > 0 ? Number.POSITIVE_INFINITY : count(/^SCAN (?!CONSTANT ROW)/),
+    searches: count(/^SEARCH (?!.*\(rowid=\?\))/),
+  };
 }
 
 /** Whether so many passes over a database of this size may take long. */
 export const mayTakeLong = (passes: number, databasePages: number): boolean =>
-  passes > 1 && (databasePages * rowsPerPage) ** passes > shortReadRows;
+  passes > 1 && (Math.max(1, databasePages) * rowsPerPage) ** passes > shortReadRows;

@@ -7,6 +7,7 @@
  */
 import { assert, must, unreachable } from '../base/assert.ts';
 import { isObError, ObError } from '../base/errors.ts';
+import { beginStatement } from './isolation/interrupt-check.ts';
 import { batchBytesMax, batchStatementsMax, writerCacheKibibytesMin } from './limits.ts';
 import { statementError } from './sqlite-errors.ts';
 import { type NumberedCommit, TenantCore } from './tenant-core.ts';
@@ -130,8 +131,10 @@ export class TenantRequestHandler {
       for (let index = 0; index < ids.length; index++) {
         const own = parameters.slice(index * count, (index + 1) * count);
         const requestId = run.requestIds?.[index];
-        batch.push({ statement: { sql, parameters: own, rowsMax, internal, requestId }, kind });
-        owners.push(must(ids[index], 'a request'));
+        const id = must(ids[index], 'a request');
+        const statement = { sql, parameters: own, rowsMax, internal, requestId };
+        batch.push({ statement, kind, id: internal ? undefined : id });
+        owners.push(id);
       }
     } catch (error) {
       for (const id of ids) this.#fail(id, error);
@@ -140,6 +143,8 @@ export class TenantRequestHandler {
 
   #serve(request: SingleRequest): void {
     const { id } = request;
+    const isClients = (request.kind === 'read' || request.kind === 'step') && !request.statement.internal;
+    beginStatement(isClients ? id : undefined, request.kind === 'step');
     try {
       const value = this.#run(request);
       if (value instanceof Promise) {

@@ -5,6 +5,7 @@
  */
 import Database from 'better-sqlite3';
 import { assert } from '../base/assert.ts';
+import { CheckedTriggers } from './isolation/checked-triggers.ts';
 import { readerCacheKibibytes, writerCacheKibibytesMin } from './limits.ts';
 import type { Connection } from './pages/connection.ts';
 import { RowCursor } from './row-cursor.ts';
@@ -14,6 +15,7 @@ import type { StatementKind } from './statement-guard.ts';
 export class SqlConnection {
   readonly connection: Connection;
   readonly #statements: StatementCache;
+  readonly #triggers: CheckedTriggers;
   readonly #schemaVersion: Database.Statement;
   /** prepared at their first use: most connections of an idle tenant never need them */
   #failedCommits = 0;
@@ -31,6 +33,7 @@ export class SqlConnection {
   private constructor(connection: Connection) {
     this.connection = connection;
     this.#statements = new StatementCache(connection);
+    this.#triggers = new CheckedTriggers(this.#statements.loopFacts);
     this.#schemaVersion = connection.prepare('PRAGMA schema_version').pluck(true);
   }
 
@@ -72,8 +75,14 @@ export class SqlConnection {
   }
 
   statement(sql: string, kind: StatementKind): PreparedStatement {
+    if (kind === 'schema' || kind === 'alone') this.#triggers.remove();
     this.#followSchema();
     return this.#statements.get(sql, kind);
+  }
+
+  /** Of the writer, outside transactions: makes its triggers interruptible until the schema changes. */
+  checkTriggers(): void {
+    if (this.#triggers.install()) this.rolledBack();
   }
 
   /** The connection runs nothing else until `closeCursor`. */
@@ -108,6 +117,7 @@ export class SqlConnection {
    */
   forgetCommitted(): void {
     this.forget();
+    this.#triggers.remove();
     this.connection.pragma('writable_schema = RESET');
   }
 

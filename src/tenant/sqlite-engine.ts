@@ -25,6 +25,8 @@ import { type EngineLimits, engineLimitsDefault } from './engine-limits.ts';
 import { type SessionHost, TenantSession, type UndoCount } from './engine-session.ts';
 import { HotSnapshot } from './hot-snapshot.ts';
 import { IdleTicker } from './idle-ticker.ts';
+import { drainStatementMsMin, moveLockWaitMs } from './isolation/limits.ts';
+import type { Movable } from './isolation/placement.ts';
 import { engineSessionsMax } from './limits.ts';
 import { feedLog, type RecoveryOptions, recoverFile } from './log-feed.ts';
 import type { LongRead, LongReadOrder } from './long-reads.ts';
@@ -67,7 +69,7 @@ export async function openTenantEngine(options: TenantEngineOptions): Promise<Te
   return engine;
 }
 
-class SqliteEngine implements TenantEngine, SessionHost {
+class SqliteEngine implements TenantEngine, SessionHost, Movable {
   readonly tenant: string;
   readonly channel: SuspendableChannel;
   readonly pipeline: CommitPipeline;
@@ -112,6 +114,7 @@ class SqliteEngine implements TenantEngine, SessionHost {
       pool: options.pool,
       onCaptured: captured => this.#captured(captured),
       onCorrupt: error => this.#corrupt(error),
+      movable: this,
       onReopened: () => {
         this.#ticker.busy();
         this.#scrub.resume();
@@ -141,7 +144,7 @@ class SqliteEngine implements TenantEngine, SessionHost {
       limits: this.limits,
       // Asked at every commit: the log's state is dear, and a schedule may be a commit behind.
       end: () => (this.#mode === 'leader' ? this.pipeline.resume : this.#applied).lsn,
-      quiesce: () => this.#quiesce(),
+      quiesce: lockWaitMs => this.#quiesce(lockWaitMs),
       onStorage: storage => {
         this.#storage = storage;
       },
@@ -265,8 +268,16 @@ class SqliteEngine implements TenantEngine, SessionHost {
     this.#mustBe('leader');
     this.#refusal = new ObError('OBS_TENANT_WRITES_REFUSED', { tenant: this.tenant, why });
     this.writers.refuseWaiting(this.#refusal);
-    await this.#endTransactions(why, drainMs);
-    await this.#barrier();
+    const refusal = this.#refusal;
+    const late = this.clock.after(Math.max(drainMs, drainStatementMsMin), () => {
+      for (const session of this.#sessions) session.interruptStatement(refusal);
+    });
+    try {
+      await this.#endTransactions(why, drainMs);
+      await this.#barrier();
+    } finally {
+      late.cancel();
+    }
     await this.pipeline.whenQuiet();
   }
 
@@ -332,6 +343,23 @@ class SqliteEngine implements TenantEngine, SessionHost {
 
   startLongRead(order: Omit<LongReadOrder, 'path'>, limitMs: number): LongRead {
     return this.#options.pool.longReads.start(this.tenant, { ...order, path: this.#databasePath }, limitMs);
+  }
+
+  isolate(canMove: boolean): Promise<void> {
+    return this.#options.pool.isolate(this, canMove);
+  }
+
+  async move(): Promise<boolean> {
+    let hasClosed = this.channel.isSuspended;
+    if (hasClosed || this.#mode === 'closed') return hasClosed;
+    try {
+      await this.#checkpoints.attemptThen(moveLockWaitMs, async () => {
+        hasClosed = (await this.channel.suspend()) === 'suspended';
+      });
+    } catch (error) {
+      if (!isObError(error, 'OBS_TENANT_LOCK_WAIT')) this.#backgroundFailure(error, 'move to another worker');
+    }
+    return hasClosed;
   }
 
   get undone(): UndoCount {
@@ -495,9 +523,9 @@ class SqliteEngine implements TenantEngine, SessionHost {
   }
 
   /** Holds the writer with nothing in flight; a follower has nothing of its own in flight, and is given nothing. */
-  async #quiesce(): Promise<Quiet> {
+  async #quiesce(lockWaitMs: number): Promise<Quiet> {
     if (this.#mode === 'follower') return { end: null, lsn: this.#gate.passed, release: this.#gate.shut() };
-    const turn = await this.writers.acquire(this.limits.lockWaitMs);
+    const turn = await this.writers.acquire(lockWaitMs);
     try {
       await this.#catchUp();
       const { resume: position, committedEnd } = this.pipeline;

@@ -13,6 +13,7 @@ import { DeclaredTypes } from './declared-types.ts';
 import type { DoneResult, StatementResult } from './engine.ts';
 import { functionPrefix, takeWarnings } from './functions/definition.ts';
 import { registerFunctions } from './functions/registry.ts';
+import { LoopFacts, StatementCost } from './isolation/checked-statements.ts';
 import {
   engineResultBytesMax,
   fastBytesMax,
@@ -22,7 +23,6 @@ import {
   statementTextCachedMax,
 } from './limits.ts';
 import type { Connection } from './pages/connection.ts';
-import { mayTakeLong, passesOf } from './query-plan.ts';
 import { RememberedId, rememberingFunction } from './remembered-id.ts';
 import { firstWord, guardStatement, type StatementKind } from './statement-guard.ts';
 import { VirtualTables } from './virtual-tables.ts';
@@ -39,7 +39,9 @@ export class PreparedStatement {
   readonly returnsRows: boolean;
   /** it may fail when it has written, and SQLite would not take that back by itself */
   readonly mayFailHalfDone: boolean;
-  readonly #statement: Database.Statement;
+  /** replaced by one with interrupt checks if it may run long */
+  #statement: Database.Statement;
+  readonly #cost: StatementCost;
   /** the same with limits: the quick way to a small result; undefined when it cannot be had, or was too small */
   #limited: Database.Statement | undefined;
   readonly #connection: Connection;
@@ -51,7 +53,6 @@ export class PreparedStatement {
   #bigIntegers = false;
   /** of the result that is being read */
   #bytesMax = engineResultBytesMax;
-  #passes: number | undefined;
 
   constructor(
     connection: Connection,
@@ -60,7 +61,9 @@ export class PreparedStatement {
     remembered: RememberedId,
     virtualTables: VirtualTables,
     declaredTypes: DeclaredTypes,
+    loopFacts: LoopFacts,
   ) {
+    this.#cost = new StatementCost(loopFacts, sql, kind);
     this.sql = sql;
     this.kind = kind;
     this.#declaredTypes = declaredTypes;
@@ -103,9 +106,14 @@ export class PreparedStatement {
 
   /** By its plan, and by the size of the database now. `bound` comes from `bindable`. */
   mayRunLong(bound: readonly unknown[]): boolean {
-    this.#passes ??= passesOf(this.#connection, this.sql, bound);
-    if (this.#passes <= 1) return false;
-    return mayTakeLong(this.#passes, this.#connection.pragma('page_count', { simple: true }) as number);
+    return this.#cost.mayBeUnbounded(bound);
+  }
+
+  #useChecked(checked: Database.Statement): void {
+    // The original's columns are kept, because an expression is named by its text.
+    this.columns();
+    this.#statement = checked.reader ? checked.raw(true) : checked;
+    this.#limited = undefined;
   }
 
   #tellsFirstId(): boolean {
@@ -130,6 +138,8 @@ export class PreparedStatement {
    * statement whose result is too large has written: the caller undoes it.
    */
   run(bound: readonly unknown[], rowsMax: number, bytesMax = engineResultBytesMax): StatementResult {
+    const checked = this.#cost.beforeRun(bound);
+    if (checked !== undefined) this.#useChecked(checked);
     // A statement that failed has left its own.
     takeWarnings();
     this.#bytesMax = this.readOnly ? bytesMax : engineResultBytesMax;
@@ -267,6 +277,7 @@ const limitable = /^\s*select\b/i;
 const unlimitable = /\blimit\b|--|\/\*|;/i;
 
 export class StatementCache {
+  readonly loopFacts: LoopFacts;
   readonly #connection: Connection;
   readonly #remembered: RememberedId;
   readonly #virtualTables: VirtualTables;
@@ -280,6 +291,7 @@ export class StatementCache {
   constructor(connection: Connection) {
     this.#connection = connection;
     registerFunctions(connection);
+    this.loopFacts = new LoopFacts(connection);
     this.#remembered = new RememberedId(connection);
     this.#virtualTables = new VirtualTables(connection);
     this.#declaredTypes = new DeclaredTypes(connection);
@@ -303,6 +315,7 @@ export class StatementCache {
       this.#remembered,
       this.#virtualTables,
       this.#declaredTypes,
+      this.loopFacts,
     );
     if (sql.length > statementTextCachedMax) return statement;
     if (this.#seen.delete(sql)) {
@@ -323,6 +336,7 @@ export class StatementCache {
     this.#seen.clear();
     this.#virtualTables.forget();
     this.#declaredTypes.forget();
+    this.loopFacts.forget();
   }
 }
 

@@ -112,6 +112,7 @@ export class StatementRunner {
   write(batch: readonly GuardedStatement[], foreignKeys: boolean): BatchOutcome {
     assert(this.#writerServes && this.#writing === undefined, 'the writer is free');
     this.#setForeignKeys(foreignKeys);
+    if (!batch.every(({ kind }) => changesSchema(kind))) this.#writer.checkTriggers();
     const together = batch.length > 1 && !(foreignKeys && this.#hasDeferredForeignKeys());
     const outcome = together ? runBatch(this.#writer, batch) : runOneByOne(this.#writer, batch);
     for (const { kind } of batch) {
@@ -140,6 +141,7 @@ export class StatementRunner {
   beginWrite(session: SessionHandle, foreignKeys: boolean): void {
     assert(this.#writerServes && this.#writing === undefined, 'the writer is free');
     this.#setForeignKeys(foreignKeys);
+    this.#writer.checkTriggers();
     translated('BEGIN', () => this.#writer.beginWrite());
     this.#writing = session;
   }

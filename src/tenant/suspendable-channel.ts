@@ -6,6 +6,7 @@
  */
 import { must } from '../base/assert.ts';
 import type { ObError } from '../base/errors.ts';
+import type { Movable } from './isolation/placement.ts';
 import { openDatabasesMax } from './limits.ts';
 import type {
   OperationName,
@@ -19,6 +20,7 @@ export interface SuspendableChannelOptions {
   readonly pool: WorkerPool;
   readonly onCaptured: (captured: Captured) => void;
   readonly onCorrupt: (error: ObError) => void;
+  readonly movable: Movable;
   readonly onReopened: () => void;
 }
 
@@ -118,8 +120,8 @@ export class SuspendableChannel implements WorkerChannel {
   }
 
   #attach(): WorkerChannel {
-    const { pool, onCaptured, onCorrupt } = this.#options;
-    return pool.attach(onCaptured, onCorrupt);
+    const { pool, onCaptured, onCorrupt, movable } = this.#options;
+    return pool.attach(onCaptured, onCorrupt, movable);
   }
 
   async #detach(worker: WorkerChannel): Promise<void> {

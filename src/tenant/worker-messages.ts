@@ -5,12 +5,14 @@
  * A *sequence* numbers a tenant's captured commits in its worker, starting at 1, and is never reused. Each reply carries the
  * sequence whose effects its session may have seen, and leaves the process only when that sequence is committed (K4).
  */
+import type { MessagePort } from 'node:worker_threads';
 import type { ErrorCode } from '../base/catalogue.ts';
 import type { Cell, Column } from '../base/cell.ts';
 import type { ErrorDetails, ObError } from '../base/errors.ts';
 import type { LogChunk, LogPosition } from '../base/log-access.ts';
 import type { Lsn, Scn } from '../base/scalars.ts';
 import type { RequestId, RowBatch, RowStream, StatementDescription, StatementResult } from './engine.ts';
+import type { WorkerLoad } from './isolation/load-meter.ts';
 
 /** A tenant inside the pool; a closed engine's handle is not used again. */
 export type TenantHandle = number;
@@ -245,7 +247,24 @@ export interface ErrorMessage {
   readonly details: ErrorDetails;
 }
 
+/** What a worker is started with. */
+export interface WorkerStart {
+  readonly port: MessagePort;
+  /** the memory of its `WorkerSignals` */
+  readonly signals: SharedArrayBuffer;
+}
+
+/** What a worker reports about itself. */
+export type WorkerNotice =
+  | { readonly kind: 'started' }
+  /** This request has been running for a while, and can be interrupted. */
+  | { readonly kind: 'long'; readonly id: number }
+  /** Requests are left over for the next message, which must come even if it is empty. */
+  | { readonly kind: 'backlog' }
+  | { readonly kind: 'load'; readonly load: WorkerLoad };
+
 export type WorkerReply =
+  | WorkerNotice
   | {
       readonly kind: 'answer';
       readonly id: number;

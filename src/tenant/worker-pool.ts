@@ -1,6 +1,6 @@
 /**
- * The main thread's side of the worker threads that run SQLite. A tenant is pinned to one worker when its engine opens. The
- * requests of a few event-loop turns are sent as one message, and so are the replies: one message per request would double the
+ * The main thread's side of the worker threads that run SQLite. A tenant stays on one worker while its database is open
+ * (`isolation/placement.ts`). The requests of a few event-loop turns are sent as one message, and so are the replies: one message per request would double the
  * cost of a small statement. A worker handles one message at a time. Requests that arrive while it is busy are sent together
  * afterwards, and share one commit and one wake-up.
  *
@@ -13,6 +13,10 @@ import { ObError, reviveError } from '../base/errors.ts';
 import { type Clock, nodeClock } from '../platform/clock.ts';
 import { startThread } from '../platform/thread.ts';
 import { type FlatMessage, flattenRequests, unflattenReplies } from './flat-messages.ts';
+import { WorkerSignals } from './isolation/interrupt-check.ts';
+import { stuckShare } from './isolation/limits.ts';
+import { type Movable, type PlacedWorker, Placement } from './isolation/placement.ts';
+import type { StatementLimit } from './isolation/statement-limit.ts';
 import {
   batchBytesMax,
   batchStatementsMax,
@@ -25,15 +29,19 @@ import type {
   OperationName,
   StorageState,
   TenantHandle,
+  WorkerNotice,
   WorkerOperations,
   WorkerReply,
   WorkerRequest,
+  WorkerStart,
   WriteRun,
 } from './worker-messages.ts';
 
 export interface WorkerPoolOptions {
   /** number of worker threads, at least 1 */
   readonly workers: number;
+  /** further threads that may be started for heavy tenants; default: none, and tenants never move */
+  readonly extraWorkers?: number;
   /** a worker that is kept by one message for longer is a failure; default: never */
   readonly stuckMs?: number;
   readonly clock?: Clock;
@@ -55,6 +63,8 @@ export type Settled<Value> =
 export interface Settler<Value> {
   /** Called once, in a later turn than the request; captured commits it depends on were announced before. */
   settle(settled: Settled<Value>): void;
+  /** of a client's statement: is told if the statement runs long */
+  readonly limit?: StatementLimit | undefined;
 }
 
 export interface Captured {
@@ -79,8 +89,10 @@ export interface WorkerChannel {
   release(): void;
 }
 
-interface Line {
+interface Line extends PlacedWorker {
   readonly worker: Worker;
+  readonly signals: WorkerSignals;
+  readonly onStarted: () => void;
   /** to the worker; its own one would have the environment looked up for each message */
   readonly port: MessagePort;
   readonly outgoing: WorkerRequest[];
@@ -88,17 +100,23 @@ interface Line {
   waiting: number;
   /** a message is due within a few turns */
   flushing: boolean;
-  /** the worker has not finished the last message */
-  busy: boolean;
-  /** messages sent */
-  sent: number;
-  tenants: number;
+  /** when the message was sent that the worker has not finished */
+  busySinceMs: number | undefined;
+  /** the worker needs a message even if there are no requests */
+  hasBacklog: boolean;
+  /** the last request that was reported to run long */
+  longRequest: number;
+  /** counts messages sent and long statements begun */
+  progress: number;
+  isStopped: boolean;
 }
 
 export class WorkerPool {
   /** reads that may take for ever */
   readonly longReads = new LongReads();
-  readonly #lines: Line[];
+  readonly #placement: Placement<Line>;
+  readonly #clock: Clock;
+  readonly #stuckMs: number | undefined;
   readonly #pending = new AwaitedReplies<Settler<never>>();
   readonly #captured = new Map<TenantHandle, (captured: Captured) => void>();
   readonly #corrupt = new Map<TenantHandle, (error: ObError) => void>();
@@ -113,9 +131,15 @@ export class WorkerPool {
       `a pool has 1 to ${workersMax} workers`,
     );
     this.#onFatal = options.onFatal;
-    this.#lines = Array.from({ length: options.workers }, () => this.#startLine());
-    const { stuckMs, clock = nodeClock } = options;
-    if (stuckMs !== undefined) for (const line of this.#lines) this.#watch(line, stuckMs, clock);
+    this.#clock = options.clock ?? nodeClock;
+    this.#stuckMs = options.stuckMs;
+    this.#placement = new Placement({
+      clock: this.#clock,
+      workers: options.workers,
+      extraWorkers: options.extraWorkers ?? 0,
+      start: () => this.#startLine(),
+      stop: line => void this.#stopLine(line),
+    });
   }
 
   /** Tenants that are attached to a worker. */
@@ -123,15 +147,15 @@ export class WorkerPool {
     return this.#captured.size;
   }
 
-  /** Pins a new tenant to the worker with the fewest. `onCorrupt` sees failures of that kind before their requesters do. */
+  /** Gives a tenant a worker. `onCorrupt` sees failures of that kind before their requesters do. */
   attach(
     onCaptured: (captured: Captured) => void,
     onCorrupt: (error: ObError) => void = () => {},
+    movable?: Movable,
   ): WorkerChannel {
     assert(!this.#failed && !this.#closed, 'a pool that has ended takes no tenants');
-    const line = this.#lines.reduce((least, other) => (other.tenants < least.tenants ? other : least));
     const tenant = this.#nextTenant++;
-    line.tenants += 1;
+    const line = this.#placement.place(tenant, movable);
     this.#captured.set(tenant, onCaptured);
     this.#corrupt.set(tenant, onCorrupt);
     return {
@@ -147,9 +171,14 @@ export class WorkerPool {
         }),
       release: () => {
         this.#corrupt.delete(tenant);
-        if (this.#captured.delete(tenant)) line.tenants -= 1;
+        if (this.#captured.delete(tenant)) this.#placement.remove(line, tenant);
       },
     };
+  }
+
+  /** Resolves when the tenant's long statements may run. `canMove`: false if it has a transaction open. */
+  isolate(tenant: Movable, canMove: boolean): Promise<void> {
+    return this.#placement.isolate(tenant, canMove);
   }
 
   /** Stops the threads. Every tenant must have been closed before. */
@@ -157,43 +186,59 @@ export class WorkerPool {
     if (this.#closed) return;
     assert(this.#failed || this.#captured.size === 0, 'tenants are closed before their workers');
     this.#closed = true;
-    await Promise.all([this.longReads.close(), ...this.#lines.map(line => line.worker.terminate())]);
+    await Promise.all([this.longReads.close(), ...this.#placement.close().map(line => this.#stopLine(line))]);
   }
 
   #startLine(): Line {
     const { port1: port, port2: its } = new MessageChannel();
-    const worker = startThread('./worker', import.meta.url, { workerData: its, transferList: [its] });
+    const signals = new WorkerSignals();
+    const workerData: WorkerStart = { port: its, signals: signals.memory };
+    const worker = startThread('./worker', import.meta.url, { workerData, transferList: [its] });
+    const { promise: started, resolve: onStarted } = Promise.withResolvers<void>();
     const line: Line = {
       worker,
+      signals,
+      started,
+      onStarted,
       port,
       outgoing: [],
       waiting: 0,
       flushing: false,
-      busy: false,
-      sent: 0,
-      tenants: 0,
+      busySinceMs: undefined,
+      hasBacklog: false,
+      longRequest: 0,
+      progress: 0,
+      isStopped: false,
     };
     port.on('message', (flat: FlatMessage) => {
       const { finished, replies } = unflattenReplies(flat);
-      if (finished) line.busy = false;
-      this.#receive(replies);
+      if (finished) line.busySinceMs = undefined;
+      this.#receive(line, replies);
       this.#flush(line);
     });
     worker.on('error', error => this.#fail(error instanceof Error ? error : new Error(String(error))));
     worker.on('exit', code => {
-      this.#fail(new ObError('OBS_TENANT_WORKER_LOST', { why: `exit code ${code}` }));
+      if (!line.isStopped) this.#fail(new ObError('OBS_TENANT_WORKER_LOST', { why: `exit code ${code}` }));
     });
+    if (this.#stuckMs !== undefined) this.#watch(line, this.#stuckMs);
     return line;
   }
 
-  /** SQLite cannot be interrupted: a statement without an end would keep all tenants of its worker waiting for ever. */
-  #watch(line: Line, stuckMs: number, clock: Clock): void {
-    const { sent, busy } = line;
-    clock.after(stuckMs, () => {
-      if (this.#closed || this.#failed) return;
-      if (busy && line.busy && line.sent === sent) {
-        this.#fail(new ObError('OBS_TENANT_WORKER_STUCK', { tenants: line.tenants, ms: stuckMs }));
-      } else this.#watch(line, stuckMs, clock);
+  async #stopLine(line: Line): Promise<void> {
+    line.isStopped = true;
+    line.onStarted();
+    await line.worker.terminate();
+  }
+
+  /** The last resort for a statement without interrupt checks, which would keep its tenant and a processor for ever. */
+  #watch(line: Line, stuckMs: number): void {
+    const { progress, busySinceMs } = line;
+    this.#clock.after(stuckMs, () => {
+      if (line.isStopped || this.#failed) return;
+      if (busySinceMs !== undefined && line.busySinceMs !== undefined && line.progress === progress) {
+        const tenants = this.#placement.tenantsOf(line);
+        this.#fail(new ObError('OBS_TENANT_WORKER_STUCK', { tenants, ms: stuckMs }));
+      } else this.#watch(line, stuckMs);
     });
   }
 
@@ -221,7 +266,8 @@ export class WorkerPool {
   }
 
   #flush(line: Line): void {
-    if (line.flushing || line.busy || line.outgoing.length === 0) return;
+    if (line.flushing || line.busySinceMs !== undefined || (line.outgoing.length === 0 && !line.hasBacklog))
+      return;
     line.flushing = true;
     setImmediate(() => setImmediate(() => this.#gather(line, line.waiting, gatherTurnsMax)));
   }
@@ -236,14 +282,15 @@ export class WorkerPool {
       return;
     }
     line.flushing = false;
-    line.busy = true;
-    line.sent += 1;
+    line.busySinceMs = this.#clock.now();
+    line.hasBacklog = false;
+    line.progress += 1;
     line.waiting = 0;
     line.port.postMessage(flattenRequests(line.outgoing));
     line.outgoing.length = 0;
   }
 
-  #receive(replies: readonly WorkerReply[]): void {
+  #receive(line: Line, replies: readonly WorkerReply[]): void {
     for (const reply of replies) {
       if (reply.kind === 'captured') {
         const { sequence, body, bytes, storage } = reply;
@@ -252,6 +299,10 @@ export class WorkerPool {
       }
       if (reply.kind === 'written') {
         this.#written(reply);
+        continue;
+      }
+      if (reply.kind !== 'answer' && reply.kind !== 'failure') {
+        this.#notice(line, reply);
         continue;
       }
       const settler = this.#pending.take(reply.id);
@@ -263,6 +314,23 @@ export class WorkerPool {
         if (error.kind === 'corrupt') this.#corrupt.get(reply.tenant)?.(error);
         settler.settle({ kind: 'failure', sequence, error, transactionEnded });
       }
+    }
+  }
+
+  #notice(line: Line, notice: WorkerNotice): void {
+    if (notice.kind === 'started') line.onStarted();
+    else if (notice.kind === 'backlog') line.hasBacklog = true;
+    else if (notice.kind === 'load') this.#placement.loaded(line, notice.load);
+    else {
+      line.longRequest = notice.id;
+      line.progress += 1;
+      this.#pending.peek(notice.id).limit?.runsLong({
+        interrupt() {
+          // Otherwise it has finished, and the signal belongs to the statement after it.
+          if (line.longRequest === notice.id) line.signals.interrupt(notice.id);
+        },
+        msMax: this.#stuckMs === undefined ? undefined : Math.floor(this.#stuckMs * stuckShare),
+      });
     }
   }
 

@@ -1,61 +1,113 @@
 /**
- * Entry point of a worker thread. Takes one message of requests at a time, dispatches them to each tenant's request handler,
- * and sends the replies of a turn as one message, which also asks for the next one.
+ * Entry point of a worker thread. Takes one message of requests at a time, gives each tenant a turn at its request handler, and
+ * sends the replies. The last reply message asks for the next requests.
  */
-import { type MessagePort, workerData } from 'node:worker_threads';
-import { must } from '../base/assert.ts';
+import { workerData } from 'node:worker_threads';
 import { type FlatMessage, flattenReplies, unflattenRequests } from './flat-messages.ts';
+import { FairQueue } from './isolation/fair-queue.ts';
+import { beginTurn, superviseStatements, WorkerSignals } from './isolation/interrupt-check.ts';
+import { replyDelayMsMax, turnMs } from './isolation/limits.ts';
+import { LoadMeter } from './isolation/load-meter.ts';
 import { writerCacheKibibytesMax, writerCacheKibibytesMin, writerCachesKibibytes } from './limits.ts';
 import { TenantRequestHandler } from './request-handler.ts';
-import type { TenantHandle, WorkerReply } from './worker-messages.ts';
+import type { TenantHandle, WorkerReply, WorkerRequest, WorkerStart } from './worker-messages.ts';
 
-const port = must(workerData as MessagePort | null, 'this file runs in a worker thread');
-const desks = new Map<TenantHandle, TenantRequestHandler>();
+const { port, signals } = workerData as WorkerStart;
+const handlers = new Map<TenantHandle, TenantRequestHandler>();
+const queue = new FairQueue<WorkerRequest>();
+const meter = new LoadMeter(performance.now(), cpuMs());
+/** Opening and closing happen once, so they say nothing about a tenant's load. */
+const unmetered: ReadonlySet<string> = new Set([
+  'recover',
+  'lookAhead',
+  'redo',
+  'start',
+  'reopen',
+  'suspend',
+]);
 let replies: WorkerReply[] = [];
-let serving = false;
+let isServing = false;
+let repliedMs = 0;
 
-const reply = (message: WorkerReply): void => {
+function cpuMs(): number {
+  const { user, system } = process.threadCpuUsage();
+  return (user + system) / 1_000;
+}
+
+function reply(message: WorkerReply): void {
   replies.push(message);
   // an answer that comes by itself, after a flush in the thread pool
-  if (!serving) send(false);
-};
+  if (!isServing) send(false);
+}
 
-const send = (finished: boolean): void => {
+function send(finished: boolean): void {
   const { flat, handedOver } = flattenReplies({ finished, replies });
   port.postMessage(flat, handedOver);
   replies = [];
-};
+}
 
 /** With few tenants each may keep more of its pages. */
-const shareCaches = (): void => {
-  const share = Math.floor(writerCachesKibibytes / Math.max(1, desks.size));
+function shareCaches(): void {
+  const share = Math.floor(writerCachesKibibytes / Math.max(1, handlers.size));
   const kibibytes = Math.min(writerCacheKibibytesMax, Math.max(writerCacheKibibytesMin, share));
-  for (const desk of desks.values()) desk.cacheKibibytes = kibibytes;
-};
+  for (const handler of handlers.values()) handler.cacheKibibytes = kibibytes;
+}
 
-const deskOf = (tenant: TenantHandle): TenantRequestHandler => {
-  let desk = desks.get(tenant);
-  if (desk === undefined) {
-    desk = new TenantRequestHandler(tenant, reply);
-    desks.set(tenant, desk);
+function handlerOf(tenant: TenantHandle): TenantRequestHandler {
+  let handler = handlers.get(tenant);
+  if (handler === undefined) {
+    handler = new TenantRequestHandler(tenant, reply);
+    handlers.set(tenant, handler);
     shareCaches();
   }
-  return desk;
-};
+  return handler;
+}
+
+/** Returns how many of the requests it has run. */
+function serveTurn(tenant: TenantHandle, requests: readonly WorkerRequest[]): number {
+  const startMs = performance.now();
+  if (replies.length > 0 && startMs - repliedMs >= replyDelayMsMax) {
+    send(false);
+    repliedMs = startMs;
+  }
+  beginTurn(tenant);
+  const handler = handlerOf(tenant);
+  let served = 0;
+  let isMetered = true;
+  for (const request of requests) {
+    handler.handle(request);
+    served += 1;
+    isMetered &&= !unmetered.has(request.kind);
+    if (request.kind === 'close') {
+      handlers.delete(tenant);
+      shareCaches();
+      break;
+    }
+    if (served < requests.length && handlers.size > 1 && performance.now() - startMs >= turnMs) break;
+  }
+  handler.flush();
+  if (isMetered) meter.count(tenant, performance.now() - startMs);
+  else meter.countOverhead(performance.now() - startMs);
+  return served;
+}
+
+superviseStatements({
+  signals: new WorkerSignals(signals),
+  onLong(id) {
+    replies.push({ kind: 'long', id });
+    send(false);
+  },
+});
 
 port.on('message', (flat: FlatMessage) => {
-  serving = true;
-  const busy = new Set<TenantRequestHandler>();
-  for (const request of unflattenRequests(flat)) {
-    const desk = deskOf(request.tenant);
-    busy.add(desk);
-    desk.handle(request);
-    if (request.kind === 'close') {
-      desks.delete(request.tenant);
-      shareCaches();
-    }
-  }
-  for (const desk of busy) desk.flush();
-  serving = false;
+  isServing = true;
+  repliedMs = performance.now();
+  queue.round(unflattenRequests(flat), serveTurn);
+  const now = performance.now();
+  if (meter.isDue(now)) replies.push({ kind: 'load', load: meter.take(now, cpuMs()) });
+  if (!queue.isEmpty) replies.push({ kind: 'backlog' });
+  isServing = false;
   send(true);
 });
+
+reply({ kind: 'started' });

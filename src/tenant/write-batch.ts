@@ -13,6 +13,7 @@ import { entryBodyBytesMax } from '../base/limits.ts';
 import { autoVacuumSql } from './auto-vacuum.ts';
 import { bindable } from './cells.ts';
 import type { StatementResult } from './engine.ts';
+import { beginStatement } from './isolation/interrupt-check.ts';
 import { runOnce } from './request-slots.ts';
 import type { SqlConnection } from './sql-connection.ts';
 import { isSqliteError, statementError } from './sqlite-errors.ts';
@@ -33,6 +34,8 @@ export interface BatchOutcome {
 export interface GuardedStatement {
   readonly statement: Statement;
   readonly kind: StatementKind;
+  /** of the request, if it may be interrupted */
+  readonly id?: number | undefined;
 }
 
 /** Runs a batch on the writer, which must be outside a transaction. Never throws for a statement's failure. */
@@ -83,6 +86,7 @@ function runAlone(writer: SqlConnection, one: GuardedStatement): Outcome {
 
 function runStatement(writer: SqlConnection, one: GuardedStatement, place: 'shared' | 'alone'): Outcome {
   const { statement, kind } = one;
+  beginStatement(one.id, false);
   try {
     const prepared = writer.statement(statement.sql, kind);
     const result =

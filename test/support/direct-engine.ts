@@ -235,7 +235,7 @@ class DirectSession implements EngineSession {
   }
 
   /** Runs everything by itself, at once. */
-  endLongRead(): void {}
+  interrupt(): void {}
 
   endTransaction(): void {
     if (this.#own === undefined) return;

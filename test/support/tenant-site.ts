@@ -17,6 +17,8 @@ import { WorkerPool } from '../../src/tenant/worker-pool.ts';
 import { HeldLog } from './held-log.ts';
 
 export interface SiteOptions {
+  /** shared with other sites, and closed by the caller */
+  readonly pool?: WorkerPool;
   readonly directory?: string;
   readonly mode?: 'leader' | 'follower';
   readonly engine?: Partial<TenantEngineOptions>;
@@ -63,7 +65,7 @@ export class TenantSite {
       onFatal,
       ...options.log,
     });
-    const pool = new WorkerPool({ workers: 1, onFatal });
+    const pool = options.pool ?? new WorkerPool({ workers: 1, onFatal });
     const site = new TenantSite(directory, { pool, stream, fatal }, options);
     await site.openEngine();
     return site;
@@ -100,7 +102,7 @@ export class TenantSite {
   /** Stops everything; the directory stays if it was given. */
   async close(): Promise<void> {
     await this.engine.close();
-    await this.pool.close();
+    if (this.#options.pool === undefined) await this.pool.close();
     await this.stream.close();
     if (this.#options.directory === undefined) rmSync(this.directory, { recursive: true, force: true });
   }

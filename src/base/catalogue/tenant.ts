@@ -157,6 +157,11 @@ export const tenantErrors = {
     message: 'the log to apply starts at LSN {start}, but the applied log ends at {applied}',
     hint: 'The caller must continue from the end of the applied log. This is a bug; report it.',
   },
+  OBS_TENANT_STATEMENT_LONG: {
+    kind: 'unavailable',
+    message: 'the statement takes too long for a worker thread that serves other tenants',
+    hint: 'Nothing was changed. The server runs the statement again on a dedicated thread.',
+  },
   OBS_TENANT_WORKER_STUCK: {
     kind: 'unavailable',
     message:

@@ -69,14 +69,31 @@ test.each(['alone', 'in a transaction'])(
   },
 );
 
-test('KILL QUERY lets a write run to its end, and its client is told what it did', async () => {
+const endlessWrite = `INSERT INTO t (v) ${counting(1e15)}`;
+
+test.each(['SELECT 1', 'START TRANSACTION'])('KILL QUERY ends an endless write after %s', async first => {
   const [writer, other] = [await connect(), await connect()];
   await writer.query('DELETE FROM t');
-  const written = writer.query(`INSERT INTO t (v) ${counting(1_000_000)}`);
+  await writer.query(first);
+  await writer.query('INSERT INTO t VALUES (1, 1)');
+  const written = writer.query(endlessWrite).catch((error: unknown) => error);
   await begun(writer);
   await other.query(`KILL QUERY ${writer.threadId}`);
-  expect(await written).toMatchObject([{ affectedRows: 1 }, undefined]);
-  expect(await valuesOf(writer)).toEqual([1_000_000]);
+  expect(await written).toMatchObject({ errno: 1317 });
+  await writer.query('COMMIT');
+  expect(await valuesOf(other)).toEqual([1]);
+});
+
+test('an endless write ends at its timeout, and when its client has gone', async () => {
+  const [writer, other] = [await connect(), await connect()];
+  await writer.query('DELETE FROM t');
+  await other.query('SET ob_query_timeout = 50000');
+  await expect(other.query(endlessWrite)).rejects.toMatchObject({ errno: 3024 });
+  void writer.query(endlessWrite).catch(() => undefined);
+  await begun(writer);
+  writer.destroy();
+  await other.query('INSERT INTO t VALUES (1, 1)');
+  expect(await valuesOf(other)).toEqual([1]);
 });
 
 test('KILL QUERY of a connection that does nothing changes nothing', async () => {

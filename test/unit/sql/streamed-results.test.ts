@@ -77,7 +77,7 @@ test('a stalled stream blocks no write, and keeps its snapshot', async () => {
 
 test('a stalled stream can be interrupted', async () => {
   const { session, rest } = await openStream();
-  session.endLongRead(new Error('killed'));
+  session.interrupt(new Error('killed'));
   await expect(rest.next()).rejects.toThrow('killed');
   await session.close();
 });

@@ -44,7 +44,7 @@ test('a read without an end is ended with its session, or by whoever says so', a
   await run(site.engine.openSession(), 'INSERT INTO t VALUES (3, 3)');
   await one.close();
   expect(await closing).toBe('OBS_TENANT_SESSION_CLOSED');
-  two.endLongRead(new ObError('OBS_SQL_INTERRUPTED'));
+  two.interrupt(new ObError('OBS_SQL_INTERRUPTED'));
   expect(await stopping).toBe('OBS_SQL_INTERRUPTED');
 });
 

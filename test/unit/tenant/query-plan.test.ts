@@ -1,15 +1,16 @@
 import Database from 'better-sqlite3';
 import { expect, test } from 'vitest';
-import { mayTakeLong, passesOf } from '../../../src/tenant/query-plan.ts';
+import { loopsOf, mayTakeLong } from '../../../src/tenant/query-plan.ts';
 
 const connection = new Database(':memory:');
 connection.exec('CREATE TABLE t (id INTEGER PRIMARY KEY, a, b); CREATE INDEX t_a ON t (a)');
 
 test.each([
   ['SELECT * FROM t', 1],
-  ['SELECT * FROM t WHERE id = ?', 1],
+  ['SELECT * FROM t WHERE id = ?', 0],
   ['SELECT x.b FROM t x JOIN t y ON y.id = x.a WHERE x.b = ?', 1],
-  ['SELECT 1, 2', 1],
+  ['SELECT 1, 2', 0],
+  ['WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT * FROM n', Number.POSITIVE_INFINITY],
   ['SELECT * FROM t x, t y', 2],
   ['SELECT count(*) FROM t x JOIN t y ON x.b < y.b JOIN t z ON z.b > ?', 3],
   [
@@ -18,7 +19,7 @@ test.each([
   ],
 ])('%s: %d', (sql, passes) => {
   const bound = sql.includes('?') ? [1] : [];
-  expect(passesOf(connection, sql, bound)).toBe(passes);
+  expect(loopsOf(connection, sql, bound).scans).toBe(passes);
 });
 
 test('tiny databases are quickly read however often, others are not', () => {

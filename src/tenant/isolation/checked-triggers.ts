@@ -1,0 +1,95 @@
+/**
+ * Gives the triggers of a writer interrupt checks. SQLite compiles triggers from the copy of the schema in the connection's
+ * memory. That copy is loaded once from a transaction which has rewritten the triggers, and the transaction is then rolled back.
+ *
+ * Must never commit a rewritten trigger: other programs lack the check function. SQLite may reload the schema at any time, which
+ * only removes the checks.
+ */
+import { assert } from '../../base/assert.ts';
+import { isSqliteError } from '../sqlite-errors.ts';
+import type { LoopFacts } from './checked-statements.ts';
+import { withLoopChecks } from './loop-checks.ts';
+
+interface Trigger {
+  readonly name: string;
+  readonly table: string;
+  readonly sql: string;
+}
+
+const quoted = (name: string): string => `"${name.replaceAll('"', '""')}"`;
+
+/** Most triggers only validate a row, or update that same row by its id. */
+function mayLoop({ sql }: Trigger): boolean {
+  const body = sql.slice(sql.search(/\bbegin\b/i));
+  return /\b(?:from|insert|replace)\b/i.test(body) || (/\bupdate\b/i.test(body) && !/rowid/i.test(body));
+}
+
+export class CheckedTriggers {
+  readonly #facts: LoopFacts;
+  #state: 'unknown' | 'original' | 'checked' = 'unknown';
+
+  constructor(facts: LoopFacts) {
+    this.#facts = facts;
+  }
+
+  /** Call outside transactions, before writes. True if it has rolled a transaction back. */
+  install(): boolean {
+    if (this.#state !== 'unknown') return false;
+    const { connection } = this.#facts;
+    assert(!connection.inTransaction, 'triggers are rewritten in a transaction of their own');
+    this.#state = 'original';
+    try {
+      const all = "SELECT name, tbl_name AS 'table', sql FROM sqlite_schema WHERE type = 'trigger'";
+      const triggers = (connection.prepare(all).all() as Trigger[]).filter(mayLoop);
+      if (triggers.length === 0) return false;
+      this.#facts.forget();
+      const compiling = this.#writesTo(triggers).filter(sql => this.#facts.tryPrepare(sql) !== undefined);
+      this.#state = 'checked';
+      this.#load(triggers.map(trigger => ({ ...trigger, sql: withLoopChecks(trigger.sql, this.#facts) })));
+      for (const sql of compiling) connection.prepare(sql);
+    } catch (error) {
+      if (!isSqliteError(error)) throw error;
+      this.remove();
+      this.#state = 'original';
+    }
+    return true;
+  }
+
+  /** Call before the schema changes: a check may name a column that is gone. */
+  remove(): void {
+    if (this.#state === 'checked') this.#facts.connection.pragma('writable_schema = RESET');
+    this.#state = 'unknown';
+  }
+
+  #load(triggers: readonly Trigger[]): void {
+    const { connection } = this.#facts;
+    connection.exec('BEGIN IMMEDIATE');
+    try {
+      connection.unsafeMode(true);
+      connection.pragma('writable_schema = ON');
+      const update = connection.prepare(
+        "UPDATE sqlite_schema SET sql = ? WHERE type = 'trigger' AND name = ?",
+      );
+      for (const { name, sql } of triggers) update.run(sql, name);
+      connection.pragma('writable_schema = RESET');
+      connection.prepare('SELECT 1 FROM sqlite_schema');
+    } finally {
+      if (connection.inTransaction) connection.exec('ROLLBACK');
+      connection.pragma('writable_schema = OFF');
+      connection.unsafeMode(false);
+    }
+  }
+
+  /** Statements that together make SQLite compile all of these triggers. */
+  #writesTo(triggers: readonly Trigger[]): string[] {
+    const columnsOf = this.#facts.connection.prepare('SELECT name FROM pragma_table_info(?)').pluck(true);
+    return [...new Set(triggers.map(({ table }) => table))].flatMap(table => {
+      const updates = (columnsOf.all(table) as string[]).map(column => `${quoted(column)} = NULL`);
+      return [
+        `INSERT INTO ${quoted(table)} DEFAULT VALUES`,
+        `UPDATE ${quoted(table)} SET ${updates.join()}`,
+        `DELETE FROM ${quoted(table)}`,
+      ];
+    });
+  }
+}

@@ -1,0 +1,99 @@
+/**
+ * Interrupts the running statement of a worker thread. The SQLite binding has neither `sqlite3_interrupt` nor a progress
+ * handler, but a SQL function that throws aborts its statement, and SQLite undoes what the statement wrote. `loop-checks.ts` puts
+ * calls of such a function into a statement's loops; this module decides whether it throws.
+ */
+import { ObError } from '../../base/errors.ts';
+import type { Connection } from '../pages/connection.ts';
+import type { TenantHandle } from '../worker-messages.ts';
+import { longStatementMs, longTransactionStatementMs } from './limits.ts';
+
+export const checkFunction = '__obs_check';
+
+/** Words of memory that the main thread writes and a worker reads, even while it runs a statement. */
+export class WorkerSignals {
+  readonly memory: SharedArrayBuffer;
+  readonly #words: BigInt64Array;
+
+  constructor(memory = new SharedArrayBuffer(16)) {
+    this.memory = memory;
+    this.#words = new BigInt64Array(memory);
+  }
+
+  interrupt(request: number): void {
+    Atomics.store(this.#words, 0, BigInt(request));
+  }
+
+  isInterrupted(request: number): boolean {
+    return Atomics.load(this.#words, 0) === BigInt(request);
+  }
+
+  /** Says whose long statements stay on this worker. */
+  allowLong(tenants: TenantHandle | 'all' | 'none'): void {
+    Atomics.store(this.#words, 1, tenants === 'all' ? -1n : tenants === 'none' ? 0n : BigInt(tenants));
+  }
+
+  allowsLong(tenant: TenantHandle): boolean {
+    const allowed = Atomics.load(this.#words, 1);
+    return allowed === -1n || allowed === BigInt(tenant);
+  }
+}
+
+interface Supervisor {
+  readonly signals: WorkerSignals;
+  /** Tells the main thread that the request can be interrupted now. */
+  readonly onLong: (request: number) => void;
+}
+
+// A thread runs one statement at a time.
+let supervisor: Supervisor | undefined;
+let tenant: TenantHandle = 0;
+let request: number | undefined;
+let leaveAfterMs = longStatementMs;
+let firstCheckMs: number | undefined;
+let isAnnounced = false;
+
+/** Without a supervisor, statements of this thread are never interrupted. */
+export function superviseStatements(given: Supervisor | undefined): void {
+  supervisor = given;
+}
+
+export function beginTurn(handle: TenantHandle): void {
+  tenant = handle;
+  request = undefined;
+}
+
+/** `id`: undefined for the server's own statements, which always run to their end. */
+export function beginStatement(id: number | undefined, inTransaction: boolean): void {
+  request = id;
+  leaveAfterMs = sharedWorkerMsMax(inTransaction);
+  firstCheckMs = undefined;
+  isAnnounced = false;
+}
+
+export const sharedWorkerMsMax = (inTransaction: boolean): number =>
+  inTransaction ? longTransactionStatementMs : longStatementMs;
+
+export const isSupervised = (): boolean => supervisor !== undefined && request !== undefined;
+
+/** Throws OBS_TENANT_STATEMENT_LONG if a statement of that duration must not run beside other tenants. */
+export function leaveIfLong(ms: number): void {
+  if (ms >= leaveAfterMs && supervisor?.signals.allowsLong(tenant) === false)
+    throw new ObError('OBS_TENANT_STATEMENT_LONG');
+}
+
+function check(): 1 {
+  if (supervisor === undefined || request === undefined) return 1;
+  const now = performance.now();
+  firstCheckMs ??= now;
+  if (now - firstCheckMs < longStatementMs) return 1;
+  if (!isAnnounced) supervisor.onLong(request);
+  isAnnounced = true;
+  if (supervisor.signals.isInterrupted(request)) throw new ObError('OBS_SQL_INTERRUPTED');
+  leaveIfLong(now - firstCheckMs);
+  return 1;
+}
+
+export function registerInterruptCheck(connection: Connection): void {
+  connection.function(checkFunction, { varargs: true }, check);
+}

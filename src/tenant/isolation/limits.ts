@@ -1,0 +1,45 @@
+/** Thresholds that decide when a statement counts as long, and when a tenant gets a worker of its own. */
+
+/** A tenant's requests run for this long before the other tenants of its worker get a turn. A request is never split. */
+export const turnMs = 2;
+/** Replies that are ready are sent after this long, without waiting for the other tenants of the message. */
+export const replyDelayMsMax = 1;
+
+/** A statement that has run for this long can be interrupted, and leaves a shared worker. */
+export const longStatementMs = 20;
+/** Inside a transaction it leaves only after this long, because all the other tenants have to move then. */
+export const longTransactionStatementMs = 200;
+/** A loop calls the interrupt check for one in this many rows, on average (a power of two). */
+export const rowsPerCheck = 64;
+/** Estimates for statements that cannot be timed while they run: SQL text that SQLite parses, and pages that it scans. */
+export const textBytesPerMs = 16_384;
+export const scannedBytesPerMs = 1_048_576;
+/** A statement ends after this share of `stuckMs`, before the server would give up on its worker. */
+export const stuckShare = 0.9;
+/** A role change or a shutdown lets a statement run for at least this long before it interrupts it. */
+export const drainStatementMsMin = 1_000;
+
+/** A busy worker reports its load this often. */
+export const loadWindowMs = 250;
+/** A turn that takes longer than this delays the other tenants noticeably. */
+export const slowTurnMs = 4;
+/** A tenant is heavy when its slow turns add up to this. The sum halves every `slowHalfLifeMs`. */
+export const heavySlowMs = 80;
+export const slowHalfLifeMs = 4_000;
+/** It is also heavy when it takes this share of a worker's time. */
+export const heavyShare = 0.5;
+/** A shared worker that is busy for this share of its time gives a tenant to one with less than half its load. */
+export const overloadedShare = 0.6;
+/** A worker that has been on one message for this long gets no new tenants. */
+export const blockedMs = 100;
+
+/** A dedicated worker is shared again when its tenant has not been heavy for this long. */
+export const dedicatedMs = 10_000;
+/** How long a move waits for the tenant's writer, and how often it is tried. */
+export const moveLockWaitMs = 250;
+export const moveAttemptsMax = 3;
+/** Tenants that leave a worker at the same time, and how long a statement waits for all of them. */
+export const concurrentMovesMax = 16;
+export const evacuationMsMax = 3_000;
+/** Pause before the load of a tenant causes another attempt to move it. */
+export const moveRetryMs = 5_000;

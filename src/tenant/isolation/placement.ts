@@ -1,0 +1,269 @@
+/**
+ * Decides which worker serves each tenant. Tenants start on the shared workers. A heavy tenant gets a dedicated one: it moves
+ * there, or, if it cannot move, the other tenants leave its worker. A dedicated worker is shared again when its tenant has calmed
+ * down, and workers beyond the configured number end when they are empty.
+ *
+ * A move closes the database at a checkpoint and reopens it elsewhere. It may fail, and only latency depends on it.
+ */
+import { must } from '../../base/assert.ts';
+import type { Clock } from '../../platform/clock.ts';
+import type { TenantHandle } from '../worker-messages.ts';
+import type { WorkerSignals } from './interrupt-check.ts';
+import {
+  blockedMs,
+  concurrentMovesMax,
+  dedicatedMs,
+  evacuationMsMax,
+  loadWindowMs,
+  moveAttemptsMax,
+  moveRetryMs,
+  overloadedShare,
+} from './limits.ts';
+import type { WorkerLoad } from './load-meter.ts';
+
+/** A tenant, across closing and reopening. */
+export interface Movable {
+  /** Closes its database, so that its next request is placed again. False if it cannot now. Never rejects. */
+  move(): Promise<boolean>;
+}
+
+export interface PlacedWorker {
+  readonly signals: Pick<WorkerSignals, 'allowLong'>;
+  /** resolves when the thread has loaded its code */
+  readonly started: Promise<void>;
+  /** when it got the message that it is working on */
+  readonly busySinceMs: number | undefined;
+}
+
+export interface PlacementOptions<Worker> {
+  readonly clock: Clock;
+  readonly workers: number;
+  readonly extraWorkers: number;
+  readonly start: () => Worker;
+  readonly stop: (worker: Worker) => void;
+}
+
+interface Slot<Worker> {
+  readonly worker: Worker;
+  readonly tenants: Map<TenantHandle, Movable | undefined>;
+  isStarted: boolean;
+  /** undefined: shared */
+  dedicatedUntilMs: number | undefined;
+  /** tenants that are on their way to it, or that wait for the others to leave */
+  claims: number;
+  load: { readonly share: number; readonly atMs: number };
+}
+
+export class Placement<Worker extends PlacedWorker> {
+  readonly #options: PlacementOptions<Worker>;
+  readonly #slots = new Map<Worker, Slot<Worker>>();
+  readonly #seats = new Map<Movable, { readonly slot: Slot<Worker>; readonly handle: TenantHandle }>();
+  readonly #destinations = new WeakMap<Movable, Slot<Worker>>();
+  readonly #isolating = new Map<Movable, Promise<void>>();
+  readonly #retryAtMs = new WeakMap<Movable, number>();
+  #isBalancing = false;
+  #isClosed = false;
+
+  constructor(options: PlacementOptions<Worker>) {
+    this.#options = options;
+    for (let count = 0; count < options.workers; count++) this.#start().isStarted = true;
+  }
+
+  /** Returns the workers, for the caller to stop. No more are started. */
+  close(): Worker[] {
+    this.#isClosed = true;
+    return [...this.#slots.keys()];
+  }
+
+  tenantsOf(worker: Worker): number {
+    return this.#slots.get(worker)?.tenants.size ?? 0;
+  }
+
+  place(handle: TenantHandle, tenant: Movable | undefined): Worker {
+    this.#tidy();
+    const wanted = tenant && this.#destinations.get(tenant);
+    const slot = wanted !== undefined && this.#slots.has(wanted.worker) ? wanted : this.#leastLoaded();
+    slot.tenants.set(handle, tenant);
+    if (tenant !== undefined) {
+      this.#destinations.delete(tenant);
+      this.#seats.set(tenant, { slot, handle });
+    }
+    return slot.worker;
+  }
+
+  remove(worker: Worker, handle: TenantHandle): void {
+    const { tenants } = must(this.#slots.get(worker), 'a worker with a tenant');
+    const tenant = tenants.get(handle);
+    tenants.delete(handle);
+    if (tenant !== undefined) this.#seats.delete(tenant);
+    this.#tidy();
+  }
+
+  /** Resolves when the tenant's long statements may run. `canMove`: false if it has a transaction open. */
+  isolate(tenant: Movable, canMove: boolean): Promise<void> {
+    let isolating = this.#isolating.get(tenant);
+    if (isolating === undefined) {
+      isolating = this.#isolate(tenant, canMove).finally(() => this.#isolating.delete(tenant));
+      this.#isolating.set(tenant, isolating);
+    }
+    return isolating;
+  }
+
+  loaded(worker: Worker, { share, tenants, busiest, heavy }: WorkerLoad): void {
+    const slot = this.#slots.get(worker);
+    if (slot === undefined) return;
+    const now = this.#options.clock.now();
+    slot.load = { share, atMs: now };
+    if (heavy !== undefined && slot.dedicatedUntilMs !== undefined) slot.dedicatedUntilMs = now + dedicatedMs;
+    this.#tidy();
+    if (tenants < 2 || slot.dedicatedUntilMs !== undefined) return;
+    const tenant = slot.tenants.get(heavy ?? busiest);
+    if (tenant === undefined || now < (this.#retryAtMs.get(tenant) ?? 0)) return;
+    if (heavy !== undefined && this.#hasRoom) {
+      this.#retryAtMs.set(tenant, now + moveRetryMs);
+      void this.isolate(tenant, true);
+    } else if (share >= overloadedShare && !this.#isBalancing) void this.#balance(tenant, share);
+  }
+
+  async #balance(tenant: Movable, share: number): Promise<void> {
+    const target = this.#leastLoaded();
+    if (this.#shareOf(target) * 2 >= share) return;
+    this.#retryAtMs.set(tenant, this.#options.clock.now() + moveRetryMs);
+    this.#isBalancing = true;
+    await this.#moveTo(target, tenant, 1);
+    this.#isBalancing = false;
+  }
+
+  async #isolate(tenant: Movable, canMove: boolean): Promise<void> {
+    const home = this.#seats.get(tenant)?.slot;
+    if (home !== undefined && home.dedicatedUntilMs !== undefined) return this.#dedicate(home);
+    const target = canMove && home?.tenants.size !== 1 ? this.#workerForHeavy() : undefined;
+    if (target !== undefined) {
+      this.#dedicate(target);
+      if (await this.#moveTo(target, tenant, moveAttemptsMax)) return this.#dedicate(target);
+      if (target.tenants.size === 0) target.dedicatedUntilMs = 0;
+    }
+    const seat = this.#seats.get(tenant);
+    if (seat === undefined) return;
+    this.#tidy();
+    // The last shared worker stays shared if no other can be started. Its tenants then wait for the statement.
+    if (this.#shared.length === 1 && !this.#hasRoom) seat.slot.worker.signals.allowLong(seat.handle);
+    else await this.#evacuate(seat.slot, tenant);
+  }
+
+  /** An empty worker if there is room for one; else heavy tenants share a worker with each other. */
+  #workerForHeavy(): Slot<Worker> | undefined {
+    const dedicated = [...this.#slots.values()].filter(slot => slot.dedicatedUntilMs !== undefined);
+    const isEmpty = (slot: Slot<Worker>): boolean => slot.tenants.size === 0 && slot.claims === 0;
+    return (
+      dedicated.find(isEmpty) ??
+      (this.#hasRoom ? this.#start() : this.#best(dedicated.filter(slot => !this.#isBlocked(slot))))
+    );
+  }
+
+  async #moveTo(target: Slot<Worker>, tenant: Movable, attempts: number): Promise<boolean> {
+    target.claims += 1;
+    await target.worker.started;
+    this.#destinations.set(tenant, target);
+    let hasMoved = false;
+    for (let attempt = 0; attempt < attempts && !hasMoved; attempt++) hasMoved = await tenant.move();
+    if (!hasMoved) this.#destinations.delete(tenant);
+    target.claims -= 1;
+    return hasMoved;
+  }
+
+  /** Dedicates a worker to a tenant that stays on it. Tenants that cannot move either wait for its statements. */
+  async #evacuate(slot: Slot<Worker>, stays: Movable): Promise<void> {
+    const { clock } = this.#options;
+    slot.claims += 1;
+    slot.dedicatedUntilMs = clock.now() + dedicatedMs;
+    const leaving = [...slot.tenants.values()].filter(other => other !== undefined && other !== stays);
+    const late = Promise.withResolvers<void>();
+    const timer = clock.after(evacuationMsMax, late.resolve);
+    const moveSome = async (): Promise<void> => {
+      await this.#leastLoaded().worker.started;
+      for (let other = leaving.shift(); other !== undefined; other = leaving.shift()) {
+        for (let attempt = 0; attempt < moveAttemptsMax && this.#seats.get(other)?.slot === slot; attempt++)
+          await other.move();
+      }
+    };
+    const movers = Array.from({ length: Math.min(concurrentMovesMax, leaving.length) }, moveSome);
+    await Promise.race([Promise.all(movers), late.promise]);
+    leaving.length = 0;
+    timer.cancel();
+    slot.claims -= 1;
+    this.#dedicate(slot);
+  }
+
+  #dedicate(slot: Slot<Worker>): void {
+    slot.dedicatedUntilMs = this.#options.clock.now() + dedicatedMs;
+    slot.worker.signals.allowLong('all');
+  }
+
+  /** Of the shared workers. Replaces those that have been dedicated. */
+  #leastLoaded(): Slot<Worker> {
+    const { workers } = this.#options;
+    if (this.#shared.length < workers && this.#hasRoom) this.#start();
+    return must(this.#best(this.#shared.slice(0, workers)), 'a shared worker');
+  }
+
+  #best(slots: readonly Slot<Worker>[]): Slot<Worker> | undefined {
+    const rank = (slot: Slot<Worker>): number => {
+      if (this.#isBlocked(slot)) return 3;
+      return slot.isStarted ? Number(this.#shareOf(slot) >= overloadedShare) : 2;
+    };
+    return slots.toSorted(
+      (one, other) => rank(one) - rank(other) || one.tenants.size - other.tenants.size,
+    )[0];
+  }
+
+  /** An idle worker sends no reports. */
+  #shareOf({ load }: Slot<Worker>): number {
+    return this.#options.clock.now() - load.atMs > 4 * loadWindowMs ? 0 : load.share;
+  }
+
+  #isBlocked({ worker }: Slot<Worker>): boolean {
+    return worker.busySinceMs !== undefined && this.#options.clock.now() - worker.busySinceMs >= blockedMs;
+  }
+
+  get #shared(): Slot<Worker>[] {
+    return [...this.#slots.values()].filter(slot => slot.dedicatedUntilMs === undefined);
+  }
+
+  get #hasRoom(): boolean {
+    return !this.#isClosed && this.#slots.size < this.#options.workers + this.#options.extraWorkers;
+  }
+
+  #tidy(): void {
+    const now = this.#options.clock.now();
+    for (const slot of this.#slots.values()) {
+      const isCalm = slot.dedicatedUntilMs !== undefined && slot.dedicatedUntilMs <= now;
+      if (!isCalm || slot.claims > 0 || slot.worker.busySinceMs !== undefined) continue;
+      slot.dedicatedUntilMs = undefined;
+      slot.worker.signals.allowLong('none');
+    }
+    for (const { claims, tenants, worker } of this.#shared.slice(this.#options.workers)) {
+      if (tenants.size > 0 || claims > 0) continue;
+      this.#slots.delete(worker);
+      this.#options.stop(worker);
+    }
+  }
+
+  #start(): Slot<Worker> {
+    const worker = this.#options.start();
+    const slot: Slot<Worker> = {
+      worker,
+      tenants: new Map(),
+      isStarted: false,
+      dedicatedUntilMs: undefined,
+      claims: 0,
+      load: { share: 0, atMs: 0 },
+    };
+    this.#slots.set(worker, slot);
+    if (this.#options.extraWorkers === 0) worker.signals.allowLong('all');
+    void worker.started.then(() => {
+      slot.isStarted = true;
+    });
+    return slot;
+  }
+}

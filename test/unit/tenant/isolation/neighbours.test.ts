@@ -1,0 +1,88 @@
+/** Two tenants that start on one worker: a runaway statement of one does not stop the other, and moves lose nothing. */
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { ObError } from '../../../../src/base/errors.ts';
+import { Placement } from '../../../../src/tenant/isolation/placement.ts';
+import { StatementLimit } from '../../../../src/tenant/isolation/statement-limit.ts';
+import { WorkerPool } from '../../../../src/tenant/worker-pool.ts';
+import { outcomeOf, rows, run, runOnce, TenantSite } from '../../../support/tenant-site.ts';
+
+const endless =
+  'INSERT INTO t WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c) SELECT n FROM c WHERE n < 0';
+
+async function twoTenants(secondMode = 'leader') {
+  // Load depends on the machine, so here only statements cause moves.
+  vi.spyOn(Placement.prototype, 'loaded').mockReturnValue();
+  const fatal: Error[] = [];
+  const pool = new WorkerPool({ workers: 1, extraWorkers: 1, onFatal: error => fatal.push(error) });
+  const [one, other] = [await TenantSite.open({ pool }), await TenantSite.open({ pool, mode: secondMode })];
+  onTestFinished(async () => {
+    await one.close();
+    await other.close();
+    await pool.close();
+    expect([...fatal, ...one.fatal, ...other.fatal]).toEqual([]);
+  });
+  await runOnce(one, 'CREATE TABLE t (n)');
+  return [one, other];
+}
+
+/** Starts the endless write, and resolves when it has settled on a worker. Each worker that runs it reports it once. */
+async function startEndless(session, reports: number) {
+  const runsLong = vi.spyOn(StatementLimit.prototype, 'runsLong');
+  const outcome = outcomeOf(run(session, endless));
+  await vi.waitFor(() => expect(runsLong).toHaveBeenCalledTimes(reports), 60_000);
+  runsLong.mockRestore();
+  return { outcome };
+}
+
+test.each([false, true])(
+  'the neighbour commits beside an endless write (in a transaction: %s)',
+  async begins => {
+    const [runaway, neighbour] = await twoTenants();
+    await runOnce(neighbour, 'CREATE TABLE t (n)');
+    const session = runaway.engine.openSession();
+    if (begins) await session.begin('write');
+    await run(session, 'INSERT INTO t VALUES (1)');
+    const { outcome } = await startEndless(session, 2);
+
+    await runOnce(neighbour, 'INSERT INTO t VALUES (2)');
+    expect(await rows(neighbour.engine.openSession(), 'SELECT n FROM t')).toEqual([[2]]);
+
+    session.interrupt(new ObError('OBS_SQL_INTERRUPTED'));
+    expect(await outcome).toBe('OBS_SQL_INTERRUPTED');
+    if (begins) await session.commit();
+    expect(await rows(session, 'SELECT n FROM t')).toEqual([[1]]);
+  },
+);
+
+test('the other writes of a batch commit once, and a drain ends the endless one', async () => {
+  const site = await TenantSite.open();
+  onTestFinished(() => site.close());
+  await runOnce(site, 'CREATE TABLE t (n)');
+  const before = runOnce(site, 'INSERT INTO t VALUES (1)');
+  const starting = startEndless(site.engine.openSession(), 1);
+  const after = runOnce(site, 'INSERT INTO t VALUES (2)');
+  const { outcome } = await starting;
+  await site.engine.drainWrites('a switchover', 0);
+  expect(await outcome).toBe('OBS_TENANT_WRITES_REFUSED');
+  await Promise.all([before, after]);
+  expect(await rows(site.engine.openSession(), 'SELECT n FROM t')).toEqual([[1], [2]]);
+});
+
+test('a leader and its follower move while they work, and keep every commit', async () => {
+  const [leader, follower] = await twoTenants('follower');
+  const write = async (first: number) => {
+    for (let n = first; n < first + 20; n++) await runOnce(leader, 'INSERT INTO t VALUES (?)', n);
+  };
+  for (let round = 0; round < 3; round++) {
+    const working = Promise.all([write(round * 40), write(round * 40 + 20), follower.follow(leader)]);
+    expect(await leader.engine.move()).toBe(true);
+    await follower.engine.move();
+    await working;
+  }
+  await follower.follow(leader);
+  for (const { engine } of [leader, follower])
+    expect(await rows(engine.openSession(), 'SELECT count(*), count(DISTINCT n) FROM t')).toEqual([
+      [120, 120],
+    ]);
+  await follower.engine.checkPages({ bytesPerSecond: 1e9 });
+});
