@@ -10,6 +10,7 @@ import { commitBench } from './commit.ts';
 import { fleetBench } from './fleet.ts';
 import { lagBench } from './lag.ts';
 import { memoryBench } from './memory.ts';
+import { neighboursBench } from './neighbours.ts';
 import { observeBench } from './observe.ts';
 import { oltpBench } from './oltp.ts';
 import { protectionBench } from './protection.ts';
@@ -32,6 +33,7 @@ export const benches: readonly Bench[] = [
   siteBench,
   memoryBench,
   fleetBench,
+  neighboursBench,
   rtoBench,
   streamsBench,
   arbitrationBench,
