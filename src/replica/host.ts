@@ -20,6 +20,7 @@ import type { TenantEngine } from '../tenant/engine.ts';
 import type { EngineLimits } from '../tenant/engine-limits.ts';
 import type { WorkerPool } from '../tenant/worker-pool.ts';
 import type { SiteNames } from './site-names.ts';
+import type { SourceContacts } from './source-contacts.ts';
 
 /** Of the running configuration: read when they are needed, since a reload may change the reloadable ones. */
 export interface TenantSettings {
@@ -97,6 +98,7 @@ export interface TenantHost extends ReplicaHost {
   readonly store: SysStore;
   readonly siteNames: SiteNames;
   readonly sourceServers: SourceServers;
+  readonly sourceContacts?: SourceContacts;
   /** AWS_* and the like, for object stores */
   readonly variables: Readonly<Record<string, string | undefined>>;
   /** standbys that pull from the tenant now, or lately did */

@@ -10,6 +10,11 @@ export const leaderPollMs = 2_000;
 export const leaderPollRetryMs = 100;
 /** A follower that is being read asks its leader for the closed SCN at most this often. */
 export const closedScnRefreshMs = 400;
+/** How long the metrics wait for the closed SCNs of other servers. */
+export const followerScnsWaitMs = 500;
+/** Interval at which the last contacts of quiet standbys are saved: at least this, and longer with many tenants. */
+export const contactsSaveMs = 10_000;
+export const contactsSaveMsPerTenant = 20;
 /** Timeout of a request to another member that a client or a new leader waits for. */
 export const memberRequestMs = 1_000;
 /** Delay before a failed rebuild is retried. */
@@ -41,7 +46,7 @@ export const exportReserveBytes = 134_217_728;
 export const protectionIdlePollMs = 3_600_000;
 export const protectionPollMs = 10_000;
 export const protectionRenewMs = 1_000;
-/** Interval at which a protected primary checks its timeouts. */
+/** Interval at which a protected primary checks its timeouts, while a reply waits or its level is changing. */
 export const protectionTickMs = 200;
 /** How long a planned leader transfer waits for the standby to confirm the last commits. */
 export const transferStandbyWaitMs = 1_000;

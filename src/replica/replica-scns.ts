@@ -66,6 +66,8 @@ export class ReplicaScns {
   }
 
   told(closed: ClosedEnd | undefined): void {
-    if (closed !== undefined) this.#told = closed;
+    if (closed === undefined) return;
+    // A new leader may know less than the one before.
+    if (closed.lsn !== this.#told?.lsn || closed.scn > this.#told.scn) this.#told = closed;
   }
 }

@@ -23,6 +23,8 @@ import { TenantHandlers } from '../ops/tenant-handlers.ts';
 import type { Transfers } from '../ops/transfer-routes.ts';
 import { sleep } from '../platform/clock.ts';
 import { nodeRandom } from '../platform/random.ts';
+import { closedEndsOp, serveClosedEnds } from '../replica/follower-scns.ts';
+import { SourceContacts } from '../replica/source-contacts.ts';
 import type { ClusterPorts, TenantHost, TenantSettings } from '../replica/host.ts';
 import { protectionProbeOp } from '../replica/leader/member-releases.ts';
 import { guideOp, serveGuide } from '../replica/leader-poll.ts';
@@ -102,6 +104,7 @@ export class TenantComponents {
       self,
       siteId,
       cluster: cluster === null ? null : this.#ports(cluster.links),
+      sourceContacts: new SourceContacts({ ...options.host, dataDirectory: config.dataDirectory }),
       store: new SysClient({
         local: () => this.replicas.sys?.store ?? null,
         remote: (body, timeoutMs) =>
@@ -188,6 +191,7 @@ export class TenantComponents {
       calls.onRequest(sysReadOp, body => this.#serveSysRead(body)),
       calls.onRequest(protectionProbeOp, () => Promise.resolve({})),
       calls.onRequest(guideOp, body => Promise.resolve(serveGuide(id => this.#replica(id), body))),
+      calls.onRequest(closedEndsOp, () => Promise.resolve(serveClosedEnds(this.registry))),
       calls.onRequest(verifyReplicaOp, body =>
         this.local.verifier.serveReplica(id => this.#replica(id), body),
       ),
@@ -217,6 +221,7 @@ export class TenantComponents {
     await this.local.restoreTests.removeLeftovers();
     await this.transfers.staging.clear();
     await this.#rejoin.removeLeftovers();
+    await this.host.sourceContacts?.load();
     await this.replicas.openSys(members.includes(nodeId) ? first : null);
     await this.registry.openAll();
     this.#opened.resolve();

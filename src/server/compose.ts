@@ -34,6 +34,7 @@ import { createStatementServices } from '../sql/statement-services.ts';
 import { readUser } from '../sql/users.ts';
 import type { ServerRow } from '../sql/views/view-types.ts';
 import { SourceServers } from '../standby/network/source-servers.ts';
+import { refreshFollowerScns } from '../replica/follower-scns.ts';
 import { LogServer } from '../standby/network/log-server.ts';
 import { ownMachineAddress, siteAddressText } from '../standby/site-address.ts';
 import { provePages } from '../tenant/pages/self-test.ts';
@@ -332,7 +333,10 @@ async function start(
     operationsFor,
     operations,
     tenantsNotOpen: () => registry.closed.length,
-    metrics: createMetrics(() => parts.local.tenants(), metrics),
+    metrics: createMetrics(
+      () => refreshFollowerScns(host, registry).then(() => parts.local.tenants()),
+      metrics,
+    ),
     serverInfo: async () => ({
       ...addresses,
       sysPasswordSet: await sysPassword.isSet(),

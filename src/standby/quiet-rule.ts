@@ -16,8 +16,8 @@ import {
 
 /** A source tenant, as each beat asks it. The calls must be cheap. */
 export interface QuietSource {
-  /** changes with anything that a standby must be told; null while its standbys need heartbeats */
-  revision(): number | null;
+  /** changes with anything that a standby must be told */
+  revision(): number;
   closedScn(): Scn;
   staleMicros(): number;
 }

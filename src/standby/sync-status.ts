@@ -9,7 +9,7 @@
 import type { LogPosition } from '../base/log-access.ts';
 import { type Lsn, type RoleEpoch, type Scn, type WallMicros, wallMicros } from '../base/scalars.ts';
 import { type ClosedEnd, laterScn } from './closed-scn.ts';
-import { sourceSilenceMicros } from './limits.ts';
+import { peerSilenceMs, sourceSilenceMicros } from './limits.ts';
 
 export type SyncStatus =
   | 'NORMAL'
@@ -62,7 +62,9 @@ export function sourceEndTold(
   if (staleMicros === 0 || known === null || known.epoch < epoch)
     return { lsn, scn, wall: wallMicros(heard), epoch };
   if (lsn < known.lsn) return known;
-  const time = wallMicros(Math.max(heard, Math.min(known.wall, wall)));
+  // The same statement again corrects one that was delayed on its way. A longer delay would have ended the connection.
+  const isRepeated = lsn === known.lsn && scn === known.scn && known.wall - heard <= peerSilenceMs * 1_000;
+  const time = wallMicros(isRepeated ? heard : Math.max(heard, Math.min(known.wall, wall)));
   return { lsn, scn: lsn === known.lsn ? laterScn(scn, known.scn) : scn, wall: time, epoch };
 }
 

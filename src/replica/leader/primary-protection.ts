@@ -53,7 +53,7 @@ export class PrimaryProtection implements ReplyHold {
   /** names the core in replies, whose serial numbers are its own */
   #leader: string;
   #held: Held[] = [];
-  #tick: Timer | null = null;
+  #tick: (Timer & { readonly ms: number }) | null = null;
   #slowdown: Timer | null = null;
   #isStoring = false;
   #closed = false;
@@ -118,6 +118,12 @@ export class PrimaryProtection implements ReplyHold {
     this.#release();
   }
 
+  closedAt(standby: StandbyId, position: Position): void {
+    if (this.#closed) return;
+    this.#core.closedAt(standby, position);
+    this.#release();
+  }
+
   /** Resolves when there is news for the standby, or its lease is due. Throws OBS_PEER_BAD_REQUEST. */
   poll(standby: StandbyId, body: unknown): Promise<ProtectionReply> {
     const parsed = protectionRequest.safeParse(body);
@@ -162,17 +168,24 @@ export class PrimaryProtection implements ReplyHold {
     this.#scheduleTick();
   }
 
-  /** Only a lease, a timeout or a waiting reply needs the clock. */
   #scheduleTick(): void {
-    if (this.#tick !== null) return;
-    const { clock } = this.#options.host;
-    const { mode, lease } = this.#core.record;
-    const isProtected = isSynchronous(mode) || lease !== null;
-    if (!(isProtected && holdsWrites(this.#row)) && this.#held.length === 0) return;
-    this.#tick = clock.after(protectionTickMs, () => {
+    const ms = this.#tickMs();
+    if (ms >= (this.#tick?.ms ?? Number.POSITIVE_INFINITY)) return;
+    this.#tick?.cancel();
+    const timer = this.#options.host.clock.after(ms, () => {
       this.#tick = null;
       this.#advance();
     });
+    this.#tick = { ms, cancel: () => timer.cancel() };
+  }
+
+  /** With its mode in force and no reply waiting, a primary only watches for a silent standby in maximum availability. */
+  #tickMs(): number {
+    if (this.#held.length > 0) return protectionTickMs;
+    const { mode, lease, standby, timeoutMs } = this.#core.record;
+    if (!holdsWrites(this.#row) || (lease === null && !isSynchronous(mode))) return Number.POSITIVE_INFINITY;
+    if (this.level !== mode || standby === null || !this.#core.grantsTo(standby)) return protectionTickMs;
+    return mode === 'maximum-availability' ? timeoutMs / 5 : Number.POSITIVE_INFINITY;
   }
 
   #release(): void {

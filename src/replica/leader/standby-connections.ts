@@ -16,23 +16,27 @@ const idOf = ({ site, localTenant }: PeerIdentity): StandbyId => ({ site, tenant
 export class StandbyConnections {
   readonly #protection: PrimaryProtection;
   readonly #polling = new WeakSet<PeerIdentity>();
-  /** the last position of each connection that has not polled yet */
-  readonly #deferred = new WeakMap<PeerIdentity, Position>();
+  /** the last position of each connection */
+  readonly #positions = new WeakMap<PeerIdentity, Position>();
 
   constructor(protection: PrimaryProtection) {
     this.#protection = protection;
   }
 
   acked(peer: PeerIdentity, position: Position): void {
+    this.#positions.set(peer, position);
     if (this.#polling.has(peer)) this.#protection.acked(idOf(peer), position);
-    else this.#deferred.set(peer, position);
   }
 
+  closedAt(peer: PeerIdentity, position: Position): void {
+    this.#protection.closedAt(idOf(peer), position);
+  }
+
+  /** A poll repeats the connection's last acknowledgement, because a quiet standby sends none. */
   poll(peer: PeerIdentity, body: unknown): Promise<ProtectionReply> {
-    const deferred = this.#deferred.get(peer);
-    this.#deferred.delete(peer);
+    const position = this.#positions.get(peer);
     this.#polling.add(peer);
-    if (deferred !== undefined) this.acked(peer, deferred);
+    if (position !== undefined) this.acked(peer, position);
     return this.#protection.poll(idOf(peer), body);
   }
 }

@@ -41,6 +41,8 @@ const sourceEndStoreMicros = 10_000_000;
 export interface StandbyPullOptions {
   readonly host: TenantHost;
   readonly tenant: string;
+  /** names this standby in the server's `sourceContacts` */
+  readonly contactKey: string;
   readonly incarnation: string;
   readonly log: LogAccess;
   readonly apply: LocalApply;
@@ -69,6 +71,7 @@ export class StandbyPull implements TenantPull {
   #puller: StandbyPuller | null = null;
   #connection: PeerConnection | null = null;
   #keepsSourceAwake = false;
+  #untrack: (() => void) | undefined;
   #storing: Promise<void> = Promise.resolve();
   #storedEnd: SourceEnd | null = null;
   #site: SourceSite | null;
@@ -81,7 +84,8 @@ export class StandbyPull implements TenantPull {
     this.#options = options;
     this.#source = options.source;
     options.apply.setDelay(this.delayMs);
-    this.#sourceEnd = options.sourceEnd;
+    this.#sourceEnd =
+      options.host.sourceContacts?.latest(options.contactKey, options.sourceEnd) ?? options.sourceEnd;
     this.#site = options.sourceEnd?.site ?? null;
     this.#storedSite = this.#site;
     this.#archive = options.sourceEnd?.archive ?? null;
@@ -151,6 +155,8 @@ export class StandbyPull implements TenantPull {
   start(): Promise<void> {
     this.#puller ??= this.#makePuller(this.#openSources());
     this.#puller.start();
+    const { host, contactKey } = this.#options;
+    this.#untrack ??= host.sourceContacts?.track(contactKey, () => this.#unstoredContact());
     return Promise.resolve();
   }
 
@@ -162,6 +168,8 @@ export class StandbyPull implements TenantPull {
   async close(): Promise<void> {
     const puller = this.#puller;
     this.#puller = null;
+    this.#untrack?.();
+    this.#untrack = undefined;
     await puller?.close();
     await this.#storing;
   }
@@ -319,6 +327,12 @@ export class StandbyPull implements TenantPull {
       onStatus: this.#options.onStatus,
       onFatal: host.onFatal,
     });
+  }
+
+  /** A quiet standby hears its source, but does not store that in the sys tenant. */
+  #unstoredContact(): SourceEnd | null {
+    const end = this.#puller?.sourceEnd() ?? null;
+    return end === this.#sourceEnd ? null : end;
   }
 
   /** One store at a time; only the newest matters. A lost source's last end is stored at once, and so are other nodes of it. */

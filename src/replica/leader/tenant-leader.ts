@@ -16,7 +16,7 @@ import { sleep } from '../../platform/clock.ts';
 import type { RoleView } from '../../role/core.ts';
 import { RoleDriver } from '../../role/driver.ts';
 import { wroteHistory } from '../../role/fence.ts';
-import { isSynchronous, protectionOf } from '../../role/protection/record.ts';
+import { protectionOf } from '../../role/protection/record.ts';
 import { holdsWrites, isUnfinished, ownOpenings, type RoleRow } from '../../role/row.ts';
 import type { PeerTenant } from '../../standby/network/peer-tenant.ts';
 import { joinAddresses, parseSiteAddress } from '../../standby/site-address.ts';
@@ -84,7 +84,6 @@ export class TenantLeader implements Leadership {
   /** counts the changes of what standbys are told, and what the last look found */
   #revision = 0;
   #described: { readonly dest: unknown; readonly source: unknown; readonly archive: unknown } | null = null;
-  #isSynchronous = false;
   #isStaying = false;
   #loggedRefusal: string | null = null;
   #closed = false;
@@ -150,6 +149,7 @@ export class TenantLeader implements Leadership {
     const pull = new StandbyPull({
       host,
       tenant: name,
+      contactKey: `${record.id} ${record.createTime}`,
       incarnation,
       log,
       apply: replica.apply,
@@ -320,8 +320,7 @@ export class TenantLeader implements Leadership {
     return replica.log.holdsLease() ? 0 : Math.max(1, host.clock.wall() - replica.log.closedScn());
   }
 
-  /** Null in a synchronous mode, where the standby's acknowledgements show that it is alive. */
-  #quietRevision(): number | null {
+  #quietRevision(): number {
     const { dest } = this.archive;
     const { source, reportedArchive: archive } = this.pull;
     const before = this.#described;
@@ -329,7 +328,7 @@ export class TenantLeader implements Leadership {
       this.#described = { dest, source, archive };
       this.#revision += 1;
     }
-    return this.#isSynchronous || this.#closed ? null : this.#revision;
+    return this.#revision;
   }
 
   protectionInfo(): ProtectionInfo {
@@ -344,7 +343,6 @@ export class TenantLeader implements Leadership {
     if (row.role !== 'PRIMARY') this.#stance = 'standby';
     else this.#stance = writesRefused === null ? 'serving' : 'closed';
     this.#revision += 1;
-    this.#isSynchronous = holdsWrites(row) && isSynchronous(protectionOf(row).mode);
     this.#keepAwake.refresh();
     this.protection.observe(row);
     this.#options.host.routeChanged?.(this.#options.record.id);
@@ -437,6 +435,7 @@ export class TenantLeader implements Leadership {
       // The engine may be opened anew while this leadership lasts.
       openSnapshot: async () => replica.engine.snapshot(),
       acked: (peer, position) => connections.acked(peer, position),
+      closedAt: (peer, position) => connections.closedAt(peer, position),
       control: async (op, body, peer) => {
         if (op === protectionOp) return connections.poll(peer, body);
         // A notice is handed on with the credential that the standby pulls with; giving one is part of a switchover.

@@ -109,6 +109,17 @@ export class PrimaryCore {
     this.#progress = { acked: isOlder ? acked : position, heardAt: now };
   }
 
+  /** The log had no entry after `position.lsn` up to `position.scn`. That confirms nothing, but a standby there is not behind. */
+  closedAt(standby: StandbyId, position: Position): void {
+    const { acked, heardAt } = this.#progress;
+    if (
+      isSameStandby(standby, this.#record.standby) &&
+      acked?.lsn === position.lsn &&
+      position.scn > acked.scn
+    )
+      this.#progress = { acked: position, heardAt };
+  }
+
   /** Whether a reply that shows the log up to `position`, and has waited so long, leaves now. */
   release(position: Position, waitedMs: number): boolean {
     if (waitedMs < this.delayMs(position)) return false;

@@ -98,17 +98,13 @@ export class FollowerRegistry {
     follower.heldFrom = positions.flushedLsn;
   }
 
-  /**
-   * Raises the follower's SCNs to a closed SCN. True if its last acknowledgement is for exactly that LSN. `heard`: when it
-   * was last known to be there.
-   */
-  closedAt(peer: PeerIdentity, session: FollowerSession, end: ClosedEnd, heard?: WallMicros): boolean {
+  /** Raises the follower's SCNs to a closed SCN. `heard`: when it was last known to be there. */
+  closedAt(peer: PeerIdentity, session: FollowerSession, end: ClosedEnd, heard?: WallMicros): void {
     const follower = this.#followers.get(keyOf(peer));
-    if (follower === undefined || follower.session !== session) return false;
+    if (follower === undefined || follower.session !== session) return;
     follower.ackedScn = closedAt(follower.ackedScn, end, follower.ackedLsn);
     follower.appliedScn = closedAt(follower.appliedScn, end, follower.appliedLsn);
     follower.ackedTime = heard ?? follower.ackedTime;
-    return follower.ackedLsn === end.lsn;
   }
 
   /** It does not subscribe, for the log that it lacks is gone here: it is left to an archive until it can. */

@@ -66,6 +66,8 @@ export interface PeerTenant {
   control(op: string, body: unknown, peer: PeerIdentity): Promise<unknown>;
   /** The peer subscribes to this log, and has it durably up to there. */
   acked?(peer: PeerIdentity, position: { readonly lsn: Lsn; readonly scn: Scn }): void;
+  /** The log had no entry after that LSN up to that SCN. This is no sign of life from the peer. */
+  closedAt?(peer: PeerIdentity, position: { readonly lsn: Lsn; readonly scn: Scn }): void;
   /** The peer knows of a role epoch above this tenant's: another site has been opened. */
   epochSeen(epoch: RoleEpoch, peer: PeerIdentity): void;
   /**

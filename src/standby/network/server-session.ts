@@ -221,11 +221,9 @@ export class ServerSession implements FollowerSession {
       state: () => tenant.state(),
       refusal: () => tenant.refusal(),
       quiet: tenant.quiet && { source: tenant.quiet, describe: this.#options.describe },
-      onBeat: (end, heard) => {
-        if (followers.closedAt(peer, this, end, heard)) tenant.acked?.(peer, end);
-      },
-      onClosed: end => {
-        if (followers.closedAt(peer, this, end)) tenant.acked?.(peer, end);
+      onClosed: (end, heard) => {
+        followers.closedAt(peer, this, end, heard);
+        tenant.closedAt?.(peer, end);
       },
       onFailed: error => {
         logger.warn({ err: error, site: peer.site, tenant: peer.tenant }, 'log stream to a standby ended');

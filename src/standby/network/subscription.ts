@@ -32,17 +32,15 @@ export interface SubscriptionOptions {
   readonly refusal: () => ObError | null;
   /** what going quiet needs */
   readonly quiet?: { readonly source: QuietSource; readonly describe: () => PeerDescription } | undefined;
-  /** a copy that has the log up to that LSN is current up to that SCN */
-  readonly onClosed?: (end: ClosedEnd) => void;
-  /** while quiet: the standby's server has asked for a beat, which had this closed SCN. See `refresh`. */
-  readonly onBeat?: (end: ClosedEnd, heard: WallMicros | undefined) => void;
+  /** A copy that has the log up to that LSN is current up to that SCN. `heard`: when the standby asked for that beat. */
+  readonly onClosed?: (end: ClosedEnd, heard?: WallMicros) => void;
   /** the log could not be read any more, or lost what was sent; called once */
   readonly onFailed: (error: unknown) => void;
 }
 
 interface Quiet extends QuietPromise {
   readonly source: QuietSource;
-  /** as of the last beat, and whether `onBeat` has been told */
+  /** as of the last beat, and whether `onClosed` has been told */
   closedScn: Scn;
   isReported: boolean;
 }
@@ -105,7 +103,7 @@ export class Subscription implements QuietSubscription {
     const quiet = this.#quiet;
     if (quiet === null || quiet.isReported) return;
     quiet.isReported = true;
-    this.#options.onBeat?.({ lsn: this.#next, scn: quiet.closedScn }, this.#link?.pingedAt);
+    this.#options.onClosed?.({ lsn: this.#next, scn: quiet.closedScn }, this.#link?.pingedAt);
   }
 
   wake(): void {
@@ -218,7 +216,7 @@ export class Subscription implements QuietSubscription {
     const { source } = quiet;
     const { end } = log.state();
     const revision = source.revision();
-    if (revision === null || end.lsn !== this.#next || !isIdle(end.scn, source.closedScn())) return false;
+    if (end.lsn !== this.#next || !isIdle(end.scn, source.closedScn())) return false;
     if (refusal() !== null) return false;
     const peer = quiet.describe();
     const isRelayed = peer.role !== 'PRIMARY';

@@ -1,0 +1,178 @@
+/** Standbys of a tenant whose log stands still, with real logs, engines, logins and role managers. */
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { nodeClock } from '../../src/platform/clock.ts';
+import { TenantHandlers } from '../../src/ops/tenant-handlers.ts';
+import { setProtection } from '../../src/ops/tenant-protection.ts';
+import { PeerLink } from '../../src/replica/leader/peer-link.ts';
+import { refreshFollowerScns } from '../../src/replica/follower-scns.ts';
+import { tenantInfo } from '../../src/replica/tenant-info.ts';
+import { Subscription } from '../../src/standby/network/subscription.ts';
+import { type NodesOptions, run, type TenantNode, TenantNodes, weakly } from '../support/tenant-nodes.ts';
+
+const settings = { engine: { keepAliveMs: 50, quiesceAfterMs: 100 } };
+const timeout = 60_000;
+
+async function startSite(options: NodesOptions): Promise<TenantNodes> {
+  const site = await TenantNodes.start({ count: 1, settings, ...options });
+  onTestFinished(() => site.close());
+  return site;
+}
+
+async function startSites(standby: NodesOptions = {}) {
+  const beats = vi.spyOn(Subscription.prototype, 'joinBeat');
+  onTestFinished(() => beats.mockRestore());
+  const here = await startSite({ site: 'here' });
+  const primary = await here.writable();
+  await run(primary, 'CREATE TABLE t (id INTEGER PRIMARY KEY)');
+  const there = await startSite({ site: 'there', standbyOf: here, ...standby });
+  /** Resolves when that many subscriptions are covered by beats. */
+  const quiet = (count = 1): Promise<void> => {
+    beats.mockClear();
+    return here.until('quiet subscriptions', () => new Set(beats.mock.contexts).size >= count);
+  };
+  return { here, there, primary, standby: await there.led(), quiet };
+}
+
+const infoOf = ({ host, unit }: TenantNode) => tenantInfo(host, unit);
+
+/** Resolves when readers of that node are current as of now. */
+function current(site: TenantNodes, node: TenantNode): Promise<void> {
+  const now = nodeClock.wall();
+  return site.until('a readable SCN that follows the clock', () => infoOf(node).readableScn >= now);
+}
+
+const failover = (node: TenantNode, maxLagMs: number, verify: boolean) =>
+  node.unit.role.command({ kind: 'activate', operationId: 'failover', maxLagMs, force: false, verify });
+
+test('the SCNs follow the clock through a cascade, and the lag grows once the primary is dead', {
+  timeout,
+}, async () => {
+  const { here, there, primary, standby, quiet } = await startSites();
+  const beyond = await startSite({ site: 'beyond', standbyOf: there });
+  const last = await beyond.led();
+  await quiet(2);
+  const { end } = primary.unit.log.state();
+  await Promise.all([current(here, primary), current(there, standby), current(beyond, last)]);
+  expect(primary.unit.log.state().end).toEqual(end);
+  expect(infoOf(primary).followers[0]?.ackedScn).toBeGreaterThan(end.scn);
+
+  await run(primary, 'INSERT INTO t VALUES (1)');
+  await beyond.settled(here);
+  expect(await weakly(last, 'SELECT id FROM t')).toEqual([[1]]);
+
+  await quiet(2);
+  await current(there, standby);
+  await primary.close();
+  const diedAt = nodeClock.wall();
+  await beyond.until('a growing lag', () =>
+    [standby, last].every(node => (infoOf(node).standby?.lag.flush.seconds ?? 0) > 1.5),
+  );
+  for (const node of [standby, last]) expect(infoOf(node).syncScn).toBeLessThan(diedAt);
+  await expect(failover(standby, 500, true)).rejects.toMatchObject({ code: 'OBS_ROLE_LAG_EXCEEDED' });
+  const { certificate } = (await failover(standby, timeout, false)).row;
+  expect(certificate?.knownEndScn).toBe(certificate?.cutScn);
+  expect(certificate?.lastContact).toBeGreaterThan(certificate?.cutScn);
+});
+
+test('a recovery target in a quiet period is reached, and a switchover works at rest', {
+  timeout,
+}, async () => {
+  const { here, there, primary, standby, quiet } = await startSites();
+  await quiet();
+  const handlers = new TenantHandlers({ host: standby.host, registry: { get: () => standby.unit } });
+  const until = nodeClock.wall() + 300_000;
+  await handlers.recoverStandby('shop', { kind: 'scn', scn: until });
+  await there.until('the target', () => infoOf(standby).standby?.syncStatus === 'RESTORE SUSPEND');
+  expect(infoOf(standby)).toMatchObject({ syncScn: until, replayableScn: until, readableScn: until });
+  await handlers.recoverStandby('shop', { kind: 'unlimited' });
+
+  await quiet();
+  await standby.unit.role.command({ kind: 'switchover', operationId: 'over', planOnly: false });
+  await run(await there.writable(), 'INSERT INTO t VALUES (1)');
+  await here.settled(there);
+  await current(here, primary);
+});
+
+test('a delayed standby lags from the commit that it holds back, and its followers learn the closed SCN', {
+  timeout,
+}, async () => {
+  const { here, there, primary, standby, quiet } = await startSites({ count: 3, delayMs: 3_600_000 });
+  standby.unit.replica.apply.setDelay(0);
+  await quiet();
+  await there.settled(here);
+  const [follower] = there.followersOf(standby);
+  const now = nodeClock.wall();
+  await there.until('a current follower', () => follower.unit.replica.scns.probe() >= now);
+
+  standby.unit.replica.apply.setDelay(3_600_000);
+  const before = nodeClock.wall();
+  await run(primary, 'INSERT INTO t VALUES (1)');
+  const after = nodeClock.wall();
+  await quiet();
+  const { readableScn, syncScn, standby: status } = infoOf(standby);
+  expect(readableScn).toBeGreaterThanOrEqual(before - 1);
+  expect(readableScn).toBeLessThan(after);
+  expect(status?.lag.apply.seconds).toBeGreaterThanOrEqual((syncScn - after) / 1e6);
+
+  const request = () =>
+    Promise.resolve([[standby.unit.record.id, follower.unit.log.state().end.lsn, syncScn]]);
+  await there.until(
+    'a follower with the log',
+    () => follower.unit.log.state().end.lsn === standby.unit.log.state().end.lsn,
+  );
+  await refreshFollowerScns(
+    { self: follower.id, cluster: { links: { request } } },
+    { units: [follower.unit] },
+  );
+  expect(infoOf(follower).syncScn).toBeGreaterThanOrEqual(syncScn);
+});
+
+test('an idle protected tenant keeps its level and its lease, and a bounded RPO does not hold its first commit', {
+  timeout,
+}, async () => {
+  const { primary, standby, quiet } = await startSites();
+  const { host, unit } = primary;
+  await quiet();
+  await setProtection(host, unit, { mode: 'bounded-rpo', maxLagMs: 1_000 });
+  await quiet();
+  // The standby confirms nothing from here on.
+  const disk = Promise.withResolvers<void>();
+  onTestFinished(() => disk.resolve());
+  const write = standby.unit.log.rawWrite.bind(standby.unit.log);
+  vi.spyOn(standby.unit.log, 'rawWrite').mockImplementation(chunk => disk.promise.then(() => write(chunk)));
+  await run(primary, 'INSERT INTO t VALUES (1)');
+  disk.resolve();
+
+  const mode = 'maximum-availability';
+  await setProtection(host, unit, { mode, timeoutMs: 30_000 });
+  await quiet();
+  const leaseAt = async () =>
+    nodeClock.now() - ((await standby.unit.local.observe()).lease?.ageMs ?? Number.POSITIVE_INFINITY);
+  const quietAt = nodeClock.now();
+  await expect.poll(leaseAt, { timeout }).toBeGreaterThan(quietAt);
+  expect(unit.lead().protectionInfo()).toMatchObject({ level: mode, degraded: [], problem: null });
+  await run(primary, 'INSERT INTO t VALUES (2)');
+  await standby.unit.replica.apply.idle();
+  expect(await weakly(standby, 'SELECT id FROM t')).toEqual([[1], [2]]);
+});
+
+test('a standby of an earlier release gets keep-alives, also behind a cascade', { timeout }, async () => {
+  const { here, there, primary, standby, quiet } = await startSites();
+  await quiet();
+  const link = new PeerLink({ host: primary.host, localTenant: 'old', incarnation: null, isUnlisted: true });
+  const old = await link.connect(there.route(), 0);
+  const send = old.channel.send.bind(old.channel);
+  old.channel.send = message =>
+    send(message.kind === 'subscribe' ? { ...message, canQuiesce: undefined } : message);
+  const { end, proposalHistory } = standby.unit.log.state();
+  let lastScn = 0;
+  await old.subscribe(end, proposalHistory, {
+    onChunk: chunk => (lastScn = chunk.end.scn),
+    onHeartbeat() {},
+    onEnded() {},
+  });
+  const later = nodeClock.wall() + 500_000;
+  await here.until('keep-alives', () => lastScn > later);
+  old.close();
+  await quiet();
+});

@@ -1,0 +1,56 @@
+/** The queue of logins at one source server. */
+import { expect, test } from 'vitest';
+import { ObError } from '../../../src/base/errors.ts';
+import { pullLoginBurst, pullLoginGapMs, pullLoginsMax } from '../../../src/standby/limits.ts';
+import { SourceServers } from '../../../src/standby/network/source-servers.ts';
+import { VirtualTime } from '../../support/sim/virtual-time.ts';
+
+const address = { host: 'a', port: 1 };
+const connection = { useLinks() {} };
+
+test('a thousand logins are paced and bounded, and an urgent one overtakes them', async () => {
+  const clock = new VirtualTime();
+  const servers = new SourceServers({ clock });
+  const order = [];
+  let [running, runningMax] = [0, 0];
+  const login = (name, isUrgent = false) =>
+    servers.login(address, isUrgent, async () => {
+      order.push(name);
+      running += 1;
+      runningMax = Math.max(runningMax, running);
+      await clock.pause(2);
+      running -= 1;
+      return connection;
+    });
+  await clock.until(
+    Promise.all([...Array.from({ length: 1_000 }, (_, index) => login(index)), login('urgent', true)]),
+  );
+  expect(runningMax).toBe(pullLoginsMax);
+  expect(order.indexOf('urgent')).toBe(pullLoginsMax);
+  expect(clock.now()).toBeGreaterThanOrEqual((1_000 - pullLoginBurst) * pullLoginGapMs);
+});
+
+test('a server that does not respond fails all who wait, and is then probed by one at a time', async () => {
+  const clock = new VirtualTime();
+  const servers = new SourceServers({ clock });
+  let attempts = 0;
+  const silent = async () => {
+    attempts += 1;
+    await clock.pause(3_000);
+    throw new ObError('OBS_PEER_UNREACHABLE', { address: 'a:1', why: 'ETIMEDOUT' });
+  };
+  const many = login =>
+    clock.until(Promise.allSettled(Array.from({ length: 100 }, () => servers.login(address, false, login))));
+  expect(new Set((await many(silent)).map(({ reason }) => reason.code))).toEqual(
+    new Set(['OBS_PEER_UNREACHABLE']),
+  );
+  expect(attempts).toBe(pullLoginsMax);
+  await clock.run(100);
+  await many(silent);
+  expect(attempts).toBe(pullLoginsMax + 1);
+  await clock.run(100);
+  await servers.login(address, false, () => Promise.resolve(connection));
+  expect((await many(() => Promise.resolve(connection))).every(({ status }) => status === 'fulfilled')).toBe(
+    true,
+  );
+});
