@@ -77,6 +77,7 @@ export class Fleet {
   /** Each tenant gets a table `beat` with one row, an archive and a standby. The leaders are spread over the three zones. */
   async createTenants(count: number, note: (text: string) => void): Promise<string[]> {
     const apis = this.#cluster.servers.map(({ api }) => api);
+    const peers = this.#cluster.servers.map(({ addresses }) => addresses.peerAddress);
     const standby = this.#standby.api;
     const names = Array.from({ length: count }, (_, index) => `tenant${index}`);
     const started = performance.now();
@@ -95,7 +96,8 @@ export class Fleet {
         if (attempt === 0 || (await api.call('tenant-show', { name })).logMode !== 'ARCHIVELOG')
           await api.call('archive-start', { name });
       });
-      const source = `SERVICE=${this.#cluster.peerAddresses} USER=root@${name} PASSWORD=${password}`;
+      const service = [...peers.slice(home), ...peers.slice(0, home)].join(';');
+      const source = `SERVICE=${service} USER=root@${name} PASSWORD=${password}`;
       await retried(() => standby.call('standby-create', { name, source, ifNotExists: true }));
       done += 1;
       if (done % Math.max(50, Math.ceil(count / 20)) === 0)

@@ -13,7 +13,7 @@ import { cpuTicks, residentMiB } from './machine.ts';
 /** `settleMs`: until tenants have gone quiet and closed their databases. */
 const sizes = {
   small: { tenants: 6, settleMs: 1_000, restMs: 1_000 },
-  usual: { tenants: 50, settleMs: 45_000, restMs: 30_000 },
+  usual: { tenants: 50, settleMs: 70_000, restMs: 60_000 },
   long: { tenants: 5_000, settleMs: 90_000, restMs: 120_000 },
 };
 const coldQueriesMax = 200;
@@ -100,7 +100,9 @@ async function measureRest(
 async function archiveRequests({ servers }: Fleet): Promise<number> {
   const texts = await Promise.all(servers.map(server => server.api.metrics()));
   return texts
-    .flatMap(text => [...text.matchAll(/^obstandby_archive_requests_total\S* (\d+)$/gm)])
+    .flatMap(text => [
+      ...text.matchAll(/^obstandby_archive_requests_total\{operation="(?!open)\w+"\} (\d+)$/gm),
+    ])
     .reduce((sum, [, count]) => sum + Number(count), 0);
 }
 

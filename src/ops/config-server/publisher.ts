@@ -39,7 +39,7 @@ export interface PublisherOptions {
   readonly replicaLagMs: (tenantId: number, server: string) => number | null;
   /** measures the lag of the replicas of `led`, and forgets that of `others` */
   readonly measureLag: (led: readonly number[], others: readonly number[]) => Promise<void>;
-  /** called with every sample of a tenant that this server leads */
+  /** called with each new route, and each periodic sample, of a tenant that this server leads */
   readonly onLeading: (route: TenantRoute) => void;
 }
 
@@ -124,7 +124,7 @@ export class RoutePublisher {
     const { clock } = this.#options;
     if (clock.now() >= this.#topologyDueAt) this.sampleTopology();
     for (const [tenantId, until] of this.#changing) {
-      this.#sample(tenantId);
+      this.#sample(tenantId, 'if changed');
       if (clock.now() > until) this.#changing.delete(tenantId);
     }
     const intervalMs = changeSampleMs * Math.ceil(this.#changing.size / changeSampleTenants);
@@ -132,7 +132,7 @@ export class RoutePublisher {
   }
 
   /** True if the route changed. */
-  #sample(tenantId: number): boolean {
+  #sample(tenantId: number, notify: 'always' | 'if changed' = 'always'): boolean {
     const { self, feed, leaderState, replicaLagMs, onLeading } = this.#options;
     const tenant = this.#tenants.get(tenantId);
     if (tenant === undefined || this.#topology === null) return false;
@@ -159,7 +159,7 @@ export class RoutePublisher {
       feed.merge({ tenants: [{ ...route, sequence: route.sequence + 1 }] });
     if (route.replicas.some(replica => (replica.lagMs ?? 0) > 0)) this.#cursor.mark(tenantId);
     const isChanged = feed.routes.version !== version;
-    onLeading(route);
+    if (isChanged || notify === 'always') onLeading(route);
     return isChanged;
   }
 }

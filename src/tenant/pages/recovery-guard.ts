@@ -38,13 +38,14 @@ export function resetSideFiles(path: string): { readonly wasCheckpointedByAnothe
 
 /** Processes other than this one that hold a lock on the database or its `-shm`, ascending. */
 export function foreignHolders(path: string): number[] {
-  const locks = readLocks();
+  let locks: string | undefined;
   const holders = new Set<number>();
   for (const file of [path, `${path}-shm`]) {
     const stat = fs.statSync(file, { throwIfNoEntry: false, bigint: true });
     if (stat === undefined) continue;
-    for (const lock of locks) {
-      if (lock.inode !== stat.ino || lock.pid === process.pid) continue;
+    locks ??= readLocks();
+    for (const lock of locksOn(stat.ino, locks)) {
+      if (lock.pid === process.pid) continue;
       if (lock.device === deviceText(stat.dev) || hasOpen(lock.pid, file)) holders.add(lock.pid);
     }
   }
@@ -75,22 +76,27 @@ interface FileLock {
   readonly pid: number;
   /** as /proc/locks prints it: `fd:01` */
   readonly device: string;
-  readonly inode: bigint;
 }
 
-/** The POSIX locks of this machine; none where the kernel does not list them. */
-function readLocks(): FileLock[] {
-  let text: string;
+/** The locks of this machine, two lines for each open database; none where the kernel does not list them. */
+function readLocks(): string {
   try {
-    text = fs.readFileSync('/proc/locks', 'utf8');
+    return fs.readFileSync('/proc/locks', 'latin1');
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return [];
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return '';
     throw fileFailed('read', '/proc/locks', error);
   }
+}
+
+/** The POSIX locks on an inode of any device. Only their lines are parsed. */
+function locksOn(inode: bigint, text: string): FileLock[] {
   const locks: FileLock[] = [];
-  // 12: POSIX  ADVISORY  READ 4711 fd:01:5767312 1073741826 1073742335
-  for (const match of text.matchAll(/(?:POSIX|OFDLCK)\s+\S+\s+\S+\s+(-?\d+)\s+(\w+:\w+):(\d+)/g)) {
-    locks.push({ pid: Number(match[1]), device: String(match[2]), inode: BigInt(String(match[3])) });
+  const key = `:${inode} `;
+  for (let at = text.indexOf(key); at >= 0; at = text.indexOf(key, at + 1)) {
+    // 12: POSIX  ADVISORY  READ 4711 fd:01:5767312 1073741826 1073742335
+    const start = text.slice(text.lastIndexOf('\n', at) + 1, at);
+    const match = /(?:POSIX|OFDLCK)\s+\S+\s+\S+\s+(-?\d+)\s+(\w+:\w+)$/.exec(start);
+    if (match !== null) locks.push({ pid: Number(match[1]), device: String(match[2]) });
   }
   return locks;
 }
