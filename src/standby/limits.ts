@@ -26,6 +26,8 @@ export const peerIdleMs = 300_000;
 export const peerCreditBytes = 8_388_608;
 /** Interval at which an idle source sends its log end; the standby responds with its positions. */
 export const peerHeartbeatMs = 500;
+/** Heartbeats whose travel times differ by no more than this do not count as delayed. */
+export const heartbeatJitterMs = 100;
 /** A connection is closed after receiving nothing for this long. */
 export const peerSilenceMs = 5_000;
 /** How long log is retained for a new standby between the end of its snapshot and its first pull. */

@@ -9,7 +9,7 @@
 import type { LogPosition } from '../base/log-access.ts';
 import { type Lsn, type RoleEpoch, type Scn, type WallMicros, wallMicros } from '../base/scalars.ts';
 import { type ClosedEnd, laterScn } from './closed-scn.ts';
-import { peerSilenceMs, sourceSilenceMicros } from './limits.ts';
+import { heartbeatJitterMs, peerSilenceMs, sourceSilenceMicros } from './limits.ts';
 
 export type SyncStatus =
   | 'NORMAL'
@@ -63,8 +63,9 @@ export function sourceEndTold(
     return { lsn, scn, wall: wallMicros(heard), epoch };
   if (lsn < known.lsn) return known;
   // The same statement again corrects one that was delayed on its way. A longer delay would have ended the connection.
-  const isRepeated = lsn === known.lsn && scn === known.scn && known.wall - heard <= peerSilenceMs * 1_000;
-  const time = wallMicros(isRepeated ? heard : Math.max(heard, Math.min(known.wall, wall)));
+  const delayMs = lsn === known.lsn && scn === known.scn ? (known.wall - heard) / 1_000 : 0;
+  const wasDelayed = delayMs > heartbeatJitterMs && delayMs <= peerSilenceMs;
+  const time = wallMicros(wasDelayed ? heard : Math.max(heard, Math.min(known.wall, wall)));
   return { lsn, scn: lsn === known.lsn ? laterScn(scn, known.scn) : scn, wall: time, epoch };
 }
 

@@ -223,6 +223,9 @@ test('a standby as source is no word from the primary: that was heard as long ag
   // What the primary told beyond the end of this standby is not forgotten, but under a new epoch.
   expect(told(endOf(9), 10, 60_000)).toMatchObject({ lsn: endOf(10).lsn, wall: 19_500 });
   expect(told(endOf(9), 10, 60_000, 2)).toMatchObject({ lsn: endOf(9).lsn, wall: 59_990 });
+  // A heartbeat that was 2 s on its way is corrected by the next one.
+  expect(told(endOf(11), 1_000_000, 9_000_000, 2)).toMatchObject({ wall: 8_000_000 });
+  expect(told(endOf(11), 3_000_000, 9_000_000, 2)).toMatchObject({ wall: 6_000_000 });
 });
 
 test('a fork told by the network is not asked of the archive again', () => {
