@@ -5,7 +5,7 @@
  * After a successful exchange both ends know the ClientKey, from which the session keys are derived. Comparisons are
  * constant-time. Keys and proofs never appear in messages or logs.
  */
-import { createHash, createHmac, pbkdf2, timingSafeEqual } from 'node:crypto';
+import { createHash, createHmac, createSecretKey, pbkdf2, timingSafeEqual } from 'node:crypto';
 
 export const scramKeyBytes = 32;
 /** Fewer make a stolen verifier cheap to guess. */
@@ -29,8 +29,9 @@ export interface ScramKeys {
   readonly serverKey: Uint8Array;
 }
 
+/** Given plain bytes, Node throws and catches an exception to find out what they are, which triples the cost. */
 const hmac = (key: Uint8Array, message: Uint8Array | string): Buffer =>
-  createHmac('sha256', key).update(message).digest();
+  createHmac('sha256', createSecretKey(key)).update(message).digest();
 
 const xor = (a: Uint8Array, b: Uint8Array): Buffer => {
   const result = Buffer.alloc(a.length);

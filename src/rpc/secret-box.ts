@@ -2,7 +2,7 @@
  * Encrypts the credentials that the sys tenant stores, with AES-256-GCM under the site's key file, so that the sys tenant's
  * log, its database and their copies contain no plaintext secret.
  */
-import { createCipheriv, createDecipheriv } from 'node:crypto';
+import { createCipheriv, createDecipheriv, createSecretKey, type KeyObject } from 'node:crypto';
 import { assert } from '../base/assert.ts';
 import { ObError } from '../base/errors.ts';
 import type { Random } from '../platform/random.ts';
@@ -12,12 +12,12 @@ const nonceBytes = 12;
 const tagBytes = 16;
 
 export class SecretBox {
-  readonly #key: Uint8Array;
+  readonly #key: KeyObject;
   readonly #random: Random;
 
   constructor(key: Uint8Array, random: Random) {
     assert(key.length === keyBytes, 'the site key has 256 bits');
-    this.#key = key;
+    this.#key = createSecretKey(key);
     this.#random = random;
   }
 

@@ -120,6 +120,8 @@ function sourceOf({ host, registry }: TenantComponents, tenant: string): LinkSou
   const leadership = unit?.leadership ?? null;
   const route = leadership?.route ?? null;
   if (unit === undefined || leadership === null || route === null) return null;
+  // Each registration is a login, and nearly every step of a role change would cause one. Its last step still does.
+  if (leadership.role.view().row.switchoverStatus !== 'NORMAL') return null;
   return {
     state: [...leadership.sourceAddresses, leadership.pull.status()?.status].join(),
     async exchange(message) {

@@ -11,7 +11,7 @@ import { rootCallMs, storePreflightMs, storePreflightRequestMs } from '../base/l
 import { type NodeId, roleEpoch, sysTenantId } from '../base/scalars.ts';
 import { isSilence } from '../base/silence.ts';
 import type { ClusterNode } from '../cluster/cluster-node.ts';
-import { isSiteUser, userOf, verifierOf } from '../ops/site/credential.ts';
+import { isSiteUser, SiteVerifiers, userOf } from '../ops/site/credential.ts';
 import { listingMax, siteCallMs } from '../ops/site/limits.ts';
 import type { RemoteTenant } from '../ops/site/reconcile-core.ts';
 import { SiteControl, type SitePorts } from '../ops/site/site-control.ts';
@@ -103,11 +103,12 @@ export class SiteComponents {
 
   /** Lets paired sites log in to every tenant, and list them. */
   withPairedSites(directory: PeerDirectory): PeerDirectory {
+    const verifiers = new SiteVerifiers();
     return {
       find: name => (name === 'sys' ? this.#listingTenant() : directory.find(name)),
       verifier: async (name, user, loopback) => {
         const secret = await this.#secretOf(user);
-        if (secret !== null) return verifierOf(secret);
+        if (secret !== null) return verifiers.of(secret);
         return name === 'sys' ? undefined : directory.verifier(name, user, loopback);
       },
     };

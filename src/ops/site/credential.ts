@@ -9,6 +9,7 @@ import {
   scramVerifierOf,
 } from '../../codec/scram.ts';
 import type { Random } from '../../platform/random.ts';
+import { pairingsMax } from './limits.ts';
 
 export const newCredential = (random: Random): string =>
   `obsite_${Buffer.from(random.bytes(8)).toString('hex')}_${Buffer.from(random.bytes(32)).toString('hex')}`;
@@ -19,6 +20,18 @@ export const userOf = (secret: string): string => `site:${secret.split('_')[1]}`
 
 export const isSiteUser = (user: string): boolean => /^site:[0-9a-f]{16}$/.test(user);
 
-/** The salt is the user name, so the keys that one site learns from a login also fit at the other. */
-export const verifierOf = async (secret: string): Promise<ScramVerifier> =>
-  scramVerifierOf(await deriveScramKeys(secret, Buffer.from(userOf(secret)), scramIterationsMin));
+/** Every login of a paired site needs its verifier, and deriving one is slow by design. */
+export class SiteVerifiers {
+  readonly #bySecret = new Map<string, Promise<ScramVerifier>>();
+
+  /** The salt is the user name, so the keys that one site learns from a login also fit at the other. */
+  of(secret: string): Promise<ScramVerifier> {
+    let verifier = this.#bySecret.get(secret);
+    if (verifier === undefined) {
+      if (this.#bySecret.size >= pairingsMax) this.#bySecret.clear();
+      verifier = deriveScramKeys(secret, Buffer.from(userOf(secret)), scramIterationsMin).then(scramVerifierOf);
+      this.#bySecret.set(secret, verifier);
+    }
+    return verifier;
+  }
+}

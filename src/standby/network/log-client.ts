@@ -49,6 +49,9 @@ export interface PeerConnectOptions {
   readonly onPeer?: (peer: { readonly site: string; readonly cluster: string }) => void;
 }
 
+/** Deriving keys is slow by design, and a role change logs in many times with the same password. */
+const derivedKeys = new WeakMap<PeerCredential, ScramKeys>();
+
 /** Messages of a login in the order they come, one waited for at a time. */
 class LoginInbox {
   #arrived: { message: PeerMessage; payload: Uint8Array }[] = [];
@@ -170,8 +173,12 @@ async function login(
 
   let keys: ScramKeys;
   if (credential.kind === 'password') {
-    const salt = Buffer.from(challenge.salt, 'base64');
-    keys = await deriveScramKeys(credential.password, salt, challenge.iterations);
+    const known = derivedKeys.get(credential);
+    keys =
+      known !== undefined && keysFitChallenge(known, challenge)
+        ? known
+        : await deriveScramKeys(credential.password, Buffer.from(challenge.salt, 'base64'), challenge.iterations);
+    derivedKeys.set(credential, keys);
   } else {
     // The user's password was changed since these keys were learned: they prove nothing any more.
     if (!keysFitChallenge(credential, challenge)) throw denied();
