@@ -14,9 +14,9 @@ import type { ObjectStore } from '../platform/object-store.ts';
 import type { Random } from '../platform/random.ts';
 import { type ArchivedTenant, ensureFormat } from './archive-format.ts';
 import { type ArchiveHead, headOf } from './archive-head.ts';
-import { headEpochOf, ownerOf } from './chain-core.ts';
+import { type ChainHead, headEpochOf, ownerOf } from './chain-core.ts';
 import { TenantLayout } from './layout.ts';
-import { manifestRaceMax } from './limits.ts';
+import { manifestRaceMax, preparedHeadMs } from './limits.ts';
 import { ManifestChain } from './manifest-chain.ts';
 import { missedEpochs, type OwnHistory, sharedCut } from './missed-epochs.ts';
 import { QuietMarkers } from './quiet-markers.ts';
@@ -41,6 +41,7 @@ export class EpochFence {
   readonly #chain: ManifestChain;
   readonly #markers: QuietMarkers;
   readonly #nonce: string;
+  #prepared: { readonly head: ChainHead; readonly until: number } | null = null;
 
   constructor(options: EpochFenceOptions) {
     this.#options = options;
@@ -53,9 +54,30 @@ export class EpochFence {
     );
   }
 
+  /**
+   * Does at the target of a switchover, beforehand, what its claim would otherwise do while no site accepts writes. For a short time afterwards,
+   * the chain is read on from this head, which takes two requests instead of a search and up to a thousand reads.
+   */
+  async prepare(): Promise<void> {
+    const { store, tenant, clock } = this.#options;
+    this.#prepared = null;
+    const head = await this.#chain.load();
+    // An empty location may be a missing mount, where nothing must be written.
+    if (head.state.number === 0) return;
+    await ensureFormat(store, tenant);
+    this.#prepared = { head, until: clock.now() + preparedHeadMs };
+  }
+
   /** What the chain says now. */
   async head(): Promise<ArchiveHead> {
-    return headOf(this.#options.tenant, (await this.#chain.load()).state);
+    const head = await this.#chain.load(this.#preparedHead());
+    if (this.#prepared !== null) this.#prepared = { ...this.#prepared, head };
+    return headOf(this.#options.tenant, head.state);
+  }
+
+  #preparedHead(): ChainHead | null {
+    if (this.#prepared !== null && this.#options.clock.now() > this.#prepared.until) this.#prepared = null;
+    return this.#prepared?.head ?? null;
   }
 
   /** The highest epoch that claimed the archive; 0 when none did. */
@@ -87,10 +109,12 @@ export class EpochFence {
   }): Promise<ClaimOutcome> {
     const { store, tenant, clock } = this.#options;
     const siteId = claim.siteId ?? this.#options.siteId;
-    let head = await this.#chain.load();
+    const prepared = this.#preparedHead();
+    this.#prepared = null;
+    let head = await this.#chain.reload(prepared);
     if (claim.mustExist === true && head.state.number === 0)
       throw new ObError('OBS_ARCHIVE_NO_TENANT', { dest: store.name, wanted: tenant.name });
-    await ensureFormat(store, tenant);
+    if (prepared === null || head.state.number === 0) await ensureFormat(store, tenant);
     for (let attempt = 0; attempt < manifestRaceMax; attempt += 1) {
       const { state } = head;
       const owner = ownerOf(state);
@@ -111,11 +135,17 @@ export class EpochFence {
         records: [{ kind: 'claim', epoch, siteId, operationId, cut }],
       });
       if (next !== 'lost') {
-        const [, hasMarkers] = await Promise.all([
+        const announced = Promise.all([
           // Without the hint readers only search a little longer.
           optional(this.#chain.hint(next.state.number)),
           this.announce(epoch),
         ]);
+        // A sealed archiver needs no notice to stop, and no site accepts writes until this returns.
+        if (prepared !== null && (owner?.sealed ?? null) !== null) {
+          void announced;
+          return { kind: 'claimed' };
+        }
+        const [, hasMarkers] = await announced;
         if (hasMarkers && claim.precedesWrites === true && cut !== null)
           await optional(this.#keepIdleTime(state, epoch, cut));
         return { kind: 'claimed' };

@@ -18,6 +18,8 @@ export const deletionsMax = 256;
 /** Range for the number of manifests that a reader replays after the last full state. */
 export const manifestWalkMin = 64;
 export const manifestWalkMax = 1_024;
+/** How long a switchover reads the chain on from the head that it found beforehand. */
+export const preparedHeadMs = 60_000;
 /** Manifests whose number is a multiple of this are never deleted. Part of the format; at least `manifestWalkMax`. */
 export const manifestMilestone = 2_048;
 /** How long obsolete manifests are kept, so that slow readers still find them. */

@@ -291,8 +291,9 @@ export class TenantHandlers implements LocalOperations {
     { planOnly }: { planOnly: boolean },
     progress?: Progress,
   ): Promise<SwitchoverOutcome> {
-    const { role } = this.#registry.get(name);
+    const { role, archive } = this.#registry.get(name);
     const operationId = this.#host.random.uuid();
+    if (!planOnly) await archive.prepareSwitchover();
     const result = await role.command({ kind: 'switchover', operationId, planOnly }, progress);
     const position = result.row.opening?.cut ?? result.row.sealed?.position ?? null;
     return {

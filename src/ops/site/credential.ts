@@ -29,7 +29,9 @@ export class SiteVerifiers {
     let verifier = this.#bySecret.get(secret);
     if (verifier === undefined) {
       if (this.#bySecret.size >= pairingsMax) this.#bySecret.clear();
-      verifier = deriveScramKeys(secret, Buffer.from(userOf(secret)), scramIterationsMin).then(scramVerifierOf);
+      verifier = deriveScramKeys(secret, Buffer.from(userOf(secret)), scramIterationsMin).then(
+        scramVerifierOf,
+      );
       this.#bySecret.set(secret, verifier);
     }
     return verifier;

@@ -15,7 +15,7 @@ import { probeConditionalWrites } from '../../archive/probe.ts';
 import { RunBudget } from '../../archive/run-budget.ts';
 import { publicLocation } from '../../archive/store-location.ts';
 import { must } from '../../base/assert.ts';
-import { isObError, ObError } from '../../base/errors.ts';
+import { isObError, isSurvivable, ObError } from '../../base/errors.ts';
 import {
   archiveRunBytesMax,
   archiveSealMs,
@@ -71,6 +71,8 @@ export class TenantArchive implements ArchiveFence {
     readonly destination: Destination;
     readonly fence: EpochFence;
   } | null = null;
+  /** A switchover began under this leader and has not tried to write its seal, so the chain cannot have it. */
+  #isSealNew = false;
   #problem = '';
   #backupTime: WallMicros | undefined;
   #retry: Timer | null = null;
@@ -204,6 +206,16 @@ export class TenantArchive implements ArchiveFence {
     return Promise.resolve(location === null ? null : publicLocation(location));
   }
 
+  /** Shortens the pause of the switchover to this site that follows. A failure is left to the step that needs the archive. */
+  async prepareSwitchover(): Promise<void> {
+    if (this.#location() === null) return;
+    try {
+      await (await this.#openFence()).prepare();
+    } catch (error) {
+      if (!isSurvivable(error)) throw error;
+    }
+  }
+
   async head(): Promise<ChainHead> {
     return chainHeadOf(await (await this.#openFence()).head());
   }
@@ -248,13 +260,17 @@ export class TenantArchive implements ArchiveFence {
       timer.cancel();
     }
     await archiver.flushTo(log.state().end.lsn, storePreflightMs);
+    this.#isSealNew = true;
   }
 
   async seal(record: SealRecord): Promise<void> {
     await this.#turns.settled;
     const { position, epoch, operationId } = record;
-    const { epochs } = await (await this.#openFence()).head();
-    if (epochs.some(({ sealed }) => sealed?.switchoverId === operationId)) return;
+    if (!this.#isSealNew) {
+      const { epochs } = await (await this.#openFence()).head();
+      if (epochs.some(({ sealed }) => sealed?.switchoverId === operationId)) return;
+    }
+    this.#isSealNew = false;
     await this.#running().seal({ ...position, epoch, switchoverId: operationId }, archiveSealMs);
   }
 

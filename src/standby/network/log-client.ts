@@ -177,7 +177,11 @@ async function login(
     keys =
       known !== undefined && keysFitChallenge(known, challenge)
         ? known
-        : await deriveScramKeys(credential.password, Buffer.from(challenge.salt, 'base64'), challenge.iterations);
+        : await deriveScramKeys(
+            credential.password,
+            Buffer.from(challenge.salt, 'base64'),
+            challenge.iterations,
+          );
     derivedKeys.set(credential, keys);
   } else {
     // The user's password was changed since these keys were learned: they prove nothing any more.

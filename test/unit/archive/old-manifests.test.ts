@@ -2,7 +2,7 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import type { ChainHead } from '../../../src/archive/chain-core.ts';
 import { EpochFence } from '../../../src/archive/epoch-fence.ts';
 import { TenantLayout } from '../../../src/archive/layout.ts';
@@ -138,6 +138,28 @@ test('a site that slept since an old head claims after the newest, and a hint to
   const claim = { epoch: roleEpoch(2), operationId: 'failover' };
   expect(await world.time.until(fence.claimEpoch(claim))).toEqual({ kind: 'claimed' });
   expect((await world.time.until(fence.head())).manifestNumber).toBe(newest + 1);
+});
+
+test('a prepared fence reads no old manifest, and still notices a rival and an emptied location', async () => {
+  const world = grown(4);
+  const fenceOf = (siteId: string) => {
+    const store = world.store(siteId);
+    return {
+      store,
+      fence: new EpochFence({ store, tenant, siteId, clock: world.time, random: world.random }),
+    };
+  };
+  const [south, east, west] = [fenceOf('south'), fenceOf('east'), fenceOf('west')];
+  for (const { fence } of [south, east, west]) await world.time.until(fence.prepare());
+  const claim = { epoch: roleEpoch(2), operationId: 'switchover', mustExist: true };
+  const get = vi.spyOn(south.store, 'get');
+  expect(await world.time.until(south.fence.claimEpoch(claim))).toEqual({ kind: 'claimed' });
+  expect(get).not.toHaveBeenCalledWith(layout.manifest(newest - 1));
+  expect(await world.time.until(east.fence.claimEpoch(claim))).toMatchObject({ kind: 'lost' });
+  world.medium.objects.clear();
+  await expect(world.time.until(west.fence.claimEpoch(claim))).rejects.toMatchObject({
+    code: 'OBS_ARCHIVE_NO_TENANT',
+  });
 });
 
 describe('on real media', () => {
