@@ -10,6 +10,8 @@
 import fs from 'node:fs';
 import { crc32 } from 'node:zlib';
 import { isObError, ObError } from '../../base/errors.ts';
+import type { DeltaRanges } from '../../codec/page-delta.ts';
+import { crcChange } from './crc-change.ts';
 import { pageReadBytesMax } from '../limits.ts';
 import type { VerifiedPages } from '../worker-messages.ts';
 import type { ChecksumFile } from './checksum-file.ts';
@@ -98,8 +100,29 @@ export class PageChecksums {
 
   /** `frame` holds `page`, the new image of `pgno`. Follow with `committed` or `rewind`. */
   written(frame: number, pgno: number, page: Uint8Array): void {
+    this.#record(frame, pgno, pageChecksum(page));
+  }
+
+  /** The same for a page that differs in `ranges` from `previous`, its newest image so far. Cheaper if they are few and short. */
+  changed(frame: number, pgno: number, page: Uint8Array, previous: Uint8Array, ranges: DeltaRanges): void {
+    const old = this.#newest(pgno);
+    // 0 is no checksum, and 1 may stand for 0.
+    const isDerivable = old !== 0 && old !== 1 && (ranges.bytes + ranges.count * 16) * 16 <= page.length;
+    this.#record(
+      frame,
+      pgno,
+      isDerivable ? old ^ crcChange(previous, page, ranges) || 1 : pageChecksum(page),
+    );
+  }
+
+  #newest(pgno: number): number {
+    const frame = this.#frameOf.get(pgno);
+    return frame === 0 ? this.#inFile.get(pgno) : this.#checksumAt.get(frame);
+  }
+
+  #record(frame: number, pgno: number, checksum: number): void {
     this.#pageAt.set(frame, pgno);
-    this.#checksumAt.set(frame, pageChecksum(page));
+    this.#checksumAt.set(frame, checksum);
     this.#replacedAt.set(frame, this.#frameOf.get(pgno));
     this.#frameOf.set(pgno, frame);
   }
@@ -174,10 +197,9 @@ export class PageChecksums {
 
   /** Verifies the newest image of a page, as far as it could be read. */
   verify(pgno: number, page: Uint8Array): void {
-    const frame = this.#frameOf.get(pgno);
-    const expected = frame === 0 ? this.#inFile.get(pgno) : this.#checksumAt.get(frame);
+    const expected = this.#newest(pgno);
     if (expected === 0 || pageChecksum(page) === expected) return;
-    throw this.#damaged(pgno, frame === 0 ? 'the file' : 'the WAL', page.length);
+    throw this.#damaged(pgno, this.#frameOf.get(pgno) === 0 ? 'the file' : 'the WAL', page.length);
   }
 
   /** Reads the newest image of a page from where SQLite reads it, and verifies it. False if there is no such page. */

@@ -289,17 +289,24 @@ export class WalCapture {
     const { databasePages } = this.#position;
     const isLogged = this.#logged.get(pgno) !== 0;
     const cached = isLogged ? images.find(this.#imageKey, pgno) : -1;
+    const page = frames.bytes.subarray(at, at + pageBytes);
     if (cached >= 0) {
       encoder.changedPage(pgno, frames, at, images.memory, cached);
+      const before = images.memory.bytes.subarray(cached, cached + pageBytes);
+      this.#checksums.changed(frame, pgno, page, before, encoder.changes);
       images.change(cached, frames, at, encoder.changes);
-    } else {
-      const hasPrevious = (isLogged || pgno <= databasePages) && this.#checksums.read(pgno, previous.bytes);
-      if (isLogged && hasPrevious) encoder.changedPage(pgno, frames, at, previous, 0);
-      else encoder.wholePage(pgno, frames, at);
-      if (databasePages <= this.#writerCachePages)
-        images.put(this.#imageKey, pgno, frames.bytes, at, pageBytes);
+      return;
     }
-    this.#checksums.written(frame, pgno, frames.bytes.subarray(at, at + pageBytes));
+    const hasPrevious = (isLogged || pgno <= databasePages) && this.#checksums.read(pgno, previous.bytes);
+    if (isLogged && hasPrevious) {
+      encoder.changedPage(pgno, frames, at, previous, 0);
+      this.#checksums.changed(frame, pgno, page, previous.bytes, encoder.changes);
+    } else {
+      encoder.wholePage(pgno, frames, at);
+      this.#checksums.written(frame, pgno, page);
+    }
+    if (databasePages <= this.#writerCachePages)
+      images.put(this.#imageKey, pgno, frames.bytes, at, pageBytes);
   }
 
   #readFrames(first: number, count: number): void {
