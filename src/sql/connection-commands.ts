@@ -256,10 +256,12 @@ export class ConnectionCommands {
   /** Takes over a statement that the session prepared on another server. An error in it shows at its execution. */
   async define(id: number, types: readonly number[], text: Buffer): Promise<void> {
     const source = textOf(text);
-    const plans = await this.#session.translator.translate(source).catch((error: unknown) => {
+    let plans: readonly Plan[] = [];
+    try {
+      plans = await this.#session.translator.translate(source);
+    } catch (error) {
       if (!isSurvivable(error)) throw error;
-      return [];
-    });
+    }
     this.prepared.define(
       id,
       source,

@@ -183,10 +183,24 @@ export class Session {
   }
 
   /** Runs one statement. Throws `ObError`; the error is then the session's only warning. */
-  async run(source: StatementText, parameters: readonly Cell[]): Promise<StatementAnswer> {
+  run(source: StatementText, parameters: readonly Cell[]): Promise<StatementAnswer> {
     try {
       this.#locks.mustNotBeLost();
-      const plans = await this.translator.translate(source);
+      const plans = this.translator.translate(source);
+      const only = plans instanceof Promise || plans.length !== 1 ? undefined : plans[0];
+      return only?.kind === 'engine' ? this.runPrepared(only, parameters) : this.#runPlans(plans, parameters);
+    } catch (error) {
+      this.#state.noteError(error);
+      return Promise.reject(error);
+    }
+  }
+
+  async #runPlans(
+    translated: readonly Plan[] | Promise<readonly Plan[]>,
+    parameters: readonly Cell[],
+  ): Promise<StatementAnswer> {
+    try {
+      const plans = await translated;
       const [only] = plans;
       if (plans.length === 1 && only?.kind === 'engine') return await this.runPrepared(only, parameters);
       return await this.#runUnit(plans, parameters);

@@ -63,17 +63,26 @@ export class StatementTranslator {
     );
   }
 
-  /** Plans of one statement, tables it asked for loaded. */
-  async translate(sent: StatementText): Promise<readonly Plan[]> {
+  /** Plans of one statement, tables it asked for loaded. Nearly always there is nothing to wait for. */
+  translate(sent: StatementText): readonly Plan[] | Promise<readonly Plan[]> {
     const source = decoded(sent, this.#state.settings.clientCharacterSet);
-    const dialect = this.#dialect;
     this.#state.textIsBytes = source.textIsBytes;
+    const plans = this.#translateOnce(source);
+    return plans instanceof Promise || plans[0]?.kind === 'tables' ? this.#withTables(source, plans) : plans;
+  }
+
+  #translateOnce(source: StatementText): readonly Plan[] | Promise<readonly Plan[]> {
     const threads = this.#threadsFor(source);
-    let plans =
-      threads === undefined
-        ? translateStatement(dialect, source.text, this.#state)
-        : await this.#translateIn(threads, source);
-    if (plans[0]?.kind !== 'tables') return plans;
+    return threads === undefined
+      ? translateStatement(this.#dialect, source.text, this.#state)
+      : this.#translateIn(threads, source);
+  }
+
+  async #withTables(
+    source: StatementText,
+    first: readonly Plan[] | Promise<readonly Plan[]>,
+  ): Promise<readonly Plan[]> {
+    let plans = await first;
     try {
       for (let request = 0; request < tableRequestsMax; request++) {
         const [plan] = plans;
@@ -97,10 +106,7 @@ export class StatementTranslator {
           Number((await this.#query('PRAGMA schema_version')).rows[0]?.[0]),
         );
         this.#state.loadedTables = new Map([...this.#state.loadedTables, ...loaded]);
-        plans =
-          threads === undefined
-            ? translateStatement(dialect, source.text, this.#state)
-            : await this.#translateIn(threads, source);
+        plans = await this.#translateOnce(source);
       }
     } finally {
       this.#state.loadedTables = new Map();
