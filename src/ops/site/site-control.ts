@@ -75,6 +75,8 @@ export class SiteControl implements SiteOperations {
   readonly #options: SiteControlOptions;
   readonly #reconciler: Reconciler;
   readonly #batch: RoleBatch;
+  /** by user, while a paired site reads one page after another: collecting the tenants is the expensive part */
+  readonly #listings = new Map<string, readonly RemoteTenant[]>();
 
   constructor(options: SiteControlOptions) {
     this.#options = options;
@@ -204,14 +206,10 @@ export class SiteControl implements SiteOperations {
       await this.#amend(pairing, { from, pattern });
       this.#reconciler.restart();
     }
-    const tenants = (await operations.tenants())
-      .filter(({ name }) => name > after)
-      .sort((one, two) => (one.name < two.name ? -1 : 1))
-      .slice(0, listingPageMax)
-      .map(({ name, incarnation, role, roleEpoch, status }) => {
-        const isKnown = status === 'NORMAL' && roleEpoch > 0 && (role === 'PRIMARY' || role === 'STANDBY');
-        return { name, incarnation, role: isKnown ? role : null };
-      });
+    const all = (after === '' ? undefined : this.#listings.get(user)) ?? listed(await operations.tenants());
+    const tenants = all.filter(({ name }) => name > after).slice(0, listingPageMax);
+    if (tenants.length < listingPageMax) this.#listings.delete(user);
+    else this.#listings.set(user, all);
     return { site: ports.name, archive: withoutKeys(store.state.defaultArchive), tenants };
   }
 
@@ -257,6 +255,15 @@ export class SiteControl implements SiteOperations {
     }
   }
 }
+
+/** Ordered by name. */
+const listed = (tenants: readonly TenantInfo[]): RemoteTenant[] =>
+  tenants
+    .toSorted((one, two) => (one.name < two.name ? -1 : 1))
+    .map(({ name, incarnation, role, roleEpoch, status }) => {
+      const isKnown = status === 'NORMAL' && roleEpoch > 0 && (role === 'PRIMARY' || role === 'STANDBY');
+      return { name, incarnation, role: isKnown ? role : null };
+    });
 
 const withoutKeys = (location: string | null): string | null =>
   location === null ? null : publicLocation(location);
