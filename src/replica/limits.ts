@@ -64,3 +64,5 @@ export const sweptReplicas = 50;
 /** Leaderships that one server begins at once, and leaders that it returns to their primary zone at once. */
 export const takeoversAtOnceMax = 64;
 export const returnsAtOnceMax = 16;
+/** A server with more replicas than this avoids leadership until it has opened all of them. */
+export const quickStartReplicasMax = 32;

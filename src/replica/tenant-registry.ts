@@ -22,6 +22,7 @@ import { databasePath } from '../tenant/database-path.ts';
 import { refuseForeignHolders } from '../tenant/pages/recovery-guard.ts';
 import { adviceOn, type ClosedTenant, retryMsOf } from './closed-tenant.ts';
 import type { TenantHost } from './host.ts';
+import { quickStartReplicasMax } from './limits.ts';
 import type { ReplicaSpec } from './local-replicas.ts';
 import {
   eraseReplica,
@@ -35,6 +36,8 @@ import { tenantPaths } from './tenant-paths.ts';
 import { UserTenant } from './user-tenant.ts';
 
 const openingsAtOnce = 8;
+/** Added to the election priority; the same as for a stopped server. */
+const startingPriority = 1_000;
 
 /** A replica here, open or not. */
 export interface RegisteredReplica {
@@ -169,9 +172,12 @@ export class TenantRegistry {
       this.#opening.add(file.tenant.id);
       this.#busy.add(file.tenant.id);
     }
+    // A leader here would be out of its clients' reach until all are open. The first heartbeat sets the real priorities.
+    const penalty =
+      this.#host.cluster !== null && files.length > quickStartReplicasMax ? startingPriority : 0;
     const open = async (): Promise<void> => {
       for (let file = files.shift(); file !== undefined && !this.#isClosed; file = files.shift()) {
-        const next = file;
+        const next = { ...file, priority: file.priority + penalty };
         await this.#step(() => this.#open(next));
         this.#busy.delete(file.tenant.id);
       }

@@ -2,6 +2,7 @@ import { setImmediate } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { ObError } from '../../../../src/base/errors.ts';
 import { ConfigServer } from '../../../../src/ops/config-server/config-server.ts';
+import { sweptTenants } from '../../../../src/ops/config-server/limits.ts';
 import { roundedLagMs } from '../../../../src/ops/config-server/records-core.ts';
 import { silentLogger } from '../../../../src/platform/logger.ts';
 import { nodeRandom } from '../../../../src/platform/random.ts';
@@ -35,6 +36,7 @@ function start({ count = 1, exchange = null } = {}) {
   const servers = [{ nodeId: 's1', zone: 'z', region: 'r', status: 'ACTIVE', stopTime: null, ...addresses }];
   const topology = { clusterId: 'a', revision: { epoch: 1, number: 1 }, root: 's1', servers, tenants };
   const leader = { state: { role: 'PRIMARY', writable: true, epoch: 1, term: 1, lagMs: 0 } };
+  const sampled = new Set<number>();
   const server = new ConfigServer({
     self: 's1',
     clusterName: 'a',
@@ -51,12 +53,12 @@ function start({ count = 1, exchange = null } = {}) {
     },
     knownServers: [],
     topology: () => topology,
-    leaderState: () => leader.state,
+    leaderState: ({ tenantId }) => (sampled.add(tenantId), leader.state),
     progress: () => [],
     sourceOf: () => exchange && { state: '', exchange },
   });
   server.start();
-  return { clock, server, leader, routes: server.feed.routes };
+  return { clock, server, leader, sampled, routes: server.feed.routes };
 }
 
 test('a change that follows the notice reaches a watcher within 10 ms', async () => {
@@ -82,6 +84,19 @@ test('1,000 idle tenants cause no updates', async () => {
   }
   expect(routes.version).toBe(version);
   expect(routes.site.servers[0].sqlAddress).toBe('a.example.com:2881');
+});
+
+test('at rest only a few tenants are sampled, and a change that they show is then looked for in all', async () => {
+  const { clock, server, leader, sampled, routes } = start({ count: 1_000 });
+  await advance(clock, 1_000);
+  sampled.clear();
+  server.publisher.touched(1_900);
+  await advance(clock, 1_000);
+  expect([sampled.size, sampled.has(1_900)]).toEqual([sweptTenants + 1, true]);
+
+  leader.state = { ...leader.state, lagMs: 5_000 };
+  for (let second = 0; second < 2; second++) await advance(clock, 1_000);
+  expect(new Set(routes.all().tenants.map(({ replicas }) => replicas[0].lagMs))).toEqual(new Set([5_000]));
 });
 
 test('lag is rounded up to one digit', () => {

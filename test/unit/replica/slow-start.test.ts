@@ -1,0 +1,29 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { unfitPriority } from '../../../src/palf/settings.ts';
+import { nodeDisk } from '../../../src/platform/disk.ts';
+import { quickStartReplicasMax } from '../../../src/replica/limits.ts';
+import { writeReplicaFile } from '../../../src/replica/replica-file.ts';
+import { TenantRegistry } from '../../../src/replica/tenant-registry.ts';
+import { UserTenant } from '../../../src/replica/user-tenant.ts';
+
+test('a server that has many replicas to open does not attract leaders meanwhile, and stores no such priority', async () => {
+  const dataDirectory = mkdtempSync(join(tmpdir(), 'obstandby-start-'));
+  onTestFinished(() => rmSync(dataDirectory, { recursive: true }));
+  const birth = { members: ['a'], learners: [] };
+  const files = Array.from({ length: quickStartReplicasMax + 1 }, (_, n) => {
+    const tenant = { id: 1_002 + n, name: `t${n}`, incarnation: 'i', createTime: 1, pageBytes: 4096 };
+    return { replicaId: n, tenant, blockBytes: 65_536, priority: 0, birth, state: 'HERE', hasLog: false };
+  });
+  await Promise.all(files.map(file => writeReplicaFile(nodeDisk, dataDirectory, file)));
+  const log = { onStateChanged: () => {}, onCommitted: () => {} };
+  const open = vi.spyOn(UserTenant, 'open').mockImplementation(async (_, record) => ({ log, record }));
+  const registry = new TenantRegistry({ cluster: {}, disk: nodeDisk, dataDirectory });
+  await registry.openAll();
+  expect(open.mock.calls.map(([, , { priority }]) => priority >= unfitPriority)).toEqual(
+    files.map(() => true),
+  );
+  expect(registry.replicas.map(({ file }) => file.priority)).toEqual(files.map(() => 0));
+});
