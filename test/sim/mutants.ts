@@ -3,6 +3,7 @@ import { clusterMutants } from './clusters/mutants.ts';
 import { arbitrationMutants } from './group/arbitration-mutants.ts';
 import { groupMutants } from './group/mutants.ts';
 import { type Mutant, type MutantVerdict, type SwarmName, tryMutant } from './mutation.ts';
+import { quietMutants } from './quiet/mutants.ts';
 import { logMutants } from './sites/mutants.ts';
 
 /** All of them, each with the simulation that is to find it. */
@@ -10,6 +11,7 @@ export const allMutants: readonly (readonly [SwarmName, Mutant])[] = [
   ...groupMutants.map(mutant => ['group', mutant] as const),
   ...arbitrationMutants.map(mutant => ['arbitration', mutant] as const),
   ...logMutants.map(mutant => ['sites', mutant] as const),
+  ...quietMutants.map(mutant => ['quiet', mutant] as const),
   ...clusterMutants.map(mutant => ['clusters', mutant] as const),
 ];
 

@@ -2,6 +2,7 @@
 import { describe, expect, test } from 'vitest';
 import { LogStream } from '../../src/logstream/log-stream.ts';
 import { GroupWorld } from './group/world.ts';
+import { QuietWorld } from './quiet/world.ts';
 import { runOverrides } from './role/override-run.ts';
 import { runProtection } from './role/protection-run.ts';
 import { runRandom } from './role/random-run.ts';
@@ -18,6 +19,7 @@ const simulators: Record<Exclude<Swarm, 'clusters'>, (seed: number) => unknown> 
   failovers: seed => runRandom({ seed, failover: true }),
   overrides: seed => runOverrides({ seed }),
   protection: seed => runProtection({ seed }),
+  quiet: seed => new QuietWorld(seed).run(),
 };
 
 type InProcess = keyof typeof simulators;

@@ -10,6 +10,7 @@ export const seedCounts = {
   failovers: { quick: 30, long: 300 },
   overrides: { quick: 100, long: 1_000 },
   protection: { quick: 30, long: 300 },
+  quiet: { quick: 2, long: 20 },
   clusters: { quick: 5, long: 30 },
 } as const;
 
