@@ -2,6 +2,7 @@
 import { clusterMutants } from './clusters/mutants.ts';
 import { arbitrationMutants } from './group/arbitration-mutants.ts';
 import { groupMutants } from './group/mutants.ts';
+import { idleArchiveMutants } from './idle-archives/mutants.ts';
 import { type Mutant, type MutantVerdict, type SwarmName, tryMutant } from './mutation.ts';
 import { quietMutants } from './quiet/mutants.ts';
 import { logMutants } from './sites/mutants.ts';
@@ -13,6 +14,7 @@ export const allMutants: readonly (readonly [SwarmName, Mutant])[] = [
   ...logMutants.map(mutant => ['sites', mutant] as const),
   ...quietMutants.map(mutant => ['quiet', mutant] as const),
   ...clusterMutants.map(mutant => ['clusters', mutant] as const),
+  ...idleArchiveMutants.map(mutant => ['idle-archives', mutant] as const),
 ];
 
 /**

@@ -27,7 +27,7 @@ export interface Mutant {
   readonly caughtBy: RegExp;
 }
 
-export type SwarmName = 'group' | 'sites' | 'arbitration' | 'clusters' | 'quiet';
+export type SwarmName = 'group' | 'sites' | 'arbitration' | 'clusters' | 'quiet' | 'idle-archives';
 
 export interface MutantVerdict {
   readonly mutant: Mutant;
@@ -49,7 +49,7 @@ export async function tryMutant(mutant: Mutant, swarm: SwarmName): Promise<Mutan
   const place = mkdtempSync(join(tmpdir(), 'obstandby-mutant-'));
   try {
     copySources(place);
-    if (swarm === 'clusters' || swarm === 'quiet')
+    if (swarm === 'clusters' || swarm === 'quiet' || swarm === 'idle-archives')
       cpSync(join(repository, 'src'), join(place, 'src'), { recursive: true });
     for (const change of mutant.changes) {
       const isThere = apply(place, change);

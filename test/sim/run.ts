@@ -12,7 +12,8 @@
  * `sites` (a primary and a standby with a log of one member each); all, by turns, unless `--swarm` names one. The role manager
  * on three sites has four more, which run only when named: `switchovers`, `failovers`, `overrides` and `protection`. So does `harsh`: the group with rare
  * faults and long ones (`group/harsh.ts`). And so does `clusters`: two whole sites, composed as the server composes them
- * (`clusters/world.ts`). `quiet` is the standbys of idle tenants (`quiet/world.ts`).
+ * (`clusters/world.ts`). `quiet` is the standbys of idle tenants (`quiet/world.ts`), and `idle-archives`
+ * their archives (`idle-archives/world.ts`).
  *
  * `--until-failure` stops at the first failing seed; `--jobs 2` shares the seeds among processes.
  * A failing seed prints its replay line; the last line is a summary in JSON.
@@ -79,6 +80,7 @@ const swarms: readonly Swarm[] = (() => {
     case 'harsh':
     case 'clusters':
     case 'quiet':
+    case 'idle-archives':
     case 'switchovers':
     case 'failovers':
     case 'overrides':
@@ -86,7 +88,7 @@ const swarms: readonly Swarm[] = (() => {
       return [values.swarm];
     default:
       throw new Error(
-        `--swarm is group, sites, arbitration, harsh, clusters, quiet, switchovers, failovers, overrides or protection, not ${values.swarm}`,
+        `--swarm is group, sites, arbitration, harsh, clusters, quiet, idle-archives, switchovers, failovers, overrides or protection, not ${values.swarm}`,
       );
   }
 })();
@@ -95,7 +97,10 @@ const jobs = Number(values.jobs);
 if (values.mutants) {
   if (!swarms.every(hasMutants))
     throw new Error('harsh has no mutants; those of roles are proved by role-random.test.ts');
-  const chosen = values.swarm === undefined ? [...swarms, 'clusters' as const, 'quiet' as const] : swarms;
+  const chosen =
+    values.swarm === undefined
+      ? [...swarms, 'clusters' as const, 'quiet' as const, 'idle-archives' as const]
+      : swarms;
   process.exitCode = (await proveMutants({ only: values.only, swarms: chosen }, Math.max(2, jobs))) ? 0 : 1;
 } else if (values.explore) process.exitCode = await explore();
 else if (values.variant !== undefined) await runOther(values.variant);
@@ -184,6 +189,8 @@ async function runOne(swarm: Swarm, seed: number, isTraced: boolean): Promise<To
   // Loaded on demand: it imports the whole server, and the copies made for the other swarms' mutants do not contain it.
   if (swarm === 'clusters') return new (await import('./clusters/world.ts')).ClusterWorld(seed, trace).run();
   if (swarm === 'quiet') return new (await import('./quiet/world.ts')).QuietWorld(seed, trace).run();
+  if (swarm === 'idle-archives')
+    return new (await import('./idle-archives/world.ts')).IdleArchiveWorld(seed, trace).run();
   if (swarm === 'sites') {
     if (isTraced) process.env['OBSTANDBY_SIM_TRACE'] = '1';
     const { hash: _, seed: __, ...counts } = await new LogWorld(seed, LogStream.open).run(seed);
