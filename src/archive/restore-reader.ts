@@ -72,6 +72,8 @@ export class ArchiveReader {
   async completeHead(): Promise<ArchiveHead & { readonly quiet: readonly QuietEvidence[] }> {
     const { tenant } = await this.#open();
     const evidence = await new QuietMarkers(this.#store, tenant.incarnation).evidence();
+    // If the store was put back, a claim may have a lower number than the known head.
+    this.#recheckAt = 0;
     await this.#refresh();
     const { state } = this.#head;
     const quiet = evidence.filter(({ marker }) => describesChain(marker, state));
