@@ -209,6 +209,8 @@ tests:
       - { series: 'obstandby_jobs_failed{job="obstandby-site-a", site="a", instance="a1"}', values: '1+0x90' }
       - { series: 'obstandby_jobs_overdue{job="obstandby-site-a", site="a", instance="a1"}', values: '1+0x90' }
       - { series: 'obstandby_last_backup_timestamp_seconds{job="obstandby-site-a", site="a", instance="a1", tenant="t"}', values: '-700000+0x90' }
+      - { series: 'obstandby_last_backup_timestamp_seconds{job="obstandby-site-a", site="a", instance="a1", tenant="idle"}', values: '-700000+0x90' }
+      - { series: 'obstandby_last_backup_current{job="obstandby-site-a", site="a", instance="a1", tenant="idle"}', values: '1+0x90' }
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 70m

@@ -183,7 +183,7 @@ groups:
           description: "Run obstandby jobs list at that site."
 
       - alert: ObstandbyBackupOld
-        expr: time() - max by (tenant) (obstandby_last_backup_timestamp_seconds) > 8 * 86400
+        expr: time() - max by (tenant) (obstandby_last_backup_timestamp_seconds) > 8 * 86400 unless on (tenant) obstandby_last_backup_current == 1
         for: 1h
         labels: { severity: warning }
         annotations:

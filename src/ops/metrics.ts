@@ -7,6 +7,7 @@ import type { Registry } from 'prom-client';
 import type { TenantInfo } from '../api/tenant-types.ts';
 import { isSynchronous } from '../role/protection/record.ts';
 import { lagsOf } from './dashboard/protection.ts';
+import { isBackupCurrent } from './jobs/idle-tenants.ts';
 
 /**
  * True for the leader, and for a sole replica that failed to open. Only such a replica reports the role, the standbys
@@ -183,6 +184,11 @@ const tenantGauges: readonly TenantGauge[] = [
     help: 'When the newest usable base backup was completed; 0 if the archive has none.',
     value: ({ archive }) =>
       archive?.lastBackupTime === undefined ? undefined : (archive.lastBackupTime ?? 0) / 1e6,
+  },
+  {
+    name: 'obstandby_last_backup_current',
+    help: '1 if the tenant has written no log since its newest usable base backup, and so needs no other.',
+    value: info => (info.archive?.lastBackupTime === undefined ? undefined : Number(isBackupCurrent(info))),
   },
   {
     name: 'obstandby_followers_connected',

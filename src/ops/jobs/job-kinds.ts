@@ -5,6 +5,7 @@ import type { TenantInfo } from '../../api/tenant-types.ts';
 import { AssertionError } from '../../base/assert.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import { verifyRateDefault } from '../../base/limits.ts';
+import { idleReason } from './idle-tenants.ts';
 import { runTextLengthMax } from './limits.ts';
 import type { Assignment, RunReport } from './schedule-core.ts';
 
@@ -151,6 +152,8 @@ export async function executeJob(operations: JobOperations, assignment: Assignme
       const why = tenant.failure?.message ?? 'no replica leads';
       throw new ObError('OBS_CLUSTER_NO_LEADER', { what: `tenant '${tenant.name}'`, why });
     }
+    const idle = idleReason(tenant, assignment);
+    if (idle !== null) return skipped(idle);
     return await jobs[assignment.kind](operations, tenant, assignment);
   } catch (thrown) {
     if (thrown instanceof AssertionError) throw thrown;

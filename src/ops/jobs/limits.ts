@@ -39,3 +39,8 @@ export const redisCallMs = 5_000;
 export const redisCheckMs = 1_000;
 /** A worker's lock on a run. Another worker takes over the run within twice this time after the first one died. */
 export const redisLockMs = 10_000;
+
+/** Scheduled archive jobs may skip a tenant that has written no log for this long. */
+export const idleTenantMs = 3_600_000;
+/** The unchanged archive of an idle tenant is still verified and purged at this interval. */
+export const idleJobRepeatMs = 28 * 86_400_000;

@@ -82,6 +82,12 @@ export interface Assignment {
   readonly attempt: number;
   readonly keepMs: number | null;
   readonly reuse: BackupReuse;
+  /** absent for a manual run */
+  readonly scheduled?: {
+    readonly isBuiltIn: boolean;
+    /** null if the job has never succeeded, or its last run failed */
+    readonly lastSuccessTime: WallMicros | null;
+  };
 }
 
 export interface RunReport {
@@ -292,8 +298,12 @@ export class ScheduleCore {
     const period =
       job === undefined || run.trigger === 'manual' ? never : this.#period(job, run.dueTime, now);
     const standbySince = period === never ? null : wallMicros(Math.max(0, run.queueTime - period));
-    const { keepMs } = this.#scheduleOf(tenantId, kind).schedule;
-    return { tenant: run.tenant, kind, attempt, keepMs, reuse: { since: run.queueTime, standbySince } };
+    const { schedule, scheduleSource } = this.#scheduleOf(tenantId, kind);
+    const reuse = { since: run.queueTime, standbySince };
+    const assignment = { tenant: run.tenant, kind, attempt, keepMs: schedule.keepMs, reuse };
+    if (run.trigger === 'manual') return assignment;
+    const lastSuccessTime = row.lastRun?.state === 'failed' ? null : row.lastSuccessTime;
+    return { ...assignment, scheduled: { isBuiltIn: scheduleSource === 'built-in', lastSuccessTime } };
   }
 
   /** Ends an attempt. The failure of an attempt that was superseded is ignored. */
