@@ -103,27 +103,30 @@ export function decodeRedo(body: Uint8Array): DecodedRedo | RedoProblem {
 
 /** Calls the visitor for each page and range, in the order of the record. */
 export function visitRedoPages(redo: DecodedRedo, visitor: RedoVisitor): void {
-  const { body, pageBytes, pageCount } = redo;
-  const cursor: Cursor = { bytes: body, offset: redo.pagesAt, end: body.length };
-  for (let page = 0; page < pageCount; page++) {
-    const pgno = readVarint(cursor);
-    const ranges = readVarint(cursor);
-    if (ranges === 0) {
-      visitor.wholePage(pgno, body, cursor.offset);
-      cursor.offset += pageBytes;
-      continue;
-    }
-    visitor.beginPage(pgno);
-    let offset = 0;
-    for (let range = 0; range < ranges; range++) {
-      offset += readVarint(cursor);
-      const length = readVarint(cursor);
-      visitor.range(offset, length, body, cursor.offset);
-      cursor.offset += length;
-      offset += length;
-    }
+  let at = redo.pagesAt;
+  for (let page = 0; page < redo.pageCount; page++) at = visitRedoPage(redo, at, visitor);
+  assert(at === redo.body.length, 'a decoded redo body does not change');
+}
+
+/** Visits the page that starts at offset `at` of the body, and returns the offset of the next one. */
+export function visitRedoPage({ body, pageBytes }: DecodedRedo, at: number, visitor: RedoVisitor): number {
+  const cursor: Cursor = { bytes: body, offset: at, end: body.length };
+  const pgno = readVarint(cursor);
+  const ranges = readVarint(cursor);
+  if (ranges === 0) {
+    visitor.wholePage(pgno, body, cursor.offset);
+    return cursor.offset + pageBytes;
   }
-  assert(cursor.offset === body.length, 'a decoded redo body does not change');
+  visitor.beginPage(pgno);
+  let offset = 0;
+  for (let range = 0; range < ranges; range++) {
+    offset += readVarint(cursor);
+    const length = readVarint(cursor);
+    visitor.range(offset, length, body, cursor.offset);
+    cursor.offset += length;
+    offset += length;
+  }
+  return cursor.offset;
 }
 
 /** The pages of a record in plain form. Range bytes are views of the body. */

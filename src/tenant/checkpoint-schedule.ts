@@ -32,13 +32,15 @@ interface Attempt {
   readonly waitsForReaders: boolean;
   /** the copy is made durable, and recorded */
   readonly flushes: boolean;
+  /** the frames are read and verified before they are copied */
+  readonly verifiesWal: boolean;
   /** how long it waits for the writer; absent: as a client would */
   readonly lockWaitMs?: number;
   /** runs once the checkpoint is durable; the writer stays held until then */
   readonly whileQuiet?: () => Promise<void>;
 }
 
-const checkpoint: Attempt = { waitsForReaders: false, flushes: true };
+const checkpoint: Attempt = { waitsForReaders: false, flushes: true, verifiesWal: true };
 
 export interface CheckpointScheduleOptions {
   readonly tenant: string;
@@ -108,10 +110,11 @@ export class CheckpointSchedule {
     const sinceCopyMs = now - this.#copiedMs;
     const mayTry = !this.#heldBack || sinceCopyMs >= Math.min(heldBackRetryMs, limits.checkpointSpacingMs);
     if (bytes >= limits.walBytesMax) {
-      if (mayTry) this.#background({ waitsForReaders: spaced || this.#heldBack, flushes: true });
+      if (mayTry)
+        this.#background({ waitsForReaders: spaced || this.#heldBack, flushes: true, verifiesWal: spaced });
     } else if (bytes >= limits.checkpointWalBytes && spaced) this.#background(checkpoint);
     else if (walBytes >= limits.copyWalBytes && sinceCopyMs >= limits.copySpacingMs && mayTry)
-      this.#background({ waitsForReaders: false, flushes: false });
+      this.#background({ waitsForReaders: false, flushes: false, verifiesWal: false });
   }
 
   /** Starts a checkpoint if the last one is long ago, and there are pages to copy, or there is much log to let go of. */
@@ -191,7 +194,7 @@ export class CheckpointSchedule {
       }
       // The checksums are durable before the log promises that recovery will reach their LSN. A busy tenant's copies
       // do not verify the WAL: a damaged frame keeps its checksum in the file, and is found there.
-      const to = await channel.ask('prepareCopy', { end: quiet.end, verifiesWal: attempt.flushes });
+      const to = await channel.ask('prepareCopy', { end: quiet.end, verifiesWal: attempt.verifiesWal });
       try {
         await beforeCopy(to);
       } catch (error) {

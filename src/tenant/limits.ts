@@ -9,8 +9,7 @@ export const uncountedCapturesMax = 64;
 export const provenFramesMax = 16;
 /**
  * Bytes of page images that a thread holds while it applies a group of redo records. A larger group is written in several
- * batches, and a page changed in two of them is read and written twice. A database up to this size never pays that cost while
- * it catches up.
+ * batches. Unless it is applied in page order, a page changed in two of them is read and written twice.
  */
 export const pageImageBytesMax = 33_554_432;
 /** Size of the cache of page images that capture compares against (a power of two). */

@@ -8,9 +8,10 @@
  * All tenants of a thread share one buffer. A group is built and written in one synchronous call.
  */
 import { assert } from '../../base/assert.ts';
-import { type DecodedRedo, type RedoVisitor, visitRedoPages } from '../../codec/redo.ts';
+import { type DecodedRedo, type RedoVisitor, visitRedoPage, visitRedoPages } from '../../codec/redo.ts';
 import { type WordBuffer, wordBuffer } from '../../codec/word-buffer.ts';
 import { pageImageBytesMax } from '../limits.ts';
+import { forEachByPage, isWorthSorting } from './page-order.ts';
 import { PageTable } from './page-table.ts';
 
 export interface PageImageOwner {
@@ -23,6 +24,8 @@ export interface PageImageOwner {
 }
 
 const firstBytes = 262_144;
+/** Pages that are complete are written out in pieces of this size, while they are still in the processor's cache. */
+const sortedSpillBytes = 262_144;
 let memory: WordBuffer | undefined;
 let inUse = false;
 
@@ -85,6 +88,26 @@ export class PageImages implements RedoVisitor {
     visitRedoPages(redo, this);
     if (redo.databasePages < this.databasePages) this.#cut(redo.databasePages);
     this.databasePages = redo.databasePages;
+  }
+
+  /** The same as `apply` for each record. Many changes are applied page by page, so that each page is read and written once. */
+  applyAll(records: readonly DecodedRedo[]): void {
+    const before = this.databasePages;
+    if (!isWorthSorting(records, before)) {
+      for (const record of records) this.apply(record);
+      return;
+    }
+    forEachByPage(records, (index, at, isNextPage) => {
+      if (isNextPage && this.#slots * this.#pageBytes >= sortedSpillBytes) {
+        this.#owner.spill();
+        this.empty();
+      }
+      const record = records[index] as DecodedRedo;
+      assert(record.pageBytes === this.#pageBytes, 'the record has the page size of the database');
+      this.databasePages = records[index - 1]?.databasePages ?? before;
+      visitRedoPage(record, at, this);
+    });
+    this.databasePages = records.at(-1)?.databasePages ?? before;
   }
 
   /** The page's image is needed as it is, unchanged. */

@@ -106,9 +106,7 @@ export class WalInjector implements PageImageOwner {
         );
       }
     }
-    this.#locked(() => {
-      for (const record of records) this.#images.apply(record);
-    });
+    this.#locked(() => this.#images.applyAll(records));
   }
 
   /**
@@ -292,7 +290,7 @@ export class WalInjector implements PageImageOwner {
     const checksum = this.#checksum;
     const { images: cache } = threadScratch();
     // A group of many pages would push out what it puts in: then the cache only costs.
-    const keep = pages.length <= cachedGroupPagesMax;
+    const keep = databasePages !== 0 && this.#hidden.length === 0 && pages.length <= cachedGroupPagesMax;
     if (!keep) this.#imageKey = cache.newKey();
     for (let slot = 0; slot < pages.length; slot++) {
       const at = slot * frameBytes;

@@ -7,6 +7,7 @@ import { ObError } from '../../../../src/base/errors.ts';
 import { type DecodedRedo, decodeRedo, encodeRedo } from '../../../../src/codec/redo.ts';
 import { pageImageBytesMax } from '../../../../src/tenant/limits.ts';
 import type { DatabaseFiles } from '../../../../src/tenant/pages/database-files.ts';
+import { isWorthSorting } from '../../../../src/tenant/pages/page-order.ts';
 import { frameHeaderBytes } from '../../../../src/tenant/pages/wal-format.ts';
 import { WalInjector } from '../../../../src/tenant/pages/wal-injector.ts';
 import { takeWriteLock } from '../../../../src/tenant/pages/write-lock.ts';
@@ -97,6 +98,29 @@ test('a group with more pages than fit in memory is written in pieces and still 
   reader.close();
   expectEqualFiles();
 }, 60_000);
+
+test.for([false, true])(
+  'thousands of scattered changes give the same file (the database shrinks: %s)',
+  shrinks => {
+    leader.run(insertMany(3_000));
+    follower.injector.apply(leader.records);
+    const applied = leader.records.length;
+    const before = follower.injector.position.frame;
+    for (let round = 0; round < 12; round++) {
+      leader.run(`UPDATE t SET b = hex(randomblob(300)) WHERE a % 17 = ${round}`);
+      leader.run(insertMany(50));
+      if (!shrinks || round !== 5) continue;
+      leader.run('DELETE FROM t WHERE a > 2000');
+      leader.run('VACUUM');
+    }
+    const records = leader.records.slice(applied);
+    expect(isWorthSorting(records, follower.injector.position.databasePages)).toBe(!shrinks);
+    follower.injector.apply(records);
+    const { frame, databasePages } = follower.injector.position;
+    expect(frame - before).toBeLessThanOrEqual(databasePages);
+    expectEqualFiles();
+  },
+);
 
 test('a copied WAL starts over and page 1 stays the log’s', () => {
   follower.injector.apply(leader.records);
