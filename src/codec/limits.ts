@@ -22,3 +22,6 @@ export const arbiterImageBytesMax = 16_384;
 export const palfMessageBytesMax = 2_162_688;
 /** Size of a config record in a message, with all its members and learners. */
 export const palfRecordBytesMax = 16_384;
+/** Orders in one heartbeat of the lease between two servers, and unacknowledged answers in one grant. */
+export const serverLeaseOrdersMax = 1_024;
+export const serverLeaseAnswersMax = 65_536;

@@ -55,6 +55,9 @@ interface WriteBlock {
 export class BlockStore {
   readonly #options: BlockStoreOptions;
   #writing: WriteBlock | undefined;
+  /** the block that was being written when its file was released; its header is known to be durable */
+  #released: Omit<WriteBlock, 'file'> | undefined;
+  #releasing: Promise<void> | undefined;
   /** fill-ahead under way */
   #filling: Promise<void> | undefined;
   /** why nothing is written any more */
@@ -130,7 +133,20 @@ export class BlockStore {
       if (end > block.filledTo) await this.#whileFull(() => this.#fill(block, end));
     }
     await block.file.writeDurable(position, parts);
-    if (block.filledTo - end < block.step / 2 && block.filledTo < blockBytes) this.#fillAhead(block);
+    const aheadMin = Math.min(block.step / 2, block.filledTo / 4);
+    if (block.filledTo - end < aheadMin && block.filledTo < blockBytes) this.#fillAhead(block);
+  }
+
+  /** Closes the open file until the next write. Not during an `append`. False: it is being zero-filled, and stays open. */
+  release(): boolean {
+    if (this.#filling !== undefined) return false;
+    if (this.#writing === undefined) return true;
+    const { file, ...block } = this.#writing;
+    this.#writing = undefined;
+    this.#released = block;
+    // All that was written to it is durable, so a failure loses nothing.
+    this.#releasing = file.close().catch(() => {});
+    return true;
   }
 
   /** Log bytes [from, from + length) of one block; short where its file ends. */
@@ -310,8 +326,13 @@ export class BlockStore {
   }
 
   async #openForWriting(blockId: number, start: LogPosition): Promise<void> {
-    await this.#closeWriting();
     const { disk, stream, incarnation, blockBytes } = this.#options;
+    const released = this.#released;
+    await this.#closeWriting();
+    if (released?.blockId === blockId) {
+      this.#writing = { ...released, file: await disk.open(this.path(blockId), { create: false }) };
+      return;
+    }
     const file = await disk.open(this.path(blockId), { create: true });
     try {
       const bytes = await file.size();
@@ -412,8 +433,11 @@ export class BlockStore {
 
   async #closeWriting(): Promise<void> {
     if (this.#filling !== undefined) await this.#filling;
+    if (this.#releasing !== undefined) await this.#releasing;
     const file = this.#writing?.file;
     this.#writing = undefined;
+    this.#released = undefined;
+    this.#releasing = undefined;
     if (file !== undefined) await file.close();
   }
 }

@@ -36,6 +36,10 @@ export const repairAsksMax = 16;
 export const repairServesMax = 4;
 /** Wake-ups of log streams are rounded up to multiples of this, so that streams wake together. */
 export const streamTickMs = 10;
+/** Concurrent elections that one server starts: the bounds of the adaptive limit, and its first value. */
+export const electionsMin = 8;
+export const electionsMax = 64;
+export const electionsStart = 32;
 
 // --- arbiter ---
 /** Bytes of changes in one durable write of an arbiter's journal. */

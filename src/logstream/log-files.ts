@@ -40,7 +40,7 @@ export class LogFiles {
   readonly #options: LogFilesOptions;
   readonly #store: BlockStore;
   readonly #reader: BlockReader;
-  readonly #tail = new LogTail();
+  #tail = new LogTail();
   #begin: Lsn;
   #cuts = 0;
   /**
@@ -102,6 +102,12 @@ export class LogFiles {
   remember(groups: readonly ClosedGroup[], now: MonoMs): void {
     this.#tail.push(groups, now);
     this.#reader.onWritten(groups);
+  }
+
+  /** Drops the tail cache and closes the open file. Not during a write. False: try again later. */
+  release(): boolean {
+    this.#tail = new LogTail();
+    return this.#store.release();
   }
 
   /** Groups from the one that holds byte `from` on, none beyond `end`; undefined if they are not in memory. */

@@ -16,6 +16,7 @@ import type { Clock } from '../platform/clock.ts';
 import type { Disk } from '../platform/disk.ts';
 import type { Logger } from '../platform/logger.ts';
 import type { MemberNet, StreamKey } from '../rpc/member-net.ts';
+import type { StreamServices } from './stream-services.ts';
 
 /** Who leads, as this replica knows it; told when any of it changes. */
 export interface RoleChange {
@@ -42,12 +43,17 @@ export interface ReplicaProgress {
   readonly isImpaired: boolean;
 }
 
-export const progressOf = ({ peers }: PalfView, now: MonoMs): readonly ReplicaProgress[] =>
+/** @param grantedAt `StreamRest.grantedAt`: a parked follower answers through its server */
+export const progressOf = (
+  { peers }: PalfView,
+  now: MonoMs,
+  grantedAt: (node: NodeId) => MonoMs | undefined,
+): readonly ReplicaProgress[] =>
   peers.map(({ node, flushed, version, answeredAt, isImpaired }) => ({
     node,
     flushedLsn: flushed,
     version,
-    answeredMsAgo: answeredAt === 0 ? null : now - answeredAt,
+    answeredMsAgo: answeredAt === 0 ? null : now - Math.max(answeredAt, grantedAt(node) ?? 0),
     isImpaired,
   }));
 
@@ -69,6 +75,10 @@ export interface LogStreamOptions {
   readonly self?: NodeId;
   readonly key?: StreamKey;
   readonly net?: MemberNet | null;
+  /** needed for `timing.quiesceAfterMs`; without them elections are not limited either */
+  readonly services?: StreamServices;
+  /** the open file and the caches are released when nothing was written for so long (default: never) */
+  readonly releaseAfterMs?: number;
   /** who takes part in a log that is made now (default: this node alone) */
   readonly initialConfig?: {
     readonly members: readonly NodeId[];

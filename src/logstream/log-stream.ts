@@ -23,7 +23,7 @@ import type {
   ProposalEra,
   ReplicatedLog,
 } from '../base/log-access.ts';
-import { type Lsn, lsn, type NodeId, type Scn } from '../base/scalars.ts';
+import { type Lsn, lsn, type MonoMs, type NodeId, type Scn, type WallMicros } from '../base/scalars.ts';
 import { decodeChunk, isProblem } from '../codec/clog.ts';
 import { replicasOf } from '../codec/config-record.ts';
 import { PalfCore } from '../palf/core.ts';
@@ -126,7 +126,12 @@ export class LogStream implements LogAccess, ReplicatedLog {
   }
 
   private constructor(options: LogStreamOptions, { recovered, repair, leaveNet }: Parts) {
-    const { clock, stream, key, net, timing, priority = 0 } = options;
+    const { clock, stream, key, net, timing, services, priority = 0 } = options;
+    const leaseMs = timing?.leaseMs ?? palfSettingsDefault.leaseMs;
+    assert(
+      (services?.leases.leaseMs ?? leaseMs) === leaseMs,
+      'the log streams of a server share one lease duration',
+    );
     this.#options = options;
     this.#self = recovered.meta.self;
     this.#logger = (options.logger ?? silentLogger).child({ stream });
@@ -154,6 +159,8 @@ export class LogStream implements LogAccess, ReplicatedLog {
       files: this.#files,
       metaFile: recovered.metaFile,
       peers: net === undefined || net === null || key === undefined ? null : { net, key },
+      services,
+      releaseAfterMs: options.releaseAfterMs,
       events: {
         committed: end => this.#onCommitted(end),
         replied: reply => this.#settle(reply),
@@ -214,12 +221,14 @@ export class LogStream implements LogAccess, ReplicatedLog {
 
   /** How far the other replicas are, as this leader knows; empty on others. */
   replicas(): readonly ReplicaProgress[] {
-    return progressOf(this.#now, this.#options.clock.now());
+    return progressOf(this.#now, this.#options.clock.now(), node => this.#driver.rest?.grantedAt(node));
   }
 
   holdsLease(): boolean {
-    const { isActive, leaseUntil } = this.#now;
-    return this.#fatal === undefined && isActive && this.#options.clock.now() < leaseUntil;
+    const view = this.#now;
+    if (this.#fatal !== undefined || !view.isActive) return false;
+    const now = this.#options.clock.now();
+    return now < view.leaseUntil || this.#driver.rest?.holdsLease(view, now) === true;
   }
 
   closedScn(): Scn {
@@ -228,6 +237,36 @@ export class LogStream implements LogAccess, ReplicatedLog {
 
   onStateChanged(listener: () => void): () => void {
     return this.#driver.watch.add(listener);
+  }
+
+  // --- quiescence ---
+
+  /** This follower is quiet. It wakes, and its state listeners are called, when its leader has work, calls `stir`, or dies. */
+  get isParked(): boolean {
+    return this.#now.isParked;
+  }
+
+  /** While this follower is parked: a recent time, by this server's clocks, at which its leader had not woken it. */
+  get parkedAsOf(): { readonly at: MonoMs; readonly wall: WallMicros } | null {
+    return this.#driver.rest?.confirmed ?? null;
+  }
+
+  /** This leader or follower sends nothing and needs no timer. */
+  get isQuiet(): boolean {
+    const { isParked, role, peers } = this.#now;
+    return (
+      isParked || (role === 'leader' && peers.every(({ rest }) => rest === 'parked' || rest === 'absent'))
+    );
+  }
+
+  /** Wakes this leader's parked followers. */
+  stir(): void {
+    if (!this.#isClosing) this.#driver.step({ kind: 'stir' });
+  }
+
+  /** A client waits for this stream: if it needs an election, that goes before those of other streams. */
+  expedite(): void {
+    this.#driver.turn?.expedite();
   }
 
   // --- appending ---

@@ -24,12 +24,14 @@ const compactAt = 256;
 /** Memory for little groups is made in pieces of this size. */
 const slabBytes = 4_096;
 
+const noSlab = new Uint8Array(0);
+
 export class LogTail {
   #groups: (TailGroup | undefined)[] = [];
   #head = 0;
   #bytes = 0;
   /** what is left of the newest slab */
-  #slab = new Uint8Array(0);
+  #slab = noSlab;
 
   push(groups: readonly ClosedGroup[], now: MonoMs): void {
     for (const group of groups) {

@@ -1,4 +1,4 @@
-/** Notifies listeners when a log stream's role, leader, lease, access mode, membership or impairment changes, so that none polls. */
+/** Notifies listeners when a log stream's role, leader, lease, access mode, membership, impairment or parking changes. */
 import { assert } from '../base/assert.ts';
 import type { PalfOutline } from '../palf/view.ts';
 import { committedListenersMax } from './limits.ts';
@@ -23,6 +23,7 @@ export class StateWatch {
       seen !== undefined &&
       seen.isLeader === now.isLeader &&
       seen.isActive === now.isActive &&
+      seen.isParked === now.isParked &&
       seen.leader === now.leader &&
       seen.proposalId === now.proposalId &&
       seen.record === now.record &&

@@ -5,10 +5,17 @@
  *
  * Must never: call the core re-entrantly, send anything after a failed write, or block on a disk.
  */
-import { AssertionError, unreachable } from '../base/assert.ts';
+import { AssertionError, must, unreachable } from '../base/assert.ts';
 import { isObError, ObError } from '../base/errors.ts';
 import type { LogPosition } from '../base/log-access.ts';
-import { type LogStreamId, type Lsn, type MonoMs, monoMs, type NodeId } from '../base/scalars.ts';
+import {
+  type LogStreamId,
+  type Lsn,
+  type MonoMs,
+  monoMs,
+  type NodeId,
+  sysTenantId,
+} from '../base/scalars.ts';
 import type { ClosedGroup } from '../codec/group-builder.ts';
 import { laneOf, type PalfMessage } from '../codec/palf-message.ts';
 import { decodePalfMessage, encodePalfMessage } from '../codec/palf-message-codec.ts';
@@ -20,10 +27,13 @@ import type { Clock } from '../platform/clock.ts';
 import type { Logger } from '../platform/logger.ts';
 import type { MemberNet, StreamKey } from '../rpc/member-net.ts';
 import { WriteGivenUp } from './block-store.ts';
+import { ElectionTurn } from './election-turn.ts';
 import type { LogFiles } from './log-files.ts';
 import type { MetaFile } from './meta-file.ts';
 import { diskError } from './refusals.ts';
 import { StateWatch } from './state-watch.ts';
+import { StreamRest } from './stream-rest.ts';
+import type { StreamServices } from './stream-services.ts';
 import { type StreamAlarm, StreamTimers } from './stream-timers.ts';
 
 type Effect<K extends PalfEffect['kind']> = Extract<PalfEffect, { kind: K }>;
@@ -48,16 +58,24 @@ export interface DriverOptions {
   readonly metaFile: MetaFile;
   /** null where there are no other members */
   readonly peers: { readonly net: MemberNet; readonly key: StreamKey } | null;
+  readonly services: StreamServices | undefined;
+  readonly releaseAfterMs: number | undefined;
   readonly events: DriverEvents;
   readonly logger: Logger;
 }
 
 export class StreamDriver {
   readonly watch = new StateWatch();
+  /** both undefined without `services` */
+  readonly rest: StreamRest | undefined;
+  readonly turn: ElectionTurn | undefined;
   readonly #options: DriverOptions;
   readonly #core: PalfCore;
   readonly #clock: Clock;
   readonly #alarm: StreamAlarm;
+  /** set from a write until the files are released */
+  #releaseAlarm: StreamAlarm | undefined;
+  #releaseAt: MonoMs = monoMs(0);
   /** effects of steps that were taken while others were carried out */
   #queue: PalfEffect[] = [];
   #isCarrying = false;
@@ -74,7 +92,15 @@ export class StreamDriver {
     this.#options = options;
     this.#core = options.core;
     this.#clock = options.clock;
-    this.#alarm = StreamTimers.of(options.clock).alarm(() => this.step({ kind: 'wake' }));
+    const { clock, core, peers, services } = options;
+    const wake = (): void => this.step({ kind: 'wake' });
+    if (peers !== null && services !== undefined) {
+      this.rest = new StreamRest(services.leases, peers.key, this);
+      // Every other tenant needs the sys tenant to open.
+      this.turn = new ElectionTurn(services.elections, core, wake, peers.key.tenantId === sysTenantId);
+    }
+    const { turn } = this;
+    this.#alarm = StreamTimers.of(clock).alarm(turn === undefined ? wake : () => turn.onAlarm(clock.now()));
   }
 
   get view(): PalfView {
@@ -93,12 +119,14 @@ export class StreamDriver {
     if (this.#hasFailed) return;
     try {
       this.#steppedAt = this.#clock.now();
-      const effects = this.#core.step(input, this.#steppedAt);
+      const effects = this.#core.step(input, this.#steppedAt, this.rest?.grants());
       this.#view = undefined;
       if (input.kind === 'finishRebuild') this.#committed = undefined;
       for (const effect of effects) if (effect.kind === 'commitTo') this.#committed = effect.end;
+      if (input.kind === 'boot') this.rest?.start();
       this.watch.compare(this.#core.outline());
       this.#carryOutAll(effects);
+      this.turn?.review(this.#steppedAt);
     } catch (error) {
       const what = error instanceof Error ? error.message : String(error);
       this.fail(new ObError('OBS_BUG', { what }, error));
@@ -120,7 +148,7 @@ export class StreamDriver {
     if (this.#hasFailed) return;
     this.#hasFailed = true;
     this.#queue = [];
-    this.#alarm.cancel();
+    this.stop();
     this.watch.changed();
     this.#options.events.failed(error);
   }
@@ -128,6 +156,9 @@ export class StreamDriver {
   /** Wakes nobody any more. */
   stop(): void {
     this.#alarm.cancel();
+    this.#releaseAlarm?.cancel();
+    this.rest?.stop();
+    this.turn?.leave();
   }
 
   /** Listeners may ask for something while effects are carried out: what that brings comes behind them. */
@@ -187,6 +218,12 @@ export class StreamDriver {
       case 'rebuildFrom':
         events.rebuildWanted(effect);
         return;
+      case 'offerRest':
+      case 'endRest':
+      case 'parked':
+      case 'unparked':
+        must(this.rest, 'the leases between servers').carryOut(effect);
+        return;
       case 'trace':
         logger.info(effect.trace, effect.trace.event);
         return;
@@ -237,6 +274,7 @@ export class StreamDriver {
     }
     if (this.#hasFailed) return;
     files.remember(effect.groups, this.#clock.now());
+    this.#releaseLater();
     this.step({ kind: 'ioDone', ioId: effect.ioId, outcome: 'ok' });
     this.#letGo(effect.thenSend);
   }
@@ -266,6 +304,23 @@ export class StreamDriver {
     if (effect.flashback) this.#committed = undefined;
     this.step({ kind: 'ioDone', ioId: effect.ioId, outcome: 'ok' });
     if (effect.flashback && !this.#hasFailed) this.#options.events.cutBack(effect.to);
+  }
+
+  /** A busy stream only moves the time; the alarm finds that out when it rings. */
+  #releaseLater(): void {
+    const { releaseAfterMs } = this.#options;
+    if (releaseAfterMs === undefined) return;
+    this.#releaseAt = monoMs(this.#clock.now() + releaseAfterMs);
+    if (this.#releaseAlarm !== undefined) return;
+    this.#releaseAlarm = StreamTimers.of(this.#clock).alarm(() => this.#release());
+    this.#releaseAlarm.set(this.#releaseAt);
+  }
+
+  #release(): void {
+    if (this.#clock.now() < this.#releaseAt) return this.#releaseAlarm?.set(this.#releaseAt);
+    this.#releaseAlarm = undefined;
+    this.#encoded = undefined;
+    if (this.view.writingSince !== null || !this.#options.files.release()) this.#releaseLater();
   }
 
   #letGo(sends: readonly PalfSend[]): void {

@@ -4,7 +4,7 @@
  *
  * A replica is a follower (`elector`: votes, leases and starting elections; `receiver`, `record-acceptor`: adopting the
  * leader's log and record), a candidate (`candidacy`), or the leader (`leadership`, with `leader-requests` and `hand-over` for
- * requests). This file dispatches the inputs and finishes each step. Three values order everything: the promised proposal
+ * requests). `quiet-leader` and `quiet-follower` silence an idle stream. This file dispatches the inputs and finishes each step. Three values order everything: the promised proposal
  * (lower ones are rejected), the accepted proposal with the end of the log (which log is the most recent), and the version of
  * the record (membership, access mode and truncation points).
  *
@@ -22,12 +22,14 @@ import { Candidacy } from './candidacy.ts';
 import type { PalfEffect, PalfRefusal } from './effects.ts';
 import { Elector } from './elector.ts';
 import { HandOver } from './hand-over.ts';
-import type { PalfInput, Token } from './inputs.ts';
+import type { PalfInput, ServerGrant, Token } from './inputs.ts';
 import { LeaderRequests } from './leader-requests.ts';
 import { type ElectedLeader, Leadership, type Opening } from './leadership.ts';
 import { LogReplacement } from './log-replacement.ts';
 import { LogSource } from './log-source.ts';
 import { Outbox } from './outbox.ts';
+import { QuietFollower } from './quiet-follower.ts';
+import { QuietLeader } from './quiet-leader.ts';
 import { Receiver } from './receiver.ts';
 import { RecordAcceptor } from './record-acceptor.ts';
 import { type Boot, Replica } from './replica.ts';
@@ -43,6 +45,7 @@ interface Parts {
   readonly source: LogSource;
   readonly replacement: LogReplacement;
   readonly arbitration: Arbitration;
+  readonly quiet: QuietFollower;
 }
 
 /** A leader's. */
@@ -50,6 +53,8 @@ interface Term {
   readonly leadership: Leadership;
   readonly requests: LeaderRequests;
   readonly handOver: HandOver;
+  /** undefined: the stream never quiesces */
+  readonly quiet: QuietLeader | undefined;
 }
 
 type Asked<K extends PalfInput['kind']> = Extract<PalfInput, { kind: K }>;
@@ -82,13 +87,17 @@ export class PalfCore {
     this.#settings = settings;
   }
 
-  /** The only entry. Effects are to be carried out in order. */
-  step(input: PalfInput, now: MonoMs): readonly PalfEffect[] {
+  /**
+   * The only entry. Effects are to be carried out in order.
+   * @param grants of the parked followers' servers, as they stand at `now`
+   */
+  step(input: PalfInput, now: MonoMs, grants?: readonly ServerGrant[]): readonly PalfEffect[] {
     assert(this.#out.isEmpty, 'step does not recurse');
     if (input.kind === 'boot') this.#boot(input, now);
     else {
       const parts = this.#booted;
       parts.replica.now = now;
+      if (grants !== undefined) this.#term?.quiet?.credit(grants);
       this.#dispatch(parts, input);
     }
     this.#endStep(this.#booted);
@@ -120,6 +129,7 @@ export class PalfCore {
       source: new LogSource(replica),
       replacement,
       arbitration: new Arbitration(replica),
+      quiet: new QuietFollower(replica, elector),
     };
     if (replica.isSoleVoter && replica.meta.wanted.impaired === null)
       this.#prepare(0 as ProposalId, undefined);
@@ -137,6 +147,7 @@ export class PalfCore {
       case 'message':
         if (this.#isClosed || input.from === replica.self) return;
         parts.arbitration.heard(input.from, input.message);
+        this.#term?.quiet?.heard(input.from);
         return this.#onMessage(parts, input.from, input.message);
       case 'verdict':
       case 'root-service':
@@ -172,6 +183,15 @@ export class PalfCore {
       case 'stay':
         replica.isAskedToStay = input.isAsked;
         return;
+      case 'peerRest':
+        return this.#term?.quiet?.onRest(input);
+      case 'stir':
+        return this.#term?.quiet?.wakeAll();
+      case 'park':
+        if (this.#isFollowing) parts.quiet.onOffer(input);
+        return;
+      case 'unpark':
+        return parts.quiet.onUnpark(input.until);
       case 'advanceBase':
         return this.#onAdvanceBase(parts, input);
       case 'beginRebuild':
@@ -349,13 +369,27 @@ export class PalfCore {
         return handOver.isUnderWay;
       },
     });
-    this.#term = { leadership, handOver, requests };
+    const { quiesceAfterMs } = replica.settings;
+    const quiet =
+      quiesceAfterMs === null
+        ? undefined
+        : new QuietLeader(
+            replica,
+            leadership,
+            {
+              isBusy: () => requests.isBusy || handOver.isUnderWay,
+              isPreferred: peer => handOver.isWanted(peer),
+            },
+            quiesceAfterMs,
+          );
+    this.#term = { leadership, handOver, requests, quiet };
     leadership.begin();
   }
 
   /** Another proposal of a leader that stays one. */
   #open(opening: Opening): void {
     this.#heldUntil = this.#leaseUntil;
+    this.#term?.quiet?.wakeAll();
     this.#term?.leadership.end();
     this.#term = undefined;
     this.#prepare(0 as ProposalId, opening);
@@ -388,6 +422,7 @@ export class PalfCore {
     const term = this.#term;
     this.#candidacy?.end();
     term?.leadership.end();
+    term?.quiet?.wakeAll();
     this.#candidacy = undefined;
     this.#term = undefined;
     replica.lease.release(replica.self, proposal);
@@ -548,6 +583,8 @@ export class PalfCore {
     this.#advanceClose(parts);
     elector.settle();
     replica.meta.issue(replica.log, replica.now);
+    this.#term?.quiet?.advance();
+    parts.quiet.advance();
     this.#askWake(parts);
   }
 
@@ -581,12 +618,30 @@ export class PalfCore {
     return monoMs(Math.max(this.#heldUntil, leadership?.leaseUntil ?? 0));
   }
 
+  /** `due`: a `wake` now would start an election. `running`: there is no leader yet, and this replica has a timer for that. */
+  election(now: MonoMs): 'due' | 'running' | 'none' {
+    if (!this.#isFollowing) return this.#isLeader ? 'none' : 'running';
+    const { elector, replica } = this.#booted;
+    const { wakeAt } = elector;
+    if (wakeAt === undefined) return 'none';
+    if (wakeAt <= now) return 'due';
+    return replica.leader === null ? 'running' : 'none';
+  }
+
   outline(): PalfOutline {
-    const { now, leader, meta } = this.#booted.replica;
+    const { now, leader, meta, lease } = this.#booted.replica;
     const { config, promised, impaired } = meta.durable;
     const record = this.#term?.leadership.agreed ?? config;
     const isActive = now < this.#leaseUntil;
-    return { isLeader: this.#isLeader, isActive, leader, proposalId: promised, record, impaired };
+    return {
+      isLeader: this.#isLeader,
+      isActive,
+      isParked: lease.isOpenEnded,
+      leader,
+      proposalId: promised,
+      record,
+      impaired,
+    };
   }
 
   view(): PalfView {

@@ -8,6 +8,7 @@ import type { Lsn, MonoMs, NodeId, ProposalId, Scn } from '../base/scalars.ts';
 import type { ClosedGroup } from '../codec/group-builder.ts';
 import type { MetaImage } from '../codec/meta-image.ts';
 import type { PalfMessage } from '../codec/palf-message.ts';
+import type { QuiesceOffer } from '../codec/server-lease-message.ts';
 import type { Token } from './inputs.ts';
 
 /** Why something was not taken; nothing of it happened. */
@@ -165,6 +166,12 @@ export type PalfEffect =
     }
   /** log this replica needs is gone everywhere: a copy of `peer`'s database, at or behind `base`, must replace its own */
   | { readonly kind: 'rebuildFrom'; readonly peer: NodeId; readonly base: LogPosition }
+  /** a leader offers a follower to quiesce, and gets a `peerRest`; null: it does not answer, and its server may be down */
+  | { readonly kind: 'offerRest'; readonly node: NodeId; readonly offer: QuiesceOffer | null }
+  /** the leader renews that follower's lease again */
+  | { readonly kind: 'endRest'; readonly node: NodeId }
+  /** a follower accepts the offer of this step, or gives up what it has accepted */
+  | { readonly kind: 'parked' | 'unparked' }
   /** replaces the wake-up asked for before; `at` now or earlier means at the end of this turn */
   | { readonly kind: 'wakeAt'; readonly at: MonoMs }
   | { readonly kind: 'trace'; readonly trace: PalfTrace };

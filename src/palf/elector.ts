@@ -86,6 +86,7 @@ export class Elector {
   /** When `tick` has something to do; undefined for never. */
   get wakeAt(): MonoMs | undefined {
     const { isMember, meta, isClosing, lease, silentUntil } = this.#replica;
+    if (lease.isOpenEnded) return undefined;
     const isAsking = isMember || this.#isDegraded;
     if (!this.#host.isFollowing() || !isAsking || isClosing || meta.wanted.impaired !== null)
       return undefined;
@@ -327,6 +328,20 @@ export class Elector {
     const { lease, rank, settings } = this.#replica;
     lease.grant(to, proposal, until);
     this.#standStill(0);
+    this.#canvassAt = monoMs(lease.until + rank * settings.canvassMs);
+  }
+
+  /** Grants the lease until `closeLease`, or until the leader gives it up. */
+  openLease(to: NodeId, proposal: ProposalId, leaseMs: number): void {
+    this.#giveWord(to, proposal, leaseMs);
+    this.#replica.lease.isOpenEnded = true;
+  }
+
+  closeLease(until: MonoMs): void {
+    const { lease, longestWord, meta, now, rank, settings } = this.#replica;
+    if (!lease.isOpenEnded) return;
+    lease.close(until);
+    longestWord.give(meta.wanted.leaseMs, until - now, now);
     this.#canvassAt = monoMs(lease.until + rank * settings.canvassMs);
   }
 

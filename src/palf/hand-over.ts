@@ -69,6 +69,12 @@ export class HandOver {
     return isAskedToStay && settings.priority < unfitPriority;
   }
 
+  /** Whether the leadership moves to this peer once it qualifies. That takes its answers to renewals. */
+  isWanted({ node, priority }: PeerProgress): boolean {
+    const isBetter = priority < this.#replica.settings.priority;
+    return isBetter && !this.#stays && this.#leadership.agreed.members.includes(node);
+  }
+
   request(target: NodeId, token: Token, isOptional: boolean): void {
     const { out, self, now, settings } = this.#replica;
     if (!this.#leadership.agreed.members.includes(target))

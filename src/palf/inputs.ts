@@ -3,11 +3,12 @@
  * checks the semantics.
  */
 import type { AccessMode, ConfigVersion, LogPosition, NewEntry, ProposalEra } from '../base/log-access.ts';
-import type { Lsn, NodeId, Scn } from '../base/scalars.ts';
+import type { Lsn, MonoMs, NodeId, Scn } from '../base/scalars.ts';
 import type { Group } from '../codec/clog.ts';
 import type { ClosedGroup } from '../codec/group-builder.ts';
 import type { MetaImage } from '../codec/meta-image.ts';
 import type { PalfMessage } from '../codec/palf-message.ts';
+import type { QuiesceOffer } from '../codec/server-lease-message.ts';
 
 /** Names the caller of an input in the reply; every token gets exactly one reply. */
 export type Token = number;
@@ -50,6 +51,31 @@ export interface StayNews {
   readonly kind: 'stay';
   readonly isAsked: boolean;
 }
+
+/** How a leader treats a follower: it renews its lease, relies on the lease between their servers, or waits for its server. */
+export type PeerRest = 'awake' | 'parked' | 'absent';
+
+/** When the newest heartbeat was sent that the server of a parked follower has granted. */
+export interface ServerGrant {
+  readonly node: NodeId;
+  readonly grantedAt: MonoMs;
+}
+
+/** From the leases between servers, except for `stir`. */
+type QuiescenceInput =
+  /** to a leader, after its `offerRest`; `grantedAt`: the last grant from before the change */
+  | {
+      readonly kind: 'peerRest';
+      readonly node: NodeId;
+      readonly rest: PeerRest;
+      readonly grantedAt: MonoMs | undefined;
+    }
+  /** to a follower: its leader's offer; it accepts with the effect `parked` */
+  | { readonly kind: 'park'; readonly from: NodeId; readonly offer: QuiesceOffer; readonly leaseMs: number }
+  /** to a parked follower: its lease ends at `until` unless the leader renews it */
+  | { readonly kind: 'unpark'; readonly until: MonoMs }
+  /** to a leader: wake the followers, because a higher layer has news for them */
+  | { readonly kind: 'stir' };
 
 export type PalfInput =
   /**
@@ -111,6 +137,7 @@ export type PalfInput =
     }
   | ArbitrationNews
   | StayNews
+  | QuiescenceInput
   /** hand the leadership to a member; `isOptional`: not while the leader is asked to stay */
   | {
       readonly kind: 'transfer';

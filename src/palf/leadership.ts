@@ -299,7 +299,8 @@ export class Leadership {
   }
 
   get wakeAt(): MonoMs | undefined {
-    return this.#peers.size === 0 && this.#leaving.size === 0 ? undefined : this.#nextTickAt;
+    for (const peer of this.#peers.values()) if (peer.needsRenewals) return this.#nextTickAt;
+    return this.#leaving.size === 0 ? undefined : this.#nextTickAt;
   }
 
   // --- peers ---
@@ -385,6 +386,7 @@ export class Leadership {
       committed: committedBefore(this.#replica, this.opening),
     } as const;
     for (const peer of this.#peers.values()) {
+      if (!peer.needsRenewals) continue;
       // It overtakes log: who heard that more is committed than has come would ask for what is on its way.
       const isBehind = peer.inFlightEnd !== undefined && peer.received < message.committed;
       this.#replica.out.send(peer.node, isBehind ? { ...message, committed: peer.received } : message);
@@ -408,6 +410,14 @@ export class Leadership {
     if (peer.grantedAt === undefined || message.sentAt > peer.grantedAt) peer.grantedAt = message.sentAt;
     this.#renewLease();
     return peer;
+  }
+
+  /** The server of a parked follower has granted a heartbeat that was sent at `sentAt`: as good as a renewal. */
+  credit(peer: PeerProgress, sentAt: MonoMs): void {
+    if (sentAt <= (peer.grantedAt ?? 0)) return;
+    peer.grantedAt = sentAt;
+    peer.answeredAt = monoMs(Math.max(peer.answeredAt, sentAt));
+    this.#renewLease();
   }
 
   /** A vote that comes late: the voter's lease, and where its log ends. */

@@ -21,6 +21,8 @@ export class LeasePromise {
   #to: NodeId | null = null;
   #proposal: ProposalId = proposalId(0);
   #until: MonoMs = monoMs(0);
+  /** it holds beyond `until`, for as long as the follower is parked */
+  isOpenEnded = false;
 
   get to(): NodeId | null {
     return this.#to;
@@ -32,17 +34,23 @@ export class LeasePromise {
 
   /** Whether another than `node` holds the lease now. */
   isBound(now: MonoMs, node: NodeId): boolean {
-    return now < this.#until && this.#to !== node;
+    return this.isHeld(now) && this.#to !== node;
   }
 
   isHeld(now: MonoMs): boolean {
-    return now < this.#until;
+    return this.isOpenEnded || now < this.#until;
   }
 
   grant(to: NodeId, proposal: ProposalId, until: MonoMs): void {
     this.#until = this.#to === to ? monoMs(Math.max(this.#until, until)) : until;
     this.#to = to;
     this.#proposal = proposal;
+  }
+
+  /** An open-ended lease gets an end. */
+  close(until: MonoMs): void {
+    this.isOpenEnded = false;
+    this.#until = monoMs(Math.max(this.#until, until));
   }
 
   /** The holder wants it no more. Two candidates may have used one proposal: the word went to one of them. */
@@ -55,6 +63,7 @@ export class LeasePromise {
     if (this.#proposal !== proposal) return;
     this.#until = monoMs(0);
     this.#to = null;
+    this.isOpenEnded = false;
   }
 }
 

@@ -15,3 +15,9 @@ export const pushBytesInFlightMax = 33_554_432;
 export const pushBytesMax = 1_048_576;
 /** End positions of committed groups that a replica keeps for log matching. */
 export const committedEndsMax = 64;
+/** Unacknowledged orders to another server at which further offers to quiesce are put off. */
+export const serverLeaseOffersMax = 2_048;
+/** Leases without a quiet stream or an offer after which heartbeats to a server stop. */
+export const serverLeaseIdleLeases = 10;
+/** Quiet streams that are woken per heartbeat for a server that has returned. */
+export const absentWakesMax = 128;

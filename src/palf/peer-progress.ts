@@ -6,6 +6,7 @@ import type { ConfigVersion, LogPosition } from '../base/log-access.ts';
 import { type Lsn, lsn, type MonoMs, monoMs, type NodeId } from '../base/scalars.ts';
 import { compareVersions, noVersion } from '../codec/config-record.ts';
 import type { LogHealth } from '../codec/palf-message.ts';
+import type { PeerRest } from './inputs.ts';
 import { pushBytesInFlightMax, pushGroupsMax } from './limits.ts';
 
 export class PeerProgress {
@@ -40,6 +41,8 @@ export class PeerProgress {
   isImpaired = false;
   /** answers in a row that showed it fitter to lead */
   fitterCount = 0;
+  /** see `QuietLeader` */
+  rest: PeerRest | 'offered' = 'awake';
   #mendings = -1;
   #inFlight: { readonly end: LogPosition; readonly groups: number; readonly bytes: number }[] = [];
   #groupsInFlight = 0;
@@ -52,6 +55,10 @@ export class PeerProgress {
 
   get mendings(): number {
     return this.#mendings;
+  }
+
+  get needsRenewals(): boolean {
+    return this.rest === 'awake' || this.rest === 'offered';
   }
 
   /** Where what is on its way ends; undefined if nothing is. */

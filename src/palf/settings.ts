@@ -21,6 +21,8 @@ export interface PalfSettings {
   readonly priority: number;
   /** a transfer to a better member is left to the layer above, which first lets its transactions finish */
   readonly drainsBeforeTransfer: boolean;
+  /** an idle leader stops its renewals after so long, and relies on the leases between servers; null: never */
+  readonly quiesceAfterMs: number | null;
   /** with an arbiter: how long a member is waited for before it is degraded */
   readonly arbitrationTimeoutMs: number;
   readonly degradationPolicy: DegradationPolicy;
@@ -33,6 +35,7 @@ export const palfSettingsDefault: PalfSettings = {
   canvassMs: 40,
   priority: 0,
   drainsBeforeTransfer: false,
+  quiesceAfterMs: null,
   arbitrationTimeoutMs: 5_000,
   degradationPolicy: 'LS_POLICY',
 };
@@ -59,7 +62,10 @@ export const surelyKept = (leaseMs: number): number => (leaseMs * (1 - clockDrif
  * When a leader that renews at `now` renews next: at a time that leaders of other log streams here choose as well, so that what they
  * send, and what is answered, goes by few packets.
  */
-export function renewalAt(now: MonoMs, { renewMs, renewalParts }: PalfSettings): MonoMs {
+export function renewalAt(
+  now: MonoMs,
+  { renewMs, renewalParts }: Pick<PalfSettings, 'renewMs' | 'renewalParts'>,
+): MonoMs {
   const partMs = renewMs / renewalParts;
   return monoMs(Math.floor((now + renewMs) / partMs) * partMs);
 }
@@ -92,6 +98,10 @@ export function checkSettings(settings: PalfSettings): void {
   const { leaseMs, renewMs, canvassMs, priority, arbitrationTimeoutMs } = settings;
   assert(renewMs > 0 && leaseMs >= 3 * renewMs, 'a lease outlives two lost renewals');
   assert(Number.isInteger(settings.renewalParts) && settings.renewalParts >= 1, 'a renewal has whole parts');
+  assert(
+    settings.quiesceAfterMs === null || settings.quiesceAfterMs > 0,
+    'a stream idles before it quiesces',
+  );
   assert(canvassMs > 0, 'candidates pause');
   assert(Number.isSafeInteger(priority) && priority >= 0, 'a priority is a whole number');
   assert(arbitrationTimeoutMs > leaseMs, 'a lease runs out before a member is degraded');

@@ -18,14 +18,16 @@ interface PeerView {
   /** when it answered last, 0 for never */
   readonly answeredAt: MonoMs;
   readonly isImpaired: boolean;
+  readonly rest: PeerProgress['rest'];
 }
 
-const peerView = ({ node, flushed, version, answeredAt, isImpaired }: PeerProgress): PeerView => ({
+const peerView = ({ node, flushed, version, answeredAt, isImpaired, rest }: PeerProgress): PeerView => ({
   node,
   flushed,
   version,
   answeredAt,
   isImpaired,
+  rest,
 });
 
 /** Where a replica stands between following and leading. */
@@ -44,6 +46,8 @@ export interface PalfView {
   readonly leaseUntil: MonoMs;
   /** until when this replica keeps its word to the leader it knows; 0 for none */
   readonly promisedUntil: MonoMs;
+  /** a follower that relies on the lease between its server and the leader's */
+  readonly isParked: boolean;
   /** the durable record of this replica */
   readonly config: ConfigRecord;
   /** the record that governs: the leader's last agreed one, elsewhere `config` */
@@ -73,7 +77,8 @@ export interface PalfView {
 }
 
 /** The part of a view whose changes higher layers are notified of. Cheap enough to compare after every step. */
-export interface PalfOutline extends Pick<PalfView, 'isActive' | 'leader' | 'proposalId' | 'impaired'> {
+export interface PalfOutline
+  extends Pick<PalfView, 'isActive' | 'isParked' | 'leader' | 'proposalId' | 'impaired'> {
   readonly isLeader: boolean;
   /** the governing record, compared by identity */
   readonly record: ConfigRecord;
@@ -105,7 +110,8 @@ export function palfView(
     isHealthy: replica.isHealthy,
     leader: replica.leader,
     leaseUntil,
-    promisedUntil: lease.until,
+    promisedUntil: lease.isOpenEnded ? monoMs(Number.MAX_SAFE_INTEGER) : lease.until,
+    isParked: lease.isOpenEnded,
     config: meta.durable.config,
     governing,
     promised: meta.durable.promised,

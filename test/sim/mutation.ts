@@ -21,6 +21,8 @@ export interface Mutant {
   readonly seedsMax?: number;
   /** found where messages are lost by their kind; the others are tried without, as when their seeds were found */
   readonly isMuffled?: boolean;
+  /** found where streams go quiet; likewise */
+  readonly isQuiet?: boolean;
   /** found so soon that every run of the tests proves it again */
   readonly isQuick?: boolean;
   /** what the first failure says: the ids of the invariants that notice, or a text */
@@ -64,6 +66,7 @@ export async function tryMutant(mutant: Mutant, swarm: SwarmName): Promise<Mutan
     for (let from = mutant.fromSeed ?? 1; from <= last && !verdict.isCaught; ) {
       const options = ['--swarm', swarm, '--seeds', `${from}..${last}`, '--until-failure'];
       if (mutant.isMuffled !== true) options.push('--unmuffled');
+      if (mutant.isQuiet !== true) options.push('--awake');
       const { output } = await run(place, options);
       const failed = /seed (\d+) FAILED/.exec(output);
       if (failed === null) break;

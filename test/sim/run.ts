@@ -7,6 +7,7 @@
  *   npm run sim -- --explore           all states of a small group with an arbiter (`explore/main.ts`)
  *   npm run sim -- --variant tiny …    the same program with other limits (`variants.ts`)
  *   npm run sim -- --unmuffled …       no messages are lost by their kind (`group/muffling.ts`)
+ *   npm run sim -- --awake …           no stream goes quiet (`group/quiescence.ts`)
  *
  * Worlds: `group` (one log stream on several nodes), `arbitration` (the same with two or four replicas and an arbiter) and
  * `sites` (a primary and a standby with a log of one member each); all, by turns, unless `--swarm` names one. The role manager
@@ -58,6 +59,7 @@ const { values } = parseArgs({
     only: { type: 'string' },
     variant: { type: 'string' },
     unmuffled: { type: 'boolean', default: false },
+    awake: { type: 'boolean', default: false },
     trace: { type: 'boolean', default: false },
   },
 });
@@ -196,7 +198,10 @@ async function runOne(swarm: Swarm, seed: number, isTraced: boolean): Promise<To
     const { hash: _, seed: __, ...counts } = await new LogWorld(seed, LogStream.open).run(seed);
     return counts;
   }
-  const alter = values.unmuffled ? { muffling: null } : {};
+  const alter = {
+    ...(values.unmuffled ? { muffling: null } : {}),
+    ...(values.awake ? { quiescence: null } : {}),
+  };
   const world = new GroupWorld(seed, trace, alter, swarm);
   const { hash: _, seed: __, ...counts } = await world.run();
   return { ...counts, ...world.faults.harsh?.counts };
@@ -217,6 +222,7 @@ async function share(): Promise<void> {
     else options.push('--seeds', `${first + index}..${last}`);
     if (values['until-failure']) options.push('--until-failure');
     if (values.unmuffled) options.push('--unmuffled');
+    if (values.awake) options.push('--awake');
     return new Promise<Totals>(resolve => {
       const child = fork(import.meta.filename, options, { stdio: ['ignore', 'pipe', 'inherit', 'ipc'] });
       let lastLine = '{}';

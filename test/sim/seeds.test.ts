@@ -38,13 +38,13 @@ for (const swarm of Object.keys(simulators) as InProcess[]) {
 describe.for(['group', 'arbitration'] as const)('%s', swarm => {
   test('seeds that failed once do not fail again', async () => {
     for (const seed of keptSeedsOf(swarm)) {
-      await expectInvariants(swarm, seed);
-      // The seed may have failed before messages were dropped by kind.
-      if (new GroupWorld(seed, undefined, {}, swarm).options.muffling === null) continue;
-      await expect(
-        new GroupWorld(seed, undefined, { muffling: null }, swarm).run(),
-        `replay: npm run sim -- --swarm ${swarm} --seed ${seed} --unmuffled`,
-      ).resolves.toBeDefined();
+      // As they ran when they failed: without quiescence, and perhaps before messages were dropped by kind.
+      const isMuffled = new GroupWorld(seed, undefined, {}, swarm).options.muffling !== null;
+      for (const alter of isMuffled ? [{}, { muffling: null }] : [{}])
+        await expect(
+          new GroupWorld(seed, undefined, { quiescence: null, ...alter }, swarm).run(),
+          `replay: npm run sim -- --swarm ${swarm} --seed ${seed} --awake${'muffling' in alter ? ' --unmuffled' : ''}`,
+        ).resolves.toBeDefined();
     }
   });
 });

@@ -34,8 +34,8 @@ const realStep = PalfCore.prototype.step;
 /** From now on the watcher sees every core of this process. Returns the end of it. */
 export function tapCores(watcher: CoreWatcher): () => void {
   const tapped = new WeakMap<PalfCore, Tapped>();
-  PalfCore.prototype.step = function step(this: PalfCore, input, now) {
-    const effects = realStep.call(this, input, now);
+  PalfCore.prototype.step = function step(this: PalfCore, input, now, grants) {
+    const effects = realStep.call(this, input, now, grants);
     const known = tapped.get(this);
     const self = known?.self ?? (input.kind === 'boot' ? input.self : undefined);
     if (self === undefined) return effects;

@@ -42,6 +42,8 @@ export class Load {
   readonly #random: SimRandom;
   #tick = 0;
   #isOver = false;
+  /** nobody writes until then */
+  #lullUntil = 0;
   /** counts flashbacks */
   age = 0;
 
@@ -72,6 +74,9 @@ export class Load {
       this.#turns();
       const node = this.#target();
       if (node?.life === undefined || node.time.isPaused) return;
+      const { loop, quiescence } = this.#world;
+      if (loop.now < this.#lullUntil) return this.#read(node, node.life);
+      this.#lullUntil = loop.now + quiescence.lullMs();
       if (this.#random.chance(1, 4)) this.#read(node, node.life);
       const burst = this.#random.chance(1, 4) ? this.#random.between(1, burstMax) : 1;
       for (let count = 0; count < burst && node.life !== undefined; count++) this.#write(node, node.life);
@@ -154,6 +159,7 @@ export class Load {
       const serials = life.machine.read(key);
       const value = serials.at(-1) ?? null;
       this.#world.counts.reads += 1;
+      if (life.log.isQuiet && life.log.replicas().length > 0) this.#world.counts.quietReads += 1;
       this.#world.facts.reads.push({ node, key, value });
       // The read may be stale; see docs/guarantees.md.
       if (node.hasSleptOnLease) return;

@@ -3,8 +3,10 @@
  * that may notice it first, and the seeds within which one of them must.
  */
 import type { Mutant } from '../mutation.ts';
+import { quiescenceMutants } from './quiescence-mutants.ts';
 
 export const groupMutants: readonly Mutant[] = [
+  ...quiescenceMutants,
   {
     mistake: 'a rebuilt replica acknowledges its new base before that is durable',
     changes: [

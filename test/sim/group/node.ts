@@ -33,6 +33,7 @@ import {
   saveImages,
 } from './machine.ts';
 import { logDirectory, logStart, Platter } from './platter.ts';
+import type { Quiescence } from './quiescence.ts';
 import { shortLeaseMs, type SwarmOptions } from './swarm.ts';
 
 export const streamKey: StreamKey = { tenantId: tenantId(1002), stream: logStreamId(1001) };
@@ -41,6 +42,7 @@ export type OpenLogStream = (typeof LogStream)['open'];
 
 /** What a node tells the world, in the tick it happens. */
 export interface NodeWatcher {
+  readonly quiescence: Pick<Quiescence, 'optionsOf'>;
   opened(node: GroupNode): void;
   committed(node: GroupNode, end: LogPosition): void;
   applied(node: GroupNode, entry: LogEntry, machine: Machine, serial: number | undefined): void;
@@ -226,7 +228,7 @@ export class GroupNode {
         key: streamKey,
         net: port.net,
         initialConfig: this.#initialConfig(),
-        timing: {
+        ...this.#watcher.quiescence.optionsOf(this, clock, port.net, {
           leaseMs: isShort ? shortLeaseMs(this.#options) : leaseMs,
           renewMs,
           // The kept seeds and the mutants' were found with this; the variant `coarse` has the servers' own.
@@ -235,7 +237,7 @@ export class GroupNode {
           ...(arbitration === null
             ? {}
             : { arbitrationTimeoutMs: arbitration.timeoutMs, degradationPolicy: arbitration.policy }),
-        },
+        }),
         priority: this.priority,
         onRole: () => {},
         ...(this.drains ? { onSuccessor: drainAndTransfer } : {}),

@@ -90,6 +90,8 @@ export interface SwarmOptions {
   readonly upheaval: Upheaval | null;
   /** messages lost by their kind; null in most runs */
   readonly muffling: Muffled | null;
+  /** null: all processes are of a release without it */
+  readonly quiescence: QuiescenceOptions | null;
   /** in the swarm of that name only */
   readonly harsh?: Harsh;
   readonly buggify: {
@@ -110,6 +112,16 @@ export interface Upheaval {
   readonly holeMsMax: number;
   /** disks that take long when a flashback cuts their log */
   readonly hasSlowCuts: boolean;
+}
+
+/** Idle streams go quiet (`quiescence.ts`). */
+interface QuiescenceOptions {
+  readonly afterMs: number;
+  /** one in so many client calls is followed by a lull */
+  readonly lullEvery: number;
+  /** some processes are of a release without it */
+  readonly hasOldRelease: boolean;
+  readonly hasSmallSkew: boolean;
 }
 
 /** Messages of some kinds are lost, and what comes of it (`muffling.ts`). */
@@ -148,10 +160,16 @@ function drawSwarm(random: SimRandom): SwarmOptions {
     ...options,
     hasShortLeases: random.chance(1, 5),
     muffling: drawMuffled(options, random),
+    quiescence: {
+      afterMs: options.leaseMs * random.pick([0.1, 0.25, 1]),
+      lullEvery: random.pick([16, 64, 128, 1_000]),
+      hasOldRelease: random.chance(1, 6),
+      hasSmallSkew: random.chance(1, 2),
+    },
   };
 }
 
-/** Drawn last, and nothing else is drawn otherwise for it: a run without it is what it was before there was any. */
+/** Drawn after the rest, and nothing else is drawn otherwise for it: a run without it is what it was before there was any. */
 function drawMuffled({ leaseMs }: SwarmOptions, random: SimRandom): Muffled | null {
   if (!random.chance(1, 5)) return null;
   return { everyMs: leaseMs * random.pick([1, 3]), changesModes: random.chance(1, 2) };
@@ -264,6 +282,7 @@ function drawCommon(random: SimRandom): SwarmOptions {
     },
     upheaval: null,
     muffling: null,
+    quiescence: null,
     buggify: {
       diskBlocks: random.pick([4, 4, 16]),
       slowApply: random.chance(1, 6),

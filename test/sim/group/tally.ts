@@ -16,6 +16,11 @@ interface GroupCounts {
   rebuildOutages: number;
   forgottenRebuilds: number;
   replacedLearners: number;
+  /** groups that went quiet at the end, and those that then lost a server (`quiescence.ts`) */
+  silences: number;
+  quietDeaths: number;
+  /** reads answered by a leader whose followers were all parked or absent */
+  quietReads: number;
   rots: number;
   degrades: number;
   degradedCommits: number;
@@ -51,6 +56,9 @@ export const noCounts = (): GroupCounts => ({
   rebuildOutages: 0,
   forgottenRebuilds: 0,
   replacedLearners: 0,
+  silences: 0,
+  quietDeaths: 0,
+  quietReads: 0,
   rots: 0,
   degrades: 0,
   degradedCommits: 0,

@@ -40,6 +40,7 @@ import { Muffling } from './muffling.ts';
 import { GroupNode, type NodeWatcher } from './node.ts';
 import { Operator } from './operator.ts';
 import { Outages } from './outages.ts';
+import { Quiescence } from './quiescence.ts';
 import { Rebuilds } from './rebuilds.ts';
 import { type SwarmOptions, swarmDraws } from './swarm.ts';
 import { type GroupResult, noCounts } from './tally.ts';
@@ -61,6 +62,7 @@ export class GroupWorld implements NodeWatcher {
   readonly load: Load;
   readonly rebuilds: Rebuilds;
   readonly arbitration: Arbitration;
+  readonly quiescence: Quiescence;
   readonly #muffling: Muffling;
   readonly #outages: Outages;
   readonly counts = noCounts();
@@ -118,6 +120,7 @@ export class GroupWorld implements NodeWatcher {
     this.arbitration = new Arbitration(this, this.#random.fork());
     this.#muffling = new Muffling(this, this.#random.fork());
     this.#outages = new Outages(this);
+    this.quiescence = new Quiescence(this);
     this.#invariants = invariants.map(make => make(this));
     this.net.onSend = (from, to, payload) => this.#sent(from, to, payload);
   }
@@ -130,6 +133,7 @@ export class GroupWorld implements NodeWatcher {
         this.#chaos();
         if (this.#converge()) {
           v6(this);
+          this.quiescence.play();
           this.#outages.play();
         } else this.counts.stranded += 1;
         for (const invariant of this.#invariants) invariant.atEnd?.();
@@ -255,7 +259,7 @@ export class GroupWorld implements NodeWatcher {
         drains: this.seed % 7 === 5,
         clock: {
           rate: 1 + random.between(-ppm, ppm) / 1_000_000,
-          skewMicros: random.between(0, 2_000_000),
+          skewMicros: this.quiescence.skewMicros(random.between(0, 2_000_000)),
         },
         loop: this.loop,
         random,
@@ -414,7 +418,7 @@ export class GroupWorld implements NodeWatcher {
   died(node: GroupNode): void {
     this.counts.crashes += 1;
     this.rebuilds.died(node);
-    if (!this.#outages.keepsDown(node)) this.faults.restart(node);
+    if (!this.#outages.keepsDown(node) && !this.quiescence.keepsDown(node)) this.faults.restart(node);
   }
 
   broke(error: unknown): void {
@@ -436,6 +440,8 @@ export class GroupWorld implements NodeWatcher {
     const { view, before } = step;
     this.#trace.step(step);
     node.view = view;
+    if (step.input.kind === 'wake' || step.input.kind === 'message')
+      this.quiescence.stirredAt = this.loop.now;
     for (const effect of step.effects) if (effect.kind === 'persistMeta') node.decided = effect.image.config;
     const wasCutting = node.isCutting;
     if (before !== undefined && view.config.members.length > before.config.members.length)

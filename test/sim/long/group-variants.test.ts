@@ -19,6 +19,7 @@ test('a copy of another branch whose process dies in its last write is judged by
     'group',
     '--seeds',
     '99..99',
+    '--awake',
   ]);
   expect(isRight, output).toBe(true);
 });

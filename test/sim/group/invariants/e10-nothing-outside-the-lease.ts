@@ -3,6 +3,10 @@ import { votersOf } from '../../../../src/palf/quorum.ts';
 import type { GroupNode } from '../node.ts';
 import { hold, type MakeInvariant } from './invariant.ts';
 
+/** Its lease goes on without a step of its core. */
+export const hasParked = ({ view }: GroupNode): boolean =>
+  view?.peers.some(({ rest }) => rest === 'parked') === true;
+
 export const e10: MakeInvariant = world => {
   /** Whether a member would let another lead at this instant. */
   const isFree = (id: GroupNode['id'], leader: GroupNode): boolean => {
@@ -26,7 +30,7 @@ export const e10: MakeInvariant = world => {
     const now = clock.now();
     hold(
       'E10',
-      view.leaseUntil > now,
+      view.leaseUntil > now || hasParked(node),
       () => `${node.id} ${what} at ${now}, its lease ended at ${view.leaseUntil}`,
     );
     if (world.options.clock.isOutOfBound || node.hasSleptOnLease) return;
@@ -44,6 +48,8 @@ export const e10: MakeInvariant = world => {
     afterEvent() {
       for (const { node, how } of world.facts.taken) if (how === 'entry') check(node, 'took an entry');
       for (const { node, key } of world.facts.reads) check(node, `answered a read of ${key}`);
+      for (const node of world.nodes)
+        if (hasParked(node) && node.life?.log.holdsLease() === true) check(node, 'rests');
     },
   };
 };

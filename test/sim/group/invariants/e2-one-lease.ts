@@ -1,5 +1,6 @@
 /** E2: with clocks inside the bound no two nodes hold a valid lease at one instant. Beyond it (E3) only the log counts. */
 import type { NodeId } from '../../../../src/base/scalars.ts';
+import { hasParked } from './e10-nothing-outside-the-lease.ts';
 import { hold, type MakeInvariant } from './invariant.ts';
 
 export const e2: MakeInvariant = world => {
@@ -16,6 +17,13 @@ export const e2: MakeInvariant = world => {
           continue;
         }
         leases.set(self, until);
+        for (const other of world.nodes)
+          if (other !== node && hasParked(other) && !other.hasSleptOnLease)
+            hold(
+              'E2',
+              other.life?.log.holdsLease() !== true,
+              () => `${self} has a lease, and the quiet ${other.id}`,
+            );
         for (const [other, otherUntil] of leases)
           hold(
             'E2',

@@ -1,5 +1,6 @@
-/** E9: a leader whose oldest write has been in flight for longer than the hard bound, a lease, renews nothing. */
+/** E9: a leader whose oldest write has been in flight for longer than the hard bound, a lease, renews nothing, by itself or through its server. */
 import type { NodeId } from '../../../../src/base/scalars.ts';
+import { hasParked } from './e10-nothing-outside-the-lease.ts';
 import { hold, type MakeInvariant } from './invariant.ts';
 
 export const e9: MakeInvariant = world => {
@@ -13,9 +14,10 @@ export const e9: MakeInvariant = world => {
         if (input.kind === 'ioDone') own?.delete(input.ioId);
         for (const effect of effects) if ('ioId' in effect) own?.set(effect.ioId, now);
       }
-      for (const { node, message } of world.facts.sends) {
+      const renewing = world.facts.sends.flatMap(({ node, message }) => (message.kind === 'renew' ? [node] : []));
+      for (const node of [...renewing, ...world.nodes.filter(hasParked)]) {
         // To learners of an only member it is no lease.
-        if (message.kind !== 'renew' || node.view?.governing.members.length === 1) continue;
+        if (node.view?.governing.members.length === 1) continue;
         const now = node.clock?.now() ?? 0;
         const oldest = Math.min(...(writes.get(node.id)?.values() ?? []), now);
         hold(

@@ -1,0 +1,176 @@
+/**
+ * Drives the leases between this server and the others (`palf/server-lease-holder.ts`, `palf/server-lease-grantor.ts`) with one
+ * timer, and connects them to the log streams here. The cost of a heartbeat does not depend on the number of quiet streams.
+ */
+import { type MonoMs, monoMs, type NodeId } from '../base/scalars.ts';
+import {
+  decodeServerLease,
+  encodeServerLease,
+  type LeaseHeartbeat,
+  type QuiesceOffer,
+  type ServerLeaseMessage,
+  serverLeaseKey,
+} from '../codec/server-lease-message.ts';
+import type { PeerRest } from '../palf/inputs.ts';
+import { type GrantorInput, ServerLeaseGrantor } from '../palf/server-lease-grantor.ts';
+import { type HolderInput, ServerLeaseHolder, type ServerLeaseTiming } from '../palf/server-lease-holder.ts';
+import type { Clock, Timer } from '../platform/clock.ts';
+import type { Logger } from '../platform/logger.ts';
+import type { MemberNet, StreamKey } from '../rpc/member-net.ts';
+
+/** A follower's place in the lease that this server grants to its leader's. */
+export interface Ticket {
+  readonly grantor: ServerLeaseGrantor;
+  readonly number: number;
+}
+
+/** A log stream, as the leases see it. */
+export interface LeaseUser {
+  readonly key: StreamKey;
+  /** As a leader: the state of its follower on `node` has changed. */
+  onRest(node: NodeId, rest: PeerRest, grantedAt: MonoMs | undefined): void;
+  /** As a follower. It calls `answer` for the ticket before it returns. */
+  onOffer(from: NodeId, offer: QuiesceOffer, ticket: Ticket): void;
+  onWake(ticket: Ticket, until: MonoMs): void;
+}
+
+export interface ServerLeasesOptions {
+  readonly clock: Clock;
+  readonly net: MemberNet;
+  readonly isConnected: (node: NodeId) => boolean;
+  /** unique to this process */
+  readonly boot: string;
+  /** that of all log streams here */
+  readonly timing: ServerLeaseTiming;
+  readonly logger: Logger;
+}
+
+const nameOf = ({ tenantId, stream }: StreamKey): string => `${tenantId}/${stream}`;
+
+export class ServerLeases {
+  readonly #options: ServerLeasesOptions;
+  readonly #users = new Map<string, LeaseUser>();
+  readonly #holders = new Map<NodeId, ServerLeaseHolder<LeaseUser>>();
+  readonly #grantors = new Map<NodeId, ServerLeaseGrantor>();
+  #leaveNet: (() => void) | undefined;
+  #epochs = 0;
+  #armed: { readonly at: MonoMs; readonly timer: Timer } | undefined;
+
+  constructor(options: ServerLeasesOptions) {
+    this.#options = options;
+  }
+
+  get leaseMs(): number {
+    return this.#options.timing.leaseMs;
+  }
+
+  /** Heartbeats are sent and answered while at least one stream has joined. */
+  join(user: LeaseUser): void {
+    this.#users.set(nameOf(user.key), user);
+    this.#leaveNet ??= this.#options.net.onMessages(serverLeaseKey, (from, bytes) =>
+      this.#receive(from, bytes),
+    );
+  }
+
+  /** A follower releases its ticket first. */
+  leave(user: LeaseUser): void {
+    if (this.#users.get(nameOf(user.key)) !== user) return;
+    this.#users.delete(nameOf(user.key));
+    for (const node of this.#holders.keys()) this.withdraw(node, user);
+    if (this.#users.size > 0) return;
+    this.#leaveNet?.();
+    this.#leaveNet = undefined;
+    this.#armed?.timer.cancel();
+    this.#armed = undefined;
+  }
+
+  offer(node: NodeId, stream: LeaseUser, offer: QuiesceOffer | null): void {
+    const { boot, timing } = this.#options;
+    if (!this.#holders.has(node)) this.#holders.set(node, new ServerLeaseHolder(boot, timing));
+    this.#stepHolder(node, { kind: 'offer', stream, key: stream.key, offer });
+    this.#arm();
+  }
+
+  withdraw(node: NodeId, stream: LeaseUser): void {
+    this.#stepHolder(node, { kind: 'withdraw', stream });
+  }
+
+  /** `ServerLeaseHolder.grantedAt`. */
+  grantedAt(node: NodeId, stream: LeaseUser): MonoMs | undefined {
+    return this.#holders.get(node)?.grantedAt(stream);
+  }
+
+  /** A follower accepts a ticket, or refuses or releases it. The next grant says so. */
+  answer({ grantor, number }: Ticket, isAccepted: boolean): void {
+    grantor.step({ kind: 'answer', ticket: number, isAccepted }, this.#options.clock.now());
+  }
+
+  #receive(from: NodeId, bytes: Uint8Array): void {
+    const message = decodeServerLease(bytes);
+    if (message.kind === 'problem')
+      this.#options.logger.warn({ from, what: message.what }, 'invalid message from another member');
+    else if (message.kind === 'grant') this.#stepHolder(from, { kind: 'grant', grant: message });
+    else this.#onHeartbeat(from, message);
+    this.#arm();
+  }
+
+  #onHeartbeat(from: NodeId, heartbeat: LeaseHeartbeat): void {
+    const { boot, clock } = this.#options;
+    if (this.#grantors.get(from)?.isReplacedBy(heartbeat) !== false) {
+      this.#stepGrantor(from, { kind: 'end' });
+      this.#epochs += 1;
+      this.#grantors.set(from, new ServerLeaseGrantor(`${boot}/${this.#epochs}`, heartbeat));
+    }
+    this.#stepGrantor(from, { kind: 'heartbeat', heartbeat, wall: clock.wall() });
+  }
+
+  #stepHolder(node: NodeId, input: HolderInput<LeaseUser>): void {
+    for (const effect of this.#holders.get(node)?.step(input, this.#options.clock.now()) ?? []) {
+      if (effect.kind === 'send') this.#send(node, effect.message);
+      else effect.stream.onRest(node, effect.rest, effect.grantedAt);
+    }
+  }
+
+  #stepGrantor(node: NodeId, input: GrantorInput): void {
+    const grantor = this.#grantors.get(node);
+    if (grantor === undefined) return;
+    for (const effect of grantor.step(input, this.#options.clock.now())) {
+      if (effect.kind === 'send') {
+        this.#send(node, effect.message);
+        continue;
+      }
+      const user = this.#users.get(nameOf(effect.key));
+      const ticket = { grantor, number: effect.ticket };
+      if (effect.kind === 'wake') user?.onWake(ticket, effect.until);
+      else if (user === undefined) this.answer(ticket, false);
+      else user.onOffer(node, effect.offer, ticket);
+    }
+  }
+
+  #send(to: NodeId, message: ServerLeaseMessage): void {
+    this.#options.net.send(to, serverLeaseKey, [encodeServerLease(message)]);
+  }
+
+  #arm(): void {
+    let soonest = Infinity;
+    for (const { wakeAt = Infinity } of this.#holders.values()) soonest = Math.min(soonest, wakeAt);
+    for (const { wakeAt = Infinity } of this.#grantors.values()) soonest = Math.min(soonest, wakeAt);
+    if (this.#users.size === 0 || soonest >= (this.#armed?.at ?? Infinity)) return;
+    this.#armed?.timer.cancel();
+    const { clock } = this.#options;
+    const at = monoMs(soonest);
+    this.#armed = { at, timer: clock.after(Math.max(0, at - clock.now()), () => this.#tick(at)) };
+  }
+
+  #tick(dueAt: MonoMs): void {
+    const { clock, isConnected, timing } = this.#options;
+    const now = clock.now();
+    const isLate = now - dueAt > timing.renewMs / 2;
+    for (const [node, { wakeAt = Infinity }] of this.#holders)
+      if (wakeAt <= now) this.#stepHolder(node, { kind: 'tick', isConnected: isConnected(node), isLate });
+    for (const node of this.#grantors.keys())
+      this.#stepGrantor(node, { kind: 'tick', graceMs: isLate ? timing.renewMs : 0 });
+    this.#armed = undefined;
+    this.#arm();
+  }
+}

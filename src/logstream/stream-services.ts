@@ -1,0 +1,20 @@
+/** What all log streams of a cluster's server share, so that thousands of them cost little more than one. */
+import { type PalfSettings, palfSettingsDefault } from '../palf/settings.ts';
+import { ElectionQueue } from './election-queue.ts';
+import { ServerLeases, type ServerLeasesOptions } from './server-leases.ts';
+
+export interface StreamServices {
+  readonly leases: ServerLeases;
+  readonly elections: ElectionQueue;
+}
+
+/** `timing` must be that of the log streams. */
+export function streamServices(
+  options: Omit<ServerLeasesOptions, 'timing'> & { readonly timing: Partial<PalfSettings> },
+): StreamServices {
+  const timing = { ...palfSettingsDefault, ...options.timing };
+  return {
+    leases: new ServerLeases({ ...options, timing }),
+    elections: new ElectionQueue(options.clock, timing.leaseMs),
+  };
+}

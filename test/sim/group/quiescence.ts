@@ -1,0 +1,120 @@
+/**
+ * Quiescence in the group simulation: the leases between servers of each process, lulls in the load, and a last phase in which a
+ * quiet group loses a member and gets it back. It has random numbers of its own, so a run without it is not changed by it.
+ */
+import { closedScnMarginMs } from '../../../src/base/limits.ts';
+import { logStreamId, tenantId } from '../../../src/base/scalars.ts';
+import { replicasOf } from '../../../src/codec/config-record.ts';
+import type { LogStreamOptions } from '../../../src/logstream/log-stream-options.ts';
+import { streamServices } from '../../../src/logstream/stream-services.ts';
+import type { Clock } from '../../../src/platform/clock.ts';
+import { silentLogger } from '../../../src/platform/logger.ts';
+import type { MemberNet } from '../../../src/rpc/member-net.ts';
+import { SimRandom } from '../../support/sim/random.ts';
+import { deadlineFromNow } from './ending.ts';
+import { isConverged } from './invariants/l11-replicas-end-equal.ts';
+import { q2 } from './invariants/q2-idle-is-silent.ts';
+import { q3 } from './invariants/q3-quiet-recovers.ts';
+import type { GroupNode } from './node.ts';
+import type { GroupWorld } from './world.ts';
+
+type Timing = NonNullable<LogStreamOptions['timing']>;
+
+export class Quiescence {
+  /** when a replica last got a message or was woken by its timer */
+  stirredAt = 0;
+  readonly #world: GroupWorld;
+  readonly #random: SimRandom;
+  /** nodes whose present process is of a release without quiescence */
+  readonly #old = new Set<GroupNode>();
+  #down: GroupNode | undefined;
+
+  constructor(world: GroupWorld) {
+    this.#world = world;
+    this.#random = new SimRandom(world.seed ^ 0x901e7);
+  }
+
+  /** All wall clocks stay within the margin of the closed SCN. */
+  get hasSyncedClocks(): boolean {
+    const { quiescence, clock, harsh } = this.#world.options;
+    return quiescence?.hasSmallSkew === true && !clock.hasWallJumps && harsh === undefined;
+  }
+
+  skewMicros(drawn: number): number {
+    return this.hasSyncedClocks ? drawn % (closedScnMarginMs * 1_000) : drawn;
+  }
+
+  /** The options of a log stream in a process that starts now. */
+  optionsOf(node: GroupNode, clock: Clock, net: MemberNet, timing: Timing): Partial<LogStreamOptions> {
+    const { quiescence } = this.#world.options;
+    this.#old.delete(node);
+    if (quiescence === null || (quiescence.hasOldRelease && this.#random.chance(1, 3))) {
+      this.#old.add(node);
+      return { timing };
+    }
+    const services = streamServices({
+      clock,
+      net,
+      timing,
+      isConnected: id => this.#world.node(id).isUp,
+      boot: `${node.id} ${this.#world.loop.steps}`,
+      logger: silentLogger,
+    });
+    // Another stream, so that the server answers heartbeats while this replica is not open.
+    services.leases.join({
+      key: { tenantId: tenantId(1), stream: logStreamId(1) },
+      onRest: () => {},
+      onOffer: () => {},
+      onWake: () => {},
+    });
+    const { afterMs } = quiescence;
+    return { timing: { ...timing, quiesceAfterMs: afterMs }, services, releaseAfterMs: afterMs };
+  }
+
+  /** How long clients only read from now on; mostly 0. */
+  lullMs(): number {
+    const { quiescence, leaseMs } = this.#world.options;
+    if (quiescence === null || !this.#random.chance(1, quiescence.lullEvery)) return 0;
+    return this.#random.between(leaseMs, leaseMs * 6);
+  }
+
+  keepsDown(node: GroupNode): boolean {
+    return node === this.#down;
+  }
+
+  /** Call when the replicas are equal. They are equal again on return. */
+  play(): void {
+    const world = this.#world;
+    const config = world.leader()?.life?.log.state().config;
+    if (config === undefined || config.arbiter !== null) return;
+    if (replicasOf(config).some(id => this.#old.has(world.node(id)))) return;
+    q2(world, 'a healthy group');
+    world.counts.silences += 1;
+    // Damage that no replica has read yet would be a second fault.
+    if (config.members.length < 3 || world.nodes.some(node => node.isRotten)) return;
+    if (this.#random.chance(1, 2)) this.#loseMember(world.node(this.#random.pick(replicasOf(config))));
+  }
+
+  #loseMember(node: GroupNode): void {
+    const world = this.#world;
+    const staysDown = this.#random.chance(2, 3);
+    world.note(`${node.id} dies in a quiet group`);
+    this.#down = node;
+    node.crash('process');
+    if (!staysDown) this.#start(node);
+    q3(world, deadlineFromNow(world)(8), 'a leader', () => world.leader() !== undefined);
+    if (staysDown) {
+      const leader = world.leader();
+      if (leader !== undefined) world.load.writeAt(leader);
+      q2(world, 'a group with a dead server');
+      this.#start(node);
+    }
+    q3(world, deadlineFromNow(world)(30), 'equal replicas', () => isConverged(world));
+    world.counts.quietDeaths += 1;
+  }
+
+  #start(node: GroupNode): void {
+    this.#down = undefined;
+    node.boot();
+  }
+}
