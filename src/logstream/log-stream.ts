@@ -246,7 +246,7 @@ export class LogStream implements LogAccess, ReplicatedLog {
     return this.#now.isParked;
   }
 
-  /** While this follower is parked: a recent time, by this server's clocks, at which its leader had not woken it. */
+  /** The last time, by this server's clocks, at which the leader is known not to have woken this follower since it parked. */
   get parkedAsOf(): { readonly at: MonoMs; readonly wall: WallMicros } | null {
     return this.#driver.rest?.confirmed ?? null;
   }

@@ -19,6 +19,7 @@ export class StreamRest implements LeaseUser {
   /** as a follower */
   #ticket: Ticket | undefined;
   #offered: Ticket | undefined;
+  #lastConfirmed: LeaseStamp | null = null;
 
   constructor(leases: ServerLeases, key: StreamKey, driver: { step(input: PalfInput): void }) {
     this.key = key;
@@ -90,9 +91,9 @@ export class StreamRest implements LeaseUser {
 
   // --- as a follower ---
 
-  /** `ServerLeaseGrantor.confirmed`, while this follower is parked. */
+  /** `ServerLeaseGrantor.confirmed`, while this follower is parked; afterwards, its last value. */
   get confirmed(): LeaseStamp | null {
-    return this.#ticket?.grantor.confirmed ?? null;
+    return this.#ticket?.grantor.confirmed ?? this.#lastConfirmed;
   }
 
   onOffer(from: NodeId, offer: QuiesceOffer, ticket: Ticket): void {
@@ -104,12 +105,17 @@ export class StreamRest implements LeaseUser {
 
   onWake({ grantor, number }: Ticket, until: MonoMs): void {
     if (this.#ticket?.grantor !== grantor || this.#ticket.number !== number) return;
-    this.#ticket = undefined;
+    this.#dropTicket();
     this.#driver.step({ kind: 'unpark', until });
   }
 
   #release(): void {
     if (this.#ticket !== undefined) this.#leases.answer(this.#ticket, false);
+    this.#dropTicket();
+  }
+
+  #dropTicket(): void {
+    this.#lastConfirmed = this.confirmed;
     this.#ticket = undefined;
   }
 }

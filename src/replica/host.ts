@@ -4,6 +4,7 @@
  */
 import type { NodeId, TenantId } from '../base/scalars.ts';
 import type { TaskLimiter } from '../base/task-limiter.ts';
+import type { StreamServices } from '../logstream/stream-services.ts';
 import type { PalfSettings } from '../palf/settings.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { Disk } from '../platform/disk.ts';
@@ -19,6 +20,7 @@ import type { SysStore } from '../sys/sys-store.ts';
 import type { TenantEngine } from '../tenant/engine.ts';
 import type { EngineLimits } from '../tenant/engine-limits.ts';
 import type { WorkerPool } from '../tenant/worker-pool.ts';
+import type { PollScheduler } from './poll-scheduler.ts';
 import type { SiteNames } from './site-names.ts';
 import type { SourceContacts } from './source-contacts.ts';
 
@@ -53,6 +55,8 @@ export interface ClusterPorts {
   };
   /** of the log streams; the same on all nodes */
   readonly timing: Partial<Omit<PalfSettings, 'priority'>>;
+  readonly services: StreamServices;
+  readonly polls: PollScheduler;
   /** null for a node that is not known here */
   doorsOf(node: NodeId): NodeEndpoints | null;
   /** nodes with a replica of that tenant, those that may lead first; empty for one that is not known here */

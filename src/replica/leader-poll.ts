@@ -3,6 +3,9 @@
  * replicas), the LSN from which log is retained for archives, standbys and snapshots (so that the log is still there if this
  * replica becomes leader), and whether the leader serves as primary, which implies that its restart check is done.
  *
+ * A follower whose log is parked (`palf/quiet-follower.ts`) polls once more, and then has no timer. That response stays true until
+ * the log wakes, because the leader wakes its followers when the response changes.
+ *
  * A new leader sends the same request to the other members, to learn when any of them last knew a serving leader.
  */
 import { z } from 'zod';
@@ -25,6 +28,7 @@ import type { Clock, Timer } from '../platform/clock.ts';
 import type { ClosedEnd } from '../standby/closed-scn.ts';
 import type { ClusterPorts, ReplicaHost, TenantSettings } from './host.ts';
 import { heardLeaderMs, leaderPollMs, leaderPollRetryMs, memberRequestMs } from './limits.ts';
+import type { PollScheduler } from './poll-scheduler.ts';
 import type { ReplicaIdentity } from './replica-log.ts';
 
 /** Name of the request between nodes. */
@@ -59,6 +63,9 @@ export interface Guidance {
   readonly closed?: ClosedEnd | undefined;
 }
 
+/** The part of the guidance that a follower keeps between polls. */
+export type LeaderPolicy = Pick<Guidance, 'keptFrom' | 'delayMs' | 'serves'>;
+
 /** A moment, on both clocks of this node: one stands still while the machine sleeps, the other can be set. */
 export interface Moment {
   readonly at: MonoMs;
@@ -66,6 +73,11 @@ export interface Moment {
 }
 
 export const momentOf = (clock: Clock): Moment => ({ at: clock.now(), wall: clock.wall() });
+
+const before = ({ at, wall }: Moment, ms: number): Moment => ({
+  at: (at - ms) as MonoMs,
+  wall: wallMicros(wall - ms * 1_000),
+});
 
 /** By the clock that shows more, so that a machine that slept, or whose clock was set, overestimates it. */
 export const ageMs = (clock: Clock, { at, wall }: Moment): number =>
@@ -97,11 +109,17 @@ export interface LeaderPollOptions {
   };
   readonly links: Pick<ClusterPorts['links'], 'request'>;
   readonly tenant: Pick<ReplicaIdentity, 'id' | 'incarnation'>;
-  readonly log: Pick<LogStream, 'hold' | 'state'>;
+  readonly log: Pick<
+    LogStream,
+    'hold' | 'state' | 'onStateChanged' | 'onCommitted' | 'isParked' | 'parkedAsOf' | 'stir'
+  >;
+  readonly polls: PollScheduler;
   /** `asked`: it was so then, or later */
   readonly onTold: (told: Guidance, asked: Moment) => void;
-  /** called in place of a poll while this replica leads */
-  readonly onLeading?: () => void;
+  /** a leader served as primary at that moment: this replica, or the one that it follows while it does not poll */
+  readonly onServed: (moment: Moment) => void;
+  /** what this replica tells its followers; null while it does not answer polls */
+  readonly policy: () => LeaderPolicy | null;
 }
 
 type Asker = Pick<LeaderPollOptions, 'host' | 'links' | 'tenant'>;
@@ -120,7 +138,7 @@ export async function askLeader(
 
 /** When that member last knew a serving leader, or a little earlier. Null if it knows none, or does not say. */
 export async function askLastServed({ host, links, tenant }: Asker, member: NodeId): Promise<Moment | null> {
-  const { at, wall } = momentOf(host.clock);
+  const asked = momentOf(host.clock);
   const body = { tenantId: tenant.id, incarnation: tenant.incarnation, want: 'last-served' };
   try {
     const told = lastServedReply.safeParse(
@@ -128,9 +146,7 @@ export async function askLastServed({ host, links, tenant }: Asker, member: Node
     );
     if (!told.success) return null;
     const agoMs = Math.ceil(told.data.servedAgoMs);
-    return agoMs > heardLeaderMs
-      ? null
-      : { at: (at - agoMs) as MonoMs, wall: wallMicros(wall - agoMs * 1_000) };
+    return agoMs > heardLeaderMs ? null : before(asked, agoMs);
   } catch (error) {
     if (!isSurvivable(error)) throw error;
     return null;
@@ -139,90 +155,187 @@ export async function askLastServed({ host, links, tenant }: Asker, member: Node
 
 export class LeaderPoll {
   readonly #options: LeaderPollOptions;
+  readonly #unsubscribe: () => void;
   #hold: LogHold | null;
+  #isTold = false;
+  #isClosed = false;
+  // --- as the leader ---
   /** the log has led here all the time since */
   #ledSince: MonoMs | null = null;
-  #isTold = false;
-  /** who answered last, and how soon it is asked again: one that does not serve may be about to */
-  #toldBy: NodeId | null = null;
-  #restMs = leaderPollRetryMs;
+  /** as the followers may know it */
+  #policy: LeaderPolicy | null = null;
+  #unwatchSpace: (() => void) | null = null;
+  // --- as a follower ---
+  #leader: NodeId | null = null;
   #timer: Timer | null = null;
-  #isClosed = false;
+  #isAsking = false;
+  #dueAt = 0;
+  /** the pause after a response: a leader that does not serve may be about to */
+  #restMs = leaderPollRetryMs;
+  /** since when the leader has not responded */
+  #failingSince: MonoMs | null = null;
+  /** counts the log's state changes */
+  #changes = 0;
+  /** the last response, while it holds without further polls */
+  #final: { readonly serves: boolean } | null = null;
 
   /** Keeps all the log there is until it is told from where on it is needed. */
   constructor(options: LeaderPollOptions) {
     this.#options = options;
     this.#hold = this.#keep(options.log.state().beginLsn);
-    this.#look();
+    this.#unsubscribe = options.log.onStateChanged(() => this.#onStateChanged());
+    this.#onStateChanged();
   }
 
   close(): void {
     this.#isClosed = true;
+    this.#unsubscribe();
+    this.#endLeading();
     this.#timer?.cancel();
     this.#hold?.release();
   }
 
-  #look(): void {
+  /** Calls `onServed` with what is known now. */
+  reportServed(): void {
+    const { host, log, policy, onServed } = this.#options;
+    if (policy()?.serves === true) return onServed(momentOf(host.clock));
+    const asOf = this.#final?.serves === true ? log.parkedAsOf : null;
+    // The leader notices within a sweep that it has stopped serving.
+    if (asOf !== null) onServed(before(asOf, leaderPollMs));
+  }
+
+  #onStateChanged(): void {
     const { host, log } = this.#options;
+    this.reportServed();
+    this.#changes += 1;
+    this.#final = null;
     const { role, leader, beginLsn } = log.state();
-    if (role === 'leader') {
-      this.#ledSince ??= host.clock.now();
-      this.#options.onLeading?.();
-      if (!this.#isStillNeeded(this.#ledSince)) this.#move(null);
-    } else {
-      this.#ledSince = null;
+    if (role === 'leader') this.#beginLeading();
+    else {
+      this.#endLeading();
       this.#hold ??= this.#keep(beginLsn);
-      if (leader !== null && leader !== host.self) {
-        this.#ask(leader).then(() => this.#lookAgain(), host.onFatal);
-        return;
-      }
     }
-    this.#lookAgain();
+    const followed = role === 'leader' || leader === host.self ? null : leader;
+    if (followed !== this.#leader) {
+      this.#leader = followed;
+      this.#timer?.cancel();
+      this.#timer = null;
+      this.#dueAt = 0;
+      this.#restMs = leaderPollRetryMs;
+      this.#failingSince = null;
+    }
+    this.#schedule();
   }
 
-  #lookAgain(): void {
-    if (this.#isClosed) return;
-    const { host, log } = this.#options;
-    const isTold = this.#toldBy !== null && this.#toldBy === log.state().leader;
-    const restMs = isTold ? this.#restMs : leaderPollRetryMs;
-    const ledMs = this.#hold === null ? leaderPollMs : leaderPollRetryMs;
-    const pauseMs = this.#ledSince === null ? restMs : ledMs;
-    this.#timer = host.clock.after(pauseMs, () => this.#look());
+  // --- as the leader ---
+
+  #beginLeading(): void {
+    if (this.#ledSince !== null) return;
+    const { host, log, polls } = this.#options;
+    let checkedAt = host.clock.now();
+    this.#ledSince = checkedAt;
+    polls.add(this);
+    // A busy log fills its disk share faster than sweeps come.
+    this.#unwatchSpace = log.onCommitted(() => {
+      if (host.clock.now() - checkedAt < leaderPollRetryMs) return;
+      checkedAt = host.clock.now();
+      this.#reviewHold();
+    });
+    this.#reviewHold();
   }
 
-  /** Until whoever needs old log has come here and keeps it himself; what was only guessed at, and a full disk, do not wait. */
-  #isStillNeeded(ledSince: MonoMs): boolean {
+  #endLeading(): void {
+    this.#ledSince = null;
+    this.#policy = null;
+    this.#options.polls.remove(this);
+    this.#unwatchSpace?.();
+    this.#unwatchSpace = null;
+  }
+
+  /** For the scheduler. */
+  sweep(): void {
+    const { host, policy, onServed } = this.#options;
+    const now = policy();
+    this.notePolicy(now);
+    if (now?.serves === true) onServed(momentOf(host.clock));
+    this.#reviewHold();
+  }
+
+  /** Wakes the followers if the policy has changed. Also for each response, since the policy may change back before a sweep. */
+  notePolicy(now: LeaderPolicy | null): void {
+    const last = this.#policy;
+    if (now?.keptFrom === last?.keptFrom && now?.delayMs === last?.delayMs && now?.serves === last?.serves)
+      return;
+    this.#policy = now;
+    this.#options.log.stir();
+  }
+
+  /** The old leader's retention lasts until those who need the log hold it here. A guess, or a full disk, does not wait for that. */
+  #reviewHold(): void {
+    if (this.#hold === null || this.#ledSince === null) return;
     const { host, log } = this.#options;
     const { beginLsn, maxLsn } = log.state();
     const isNearlyFull = maxLsn - beginLsn > keptShareMax * host.settings.logDiskBytesMax;
-    return this.#isTold && !isNearlyFull && host.clock.now() - ledSince < followerHoldMs;
+    if (this.#isTold && !isNearlyFull && host.clock.now() - this.#ledSince < followerHoldMs) return;
+    this.#move(null);
+    this.#unwatchSpace?.();
+    this.#unwatchSpace = null;
+  }
+
+  // --- as a follower ---
+
+  #schedule(): void {
+    const leader = this.#leader;
+    if (this.#isClosed || leader === null || this.#final !== null || this.#isAsking || this.#timer !== null)
+      return;
+    const { host, polls } = this.#options;
+    this.#timer = host.clock.after(Math.max(0, this.#dueAt - host.clock.now()), () => {
+      this.#timer = null;
+      this.#isAsking = true;
+      polls
+        .inTurn(leader, () => this.#ask(leader))
+        .then(() => {
+          this.#isAsking = false;
+          this.#schedule();
+        }, host.onFatal);
+    });
   }
 
   async #ask(leader: NodeId): Promise<void> {
-    const { host, onTold } = this.#options;
-    try {
-      const told = await askLeader(this.#options, leader, leaderPollMs);
-      if (this.#isClosed || told === null) return;
-      const { guidance, asked } = told;
-      this.#isTold = true;
-      const before = this.#toldBy === leader ? this.#restMs : leaderPollRetryMs;
-      this.#restMs = guidance.serves ? leaderPollMs : Math.min(leaderPollMs, before * 2);
-      this.#toldBy = leader;
-      // A leader that was copied may need more of this log than it has room for itself.
-      const oldest = this.#options.log.state().maxLsn - host.settings.logDiskBytesMax;
-      this.#move(lsn(Math.max(guidance.keptFrom, oldest)));
-      onTold(guidance, asked);
-    } catch (error) {
-      // It leads no more, or not yet, or is gone: whoever leads is asked soon.
+    const { host, log, onTold } = this.#options;
+    const isCurrent = (): boolean => !this.#isClosed && leader === this.#leader;
+    if (!isCurrent()) return;
+    const changes = this.#changes;
+    const wasParked = log.isParked;
+    const told = await askLeader(this.#options, leader, leaderPollMs).catch((error: unknown) => {
+      // It leads no more, or not yet, or is gone.
       if (!isSurvivable(error)) throw error;
+      return null;
+    });
+    if (!isCurrent()) return;
+    const now = host.clock.now();
+    if (told === null) {
+      this.#failingSince ??= now;
+      this.#dueAt = now + Math.min(leaderPollMs, Math.max(leaderPollRetryMs, (now - this.#failingSince) / 4));
+      return;
     }
+    const { guidance, asked } = told;
+    this.#isTold = true;
+    this.#failingSince = null;
+    this.#restMs = guidance.serves ? leaderPollMs : Math.min(leaderPollMs, this.#restMs * 2);
+    this.#dueAt = now + this.#restMs;
+    if (wasParked && changes === this.#changes) this.#final = { serves: guidance.serves };
+    // A leader that was copied may need more of this log than it has room for itself.
+    const oldest = log.state().maxLsn - host.settings.logDiskBytesMax;
+    this.#move(lsn(Math.max(guidance.keptFrom, oldest)));
+    onTold(guidance, asked);
   }
 
   /** Other log may be needed from now on; also older log, where it is still there. */
   #move(from: Lsn | null): void {
-    const before = this.#hold;
+    const old = this.#hold;
     this.#hold = from === null ? null : this.#keep(from);
-    before?.release();
+    old?.release();
   }
 
   #keep(from: Lsn): LogHold {

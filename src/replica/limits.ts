@@ -15,6 +15,12 @@ export const followerScnsWaitMs = 500;
 /** Interval at which the last contacts of quiet standbys are saved: at least this, and longer with many tenants. */
 export const contactsSaveMs = 10_000;
 export const contactsSaveMsPerTenant = 20;
+/** Polls in flight from this server to one other. */
+export const leaderPollsMax = 32;
+/** Interval at which leaders check whether they have news for their quiet followers. Well below `leaderPollMs`. */
+export const leaderSweepMs = 1_000;
+/** A log's block file is closed, and its tail cache dropped, when nothing was written for this long. */
+export const logReleaseMs = 5_000;
 /** Timeout of a request to another member that a client or a new leader waits for. */
 export const memberRequestMs = 1_000;
 /** Delay before a failed rebuild is retried. */

@@ -5,6 +5,7 @@ import { LogStream } from '../logstream/log-stream.ts';
 import type { RebuildNeed, RoleChange } from '../logstream/log-stream-options.ts';
 import type { StoredTenant } from '../sys/sys-store.ts';
 import type { ReplicaHost } from './host.ts';
+import { logReleaseMs } from './limits.ts';
 import { tenantPaths } from './tenant-paths.ts';
 
 export const sysLogStream: LogStreamId = logStreamId(1);
@@ -70,7 +71,8 @@ export function openReplicaLog(
     },
     self: host.self,
     key: { tenantId: tenant.id, stream },
-    ...(cluster === null ? {} : { net: cluster.links, timing: cluster.timing }),
+    ...(cluster === null ? {} : { net: cluster.links, timing: cluster.timing, services: cluster.services }),
+    releaseAfterMs: logReleaseMs,
     ...(initial === undefined
       ? {}
       : {

@@ -20,7 +20,15 @@ import type { TenantEngine } from '../tenant/engine.ts';
 import { openTenantEngine } from '../tenant/sqlite-engine.ts';
 import { Admission } from './admission.ts';
 import type { ReplicaHost } from './host.ts';
-import { ageMs, askLastServed, type Guidance, LeaderPoll, type Moment, momentOf } from './leader-poll.ts';
+import {
+  ageMs,
+  askLastServed,
+  type Guidance,
+  type LeaderPolicy,
+  LeaderPoll,
+  type Moment,
+  momentOf,
+} from './leader-poll.ts';
 import { type Leadership, LeaderTerm, type Led } from './leader-term.ts';
 import { heardLeaderMs, leadRetryHopelessMs, leadRetryMs, rebuildRetryMs } from './limits.ts';
 import { damageInfo } from './page-damage.ts';
@@ -153,14 +161,16 @@ export class TenantReplica {
       // Where there are others, whatever fails here can be mended by them, or be tried again.
       const { host, tenant } = options;
       if (host.cluster !== null) {
-        const { links } = host.cluster;
+        const { links, polls } = host.cluster;
         replica.#leaderPoll = new LeaderPoll({
           host,
           links,
           tenant,
           log,
           onTold: (told, asked) => replica.#told(told, asked),
-          onLeading: () => replica.#noteServing(),
+          polls,
+          onServed: moment => replica.#noteServed(moment),
+          policy: () => replica.#policy(),
         });
       } else {
         await replica.#openEngine();
@@ -261,15 +271,25 @@ export class TenantReplica {
 
   /** What followers are told. Throws OBS_TENANT_NOT_LEADER. */
   guidance(): Guidance {
-    const { leadership } = this;
-    if (leadership === null) throw this.#notLeader();
+    const policy = this.#policy();
+    if (policy === null) throw this.#notLeader();
+    this.#leaderPoll?.notePolicy(policy);
     const { isActive, end } = this.log.state();
     return {
-      keptFrom: this.log.kept().from,
-      delayMs: leadership.delayMs,
-      serves: isActive && leadership.serves,
+      ...policy,
       readIndex: isActive ? end.lsn : null,
       closed: this.scns.end,
+    };
+  }
+
+  /** It serves only inside the lease: a process that was suspended does not know yet that its term is over. */
+  #policy(): LeaderPolicy | null {
+    const { leadership, log } = this;
+    if (leadership === null) return null;
+    return {
+      keptFrom: log.kept().from,
+      delayMs: leadership.delayMs,
+      serves: leadership.serves && log.holdsLease(),
     };
   }
 
@@ -294,7 +314,9 @@ export class TenantReplica {
 
   /** A write or a strong read may run here: undefined at once, or when the promise resolves (see `Admission`). */
   admit(): Promise<void> | undefined {
-    return this.#engine?.leads === true && this.log.holdsLease() ? undefined : this.#admission.wait();
+    if (this.#engine?.leads === true && this.log.holdsLease()) return undefined;
+    this.log.expedite();
+    return this.#admission.wait();
   }
 
   /** The engine leads from here on, on everything the log has. Throws OBS_ROLE_STOPPED when the term is over. */
@@ -382,10 +404,9 @@ export class TenantReplica {
     this.#letLogGo();
   }
 
-  /** Only inside the lease: a process that was suspended does not know yet that its term is over. */
   #noteServing(): void {
-    if (this.leadership?.serves === true && this.log.holdsLease())
-      this.#noteServed(momentOf(this.#options.host.clock));
+    if (this.#leaderPoll !== null) this.#leaderPoll.reportServed();
+    else if (this.leadership?.serves === true) this.#noteServed(momentOf(this.#options.host.clock));
   }
 
   #noteServed(moment: Moment): void {

@@ -22,6 +22,7 @@ import { roleEvents } from '../ops/events/role-events.ts';
 import { TenantHandlers } from '../ops/tenant-handlers.ts';
 import type { Transfers } from '../ops/transfer-routes.ts';
 import { sleep } from '../platform/clock.ts';
+import { streamServices } from '../logstream/stream-services.ts';
 import { nodeRandom } from '../platform/random.ts';
 import { closedEndsOp, serveClosedEnds } from '../replica/follower-scns.ts';
 import { SourceContacts } from '../replica/source-contacts.ts';
@@ -29,6 +30,7 @@ import type { ClusterPorts, TenantHost, TenantSettings } from '../replica/host.t
 import { protectionProbeOp } from '../replica/leader/member-releases.ts';
 import { guideOp, serveGuide } from '../replica/leader-poll.ts';
 import { returnsAtOnceMax, takeoversAtOnceMax } from '../replica/limits.ts';
+import { PollScheduler } from '../replica/poll-scheduler.ts';
 import { LocalProvisioner } from '../replica/local-provisioner.ts';
 import { copyStreamOp, serveCopy } from '../replica/rebuild.ts';
 import { ReplicaSet } from '../replica/replica-set.ts';
@@ -325,10 +327,21 @@ export class TenantComponents {
   }
 
   #ports(links: NodeLinks): ClusterPorts {
-    const { leaseMs, renewMs, canvassMs } = this.#options.config.palf;
+    const { leaseMs, renewMs, canvassMs, quiescence } = this.#options.config.palf;
+    const { clock, logger, random } = this.#options.host;
+    const timing = { leaseMs, renewMs, canvassMs, quiesceAfterMs: quiescence === 'on' ? leaseMs : null };
     return {
       links,
-      timing: { leaseMs, renewMs, canvassMs },
+      timing,
+      services: streamServices({
+        clock,
+        net: links,
+        isConnected: node => links.connected(node),
+        boot: random.uuid(),
+        timing,
+        logger,
+      }),
+      polls: new PollScheduler(clock),
       doorsOf: node => this.control.node.doorsOf(node),
       replicasOf: name => this.control.node.replicasOf(name),
     };

@@ -131,6 +131,10 @@ export const configSchema = z.strictObject({
       ),
       renewMs: whole(20, 1000, 300, 'Interval between lease renewals.'),
       canvassMs: whole(10, 1000, 40, 'Delay between successive candidates in an election.'),
+      quiescence: z.enum(['on', 'off']).default('on').register(notes, {
+        description:
+          'Idle log streams share one lease for each pair of servers. With off, each stream led here renews its own.',
+      }),
     },
     'Consensus timing, which determines how quickly a failed leader is replaced.',
   ),

@@ -6,7 +6,9 @@ import { followerHoldMs, recycleAtShare } from '../../src/base/limits.ts';
 import type { LogState } from '../../src/base/log-access.ts';
 import { lsn, type NodeId, nodeId, tenantId } from '../../src/base/scalars.ts';
 import { nodeRandom } from '../../src/platform/random.ts';
-import { LeaderPoll } from '../../src/replica/leader-poll.ts';
+import { type LeaderPolicy, LeaderPoll, type Moment, momentOf } from '../../src/replica/leader-poll.ts';
+import { leaderPollMs, leaderPollsMax } from '../../src/replica/limits.ts';
+import { PollScheduler } from '../../src/replica/poll-scheduler.ts';
 import { ManualClock } from '../support/manual-clock.ts';
 import { rows, run, type TenantNode, TenantNodes, weakly } from '../support/tenant-nodes.ts';
 
@@ -35,7 +37,15 @@ class GuideRig {
   readonly asked: NodeId[] = [];
   delayMs: number | null = null;
   serves: boolean | null = null;
+  isParked = false;
+  parkedAsOf: Moment | null = null;
+  policy: LeaderPolicy | null = null;
+  served: Moment | null = null;
+  stirs = 0;
   readonly guide: LeaderPoll;
+  #onChanged = () => {};
+  #onCommitted = () => {};
+  #seen = 'follower null false';
 
   constructor() {
     const state = () =>
@@ -54,13 +64,29 @@ class GuideRig {
         },
       },
       tenant: { id: tenantId(1001), incarnation: 'i' },
-      log: {
+      log: Object.assign(this, {
         state,
-        hold: (_name, from) => {
+        hold: (_name: string, from: number) => {
           const hold = { from };
           this.holds.add(hold);
           return { advance: () => {}, release: () => this.holds.delete(hold) };
         },
+        onStateChanged: (listener: () => void) => {
+          this.#onChanged = listener;
+          return () => {};
+        },
+        onCommitted: (listener: (end: never) => void) => {
+          this.#onCommitted = listener as () => void;
+          return () => {};
+        },
+        stir: () => {
+          this.stirs += 1;
+        },
+      }),
+      polls: new PollScheduler(this.clock),
+      policy: () => this.policy,
+      onServed: moment => {
+        this.served = moment;
       },
       onTold: ({ delayMs, serves }) => {
         this.delayMs = delayMs;
@@ -73,7 +99,11 @@ class GuideRig {
 
   async pass(ms: number): Promise<void> {
     for (let at = 0; at < ms; at += 100) {
+      const now = `${this.role} ${this.leader} ${this.isParked}`;
+      if (now !== this.#seen) this.#onChanged();
+      this.#seen = now;
       this.clock.advance(100);
+      this.#onCommitted();
       await new Promise(setImmediate);
     }
     expect(this.#fatal).toEqual([]);
@@ -92,7 +122,7 @@ test('a replica keeps all its log until its leader says what is needed, and for 
   await rig.pass(1_000);
   expect({ kept: rig.kept, delayMs: rig.delayMs }).toEqual({ kept: [100], delayMs: null });
   rig.answer = { keptFrom: 5_000, delayMs: 70 };
-  await rig.pass(200);
+  await rig.pass(400);
   expect({ kept: rig.kept, delayMs: rig.delayMs }).toEqual({ kept: [5_000], delayMs: 70 });
   const asked = rig.asked.length;
   expect(rig.serves).toBe(false);
@@ -136,6 +166,67 @@ test('a leader that was never a follower keeps nothing on a guess', async () => 
   await rig.pass(300);
   expect(rig.kept).toEqual([]);
   rig.guide.close();
+});
+
+test('a parked follower polls once more and then has no timer, until its leader wakes it', async () => {
+  const rig = new GuideRig();
+  rig.leader = nodeId('other');
+  rig.answer = { keptFrom: 300, delayMs: 0, serves: true };
+  await rig.pass(200);
+  rig.isParked = true;
+  rig.answer = { keptFrom: 400, delayMs: 0, serves: true };
+  await rig.pass(10_000);
+  expect({ polls: rig.asked.length, kept: rig.kept, timers: rig.clock.dueWithin(hourMs) }).toEqual({
+    polls: 2,
+    kept: [400],
+    timers: 0,
+  });
+  // The heartbeats between the servers show that the leader went on serving.
+  rig.parkedAsOf = momentOf(rig.clock);
+  rig.isParked = false;
+  rig.answer = { keptFrom: 200, delayMs: 5, serves: false };
+  await rig.pass(100);
+  expect(rig.served?.at).toBe(rig.parkedAsOf.at - leaderPollMs);
+  expect({ kept: rig.kept, delayMs: rig.delayMs }).toEqual({ kept: [200], delayMs: 5 });
+  // They show nothing of a leader that does not serve.
+  rig.isParked = true;
+  await rig.pass(5_000);
+  rig.served = null;
+  rig.guide.reportServed();
+  expect(rig.served).toBeNull();
+  rig.guide.close();
+});
+
+test('a leader wakes its followers when its policy changes, also if it changes back between two sweeps', async () => {
+  const rig = new GuideRig();
+  const policy = { keptFrom: lsn(300), delayMs: 0, serves: true };
+  rig.role = 'leader';
+  rig.policy = policy;
+  await rig.pass(5_000);
+  expect(rig.stirs).toBe(1);
+  rig.guide.notePolicy({ ...policy, delayMs: 9 });
+  await rig.pass(5_000);
+  expect(rig.stirs).toBe(3);
+  rig.policy = { ...policy, serves: false };
+  await rig.pass(leaderPollMs);
+  expect(rig.stirs).toBe(4);
+  rig.guide.close();
+});
+
+test('polls of one server wait for each other, and not for those of another', async () => {
+  const polls = new PollScheduler(new ManualClock());
+  const stuck = Promise.withResolvers<void>();
+  let begun = 0;
+  const poll = () => {
+    begun += 1;
+    return stuck.promise;
+  };
+  const all = Array.from({ length: 3 * leaderPollsMax }, () => polls.inTurn(nodeId('a'), poll));
+  await polls.inTurn(nodeId('b'), () => Promise.resolve());
+  expect(begun).toBe(leaderPollsMax);
+  stuck.resolve();
+  await Promise.all(all);
+  expect(begun).toBe(3 * leaderPollsMax);
 });
 
 const beginOf = ({ unit }: TenantNode): number => unit.log.state().beginLsn;

@@ -13,6 +13,7 @@ import type { Cell } from '../../src/base/cell.ts';
 import { isObError, ObError } from '../../src/base/errors.ts';
 import { lsn, type NodeId, nodeId, roleEpoch } from '../../src/base/scalars.ts';
 import { logStart } from '../../src/logstream/log-stream-options.ts';
+import { streamServices } from '../../src/logstream/stream-services.ts';
 import { nodeClock } from '../../src/platform/clock.ts';
 import { nodeDisk } from '../../src/platform/disk.ts';
 import { silentLogger } from '../../src/platform/logger.ts';
@@ -21,6 +22,7 @@ import { nodeRandom } from '../../src/platform/random.ts';
 import type { TenantHost, TenantSettings } from '../../src/replica/host.ts';
 import { protectionProbeOp } from '../../src/replica/leader/member-releases.ts';
 import { guideOp, serveGuide } from '../../src/replica/leader-poll.ts';
+import { PollScheduler } from '../../src/replica/poll-scheduler.ts';
 import { serveCopy } from '../../src/replica/rebuild.ts';
 import { openReplicaLog, userLogStream } from '../../src/replica/replica-log.ts';
 import { SiteNames } from '../../src/replica/site-names.ts';
@@ -46,7 +48,7 @@ import { verifierOf } from './peer-sites.ts';
 
 const blockBytes = 65_536;
 /** long enough that a busy machine changes no leader by itself */
-const timing = { leaseMs: 900, renewMs: 150, canvassMs: 20 };
+const timing = { leaseMs: 900, renewMs: 150, canvassMs: 20, quiesceAfterMs: 300 };
 const waitMs = 20_000;
 
 type Handler = (from: NodeId, payload: Uint8Array) => void;
@@ -489,9 +491,19 @@ export class TenantNodes {
       restartFencing: 'strict',
       ...this.#options.settings,
     };
+    const links = this.mesh.linksOf(node.id);
     const cluster = {
-      links: this.mesh.linksOf(node.id),
+      links,
       timing,
+      services: streamServices({
+        clock: nodeClock,
+        net: links,
+        isConnected: id => this.running.some(other => other.id === id) && !this.mesh.isCut(node.id, id),
+        boot: nodeRandom.uuid(),
+        timing,
+        logger: silentLogger,
+      }),
+      polls: new PollScheduler(nodeClock),
       doorsOf: (id: NodeId) => {
         const address = this.nodes.get(id)?.address ?? null;
         return {

@@ -118,7 +118,7 @@ export const groupMutants: readonly Mutant[] = [
   },
   {
     mistake: 'a candidate that gives up frees the lease of another',
-    changes: [['palf/lease.ts', 'return now < this.#until && this.#to !== node;', 'return false;']],
+    changes: [['palf/lease.ts', 'return this.isHeld(now) && this.#to !== node;', 'return false;']],
     seedsMax: 200,
     caughtBy: /E11|E2|E10/,
   },
@@ -262,7 +262,7 @@ export const groupMutants: readonly Mutant[] = [
   },
   {
     mistake: 'strong reads are answered outside the lease',
-    changes: [['logstream/log-stream.ts', ' && this.#options.clock.now() < leaseUntil;', ';']],
+    changes: [['logstream/log-stream.ts', 'return now < view.leaseUntil ||', 'return true ||']],
     fromSeed: 20,
     seedsMax: 300,
     caughtBy: /E10|K1/,

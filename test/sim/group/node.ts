@@ -112,6 +112,8 @@ export class GroupNode {
   clock: Clock | undefined;
   /** what the core of the present process shows */
   view: PalfView | undefined;
+  /** when its server last granted the lease of its leader's, while it was parked */
+  parkedGrantAt: MonoMs | undefined;
   /** the record that was handed to its disk last */
   decided: ConfigRecord | undefined;
   /** boundaries of its platter that were seen committed */
@@ -204,6 +206,7 @@ export class GroupNode {
     this.clock = clock;
     this.#startedAt = this.time.awake;
     this.#suspendedAt = undefined;
+    this.parkedGrantAt = undefined;
     this.view = undefined;
     this.isCutting = false;
     this.#closePort = port.close;

@@ -5,7 +5,7 @@ const mistakes: readonly Mutant[] = [
   {
     mistake: 'a follower that wakes by itself forgets what its server has granted',
     changes: [['palf/quiet-follower.ts', 'this.onUnpark(monoMs(now + leaseMs));', 'this.onUnpark(now);']],
-    caughtBy: /E2|E10/,
+    caughtBy: /Q4|E2|E10/,
   },
   {
     mistake: 'a follower that wakes by itself does not release its ticket',
@@ -15,26 +15,44 @@ const mistakes: readonly Mutant[] = [
   {
     mistake: 'a follower that is woken forgets what its server has granted',
     changes: [['palf/server-lease-grantor.ts', 'key, until: this.#until }', 'key, until: monoMs(0) }']],
-    caughtBy: /E2|E10/,
+    caughtBy: /Q4|E2|E10/,
   },
   {
     mistake: 'the grants of a restarted server count for its old tickets',
     changes: [['palf/server-lease-holder.ts', '!isSameEpoch || grant.first > this.#answersTaken', 'false']],
-    caughtBy: /E2|E10/,
+    caughtBy: /E2|E10|Q2/,
   },
   {
     mistake: 'a refused offer counts as accepted',
-    changes: [['logstream/stream-rest.ts', 'this.#leases.answer(ticket, false);', 'this.#leases.answer(ticket, true);']],
+    changes: [
+      [
+        'logstream/stream-rest.ts',
+        'this.#leases.answer(ticket, false);',
+        'this.#leases.answer(ticket, true);',
+      ],
+    ],
     caughtBy: /E2|E10/,
   },
   {
     mistake: 'a quiet leader counts on its server lease for too long',
-    changes: [['logstream/stream-rest.ts', 'now - surelyKept(this.#leases.leaseMs)', 'now - 2 * this.#leases.leaseMs']],
+    changes: [
+      [
+        'logstream/stream-rest.ts',
+        'now - surelyKept(this.#leases.leaseMs)',
+        'now - 2 * this.#leases.leaseMs',
+      ],
+    ],
     caughtBy: /E2|E10/,
   },
   {
     mistake: 'followers stay parked when the lease between the servers expires',
-    changes: [['palf/server-lease-grantor.ts', 'if (now < (this.#graceUntil ?? this.#until)) return [];', 'this.#until = monoMs(now + this.leaseMs);\n        if (now >= 0) return [];']],
+    changes: [
+      [
+        'palf/server-lease-grantor.ts',
+        'if (now < (this.#graceUntil ?? this.#until)) return [];',
+        'this.#until = monoMs(now + this.leaseMs);\n        if (now >= 0) return [];',
+      ],
+    ],
     caughtBy: /Q3|V1/,
   },
   {
@@ -49,7 +67,10 @@ const mistakes: readonly Mutant[] = [
   },
   {
     mistake: 'a leader stays quiet while its disk is stuck',
-    changes: [['palf/quiet-leader.ts', 'if (!isDrained || isWriting || isClosing', 'if (isClosing'], ['palf/quiet-leader.ts', 'const end = this.#replica.log.tail.lsn;', 'const end = peer.flushed;']],
+    changes: [
+      ['palf/quiet-leader.ts', 'if (!isDrained || isWriting || isClosing', 'if (isClosing'],
+      ['palf/quiet-leader.ts', 'const end = this.#replica.log.tail.lsn;', 'const end = peer.flushed;'],
+    ],
     caughtBy: /E9/,
   },
   {

@@ -1,10 +1,12 @@
 /**
  * Quiescence in the group simulation: the leases between servers of each process, lulls in the load, and a last phase in which a
- * quiet group loses a member and gets it back. It has random numbers of its own, so a run without it is not changed by it.
+ * quiet group loses a member or a disk, and gets it back. It has random numbers of its own, so a run without it is not changed by it.
  */
+import { must } from '../../../src/base/assert.ts';
 import { closedScnMarginMs } from '../../../src/base/limits.ts';
-import { logStreamId, tenantId } from '../../../src/base/scalars.ts';
+import { logStreamId, type NodeId, tenantId } from '../../../src/base/scalars.ts';
 import { replicasOf } from '../../../src/codec/config-record.ts';
+import { decodeServerLease } from '../../../src/codec/server-lease-message.ts';
 import type { LogStreamOptions } from '../../../src/logstream/log-stream-options.ts';
 import { streamServices } from '../../../src/logstream/stream-services.ts';
 import type { Clock } from '../../../src/platform/clock.ts';
@@ -78,6 +80,14 @@ export class Quiescence {
     return this.#random.between(leaseMs, leaseMs * 6);
   }
 
+  /** Any message that is not a log stream's. */
+  sent(from: NodeId, to: NodeId, payload: Uint8Array): void {
+    const node = this.#world.node(from);
+    if (node.view?.isParked !== true || node.view.leader !== to) return;
+    const message = decodeServerLease(payload);
+    if (message.kind === 'grant') node.parkedGrantAt = message.stamp.at;
+  }
+
   keepsDown(node: GroupNode): boolean {
     return node === this.#down;
   }
@@ -93,6 +103,18 @@ export class Quiescence {
     // Damage that no replica has read yet would be a second fault.
     if (config.members.length < 3 || world.nodes.some(node => node.isRotten)) return;
     if (this.#random.chance(1, 2)) this.#loseMember(world.node(this.#random.pick(replicasOf(config))));
+    else if (this.#random.chance(1, 3)) this.#stallLeader(must(world.leader(), 'a quiet leader'));
+  }
+
+  /** The first write after the silence finds the disk stuck (E9). */
+  #stallLeader(leader: GroupNode): void {
+    const world = this.#world;
+    const stallMs = world.options.leaseMs * 3;
+    world.note(`the disk of ${leader.id} stalls in a quiet group`);
+    leader.disk.stalledUntil = world.loop.now + stallMs;
+    world.load.writeAt(leader);
+    world.runFor(stallMs);
+    q3(world, deadlineFromNow(world)(30), 'equal replicas', () => isConverged(world));
   }
 
   #loseMember(node: GroupNode): void {

@@ -565,7 +565,10 @@ export class GroupWorld implements NodeWatcher {
 
   #sent(from: NodeId, to: NodeId, payload: Uint8Array): void {
     const message = decodePalfMessage(payload);
-    if (message.kind === 'problem') return this.#sentForRepair(from, payload);
+    if (message.kind === 'problem') {
+      this.quiescence.sent(from, to, payload);
+      return this.#sentForRepair(from, payload);
+    }
     this.#trace.sent(from, to, message);
     const arbiter = this.arbitration.find(from);
     if (arbiter !== undefined) {

@@ -1,4 +1,4 @@
-import { readdirSync, readFileSync, truncateSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, statSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
@@ -47,6 +47,43 @@ test('what was committed is there after a restart, however it is read', async ()
   expect(again.state()).toMatchObject({ end: before.end, role: 'leader' });
   expect(again.state().proposalId).toBeGreaterThan(before.proposalId);
   for (const pieceBytes of [1, 700, 100_000]) expect(await bodies(again, pieceBytes)).toEqual(texts);
+});
+
+test('an idle log closes its file and drops its tail cache, and a write opens the file again', async () => {
+  let open = 0;
+  const disk: Disk = {
+    ...place.disk,
+    open: async (path, options) => {
+      const file = await place.disk.open(path, options);
+      open += 1;
+      return {
+        ...file,
+        close: () => {
+          open -= 1;
+          return file.close();
+        },
+      };
+    },
+  };
+  const log = await place.open({ disk, releaseAfterMs: 5_000 });
+  await commit(log, redo('before'));
+  place.tick(4_000);
+  expect({ open, isCached: log.readRecent(lsn(0), 1) !== undefined }).toEqual({ open: 1, isCached: true });
+  place.tick(1_000);
+  expect({ open, isCached: log.readRecent(lsn(0), 1) !== undefined }).toEqual({ open: 0, isCached: false });
+  expect(place.hasTimers).toBe(false);
+  await commit(log, redo('after'));
+  await log.close();
+  expect(open).toBe(0);
+  expect(await bodies(await place.open())).toEqual(['before', 'after']);
+});
+
+test('a log with one small entry takes 100 KiB of disk', async () => {
+  const log = await place.open({ limits: { blockBytes: 16_777_216, diskBytesMax: 100_000_000 } });
+  await commit(log, redo('small'));
+  await log.close();
+  const sizes = readdirSync(place.directory()).map(name => statSync(join(place.directory(), name)).size);
+  expect(sizes.reduce((sum, size) => sum + size)).toBe(102_400);
 });
 
 test('a body of many groups and blocks comes back as one', async () => {

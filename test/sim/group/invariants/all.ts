@@ -53,6 +53,7 @@ import { m2 } from './m2-modes-are-agreed.ts';
 import { m3 } from './m3-flashback-forgets.ts';
 import { m4 } from './m4-sealed-is-the-end.ts';
 import { q1 } from './q1-closed-scn-holds.ts';
+import { q4 } from './q4-server-grants-are-honoured.ts';
 
 // L4 tells the history what is committed before the others are held against it. Of those that look at the end of a run
 // the first to fail is heard: K1 and K2, which mutants name, stand before the others.
@@ -97,6 +98,7 @@ export const invariants: readonly MakeInvariant[] = [
   a8,
   a9,
   q1,
+  q4,
   k1,
   k2,
   k3,

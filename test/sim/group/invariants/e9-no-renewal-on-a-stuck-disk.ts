@@ -14,7 +14,9 @@ export const e9: MakeInvariant = world => {
         if (input.kind === 'ioDone') own?.delete(input.ioId);
         for (const effect of effects) if ('ioId' in effect) own?.set(effect.ioId, now);
       }
-      const renewing = world.facts.sends.flatMap(({ node, message }) => (message.kind === 'renew' ? [node] : []));
+      const renewing = world.facts.sends.flatMap(({ node, message }) =>
+        message.kind === 'renew' ? [node] : [],
+      );
       for (const node of [...renewing, ...world.nodes.filter(hasParked)]) {
         // To learners of an only member it is no lease.
         if (node.view?.governing.members.length === 1) continue;
