@@ -24,7 +24,7 @@ import {
   wallMicros,
 } from '../base/scalars.ts';
 import type { LogStream } from '../logstream/log-stream.ts';
-import type { Clock, Timer } from '../platform/clock.ts';
+import { type Clock, sleep, type Timer } from '../platform/clock.ts';
 import type { ClosedEnd } from '../standby/closed-scn.ts';
 import type { ClusterPorts, ReplicaHost, TenantSettings } from './host.ts';
 import { heardLeaderMs, leaderPollMs, leaderPollRetryMs, memberRequestMs } from './limits.ts';
@@ -316,8 +316,9 @@ export class LeaderPoll {
     const now = host.clock.now();
     if (told === null) {
       this.#failingSince ??= now;
-      this.#dueAt = now + Math.min(leaderPollMs, Math.max(leaderPollRetryMs, (now - this.#failingSince) / 4));
-      return;
+      this.#dueAt = now + Math.min(leaderPollMs, (now - this.#failingSince) / 4);
+      // It keeps its turn meanwhile, so that thousands of followers do not dial a dead server in a loop.
+      return sleep(host.clock, leaderPollRetryMs);
     }
     const { guidance, asked } = told;
     this.#isTold = true;
