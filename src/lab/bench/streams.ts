@@ -1,7 +1,7 @@
 /**
- * CPU and memory cost of idle log streams: 500 streams with three replicas each, in three processes that run only a server's
- * log layer (election, leases, links, files). For comparison it measures whole tenants on three servers; each has an engine
- * and writes a keep-alive entry twice a second.
+ * CPU and memory cost of idle log streams with three replicas each, in three processes that run only a server's log layer
+ * (election, leases, links, files), and the time until all have a leader after one process is killed. For comparison it measures
+ * whole tenants on three servers.
  */
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
@@ -14,22 +14,24 @@ import { type Bench, type BenchContext, median } from './bench.ts';
 import { cpuTicks, residentMiB } from './machine.ts';
 import type { StreamNodeOrder, StreamNodeReport } from './stream-node.ts';
 
-const streams = 500;
 const nodes = 3;
-const tenants = 50;
 const tenantBlockBytes = 262_144;
-const settleMs = 5000;
+const settleMs = 10_000;
 const sampleMs = 5000;
 /** the kernel's unit of a process's CPU time, 1/100 s on every Linux */
 const ticksPerSecond = 100;
 
 async function run(context: BenchContext): Promise<Record<string, number>> {
-  const ofStreams = await measureStreams(context);
-  const ofTenants = await measureTenants(context);
+  const streams = context.tenants ?? (context.long ? 5000 : 500);
+  const tenants = context.small ? 3 : 50;
+  const ofStreams = await measureStreams(context, streams);
+  const ofTenants = await measureTenants(context, tenants);
   return {
     streams,
     corePercent: ofStreams.corePercent,
     MiBPerStream: ofStreams.MiB / streams,
+    heapMiBPerStream: ofStreams.heapMiB / streams,
+    takeoverMs: ofStreams.takeoverMs,
     tenants,
     tenantsCorePercent: ofTenants.corePercent,
     MiBPerTenantReplica: ofTenants.MiB / tenants,
@@ -42,11 +44,16 @@ interface Cost {
   readonly MiB: number;
 }
 
-async function measureStreams(context: BenchContext): Promise<Cost> {
+async function measureStreams(
+  context: BenchContext,
+  streams: number,
+): Promise<Cost & { readonly heapMiB: number; readonly takeoverMs: number }> {
   const file = import.meta.url.endsWith('.ts') ? './stream-node.ts' : './stream-node.js';
   const program = fileURLToPath(new URL(file, import.meta.url));
   const names = Array.from({ length: nodes }, (_, index) => `node-${index + 1}`);
-  const children = names.map(name => fork(program, [name, join(context.directory, name)]));
+  const children = names.map(name =>
+    fork(program, [name, join(context.directory, name)], { execArgv: ['--expose-gc'] }),
+  );
   try {
     const ports = await Promise.all(children.map(async child => (await report(child, 'listening')).port));
     const before = children.map(residentMiB);
@@ -56,15 +63,28 @@ async function measureStreams(context: BenchContext): Promise<Cost> {
       streams,
     };
     for (const child of children) child.send(order);
-    const led = (await settled).map(one => one.led);
+    const reports = await settled;
+    const led = reports.map(one => one.led);
     context.note(`${streams} log streams in ${nodes} processes; leaders per process: ${led.join(' + ')}`);
-    return await measureIdle(context, children, before);
+    const cost = await measureIdle(context, children, before);
+    const heapMiB = Math.max(...reports.map(one => one.heapMiB));
+    return { ...cost, heapMiB, takeoverMs: await measureTakeover(children) };
   } finally {
     await Promise.all(children.map(end));
   }
 }
 
-async function measureTenants(context: BenchContext): Promise<Cost> {
+async function measureTakeover(children: readonly ChildProcess[]): Promise<number> {
+  const survivors = children.slice(0, -1);
+  const recovered = Promise.all(survivors.map(child => report(child, 'recovered')));
+  const killedAt = performance.now();
+  await end(must(children.at(-1), 'a process'));
+  for (const child of survivors) child.send('killed');
+  await recovered;
+  return performance.now() - killedAt;
+}
+
+async function measureTenants(context: BenchContext, tenants: number): Promise<Cost> {
   const settings = { log: { blockBytes: tenantBlockBytes } };
   const cluster = await LocalCluster.make('streams', context.directory, { servers: nodes, settings });
   try {
@@ -137,7 +157,8 @@ async function end(child: ChildProcess): Promise<void> {
 
 export const streamsBench: Bench = {
   name: 'streams',
-  description: 'CPU and memory of 500 idle log streams with three replicas each, in three processes',
-  goals: { corePercent: { atMost: 10 } },
+  description:
+    'CPU and memory of 500 idle log streams (--long: 5,000) in three processes, and their takeover after a kill',
+  goals: { corePercent: { atMost: 1 }, takeoverMs: { atMost: 5000 } },
   run,
 };
