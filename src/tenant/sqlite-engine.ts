@@ -359,6 +359,7 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
     } catch (error) {
       if (!isObError(error, 'OBS_TENANT_LOCK_WAIT')) this.#backgroundFailure(error, 'move to another worker');
     }
+    if (hasClosed) this.#options.logger.info({ tenant: this.tenant }, 'moving to another worker thread');
     return hasClosed;
   }
 

@@ -7,7 +7,7 @@ import type { Connection } from '../pages/connection.ts';
 import { type Loops, loopsOf, mayCombineTables, mayScan, mayTakeLong } from '../query-plan.ts';
 import { isSqliteError } from '../sqlite-errors.ts';
 import { firstWord, type StatementKind } from '../statement-guard.ts';
-import { isSupervised, leaveIfLong, registerInterruptCheck } from './interrupt-check.ts';
+import { isSharing, isSupervised, leaveIfLong, registerInterruptCheck } from './interrupt-check.ts';
 import { longStatementMs, scannedBytesPerMs } from './limits.ts';
 import { type LoopSchema, withLoopChecks } from './loop-checks.ts';
 
@@ -84,12 +84,14 @@ export class StatementCost {
   readonly #facts: LoopFacts;
   readonly #sql: string;
   readonly #passesOverTables: boolean;
+  readonly #isRead: boolean;
   #loops: Loops | undefined;
   #isRewritten = false;
 
   constructor(facts: LoopFacts, sql: string, kind: StatementKind) {
     this.#facts = facts;
     this.#sql = sql;
+    this.#isRead = kind === 'read';
     this.#passesOverTables = kind !== 'write' && passesOverTables.test(sql);
     if (!mayHaveQuery.test(firstWord(sql)) || (kind === 'schema' && !/^\s*create\s+table\b/i.test(sql)))
       this.#loops = noLoops;
@@ -111,8 +113,10 @@ export class StatementCost {
     if (this.#passesOverTables) leaveIfLong(facts.scanMs);
     const { scans, searches } = this.#loopsOf(bound);
     const isProduct = scans + searches > 1 && mayTakeLong(scans + searches, facts.pages);
-    if (!isProduct && (scans === 0 || facts.scanMs < longStatementMs)) return undefined;
-    const checked = facts.tryPrepare(withLoopChecks(this.#sql, facts));
+    // Checks make a plain scan half as slow again. One that only reads has them just to protect other tenants.
+    const isLongScan = scans > 0 && (!this.#isRead || isSharing()) && facts.scanMs >= longStatementMs;
+    if (!isProduct && !isLongScan) return undefined;
+    const checked = facts.tryPrepare(withLoopChecks(this.#sql, facts, { scans, searches }));
     if (checked === undefined && this.mayBeUnbounded(bound)) leaveIfLong(Number.POSITIVE_INFINITY);
     else this.#isRewritten = true;
     return checked;

@@ -16,6 +16,9 @@ interface Trigger {
   readonly sql: string;
 }
 
+/** SQLite does not explain the plans of triggers. */
+const assumedLoops = { scans: 2, searches: 0 };
+
 const quoted = (name: string): string => `"${name.replaceAll('"', '""')}"`;
 
 /** Most triggers only validate a row, or update that same row by its id. */
@@ -45,7 +48,12 @@ export class CheckedTriggers {
       this.#facts.forget();
       const compiling = this.#writesTo(triggers).filter(sql => this.#facts.tryPrepare(sql) !== undefined);
       this.#state = 'checked';
-      this.#load(triggers.map(trigger => ({ ...trigger, sql: withLoopChecks(trigger.sql, this.#facts) })));
+      this.#load(
+        triggers.map(trigger => ({
+          ...trigger,
+          sql: withLoopChecks(trigger.sql, this.#facts, assumedLoops),
+        })),
+      );
       for (const sql of compiling) connection.prepare(sql);
     } catch (error) {
       if (!isSqliteError(error)) throw error;

@@ -76,10 +76,12 @@ export const sharedWorkerMsMax = (inTransaction: boolean): number =>
 
 export const isSupervised = (): boolean => supervisor !== undefined && request !== undefined;
 
+/** The running statement would have to leave if it took long. */
+export const isSharing = (): boolean => supervisor?.signals.allowsLong(tenant) === false;
+
 /** Throws OBS_TENANT_STATEMENT_LONG if a statement of that duration must not run beside other tenants. */
 export function leaveIfLong(ms: number): void {
-  if (ms >= leaveAfterMs && supervisor?.signals.allowsLong(tenant) === false)
-    throw new ObError('OBS_TENANT_STATEMENT_LONG');
+  if (ms >= leaveAfterMs && isSharing()) throw new ObError('OBS_TENANT_STATEMENT_LONG');
 }
 
 function check(): 1 {

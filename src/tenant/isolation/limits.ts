@@ -9,8 +9,10 @@ export const replyDelayMsMax = 1;
 export const longStatementMs = 20;
 /** Inside a transaction it leaves only after this long, because all the other tenants have to move then. */
 export const longTransactionStatementMs = 200;
-/** A loop calls the interrupt check for one in this many rows, on average (a power of two). */
-export const rowsPerCheck = 64;
+/** A loop calls the interrupt check for one in this many rows, on average (a prime, so that no common step of ids avoids it). */
+export const rowsPerCheck = 61;
+/** In a plan with up to this many loops those rows are chosen by their id, and in a larger one at random. */
+export const rowIdSampledLoopsMax = 3;
 /** Estimates for statements that cannot be timed while they run: SQL text that SQLite parses, and pages that it scans. */
 export const textBytesPerMs = 16_384;
 export const scannedBytesPerMs = 1_048_576;
@@ -41,5 +43,7 @@ export const moveAttemptsMax = 3;
 /** Tenants that leave a worker at the same time, and how long a statement waits for all of them. */
 export const concurrentMovesMax = 16;
 export const evacuationMsMax = 3_000;
+/** How long a statement may first run beside a tenant that could not leave. */
+export const strandedWaitMs = 500;
 /** Pause before the load of a tenant causes another attempt to move it. */
 export const moveRetryMs = 5_000;

@@ -7,8 +7,9 @@
  * the result, and keep the original text if SQLite rejects it.
  */
 import { sqliteTokens } from '../../base/sqlite-script.ts';
+import type { Loops } from '../query-plan.ts';
 import { checkFunction } from './interrupt-check.ts';
-import { rowsPerCheck } from './limits.ts';
+import { rowIdSampledLoopsMax, rowsPerCheck } from './limits.ts';
 
 export interface LoopSchema {
   /** The name of a query's first column; undefined if SQLite cannot prepare the query. */
@@ -30,10 +31,17 @@ interface Scope {
   readonly names: readonly string[];
 }
 
+/** A table of a FROM clause. */
+interface Source {
+  /** one of its columns, qualified */
+  readonly column: string;
+  /** `column` is the row id of a `table`; a `query` has checks of its own */
+  readonly kind: 'table' | 'query' | 'other';
+}
+
 /** A SELECT, UPDATE or DELETE whose WHERE clause has not ended yet. */
 interface Query {
-  /** one qualified column for each of its tables */
-  readonly columns: string[];
+  readonly sources: Source[];
   hasOuterJoin: boolean;
   /** without a WHERE clause, SQLite runs it on one table without a loop */
   hasShortcut: boolean;
@@ -49,20 +57,21 @@ const rowid = '_rowid_';
 
 const quoted = (name: string): string => `"${name.replaceAll('"', '""')}"`;
 const newQuery = (): Query => ({
-  columns: [],
+  sources: [],
   hasOuterJoin: false,
   hasShortcut: false,
   place: 'before-from',
 });
 
-/** `sql`: a statement, or the CREATE text of a trigger. */
-export function withLoopChecks(sql: string, schema: LoopSchema): string {
-  return new LoopChecks(sql, schema, []).statement();
+/** `sql`: a statement, or the CREATE text of a trigger. `loops`: of its plan; they decide how often it is checked. */
+export function withLoopChecks(sql: string, schema: LoopSchema, loops: Loops): string {
+  return new LoopChecks(sql, schema, loops, []).statement();
 }
 
 class LoopChecks {
   readonly #sql: string;
   readonly #schema: LoopSchema;
+  readonly #loops: Loops;
   /** views that are being expanded */
   readonly #views: readonly string[];
   readonly #tokens: Token[] = [];
@@ -73,7 +82,8 @@ class LoopChecks {
   /** CREATE TABLE … AS stores the text of a result column as its name */
   #keepsResultColumns = false;
 
-  constructor(sql: string, schema: LoopSchema, views: readonly string[]) {
+  constructor(sql: string, schema: LoopSchema, loops: Loops, views: readonly string[]) {
+    this.#loops = loops;
     this.#sql = sql;
     this.#schema = schema;
     this.#views = views;
@@ -94,7 +104,7 @@ class LoopChecks {
     this.#keepsResultColumns = this.#word(0) === 'create' && !isTrigger;
     const from = isTrigger ? this.#find('begin', 0) + 1 : 0;
     // Triggers that only insert VALUES multiply each other without any loop.
-    if (isTrigger) this.#insertBefore(from, ` SELECT ${check('', true)};`);
+    if (isTrigger) this.#insertBefore(from, ` SELECT ${sampled('0')};`);
     this.#walk(from, this.#tokens.length, { clauses: [], names: [] });
     return this.#edited(0);
   }
@@ -134,9 +144,9 @@ class LoopChecks {
         const counts = this.#words(at - 5, at) === 'select count ( * )';
         query.hasShortcut = previous === 'delete' || counts || this.#word(from - 2) === 'in';
         at = this.#table(at + 1, query, scope, previous === 'delete' ? 'written' : 'read');
-      } else if (word === 'where' && query.columns.length > 0) {
+      } else if (word === 'where' && needsChecks(query)) {
         query.place = 'where';
-        this.#insertBefore(at + 1, ` ${checksOf(query)} AND (`);
+        this.#insertBefore(at + 1, ` ${checksOf(query, this.#loops)} AND (`);
       } else if (query.place === 'from') {
         query.hasOuterJoin ||= outerJoins.has(word);
         if (word === ',' || word === 'join') at = this.#table(at + 1, query, scope, 'read');
@@ -152,10 +162,10 @@ class LoopChecks {
   }
 
   #finish(query: Query, at: number): void {
-    const { columns, hasShortcut, place } = query;
+    const { sources, hasShortcut, place } = query;
     if (place === 'where') this.#insertBefore(at, ')');
-    else if (columns.length > 1 || (columns.length === 1 && !hasShortcut))
-      this.#insertBefore(at, ` WHERE ${checksOf(query)} `);
+    else if (needsChecks(query) && !(sources.length === 1 && hasShortcut))
+      this.#insertBefore(at, ` WHERE ${checksOf(query, this.#loops)} `);
   }
 
   /** The scope inside and after the WITH clause at `start`. */
@@ -184,13 +194,15 @@ class LoopChecks {
     const alias = aliasAt === undefined ? ownName : this.#text(aliasAt, aliasAt + 1);
     const implicitAlias = aliasAt === undefined ? ` AS ${ownName}` : '';
 
+    let isQuery = isSubquery;
     if (isSubquery) {
       this.#walk(at + 1, sourceEnd - 1, scope);
       this.#insertBefore(end, implicitAlias);
     } else if (use === 'read') {
       const name = this.#name(nameAt);
       const view = nameAt === at && scope.names.includes(name) ? undefined : this.#view(name, scope);
-      if (view !== undefined)
+      isQuery = view !== undefined;
+      if (isQuery)
         this.#edits.push({ start: this.#start(at), end: this.#start(end), text: ` ${view}${implicitAlias}` });
     }
     const probe = (column: string): string | undefined =>
@@ -201,15 +213,16 @@ class LoopChecks {
         ),
       );
     // Every index has the row id, so naming it keeps a covering index covering.
-    const column = !isSubquery && probe(rowid) !== undefined ? rowid : probe('*');
-    if (column !== undefined) query.columns.push(`${alias}.${quoted(column)}`);
+    const kind = isQuery ? 'query' : probe(rowid) === undefined ? 'other' : 'table';
+    const column = kind === 'table' ? rowid : probe('*');
+    if (column !== undefined) query.sources.push({ column: `${alias}.${quoted(column)}`, kind });
     return aliasAt ?? end - 1;
   }
 
   #view(name: string, scope: Scope): string | undefined {
     const sql = this.#views.includes(name) ? undefined : this.#schema.view(name);
     if (sql === undefined) return undefined;
-    return new LoopChecks(sql, this.#schema, [...this.#views, name]).#asSubquery(scope);
+    return new LoopChecks(sql, this.#schema, this.#loops, [...this.#views, name]).#asSubquery(scope);
   }
 
   #aliasAt(at: number): number | undefined {
@@ -275,15 +288,26 @@ class LoopChecks {
   }
 }
 
-/** A call into JavaScript costs several times as much as a row of a scan, so most rows skip it. */
-const check = (column: string, samples: boolean): string =>
-  samples
-    ? `CASE WHEN random() & ${rowsPerCheck - 1} THEN 1 ELSE ${checkFunction}(${column}) END`
-    : `${checkFunction}(${column})`;
+const needsChecks = ({ sources }: Query): boolean =>
+  sources.length > 1 || sources.some(({ kind }) => kind !== 'query');
+
+/** `coalesce` names the column without evaluating it: that of a subquery may fail on rows that are filtered out. */
+const check = (column: string): string => `${checkFunction}(coalesce(0, ${column}))`;
+
+/** A call into JavaScript costs as much as ten rows of a scan, so most rows skip it. */
+const sampled = (column: string, number = 'random()'): string =>
+  `CASE WHEN ${number} % ${rowsPerCheck} IS NOT 1 THEN 1 ELSE ${check(column)} END`;
 
 /**
- * `likelihood` keeps the planner's estimates as they were. The rows that an outer join rejects never reach the WHERE clause,
- * so there a whole scan may lie between two checks, and none is skipped.
+ * Sampling by row id is nearly free, but may miss a small table entirely, which matters in a product of many. The rows that an outer
+ * join rejects never reach the WHERE clause, so if it scans, no row is skipped. `likelihood` keeps the planner's estimates.
  */
-const checksOf = ({ columns, hasOuterJoin }: Query): string =>
-  columns.map(column => `likelihood(${check(column, !hasOuterJoin)}, 1.0)`).join(' AND ');
+function checksOf({ sources, hasOuterJoin }: Query, { scans, searches }: Loops): string {
+  const termOf = ({ column, kind }: Source): string => {
+    if (hasOuterJoin && scans > 1) return check(column);
+    return kind === 'table' && scans + searches <= rowIdSampledLoopsMax
+      ? sampled(column, column)
+      : sampled(column);
+  };
+  return sources.map(source => `likelihood(${termOf(source)}, 1.0)`).join(' AND ');
+}

@@ -18,6 +18,7 @@ import {
   moveAttemptsMax,
   moveRetryMs,
   overloadedShare,
+  strandedWaitMs,
 } from './limits.ts';
 import type { WorkerLoad } from './load-meter.ts';
 
@@ -33,6 +34,8 @@ export interface PlacedWorker {
   readonly started: Promise<void>;
   /** when it got the message that it is working on */
   readonly busySinceMs: number | undefined;
+  /** requests that wait for it */
+  readonly outgoing: readonly { readonly tenant: TenantHandle }[];
 }
 
 export interface PlacementOptions<Worker> {
@@ -51,6 +54,8 @@ interface Slot<Worker> {
   dedicatedUntilMs: number | undefined;
   /** tenants that are on their way to it, or that wait for the others to leave */
   claims: number;
+  /** of a dedicated worker: tenants that could not leave, and how long they must wait for a statement before it restarts */
+  stranded: { readonly handles: readonly TenantHandle[]; readonly waitMs: number } | undefined;
   load: { readonly share: number; readonly atMs: number };
 }
 
@@ -101,6 +106,7 @@ export class Placement<Worker extends PlacedWorker> {
 
   /** Resolves when the tenant's long statements may run. `canMove`: false if it has a transaction open. */
   isolate(tenant: Movable, canMove: boolean): Promise<void> {
+    if (this.#options.extraWorkers === 0) return Promise.resolve();
     let isolating = this.#isolating.get(tenant);
     if (isolating === undefined) {
       isolating = this.#isolate(tenant, canMove).finally(() => this.#isolating.delete(tenant));
@@ -111,7 +117,7 @@ export class Placement<Worker extends PlacedWorker> {
 
   loaded(worker: Worker, { share, tenants, busiest, heavy }: WorkerLoad): void {
     const slot = this.#slots.get(worker);
-    if (slot === undefined) return;
+    if (slot === undefined || this.#options.extraWorkers === 0) return;
     const now = this.#options.clock.now();
     slot.load = { share, atMs: now };
     if (heavy !== undefined && slot.dedicatedUntilMs !== undefined) slot.dedicatedUntilMs = now + dedicatedMs;
@@ -136,19 +142,21 @@ export class Placement<Worker extends PlacedWorker> {
 
   async #isolate(tenant: Movable, canMove: boolean): Promise<void> {
     const home = this.#seats.get(tenant)?.slot;
-    if (home !== undefined && home.dedicatedUntilMs !== undefined) return this.#dedicate(home);
+    if (home !== undefined && home.dedicatedUntilMs !== undefined)
+      return home.stranded === undefined ? this.#dedicate(home) : this.#evacuate(home, tenant);
     const target = canMove && home?.tenants.size !== 1 ? this.#workerForHeavy() : undefined;
     if (target !== undefined) {
       this.#dedicate(target);
       if (await this.#moveTo(target, tenant, moveAttemptsMax)) return this.#dedicate(target);
-      if (target.tenants.size === 0) target.dedicatedUntilMs = 0;
+      if (target.tenants.size === 0 && target.claims === 0) this.#share(target);
     }
     const seat = this.#seats.get(tenant);
     if (seat === undefined) return;
-    this.#tidy();
+    const { slot, handle } = seat;
+    const isLastShared = slot.dedicatedUntilMs === undefined && this.#shared.length === 1;
     // The last shared worker stays shared if no other can be started. Its tenants then wait for the statement.
-    if (this.#shared.length === 1 && !this.#hasRoom) seat.slot.worker.signals.allowLong(seat.handle);
-    else await this.#evacuate(seat.slot, tenant);
+    if (isLastShared && !this.#hasRoom) slot.worker.signals.allowLong(handle);
+    else await this.#evacuate(slot, tenant);
   }
 
   /** An empty worker if there is room for one; else heavy tenants share a worker with each other. */
@@ -172,11 +180,12 @@ export class Placement<Worker extends PlacedWorker> {
     return hasMoved;
   }
 
-  /** Dedicates a worker to a tenant that stays on it. Tenants that cannot move either wait for its statements. */
+  /** Dedicates a worker to a tenant that stays on it. */
   async #evacuate(slot: Slot<Worker>, stays: Movable): Promise<void> {
     const { clock } = this.#options;
     slot.claims += 1;
     slot.dedicatedUntilMs = clock.now() + dedicatedMs;
+    if (this.#shared.length === 0) this.#start();
     const leaving = [...slot.tenants.values()].filter(other => other !== undefined && other !== stays);
     const late = Promise.withResolvers<void>();
     const timer = clock.after(evacuationMsMax, late.resolve);
@@ -192,12 +201,38 @@ export class Placement<Worker extends PlacedWorker> {
     leaving.length = 0;
     timer.cancel();
     slot.claims -= 1;
+    const handles = [...slot.tenants].filter(([, other]) => other !== stays).map(([handle]) => handle);
+    const waitMs = slot.stranded === undefined ? strandedWaitMs : 2 * slot.stranded.waitMs;
+    slot.stranded = handles.length === 0 ? undefined : { handles, waitMs };
     this.#dedicate(slot);
+    this.#watchStranded(slot, waitMs);
+  }
+
+  /**
+   * A tenant with an open transaction cannot leave. When it waits for the worker, the long statement is restarted, so that it can
+   * finish and leave. The time doubles with each restart, so a statement that is merely slow completes in the end.
+   */
+  #watchStranded(slot: Slot<Worker>, afterMs: number): void {
+    const { stranded, worker } = slot;
+    if (stranded === undefined) return;
+    this.#options.clock.after(afterMs, () => {
+      if (slot.stranded !== stranded || this.#isClosed) return;
+      const isWaiting = worker.outgoing.some(({ tenant }) => stranded.handles.includes(tenant));
+      if (isWaiting && this.#isBlocked(slot)) worker.signals.allowLong('none');
+      else this.#tidy();
+      this.#watchStranded(slot, blockedMs);
+    });
   }
 
   #dedicate(slot: Slot<Worker>): void {
     slot.dedicatedUntilMs = this.#options.clock.now() + dedicatedMs;
     slot.worker.signals.allowLong('all');
+  }
+
+  #share(slot: Slot<Worker>): void {
+    slot.dedicatedUntilMs = undefined;
+    slot.stranded = undefined;
+    slot.worker.signals.allowLong('none');
   }
 
   /** Of the shared workers. Replaces those that have been dedicated. */
@@ -238,9 +273,7 @@ export class Placement<Worker extends PlacedWorker> {
     const now = this.#options.clock.now();
     for (const slot of this.#slots.values()) {
       const isCalm = slot.dedicatedUntilMs !== undefined && slot.dedicatedUntilMs <= now;
-      if (!isCalm || slot.claims > 0 || slot.worker.busySinceMs !== undefined) continue;
-      slot.dedicatedUntilMs = undefined;
-      slot.worker.signals.allowLong('none');
+      if (isCalm && slot.claims === 0 && slot.worker.busySinceMs === undefined) this.#share(slot);
     }
     for (const { claims, tenants, worker } of this.#shared.slice(this.#options.workers)) {
       if (tenants.size > 0 || claims > 0) continue;
@@ -257,6 +290,7 @@ export class Placement<Worker extends PlacedWorker> {
       isStarted: false,
       dedicatedUntilMs: undefined,
       claims: 0,
+      stranded: undefined,
       load: { share: 0, atMs: 0 },
     };
     this.#slots.set(worker, slot);

@@ -33,6 +33,7 @@ test.each([
   'SELECT sum(a.id) FILTER (WHERE a.v > 0) OVER w FROM a, a o WINDOW w AS (ORDER BY a.id, o.id)',
   'SELECT id FROM a INDEXED BY a_v WHERE v IN (SELECT w FROM "b ""x") EXCEPT SELECT 1 FROM a',
   "SELECT j.value, (SELECT max(o.id) FROM a o WHERE o.v = a.v) FROM a, json_each('[1,2]') j",
+  "SELECT j FROM (SELECT json(iif(v = 1, 'bad', v)) AS j, v FROM a) s LEFT JOIN x WHERE s.v <> 1",
   'SELECT few.l, p.r FROM few JOIN pairs p ON p.l = few.r',
   'WITH a(id) AS (VALUES (9)) SELECT * FROM a, pairs',
   `${counting(4)}, d AS MATERIALIZED (SELECT n * 2 FROM c) SELECT * FROM c, d`,
@@ -51,7 +52,7 @@ test.each([
     );
     return { text: statement.source, result, tables };
   };
-  expect(outcome(facts => withLoopChecks(sql, facts))).toEqual({
+  expect(outcome(facts => withLoopChecks(sql, facts, { scans: 2, searches: 0 }))).toEqual({
     ...outcome(() => sql),
     text: expect.stringContaining('__obs_check'),
   });
@@ -97,6 +98,8 @@ test.each([
   'UPDATE "b ""x" SET w = (SELECT count(*) FROM a, a b WHERE a.v + b.v > w)',
   'CREATE TABLE y AS SELECT max(l + r + id) FROM pairs, a',
   'SELECT max(n) FROM forever',
+  'SELECT count(*) FROM a LEFT JOIN a b ON a.v + b.v < 0 LEFT JOIN a c ON a.v + c.v < 0',
+  `SELECT count(*) FROM ${'(SELECT id FROM a WHERE id BETWEEN 2 AND 11), '.repeat(11)} (SELECT 1)`,
   'INSERT INTO t1 VALUES (1)',
   'INSERT INTO t2 VALUES (1), (2), (3), (4), (5), (6), (7), (8), (9)',
 ])('is interrupted, and its transaction keeps what it had: %s', sql => {
@@ -104,7 +107,19 @@ test.each([
   run('INSERT INTO x VALUES (-1)');
   expect(() => run(sql)).toThrow('interrupted');
   expect(writer.inTransaction).toBe(true);
+  beginStatement(undefined, true);
   expect(run('SELECT n FROM x UNION ALL SELECT count(*) FROM t2')).toMatchObject({ rows: [[-1], [0]] });
+});
+
+test('a trigger that cannot be rewritten runs as it is', () => {
+  const other = SqlConnection.openWriter(join(directory, 'other.db'), 4096);
+  other.exec(`CREATE TABLE t (begin); CREATE TABLE copy (n);
+    CREATE TRIGGER odd AFTER INSERT ON t WHEN NEW.begin > 0 BEGIN INSERT INTO copy VALUES (1); END`);
+  other.checkTriggers();
+  other.exec('INSERT INTO t VALUES (1)');
+  expect(other.connection.prepare('SELECT n FROM copy').pluck().all()).toEqual([1]);
+  expect(() => other.exec('DELETE FROM sqlite_schema')).toThrow('may not be modified');
+  other.close();
 });
 
 test('triggers with checks work, are never stored, and survive a change of the schema', () => {

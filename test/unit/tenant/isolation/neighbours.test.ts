@@ -29,7 +29,7 @@ async function twoTenants(secondMode = 'leader') {
 async function startEndless(session, reports: number) {
   const runsLong = vi.spyOn(StatementLimit.prototype, 'runsLong');
   const outcome = outcomeOf(run(session, endless));
-  await vi.waitFor(() => expect(runsLong).toHaveBeenCalledTimes(reports), 60_000);
+  await vi.waitFor(() => expect(runsLong.mock.calls.length).toBeGreaterThanOrEqual(reports), 60_000);
   runsLong.mockRestore();
   return { outcome };
 }
@@ -53,6 +53,19 @@ test.each([false, true])(
     expect(await rows(session, 'SELECT n FROM t')).toEqual([[1]]);
   },
 );
+
+test('a neighbour that could not leave still commits its transaction', async () => {
+  const [runaway, neighbour] = await twoTenants();
+  const [session, stranded] = [runaway.engine.openSession(), neighbour.engine.openSession()];
+  await Promise.all([session.begin('write'), stranded.begin('write')]);
+  const { outcome } = await startEndless(session, 2);
+
+  await run(stranded, 'CREATE TABLE t (n)');
+  await stranded.commit();
+
+  await session.close();
+  expect(await outcome).toBe('OBS_TENANT_SESSION_CLOSED');
+});
 
 test('the other writes of a batch commit once, and a drain ends the endless one', async () => {
   const site = await TenantSite.open();

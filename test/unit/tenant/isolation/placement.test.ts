@@ -13,7 +13,13 @@ function server(extraWorkers = 2) {
   let started = 0;
   const start = () => {
     const signals = { allowed: 'none', allowLong: tenants => (signals.allowed = tenants) };
-    const worker = { id: started++, signals, started: Promise.resolve(), busySinceMs: undefined };
+    const worker = {
+      id: started++,
+      signals,
+      started: Promise.resolve(),
+      busySinceMs: undefined,
+      outgoing: [],
+    };
     running.add(worker);
     return worker;
   };
@@ -84,6 +90,13 @@ test('every statement may run in the end, and one worker stays shared', async ()
     expect(['all', tenant.handle]).toContain(tenant.worker.signals.allowed);
   }
   expect([...running].filter(({ signals }) => signals.allowed !== 'all')).toHaveLength(1);
+});
+
+test('without extra workers nothing moves', async () => {
+  const { layout, placement, tenants } = server(0);
+  await placement.isolate(tenants[0], true);
+  expect(layout()).toEqual([0, 1, 0, 1, 0, 1]);
+  expect(tenants[0].worker.signals.allowed).toBe('all');
 });
 
 test('an overloaded worker gives a tenant to an idle one, and not to a busy one', async () => {
