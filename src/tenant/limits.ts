@@ -91,8 +91,10 @@ export const applyChunkBytesMax = 4_194_304;
 export const openDatabasesMax = 1_024;
 /** Worker threads per process. */
 export const workersMax = 64;
-/** Processes for potentially unbounded reads. Each runs one read; further reads wait. */
-export const longReadProcessesMax = 2;
+/** Processes for potentially unbounded reads, and those that one tenant may use. Each runs one read; further reads wait. */
+export const longReadProcessesMax = 6;
+export const longReadProcessesPerTenantMax = 2;
+/** Such reads of one tenant that wait. */
 export const longReadsWaitingMax = 64;
 /** Idle time after which such a process is stopped. */
 export const longReadRestMs = 600_000;

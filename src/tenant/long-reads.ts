@@ -3,7 +3,8 @@
  * and a tenant's worker serves many other tenants. Each read has a timeout and is cancelled when its client disconnects.
  *
  * These reads see the current state of the file and do not know what is committed; the session checks that afterwards. The
- * number of processes is bounded and each runs one read. A read is rejected when too many are waiting.
+ * number of processes is bounded and each runs one read. One tenant cannot take them all, and its reads are rejected when too
+ * many of them are waiting.
  */
 import type { ChildProcess } from 'node:child_process';
 import type { Cell } from '../base/cell.ts';
@@ -11,7 +12,12 @@ import { ObError, reviveError } from '../base/errors.ts';
 import { type Clock, nodeClock, type Timer } from '../platform/clock.ts';
 import { startProcess } from '../platform/process.ts';
 import type { StatementResult } from './engine.ts';
-import { longReadProcessesMax, longReadRestMs, longReadsWaitingMax } from './limits.ts';
+import {
+  longReadProcessesMax,
+  longReadProcessesPerTenantMax,
+  longReadRestMs,
+  longReadsWaitingMax,
+} from './limits.ts';
 import type { ErrorMessage } from './worker-messages.ts';
 
 export interface LongReadOrder {
@@ -58,10 +64,11 @@ export class LongReads {
 
   /** Throws OBS_TENANT_OVERLOADED. The answer rejects with OBS_SQL_TIMEOUT after `limitMs`. */
   start(tenant: string, order: LongReadOrder, limitMs: number): LongRead {
-    if (this.#jobs.size >= longReadProcessesMax + longReadsWaitingMax) {
+    const count = [...this.#jobs].filter(other => other.order.path === order.path).length;
+    if (count >= longReadProcessesPerTenantMax + longReadsWaitingMax) {
       throw new ObError('OBS_TENANT_OVERLOADED', {
         tenant,
-        count: this.#jobs.size,
+        count,
         what: 'long-running reads',
       });
     }
@@ -111,6 +118,8 @@ export class LongReads {
   #assign(): void {
     for (const job of this.#jobs) {
       if (job.reader !== undefined) continue;
+      const running = [...this.#readers].filter(other => other.job?.order.path === job.order.path);
+      if (running.length >= longReadProcessesPerTenantMax) continue;
       let reader = [...this.#readers].find(({ job: busy, child }) => busy === undefined && !child.killed);
       try {
         if (reader === undefined && this.#readers.size < longReadProcessesMax) reader = this.#startReader();

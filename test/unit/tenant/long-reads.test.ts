@@ -3,6 +3,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { ObError } from '../../../src/base/errors.ts';
 import { databasePath } from '../../../src/tenant/database-path.ts';
 import type { EngineSession } from '../../../src/tenant/engine.ts';
+import { longReadProcessesMax } from '../../../src/tenant/limits.ts';
 import { LongReads } from '../../../src/tenant/long-reads.ts';
 import { foreignHolders } from '../../../src/tenant/pages/recovery-guard.ts';
 import { takeDescriptors } from '../../support/descriptors.ts';
@@ -46,6 +47,19 @@ test('a read without an end is ended with its session, or by whoever says so', a
   expect(await closing).toBe('OBS_TENANT_SESSION_CLOSED');
   two.interrupt(new ObError('OBS_SQL_INTERRUPTED'));
   expect(await stopping).toBe('OBS_SQL_INTERRUPTED');
+});
+
+test('a tenant cannot take every process', async () => {
+  const reads = new LongReads();
+  const order = { path: databasePath(site.directory), sql: endless, parameters: [], rowsMax: 1 };
+  const runaways = Array.from({ length: longReadProcessesMax }, () => reads.start('acme', order, 60_000));
+  const outcomes = Promise.all(runaways.map(({ answer }) => outcomeOf(answer)));
+  // Another spelling of the path stands for another tenant.
+  const other = { ...order, path: `/${order.path}`, sql: 'SELECT count(*) FROM t' };
+  expect(await reads.start('other', other, 60_000).answer).toMatchObject({ rows: [[2]] });
+  await reads.end(order.path, new ObError('OBS_SQL_INTERRUPTED'));
+  expect(new Set(await outcomes)).toEqual(new Set(['OBS_SQL_INTERRUPTED']));
+  await reads.close();
 });
 
 test('a closed engine leaves its files to the next one', async () => {
