@@ -6,6 +6,10 @@ import { existsSync } from 'node:fs';
 import { enableCompileCache } from 'node:module';
 import { refuse } from './launcher.js';
 
+// Every tenant's log writes and flushes share libuv's thread pool. With its 4 threads, a few checkpoints would delay all commits.
+// The pool reads this when it is first used, which is later than here.
+process.env['UV_THREADPOOL_SIZE'] ??= '16';
+
 const main = ['../src/cli/main.ts', '../dist/cli/main.js']
   .map(path => new URL(path, import.meta.url))
   .find(url => existsSync(url));

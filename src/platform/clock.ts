@@ -12,6 +12,8 @@ export interface Clock {
   wall(): WallMicros;
   /** Runs `callback` once after `delayMs`. A pending timer does not keep the process alive. */
   after(delayMs: number, callback: () => void): Timer;
+  /** Runs `callback` when the I/O events that are ready now have been handled. Absent on a simulated clock. */
+  readonly afterEvents?: (callback: () => void) => void;
 }
 
 export const nodeClock: Clock = {
@@ -22,7 +24,14 @@ export const nodeClock: Clock = {
     timer.unref();
     return { cancel: () => clearTimeout(timer) };
   },
+  afterEvents: callback => void setImmediate(callback),
 };
+
+/** `Clock.afterEvents`, on any clock. */
+export function afterEvents(clock: Clock, callback: () => void): void {
+  if (clock.afterEvents === undefined) clock.after(0, callback);
+  else clock.afterEvents(callback);
+}
 
 /** Resolves after `ms` on the given clock. Like any timer of that clock, it does not keep the process alive. */
 export const sleep = (clock: Clock, ms: number): Promise<void> =>

@@ -18,6 +18,7 @@ import type { MonoMs, NodeId, WallMicros } from '../base/scalars.ts';
 import type { NodeBatch, NodeMessage, StreamMessage } from '../codec/node-message.ts';
 import type { Lane } from '../codec/palf-message.ts';
 import type { Timer } from '../platform/clock.ts';
+import { BulkQueue } from './bulk-queue.ts';
 import { nodeNoticeWaitMs, nodeQueueBytesMax, nodeRetryMsMax, nodeRetryMsMin } from './limits.ts';
 import type { StreamKey } from './member-net.ts';
 import type { NodeChannel } from './node-channel.ts';
@@ -75,8 +76,11 @@ export class NodeLink {
   #connected: Connected | null = null;
   #since: MonoMs;
   readonly #batch = new OutBatch();
+  readonly #bulk: BulkQueue;
   /** at the end of this turn */
   #isFlushDue = false;
+  /** the tenant of the last message that caused a flush */
+  #lastTenant: number | undefined;
   #noticeTimer: Timer | null = null;
   #dialing = false;
   #failures = 0;
@@ -95,6 +99,10 @@ export class NodeLink {
     this.#owner = owner;
     this.#purpose = purpose;
     this.#since = ports.clock.now();
+    this.#bulk = new BulkQueue(ports.clock, {
+      queuedBytes: () => this.#connected?.channel.queuedBytes ?? 0,
+      send: (key, parts, bytes) => this.#add(key, parts, bytes),
+    });
   }
 
   /** Where the node is reached; null for one that was not told of and only connects by itself. */
@@ -146,17 +154,28 @@ export class NodeLink {
       channel === undefined ||
       bytes > nodeMessageBytesMax ||
       batch.messages >= nodeFrameMessagesMax ||
-      channel.queuedBytes + batch.bytes + bytes > nodeQueueBytesMax
+      channel.queuedBytes + batch.bytes + this.#bulk.bytes + bytes > nodeQueueBytesMax
     ) {
       this.#droppedMessages += 1;
       return;
     }
+    if (lane !== 'control' && this.#bulk.take(key, parts, bytes)) return;
+    if (lane !== 'notice') return this.#add(key, parts, bytes);
     batch.add(key, parts, bytes);
-    if (lane === 'notice') this.#flushSoon();
-    else if (!this.#isFlushDue) {
-      this.#isFlushDue = true;
-      queueMicrotask(() => this.#flush());
-    }
+    this.#flushSoon();
+  }
+
+  /**
+   * A frame costs a MAC and a system call at both ends. While several tenants send, their messages wait for the other events of
+   * this round of the event loop, and share one. A tenant that sends alone has nothing to wait for.
+   */
+  #add(key: StreamKey, parts: readonly Uint8Array[], bytes: number): void {
+    this.#batch.add(key, parts, bytes);
+    if (this.#isFlushDue) return;
+    this.#isFlushDue = true;
+    const { afterEvents = queueMicrotask } = this.#ports.clock;
+    (key.tenantId === this.#lastTenant ? queueMicrotask : afterEvents)(() => this.#flush());
+    this.#lastTenant = key.tenantId;
   }
 
   /** Takes a channel to the node. One that is there already is replaced: the other end has given it up. */
@@ -208,7 +227,7 @@ export class NodeLink {
       sentBytes: this.#sentBytes,
       receivedMessages: this.#receivedMessages,
       droppedMessages: this.#droppedMessages,
-      queuedBytes: this.#batch.bytes + (this.#connected?.channel.queuedBytes ?? 0),
+      queuedBytes: this.#batch.bytes + this.#bulk.bytes + (this.#connected?.channel.queuedBytes ?? 0),
     };
   }
 
@@ -260,6 +279,7 @@ export class NodeLink {
     connected.requests.closed(error);
     if (this.#connected !== connected) return;
     this.#connected = null;
+    this.#droppedMessages += this.#bulk.clear();
     const now = this.#ports.clock.now();
     // A node that lets itself be connected to and cuts at once is not tried in a tight loop.
     if (now - this.#since >= nodeRetryMsMax) this.#failures = 0;
