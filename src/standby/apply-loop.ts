@@ -14,9 +14,10 @@ import type { LogChunk, LogReader, LogTailReader } from '../base/log-access.ts';
 import { type Lsn, monoMs, type Scn, scn, type WallMicros } from '../base/scalars.ts';
 import { decodeChunk, isProblem } from '../codec/clog.ts';
 import type { Clock, Timer } from '../platform/clock.ts';
+import { nextFollowerApply } from './apply-pace.ts';
 import { cutAt } from './chunk-cut.ts';
 import { closedBefore, laterScn } from './closed-scn.ts';
-import { appliesMax, applyBytes, applyGatherMs, followerApplyGatherMs } from './limits.ts';
+import { appliesMax, applyBytes, applyGatherMs } from './limits.ts';
 
 export type ApplyChunk = (
   chunk: LogChunk,
@@ -187,8 +188,8 @@ export class ApplyLoop {
     if (this.#isKeptBack) return false;
     this.#handed = chunk.end.lsn;
     const { log, clock } = this.#options;
-    const gatherMs = log.state().role === 'leader' ? applyGatherMs : followerApplyGatherMs;
-    this.#gatheredAt = monoMs(clock.now() + gatherMs);
+    this.#gatheredAt =
+      log.state().role === 'leader' ? monoMs(clock.now() + applyGatherMs) : nextFollowerApply(clock);
     this.#running += 1;
     this.#options.apply(chunk).then(
       ({ readableScn }) => {
