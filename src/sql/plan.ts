@@ -311,8 +311,6 @@ export interface DialectContext {
   readonly defaultCollation: string | null | undefined;
   readonly autocommit: boolean;
   readonly inTransaction: boolean;
-  /** the tenant's own value of a variable, where it has one */
-  globalVariable?(name: string): Cell | undefined;
   /** this server accepts no writes for the tenant now */
   readonly readOnly: boolean;
   readonly lastInsertId: number | bigint;

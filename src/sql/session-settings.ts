@@ -68,7 +68,10 @@ export class SessionSettings {
   #nextIsolation: IsolationLevel | undefined;
   #nextReadOnly: boolean | undefined;
 
+  /** `global.NAME` is the tenant's own default, where it has one. */
   variable(name: string): Cell | undefined {
+    if (name.startsWith('global.'))
+      return isIsolationVariable(name.slice('global.'.length)) ? this.tenantIsolation : undefined;
     return isIsolationVariable(name) ? this.#isolation : this.#variables.get(name);
   }
 

@@ -12,7 +12,6 @@ import type { Clock } from '../platform/clock.ts';
 import type { DoneResult, RowStream } from '../tenant/engine.ts';
 import { DatabaseNames, isSystemDatabase } from './database-names.ts';
 import type { TenantAccess } from './directory.ts';
-import { isIsolationVariable } from './isolation.ts';
 import { warningsMax } from './limits.ts';
 import type { DialectContext, EnginePlan, IdSource, RowsAnswer, TableShape } from './plan.ts';
 import type { PrivilegeSet } from './privileges.ts';
@@ -126,10 +125,6 @@ export class SessionState implements DialectContext {
 
   variable(name: string): Cell | undefined {
     return this.settings.variable(name);
-  }
-
-  globalVariable(name: string): Cell | undefined {
-    return isIsolationVariable(name) ? this.settings.tenantIsolation : undefined;
   }
 
   userVariable(name: string): Cell {

@@ -70,10 +70,12 @@ export const jsonDepthMax = 100;
 export const engineSessionsMax = 65_536;
 /** Concurrent read transactions per tenant. Each holds a connection and keeps the WAL from restarting. */
 export const readTransactionsMax = 64;
-/** Reads of a REPEATABLE READ transaction that are compared again: their number, their texts and parameters, and their run time. */
+/** Reads of a REPEATABLE READ transaction that are compared again: their number, their texts and parameters, and their CPU time. */
 export const readSetStatementsMax = 1_000;
 export const readSetBytesMax = 1_048_576;
-export const readSetMsMax = 1_000;
+export const readSetMsMax = 200;
+/** A comparison that is still in a long loop after this counts as a change. */
+export const readSetCompareMsMax = 1_000;
 /** Writes and write transactions waiting for a tenant's writer. */
 export const writersWaitingMax = 65_536;
 /** Event-loop turns for which requests to an idle worker may wait to be batched with others. */

@@ -8,7 +8,14 @@
 import { isDeepStrictEqual } from 'node:util';
 import { isObError } from '../base/errors.ts';
 import { bindable, rowBytes } from './cells.ts';
-import { readSetBytesMax, readSetMsMax, readSetStatementsMax, streamFromBytes } from './limits.ts';
+import { withDeadline } from './isolation/interrupt-check.ts';
+import {
+  readSetCompareMsMax,
+  readSetBytesMax,
+  readSetMsMax,
+  readSetStatementsMax,
+  streamFromBytes,
+} from './limits.ts';
 import type { SqlConnection } from './sql-connection.ts';
 import { isSqliteError } from './sqlite-errors.ts';
 import { mayNameTable, type StatementKind } from './statement-guard.ts';
@@ -21,14 +28,18 @@ export class ReadSet {
   #bytes = 0;
   #ms = 0;
 
-  /** `ms`: how long the statement ran. */
-  add(statement: Statement, kind: StatementKind, ms: number): void {
-    if (this.#reads === undefined || !mayNameTable(statement.sql)) return;
+  /** Runs a read of the transaction. */
+  record<Result>(statement: Statement, kind: StatementKind, run: () => Result): Result {
+    if (this.#reads === undefined || !mayNameTable(statement.sql)) return run();
+    const before = process.threadCpuUsage();
+    const result = run();
+    const { user, system } = process.threadCpuUsage(before);
     this.#reads.push({ statement, kind });
     this.#bytes += statement.sql.length + rowBytes(statement.parameters);
-    this.#ms += ms;
+    this.#ms += (user + system) / 1_000;
     if (this.#reads.length > readSetStatementsMax || this.#bytes > readSetBytesMax || this.#ms > readSetMsMax)
       this.giveUp();
+    return result;
   }
 
   giveUp(): void {
@@ -38,8 +49,10 @@ export class ReadSet {
   /** Both sides run now, so that a condition on the current time does not count as a change. */
   isSameOn(snapshot: SqlConnection, current: SqlConnection): boolean {
     try {
-      return (
-        this.#reads?.every(read => isDeepStrictEqual(rowsOf(snapshot, read), rowsOf(current, read))) ?? false
+      // The tables may have grown since the reads were timed.
+      return withDeadline(
+        readSetCompareMsMax,
+        () => this.#reads?.every(read => isSame(read, snapshot, current)) ?? false,
       );
     } catch (error) {
       if (isSqliteError(error) || isObError(error)) return false;
@@ -48,8 +61,13 @@ export class ReadSet {
   }
 }
 
-function rowsOf(connection: SqlConnection, { statement, kind }: GuardedStatement): unknown {
-  const { sql, parameters, rowsMax } = statement;
-  const result = connection.statement(sql, kind).run(bindable(parameters), rowsMax, streamFromBytes);
-  return result.kind === 'rows' ? result.rows : undefined;
+function isSame(
+  { statement, kind }: GuardedStatement,
+  snapshot: SqlConnection,
+  current: SqlConnection,
+): boolean {
+  const bound = bindable(statement.parameters);
+  const prepared = [snapshot, current].map(connection => connection.statement(statement.sql, kind));
+  const [before, now] = prepared.map(each => each.run(bound, statement.rowsMax, streamFromBytes));
+  return before?.kind === 'rows' && now?.kind === 'rows' && isDeepStrictEqual(before.rows, now.rows);
 }

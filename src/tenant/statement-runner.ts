@@ -373,10 +373,8 @@ export class StatementRunner {
       if (kind === 'unknown') throw unknownStatement();
       // a savepoint changes nothing by itself: dumps set one for each table, frameworks one for a nested transaction
       if (!prepared.readOnly && kind !== 'savepoint') throw new ObError('OBS_TENANT_READ_TRANSACTION');
-      const startMs = readSet === undefined ? 0 : performance.now();
-      const result = prepared.run(bindable(statement.parameters), statement.rowsMax, statement.bytesMax);
-      readSet?.add(statement, kind, performance.now() - startMs);
-      return result;
+      const run = () => prepared.run(bindable(statement.parameters), statement.rowsMax, statement.bytesMax);
+      return readSet === undefined ? run() : readSet.record(statement, kind, run);
     } finally {
       // its snapshot went with an I/O error
       if (!reader.inTransaction) this.#endRead(session);

@@ -149,6 +149,28 @@ test('a switchover waits for an open transaction, and holds what begins meanwhil
   ]);
 });
 
+test("the tenant's isolation level reaches the other site, and a snapshot or a savepoint does not", async () => {
+  await query(primary, 'SET GLOBAL TRANSACTION ISOLATION LEVEL REPEATABLE READ');
+  const proxy = await start();
+  const connect = () => proxy.connect(credentials.user, password, { multipleStatements: true });
+  const [snapshot, nested] = await Promise.all([connect(), connect()]);
+  await snapshot.query('BEGIN; SELECT COUNT(*) FROM t');
+  await nested.query('SET TRANSACTION ISOLATION LEVEL READ COMMITTED; BEGIN; SAVEPOINT a');
+  await switchOver();
+  const level = 'SELECT @@transaction_isolation AS level';
+  expect(await query(primary, level)).toEqual([{ level: 'REPEATABLE-READ' }]);
+  await query(primary, 'SET GLOBAL transaction_isolation = DEFAULT');
+  for (const client of [snapshot, nested]) {
+    await expect(client.query("INSERT INTO t (v) VALUES ('lost')")).rejects.toMatchObject({ errno: 1213 });
+    await client.query("INSERT INTO t (v) VALUES ('alone')");
+    expect(await rowsOf(client, level)).toEqual([{ level: 'REPEATABLE-READ' }]);
+  }
+  expect(await query(primary, "SELECT v FROM t WHERE v IN ('lost', 'alone')")).toEqual([
+    { v: 'alone' },
+    { v: 'alone' },
+  ]);
+});
+
 test('a changed password, a locked user and a dropped user each end a session at its next move', async () => {
   const proxy = await start();
   const admin = await proxy.connect(credentials.user, password);

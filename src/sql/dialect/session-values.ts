@@ -12,7 +12,7 @@ export function systemValue(written: string, context: DialectContext): Cell {
   if (!systemVariables.has(name)) throw new ObError('OBS_SQL_UNKNOWN_VARIABLE', { name });
   if (roleVariables.has(name)) return context.readOnly ? 1 : 0;
   const usual = systemVariables.get(name) ?? null;
-  if (scope === 'global') return context.globalVariable?.(name) ?? usual;
+  if (scope === 'global') return context.variable(`global.${name}`) ?? usual;
   if (name === 'last_insert_id' || name === 'identity') return context.lastInsertId;
   if (name === 'autocommit') return context.autocommit ? 1 : 0;
   if (name === 'timestamp') return Math.floor(context.wall / 1_000_000);

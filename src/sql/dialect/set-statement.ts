@@ -123,7 +123,7 @@ function assignment(
   }
   equals(cursor);
   if (!systemVariables.has(name)) throw new ObError('OBS_SQL_UNKNOWN_VARIABLE', { name });
-  const inherited = target === 'global' ? undefined : context.globalVariable?.(name);
+  const inherited = target === 'global' ? undefined : context.variable(`global.${name}`);
   const isDefault = cursor.take('default');
   const given = isDefault ? (inherited ?? systemVariables.get(name) ?? null) : value(cursor, context, room);
   if (readOnlyVariables.has(name)) throw new ObError('OBS_SQL_READ_ONLY_VARIABLE', { name });

@@ -52,6 +52,7 @@ let request: number | undefined;
 let leaveAfterMs = longStatementMs;
 let firstCheckMs: number | undefined;
 let isAnnounced = false;
+let deadlineMs: number | undefined;
 
 /** Without a supervisor, statements of this thread are never interrupted. */
 export function superviseStatements(given: Supervisor | undefined): void {
@@ -74,7 +75,18 @@ export function beginStatement(id: number | undefined, inTransaction: boolean): 
 export const sharedWorkerMsMax = (inTransaction: boolean): number =>
   inTransaction ? longTransactionStatementMs : longStatementMs;
 
-export const isSupervised = (): boolean => supervisor !== undefined && request !== undefined;
+/** Runs client statements that belong to no request. Those with checks throw OBS_SQL_INTERRUPTED after `ms` in all. */
+export function withDeadline<Result>(ms: number, work: () => Result): Result {
+  deadlineMs = performance.now() + ms;
+  try {
+    return work();
+  } finally {
+    deadlineMs = undefined;
+  }
+}
+
+export const isSupervised = (): boolean =>
+  deadlineMs !== undefined || (supervisor !== undefined && request !== undefined);
 
 /** The running statement would have to leave if it took long. */
 export const isSharing = (): boolean => supervisor?.signals.allowsLong(tenant) === false;
@@ -85,6 +97,7 @@ export function leaveIfLong(ms: number): void {
 }
 
 function check(): 1 {
+  if (deadlineMs !== undefined && performance.now() > deadlineMs) throw new ObError('OBS_SQL_INTERRUPTED');
   if (supervisor === undefined || request === undefined) return 1;
   const now = performance.now();
   firstCheckMs ??= now;

@@ -24,7 +24,7 @@ const add = (client: Connection, id: number, amount: number) =>
 
 beforeEach(async () => {
   other = await connect({ multipleStatements: true });
-  await other.query(`DROP TABLE IF EXISTS account; CREATE TABLE account (id INT PRIMARY KEY, balance INT);
+  await other.query(`DROP TABLE IF EXISTS child, account; CREATE TABLE account (id INT PRIMARY KEY, balance INT);
     INSERT INTO account VALUES (1, 100), (2, 100), (3, 100), (4, 100)`);
 });
 
@@ -87,7 +87,7 @@ test('switching foreign keys off keeps the snapshot, and applies to the writes',
   await add(other, 1, 1);
   expect(await balance(client, 1)).toBe(100);
   await add(other, 1, -1);
-  await client.query('INSERT INTO child VALUES (99); COMMIT; DROP TABLE child');
+  await client.query('INSERT INTO child VALUES (99); COMMIT');
 });
 
 test('with too many reads to compare, any commit is a conflict, and only a commit', async () => {
@@ -99,6 +99,14 @@ test('with too many reads to compare, any commit is a conflict, and only a commi
   await add(first, 2, 1);
   await first.query('COMMIT');
   await expect(add(second, 3, 1)).rejects.toMatchObject(conflict);
+});
+
+test('a read that would never end on the new data counts as changed', async () => {
+  const count = `WITH RECURSIVE n (i) AS (SELECT balance FROM account WHERE id = 1
+    UNION ALL SELECT i + 1 FROM n WHERE i <> 100) SELECT count(*) FROM n`;
+  const client = await at('REPEATABLE READ', 'BEGIN', count);
+  await add(other, 1, 1);
+  await expect(add(client, 2, 1)).rejects.toMatchObject(conflict);
 });
 
 test('a transaction that finds no free reader takes the writer instead', async () => {
