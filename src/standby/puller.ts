@@ -322,7 +322,10 @@ export class StandbyPuller {
 
   #step(input: PullerInput): void {
     for (const effect of this.#core.step(input, this.#options.clock.now())) this.#do(effect);
-    this.#tellStatus(this.#core.view());
+    const view = this.#core.view();
+    // A watch costs requests.
+    if (view.transport !== 'archive') this.#unwatch();
+    this.#tellStatus(view);
   }
 
   #do(effect: PullerEffect): void {
