@@ -188,6 +188,8 @@ export class ArchiveCore {
   #onCommitted(end: LogPosition, now: ArchiverTime): void {
     this.#committed = end;
     this.#quiet.restart(now.mono);
+    // A claim of an earlier release leaves no notice.
+    this.#headIsStale ||= this.#quiet.isOn;
     const archived = this.#archivedEnd();
     if (this.#pendingSince === null && end.lsn > archived) this.#pendingSince = now.mono;
   }

@@ -103,6 +103,18 @@ test('a claim fences an idle archiver within a round, and keeps the idle time be
   expect((await head()).checkpointScn).toBeLessThan(claimedAt);
 });
 
+test('a claim without a notice is found at the first write', async () => {
+  const { world, log, end } = await idlePrimary();
+  const { time: clock, random } = world;
+  const store = Object.assign(world.store('south'), { list: () => Promise.resolve([]) });
+  const fence = new EpochFence({ store, tenant, siteId: 'south', clock, random });
+  await clock.until(fence.claimEpoch({ epoch: roleEpoch(2), operationId: 'f', cut: end }));
+  world.write(log, 1);
+  // less than the archiver collects log for
+  await clock.run(40);
+  expect(world.fenced).toBe(1);
+});
+
 test('an archive that is emptied under an idle tenant is filled again within a round', async () => {
   const { world, log, ageMs } = await idlePrimary();
   world.medium.objects.clear();
