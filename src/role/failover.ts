@@ -282,14 +282,19 @@ function* checkAndRecord(context: RoleContext, before: RoleRow, order: ActivateO
  * override was given for a primary that did not respond, and does not cover one that has returned since (W10).
  */
 export function* refuseReturnedPrimary(context: RoleContext): Procedure<void> {
-  const { operation, switchoverStatus } = context.row();
+  const { operation, switchoverStatus, tenant } = context.row();
   if (operation?.kind !== 'activate' || switchoverStatus === 'SWITCHING TO PRIMARY') return;
   if (operation.beganWithoutSource !== true || !skips(operation, 'primary')) return;
   try {
     yield* refuseAlive(context);
   } catch (error) {
     // The override still covers whatever responds without being a primary. The archive is read only for a fenced one.
-    if (!isObError(error, 'OBS_ROLE_PRIMARY_UNCLEAR') && !isArchiveFailure(error)) throw error;
+    if (isObError(error, 'OBS_ROLE_PRIMARY_UNCLEAR') || isArchiveFailure(error)) return;
+    if (!(error instanceof ObError)) throw error;
+    const nextStep =
+      `The primary has returned since the failover began. To keep it: obstandby rollback ${tenant}. ` +
+      `To promote this standby anyway, stop the primary and run obstandby failover ${tenant} --primary-down`;
+    throw new ObError(error.code, { ...error.details, nextStep }, error);
   }
 }
 

@@ -1,6 +1,6 @@
 /** Each override of a failover skips its own guard and keeps the others. */
 import { expect, test } from 'vitest';
-import { freshCommand } from '../../sim/role/scenario.ts';
+import { command, freshCommand, primaries, restart, runUntil } from '../../sim/role/scenario.ts';
 import { World } from '../../sim/role/world.ts';
 
 function worldWith(transport) {
@@ -45,4 +45,20 @@ test('only the archive override passes a dead archive, also for a failover that 
   expect(failOver(world, { overrides: ['primary'] })).toBe('OBS_ARCHIVE_UNAVAILABLE');
   expect(failOver(world, { overrides: ['archive'] })).toBe('ok');
   expect(world.site('B').row.unfencedArchive).toBeDefined();
+});
+
+test('a resumed failover does not pass a primary that has returned, and its rollback loses nothing', () => {
+  const world = worldWith('network');
+  world.crash('A');
+  world.command('B', freshCommand(world, 'activate', true));
+  runUntil(world, () => world.site('B').row.step === 'F3');
+  world.crash('B');
+  restart(world, 'A', 'B');
+  const { error } = world.replies.get(command(world, 'B', 'resume'));
+  expect(error).toMatchObject({
+    code: 'OBS_ROLE_PRIMARY_ALIVE',
+    hint: expect.stringContaining('rollback shop'),
+  });
+  command(world, 'B', 'rollback');
+  expect(primaries(world)).toEqual(['A']);
 });
