@@ -98,7 +98,7 @@ log:
   # Interval between the keep-alive entries that follow a write. (10 … 60000)
   keepAliveMs: 500
   # Time after its last write at which a tenant stops writing keep-alive entries and becomes quiescent. 0: never. (0 … 86400000)
-  quiesceAfterMs: 5000
+  quiesceAfterMs: 1000
 
 # The SQLite engine.
 tenant:

@@ -170,7 +170,7 @@ export const configSchema = z.strictObject({
       quiesceAfterMs: whole(
         0,
         86_400_000,
-        5000,
+        1000,
         'Time after its last write at which a tenant stops writing keep-alive entries and becomes quiescent. 0: never.',
       ),
     },

@@ -42,7 +42,7 @@ export const engineLimitsDefault: EngineLimits = {
   lockWaitMs: 10_000,
   idleInTransactionMs: 30_000,
   keepAliveMs: 500,
-  quiesceAfterMs: 5_000,
+  quiesceAfterMs: 1_000,
   checkpointWalBytes: 4_194_304,
   checkpointSpacingMs: 30_000,
   checkpointIntervalMs: 60_000,
