@@ -35,6 +35,9 @@ export const registerRetryMsMin = 500;
 export const registerRetryMsMax = 30_000;
 export const registerTimeoutMs = 3_000;
 export const registrationsAtOnceMax = 4;
+/** With more waiting, each is followed by a pause: the source is busy taking over the tenants of a failed server. */
+export const registrationsUnpacedMax = 16;
+export const registrationPauseMs = 200;
 /** A link expires between one and two such periods after its last registration. Rounding keeps an idle table unchanged. */
 export const linkPeriodMs = 86_400_000;
 /** Proxies that are listed, and the silence after which one is marked and then forgotten. */

@@ -16,7 +16,7 @@ import {
 import type { SiteRecord, TenantRoute } from '../../api/route-types.ts';
 import { backoffMs } from '../../base/backoff.ts';
 import { isSurvivable, ObError } from '../../base/errors.ts';
-import type { Clock } from '../../platform/clock.ts';
+import { type Clock, sleep } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/logger.ts';
 import {
   linkPeriodMs,
@@ -26,7 +26,9 @@ import {
   registerMsPerTenant,
   registerRetryMsMax,
   registerRetryMsMin,
+  registrationPauseMs,
   registrationsAtOnceMax,
+  registrationsUnpacedMax,
 } from './limits.ts';
 import type { RouteFeed } from './route-feed.ts';
 
@@ -165,7 +167,10 @@ export class SiteLinks {
 
   async #work(): Promise<void> {
     this.#running += 1;
-    for (let next = this.#queue.shift(); next !== undefined; next = this.#queue.shift()) await next();
+    for (let next = this.#queue.shift(); next !== undefined; next = this.#queue.shift()) {
+      await next();
+      if (this.#queue.length > registrationsUnpacedMax) await sleep(this.#options.clock, registrationPauseMs);
+    }
     this.#running -= 1;
   }
 

@@ -2,7 +2,11 @@ import { setImmediate } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { ObError } from '../../../../src/base/errors.ts';
 import { ConfigServer } from '../../../../src/ops/config-server/config-server.ts';
-import { sweptTenants } from '../../../../src/ops/config-server/limits.ts';
+import {
+  registrationPauseMs,
+  registrationsAtOnceMax,
+  sweptTenants,
+} from '../../../../src/ops/config-server/limits.ts';
 import { roundedLagMs } from '../../../../src/ops/config-server/records-core.ts';
 import { silentLogger } from '../../../../src/platform/logger.ts';
 import { nodeRandom } from '../../../../src/platform/random.ts';
@@ -138,6 +142,15 @@ test.each([
   const { clock } = start({ exchange: () => Promise.reject(((attempts += 1), error)) });
   for (let second = 0; second < 50; second++) await advance(clock, 1_000);
   expect(attempts).toBe(expected);
+});
+
+test('many registrations are spread over time', async () => {
+  let attempts = 0;
+  const { clock } = start({ count: 100, exchange: async () => ((attempts += 1), { links: [] }) });
+  await advance(clock, 0);
+  expect(attempts).toBe(registrationsAtOnceMax);
+  for (let round = 0; round < 25; round++) await advance(clock, registrationPauseMs);
+  expect(attempts).toBe(100);
 });
 
 test('proxies are listed, marked when silent, forgotten later, and bounded in number', async () => {
