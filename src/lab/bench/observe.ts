@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { gzipSync } from 'node:zlib';
 import { must } from '../../base/assert.ts';
-import { idleSampleMs } from '../../ops/limits.ts';
+import { sampleMsWithoutViewers } from '../../ops/limits.ts';
 import { LocalSite } from '../local-site.ts';
 import { type Bench, type BenchContext, median } from './bench.ts';
 import { cpuTicks } from './machine.ts';
@@ -19,7 +19,7 @@ async function run(context: BenchContext): Promise<Record<string, number>> {
   try {
     await site.start();
     await createTenants(site, tenants, context);
-    const dashboardCpuPercent = await measureDashboardCpu(site, context);
+    const dashboardCpuPercent = await measureDashboardCpu(site, tenants, context);
     await site.stop();
     context.note('Restarting with the default configuration');
     site = new LocalSite('observe', context.directory, process.env);
@@ -59,9 +59,9 @@ async function get(site: LocalSite, path: string, signal: AbortSignal | null = n
 }
 
 /** The server's CPU use with the page's event stream open, less its use without. */
-async function measureDashboardCpu(site: LocalSite, context: BenchContext): Promise<number> {
+async function measureDashboardCpu(site: LocalSite, tenants: number, context: BenchContext): Promise<number> {
   // Whole periods of the sampling that goes on while no dashboard is open.
-  const windowMs = idleSampleMs * (context.long ? 3 : 1);
+  const windowMs = sampleMsWithoutViewers(tenants) * (context.long ? 3 : 1);
   const percentOfCore = async (): Promise<number> => {
     const pid = must(site.pid, 'a running server');
     const before = cpuTicks(pid);
