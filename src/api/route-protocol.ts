@@ -8,6 +8,8 @@ export const watchPath = '/api/v1/routes/watch';
 export const ticketWatchPath = '/api/v1/routes/watch-linked';
 /** The longest that a server holds a watch request. */
 const watchWaitMsMax = 30_000;
+/** One for each tenant that a cluster can hold. They fit one request body. */
+const watchTicketsMax = 10_000;
 /** Remote sites remembered for one tenant. */
 export const linksPerTenantMax = 16;
 
@@ -77,7 +79,7 @@ export const watchRequestSchema = z.object({
   waitMs: count.max(watchWaitMsMax).default(0),
   tickets: z
     .array(z.object({ tenantId: count, ticket: text }))
-    .max(4_096)
+    .max(watchTicketsMax)
     .optional(),
 });
 export type WatchRequest = Readonly<z.output<typeof watchRequestSchema>>;

@@ -12,6 +12,9 @@ export const apiAliveMs = 30_000;
 /** Tenants and bytes in one page of a status report. The entry that crosses the byte limit is still included. */
 export const nodeTenantsMax = 200;
 export const nodeTenantsBytes = 262_144;
+/** Characters in one part of a large result; escaped, they still fit a message. Results that wait for their callers. */
+export const resultPartLength = 262_144;
+export const largeResultsMax = 16;
 /** Interval at which a restore or a new standby checks whether its other replicas are ready. */
 export const copyPollMs = 100;
 

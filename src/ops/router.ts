@@ -42,6 +42,7 @@ import {
   type TenantLags,
 } from './cluster-status.ts';
 import type { EventLog } from './events/event-log.ts';
+import { LargeResults, resultOf } from './large-results.ts';
 import { acrossLeaderChanges, roleChanges } from './role-retry.ts';
 
 /** The tenant operations of this server. */
@@ -72,7 +73,7 @@ const forwardedRoutes = Object.values(operations).flatMap(({ method, route }): [
 /** Every method that `node.operate` accepts. */
 const routes = new Map<string, ForwardedRoute>([...forwardedRoutes, ...Object.entries(internalRoutes)]);
 
-const envelope = z.object({ sealed: z.base64() });
+const envelope = z.object({ sealed: z.base64(), resultId: z.string().max(64).optional() });
 /** The encrypted content of `node.operate`. `verb` is the method name. */
 const forwardedCall = z.object({
   verb: z.string().refine(method => routes.has(method)),
@@ -88,7 +89,7 @@ const wasInterrupted = (error: ObError): boolean =>
 
 /** Runs a method where its route says. A progress callback may follow the parameters. */
 async function forward(
-  { node, box, random }: RouterOptions,
+  { node, calls, box, random }: RouterOptions,
   method: string,
   given: readonly unknown[],
 ): Promise<unknown> {
@@ -99,7 +100,10 @@ async function forward(
   const name = parameters[0] as string;
   const [tenant, what] =
     runsAt === 'root' ? [sysTenant.id, 'the root service'] : [await node.tenantId(name), `tenant '${name}'`];
-  const body = { sealed: encryptJson(box, 'operation', { verb: method, parameters }) };
+  const body = {
+    sealed: encryptJson(box, 'operation', { verb: method, parameters }),
+    resultId: random.uuid(),
+  };
   const ask = (): Promise<unknown> =>
     node.leaders.ask(tenant, what, 'node.operate', body, {
       findMs: routedFindMs,
@@ -109,16 +113,15 @@ async function forward(
     });
   const isResumable = roleChanges.has(method) && (node.picture?.servers.length ?? 1) > 1;
   const response = await (isResumable ? acrossLeaderChanges(ask) : ask());
-  return (response as { value?: unknown }).value ?? null;
+  return resultOf(calls, response);
 }
 
 /** Runs a call that another server, or this one, forwarded here. */
 async function serve(
   { box, root, local, self }: RouterOptions,
-  body: unknown,
+  sealed: string,
   progress: Progress,
-): Promise<{ value: unknown }> {
-  const { sealed } = parseBody(envelope, body);
+): Promise<unknown> {
   const { verb: method, parameters } = parseBody(forwardedCall, decryptJson(box, 'operation', sealed));
   const { runsAt, arity, repeatable } = must(routes.get(method), 'the route of a forwarded method');
   const given = Array.from({ length: arity }, (_, index) => parameters[index]);
@@ -130,8 +133,7 @@ async function serve(
     local.mustLead(String(given[0]));
   }
   try {
-    const value = await target[method]?.(...given, progress);
-    return { value: value ?? null };
+    return (await target[method]?.(...given, progress)) ?? null;
   } catch (error) {
     if (!isObError(error)) throw error;
     const mayRepeat =
@@ -163,9 +165,11 @@ export class Router extends Forwarder implements ServerOperations {
     super(options);
     this.#options = options;
     this.#status = new ClusterStatus(options);
-    options.calls.onRequest('node.operate', (body, _from, progress) =>
-      serve(options, body, report => progress(report)),
-    );
+    const results = new LargeResults(options.calls, options.self);
+    options.calls.onRequest('node.operate', async (body, _from, progress) => {
+      const { sealed, resultId } = parseBody(envelope, body);
+      return results.respond(await serve(options, sealed, report => progress(report)), resultId);
+    });
   }
 
   /** Starts reporting this server's replicas. Call once all of them are known. */

@@ -23,13 +23,16 @@ const silent = (): void => {};
 function servers(
   verbs: Record<string, { root?: Partial<RootOperations>; local?: Partial<LocalOperations> }>,
 ) {
-  const handlers = new Map<NodeId, RequestHandler>();
+  const handlers = new Map<string, RequestHandler>();
   const callsOf = (self: NodeId): NodeCalls =>
     ({
-      request: (to: NodeId, _op: string, body: unknown) =>
-        handlers.get(to)?.(body, { nodeId: self, address: '' }, silent),
+      request: async (to: NodeId, op: string, body: unknown) => {
+        const response = await handlers.get(`${to} ${op}`)?.(body, { nodeId: self, address: '' }, silent);
+        expect(Buffer.byteLength(JSON.stringify(response))).toBeLessThan(nodeJsonBytesMax);
+        return response;
+      },
       onRequest: (op: string, handler: RequestHandler) => {
-        if (op === 'node.operate') handlers.set(self, handler);
+        handlers.set(`${self} ${op}`, handler);
         return silent;
       },
     }) as unknown as NodeCalls;
@@ -124,6 +127,14 @@ test('one that was not begun goes on to whoever leads, and so does one that only
   await operations.archivelog('shop');
   expect(asked).toEqual([b]);
   expect(await operations.tenantJobs()).toEqual([]);
+});
+
+test('the outcomes of a failover of 10,000 tenants reach a caller on another server', async () => {
+  const outcomes = Array.from({ length: 10_000 }, (_, n) => ({ name: `t${n}`, detail: '"€😀'.repeat(40) }));
+  const operations = servers({ b: { root: { changeRoles: () => Promise.resolve(outcomes) } } });
+  expect(
+    JSON.stringify(await operations.changeRoles({ kind: 'failover' })) === JSON.stringify(outcomes),
+  ).toBe(true);
 });
 
 test('a server with more tenants than one answer holds tells of them all', async () => {
