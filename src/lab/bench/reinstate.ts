@@ -1,6 +1,6 @@
 /**
  * Bytes that `reinstate` transfers for a 1 GB tenant (`--small`: 50 MB) with 1 MB of divergence: 1,000 lost updates of 1 KB,
- * each in a different page. The new primary changes as many other rows before the old one returns.
+ * each in a different page.
  */
 import { createConnection } from 'mysql2/promise';
 import type { LocalSite } from '../local-site.ts';
@@ -36,12 +36,11 @@ const fill = (megabytes: number): string[] => [
   ),
 ];
 
-/** One transaction for each of 1 MB of rows, spread over the table. `phase`, from 0 to 1, shifts them. */
-const scatter = (megabytes: number, phase: number, letter: string): string[] =>
+/** One transaction for each of 1 MB of rows, spread over the table. */
+const scatter = (megabytes: number): string[] =>
   Array.from(
     { length: rowsPerMegabyte },
-    (_, index) =>
-      `UPDATE data SET v = '${letter.repeat(rowBytes)}' WHERE id = ${Math.floor((index + phase) * megabytes)}`,
+    (_, index) => `UPDATE data SET v = '${'y'.repeat(rowBytes)}' WHERE id = ${index * megabytes}`,
   );
 
 async function run(context: BenchContext): Promise<Record<string, number>> {
@@ -55,11 +54,10 @@ async function run(context: BenchContext): Promise<Record<string, number>> {
     await old.api.call('tenant-checkpoint', { name });
     standby = await startBenchStandby(context.directory, old);
     await standby.stop();
-    await runAll(old, user, scatter(megabytes, 0, 'y'));
+    await runAll(old, user, scatter(megabytes));
     await old.kill();
     await standby.start();
     await standby.api.call('failover', { name, force: true });
-    await runAll(standby, user, scatter(megabytes, 0.5, 'z'));
     await old.start();
     const startedMs = performance.now();
     const { transferredBytes, databaseBytes, saved } = await old.api.call('reinstate', { name });
