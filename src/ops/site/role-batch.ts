@@ -152,6 +152,15 @@ export class RoleBatch {
     const { steps, certificate, unfencedArchive } = await operations.activateStandby(info.name, options);
     if (planOnly) return planOf(steps);
     const done = `primary here, epoch ${certificate?.newEpoch}; ${planOf(steps).detail}`;
+    // Replay also stops at a damaged page, and such a tenant refuses statements as a primary too.
+    const { damage } =
+      force || overrides.includes('unapplied') ? await operations.tenant(info.name).catch(() => info) : info;
+    if (damage !== undefined)
+      return {
+        state: 'incomplete',
+        detail: `${done}; its database is damaged: obstandby status ${info.name}`,
+        certificate,
+      };
     if (unfencedArchive === undefined) return { ...resultOf(steps, done), certificate };
     return {
       state: 'incomplete',

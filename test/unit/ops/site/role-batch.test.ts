@@ -86,6 +86,12 @@ test('rollback cancels the tenants that had not started', async () => {
   expect(await run('resume')).toEqual(['skipped', 'skipped']);
 });
 
+test('a tenant that was promoted with a damaged database is not reported as done', async () => {
+  const { tenants, run } = site(['a', 'b']);
+  tenants.set('a', { ...tenants.get('a'), damage: { code: 'OBS_TENANT_PAGE_DAMAGED' } });
+  expect(await run('failover', { overrides: ['unapplied'] })).toEqual(['incomplete', 'done']);
+});
+
 test('a dead site is probed once', async () => {
   const { isSourceSilent, promote, run } = site(['a', 'b', 'c'], true);
   await run('failover', { parallel: 1 });
