@@ -98,6 +98,8 @@ export class ServerLeaseGrantor {
     const { boot, session, sentAt, stamp, first, orders, acknowledged } = heartbeat;
     this.#firstAnswer += this.#answers.splice(0, Math.max(0, acknowledged - this.#firstAnswer)).length;
     if (this.#answers.length > serverLeaseAnswersMax) return this.#end();
+    this.#until = monoMs(now + this.leaseMs);
+    this.#graceUntil = undefined;
     const effects: GrantorEffect[] = [];
     // After a gap the holder is still in an earlier epoch, and this grant makes it start again.
     for (const order of first > this.#ordersTaken ? [] : orders.slice(this.#ordersTaken - first)) {
@@ -110,8 +112,6 @@ export class ServerLeaseGrantor {
     const isComplete = orders.length < serverLeaseOrdersMax;
     if (isComplete && stamp?.epoch === this.#epoch && stamp.at >= (this.#confirmed?.at ?? 0))
       this.#confirmed = stamp;
-    this.#until = monoMs(now + this.leaseMs);
-    this.#graceUntil = undefined;
     const message: LeaseGrant = {
       kind: 'grant',
       boot,
