@@ -70,6 +70,8 @@ export const jsonDepthMax = 100;
 export const engineSessionsMax = 65_536;
 /** Concurrent read transactions per tenant. Each holds a connection and keeps the WAL from restarting. */
 export const readTransactionsMax = 64;
+/** REPEATABLE READ gets no snapshot beyond this many, which leaves room for dumps and streamed results. */
+export const upgradableTransactionsMax = 48;
 /** Reads of a REPEATABLE READ transaction that are compared again: their number, their texts and parameters, and their CPU time. */
 export const readSetStatementsMax = 1_000;
 export const readSetBytesMax = 1_048_576;

@@ -1,6 +1,7 @@
 /**
  * Runs client statements on a tenant's connections in its worker: reads, write batches and explicit transactions. One explicit
- * write transaction runs at a time, on the writer. Each read transaction has its own reader.
+ * write transaction runs at a time, on the writer. Each read transaction has its own reader, and an upgradable one also a
+ * read set (`read-set.ts`).
  *
  * It does not know about the log: `tenant-core.ts` captures redo after each call that may have committed.
  */
@@ -8,7 +9,12 @@ import { assert, must } from '../base/assert.ts';
 import { ObError } from '../base/errors.ts';
 import { bindable } from './cells.ts';
 import type { RowBatch, StatementDescription, StatementResult } from './engine.ts';
-import { readTransactionsMax, streamBatchBytes, streamFromBytes } from './limits.ts';
+import {
+  readTransactionsMax,
+  streamBatchBytes,
+  streamFromBytes,
+  upgradableTransactionsMax,
+} from './limits.ts';
 import { ReadSet } from './read-set.ts';
 import { type RowCursor, sampleValues } from './row-cursor.ts';
 import type { SqlConnection } from './sql-connection.ts';
@@ -203,10 +209,11 @@ export class StatementRunner {
 
   beginRead(session: SessionHandle, sequence: number, upgradable = false): void {
     assert(!this.#reads.has(session), 'a session has one transaction');
-    if (this.#reads.size >= readTransactionsMax) {
+    const count = upgradable ? upgradableTransactionsMax : readTransactionsMax;
+    if (this.#reads.size >= count) {
       throw new ObError('OBS_TENANT_OVERLOADED', {
         tenant: this.#tenant,
-        count: readTransactionsMax,
+        count,
         what: 'read transactions',
       });
     }

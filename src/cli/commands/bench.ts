@@ -33,7 +33,7 @@ export function addBench(program: Command): void {
     .option('--long', 'take more and longer samples (without it, a benchmark takes at most 3 minutes)')
     .option(
       '--rounds <n>',
-      `rounds per figure, at least ${roundsMin} (default: ${roundsMin}; 2 for lag and 3 for observe without --long)`,
+      `rounds per figure, at least ${roundsMin} (default: ${roundsMin}; 2 for lag and 3 for observe and oltp without --long)`,
     )
     .option('--directory <dir>', 'directory on the disk to measure (default: the temporary directory)')
     .option(

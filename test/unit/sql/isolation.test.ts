@@ -1,7 +1,7 @@
 /** What each isolation level guarantees, and whom it keeps waiting. Real engine, real log, real clients. */
 import type { Connection } from 'mysql2/promise';
 import { beforeEach, expect, test, vi } from 'vitest';
-import { readSetStatementsMax, readTransactionsMax } from '../../../src/tenant/limits.ts';
+import { readSetStatementsMax, upgradableTransactionsMax } from '../../../src/tenant/limits.ts';
 import { rowsOf, useSqlClients } from '../../support/sql-clients.ts';
 
 const { connect, site } = useSqlClients();
@@ -109,10 +109,11 @@ test('a read that would never end on the new data counts as changed', async () =
   await expect(add(client, 2, 1)).rejects.toMatchObject(conflict);
 });
 
-test('a transaction that finds no free reader takes the writer instead', async () => {
-  const readers = Array.from({ length: readTransactionsMax }, () => site().engine.openSession());
+test('a transaction that finds no free reader takes the writer instead, and leaves room for a dump', async () => {
+  const readers = Array.from({ length: upgradableTransactionsMax }, () => site().engine.openSession());
   await Promise.all(readers.map(reader => reader.begin('read')));
   const client = await at('REPEATABLE READ', 'BEGIN', 'SELECT * FROM account');
+  await other.query('START TRANSACTION READ ONLY');
   await Promise.all(readers.map(reader => reader.close()));
   const waiting = site().engine.openSession();
   await expect(waiting.begin('write', { lockWaitMs: 1 })).rejects.toMatchObject({
