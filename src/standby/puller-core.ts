@@ -147,6 +147,8 @@ export class PullerCore {
         this.#flushed = input.end;
         this.#received = this.#endBehindWrite(input.end);
         this.#closed.truncate(this.#received.lsn);
+        if (this.#sourceEnd?.lsn === this.#received.lsn && this.#sourceEnd.epoch >= this.#knownEpoch)
+          this.#noteClosed(this.#sourceEnd.scn);
         this.#untilReached = this.#until <= this.#received.scn;
         this.#forgetProblems();
         return;

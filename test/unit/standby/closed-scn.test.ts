@@ -26,6 +26,14 @@ test('a standby that stops between two distant commits is current as of its targ
   expect(bench.core.closed(first).scn).toBe(1.5 * hour);
 });
 
+test('a restarted standby is current as of its stored contact, if it has that log', () => {
+  for (const end of [origin, first]) {
+    const bench = new Bench({ sourceEnd: { lsn: first.lsn, scn: 1.5 * hour, wall, epoch: 1 } });
+    bench.step({ kind: 'start', end });
+    expect(bench.core.closed(end).scn).toBe(end === first ? 1.5 * hour : 0);
+  }
+});
+
 test('a watched archive is not polled, and its statements move the contact without being stored', () => {
   const bench = new Bench({ sources: { addresses: 0, archive: true } });
   bench.step({ kind: 'start', end: first });
