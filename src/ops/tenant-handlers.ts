@@ -160,11 +160,13 @@ export class TenantHandlers implements LocalOperations {
       return;
     }
     const unit = this.#registry.get(name);
-    const { row } = unit.role.view();
+    const { row, writesRefused } = unit.role.view();
     // Only an opening that is decided is finished by opening: how another role change ends, the operator has to say.
     if (row.switchoverStatus !== 'SWITCHING TO PRIMARY') refuseUnfinished(row);
+    const wasRefused = row.switchoverStatus === 'NORMAL' && writesRefused !== null;
     unit.role.openAnyway();
     await untilWritable(this.#host, unit);
+    if (wasRefused) await unit.lead().markOpened();
   }
 
   // --- archive and backup ---

@@ -67,7 +67,7 @@ export function* inspectArchive(name: string, isExpected: boolean): Procedure<Ch
 }
 
 export interface ArchivedLog {
-  /** the furthest position of this history in any archive, whether it could be copied or not */
+  /** the furthest position of this history in any archive, with its closed SCN, whether it could be copied or not */
   readonly end: LogPosition | null;
   /** for the journal */
   readonly notes: readonly string[];
@@ -86,7 +86,9 @@ export function* takeArchivedLog(
     const wanted = trustedEnd(context.row(), head);
     const before = yield* call('local', 'observe');
     if (wanted === null) continue;
-    if (furthest === null || wanted.lsn > furthest.lsn) furthest = wanted;
+    const closedScn = wanted.lsn === head.log?.end.lsn ? (head.closedScn ?? wanted.scn) : wanted.scn;
+    if (furthest === null || (wanted.lsn - furthest.lsn || closedScn - furthest.scn) > 0)
+      furthest = { ...wanted, scn: closedScn };
     const { recoveryUntilScn } = context.row();
     const canTake = before.accessMode === 'RAW_WRITE' && before.applyProblem === null;
     if (wanted.lsn <= before.end.lsn || before.end.scn >= recoveryUntilScn || !canTake) continue;

@@ -162,9 +162,11 @@ function* checkActivation(context: RoleContext, order: ActivateOrder): Procedure
   };
 }
 
-/** The primary was alive when it wrote its newest archived log. An SCN is that time, by the primary's clock. */
+/** The primary was alive at the closed SCN of its archived log. An SCN is a time, by the primary's clock. */
 function withArchived(context: RoleContext, contact: SourceContact, end: LogPosition | null): SourceContact {
-  if (end === null || end.lsn <= (contact.end?.lsn ?? 0) || context.row().sealed !== null) return contact;
+  if (end === null || context.row().sealed !== null) return contact;
+  const known = contact.end ?? { lsn: 0, scn: end.scn };
+  if ((end.lsn - known.lsn || end.scn - known.scn) <= 0) return contact;
   const time = wallMicros(Math.max(contact.time ?? 0, Math.min(end.scn, context.now())));
   return { end: { lsn: end.lsn, scn: end.scn }, time };
 }

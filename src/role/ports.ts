@@ -114,6 +114,8 @@ export interface ChainHead extends EpochClaim {
   readonly openings: readonly EpochStart[];
   /** the newest log that can be read there without a gap; null when there is none */
   readonly log: { readonly begin: Lsn; readonly end: LogPosition } | null;
+  /** of the log's end, if the primary was idle after it */
+  readonly closedScn?: Scn;
 }
 
 /** The chain this site can claim an epoch in: that of its restore source's LOCATION, else of its own archive dest. */

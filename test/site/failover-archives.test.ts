@@ -151,3 +151,26 @@ test('an empty mount point is fenced after a restart, once the archive is back',
     owner: { siteId: primary.host.siteId },
   });
 });
+
+test('the archive of an idle primary shows that a standby without contact lacks nothing', {
+  timeout,
+}, async () => {
+  const settings = { engine: { keepAliveMs: 50, quiesceAfterMs: 1 } };
+  const here = await TenantNodes.start({ site: 'here', count: 1, settings });
+  sites.push(here);
+  await archiveTo(here, makeArchivePlace(join(here.root, 'archive')));
+  const there = await TenantNodes.start({ site: 'there', count: 1, standbyOf: here });
+  sites.push(there);
+  const [primary, { unit }] = [await here.writable(), await there.led()];
+  const age = (time: number | null | undefined): number => nodeClock.wall() - (time ?? 0);
+  await here.until('an idle primary', () => age(primary.unit.log.state().end.scn) > 200_000);
+  await there.settled(here);
+  await unit.pull.stop();
+  const heard = unit.pull.contact().time;
+  const archived = () => tenantInfo(primary.host, primary.unit).archive?.checkpointScn ?? 0;
+  await here.until('a later watermark', () => archived() > heard && age(heard) > 1_500_000);
+  const closedScn = archived();
+  await primary.close();
+  const { certificate } = (await failOver(there, false)).row;
+  expect(certificate?.lastContact).toBeGreaterThanOrEqual(closedScn);
+});

@@ -176,3 +176,21 @@ test('a standby of an earlier release gets keep-alives, also behind a cascade', 
   old.close();
   await quiet();
 });
+
+test('a primary that an operator opens passes the SCN of any standby without a write', {
+  timeout,
+}, async () => {
+  const { here, primary, standby } = await startSites();
+  await here.until('a known standby', () => primary.host.followers(here.record.incarnation).length > 0);
+  await expect.poll(() => here.store.followers(here.record.id)).toHaveLength(1);
+  await standby.close();
+  const { host, unit } = await here.restart(primary);
+  await here.until(
+    'the restart check',
+    () => unit.leadership?.role.view().writesRefused?.code === 'OBS_ROLE_FENCE_PENDING',
+  );
+  const before = nodeClock.wall();
+  const registry = { get: () => unit, findClosed: () => undefined };
+  await new TenantHandlers({ host, registry }).openTenant('shop');
+  expect(unit.log.state().end.scn).toBeGreaterThanOrEqual(before);
+});

@@ -6,9 +6,10 @@
  */
 import type { ArchivedTenant } from '../../archive/archive-format.ts';
 import { EpochFence } from '../../archive/epoch-fence.ts';
+import type { ArchiveHead } from '../../archive/archive-head.ts';
 import { ArchiveReader } from '../../archive/restore-reader.ts';
 import { publicLocation, type StoreAccess } from '../../archive/store-location.ts';
-import { ObError } from '../../base/errors.ts';
+import { isSurvivable, ObError } from '../../base/errors.ts';
 import { storePreflightMs } from '../../base/limits.ts';
 import type { LogPosition, LogRawWriter, LogReader } from '../../base/log-access.ts';
 import type { Scn } from '../../base/scalars.ts';
@@ -17,7 +18,7 @@ import type { ChainHead, EpochClaim, KnownArchive, KnownArchives } from '../../r
 import type { RoleRow } from '../../role/row.ts';
 import { cutChunk } from '../../standby/chunk-cut.ts';
 import type { FollowerApply } from '../../standby/follower-apply.ts';
-import { archiveReadBytes } from '../../standby/limits.ts';
+import { archiveReadBytes, sourceSilenceMicros } from '../../standby/limits.ts';
 import type { TenantHost } from '../host.ts';
 import { openHostStore } from '../host-store.ts';
 import type { LeaderTerm } from '../leader-term.ts';
@@ -68,8 +69,9 @@ export class SiteArchives implements KnownArchives {
 
   inspect(name: string): Promise<ChainHead> {
     return this.#using(name, 'read', inspectTiming, async store => {
-      const head = await this.#reader(store).head();
-      if (head.owner !== null) return chainHeadOf(head);
+      const reader = this.#reader(store);
+      const head = await reader.head();
+      if (head.owner !== null) return { ...chainHeadOf(head), ...(await this.#closedScn(reader, head)) };
       throw new ObError('OBS_ARCHIVE_NO_TENANT', { dest: store.name, wanted: this.#options.tenant.name });
     });
   }
@@ -105,6 +107,19 @@ export class SiteArchives implements KnownArchives {
       const shared = await fence.sharedCut(history, cut);
       await fence.claimEpoch({ epoch, operationId: operationId ?? '', cut: shared, mustExist: true });
     });
+  }
+
+  /** Costs requests, and only narrows the lag: it is left out if the primary was just heard, or if it cannot be read. */
+  async #closedScn(reader: ArchiveReader, { end }: ArchiveHead): Promise<Pick<ChainHead, 'closedScn'>> {
+    const { host, pull } = this.#options;
+    if (host.clock.wall() - (pull.contact().time ?? 0) <= sourceSilenceMicros) return {};
+    try {
+      const complete = await reader.completeHead();
+      return complete.end?.lsn === end?.lsn ? { closedScn: complete.checkpointScn } : {};
+    } catch (error) {
+      if (!isSurvivable(error)) throw error;
+      return {};
+    }
   }
 
   /** With their keys. The destination comes first, because a source's keys may be read-only. */

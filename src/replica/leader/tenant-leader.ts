@@ -331,6 +331,15 @@ export class TenantLeader implements Leadership {
     return this.#revision;
   }
 
+  /**
+   * Appends an entry after an operator has opened the tenant past its restart check. Its SCN passes that of any standby, which
+   * is how later checks, and `reinstate`, tell this primary from an older copy that nobody has opened.
+   */
+  async markOpened(): Promise<void> {
+    const { log } = this.#options.replica;
+    await log.committed(log.append({ kind: 'keep-alive', body: [] }).endLsn);
+  }
+
   protectionInfo(): ProtectionInfo {
     const { host, record } = this.#options;
     return protectionInfo(this, host.followers(record.incarnation));
