@@ -63,6 +63,43 @@ export const sqlValueErrors = {
     hint: 'Multiply an operand by 1e0 to compute in floating point.',
     mysql: { number: 1690, sqlState: '22003' },
   },
+  OBS_SQL_DIVISION_BY_ZERO: {
+    kind: 'invalid',
+    message: 'Division by 0',
+    hint: 'Divide by NULLIF(divisor, 0) to get NULL instead.',
+    mysql: { number: 1365, sqlState: '22012' },
+  },
+  OBS_SQL_TRUNCATED_VALUE: {
+    kind: 'invalid',
+    message: "Truncated incorrect {type} value: '{value}'",
+    hint: 'Correct the value, or exclude its row.',
+    mysql: { number: 1292, sqlState: '22007' },
+  },
+  OBS_SQL_DECIMAL_ROUNDED: {
+    kind: 'invalid',
+    message: 'A DECIMAL value has more than 15 significant digits and was rounded',
+    hint: 'Round it to fewer digits with ROUND, or compute in integers of a smaller unit.',
+    mysql: { number: 1265, sqlState: '01000' },
+  },
+  OBS_SQL_UNGROUPED_COLUMN: {
+    kind: 'invalid',
+    message:
+      "Column '{column}' is neither grouped nor aggregated, so it has the value of any row of its group",
+    hint: 'Add it to GROUP BY, or select ANY_VALUE of it.',
+    mysql: { number: 1055, sqlState: '42000' },
+  },
+  OBS_SQL_KEY_REFERENCED: {
+    kind: 'invalid',
+    message: "Cannot drop index '{index}': needed in a foreign key constraint of table '{child}'",
+    hint: 'Drop the foreign key first, or add another unique key on the same columns.',
+    mysql: { number: 1553, sqlState: 'HY000' },
+  },
+  OBS_SQL_DIFFERS: {
+    kind: 'invalid',
+    message: 'Unlike in MySQL, {what}',
+    hint: 'See "Differences from MySQL" in docs/sql-compatibility.md.',
+    mysql: { number: 1235, sqlState: '42000' },
+  },
   OBS_SQL_SUBQUERY_ROWS: {
     kind: 'invalid',
     message: 'Subquery returns more than 1 row',

@@ -1,5 +1,6 @@
 /** MySQL's implicit conversions of function arguments, and the usual way to declare a function. */
 import type { Cell } from '../../base/cell.ts';
+import { parseDecimal } from '../../base/decimal.ts';
 import { ObError } from '../../base/errors.ts';
 import { warn } from './definition.ts';
 
@@ -29,6 +30,16 @@ export const asBytes = (value: Value): Buffer =>
 
 /** A text counts as the number that it starts with. */
 export const asNumber = (value: Value): number => Number.parseFloat(asText(value)) || 0;
+
+/** The same, with MySQL's warning if there is more to the text. */
+export function leadingNumber(value: Value): number | bigint {
+  if (typeof value === 'number' || typeof value === 'bigint') return value;
+  const text = asText(value);
+  if (/^\s*[-+]?\d{1,18}\s*$/.test(text)) return BigInt(text);
+  if (parseDecimal(text) === null && text.trim() !== '')
+    warn('OBS_SQL_TRUNCATED_VALUE', { type: 'DOUBLE', value: text.slice(0, 64) });
+  return asNumber(text);
+}
 
 export const asInteger = (value: Value): number => Math.round(asNumber(value));
 

@@ -7,7 +7,7 @@ const dayMs = 86_400_000;
 const epochDays = 719_528;
 /** TIME ends at 838:59:59. */
 const timeSecondsMax = 3_020_399;
-const dayNames = 'Sunday Monday Tuesday Wednesday Thursday Friday Saturday'.split(' ');
+export const dayNames = 'Sunday Monday Tuesday Wednesday Thursday Friday Saturday'.split(' ');
 export const monthNames =
   'January February March April May June July August September October November December'.split(' ');
 
@@ -38,13 +38,13 @@ const weekIn = (year: number, date: Date, mode: number): number =>
   Math.floor((date.getTime() - firstWeekStart(year, mode)) / (7 * dayMs)) + 1;
 
 /** The year that a date's week belongs to. */
-function weekYear(date: Date, mode: number): number {
+export function weekYear(date: Date, mode: number): number {
   const year = date.getUTCFullYear();
   return [year + 1, year].find(each => weekIn(each, date, mode) >= 1) ?? year - 1;
 }
 
 /** Modes without bit 2 count from week 0 within the date's own year. */
-const week = (date: Date, mode: number): bigint =>
+export const week = (date: Date, mode: number): bigint =>
   BigInt(weekIn((mode & 2) === 0 ? date.getUTCFullYear() : weekYear(date, mode), date, mode));
 
 function timeText(signed: number): string {

@@ -1,8 +1,10 @@
 /** The JavaScript functions that clients call by their MySQL names. An entry here needs no rule in the dialect. */
 import type { ClientFunctions } from './arguments.ts';
 import { calendarFunctions } from './calendar.ts';
-import { jsonSearchFunctions } from './json-search.ts';
+import { jsonFunctions } from './json.ts';
+import { momentFunctions } from './moment-arithmetic.ts';
 import { momentConversions } from './moment-conversions.ts';
+import { formatFunctions } from './moment-formats.ts';
 import { patternFunctions } from './patterns.ts';
 import { stringFunctions } from './strings.ts';
 
@@ -11,5 +13,7 @@ export const clientFunctions: ClientFunctions = {
   ...patternFunctions,
   ...calendarFunctions,
   ...momentConversions,
-  ...jsonSearchFunctions,
+  ...momentFunctions,
+  ...formatFunctions,
+  ...jsonFunctions,
 };

@@ -25,17 +25,42 @@ export type FunctionTable = Readonly<Record<string, SqlFunction>>;
 export const functionPrefix = 'obs_mysql_';
 
 /** A thread runs one statement at a time, so these belong to the running one. */
-let warnings: ErrorMessage[] | undefined;
+let warnings: ObError[] | undefined;
+let extraChanges = 0;
 
 /** Adds a warning to the result of the running statement. */
 export function warn(...warning: ConstructorParameters<typeof ObError>): void {
   warnings ??= [];
-  if (warnings.length < statementWarningsMax) warnings.push(errorMessage(new ObError(...warning)));
+  if (warnings.length < statementWarningsMax) warnings.push(new ObError(...warning));
+}
+
+/** As in MySQL's strict mode, a warning about an argument fails a statement that stores a value. */
+export function failOnWarning(): void {
+  const failure = warnings?.find(({ code }) => failingWarnings.has(code));
+  if (failure !== undefined) throw failure;
+}
+
+const failingWarnings: ReadonlySet<string> = new Set([
+  'OBS_SQL_DIVISION_BY_ZERO',
+  'OBS_SQL_TRUNCATED_VALUE',
+  'OBS_SQL_FUNCTION_VALUE',
+]);
+
+/** Adds to the affected rows of the running statement. */
+export function countChanges(count: number): void {
+  if (Number.isSafeInteger(count) && count > 0) extraChanges += count;
+}
+
+/** What was added since the last call. */
+export function takeExtraChanges(): number {
+  const taken = extraChanges;
+  extraChanges = 0;
+  return taken;
 }
 
 /** The warnings since the last call. */
 export function takeWarnings(): readonly ErrorMessage[] | undefined {
-  const taken = warnings;
+  const taken = warnings?.map(errorMessage);
   warnings = undefined;
   return taken;
 }

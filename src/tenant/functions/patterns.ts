@@ -16,11 +16,20 @@ const posixClasses = new Map([
   ['xdigit', '\\da-fA-F'],
 ]);
 
+/** A query matches every row against the same pattern. */
+let last = { key: '', expression: /(?:)/ };
+
 function compile(name: string, pattern: Value, flags: string): RegExp {
-  const source = asText(pattern).replaceAll(
-    /\[:(\w+):\]/g,
-    (whole, kind: string) => posixClasses.get(kind) ?? whole,
-  );
+  const key = `${flags}/${asText(pattern)}`;
+  if (last.key !== key) last = { key, expression: expressionOf(name, pattern, flags) };
+  return last.expression;
+}
+
+function expressionOf(name: string, pattern: Value, flags: string): RegExp {
+  const source = asText(pattern)
+    .replaceAll(/\[:(\w+):\]/g, (whole, kind: string) => posixClasses.get(kind) ?? whole)
+    // MySQL lets any punctuation be escaped.
+    .replaceAll(/\\([!-/:-@[-`{-~ ])/g, (_, mark: string) => `\\x${mark.charCodeAt(0).toString(16)}`);
   try {
     return new RegExp(source, `u${flags}`);
   } catch {
@@ -39,8 +48,18 @@ function flagsOf(matchType: Value): string {
 const runMatch = new Script('match()');
 let context: Context | undefined;
 
-/** Only a script can be given a timeout. */
-function limited<Result>(match: () => Result): Result {
+const quickStepsMax = 1e7;
+
+/** Unless a group repeats, each quantifier multiplies the steps by the text's length at most, and each alternative by two. */
+function isQuick({ source }: RegExp, text: string): boolean {
+  const count = (pattern: RegExp): number => source.match(pattern)?.length ?? 0;
+  const steps = source.length * (text.length + 1) ** (1 + count(/[*+{]|\\\d/g)) * 2 ** count(/[|?]/g);
+  return steps < quickStepsMax && !/\)[*+{]/.test(source);
+}
+
+/** Only a script can be given a timeout, which costs far more than most matches. */
+function limited<Result>(expression: RegExp, text: Value, match: () => Result): Result {
+  if (isQuick(expression, asText(text))) return match();
   context ??= createContext();
   context['match'] = match;
   try {
@@ -53,17 +72,17 @@ function limited<Result>(match: () => Result): Result {
 export const patternFunctions: ClientFunctions = {
   regexp_like: strict((text, pattern, matchType = '') => {
     const expression = compile('regexp_like', pattern, flagsOf(matchType));
-    return BigInt(limited(() => expression.test(asText(text))));
+    return BigInt(limited(expression, text, () => expression.test(asText(text))));
   }, 3),
   regexp_substr: strict((text, pattern) => {
     const expression = compile('regexp_substr', pattern, '');
-    return limited(() => expression.exec(asText(text))?.[0] ?? null);
+    return limited(expression, text, () => expression.exec(asText(text))?.[0] ?? null);
   }),
   regexp_replace: strict((text, pattern, replacement) => {
     const expression = compile('regexp_replace', pattern, 'g');
     const template = asText(replacement).replaceAll(/\\(.)|\$0/gs, (_, escaped?: string) =>
       escaped === undefined ? '$&' : escaped.replace('$', '$$$$'),
     );
-    return limited(() => asText(text).replaceAll(expression, template));
+    return limited(expression, text, () => asText(text).replaceAll(expression, template));
   }),
 };

@@ -4,11 +4,13 @@
  */
 import type { Cell } from '../../base/cell.ts';
 import type { Connection } from '../pages/connection.ts';
+import { decimalFunctions } from '../values/decimal-arithmetic.ts';
 import { valueFunctions } from '../values/value-functions.ts';
 import { clientFunctions } from './client-functions.ts';
 import { type Accumulator, type FunctionTable, functionPrefix } from './definition.ts';
 import { statisticalAggregates } from './statistics.ts';
 import { schemaFunctions } from './schema.ts';
+import { serverVersions } from './server-versions.ts';
 import { stringOperations } from './strings.ts';
 
 const tables: readonly FunctionTable[] = [
@@ -17,6 +19,8 @@ const tables: readonly FunctionTable[] = [
   schemaFunctions,
   stringOperations,
   valueFunctions,
+  decimalFunctions,
+  serverVersions,
 ];
 
 export function registerFunctions(connection: Connection): void {

@@ -1,5 +1,13 @@
 /** Gives `information_schema` the declarations in SQLite's CREATE texts, as JSON. */
-import { declarationOf, partsOf, splitSource, storedTable } from '../../base/stored-schema.ts';
+import { sqliteTokens } from '../../base/sqlite-script.ts';
+import {
+  declarationOf,
+  definitionClause,
+  isNativeTrigger,
+  partsOf,
+  splitSource,
+  storedTable,
+} from '../../base/stored-schema.ts';
 import type { FunctionTable } from './definition.ts';
 
 /** A query asks for the columns of one table in a row. */
@@ -10,13 +18,25 @@ function tableOf(name: string, sql: string): typeof last.table {
   return last.table;
 }
 
+/** A native trigger has its SQLite text for a body, so that a dump keeps it. */
+function triggerOf(name: string, sql: string): object {
+  if (!isNativeTrigger(name, sql)) return declarationOf(sql).trigger ?? {};
+  const words = Array.from(sqliteTokens(sql), ({ text }) => text.toUpperCase());
+  const at = words.findIndex(word => /^(INSERT|UPDATE|DELETE)$/.test(word));
+  return {
+    timing: words[at - 1] === 'AFTER' ? 'AFTER' : 'BEFORE',
+    event: words[at],
+    body: definitionClause([sql]),
+  };
+}
+
 export const schemaFunctions: FunctionTable = {
   declared_table: { scalar: (name, sql) => JSON.stringify(tableOf(String(name), String(sql))) },
   declared_column: {
     scalar: (name, sql, column) =>
       JSON.stringify(tableOf(String(name), String(sql)).columns[String(column)] ?? {}),
   },
-  declared_trigger: { scalar: sql => JSON.stringify(declarationOf(String(sql)).trigger ?? {}) },
+  declared_trigger: { scalar: (name, sql) => JSON.stringify(triggerOf(String(name), String(sql))) },
   declared_text: {
     scalar: stored => {
       const { text, sql } = splitSource(String(stored ?? ''));

@@ -1,5 +1,5 @@
-/** MySQL's statistical aggregates, by Welford's method, which keeps its precision where sums of squares cancel. */
-import { asNumber } from './arguments.ts';
+/** MySQL's aggregates that SQLite lacks. Variances use Welford's method, which keeps its precision where sums of squares cancel. */
+import { asInteger, asNumber } from './arguments.ts';
 import type { FunctionTable, SqlFunction } from './definition.ts';
 
 /** `lostDegrees`: 0 for a population, 1 for a sample. */
@@ -23,7 +23,23 @@ const spread = (lostDegrees: number, finish: (variance: number) => number): SqlF
 
 const same = (variance: number): number => variance;
 
+const bitwise = (start: bigint, combine: (a: bigint, b: bigint) => bigint): SqlFunction => ({
+  aggregate: () => {
+    let bits = start;
+    return {
+      add(value = null) {
+        if (value !== null)
+          bits = combine(bits, typeof value === 'bigint' ? value : BigInt(asInteger(value)));
+      },
+      result: () => BigInt.asIntN(64, bits),
+    };
+  },
+});
+
 export const statisticalAggregates: FunctionTable = {
+  bit_and: bitwise(-1n, (a, b) => a & b),
+  bit_or: bitwise(0n, (a, b) => a | b),
+  bit_xor: bitwise(0n, (a, b) => a ^ b),
   variance: spread(0, same),
   var_pop: spread(0, same),
   var_samp: spread(1, same),

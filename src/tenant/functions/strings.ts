@@ -1,4 +1,5 @@
 /** MySQL's string, digest and encoding functions that SQLite lacks. */
+import { isUtf8 } from 'node:buffer';
 import { createHash } from 'node:crypto';
 import { isIPv4 } from 'node:net';
 import { crc32 } from 'node:zlib';
@@ -6,6 +7,7 @@ import {
   asBytes,
   asInteger,
   asText,
+  type ClientFunction,
   type ClientFunctions,
   nullWithWarning,
   strict,
@@ -42,7 +44,91 @@ export const stringOperations: FunctionTable = {
   }),
 };
 
+/** One character for another, as MySQL maps them: `ß` stays. Binary strings have no case. */
+const inCase = (convert: (text: string) => string): ClientFunction =>
+  strict(value => {
+    if (value instanceof Uint8Array) return value;
+    const text = String(value);
+    const converted = convert(text);
+    if (converted.length === text.length && !text.includes('Σ')) return converted;
+    return Array.from(text, letter =>
+      convert(letter).length === letter.length ? convert(letter) : letter,
+    ).join('');
+  });
+
+const escapes: Readonly<Record<string, string>> = { '\0': '\\0', '\x1a': '\\Z', '\\': '\\\\', "'": "\\'" };
+const bigEndian = (bytes: Buffer): bigint => BigInt(`0x0${bytes.toString('hex')}`);
+const unsigned = (value: Value): bigint =>
+  BigInt.asUintN(
+    64,
+    typeof value === 'bigint' ? value : BigInt(Math.max(-1e19, Math.min(1e19, asInteger(value)))),
+  );
+
+/** Digits from the first invalid one on are ignored. */
+function inBase(value: Value, from: number, to: number): string | null {
+  if ([from, to].some(base => base < 2 || base > 36) || value === '') return null;
+  let number = 0n;
+  const text = asText(value).trim();
+  for (const letter of text.replace(/^-/, '').slice(0, 128)) {
+    const digit = Number.parseInt(letter, from);
+    if (Number.isNaN(digit)) break;
+    number = number * BigInt(from) + BigInt(digit);
+  }
+  const limited = number >> 64n > 0n ? -1n : text.startsWith('-') ? -number : number;
+  return unsigned(limited).toString(to).toUpperCase();
+}
+
+/** See `server-versions.ts`. */
+export const stringVersions: ClientFunctions = {
+  upper: inCase(text => text.toUpperCase()),
+  lower: inCase(text => text.toLowerCase()),
+  ascii: strict(value => BigInt(asBytes(value)[0] ?? 0)),
+  ord: strict(value => bigEndian(asBytes(like(value, characters(value)[0] ?? '')))),
+  char: {
+    least: 1,
+    most: Number.POSITIVE_INFINITY,
+    scalar: (...codes) => {
+      const hex = codes.map(code => (code === null ? '' : BigInt.asUintN(32, unsigned(code)).toString(16)));
+      const bytes = Buffer.from(
+        hex.map(digits => (digits.length % 2 === 0 ? digits : `0${digits}`)).join(''),
+        'hex',
+      );
+      return isUtf8(bytes) ? bytes.toString() : bytes;
+    },
+  },
+  quote: {
+    least: 1,
+    most: 1,
+    scalar: (value = null) =>
+      value === null
+        ? 'NULL'
+        : like(
+            value,
+            `'${characters(value)
+              .map(letter => escapes[letter] ?? letter)
+              .join('')}'`,
+          ),
+  },
+  substring: strict((value, position, length = Number.MAX_SAFE_INTEGER) => {
+    const [all, at] = [characters(value), asInteger(position)];
+    const start = at < 0 ? all.length + at : at - 1;
+    return like(value, start < 0 ? '' : all.slice(start, start + Math.max(0, asInteger(length))).join(''));
+  }, 3),
+};
+
 export const stringFunctions: ClientFunctions = {
+  insert: strict((value, position, length, added) => {
+    const [all, at, count] = [characters(value), asInteger(position) - 1, asInteger(length)];
+    if (at < 0 || at >= all.length) return value;
+    return like(
+      value,
+      all.toSpliced(at, count < 0 ? all.length : count, characters(added).join('')).join(''),
+    );
+  }),
+  conv: strict((value, from, to) => inBase(value, asInteger(from), asInteger(to))),
+  bin: strict(value => inBase(value, 10, 2)),
+  oct: strict(value => inBase(value, 10, 8)),
+  bit_count: strict(value => BigInt(unsigned(value).toString(2).replaceAll('0', '').length)),
   md5: strict(value => digest('md5', value)),
   sha: strict(value => digest('sha1', value)),
   sha1: strict(value => digest('sha1', value)),

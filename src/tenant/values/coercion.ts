@@ -10,6 +10,7 @@ import {
   withoutNoise,
 } from '../../base/decimal.ts';
 import { ObError } from '../../base/errors.ts';
+import { formatJson, parseJson } from './json-document.ts';
 import { canonicalDatetime, canonicalTime } from './temporal.ts';
 import type { ValueType } from './value-type.ts';
 
@@ -63,7 +64,7 @@ export function storedValue(value: Cell, type: ValueType, column: string): Cell 
     case 'blob': {
       const bytes = value instanceof Uint8Array ? value : Buffer.from(String(value));
       if (bytes.length > type.length) throw tooLong(column);
-      return bytes;
+      return type.pads === true ? Buffer.concat([bytes], type.length) : bytes;
     }
     case 'date':
     case 'datetime':
@@ -127,6 +128,8 @@ function bits(value: Value, max: bigint, column: string): bigint {
 
 /** SQLite stores a DECIMAL as an integer or a double. A value that neither holds exactly is refused. */
 function decimal(value: Value, type: TypeOf<'decimal'>, column: string): Cell {
+  if (typeof value === 'number' && isStoredAs(value, type))
+    return Number.isInteger(value) ? BigInt(value) : value;
   const given = parseDecimal(typeof value === 'number' ? withoutNoise(value, type.scale) : textOf(value));
   if (given === null) throw notNumber('decimal', value, column);
   const number = rounded(given, type.scale);
@@ -139,6 +142,16 @@ function decimal(value: Value, type: TypeOf<'decimal'>, column: string): Cell {
   if (fixedText(Number(text), type.scale, false) !== text)
     throw new ObError('OBS_SQL_DECIMAL_DIGITS', { column });
   return Number(text);
+}
+
+/** Whether a number is within the type's range and scale already. */
+function isStoredAs(value: number, { precision, scale, unsigned }: TypeOf<'decimal'>): boolean {
+  const units = Math.round(value * 10 ** scale);
+  return (
+    units / 10 ** scale === value &&
+    Math.abs(units) < 10 ** Math.min(precision, 15) &&
+    (!unsigned || value >= 0)
+  );
 }
 
 function validText(value: Value, column: string): string {
@@ -212,8 +225,7 @@ function setMembers(value: Value, members: readonly string[], column: string): s
 
 function json(text: string, column: string): string {
   try {
-    JSON.parse(text);
-    return text;
+    return formatJson(parseJson(text));
   } catch (error) {
     throw new ObError('OBS_SQL_INVALID_JSON_VALUE', { column }, error);
   }

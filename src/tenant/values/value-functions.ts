@@ -1,7 +1,14 @@
 /** The SQL functions through which statements apply MySQL's column types to values that only SQLite computes. */
 import type { Cell } from '../../base/cell.ts';
 import { ObError } from '../../base/errors.ts';
-import { type FunctionTable, functionPrefix, warn } from '../functions/definition.ts';
+import { asText, leadingNumber } from '../functions/arguments.ts';
+import {
+  countChanges,
+  failOnWarning,
+  type FunctionTable,
+  functionPrefix,
+  warn,
+} from '../functions/definition.ts';
 import { nearestValue, storedValue } from './coercion.ts';
 import { canonicalDatetime, comparableDatetime } from './temporal.ts';
 import { toLocal, toUtc } from './time-zones.ts';
@@ -15,8 +22,19 @@ export const adjustFunction = `${functionPrefix}adjust`;
 export const nullErrorFunction = `${functionPrefix}null_error`;
 /** `()`: fails, because a subquery has several rows */
 export const manyRowsFunction = `${functionPrefix}many_rows`;
-/** `(value)`: the result of integer arithmetic; fails where SQLite has overflowed into floating point */
+/** `(rows)`: adds to the statement's affected rows, and is true */
+export const countFunction = `${functionPrefix}count_changes`;
+/** `(value)`: the same value, with a warning if it is zero */
+export const divisorFunction = `${functionPrefix}divisor`;
+/** `(value)`: a text as a number, with a warning if it is none; and a number as MySQL writes it */
+export const numberFunction = `${functionPrefix}number`;
+export const textFunction = `${functionPrefix}text`;
+/** `(value, isUnsigned)`: the result of integer arithmetic; fails where SQLite has overflowed into floating point, or below zero */
 export const integerFunction = `${functionPrefix}integer`;
+/** `(value)`: the same value, with a warning if it is negative where MySQL's is unsigned */
+export const unsignedFunction = `${functionPrefix}unsigned`;
+/** `(value, digits)`: ROUND of a DOUBLE, which takes a half to the even neighbour */
+export const roundEvenFunction = `${functionPrefix}round_even`;
 /** `(value, length)`: the value for a comparison with stored datetimes of that length */
 export const momentFunction = `${functionPrefix}moment`;
 
@@ -36,7 +54,27 @@ function zoned(value: Cell, zone: Cell, storesUtc: Cell): Cell {
 }
 
 export const valueFunctions: FunctionTable = {
-  store: { scalar: (value, type, column) => storedValue(value, valueType(String(type)), String(column)) },
+  store: {
+    scalar: (value, type, column) => {
+      failOnWarning();
+      return storedValue(value, valueType(String(type)), String(column));
+    },
+  },
+  count_changes: {
+    volatile: true,
+    scalar: rows => {
+      countChanges(Number(rows));
+      return 1n;
+    },
+  },
+  divisor: {
+    scalar: value => {
+      if (value !== null && Number(leadingNumber(value)) === 0) warn('OBS_SQL_DIVISION_BY_ZERO', {});
+      return value;
+    },
+  },
+  number: { scalar: value => (value === null ? null : leadingNumber(value)) },
+  text: { scalar: value => (typeof value === 'number' ? asText(value).replace('e+', 'e') : value) },
   adjust: {
     scalar: (value, typeText, column) => {
       const type = valueType(String(typeText));
@@ -64,10 +102,28 @@ export const valueFunctions: FunctionTable = {
     },
   },
   integer: {
-    scalar: value => {
-      if (typeof value === 'number' && Math.abs(value) >= 2 ** 63)
+    scalar: (value, isUnsigned) => {
+      if (
+        (typeof value === 'number' && Math.abs(value) >= 2 ** 63) ||
+        (isUnsigned === 1n && Number(value) < 0)
+      )
         throw new ObError('OBS_SQL_INTEGER_OVERFLOW');
       return value;
+    },
+  },
+  unsigned: {
+    scalar: value => {
+      if (Number(value) < 0) warn('OBS_SQL_DIFFERS', { what: 'an unsigned result from 2^63 on is negative' });
+      return value;
+    },
+  },
+  round_even: {
+    scalar: (value, digits) => {
+      if (typeof value !== 'number') return value;
+      const unit = 10 ** Number(digits);
+      const nearest = Math.round(value * unit);
+      const isOddHalf = nearest - value * unit === 0.5 && nearest % 2 !== 0;
+      return Number.isFinite(nearest) ? (nearest - Number(isOddHalf)) / unit : value;
     },
   },
   local: { scalar: (value, zone) => (typeof value === 'string' ? toLocal(value, String(zone)) : value) },

@@ -18,8 +18,8 @@ export type ValueType =
     }
   /** `length` counts characters; CHAR `trims` trailing spaces */
   | { readonly kind: 'chars'; readonly length: number; readonly trims: boolean }
-  /** `length` counts bytes */
-  | { readonly kind: 'text' | 'blob'; readonly length: number }
+  /** `length` counts bytes; BINARY `pads` with zeros */
+  | { readonly kind: 'text' | 'blob'; readonly length: number; readonly pads?: boolean }
   | { readonly kind: 'date' | 'datetime' | 'timestamp' | 'time'; readonly digits: number }
   | { readonly kind: 'enum' | 'set'; readonly members: readonly string[] }
   | { readonly kind: 'year' | 'json' | 'any' };
@@ -73,7 +73,8 @@ const table: readonly (readonly [names: string, rule: Rule])[] = [
   ['double real', ({ unsigned, scale }) => ({ kind: 'float', max: Number.MAX_VALUE, unsigned, scale })],
   ['char nchar', ({ size = 1 }) => ({ kind: 'chars', length: size, trims: true })],
   ['varchar nvarchar', ({ size = Infinity }) => ({ kind: 'chars', length: size, trims: false })],
-  ['binary varbinary', ({ size = 1 }) => ({ kind: 'blob', length: size })],
+  ['binary', ({ size = 1 }) => ({ kind: 'blob', length: size, pads: true })],
+  ['varbinary', ({ size = 1 }) => ({ kind: 'blob', length: size })],
   ...sized('text'),
   ...sized('blob'),
   ['date', () => ({ kind: 'date', digits: 0 })],
