@@ -18,6 +18,8 @@ export interface Declaration {
   readonly noDefault?: boolean | undefined;
   /** of a view or an expression: its MySQL text, and a checksum of the SQLite text that was made of it */
   readonly source?: { readonly text: string; readonly checksum: number };
+  /** of a view: MySQL's types of its columns, by lower-case name */
+  readonly types?: Readonly<Record<string, string>>;
   readonly trigger?: {
     readonly timing: string;
     readonly event: string;
@@ -36,8 +38,10 @@ export function declarationComment(declaration: Declaration): string {
 }
 
 /** `sql` after a comment that holds the MySQL text it was translated from. */
-export const withSource = (text: string, sql: string): string =>
-  `${declarationComment({ source: { text, checksum: crc32(sql) } })} ${sql}`;
+export function withSource(text: string, sql: string, types: Declaration['types'] = {}): string {
+  const typed = Object.keys(types).length === 0 ? {} : { types };
+  return `${declarationComment({ source: { text, checksum: crc32(sql) }, ...typed })} ${sql}`;
+}
 
 /** Undoes `withSource`. `text` is undefined without a comment, and once SQLite has edited `sql` because something was renamed. */
 export function splitSource(stored: string): { readonly text: string | undefined; readonly sql: string } {
@@ -71,9 +75,23 @@ function declarationIn(comment: string): Declaration {
   }
 }
 
-/** The declaration after the name of a trigger. */
+/** The declaration after the name of a trigger or a view. */
 export const declarationOf = (sql: string): Declaration =>
-  declarationIn(/^CREATE TRIGGER "(?:[^"]|"")+" (\/\*mysql [^*]*\*\/)/.exec(sql)?.[1] ?? '');
+  declarationIn(/^CREATE (?:TRIGGER|VIEW) "(?:[^"]|"")+" (\/\*mysql [^*]*\*\/)/.exec(sql)?.[1] ?? '');
+
+/** Whether a trigger was written for SQLite, and is not part of a MySQL trigger or of an ON UPDATE column. */
+export const isNativeTrigger = (name: string, sql: string): boolean =>
+  /^CREATE TRIGGER/i.test(sql) &&
+  declarationOf(sql).trigger === undefined &&
+  !/\$(step \d+$|on update)/.test(name);
+
+/** SQLite statements as a clause of MySQL text. It opens and closes no comment, since dumps write it inside one. */
+export function definitionClause(statements: readonly string[]): string {
+  const escapes: Readonly<Record<string, string>> = { '\n': '\\n', '\r': '\\r', "'": "''" };
+  const quoted = (sql: string) =>
+    `'${sql.replaceAll(/[\\'\n\r]|(?<=\*)\/|(?<=\/)\*/g, found => escapes[found] ?? `\\${found}`)}'`;
+  return `SQLITE_DEFINITION ${statements.map(quoted).join(', ')}`;
+}
 
 /** The items in the first parentheses of `sql`, the declaration that opens them, and the text after them. */
 export function partsOf(sql: string): { parts: Part[]; declaration: Declaration; tail: string } {
@@ -126,6 +144,30 @@ export interface StoredTable extends Declaration {
 }
 
 export const decimalCheckName = 'DECIMAL of 15 digits';
+
+const typeViolations = [
+  'Out of range value',
+  'Data too long',
+  'Data truncated',
+  'Invalid date',
+  'Invalid JSON text',
+  'NULL',
+] as const;
+export type TypeViolation = (typeof typeViolations)[number];
+
+/** The name of a constraint, or the message of a trigger, that enforces a column's type. */
+export const typeViolationText = (violation: TypeViolation, column: string): string =>
+  `${violation} for column '${column}'`;
+
+/** Undoes `typeViolationText`; undefined for any other text. */
+export function typeViolationIn(
+  text: string,
+): { readonly violation: TypeViolation; readonly column: string } | undefined {
+  const [, what, column = ''] = /^(.*?) for column '(.*)'$/s.exec(text) ?? [];
+  const violation = typeViolations.find(known => known === what);
+  return violation && { violation, column };
+}
+
 const enumCheck = /^\("(?:[^"]|"")+" COLLATE BINARY IN (\([^]*\))\)$/;
 
 /** Unnamed constraints get MySQL's names: `table_chk_1`, `table_ibfk_1`. */
@@ -165,7 +207,8 @@ export function storedTable(table: string, sql: string): StoredTable {
         const deferred = words.includes('DEFERRED') && words[words.indexOf('DEFERRABLE') - 1] !== 'NOT';
         foreignKeys.push({ name: nameBefore(at) ?? free('ibfk', foreignKeys), deferred });
       }
-      if (word !== 'CHECK' || nameBefore(at) === decimalCheckName) return;
+      if (word !== 'CHECK' || nameBefore(at) === decimalCheckName || typeViolationIn(nameBefore(at) ?? ''))
+        return;
       const condition = tokens[at + 1] ?? '';
       const choices = isColumn ? enumCheck.exec(condition)?.[1] : undefined;
       if (choices === undefined) checks.push({ name: nameBefore(at) ?? free('chk', checks), sql: condition });

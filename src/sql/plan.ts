@@ -229,6 +229,8 @@ export interface TableColumn {
   readonly mysqlType?: string;
   /** declared with a binary collation of its own, so LIKE heeds case too */
   readonly bytewise?: boolean;
+  /** declared with a `_ci` collation, or in a table that has one */
+  readonly caseless?: boolean;
   /** see `Declaration` */
   readonly fillsKey?: boolean;
   readonly notNull: boolean;

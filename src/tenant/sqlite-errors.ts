@@ -4,6 +4,7 @@
  * pass through unchanged.
  */
 import { ObError } from '../base/errors.ts';
+import { type TypeViolation, typeViolationIn } from '../base/stored-schema.ts';
 import { firstWord } from './statement-guard.ts';
 
 interface SqliteError extends Error {
@@ -69,6 +70,22 @@ function fromSqlite(error: SqliteError, sql: string): ObError {
   }
 }
 
+const typeErrors: Readonly<Record<TypeViolation, (column: string) => ObError>> = {
+  'Out of range value': column => new ObError('OBS_SQL_OUT_OF_RANGE', { column }),
+  'Data too long': column => new ObError('OBS_SQL_DATA_TOO_LONG', { column }),
+  'Data truncated': column => new ObError('OBS_SQL_DATA_TRUNCATED', { column }),
+  'Invalid date': column =>
+    new ObError('OBS_SQL_INCORRECT_TEMPORAL', { type: 'datetime', value: '…', column }),
+  'Invalid JSON text': column => new ObError('OBS_SQL_INVALID_JSON_VALUE', { column }),
+  NULL: column => new ObError('OBS_SQL_NOT_NULL', { column }),
+};
+
+/** The error of a check or a trigger that enforces a column's type; undefined for one of the client's. */
+function fromTypeCheck(text: string): ObError | undefined {
+  const found = typeViolationIn(text);
+  return found && typeErrors[found.violation](found.column);
+}
+
 function fromConstraint(error: SqliteError, sql: string): ObError {
   const { code, message } = error;
   const about = message.slice(message.indexOf(': ') + 2);
@@ -85,9 +102,9 @@ function fromConstraint(error: SqliteError, sql: string): ObError {
         ? new ObError('OBS_SQL_FOREIGN_KEY_PARENT', {}, error)
         : new ObError('OBS_SQL_FOREIGN_KEY', {}, error);
     case 'SQLITE_CONSTRAINT_CHECK':
-      return new ObError('OBS_SQL_CHECK', { constraint: about }, error);
+      return fromTypeCheck(about) ?? new ObError('OBS_SQL_CHECK', { constraint: about }, error);
     case 'SQLITE_CONSTRAINT_TRIGGER':
-      return new ObError('OBS_SQL_RAISED', { message }, error);
+      return fromTypeCheck(message) ?? new ObError('OBS_SQL_RAISED', { message }, error);
     case 'SQLITE_CONSTRAINT_DATATYPE':
       return new ObError('OBS_SQL_VALUE_TYPE', { message }, error);
     default:

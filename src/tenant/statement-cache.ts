@@ -11,7 +11,7 @@ import { ObError } from '../base/errors.ts';
 import { exact, mayHaveLostDigits, rowBytes, shrinkIntegers } from './cells.ts';
 import { DeclaredTypes } from './declared-types.ts';
 import type { DoneResult, StatementResult } from './engine.ts';
-import { functionPrefix, takeWarnings } from './functions/definition.ts';
+import { functionPrefix, takeExtraChanges, takeWarnings } from './functions/definition.ts';
 import { registerFunctions } from './functions/registry.ts';
 import { LoopFacts, StatementCost } from './isolation/checked-statements.ts';
 import {
@@ -25,6 +25,7 @@ import {
 import type { Connection } from './pages/connection.ts';
 import { RememberedId, rememberingFunction } from './remembered-id.ts';
 import { firstWord, guardStatement, type StatementKind } from './statement-guard.ts';
+import { countFunction } from './values/value-functions.ts';
 import { VirtualTables } from './virtual-tables.ts';
 
 /** Writes that give a row id: only their results carry one, since the connection is shared. */
@@ -46,6 +47,8 @@ export class PreparedStatement {
   #limited: Database.Statement | undefined;
   readonly #connection: Connection;
   readonly #inserts: boolean;
+  /** it counts the rows that it replaces or updates twice, as MySQL does */
+  readonly #counts: boolean;
   readonly #declaredTypes: DeclaredTypes;
   /** undefined for a statement without LAST_INSERT_ID(value) */
   readonly #remembered: RememberedId | undefined;
@@ -72,6 +75,7 @@ export class PreparedStatement {
     if (this.#statement.reader) this.#statement.raw(true);
     this.readOnly = kind === 'read' || (kind === 'with' && this.#statement.readonly);
     this.#inserts = insertingWords.has(firstWord(sql));
+    this.#counts = this.#inserts && sql.includes(countFunction);
     this.#remembered = kind === 'write' && sql.includes(rememberingFunction) ? remembered : undefined;
     this.returnsRows = this.#statement.reader && !(this.#remembered !== undefined && this.#tellsFirstId());
     const writesRows = !this.readOnly && (kind === 'write' || kind === 'with');
@@ -143,9 +147,15 @@ export class PreparedStatement {
     // A statement that failed has left its own.
     takeWarnings();
     this.#bytesMax = this.readOnly ? bytesMax : engineResultBytesMax;
-    const result = this.#run(bound, rowsMax);
+    const result = this.#counts ? this.#runCounting(bound, rowsMax) : this.#run(bound, rowsMax);
     const warnings = takeWarnings();
     return warnings === undefined ? result : { ...result, warnings };
+  }
+
+  #runCounting(bound: readonly unknown[], rowsMax: number): StatementResult {
+    takeExtraChanges();
+    const result = this.#run(bound, rowsMax);
+    return result.kind === 'done' ? { ...result, changes: result.changes + takeExtraChanges() } : result;
   }
 
   #run(bound: readonly unknown[], rowsMax: number): StatementResult {

@@ -106,6 +106,31 @@ describe.skipIf(!isPresent('mysql command line', ['mysql', 'mysqldump']))('a dum
     await mysql("INSERT INTO f (f) VALUES ('integrity-check'); DROP TABLE f");
   });
 
+  test('keeps what only SQLite can express', async () => {
+    const schema = "SELECT sql FROM sqlite_schema WHERE tbl_name IN ('w', 'c', 'cv') ORDER BY name";
+    const native = [
+      'CREATE TABLE w (k TEXT PRIMARY KEY, n INT) WITHOUT ROWID',
+      'CREATE TABLE c (id INTEGER PRIMARY KEY AUTOINCREMENT, /* once */ k TEXT UNIQUE ON CONFLICT IGNORE)',
+      "CREATE INDEX few ON c (k) WHERE k <> '*/'",
+      "CREATE TRIGGER copy AFTER INSERT ON c BEGIN -- it's counted\n INSERT INTO w VALUES (NEW.k || '\\n', 1); END",
+      'CREATE VIEW cv AS SELECT k FROM c',
+      'CREATE TRIGGER through INSTEAD OF INSERT ON cv BEGIN INSERT INTO c (k) VALUES (NEW.k); END',
+      "INSERT INTO cv VALUES ('a')",
+    ];
+    const session = server.site.engine.openSession({ internal: true });
+    for (const sql of native) await session.execute({ sql, parameters: [], rowsMax: 1 });
+    await session.close();
+    const definitions = async () => (await mysql(schema)).replace(/CREATE VIEW.*/, '');
+    const before = await definitions();
+    const file = join(folder, 'native.sql');
+    await dump(file, []);
+    await mysql('DROP VIEW cv; DROP TABLE c, w');
+    await restore(file);
+    expect(await definitions()).toBe(before);
+    expect(await mysql("INSERT INTO cv VALUES ('a'), ('b'); SELECT count(*) FROM w")).toBe('2\n');
+    await mysql('DROP VIEW cv; DROP TABLE c, w');
+  });
+
   test('in one transaction is made beside an open transaction of a client that writes', async () => {
     await makeTables();
     const file = join(folder, 'beside-a-writer.sql');

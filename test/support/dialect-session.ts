@@ -1,4 +1,5 @@
 /** One client's session as the dialect sees it, over an in-memory SQLite database: translates, runs, answers. */
+import { takeExtraChanges, takeWarnings } from '../../src/tenant/functions/definition.ts';
 import Database from 'better-sqlite3';
 import type { Cell } from '../../src/base/cell.ts';
 import { wallMicros } from '../../src/base/scalars.ts';
@@ -107,13 +108,16 @@ export class DialectSession {
 
   #execute(sql: string, parameters: readonly Cell[]): Answered {
     guardStatement(sql, { internal: false });
+    // A statement that failed has left its own.
+    takeWarnings();
+    takeExtraChanges();
     const statement = this.database.prepare<unknown[], unknown[]>(sql);
     const given = parameters.map(value => (Number.isInteger(value) ? BigInt(value as number) : value));
     if (!statement.reader) {
       const { changes, lastInsertRowid } = statement.run(...given);
       this.context.lastInsertId = lastInsertRowid;
-      this.context.rowCount = changes;
-      return { columns: [], rows: [], changes };
+      this.context.rowCount = changes + takeExtraChanges();
+      return { columns: [], rows: [], changes: this.context.rowCount };
     }
     const columns = statement.columns().map(({ name }) => name);
     return { columns, rows: statement.raw(true).all(...given) as Cell[][], changes: 0 };

@@ -1,5 +1,5 @@
 /**
- * Runs ALTER TABLE, one change after the other in one transaction. Indexes, renames and a new last column are changed in place.
+ * Runs ALTER TABLE and DROP INDEX, one change after the other in one transaction. Indexes, renames and a new last column are changed in place.
  * Other changes edit a draft of the table, and consecutive ones share a rebuild.
  */
 import { ObError } from '../../base/errors.ts';
@@ -38,7 +38,8 @@ import {
 import { draftOf, rebuildTable, sameName, zeroOf } from './table-rebuild.ts';
 import { existingShape, findKey, loadTableShape, renameTable } from './table-shape.ts';
 import { TokenCursor } from './token-cursor.ts';
-import { markStamps } from './triggers.ts';
+import { markStamps, retranslateTriggers } from './triggers.ts';
+import { retranslateViews } from './views.ts';
 
 const notSupported = (what: string): ObError => new ObError('OBS_SQL_NOT_SUPPORTED', { what });
 
@@ -62,9 +63,16 @@ export function planAlterTable(
   checksForeignKeys: boolean,
 ): Plan | null {
   const cursor = new TokenCursor(statement);
-  if (!cursor.take('alter', 'table')) return null;
+  const dropsIndex = cursor.take('drop', 'index');
+  if (dropsIndex) {
+    cursor.take('if', 'exists');
+    cursor.name();
+  } else if (!cursor.take('alter', 'table')) return null;
+  // DROP INDEX is the change of that name, followed by its table.
+  const dropped = dropsIndex ? [[0, cursor.at] as const] : undefined;
+  if (dropsIndex) cursor.expect('on');
   const table = cursor.qualifiedName().name;
-  const changes = statement.list(cursor.at, cursor.end);
+  const changes = dropped ?? statement.list(cursor.at, cursor.end);
   if (changes.length === 1 && /^(enable|disable)$/.test(cursor.word())) return { kind: 'ok' };
   if (
     changes.length === 1 &&
@@ -94,12 +102,14 @@ class Alteration {
   /** edits that wait for a rebuild */
   #pending: TableDefinition | null = null;
   readonly #dropped = new Set<string>();
+  readonly #original: TableShape;
   /** the table before its first rebuild */
   #rebuiltFrom: TableShape | null = null;
 
   constructor(query: SchemaQuery, shape: TableShape, checksForeignKeys: boolean) {
     this.#query = query;
     this.#shape = shape;
+    this.#original = shape;
     this.#checksForeignKeys = checksForeignKeys;
   }
 
@@ -132,10 +142,11 @@ class Alteration {
   async finish(): Promise<void> {
     await this.#rebuild();
     await markStamps(this.#query, this.#shape);
+    await this.#refuseLostKeys();
     if (this.#rebuiltFrom === null) return;
-    const { name, foreignKeys, referencedBy } = this.#shape;
-    // SQLite rejects every write to a table whose foreign key has no unique key in the parent.
-    for (const child of referencedBy) await this.#isViolated(child, 0);
+    await retranslateViews(this.#query, this.#shape.name);
+    await retranslateTriggers(this.#query, this.#shape.name);
+    const { name, foreignKeys } = this.#shape;
     if (!this.#checksForeignKeys) return;
     const known = this.#rebuiltFrom.foreignKeys.map(key => JSON.stringify(key));
     for (const [id, key] of foreignKeys.entries()) {
@@ -143,6 +154,20 @@ class Alteration {
       if ((await loadTableShape(this.#query, key.table)) === null)
         throw new ObError('OBS_SQL_NO_REFERENCED_TABLE', { table: key.table });
       if (await this.#isViolated(name, id)) throw new ObError('OBS_SQL_FOREIGN_KEY');
+    }
+  }
+
+  /** SQLite rejects every write to a table whose foreign key has no unique key in the parent. */
+  async #refuseLostKeys(): Promise<void> {
+    const kept = uniqueKeys(this.#shape);
+    const lost = [...uniqueKeys(this.#original)].filter(([columns]) => !kept.has(columns));
+    for (const child of lost.length === 0 ? [] : [this.#shape.name, ...this.#shape.referencedBy]) {
+      for (const { table, to } of (await existingShape(this.#query, child)).foreignKeys) {
+        const wanted = columnSet(to.length === 0 ? this.#shape.primaryKey : to);
+        const index = to.length === 0 ? 'PRIMARY' : lost.find(([columns]) => columns === wanted)?.[1];
+        if (sameName(table, this.#shape.name) && !kept.has(wanted))
+          throw new ObError('OBS_SQL_KEY_REFERENCED', { index: index ?? lost[0]?.[1] ?? '', child });
+      }
     }
   }
 
@@ -334,6 +359,18 @@ class Alteration {
     return this.#inPlace(shape => renameKeySql(shape, from, to));
   }
 }
+
+const columnSet = (names: readonly (string | null)[]): string =>
+  JSON.stringify(names.map(name => name?.toLowerCase() ?? '').toSorted());
+
+/** The names of a table's unique keys, by their `columnSet`. */
+const uniqueKeys = ({ primaryKey, keys }: TableShape): ReadonlyMap<string, string> =>
+  new Map([
+    ...keys
+      .filter(key => key.unique)
+      .map(key => [columnSet(key.columns.map(({ name }) => name)), key.name] as const),
+    ...(primaryKey.length === 0 ? [] : [[columnSet(primaryKey), 'PRIMARY'] as const]),
+  ]);
 
 /** Reads a column, and leaves the cursor at its FIRST or AFTER. */
 function columnBeforePosition(cursor: TokenCursor): ColumnDefinition {

@@ -2,13 +2,19 @@
  * Comparisons and sort keys whose meaning depends on a column's type. A value that is compared with a column is converted to
  * the column's stored form, so the column keeps its index. An ENUM sorts by the position of its member.
  */
+import { parseDecimal } from '../../base/decimal.ts';
+import { ObError } from '../../base/errors.ts';
 import { memberNamed } from '../../tenant/values/coercion.ts';
 import { canonicalTime, comparableDatetime } from '../../tenant/values/temporal.ts';
 import { momentFunction } from '../../tenant/values/value-functions.ts';
-import type { ValueType } from '../../tenant/values/value-type.ts';
+import { isString, type ValueType } from '../../tenant/values/value-type.ts';
 import { type ColumnScope, expressionEnd } from './column-scope.ts';
+import type { TypedColumn } from './column-values.ts';
 import type { Change } from './comparisons.ts';
-import { quoteName, quoteText } from './fragment.ts';
+import { decimalText } from './decimal-operations.ts';
+import { callAt, typeOf } from './expression-types.ts';
+import { quoteName, quoteText, textOf } from './fragment.ts';
+import { memberPositions } from './implicit-casts.ts';
 import type { Token } from './lexer.ts';
 import type { Operand } from './operands.ts';
 import { selectListEnds, selectModifiers } from './rewrite-words.ts';
@@ -30,12 +36,36 @@ function storedForm({ kind, text }: Token, type: ValueType, isEquality: boolean)
   return (kind === 'number' ? type.members[Number(text) - 1] : memberNamed(type.members, text)) ?? null;
 }
 
-/** The length of the text that a call returns, if it returns a date. */
-function callLength({ statement }: ColumnScope, { from, end }: Extent): number | undefined {
-  const isCall = statement.symbol(from + 1) === '(' && statement.partner(from + 1) === end - 1;
-  return isCall && /^(date|curdate|current_date|utc_date|last_day)$/.test(statement.word(from))
-    ? 10
-    : undefined;
+/** MySQL would compare the leading number of the text. SQLite converts the value to the column's type, which keeps the index in use. */
+function warnOfMixedComparison(
+  { statement }: ColumnScope,
+  { type, column }: TypedColumn,
+  { kind, text }: Token,
+): void {
+  const isNumeric = type.kind === 'integer' || type.kind === 'decimal' || type.kind === 'float';
+  if (kind === 'number' ? isString(type) : isNumeric && parseDecimal(text) === null)
+    statement.warnOnce(
+      new ObError('OBS_SQL_DIFFERS', {
+        what: `'${column.name}' is not compared by the leading number of a text`,
+      }),
+    );
+}
+
+/** The same for a computed date. A column beside it is converted to nothing, so that it keeps its index. */
+function addComputedValue(
+  changes: Map<number, Change>,
+  scope: ColumnScope,
+  computed: Extent,
+  { from, end }: Extent,
+): boolean {
+  const length = momentLength(typeOf(scope, computed.from, computed.end));
+  const token = scope.statement.tokens[from];
+  if (length === undefined || token === undefined || scope.column(from, end) !== undefined) return false;
+  if (token.kind === 'string' && end === from + 1)
+    changes.set(from, { end, text: quoteText(comparableDatetime(token.text, length) ?? token.text) });
+  else if (!scope.isPortable && (momentLength(typeOf(scope, from, end)) ?? 0) < length)
+    changes.set(from, { end, around: [`${momentFunction}(`, `, ${length})`] });
+  return true;
 }
 
 /** Adds what `value` needs to be compared with `column`. False if that is neither a strict column nor a date. */
@@ -48,12 +78,8 @@ export function addColumnValue(
 ): boolean {
   const typed = scope.column(column.from, column.end);
   const token = scope.statement.tokens[from];
-  const called = callLength(scope, column);
-  if (called !== undefined && token?.kind === 'string' && end === from + 1) {
-    changes.set(from, { end, text: quoteText(comparableDatetime(token.text, called) ?? token.text) });
-    return true;
-  }
-  if (typed?.strict !== true || token === undefined) return false;
+  if (typed === undefined) return addComputedValue(changes, scope, column, { from, end });
+  if (!typed.strict || token === undefined) return false;
   const { type } = typed;
   const other = scope.column(from, end)?.type;
   const length = momentLength(type);
@@ -62,7 +88,10 @@ export function addColumnValue(
       changes.set(from, { end, around: ['CAST(', ' AS BLOB)'] });
   } else if (type.kind === 'bit' && end === from + 1 && token.bytes !== null) {
     changes.set(from, { end, text: String(BigInt(`0x0${Buffer.from(token.bytes).toString('hex')}`)) });
+  } else if (type.kind === 'enum' && !isEquality && end === from + 1 && token.kind === 'number') {
+    changes.set(column.from, { end: column.end, around: ['CASE ', memberPositions(type.members)] });
   } else if (end === from + 1 && (token.kind === 'string' || token.kind === 'number')) {
+    warnOfMixedComparison(scope, typed, token);
     const stored = storedForm(token, type, isEquality);
     if (stored !== null) changes.set(from, { end, text: quoteText(stored) });
   } else if (length !== undefined && !typed.portable && (momentLength(other) ?? 0) < length) {
@@ -71,15 +100,26 @@ export function addColumnValue(
   return true;
 }
 
-/** SQLite's LIKE matches no BLOB. */
+/** SQLite's LIKE matches no BLOB, and sees a DECIMAL without its trailing zeros. */
 export function addPatternSubject(
   changes: Map<number, Change>,
   scope: ColumnScope,
   { from, end }: Extent,
 ): void {
-  if (scope.column(from, end)?.type.kind === 'blob')
-    changes.set(from, { end, around: ['CAST(', ' AS TEXT)'] });
+  const type = scope.column(from, end)?.type;
+  if (type?.kind === 'blob') changes.set(from, { end, around: ['CAST(', ' AS TEXT)'] });
+  if (type?.kind === 'decimal') {
+    const name = pathText(scope, from, end);
+    changes.set(from, { end, text: textOf(decimalText([name], type.scale)) });
+  }
 }
+
+/** The column that the tokens [from, to) name, without its database. */
+const pathText = ({ statement }: ColumnScope, from: number, to: number): string =>
+  statement.tokens
+    .slice(Math.max(from, to - 3), to)
+    .map(({ kind, text }) => (kind === 'symbol' ? text : quoteName(text)))
+    .join('');
 
 const orderEnds: ReadonlySet<string> = new Set(
   'limit for lock separator rows range into returning'.split(' '),
@@ -101,14 +141,22 @@ export function addSortKeys(
       start,
       end,
     ];
+    const value = extractedValue(scope, first, last, first !== start);
+    if (value !== null) changes.set(start, { end, text: value });
     const type = scope.column(first, last)?.type;
     if (type?.kind !== 'enum') continue;
-    const name = statement.tokens
-      .slice(first, last)
-      .map(({ kind, text }) => (kind === 'symbol' ? text : quoteName(text)));
-    const positions = type.members.map((member, index) => ` WHEN ${quoteText(member)} THEN ${index + 1}`);
-    changes.set(start, { end, text: `CASE ${name.slice(-3).join('')}${positions.join('')} END` });
+    changes.set(start, { end, text: `CASE ${pathText(scope, first, last)}${memberPositions(type.members)}` });
   }
+}
+
+/** `column -> path`, or a selected JSON_EXTRACT, as the value to sort by: JSON text would sort 10 before 9. */
+function extractedValue(scope: ColumnScope, from: number, to: number, isSelected: boolean): string | null {
+  const { statement } = scope;
+  const isCall = isSelected && callAt(statement, from, to)?.name === 'json_extract';
+  const [start, end] = isCall ? [from + 2, to - 1] : [from, to];
+  const path = statement.symbol(end - 2) === (isCall ? ',' : '->') ? statement.tokens[end - 1] : undefined;
+  if (path?.kind !== 'string' || scope.column(start, end - 2) === undefined) return null;
+  return `${pathText(scope, start, end - 2)} ->> ${quoteText(path.text)}`;
 }
 
 const selectWord: ReadonlySet<string> = new Set(['select']);

@@ -17,6 +17,7 @@ import { finish, quoteName, quoteText, textOf, trimmed } from './fragment.ts';
 import { mysqlString, portableText } from './portable-text.ts';
 import { collationOf, Rewriter } from './rewriter.ts';
 import { TokenCursor } from './token-cursor.ts';
+import { typeConstraints } from './type-checks.ts';
 import { hasFraction } from './written-values.ts';
 
 export interface ColumnDefinition {
@@ -428,6 +429,9 @@ export function refuseInvalidDefaults(columns: readonly ColumnDefinition[]): voi
   for (const column of columns) convertedDefault(column);
 }
 
+export const isGenerated = (column: ColumnDefinition): boolean =>
+  column.clauses.some(clause => clause.startsWith('GEN'));
+
 /** The column as SQLite text. `rowId`: it is the table's only primary key and an integer. */
 export function columnSql(column: ColumnDefinition, rowId: boolean, inPrimaryKey: boolean): string {
   const parts = [quoteName(column.name)];
@@ -443,5 +447,8 @@ export function columnSql(column: ColumnDefinition, rowId: boolean, inPrimaryKey
   if (column.defaultSql !== null && !column.autoIncrement) parts.push('DEFAULT', column.defaultSql);
   if (column.collation !== null && !rowId) parts.push('COLLATE', column.collation);
   parts.push(...column.clauses);
+  const { type } = column.declared;
+  if (type !== undefined && (column.autoIncrement || isGenerated(column)))
+    parts.push(...typeConstraints(column.name, type, column.autoIncrement));
   return parts.join(' ');
 }

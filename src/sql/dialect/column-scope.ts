@@ -19,15 +19,28 @@ interface NamedItem {
   readonly query: readonly [number, number];
 }
 
+interface ScopeTable {
+  /** its first token */
+  readonly at: number;
+  /** in lower case, its name and its alias */
+  readonly names: readonly string[];
+  readonly shape: TableShape | null;
+}
+
 export class ColumnScope {
   readonly statement: StatementText;
+  /** see `ShapeLookup` */
+  readonly isPortable: boolean;
+  /** by token: the select item that a name in HAVING stands for, whatever column has that name */
+  readonly aliases = new Map<number, readonly [number, number]>();
   readonly #shapeOf: ShapeLookup;
-  #tables: readonly { readonly names: readonly string[]; readonly shape: TableShape | null }[] | undefined;
+  #tables: readonly ScopeTable[] | undefined;
   #items: Map<string, NamedItem> | undefined;
 
   constructor(statement: StatementText, shapeOf: ShapeLookup) {
     this.statement = statement;
     this.#shapeOf = shapeOf;
+    this.isPortable = shapeOf.portable === true;
   }
 
   /** The column that the tokens [from, to) name, if they are a name. Throws TableNeeded. */
@@ -45,7 +58,9 @@ export class ColumnScope {
   }
 
   /** The select item of another query in the statement that the tokens [from, to) name. */
-  derivedItem(from: number, to: number): NamedItem | undefined {
+  derivedItem(from: number, to: number): Pick<NamedItem, 'from' | 'to'> | undefined {
+    const alias = to === from + 1 && this.#isPath(from, to) ? this.aliases.get(from) : undefined;
+    if (alias !== undefined) return { from: alias[0], to: alias[1] };
     const item = this.#isPath(from, to) ? this.#namedItems().get(this.#nameAt(to - 1)) : undefined;
     if (item === undefined || (from >= item.query[0] && from < item.query[1])) return undefined;
     const isOfTable =
@@ -53,9 +68,65 @@ export class ColumnScope {
     return isOfTable ? undefined : item;
   }
 
-  /** Whether the statement is part of a trigger; see `TableShape`. */
-  isPortable(): boolean {
-    return this.#loadedTables().some(({ shape }) => shape?.portable === true);
+  /** The columns that `*` or `t.*` at the tokens [from, to) may stand for, without those whose name has several types. */
+  columnsUnderStar(from: number, to: number): readonly TypedColumn[] {
+    const tables = this.#loadedTables().filter(({ at }) => at > from);
+    const named = tables.filter(({ names }) => to - from > 1 && names.includes(this.#nameAt(to - 3)));
+    const all = (named.length > 0 ? named : tables).flatMap(({ shape }) =>
+      shape === null ? [] : [...typedColumns(shape)],
+    );
+    const isClear = ([name, typed]: (typeof all)[number]): boolean =>
+      !this.#namedItems().has(name) &&
+      all.every(([other, { typeText }]) => other !== name || typeText === typed.typeText);
+    return all.filter(isClear).map(([, typed]) => typed);
+  }
+
+  /** The tables that the statement reads within the tokens [from, to). */
+  tablesIn(from: number, to: number): readonly TableShape[] {
+    return this.#loadedTables().flatMap(({ at, shape }) =>
+      shape !== null && at >= from && at < to ? [shape] : [],
+    );
+  }
+
+  /** Identifies the column that the tokens [from, to) name among the tables of one query. Undefined if they name none, or several. */
+  columnOfQuery(from: number, to: number, query: readonly [number, number]): string | undefined {
+    if (!this.#isPath(from, to)) return undefined;
+    const name = this.#nameAt(to - 1);
+    const [table, other] = this.#loadedTables().filter(
+      ({ at, names, shape }) =>
+        at >= query[0] &&
+        at < query[1] &&
+        shape !== null &&
+        typedColumns(shape).has(name) &&
+        (to - from === 1 || names.includes(this.#nameAt(to - 3))),
+    );
+    return table === undefined || other !== undefined ? undefined : `${table.at} ${name}`;
+  }
+
+  /** The unique keys and the columns of each table of a query, as `columnOfQuery` identifies them. A view may have any key. */
+  uniqueKeysOfQuery([from, to]: readonly [number, number]): readonly {
+    keys: string[][];
+    columns: string[];
+  }[] {
+    return this.#loadedTables().flatMap(({ at, shape }) => {
+      if (shape === null || at < from || at >= to) return [];
+      const idOf = (name: string | null): string => `${at} ${name?.toLowerCase()}`;
+      const columns = shape.columns.map(({ name }) => idOf(name));
+      const unique = shape.keys
+        .filter(key => key.unique)
+        .map(key => key.columns.map(({ name }) => idOf(name)));
+      const keys = shape.view ? columns.map(id => [id]) : [shape.primaryKey.map(idOf), ...unique];
+      return [{ keys: keys.filter(key => key.length > 0), columns }];
+    });
+  }
+
+  /** The SQLite text of the tables' indexes on expressions. */
+  expressionIndexes(): readonly string[] {
+    return this.tablesIn(0, this.statement.tokens.length).flatMap(({ keys, attached }) =>
+      keys
+        .filter(key => key.columns.some(({ name }) => name === null))
+        .flatMap(key => attached.find(({ name }) => name === key.index)?.sql ?? []),
+    );
   }
 
   hasTimestamps(): boolean {
@@ -78,14 +149,17 @@ export class ColumnScope {
     return (to - from) % 2 === 1;
   }
 
-  #loadedTables(): readonly { readonly names: readonly string[]; readonly shape: TableShape | null }[] {
+  #loadedTables(): readonly ScopeTable[] {
     if (this.#tables !== undefined) return this.#tables;
-    const references = tableReferences(this.statement).filter(({ use }) => use !== 'column');
+    const references = tableReferences(this.statement).filter(
+      ({ use }) => use !== 'column' && use !== 'create',
+    );
     const shapes = knownShapes(
       references.map(({ table }) => table),
       this.#shapeOf,
     );
-    this.#tables = references.map(({ table, to }, index) => ({
+    this.#tables = references.map(({ table, from, to }, index) => ({
+      at: from,
       // The word after a table may be a keyword instead of an alias, but then it qualifies no column.
       names: [table.toLowerCase(), this.#nameAt(this.statement.word(to) === 'as' ? to + 1 : to)],
       shape: shapes[index] ?? null,

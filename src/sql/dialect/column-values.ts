@@ -10,6 +10,7 @@ import { type ValueType, valueType } from '../../tenant/values/value-type.ts';
 import type { TableColumn, TableShape } from '../plan.ts';
 import { type Fragment, quoteCell, quoteName, quoteText, sql, textOf } from './fragment.ts';
 import type { StatementText } from './statement-text.ts';
+import { checkedInTrigger } from './type-checks.ts';
 
 /** The type of a column of an earlier release. Only an ENUM's members are known, from its CHECK. */
 function earlierType(shape: TableShape, column: TableColumn): string {
@@ -91,9 +92,10 @@ export function storedConstant(text: string, type: string | undefined, column: s
   }
 }
 
-/** The conversions that SQLite's own functions can do. They refuse nothing. */
+/** The conversions that SQLite's own functions can do. */
 function portableStoring(value: Fragment, type: ValueType): Fragment {
   if (type.kind === 'decimal' && type.scale > 0) return sql`round(${value}, ${String(type.scale)})`;
+  if (type.kind === 'integer') return sql`iif(typeof(${value}) = 'integer', ${value}, round(${value}))`;
   if (type.kind === 'blob') return sql`CAST(${value} AS BLOB)`;
   if (!('digits' in type) || type.kind === 'time') return value;
   if (type.digits === 0)
@@ -104,7 +106,10 @@ function portableStoring(value: Fragment, type: ValueType): Fragment {
 
 export function storing(value: Fragment, typed: TypedColumn): Fragment {
   const { column, type, typeText, adjusts, zone } = typed;
-  if (typed.portable) return portableStoring(value, type);
+  if (typed.portable) {
+    const convert = (given: Fragment) => portableStoring(given, type);
+    return adjusts === true ? convert(value) : checkedInTrigger(value, type, column.name, convert);
+  }
   const storesUtc = type.kind === 'timestamp' ? '1' : '0';
   const given =
     zone === undefined ? value : sql`${zonedFunction}(${value}, ${quoteText(zone)}, ${storesUtc})`;

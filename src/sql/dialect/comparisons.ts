@@ -8,9 +8,10 @@
  */
 import { addColumnValue, addPatternSubject } from './column-comparisons.ts';
 import type { ColumnScope } from './column-scope.ts';
-import { quoteText } from './fragment.ts';
+import { type Fragment, quoteText, sql } from './fragment.ts';
 import { textsOfMoment } from './moments.ts';
 import { type ItemOf, type Operand, readOperand } from './operands.ts';
+import type { Rewriter } from './rewriter.ts';
 import type { StatementText } from './statement-text.ts';
 
 /** By the token where the operand begins. */
@@ -18,21 +19,45 @@ export type Change =
   | Cast
   | Given
   | { readonly end: number; readonly text: string }
-  | { readonly end: number; readonly around: readonly [before: string, after: string] };
+  | {
+      readonly end: number;
+      readonly around: readonly [before: string, after: string];
+      readonly rounds?: true;
+    }
+  | { readonly end: number; readonly rewrite: () => Fragment };
 
-export interface Cast {
+interface Cast {
   readonly end: number;
   /** only if this other operand turns out to be a number; null: always */
   readonly beside: Operand | null;
 }
 
 /** The client's value is read as a number if it is one. */
-export interface Given {
+interface Given {
   readonly end: number;
   /** its token */
   readonly value: number;
   /** it may also equal a text: this stands for the operator too */
   readonly orText: boolean;
+}
+
+/** The operand at `from` as a number, for SQLite to compare as one. */
+export function convertedOperand(rewriter: Rewriter, from: number, change: Cast | Given): Fragment {
+  if ('value' in change) return givenNumber(rewriter, change);
+  const value = rewriter.argument(from, change.end);
+  const number = sql`CAST(${value} AS NUMERIC)`;
+  if (change.beside === null) return number;
+  const other = rewriter.argument(change.beside.from, change.beside.end);
+  return sql`CASE WHEN typeof(${other}) IN ('integer', 'real') THEN ${number} ELSE ${value} END`;
+}
+
+/** Without a type, as SQLite would look for none in an index of an expression. */
+function givenNumber(rewriter: Rewriter, { value, orText }: Given): Fragment {
+  const given = rewriter.argument(value, value + 1);
+  const cast = sql`CAST(${given} AS NUMERIC)`;
+  const isLiteral = rewriter.statement.tokens[value]?.kind === 'string';
+  const number = isLiteral ? sql`+${cast}` : sql`CASE WHEN ${cast} = ${given} THEN ${cast} ELSE ${given} END`;
+  return orText ? sql`IN (${given}, ${number})` : number;
 }
 
 /** with the operator that says the same when the sides are swapped */
@@ -73,6 +98,11 @@ export function addChanges(
     if (right === null) return;
     addPair(changes, statement, left, right, operator === '=' ? at : null);
     const isEquality = operator === swapped;
+    const others = rowValues(statement, right);
+    for (const [index, one] of rowValues(statement, left).entries()) {
+      const other = others[index];
+      if (other !== undefined && !convert(one, other, isEquality)) convert(other, one, isEquality);
+    }
     if ([convert(left, right, isEquality), convert(right, left, isEquality)].includes(true)) return;
     addMoment(changes, statement, right, left, swapped);
     const all = addMoment(changes, statement, left, right, operator);
@@ -94,6 +124,16 @@ export function addChanges(
   }
 }
 
+/** The values of a row such as `(a, b)`; none for any other operand. */
+function rowValues(statement: StatementText, { from, end }: Operand): readonly Operand[] {
+  const isRow =
+    statement.symbol(from) === '(' &&
+    statement.partner(from) === end - 1 &&
+    statement.word(from + 1) !== 'select';
+  const values = isRow ? statement.list(from + 1, end - 1) : [];
+  return values.length < 2 ? [] : values.map(([start, stop]) => ({ from: start, end: stop, kind: 'typed' }));
+}
+
 /** SQLite compares each value of a list as the type on the left says. */
 function addList(
   changes: Map<number, Change>,
@@ -104,8 +144,9 @@ function addList(
   convert: Convert,
 ): void {
   const items = statement.list(open + 1, statement.partner(open));
+  const isQuery = /^(select|with|values)$/.test(statement.word(open + 1));
   if (left.kind === 'typed') {
-    if (/^(select|with|values)$/.test(statement.word(open + 1))) return;
+    if (isQuery) return;
     for (const [from, end] of items) {
       if (convert(left, { from, end }, true)) continue;
       const all = addMoment(changes, statement, left, { from, end }, '=');
@@ -113,6 +154,7 @@ function addList(
     }
     return;
   }
+  for (const [from, end] of isQuery ? [] : items) convert(left, { from, end }, true);
   const values = items.map(([start, end]) => readOperand(statement, start, end, itemOf));
   const areNumbers = values.every(value => value?.kind === 'number');
   if (left.kind === 'either') {

@@ -4,7 +4,12 @@
  * CURRENT_TIMESTAMP is implemented with triggers. Table options other than COLLATE, COMMENT and AUTO_INCREMENT are ignored.
  */
 import { ObError } from '../../base/errors.ts';
-import { type Declaration, declarationComment, freeConstraintName } from '../../base/stored-schema.ts';
+import {
+  type Declaration,
+  declarationComment,
+  freeConstraintName,
+  unquoted,
+} from '../../base/stored-schema.ts';
 import { valueType } from '../../tenant/values/value-type.ts';
 import type { TableShape } from '../plan.ts';
 import { shapeOrThrow } from './alter-table.ts';
@@ -19,10 +24,12 @@ import {
   referenceClause,
   refuseInvalidDefaults,
 } from './column-definition.ts';
-import { finish, quoteName, quoteText, trimmed } from './fragment.ts';
+import { quoteName, quoteText } from './fragment.ts';
 import { createKeySql, indexName, type KeyDefinition } from './indexes.ts';
 import { type ShapeLookup, TableNeeded } from './insert.ts';
-import { collationOf, Rewriter } from './rewriter.ts';
+import { definitionAt, nativeStatements } from './native-definitions.ts';
+import { collationOf } from './rewriter.ts';
+import { knownShape } from './shape-lookup.ts';
 import type { StatementText } from './statement-text.ts';
 import { draftOf } from './table-rebuild.ts';
 import { TokenCursor } from './token-cursor.ts';
@@ -96,7 +103,7 @@ export function stampTriggers(
 export function rewriteCreateTable(
   statement: StatementText,
   shapeOf: ShapeLookup,
-  checksForeignKeys: boolean,
+  isDump: boolean,
   defaultCollation: string | null | undefined,
 ): readonly string[] {
   const cursor = new TokenCursor(statement);
@@ -108,12 +115,13 @@ export function rewriteCreateTable(
   const table = cursor.qualifiedName().name;
   const head = `CREATE TABLE ${ifNotExists ? 'IF NOT EXISTS ' : ''}${quoteName(table)}`;
   const copied = likedTable(cursor);
-  if (copied === null && (cursor.symbol() !== '(' || cursor.word(1) === 'select'))
-    return [`${head} AS ${queryText(cursor)}`];
+  const native = nativeStatements(statement, definitionAt(statement, cursor.at), /^(table|index|unique)$/);
+  if (native.length > 0)
+    return nativeTable(cursor, table, native, ifNotExists ? knownShape(table, shapeOf) : null);
   if (defaultCollation === undefined) throw new TableNeeded();
   const definition =
     copied === null
-      ? tableDefinition(cursor, !checksForeignKeys, defaultCollation)
+      ? tableDefinition(cursor, isDump, defaultCollation)
       : copyOf(shapeOrThrow(shapeOf, copied));
   warnOfBinaryDefault(statement, definition);
   const select = statement.find(cursor.at, cursor.end, new Set(['select']));
@@ -208,15 +216,21 @@ export function withCollation(column: ColumnDefinition, collation: string | unde
   return { ...column, declared, collation: collationOf(collation) === 'NOCASE' ? 'NOCASE' : null };
 }
 
-function queryText(cursor: TokenCursor): string {
-  while (!cursor.done && cursor.word() !== 'as' && cursor.word() !== 'select' && cursor.symbol() !== '(')
-    cursor.at++;
-  cursor.take('as');
-  if (cursor.done) throw cursor.error();
-  const { sql, parameters } = finish(trimmed(new Rewriter(cursor.statement).range(cursor.at, cursor.end)));
-  if (parameters.length > 0)
-    throw new ObError('OBS_SQL_NOT_SUPPORTED', { what: 'session values in CREATE TABLE … AS' });
-  return sql;
+/** The statements that a dump carries in place of the definition. `known`: the table that IF NOT EXISTS found. */
+function nativeTable(
+  cursor: TokenCursor,
+  table: string,
+  statements: readonly string[],
+  known: TableShape | null,
+): readonly string[] {
+  const stored = /^CREATE TABLE\s+("(?:[^"]|"")*"|'[^']*'|`[^`]*`|\[[^\]]*\]|[^\s(]+)/i.exec(
+    statements[0] ?? '',
+  )?.[1];
+  if (unquoted(stored).toLowerCase() !== table.toLowerCase())
+    throw new ObError('OBS_SQL_NOT_SUPPORTED', { what: 'the SQLITE_DEFINITION of another table' });
+  if (known !== null) return [];
+  const last = nextIdOption(cursor);
+  return last === undefined ? statements : [...statements, newSequenceSql(table, last)];
 }
 
 /** Reads the parenthesised definition, and looks at the options after it. `isDump`: a FULLTEXT or SPATIAL key is left out with a warning,

@@ -1,21 +1,16 @@
 /**
- * Translates CREATE, DROP, RENAME and TRUNCATE of tables, indexes and views. A translation that consists of
+ * Translates CREATE of tables and indexes, DROP of tables and views, RENAME and TRUNCATE. A translation that consists of
  * several SQLite statements runs as one unit.
  */
 import { ObError } from '../../base/errors.ts';
-import { withSource } from '../../base/stored-schema.ts';
 import type { DatabasePlan, DialectContext } from '../plan.ts';
 import { refuseShadowTable, shapeOrThrow } from './alter-table.ts';
 import { keyRest, rewriteCreateTable, tableOptions } from './create-table.ts';
-import { finish, quoteName, quoteText, trimmed } from './fragment.ts';
+import { quoteName, quoteText } from './fragment.ts';
 import { rewriteCreateFullText } from './full-text.ts';
-import { caselessColumns, createKeySql, dropKeySql, hasUniquePrefix } from './indexes.ts';
+import { caselessColumns, createKeySql, hasUniquePrefix } from './indexes.ts';
 import { type ShapeLookup, TableNeeded } from './insert.ts';
-import { portableText } from './portable-text.ts';
-import { Rewriter } from './rewriter.ts';
-import { warnOfServerFunction } from './schema-warnings.ts';
 import type { StatementText } from './statement-text.ts';
-import { tableReferences } from './table-references.ts';
 import { renameTable } from './table-shape.ts';
 import { TokenCursor } from './token-cursor.ts';
 
@@ -45,13 +40,13 @@ export function planDatabase(statement: StatementText): DatabasePlan | null {
 export function rewriteDdl(
   statement: StatementText,
   shapeOf: ShapeLookup,
-  checksForeignKeys: boolean,
+  { checksForeignKeys, isDump }: { readonly checksForeignKeys: boolean; readonly isDump: boolean },
   defaultCollation: DialectContext['defaultCollation'],
 ): readonly string[] | null {
   const cursor = new TokenCursor(statement);
   switch (cursor.word()) {
     case 'create':
-      return create(cursor, shapeOf, checksForeignKeys, defaultCollation);
+      return create(cursor, shapeOf, isDump, defaultCollation);
     case 'drop':
       return drop(cursor, shapeOf, checksForeignKeys);
     case 'rename':
@@ -68,18 +63,15 @@ const refusedObjects = new Set(['procedure', 'function', 'event', 'server', 'ful
 function create(
   cursor: TokenCursor,
   shapeOf: ShapeLookup,
-  checksForeignKeys: boolean,
+  isDump: boolean,
   defaultCollation: DialectContext['defaultCollation'],
 ): readonly string[] | null {
   const { statement } = cursor;
   const second = cursor.word(1);
   if (second === 'table' || second === 'temporary' || second === 'temp')
-    return rewriteCreateTable(statement, shapeOf, checksForeignKeys, defaultCollation);
+    return rewriteCreateTable(statement, shapeOf, isDump, defaultCollation);
   if (second === 'unique' || second === 'index') return createIndex(cursor, shapeOf);
   if (second === 'virtual') return [rewriteCreateFullText(cursor)];
-  const view = statement.find(1, Math.min(12, cursor.end), new Set(['view']));
-  if (view < Math.min(12, cursor.end) && /^(view|or|algorithm|definer|sql)$/.test(second))
-    return createView(cursor, view, shapeOf);
   const kind = statement.word(second === 'definer' ? statement.find(1, cursor.end, refusedObjects) : 1);
   if (refusedObjects.has(kind)) throw notSupported(`CREATE ${kind.toUpperCase()}`);
   return null;
@@ -104,35 +96,6 @@ function createIndex(cursor: TokenCursor, shapeOf: ShapeLookup): readonly string
 const indexEnd = (cursor: TokenCursor): number =>
   cursor.statement.find(cursor.at, cursor.end, new Set(['algorithm', 'lock']));
 
-function createView(cursor: TokenCursor, viewAt: number, shapeOf: ShapeLookup): readonly string[] {
-  const { statement } = cursor;
-  const replace = cursor.word(1) === 'or' && cursor.word(2) === 'replace';
-  cursor.at = viewAt + 1;
-  const ifNotExists = cursor.take('if', 'not', 'exists');
-  const name = cursor.qualifiedName().name;
-  const textFrom = cursor.at;
-  const columns =
-    cursor.symbol() === '(' ? ` (${statement.source(cursor.at + 1, statement.partner(cursor.at))})` : '';
-  if (columns !== '') cursor.brackets();
-  cursor.expect('as');
-  let end = cursor.end;
-  if (statement.word(end - 1) === 'option' && statement.word(end - 2) === 'check')
-    end = statement.find(cursor.at, end, new Set(['with']));
-  const { sql, parameters } = finish(trimmed(new Rewriter(statement).range(cursor.at, end)));
-  if (parameters.length > 0) throw notSupported('parameters and session values in a view');
-  warnOfServerFunction(statement, sql);
-  const stored = `${columns} AS ${sql}`.trim();
-  // A qualified table name would not be found by a copy with another database name.
-  const isPortable = tableReferences(statement).every(
-    ({ database, use }) => database === null || use === 'create',
-  );
-  const query = isPortable ? withSource(portableText(statement, textFrom, end), stored) : stored;
-  const made = `CREATE VIEW ${ifNotExists ? 'IF NOT EXISTS ' : ''}${quoteName(name)} ${query}`;
-  if (!replace) return [made];
-  const shape = shapeOf(name);
-  return shape?.view === false ? [made] : [`DROP VIEW IF EXISTS ${quoteName(name)}`, made];
-}
-
 function drop(
   cursor: TokenCursor,
   shapeOf: ShapeLookup,
@@ -140,18 +103,13 @@ function drop(
 ): readonly string[] | null {
   cursor.expect('drop');
   if (cursor.take('temporary')) return dropTemporary(cursor);
-  const kind = cursor.takeOne('table', 'tables', 'view', 'index', 'procedure', 'function', 'event');
+  const kind = cursor.takeOne('table', 'tables', 'view', 'procedure', 'function', 'event');
   switch (kind) {
     case 'table':
     case 'tables':
       return dropNames(cursor, 'TABLE', shapeOf, checksForeignKeys);
     case 'view':
       return dropNames(cursor, 'VIEW', shapeOf, false);
-    case 'index': {
-      const key = cursor.name();
-      cursor.expect('on');
-      return dropKeySql(shapeOrThrow(shapeOf, cursor.qualifiedName().name), key);
-    }
     case undefined:
       return null;
     default:

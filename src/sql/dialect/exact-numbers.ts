@@ -1,10 +1,9 @@
-/**
- * Infers the scale of expressions on exact numbers by MySQL's rules. SQLite computes them in floating point. Rounding the
- * result to its scale removes the error, so `+`, `-`, `*` and SUM are exact up to the 15 digits that a double holds.
- */
+/** Infers the scale of expressions on integers and decimals by MySQL's rules. `arithmetic.ts` computes them. */
 import { dialectNestingMax } from '../limits.ts';
 import { type ColumnScope, expressionEnd } from './column-scope.ts';
+import { readOperand } from './operands.ts';
 import { selectListEnds } from './rewrite-words.ts';
+import type { StatementText } from './statement-text.ts';
 
 export interface ExactNumber {
   readonly scale: number;
@@ -12,6 +11,9 @@ export interface ExactNumber {
   readonly computed: boolean;
   /** it contains a division, whose digits beyond the scale count in further arithmetic */
   readonly divided: boolean;
+  /** a parameter takes part, so the scale may be larger */
+  readonly open?: boolean;
+  readonly unsigned?: boolean;
 }
 
 const scaleMax = 30;
@@ -21,7 +23,7 @@ const divisionDigits = 4;
 const ofScale = (scale: number): ExactNumber => ({ scale, computed: false, divided: false });
 const whole = ofScale(0);
 
-/** Another query has rounded its result already. */
+/** It was rounded where it was computed. */
 const settled = (number: ExactNumber | null): ExactNumber | null => number && { ...number, computed: false };
 
 function widest(numbers: readonly (ExactNumber | null)[]): ExactNumber | null {
@@ -32,6 +34,7 @@ function widest(numbers: readonly (ExactNumber | null)[]): ExactNumber | null {
       scale: Math.max(result.scale, number.scale),
       computed: result.computed || number.computed,
       divided: result.divided || number.divided,
+      open: result.open === true || number.open === true,
     };
   }
   return result;
@@ -45,7 +48,9 @@ function combined(left: ExactNumber, operator: string, right: ExactNumber): Exac
       : operator === '/'
         ? left.scale + divisionDigits
         : Math.max(left.scale, right.scale);
-  return { scale: Math.min(scale, scaleMax), computed: true, divided };
+  const open = left.open === true || right.open === true;
+  const unsigned = left.unsigned === true || (right.unsigned === true && operator !== '%');
+  return { scale: Math.min(scale, scaleMax), computed: true, divided, open, unsigned };
 }
 
 const words = (text: string): ReadonlySet<string> => new Set(text.split(' '));
@@ -53,7 +58,9 @@ const wholeCalls = words(
   'count length char_length datediff timestampdiff year month day floor ceil ceiling sign',
 );
 /** their result is one of their arguments */
-const choosingCalls = words('min max abs coalesce ifnull nullif greatest least any_value');
+const choosingCalls = words(
+  'min max abs coalesce ifnull nullif greatest least any_value first_value last_value',
+);
 const caseWords = words('case when then else end');
 const asWord = words('as');
 
@@ -86,12 +93,14 @@ export class ExactNumbers {
     let product: ExactNumber | null = null;
     let operator = '+';
     for (let at = from; at < to; ) {
+      const start = at;
       while (statement.symbol(at) === '-' || statement.symbol(at) === '+') at++;
       const end = this.#valueEnd(at, to);
-      const value = end > to || end <= at ? null : this.#value(at, end);
-      if (value === null) return null;
+      const found = end > to || end <= at ? null : this.#value(at, end);
+      if (found === null) return null;
+      const value = at > start ? { ...found, unsigned: false } : found;
       product = product === null ? value : combined(product, operator, value);
-      operator = end === to ? '+' : statement.symbol(end);
+      operator = end === to ? '+' : statement.word(end) === 'mod' ? '%' : statement.symbol(end);
       if (operator === '+' || operator === '-') {
         sum = sum === null ? product : combined(sum, operator, product);
         product = null;
@@ -119,6 +128,7 @@ export class ExactNumbers {
         ? null
         : ofScale(Math.min(token.text.split('.')[1]?.length ?? 0, scaleMax));
     if (token?.lower === 'null') return whole;
+    if (token?.kind === 'parameter') return { ...whole, open: true };
     if (token?.lower === 'case') return this.#case(from, to);
     if (statement.symbol(from) === '(') {
       if (statement.word(from + 1) !== 'select') return this.of(from + 1, to - 1);
@@ -131,7 +141,8 @@ export class ExactNumbers {
     if (item !== undefined) return settled(this.of(item.from, item.to));
     const { type, strict } = this.#scope.column(from, to) ?? {};
     if (strict !== true) return null;
-    return type?.kind === 'decimal' ? ofScale(type.scale) : type?.kind === 'integer' ? whole : null;
+    if (type?.kind === 'integer') return { ...whole, unsigned: type.min === 0n };
+    return type?.kind === 'decimal' ? ofScale(type.scale) : null;
   }
 
   #case(from: number, to: number): ExactNumber | null {
@@ -144,7 +155,7 @@ export class ExactNumbers {
       if (statement.word(at) !== 'when') results.push(this.of(at + 1, end));
       at = end;
     }
-    return widest(results);
+    return settled(widest(results));
   }
 
   #call(name: string, from: number, to: number): ExactNumber | null {
@@ -153,18 +164,31 @@ export class ExactNumbers {
     const ranges = statement.list(statement.word(from) === 'distinct' ? from + 1 : from, to);
     const [first = [from, to], second] = ranges;
     if (choosingCalls.has(name) || name === 'if')
-      return widest(ranges.slice(name === 'if' ? 1 : 0).map(range => this.of(...range)));
+      return settled(widest(ranges.slice(name === 'if' ? 1 : 0).map(range => this.of(...range))));
+    if (name === 'lag' || name === 'lead')
+      return settled(widest(ranges.toSpliced(1, 1).map(range => this.of(...range))));
     if (name === 'cast') {
       const scale = castScale(statement.source(statement.find(from, to, asWord) + 1, to));
       return scale === null ? null : ofScale(scale);
     }
     if (!/^(sum|avg|round|truncate)$/.test(name)) return null;
-    const value = this.of(...first);
+    const value = isComparison(statement, ...first) ? whole : this.of(...first);
     if (value === null) return null;
-    if (name === 'sum' || name === 'avg') return combined(value, name === 'avg' ? '/' : '+', whole);
+    if (name === 'sum' || name === 'avg')
+      return { ...combined(value, name === 'avg' ? '/' : '+', whole), unsigned: false };
     const digits = second === undefined ? '0' : statement.source(...second);
-    return /^\d+$/.test(digits) ? ofScale(Math.min(Number(digits), value.scale)) : null;
+    if (!/^\d+$/.test(digits) || (value.open === true && value.scale === 0)) return null;
+    return ofScale(Math.min(Number(digits), value.open === true ? scaleMax : value.scale));
   }
+}
+
+/** As in SUM(a > b). */
+function isComparison(statement: StatementText, from: number, to: number): boolean {
+  const end = readOperand(statement, from, to)?.end ?? to;
+  return (
+    end < to &&
+    /^(=|<>|!=|<=?|>=?|is|in|like|between|not)$/.test(statement.symbol(end) || statement.word(end))
+  );
 }
 
 /** The scale of a CAST's type; null unless it is DECIMAL. */

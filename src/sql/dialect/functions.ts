@@ -47,7 +47,8 @@ const timestampNow = "strftime('%Y-%m-%d %H:%M:%f', 'now')";
 const now: FunctionRewrite = ([digits]) => {
   const count = digits === undefined ? 0 : Number(textOf(digits));
   if (!(count > 0)) return ["datetime('now')"];
-  return count <= 3 ? [`substr(${timestampNow}, 1, ${20 + count})`] : [`(${timestampNow} || '000')`];
+  if (count >= 6) return [`(${timestampNow} || '000')`];
+  return [`substr(${timestampNow}${count > 3 ? " || '000'" : ''}, 1, ${20 + count})`];
 };
 
 const part = (unit: string): FunctionRewrite => unary(value => extractUnit(unit, value));
@@ -61,6 +62,11 @@ const padded =
     const whole = left ? sql`${padding} || ${text}` : sql`${text} || ${padding}`;
     return sql`CASE WHEN length(${text}) >= (${width}) THEN ${longer} ELSE ${whole} END`;
   };
+
+function repeated(text: Fragment, count: Fragment): Fragment {
+  const value = sql`replace(hex(zeroblob(${count})), '00', ${text})`;
+  return /^\d+$/.test(textOf(count)) ? value : sql`iif(${count} IS NULL, NULL, ${value})`;
+}
 
 const uuid =
   "lower(hex(randomblob(4)) || '-' || hex(randomblob(2)) || '-4' || substr(hex(randomblob(2)), 2) || '-' || " +
@@ -190,8 +196,8 @@ export const functionRewrites: ReadonlyMap<string, FunctionRewrite> = new Map<st
   ['lcase', renamed('lower')],
   ['lpad', padded(true)],
   ['rpad', padded(false)],
-  ['repeat', binary((text, count) => sql`replace(hex(zeroblob(${count})), '00', ${text})`)],
-  ['space', unary(count => sql`replace(hex(zeroblob(${count})), '00', ' ')`)],
+  ['repeat', binary((text, count) => repeated(text, count))],
+  ['space', unary(count => repeated(["' '"], count))],
   ['hex', hex],
   ['ascii', renamed('unicode')],
   ['ord', renamed('unicode')],
@@ -224,7 +230,7 @@ export const functionRewrites: ReadonlyMap<string, FunctionRewrite> = new Map<st
     'find_in_set',
     binary(
       (needle, set) =>
-        sql`CASE WHEN instr(',' || ${set} || ',', ',' || ${needle} || ',') = 0 THEN 0 ELSE 1 + length(substr(',' || ${set}, 1, instr(',' || ${set} || ',', ',' || ${needle} || ',') - 1)) - length(replace(substr(',' || ${set}, 1, instr(',' || ${set} || ',', ',' || ${needle} || ',') - 1), ',', '')) END`,
+        sql`CASE WHEN ${set} = '' OR instr(',' || ${set} || ',', ',' || ${needle} || ',') = 0 THEN 0 ELSE 1 + length(substr(',' || ${set}, 1, instr(',' || ${set} || ',', ',' || ${needle} || ',') - 1)) - length(replace(substr(',' || ${set}, 1, instr(',' || ${set} || ',', ',' || ${needle} || ',') - 1), ',', '')) END`,
     ),
   ],
   ['json_unquote', jsonUnquote],

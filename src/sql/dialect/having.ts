@@ -1,4 +1,5 @@
 /** Resolves a name in HAVING to the select item with that name, as MySQL does. SQLite would prefer a table column. */
+import { statisticalAggregates } from '../../tenant/functions/statistics.ts';
 import { isNoFunction, selectListEnds, selectModifiers } from './rewrite-words.ts';
 import { hasAlias } from './select-items.ts';
 import type { StatementText } from './statement-text.ts';
@@ -16,6 +17,7 @@ export const aggregates: ReadonlySet<string> = new Set([
   'group_concat',
   'json_arrayagg',
   'json_objectagg',
+  ...Object.keys(statisticalAggregates),
 ]);
 
 const groupWord = new Set(['group']);
@@ -37,4 +39,19 @@ export function namesForHaving(statement: StatementText, having: number): ItemNa
   const group = statement.find(to, having, groupWord);
   for (const [, end] of statement.list(group + 2, having)) names.delete(nameAt(end - 1));
   return names;
+}
+
+/** The tokens in the condition [from, to) that stand for select items, with those items. */
+export function* itemUses(
+  statement: StatementText,
+  names: ItemNames,
+  from: number,
+  to: number,
+): Iterable<[number, readonly [number, number]]> {
+  for (let at = from; at < to; at++) {
+    const hidesItems = aggregates.has(statement.word(at - 1)) || statement.word(at + 1) === 'select';
+    if (statement.symbol(at) === '(' && hidesItems) at = statement.partner(at);
+    const item = names.get(statement.tokens[at]?.text.toLowerCase() ?? '');
+    if (item !== undefined) yield [at, item];
+  }
 }

@@ -2,8 +2,12 @@
  * Emulates the parts of information_schema that clients and drivers use. Each table reference is replaced by a subquery over
  * SQLite's schema, so any query works, including joins, and sees the statement's snapshot. Hidden system tables are omitted.
  */
+import { ObError } from '../../base/errors.ts';
 import { functionPrefix } from '../../tenant/functions/definition.ts';
-import { type Fragment, quoteText, sql } from './fragment.ts';
+import type { MentionedViews } from '../views/view-names.ts';
+import { type Fragment, quoteName, quoteText, sql } from './fragment.ts';
+import type { Token } from './lexer.ts';
+import { tableAliasBreakers } from './rewrite-words.ts';
 import { assigningTable, isFullTextSql, isNoShadowSql, prefixIndexSuffix } from './shadow-tables.ts';
 
 const schema: Fragment = [{ kind: 'session', value: { kind: 'schema-name' } }];
@@ -65,8 +69,8 @@ const textLength =
   "coalesce(size, CASE substr(data_type, 1, 4) WHEN 'tiny' THEN 255 WHEN 'medi' THEN 16777215 WHEN 'long' THEN 4294967295 ELSE 65535 END)";
 const hasLength = `${isTextColumn} OR data_type LIKE '%binary' OR data_type LIKE '%blob'`;
 
-/** The triggers that clients declared. */
-export const triggerRows: string = `(SELECT * FROM (SELECT name, tbl_name AS table_name, d ->> 'event' AS event, d ->> 'timing' AS timing, d ->> 'body' AS body FROM (SELECT name, tbl_name, ${functionPrefix}declared_trigger(sql) AS d FROM sqlite_schema WHERE type = 'trigger')) WHERE body IS NOT NULL)`;
+/** The triggers that clients declared on tables. Native ones fire by their `position`, which a dump must keep. */
+export const triggerRows: string = `(SELECT * FROM (SELECT name, position, tbl_name AS table_name, d ->> 'event' AS event, d ->> 'timing' AS timing, d ->> 'body' AS body FROM (SELECT name, tbl_name, ${functionPrefix}declared_trigger(name, sql) AS d, iif(instr(sql, '/*mysql '), 0, rowid) AS position FROM sqlite_schema AS made WHERE type = 'trigger' AND NOT EXISTS (SELECT 1 FROM sqlite_schema WHERE type = 'view' AND lower(name) = lower(made.tbl_name)))) WHERE body IS NOT NULL)`;
 export const triggerMode = "'STRICT_TRANS_TABLES'";
 
 const empty = (columns: string): Fragment => [
@@ -185,7 +189,28 @@ const tables: ReadonlyMap<string, Fragment> = new Map<string, Fragment>([
   ['libraries', empty('LIBRARY_CATALOG LIBRARY_SCHEMA LIBRARY_NAME')],
 ]);
 
-/** The subquery that stands for `information_schema.name`; undefined when there is no such table. */
+/** What stands for a table of oceanbase or information_schema; null for the tenant's own. `following`: the token after its name. */
+export function virtualTable(
+  parts: readonly Token[],
+  following: Token | undefined,
+  views: MentionedViews,
+): Fragment | null {
+  const qualifier = parts.length === 2 ? (parts[0]?.text.toLowerCase() ?? '') : '';
+  const name = parts.at(-1)?.text ?? '';
+  if (qualifier === 'oceanbase') return [`oceanbase.${quoteName(name)}`];
+  const isInformation = qualifier === 'information_schema';
+  const assumed = parts.length === 1 && views.kind === 'information_schema' && views.unqualified;
+  if (!isInformation && !assumed) return null;
+  const table = informationSchemaTable(name);
+  if (table === undefined) {
+    if (isInformation) throw new ObError('OBS_SQL_NO_SUCH_TABLE', { table: `information_schema.${name}` });
+    return null;
+  }
+  const aliased =
+    following?.kind === 'quoted' || (following?.kind === 'word' && !tableAliasBreakers.has(following.lower));
+  return aliased ? table : sql`${table} AS ${quoteName(name)}`;
+}
+
 export const informationSchemaTable = (name: string): Fragment | undefined => tables.get(name.toLowerCase());
 
 export const informationSchemaNames: readonly string[] = [...tables.keys()]

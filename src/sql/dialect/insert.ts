@@ -5,11 +5,13 @@
  * AUTO_INCREMENT column) and whether there is an insert id to report. With IGNORE, NOT NULL columns get a zero value instead
  * of NULL, because SQLite would skip the row.
  */
+import { ObError } from '../../base/errors.ts';
 import { rememberingFunction } from '../../tenant/remembered-id.ts';
 import { nullErrorFunction } from '../../tenant/values/value-functions.ts';
-import type { IdSource, TableColumn, TableShape } from '../plan.ts';
-import { AssignedColumns } from './assigned-columns.ts';
-import { implicitDefault } from './column-definition.ts';
+import { isString, valueType } from '../../tenant/values/value-type.ts';
+import type { IdSource, TableShape } from '../plan.ts';
+import { countingChanged, countingReplaced } from './affected-rows.ts';
+import { assignmentList, rewriteAssignments } from './assignments.ts';
 import {
   inZone,
   omittedValue,
@@ -18,27 +20,33 @@ import {
   type TypedColumn,
   typedColumns,
 } from './column-values.ts';
+import { decimalText } from './decimal-operations.ts';
 import { type Fragment, joined, quoteName, quoteText, sql, trimmed } from './fragment.ts';
 import { Rewriter } from './rewriter.ts';
 import { knownShape, type ShapeLookup } from './shape-lookup.ts';
 import type { StatementText } from './statement-text.ts';
 import { TokenCursor } from './token-cursor.ts';
+import { raising } from './type-checks.ts';
 import {
   defaultOf,
   hasFraction,
-  hasMoment,
-  readBack,
+  orZero,
+  rowIdKey,
   specialValue,
   stored,
   strictValue,
   targetColumns,
   valueFor,
+  zeroOf,
 } from './written-values.ts';
 
 export { type ShapeLookup, TableNeeded } from './shape-lookup.ts';
 
+type Conflict = 'abort' | 'ignore' | 'replace';
+
 interface Target {
   readonly table: string;
+  readonly replaces: boolean;
   /** null: all columns, in the table's order */
   readonly columns: readonly string[] | null;
   /** with IGNORE, by value: the zero value that takes the place of NULL */
@@ -51,24 +59,14 @@ interface Target {
   readonly omitted: readonly { readonly name: string; readonly value: string }[];
 }
 
-/** What MySQL's IGNORE stores in the column for NULL, where SQLite's leaves the row out; undefined: it takes NULL, or makes an id. */
-function zeroOf(column: TableColumn | undefined, shape: TableShape | null): string | undefined {
-  if (column?.notNull !== true || column.generated || column.autoIncrement || shape === null)
-    return undefined;
-  const isFilled = column.mysqlType === undefined || column.fillsKey === true;
-  if (isFilled && rowIdKey(shape) === column.name) return undefined;
-  // the first value of an ENUM
-  const [, choices = ''] = shape.sql.split(`CHECK (${quoteName(column.name)} COLLATE BINARY IN (`);
-  return /^'(?:[^']|'')*'/.exec(choices)?.[0] ?? implicitDefault(column.declaredType);
-}
-
 function targetOf(
   table: string,
   columns: readonly string[] | null,
-  ignores: boolean,
+  conflict: Conflict,
   shapeOf: ShapeLookup,
   zone: string | undefined,
 ): Target {
+  const [ignores, replaces] = [conflict === 'ignore', conflict === 'replace'];
   const shape = knownShape(table, shapeOf);
   const given = targetColumns({ columns }, shape);
   const strict = given.map(column => {
@@ -77,7 +75,8 @@ function targetOf(
   });
   const zeros = ignores ? given.map(column => zeroOf(column, shape)) : [];
   // SQLite reports an unknown column, which says more than the missing one would.
-  if (shape === null || given.includes(undefined)) return { table, columns, zeros, strict, omitted: [] };
+  if (shape === null || given.includes(undefined))
+    return { table, columns, zeros, strict, omitted: [], replaces: false };
   const omitted = [...typedColumns(shape).values()].flatMap(typed => {
     const { column } = typed;
     if (given.includes(column)) return [];
@@ -90,19 +89,24 @@ function targetOf(
   const key = strict.find(typed => typed?.column.name === rowIdKey(shape));
   const isFilled =
     ignores || key === undefined || key.portable || key.column.autoIncrement || key.column.fillsKey === true;
-  return { table, columns, zeros, strict, omitted, requiredKey: isFilled ? undefined : key };
+  return { table, columns, zeros, strict, omitted, replaces, requiredKey: isFilled ? undefined : key };
 }
 
 const columnNames = ({ columns, omitted }: Target): string =>
   [...(columns ?? []), ...omitted.map(({ name }) => name)].map(quoteName).join(', ');
 
-const orZero = (value: Fragment, zero: string | undefined): Fragment =>
-  zero === undefined ? value : sql`IFNULL(${value}, ${zero})`;
-
 /** The value for a column that takes no NULL, where SQLite would not treat NULL as MySQL does. */
-function notNull(value: Fragment, { strict, requiredKey, zeros }: Target, index: number): Fragment {
-  if (requiredKey === undefined || strict[index] !== requiredKey) return orZero(value, zeros[index]);
-  return sql`IFNULL(${value}, ${nullErrorFunction}(${quoteText(requiredKey.column.name)}))`;
+function notNull(value: Fragment, { strict, requiredKey, zeros, replaces }: Target, index: number): Fragment {
+  const typed = strict[index];
+  // SQLite's REPLACE would store the default.
+  const isRequired =
+    replaces &&
+    typed?.column.notNull === true &&
+    !typed.column.autoIncrement &&
+    typed.column.fillsKey !== true;
+  if (typed === undefined || (typed !== requiredKey && !isRequired)) return orZero(value, zeros[index]);
+  const { name } = typed.column;
+  return sql`IFNULL(${value}, ${typed.portable ? raising('NULL', name) : `${nullErrorFunction}(${quoteText(name)})`})`;
 }
 
 /** Where the ids of the rows that the INSERT or REPLACE at `from` makes come from. Throws TableNeeded, OBS_SQL_PARSE. */
@@ -146,15 +150,21 @@ function generatedId(statement: StatementText, from: number, shapeOf: ShapeLooku
   const generated = shape.columns.find(({ autoIncrement }) => autoIncrement);
   const column = generated?.name ?? rowIdKey(shape);
   if (column === undefined) return undefined;
-  const sources = idSources(cursor, column.toLowerCase(), shape, generated !== undefined);
+  const given = idSources(cursor, column.toLowerCase(), shape, generated !== undefined);
+  // The affected rows of REPLACE do not tell how many it has inserted.
+  const sources =
+    given.length === 0 && statement.word(from) === 'replace' ? madeForEachRow(statement, from) : given;
   return generated === undefined && !areMade(sources) ? undefined : { column, sources };
 }
 
-const areMade = (sources: readonly IdSource[]): boolean => sources.every(source => source === 'made');
+function madeForEachRow(statement: StatementText, from: number): readonly IdSource[] {
+  const end = statement.tokens.length;
+  const rows = statement.find(from, end, new Set([...rowsBegin, 'set']));
+  if (statement.word(rows) === 'set') return ['made'];
+  return statement.word(rows) === 'select' ? [] : statement.list(rows + 1, end).map(() => 'made');
+}
 
-/** The primary key that is the row id itself: SQLite keeps an index for every other one. */
-const rowIdKey = ({ primaryKey, keys }: TableShape): string | undefined =>
-  keys.some(({ name }) => name === 'PRIMARY') ? undefined : primaryKey[0];
+const areMade = (sources: readonly IdSource[]): boolean => sources.every(source => source === 'made');
 
 /**
  * What the statement gives the column, row by row; none where it does not. The cursor stands behind the table's name. Only a column
@@ -208,18 +218,21 @@ function skipPartition(cursor: TokenCursor): void {
   cursor.brackets();
 }
 
-/** One INSERT or REPLACE as SQLite text. Throws TableNeeded, OBS_SQL_PARSE. */
-export function rewriteInsert(statement: StatementText, shapeOf: ShapeLookup): Fragment {
-  const cursor = new TokenCursor(statement);
+/** One INSERT or REPLACE as SQLite text; it begins at `from`, after its WITH. Throws TableNeeded, OBS_SQL_PARSE. */
+export function rewriteInsert(statement: StatementText, shapeOf: ShapeLookup, from = 0): Fragment {
+  const cursor = new TokenCursor(statement, from);
   const rewriter = new Rewriter(statement, shapeOf);
   const verb = insertVerb(cursor);
   const table = cursor.qualifiedName().name;
   skipPartition(cursor);
   const head = sql`${verb} ${quoteName(table)}`;
-  const ignores = verb === 'INSERT OR IGNORE INTO';
-  if (cursor.take('set')) return sql`${head} ${setForm(cursor, rewriter, table, ignores, shapeOf)}`;
+  const conflict =
+    verb === 'INSERT OR IGNORE INTO' ? 'ignore' : verb === 'REPLACE INTO' ? 'replace' : 'abort';
+  // The function that reports the first id is not allowed after WITH.
+  const ignores = conflict === 'ignore' && from === 0;
+  if (cursor.take('set')) return sql`${head} ${setForm(cursor, rewriter, table, conflict, shapeOf)}`;
   const columns = columnList(cursor);
-  const target = targetOf(table, columns, ignores, shapeOf, rewriter.zone);
+  const target = targetOf(table, columns, conflict, shapeOf, rewriter.zone);
   const columnText: Fragment = columns === null ? [] : sql` (${columnNames(target)})`;
   if (cursor.take('default', 'values')) {
     cursor.expectEnd();
@@ -236,11 +249,33 @@ export function rewriteInsert(statement: StatementText, shapeOf: ShapeLookup): F
       : conflictClause(cursor, rewriter, table, shapeOf);
     return rows === null
       ? sql`${head} DEFAULT VALUES${tail}`
-      : sql`${head}${columnText} VALUES ${rows}${tail}`;
+      : sql`${head}${columnText} ${listedRows(rows, tail, target, shapeOf)}`;
   }
   const query = selectForm(cursor, rewriter, target, shapeOf);
   const leavesOut = ignores && statement.find(0, cursor.end, ownEnds) === cursor.end;
   return sql`${head}${columnText} ${query}${leavesOut ? firstUsedId(statement, shapeOf) : []}`;
+}
+
+/** VALUES and the clauses after them. */
+function listedRows(rows: Fragment, tail: Fragment, target: Target, shapeOf: ShapeLookup): Fragment {
+  const values = sql`VALUES ${rows}`;
+  return sql`${tail.length === 0 ? countedRows(values, target, shapeOf) : values}${tail}`;
+}
+
+/** The same rows; those of REPLACE count the rows that they replace. */
+function countedRows(rows: Fragment, target: Target, shapeOf: ShapeLookup): Fragment {
+  const shape = knownShape(target.table, shapeOf);
+  if (!target.replaces || shape === null || shape.portable === true) return rows;
+  const columns = [...targetColumns(target, shape), ...target.omitted].map(
+    column => column?.name.toLowerCase() ?? '',
+  );
+  const names = columns.map((_, index) => `c${index}`);
+  const counting = countingReplaced(
+    shape,
+    new Map(columns.map((column, index) => [column, `new.c${index}`])),
+  );
+  if (counting === null) return rows;
+  return sql`WITH "new rows"(${names.join(', ')}) AS MATERIALIZED (${rows}) SELECT * FROM "new rows" AS new WHERE ${counting}`;
 }
 
 /** For a row that IGNORE leaves out an id was made as well. So the first one that is used cannot be counted: its row tells it. */
@@ -288,7 +323,7 @@ function setForm(
   cursor: TokenCursor,
   rewriter: Rewriter,
   table: string,
-  ignores: boolean,
+  conflict: Conflict,
   shapeOf: ShapeLookup,
 ): Fragment {
   const { statement } = cursor;
@@ -304,10 +339,10 @@ function setForm(
   }
   cursor.at = end;
   rowAlias(cursor, rewriter);
-  const target = targetOf(table, columns, ignores, shapeOf, rewriter.zone);
+  const target = targetOf(table, columns, conflict, shapeOf, rewriter.zone);
   const row = valueRow(rewriter, ranges, target, shapeOf);
   const tail = conflictClause(cursor, rewriter, table, shapeOf);
-  return sql`(${columnNames(target)}) VALUES ${row}${tail}`;
+  return sql`(${columnNames(target)}) ${listedRows(row, tail, target, shapeOf)}`;
 }
 
 /** The rows of VALUES; null for a single `()`, which is DEFAULT VALUES. */
@@ -410,7 +445,11 @@ function conflictClause(
     { table, row: table, ignores: false },
     shapeOf,
   );
-  return sql` ON CONFLICT DO UPDATE SET ${assignments}${foundId(generatedId(cursor.statement, 0, shapeOf))}`;
+  const isCounted = !rewriter.isPortable && cursor.statement.word(0) !== 'with';
+  const conditions = isCounted
+    ? sql` WHERE ${countingChanged(assignments)}${foundId(generatedId(cursor.statement, 0, shapeOf))}`
+    : [];
+  return sql` ON CONFLICT DO UPDATE SET ${assignmentList(assignments)}${conditions}`;
 }
 
 const setWord: ReadonlySet<string> = new Set(['set']);
@@ -449,7 +488,7 @@ function foundId(id: GeneratedId | undefined): Fragment {
   const name = quoteName(id.column);
   const given = id.sources.length > 0 && id.sources.every(source => source === 'given');
   const unused = given ? 'NULL' : `excluded.${name}`;
-  return sql` WHERE ${rememberingFunction}(${name}, ${unused}) IS NOT NULL`;
+  return sql` AND ${rememberingFunction}(${name}, ${unused}) IS NOT NULL`;
 }
 
 /** words of the clauses that may follow an INSERT's query */
@@ -468,13 +507,24 @@ function selectForm(cursor: TokenCursor, rewriter: Rewriter, target: Target, sha
   while (end < cursor.end && statement.word(end) !== 'returning' && statement.word(end - 1) !== 'on')
     end = statement.find(end + 1, cursor.end, ownEnds);
   if (end < cursor.end && statement.word(end) !== 'returning') end--;
-  rewriter.sendsRows = false;
+  rewriter.insertedTypes = target.strict.map(typed => typed?.type);
+  rewriter.checksOperands = !rewriter.isPortable && target.strict.some(typed => typed !== undefined);
   const written = trimmed(rewriter.range(cursor.at, end));
+  rewriter.checksOperands = false;
   const isStrict = target.strict.some(typed => typed !== undefined) || target.omitted.length > 0;
   const changes = isStrict || target.zeros.length > 0 || hasFraction(statement, cursor.at, end);
-  const query = changes ? storedRows(written, target, shapeOf, !statement.noAutoValueOnZero) : written;
+  const query = changes ? storedRows(written, rewriter, target, shapeOf) : written;
   cursor.at = end;
-  if (cursor.done) return query;
+  if (cursor.done) {
+    if (
+      !target.replaces ||
+      insertedIds(statement, statement.find(0, end, new Set(['replace'])), shapeOf) === undefined
+    )
+      return countedRows(query, target, shapeOf);
+    // The session derives the first generated id from the count.
+    statement.warnOnce(new ObError('OBS_SQL_DIFFERS', { what: 'this REPLACE counts a replaced row once' }));
+    return query;
+  }
   return sql`SELECT * FROM (${query}) WHERE true${conflictClause(cursor, rewriter, target.table, shapeOf)}`;
 }
 
@@ -482,65 +532,30 @@ function selectForm(cursor: TokenCursor, rewriter: Rewriter, target: Target, sha
 const queriedRows = quoteName('rows of the query');
 
 /** The rows of a query as the columns keep them. */
-function storedRows(query: Fragment, target: Target, shapeOf: ShapeLookup, zeroMakesId: boolean): Fragment {
+function storedRows(
+  query: Fragment,
+  { statement, notes }: Rewriter,
+  target: Target,
+  shapeOf: ShapeLookup,
+): Fragment {
   const shape = knownShape(target.table, shapeOf);
   const columns = targetColumns(target, shape);
   if (columns.length === 0) return query;
   const names = columns.map((_, index) => `c${index}`);
   const values = names.map((name, index) => {
     const typed = target.strict[index];
-    const value = typed === undefined ? stored([name], columns[index]) : storing([name], typed);
-    if (zeroMakesId && typed?.column.autoIncrement === true) return sql`NULLIF(${value}, 0)`;
+    const given = valueType(
+      notes.resultTypes?.find(({ column }) => column === index || column === index - names.length)?.type ??
+        '',
+    );
+    const text =
+      given.kind === 'decimal' && typed !== undefined && isString(typed.type)
+        ? decimalText([name], given.scale)
+        : [name];
+    const value = typed === undefined ? stored([name], columns[index]) : storing(text, typed);
+    if (!statement.noAutoValueOnZero && typed?.column.autoIncrement === true) return sql`NULLIF(${value}, 0)`;
     return notNull(value, target, index);
   });
   values.push(...target.omitted.map(({ value }) => [value]));
   return sql`WITH ${queriedRows}(${names.join(', ')}) AS (${query}) SELECT ${joined(values, ', ')} FROM ${queriedRows}`;
-}
-
-export interface UpdatedRow {
-  readonly table: string;
-  /** what the statement calls it: the alias, if there is one */
-  readonly row: string;
-  /** UPDATE IGNORE */
-  readonly ignores: boolean;
-}
-
-/** `a = 1, t.b = DEFAULT`: names lose their qualifiers, DEFAULT becomes the column's. */
-export function rewriteAssignments(
-  rewriter: Rewriter,
-  from: number,
-  to: number,
-  { table, row, ignores }: UpdatedRow,
-  shapeOf: ShapeLookup,
-): Fragment {
-  const { statement } = rewriter;
-  const assigned = new AssignedColumns(row);
-  rewriter.assigned = assigned;
-  const assignments = statement.list(from, to).map(([start, end]) => {
-    rewriter.assigns = true;
-    const cursor = new TokenCursor(statement, start, end);
-    let name = cursor.name();
-    while (cursor.takeSymbol('.')) name = cursor.name();
-    cursor.expectSymbol('=');
-    if (cursor.done) throw cursor.error();
-    const special = specialValue(statement, cursor.at, end);
-    const shape = knownShape(table, shapeOf);
-    const target = { table, columns: [name] };
-    const [column] = targetColumns(target, shape);
-    const typed = strictColumn(shape, name, ignores);
-    const written =
-      typed === undefined
-        ? trimmed(rewriter.range(cursor.at, end))
-        : strictValue(rewriter, cursor.at, end, typed, false);
-    const converts =
-      typed === undefined && (special === 'default' || special === 'fraction' || hasMoment(special));
-    const kept = converts ? valueFor(special, written, 0, target, shapeOf) : written;
-    const value = ignores ? orZero(kept, zeroOf(column, shape)) : kept;
-    const given = special === 'default' || ignores ? value : written;
-    assigned.assign(name, () => (typed === undefined ? readBack(given, column) : value));
-    return sql`${quoteName(name)} = ${value}`;
-  });
-  rewriter.assigns = false;
-  rewriter.assigned = null;
-  return joined(assignments, ', ');
 }

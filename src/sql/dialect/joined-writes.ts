@@ -6,7 +6,7 @@ import { must } from '../../base/assert.ts';
 import { ObError } from '../../base/errors.ts';
 import type { TableShape } from '../plan.ts';
 import { type Fragment, joined, quoteName, sql, trimmed } from './fragment.ts';
-import { rewriteAssignments } from './insert.ts';
+import { rewriteAssignments } from './assignments.ts';
 import { Rewriter } from './rewriter.ts';
 import { knownShapes, type ShapeLookup } from './shape-lookup.ts';
 import type { StatementText } from './statement-text.ts';
@@ -54,8 +54,8 @@ export function rewriteJoinedUpdate(
   if (assignments.some(({ table }) => table !== target)) throw severalTargets();
   const updated = { table: target.shape.name, row: target.row, ignores: or === ' OR IGNORE' };
   const values = assignments.map(({ start, end }, index) => {
-    const assignment = rewriteAssignments(rewriter, start, end, updated, shapeOf);
-    return sql`${assignment.slice(assignment.indexOf(' = ') + 1)} AS v${String(index)}`;
+    const [assignment] = rewriteAssignments(rewriter, start, end, updated, shapeOf);
+    return sql`${assignment?.value ?? []} AS v${String(index)}`;
   });
   const keys = keysOf(target.shape);
   const selected = keys.map((key, index) => sql`${quoteName(target.row)}.${key} AS k${String(index)}`);

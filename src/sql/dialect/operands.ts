@@ -29,7 +29,7 @@ const numberCalls: ReadonlySet<string> = new Set(
     'log2 mod octet_length ord pi position pow power quarter rand rank round row_count row_number sign sin sqrt strcmp sum tan',
     'timestamp_to_scn timestampdiff truncate unix_timestamp weekday',
     'inet_aton is_uuid json_contains json_contains_path json_depth regexp_like std stddev stddev_pop stddev_samp time_to_sec',
-    'to_days var_pop var_samp variance week weekofyear yearweek',
+    'to_days var_pop var_samp variance week weekofyear yearweek bit_and bit_or bit_xor json_overlaps period_diff',
   ].flatMap(line => line.split(' ')),
 );
 const eitherCalls: ReadonlySet<string> = new Set(

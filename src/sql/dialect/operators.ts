@@ -2,8 +2,9 @@
 import { ObError } from '../../base/errors.ts';
 import { remainder } from './decimal-operations.ts';
 import { globOfValue } from './like-binary.ts';
-import { addInterval, isIntervalUnit } from './time-functions.ts';
-import { sql, trimmed } from './fragment.ts';
+import { addInterval, exactInterval, isIntervalUnit } from './time-functions.ts';
+import { type Fragment, quoteText, sql, trimmed } from './fragment.ts';
+import { extracted, unquoted } from './json-values.ts';
 import type { Token } from './lexer.ts';
 import { readOperand, readValue } from './operands.ts';
 import type { Output } from './output.ts';
@@ -50,6 +51,30 @@ export function rewriteExclusiveOr(rewriter: Rewriter, at: number, to: number, o
   return value.end;
 }
 
+/** `!`, which binds tighter than any binary operator, unlike NOT. */
+export function rewriteNegation(rewriter: Rewriter, at: number, to: number, output: Output): number {
+  const value = readValue(rewriter.statement, at + 1, to);
+  if (value === null) output.pushOperator(true, 'NOT ');
+  else output.pushOperand(true, sql`(NOT ${rewriter.argument(at + 1, value.end)})`);
+  return value?.end ?? at + 1;
+}
+
+/** `column -> path` and `column ->> path`, whose arrow is at `arrow`. Null where SQLite's operator does the same. */
+export function rewriteArrow(
+  rewriter: Rewriter,
+  column: Fragment,
+  from: number,
+  arrow: number,
+): Fragment | null {
+  const { statement } = rewriter;
+  const path = statement.tokens[arrow + 1];
+  if (rewriter.isPortable || path?.kind !== 'string') return null;
+  const isUnquoted = statement.symbol(arrow) === '->>';
+  if (!isUnquoted && !/\*|\[last/.test(path.text)) return null;
+  const json = extracted(column, [[quoteText(path.text)]]);
+  return rewriter.indexed.expression(from, arrow + 2) ?? (isUnquoted ? unquoted(json) : json);
+}
+
 /** The backslash escapes in MySQL's patterns; in SQLite's nothing does unless it is said. */
 export function rewriteLike(
   rewriter: Rewriter,
@@ -94,8 +119,11 @@ export function rewriteInterval(
     unit = statement.symbol(unit) === '(' ? statement.partner(unit) + 1 : unit + 1;
   }
   if (unit >= to) throw statement.errorAt(at + 1);
-  const count = rewriter.range(at + 2, unit);
+  const count = trimmed(rewriter.range(at + 2, unit));
   const time = output.takeOperand();
-  output.pushOperand(true, addInterval(time, sign, count, statement.word(unit)));
+  output.pushOperand(
+    true,
+    (rewriter.isPortable ? addInterval : exactInterval)(time, sign, count, statement.word(unit)),
+  );
   return unit + 1;
 }

@@ -4,6 +4,7 @@
  * one value checked or wrapped for strict mode, without being parsed.
  */
 import { storedValue } from '../../tenant/values/coercion.ts';
+import { isString } from '../../tenant/values/value-type.ts';
 import type { TableShape } from '../plan.ts';
 import { storing, strictColumn, typedColumns } from './column-values.ts';
 import { quoteCell, textOf } from './fragment.ts';
@@ -17,7 +18,7 @@ const oneTable = /\bfrom\s+(\w+)\s*(?:$|where\b|order\b|group\b|limit\b)/i;
 const assignment = /^(update\s+(\w+)\s+set\s+(\w+)\s*=\s*)((?:'[^']*'|[^'])+?)(\s*\bwhere\b[^]*)$/i;
 const literal = /^(?:'[^']*'|\d{1,18})$/;
 
-const convertedKinds = /^(decimal|date|datetime|timestamp|time|enum|blob)$/;
+const convertedKinds = /^(decimal|date|datetime|timestamp|time|enum|set|blob)$/;
 const convertedByShape = new WeakMap<TableShape, RegExp | null>();
 
 /** Whether the text may name a column whose values the full translation converts. */
@@ -42,9 +43,18 @@ export function readsAsWritten(text: string, shapeOf: ShapeLookup): boolean {
   const shape = knownShape(found[1] ?? '', shapeOf);
   // A column that is only selected is not converted, unless a sort key means it by position or alias.
   const selected = text.slice(0, found.index);
-  if (/[-+]|\w\s*\*\s*\w/.test(selected)) return false;
+  if (/[-+]|\w\s*\*\s*\w|\(.*,|,.*\(/s.test(selected)) return false;
   const used = mayDependOnTypes.test(selected) || sorts.test(text) ? text : text.slice(found.index);
   return shape === null || !namesConvertedColumn(used, shape);
+}
+
+/** Whether a value may use a text column as a number, which strict mode checks. */
+function computesWithText(value: string, shape: TableShape): boolean {
+  const columns = typedColumns(shape);
+  return (value.toLowerCase().match(/[a-z_]\w*/g) ?? []).some(name => {
+    const type = columns.get(name)?.type;
+    return type !== undefined && isString(type);
+  });
 }
 
 /** SQLite's text of a plain UPDATE; null if it needs the full translation. Throws TableNeeded, and the errors of strict mode. */
@@ -55,7 +65,8 @@ export function plainUpdate(text: string, shapeOf: ShapeLookup): string | null {
   if (shape === null || namesConvertedColumn(text, shape)) return null;
   const typed = strictColumn(shape, column);
   if (typed === undefined) return text;
-  if (!literal.test(value)) return head + textOf(storing([value], typed)) + condition;
+  if (!literal.test(value))
+    return computesWithText(value, shape) ? null : head + textOf(storing([value], typed)) + condition;
   const given = value.startsWith("'") ? value.slice(1, -1) : BigInt(value);
   const stored = storedValue(given, typed.type, typed.column.name);
   return stored === given ? text : head + quoteCell(stored) + condition;

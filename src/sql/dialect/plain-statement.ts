@@ -12,7 +12,7 @@
 const wordsWithMeaning: ReadonlySet<string> = new Set(
   [
     'autoincrement binary collate current_user date default deferrable delayed distinctrow div dual dumpfile escape',
-    'except for force having high_priority ignore indexed intersect interval into join lateral like localtime localtimestamp lock',
+    'except for force group having high_priority ignore indexed intersect interval into join lateral like localtime localtimestamp lock',
     'low_priority mod natural notnull of outfile partition quick regexp replace returning rlike rollup select separator',
     'share skip sounds straight_join time timestamp transaction union use using utc_date utc_time utc_timestamp values',
     'window with xor sql_big_result sql_buffer_result sql_cache sql_calc_found_rows sql_no_cache sql_small_result',
@@ -21,13 +21,12 @@ const wordsWithMeaning: ReadonlySet<string> = new Set(
 
 /** Words before a bracket that are the same in both. */
 const sameCalls: ReadonlySet<string> = new Set(
-  'count sum min max avg coalesce ifnull lower upper abs in and or not where between when then else by exists'.split(
-    ' ',
-  ),
+  'count sum min max avg coalesce ifnull abs in and or not where between when then else by exists'.split(' '),
 );
 
 /** longer texts gain nothing */
 const plainLength = 4_096;
+const integerDigitsMax = 19;
 
 const isLetter = (code: number): boolean => (code >= 97 && code <= 122) || (code >= 65 && code <= 90);
 const isDigit = (code: number): boolean => code >= 48 && code <= 57;
@@ -104,6 +103,7 @@ class Look {
       if (isLetter(code)) {
         const word = this.#plainWord();
         if (word === null || !this.#heedWord(word)) return false;
+        if (word === 'order' && !isSelect) return false;
         if (word === 'from') stringsAllowed = true;
         else if (word === 'where') {
           this.#hasWhere = true;
@@ -163,7 +163,9 @@ class Look {
   }
 
   #wholeNumber(): boolean {
+    const from = this.#at;
     while (isDigit(this.#text.charCodeAt(this.#at))) this.#at++;
+    if (this.#at - from > integerDigitsMax) return false;
     const code = this.#text.charCodeAt(this.#at);
     return !isWordPart(code) && code !== 46 && code !== 36 && !(code >= 128);
   }
@@ -194,7 +196,6 @@ class Look {
         return true;
       case 42: // *
       case 43: // +
-      case 37: // %
         this.#computes = true;
         return true;
       case 61: // =

@@ -4,43 +4,61 @@
  * for SQLite to check. Result columns keep their MySQL names: a rewritten select item gets its original text as an alias.
  */
 import { ObError } from '../../base/errors.ts';
+import type { ValueType } from '../../tenant/values/value-type.ts';
 import type { ResultType } from '../plan.ts';
 import type { MentionedViews } from '../views/view-names.ts';
+import { addArithmetic, losesDigits } from './arithmetic.ts';
 import type { AssignedColumns } from './assigned-columns.ts';
+import { rewriteCall } from './calls.ts';
 import { addSortKeys } from './column-comparisons.ts';
 import { ColumnScope } from './column-scope.ts';
-import { addChanges, type Cast, type Change, type Given } from './comparisons.ts';
-import { decimalText } from './decimal-operations.ts';
+import { addChanges, type Change, convertedOperand } from './comparisons.ts';
 import { type ExactNumber, ExactNumbers } from './exact-numbers.ts';
+import { typeOf } from './expression-types.ts';
 import { type Fragment, joined, quoteBytes, quoteName, quoteText, sql, trimmed } from './fragment.ts';
-import { bareFunctions, functionRewrites } from './functions.ts';
-import { aggregates, type ItemNames, namesForHaving } from './having.ts';
-import { informationSchemaTable } from './information-schema.ts';
+import { bareFunctions } from './functions.ts';
+import { ungroupedColumn } from './grouping.ts';
+import { aggregates, type ItemNames, itemUses, namesForHaving } from './having.ts';
+import { IndexedExpressions } from './indexed-expressions.ts';
+import { virtualTable } from './information-schema.ts';
 import type { Token } from './lexer.ts';
 import { binaryPattern } from './like-binary.ts';
-import { beginsOperand, type ItemOf, type Operand, readOperand } from './operands.ts';
-import { rewriteExclusiveOr, rewriteInterval, rewriteLike, rewriteRemainder } from './operators.ts';
+import { beginsOperand, type ItemOf, readOperand } from './operands.ts';
+import {
+  rewriteArrow,
+  rewriteExclusiveOr,
+  rewriteInterval,
+  rewriteLike,
+  rewriteNegation,
+  rewriteRemainder,
+} from './operators.ts';
 import { Output } from './output.ts';
+import { predicateChange } from './predicates.ts';
 import {
   fromClauseEnds,
   introducedLiterals,
-  isNoFunction,
   namingCalls,
   notSupportedWords,
   quotedWords,
   selectListEnds,
   selectModifiers,
-  tableAliasBreakers,
   tableIntroducers,
 } from './rewrite-words.ts';
 import { mayHaveManyRows, onlyRow } from './scalar-subqueries.ts';
 import { aliasBreakers, isCountOfTable, isPlainColumn } from './select-items.ts';
 import { SelectList } from './select-list.ts';
-import { localTime, zonedCalls, zonedWords } from './session-zone.ts';
+import { localTime, zonedWords } from './session-zone.ts';
 import type { ShapeLookup } from './shape-lookup.ts';
-import { rewriteSpecialCall } from './special-calls.ts';
 import type { StatementText } from './statement-text.ts';
-import { indexHintEnd, isCompoundMember, isOneOperand, isReadName, standsAsTable } from './token-roles.ts';
+import {
+  indexHintEnd,
+  isCompoundMember,
+  isEndlessLimit,
+  isOneOperand,
+  isReadName,
+  lockingClauseEnd,
+  standsAsTable,
+} from './token-roles.ts';
 import { tableReferences } from './table-references.ts';
 
 const comparesJson = /^(=|<=>|<>|!=|<=?|>=?|in|between)$/;
@@ -80,19 +98,26 @@ export class Rewriter {
 
   /** the session's time zone; undefined for UTC, and for the text of a schema */
   readonly zone: string | undefined;
-  /** the rows of the outermost query go to the client, and not into a table */
-  sendsRows = true;
+  /** the types of the columns that take the rows of the outermost query; null: they go to the client */
+  insertedTypes: readonly (ValueType | undefined)[] | null = null;
+  /** what is rewritten goes into a strict column, so a zero divisor or text that is no number must be reported */
+  checksOperands = false;
+  /** only SQLite's own functions should be used, as in the text of a schema */
+  isPortable: boolean;
+  readonly indexed: IndexedExpressions = new IndexedExpressions(this);
   readonly #items: SelectList;
   readonly scope: ColumnScope | null;
   readonly #exact: ExactNumbers | null;
-  /** where the operand begins that is being rewritten inside its round() */
+  /** where the operand begins that is being rewritten inside its rounding */
   #rounding = -1;
+  #namesCollation: boolean | undefined;
 
   /** Without `shapeOf`, as for the text of a schema, nothing depends on the types of columns. */
   constructor(statement: StatementText, shapeOf?: ShapeLookup) {
     this.statement = statement;
     this.scope = shapeOf === undefined ? null : new ColumnScope(statement, shapeOf);
-    this.zone = shapeOf === undefined ? undefined : statement.timeZone;
+    this.isPortable = this.scope?.isPortable ?? true;
+    this.zone = this.isPortable ? undefined : statement.timeZone;
     this.#items = new SelectList(this, this.scope);
     this.#exact = this.scope === null ? null : new ExactNumbers(this.scope);
   }
@@ -100,6 +125,34 @@ export class Rewriter {
   /** brackets around what is being rewritten */
   get depth(): number {
     return this.#depth;
+  }
+
+  /** The statement chooses a collation itself, with COLLATE or BINARY. */
+  get namesCollation(): boolean {
+    return (this.#namesCollation ??= this.statement.tokens.some(({ lower }) =>
+      /^(collate|binary)$/.test(lower),
+    ));
+  }
+
+  /** Runs a rewrite of what stands inside brackets. */
+  nested(rewrite: () => Fragment): Fragment {
+    const [names, { assigns }] = [this.#itemNames, this];
+    this.#depth++;
+    const inner = rewrite();
+    this.#depth--;
+    [this.#itemNames, this.assigns] = [names, assigns];
+    return inner;
+  }
+
+  /** Runs a rewrite with SQLite's own functions. */
+  portably(rewrite: () => Fragment): Fragment {
+    const { isPortable } = this;
+    this.isPortable = true;
+    try {
+      return rewrite();
+    } finally {
+      this.isPortable = isPortable;
+    }
   }
 
   /** The whole statement, with the virtual schemas it names. */
@@ -130,14 +183,19 @@ export class Rewriter {
       // the `=` behind a column that is assigned compares nothing
       const isAssigned =
         isSet && (this.statement.word(at - 1) === 'set' || this.statement.symbol(at - 1) === ',');
-      const mayCompare = !isAssigned && at + 2 < to && beginsOperand(this.statement, at);
-      const operand = mayCompare ? readOperand(this.statement, at, to, itemOf) : null;
-      if (operand !== null) addChanges(this.#changes, this.statement, operand, to, itemOf, this.scope);
-      const change = this.#changes.get(at) ?? (operand === null ? undefined : this.#rounded(operand));
+      const begins = !isAssigned && at + 1 < to && (at === from || beginsOperand(this.statement, at));
+      const operand = begins ? readOperand(this.statement, at, to, itemOf) : null;
+      const predicate = operand === null ? undefined : predicateChange(this, operand, to);
+      if (operand !== null && predicate === undefined) {
+        addChanges(this.#changes, this.statement, operand, to, itemOf, this.scope);
+        if (!this.#changes.has(at))
+          addArithmetic(this.#changes, this, [at, operand.end], at === this.#rounding);
+      }
+      const change = predicate ?? this.#changes.get(at);
       if (change === undefined) {
         at = this.#step(at, to, token, output, tablesFollow);
       } else {
-        this.#changes.delete(at);
+        if (predicate === undefined) this.#changes.delete(at);
         const spaced = token.spaced || token.kind === 'symbol';
         output.pushOperand(spaced, this.#changed(at, change));
         at = change.end;
@@ -146,25 +204,19 @@ export class Rewriter {
     return output.pieces;
   }
 
-  /** Decimal arithmetic is rounded to its scale, which removes the error of floating point. */
-  #rounded({ from, end }: Operand): Change | undefined {
-    // A bracket may be syntax, as after IN; what it contains is rounded by itself.
-    const isBracket = this.statement.symbol(from) === '(' && this.statement.partner(from) === end - 1;
-    const number = isBracket || from === this.#rounding ? null : this.exactNumber(from, end);
-    if (number === null || !number.computed || number.divided || number.scale === 0) return undefined;
-    this.#rounding = from;
-    return { end, around: ['round(', `, ${number.scale})`] };
-  }
-
-  /** The fraction digits of the tokens [from, to); 0 unless they are known to be a DECIMAL. */
+  /** The fraction digits of the tokens [from, to); 0 unless they are known to be a DECIMAL of that scale. */
   scaleOf(from: number, to: number): number {
-    return this.#exact?.of(from, to)?.scale ?? 0;
+    const number = this.#exact?.of(from, to);
+    return number?.open === true ? 0 : (number?.scale ?? 0);
   }
 
-  /** An argument that is used as a string. */
-  textArgument(from: number, to: number): Fragment {
-    const scale = this.scaleOf(from, to);
-    return scale === 0 ? this.argument(from, to) : decimalText(this.argument(from, to), scale);
+  /** Whether they are a DECIMAL with a fraction, of whatever scale. */
+  hasFraction(from: number, to: number): boolean {
+    return (this.#exact?.of(from, to)?.scale ?? 0) > 0;
+  }
+
+  typeOf(from: number, to: number): ValueType | undefined {
+    return this.scope === null ? undefined : typeOf(this.scope, from, to);
   }
 
   /** The sort keys after the ORDER BY at `order`, inside a call. */
@@ -180,32 +232,12 @@ export class Rewriter {
 
   #changed(at: number, change: Change): Fragment {
     if ('text' in change) return [change.text];
-    if ('around' in change) {
-      const value = trimmed(this.range(at, change.end));
-      this.#rounding = -1;
-      return sql`${change.around[0]}${value}${change.around[1]}`;
-    }
-    return 'value' in change ? this.#given(change) : this.asNumber(at, change);
-  }
-
-  /** Without a type, as SQLite would look for none in an index of an expression. */
-  #given({ value, orText }: Given): Fragment {
-    const given = this.argument(value, value + 1);
-    const cast = sql`CAST(${given} AS NUMERIC)`;
-    const isLiteral = this.statement.tokens[value]?.kind === 'string';
-    const number = isLiteral
-      ? sql`+${cast}`
-      : sql`CASE WHEN ${cast} = ${given} THEN ${cast} ELSE ${given} END`;
-    return orText ? sql`IN (${given}, ${number})` : number;
-  }
-
-  /** The operand as a number, for SQLite to compare as one. */
-  asNumber(from: number, { end, beside }: Cast): Fragment {
-    const value = this.argument(from, end);
-    const number = sql`CAST(${value} AS NUMERIC)`;
-    if (beside === null) return number;
-    const other = this.argument(beside.from, beside.end);
-    return sql`CASE WHEN typeof(${other}) IN ('integer', 'real') THEN ${number} ELSE ${value} END`;
+    if ('rewrite' in change) return change.rewrite();
+    if (!('around' in change)) return convertedOperand(this, at, change);
+    if (change.rounds === true) this.#rounding = at;
+    const value = trimmed(this.range(at, change.end));
+    this.#rounding = -1;
+    return sql`${change.around[0]}${value}${change.around[1]}`;
   }
 
   #step(at: number, to: number, token: Token, output: Output, tablesFollow: boolean): number {
@@ -220,7 +252,8 @@ export class Rewriter {
         output.pushOperand(token.spaced, [quoteBytes(token.bytes ?? new Uint8Array())]);
         return at + 1;
       case 'number':
-        output.pushOperand(token.spaced, [token.text]);
+        if (losesDigits(token.text)) this.statement.warnOnce(new ObError('OBS_SQL_DECIMAL_ROUNDED'));
+        output.pushOperand(token.spaced, [isEndlessLimit(this.statement, at) ? '-1' : token.text]);
         return at + 1;
       case 'parameter':
         output.pushOperand(token.spaced, [{ kind: 'client', index: this.statement.parameterNumber(at) }]);
@@ -246,15 +279,9 @@ export class Rewriter {
     switch (token.text) {
       case '(': {
         const close = statement.partner(at);
-        const names = this.#itemNames;
-        const { assigns } = this;
-        const depth = this.#depth++;
-        const inner = this.range(at + 1, close);
-        this.#depth = depth;
-        this.#itemNames = names;
-        this.assigns = assigns;
+        const inner = this.nested(() => this.range(at + 1, close));
         const compound = isCompoundMember(this.statement, at);
-        const isChecked = mayHaveManyRows(statement, at, tablesFollow) && this.scope?.isPortable() === false;
+        const isChecked = mayHaveManyRows(statement, at, tablesFollow) && !this.isPortable;
         const value = isChecked ? onlyRow(inner) : sql`(${inner})`;
         output.pushOperand(token.spaced, compound ? sql`SELECT * FROM (${inner})` : value);
         return close + 1;
@@ -282,7 +309,7 @@ export class Rewriter {
       case '<=>':
         return this.#operator(at, output, 'IS');
       case '!':
-        return this.#operator(at, output, 'NOT');
+        return rewriteNegation(this, at, to, output);
       case '^':
         return rewriteExclusiveOr(this, at, to, output);
       case ':=':
@@ -323,9 +350,12 @@ export class Rewriter {
         }
         const names = this.#itemNames;
         if (aggregates.has(word)) this.#itemNames = null;
-        const end = this.#call(at, token, output);
+        const call = rewriteCall(this, at);
         this.#itemNames = names;
-        if (end > at) return end;
+        if (call !== null) {
+          output.pushOperand(token.spaced, call);
+          return statement.partner(at + 1) + 1;
+        }
       }
       const end = this.#keyword(at, to, word, token, output);
       if (end > at) return end;
@@ -359,6 +389,9 @@ export class Rewriter {
       case 'end':
         output.closeCase(token.spaced, token.text);
         return at + 1;
+      case 'distinct':
+        if (statement.word(at - 1) === 'union') return at + 1;
+        break;
       case 'mod':
         return this.#operator(at, output, '%');
       case 'straight_join':
@@ -404,8 +437,10 @@ export class Rewriter {
 
   #having(at: number, to: number, token: Token, output: Output): number {
     const end = this.statement.find(at + 1, to, selectListEnds);
+    const names = namesForHaving(this.statement, at);
+    for (const use of itemUses(this.statement, names, at + 1, end)) this.scope?.aliases.set(...use);
     output.push(token.spaced, [token.text]);
-    output.push(true, trimmed(this.#rangeNaming(namesForHaving(this.statement, at), at + 1, end)));
+    output.push(true, trimmed(this.#rangeNaming(names, at + 1, end)));
     output.operandFrom = -1;
     return end;
   }
@@ -418,16 +453,9 @@ export class Rewriter {
     return fragment;
   }
 
-  /** The rest of FOR UPDATE [OF t, …] [NOWAIT | SKIP LOCKED]. */
   #lockingClause(at: number, to: number): number {
     this.notes.locking = true;
-    let next = at;
-    if (this.statement.word(next) === 'of') {
-      next += 2;
-      while (next < to && this.statement.symbol(next) === ',') next += 2;
-    }
-    if (this.statement.word(next) === 'nowait') return next + 1;
-    return this.statement.word(next) === 'skip' ? next + 2 : next;
+    return lockingClauseEnd(this.statement, at, to);
   }
 
   #collation(at: number, token: Token, output: Output): number {
@@ -461,7 +489,9 @@ export class Rewriter {
     }
     const isTable =
       parts.length === 2 ? this.#isQualifiedTable(at) : tablesFollow && standsAsTable(this.statement, at);
-    const virtual = isTable ? this.#virtualTable(parts, next, to) : null;
+    const virtual = isTable
+      ? virtualTable(parts, next < to ? statement.tokens[next] : undefined, this.#views)
+      : null;
     if (virtual !== null) {
       output.pushOperand(token.spaced, virtual);
       return next;
@@ -473,6 +503,12 @@ export class Rewriter {
     const qualifier = names.length > 1 ? this.qualifiers.get(shown[0]?.text.toLowerCase() ?? '') : undefined;
     if (qualifier !== undefined) names[0] = qualifier;
     const name = [names.join('.')];
+    const arrow =
+      statement.symbol(next).startsWith('->') && next + 1 < to ? rewriteArrow(this, name, at, next) : null;
+    if (arrow !== null) {
+      output.pushOperand(token.spaced, arrow);
+      return next + 2;
+    }
     const isRead =
       this.zone !== undefined && !isTable && at !== this.#items.storedItem && isReadName(this.statement, at);
     output.pushOperand(token.spaced, isRead ? this.inSessionZone(name, at, next) : name);
@@ -500,53 +536,10 @@ export class Rewriter {
     );
   }
 
-  /** A table of oceanbase or information_schema; null for the tenant's own. */
-  #virtualTable(parts: readonly Token[], next: number, to: number): Fragment | null {
-    const qualifier = parts.length === 2 ? (parts[0]?.text.toLowerCase() ?? '') : '';
-    const name = parts.at(-1)?.text ?? '';
-    if (qualifier === 'oceanbase') return [`oceanbase.${quoteName(name)}`];
-    const isInformation = qualifier === 'information_schema';
-    const assumed =
-      parts.length === 1 && this.#views.kind === 'information_schema' && this.#views.unqualified;
-    if (!isInformation && !assumed) return null;
-    const table = informationSchemaTable(name);
-    if (table === undefined) {
-      if (isInformation) throw new ObError('OBS_SQL_NO_SUCH_TABLE', { table: `information_schema.${name}` });
-      return null;
-    }
-    const following = next < to ? this.statement.tokens[next] : undefined;
-    const aliased =
-      following?.kind === 'quoted' ||
-      (following?.kind === 'word' && !tableAliasBreakers.has(following.lower));
-    return aliased ? table : sql`${table} AS ${quoteName(name)}`;
-  }
-
   /** By the same scan that the check of databases uses, so that no unchecked qualifier is dropped. */
   #isQualifiedTable(at: number): boolean {
     this.#tableStarts ??= new Set(tableReferences(this.statement).map(({ from }) => from));
     return this.#tableStarts.has(at);
-  }
-
-  // --- functions ---
-
-  /** A function call rewritten; the unchanged index when SQLite takes it as it is. */
-  #call(at: number, token: Token, output: Output): number {
-    const { statement } = this;
-    const close = statement.partner(at + 1);
-    const zoned =
-      this.zone === undefined
-        ? undefined
-        : zonedCalls.get(token.lower)?.(this.arguments(at + 2, close), this.zone);
-    const special = zoned ?? rewriteSpecialCall(this, token.lower, at + 2, close);
-    const rewrite = special === null ? functionRewrites.get(token.lower) : undefined;
-    const fragment = special ?? rewrite?.(this.arguments(at + 2, close)) ?? null;
-    if (fragment === null) {
-      if (token.lower === 'values' || isNoFunction(token.lower)) return at;
-      output.pushOperand(token.spaced, sql`${token.text}(${this.range(at + 2, close)})`);
-      return close + 1;
-    }
-    output.pushOperand(token.spaced, fragment);
-    return close + 1;
   }
 
   /** The values between commas, each fit to stand in any expression. */
@@ -559,8 +552,6 @@ export class Rewriter {
     const fragment = trimmed(this.range(start, end));
     return isOneOperand(this.statement, start, end) ? fragment : sql`(${fragment})`;
   }
-
-  // --- select lists ---
 
   #select(at: number, to: number, token: Token, output: Output): number {
     const { statement } = this;
@@ -576,8 +567,11 @@ export class Rewriter {
     const isCounted =
       this.#depth > 0 && statement.word(0) !== 'create' && isCountOfTable(statement, next, end, to);
     const counted = isCounted ? this.range(end, to) : null;
-    const items = statement.list(next, end).map(([start, stop]) => this.#items.rewrite(start, stop, counted));
-    if (this.#depth === 0) this.#items.noteResultTypes(statement.list(next, end));
+    const ranges = statement.list(next, end);
+    const items = ranges.map(([start, stop], index) => this.#items.rewrite(start, stop, index, counted));
+    if (this.#depth === 0) this.#items.noteResultTypes(ranges);
+    const column = this.scope === null ? undefined : ungroupedColumn(this.scope, ranges, to);
+    if (column !== undefined) statement.warnOnce(new ObError('OBS_SQL_UNGROUPED_COLUMN', { column }));
     output.push(true, joined(items, ', '));
     output.operandFrom = -1;
     return counted === null ? end : to;

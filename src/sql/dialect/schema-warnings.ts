@@ -38,6 +38,33 @@ export function warnOfDroppedOptions(statement: StatementText): void {
     statement.warnings.push(new ObError('OBS_SQL_NOT_KEPT', { what }));
 }
 
+const caseDifference = 'changes ASCII letters only';
+const fractionDifference = 'drops the fraction of a second';
+/** A stored definition calls SQLite's own functions, so that other programs can read the file. */
+const approximations: ReadonlyMap<string, string> = new Map([
+  ...['upper', 'lower', 'ucase', 'lcase'].map(name => [name, caseDifference] as const),
+  ...['interval', 'timestampadd', 'timediff', 'unix_timestamp', 'from_unixtime'].map(
+    name => [name, fractionDifference] as const,
+  ),
+  ...['->>', 'json_unquote'].map(
+    name => [name, "gives 1, 0 and NULL for JSON's true, false and null"] as const,
+  ),
+]);
+
+export function warnOfApproximations(statement: StatementText): void {
+  if (!/^(create|alter)$/.test(statement.word(0))) return;
+  const used = statement.tokens.map(({ lower }, at) =>
+    statement.symbol(at + 1) === '(' || lower === 'interval' ? lower : statement.symbol(at),
+  );
+  for (const [name, difference] of approximations)
+    if (used.includes(name))
+      statement.warnings.push(
+        new ObError('OBS_SQL_DIFFERS', {
+          what: `${name.toUpperCase()} in a stored definition ${difference}`,
+        }),
+      );
+}
+
 const serverCall = new RegExp(String.raw`\b${functionPrefix}(\w+)\(`);
 
 /** `sql`: the SQLite text that a view or a trigger stores. */

@@ -1,10 +1,15 @@
 /** Rewrites the items of a select list. An item keeps its MySQL name, and the outermost ones get the types that SQLite does not know. */
 import { ObError } from '../../base/errors.ts';
-import { integerFunction } from '../../tenant/values/value-functions.ts';
+import { settleFunction } from '../../tenant/values/decimal-arithmetic.ts';
+import { integerFunction, unsignedFunction } from '../../tenant/values/value-functions.ts';
+import { isString } from '../../tenant/values/value-type.ts';
 import type { ResultType } from '../plan.ts';
 import { compounds } from './column-comparisons.ts';
 import { type ColumnScope, expressionEnd } from './column-scope.ts';
-import { type Fragment, joined, quoteName, sql, textOf, trimmed } from './fragment.ts';
+import { convertedOperand } from './comparisons.ts';
+import { computedTypeText } from './expression-types.ts';
+import { type Fragment, quoteName, sql, textOf, trimmed } from './fragment.ts';
+import { isExtraction, jsonText } from './json-values.ts';
 import { readOperand } from './operands.ts';
 import { hasAlias, isPlainColumn } from './select-items.ts';
 import { isOneOperand } from './token-roles.ts';
@@ -36,19 +41,42 @@ export class SelectList {
       if (type === null || (index >= firstStar && index <= lastStar)) return [];
       return [{ column: lastStar >= 0 && index > lastStar ? index - items.length : index, type }];
     });
+    if (items.length === 1 && firstStar === 0) types.push(...this.#insertedDecimals(items[0]?.[1] ?? 0));
     const agrees = (one: ResultType): boolean =>
       types.some(({ column, type }) => column === one.column && type === one.type);
     notes.resultTypes = notes.resultTypes?.filter(agrees) ?? types;
   }
 
+  /** For INSERT … SELECT * of one table, whose FROM is at `from`. */
+  #insertedDecimals(from: number): readonly ResultType[] {
+    const { statement, insertedTypes } = this.#rewriter;
+    const isOfTable = insertedTypes !== null && statement.symbol(from + 1) !== '(';
+    const [table, other] = isOfTable ? (this.#scope?.tablesIn(from, statement.tokens.length) ?? []) : [];
+    if (table === undefined || other !== undefined) return [];
+    return table.columns.flatMap(({ mysqlType: type }, column) =>
+      type?.startsWith('decimal') === true ? [{ column, type }] : [],
+    );
+  }
+
   #resultType(from: number, to: number): string | null {
-    if (this.#isExtracted(from, to) && !this.#isCompound) return 'JSON';
+    const rewriter = this.#rewriter;
+    if (!this.#isCompound && isExtraction(rewriter, from, to)) return 'JSON';
+    if (rewriter.statement.symbol(to - 2) === '->>' && isPlainColumn(rewriter.statement, from, to - 2))
+      return 'LONGTEXT';
+    // SQLite knows the type of a column, and a point select should need no table.
     const asks =
-      this.#rewriter.notes.resultTypes !== null || this.#scope?.derivedItem(from, to) !== undefined;
-    const scale = asks
-      ? this.#rewriter.scaleOf(from, to)
-      : (this.#rewriter.exactNumber(from, to)?.scale ?? 0);
-    return scale === 0 ? null : `DECIMAL(65,${scale})`;
+      rewriter.notes.resultTypes !== null || rewriter.insertedTypes !== null || this.#isComputed(from, to);
+    const scale = asks ? rewriter.scaleOf(from, to) : 0;
+    if (scale > 0) return `DECIMAL(65,${scale})`;
+    return this.#isComputed(from, to)
+      ? (computedTypeText(rewriter.typeOf(from, to))?.toUpperCase() ?? null)
+      : null;
+  }
+
+  #isComputed(from: number, to: number): boolean {
+    return (
+      !isPlainColumn(this.#rewriter.statement, from, to) || this.#scope?.derivedItem(from, to) !== undefined
+    );
   }
 
   get #isCompound(): boolean {
@@ -56,47 +84,74 @@ export class SelectList {
     return (this.#compoundAt ??= this.#rewriter.statement.find(0, length, compounds)) < length;
   }
 
-  /** Whether the tokens [from, to) are a JSON_EXTRACT of one path. */
-  #isExtracted(from: number, to: number): boolean {
-    const { statement } = this.#rewriter;
-    const isCall = statement.word(from) === 'json_extract' && statement.partner(from + 1) === to - 1;
-    return isCall && statement.list(from + 2, to - 1).length === 2;
+  /** An item of the outermost query as its client or column gets it: JSON as MySQL writes it, and no digit lost silently. Null: as it is. */
+  #sentValue(from: number, to: number, index: number): Fragment | null {
+    const rewriter = this.#rewriter;
+    const { statement } = rewriter;
+    if (this.#scope !== null && (rewriter.depth > 0 || this.#isCompound) && isExtraction(rewriter, from, to))
+      statement.warnOnce(
+        new ObError('OBS_SQL_DIFFERS', {
+          what: 'JSON_EXTRACT in a subquery or a UNION gives a string without its quotes',
+        }),
+      );
+    // SQLite matches the ORDER BY of a compound query to its items by their text.
+    if (this.#scope === null || rewriter.depth > 0 || this.#isCompound || !this.#isComputed(from, to))
+      return null;
+    if (rewriter.insertedTypes !== null) {
+      const type = rewriter.insertedTypes[index];
+      return type !== undefined && (type.kind === 'json' || isString(type))
+        ? jsonText(rewriter, from, to)
+        : null;
+    }
+    const json = jsonText(rewriter, from, to);
+    if (json !== null) return json;
+    const value = (): Fragment => trimmed(rewriter.range(from, to));
+    if (!rewriter.isPortable && this.#isUnsigned(from, to)) return sql`${unsignedFunction}(${value()})`;
+    const number = rewriter.exactNumber(from, to);
+    if (number?.computed !== true || number.open === true) return null;
+    if (number.divided)
+      return sql`${rewriter.isPortable ? 'round' : settleFunction}(${value()}, ${String(number.scale)})`;
+    if (number.scale > 0 || rewriter.isPortable || isOneOperand(rewriter.statement, from, to)) return null;
+    return sql`${integerFunction}(${value()}${number.unsigned === true ? ', 1' : ''})`;
   }
 
-  /** A select item as the client gets it: JSON as JSON text, and no integer that has overflowed. Null: as it is. */
-  #sentValue(from: number, to: number): Fragment | null {
-    // SQLite matches the ORDER BY of a compound query to its items by their text.
-    if (this.#scope === null || this.#rewriter.depth > 0 || !this.#rewriter.sendsRows || this.#isCompound)
-      return null;
-    if (this.#isExtracted(from, to))
-      return sql`(${joined(this.#rewriter.arguments(from + 2, to - 1), ' -> ')})`;
-    const number = this.#rewriter.exactNumber(from, to);
-    if (number?.computed !== true || number.scale > 0 || isOneOperand(this.#rewriter.statement, from, to))
-      return null;
-    return this.#scope.isPortable()
-      ? null
-      : sql`${integerFunction}(${trimmed(this.#rewriter.range(from, to))})`;
+  /** Whether MySQL computes the tokens [from, to) in 64 bits without a sign. */
+  #isUnsigned(from: number, to: number): boolean {
+    const { statement } = this.#rewriter;
+    if (statement.word(from) === 'cast' && statement.partner(from + 1) === to - 1)
+      return [to - 2, to - 3].some(at => statement.word(at) === 'unsigned');
+    const hasBits = statement.tokens
+      .slice(from, to)
+      .some(({ kind, text }) => kind === 'symbol' && /^(~|<<|>>)$/.test(text));
+    return hasBits && readOperand(statement, from, to)?.kind === 'number';
   }
 
   /**
    * A number that another query reads is cast, for that one may compare it. `counted`: FROM and the table whose rows it counts, which
    * SQLite does fast where nothing is around the COUNT(*).
    */
-  #itemValue(start: number, end: number, counted: Fragment | null): Fragment {
+  #itemValue(start: number, end: number, index: number, counted: Fragment | null): Fragment {
     const { statement } = this.#rewriter;
     const isRead =
       this.#rewriter.depth > 0 ||
       (statement.word(0) === 'create' && statement.find(0, start, viewWord) < start);
     const valueEnd = expressionEnd(statement, start, end);
-    const sent = this.#sentValue(start, valueEnd);
-    if (sent !== null)
-      return valueEnd === end ? sent : sql`${sent} ${trimmed(this.#rewriter.range(valueEnd, end))}`;
+    const sent = this.#sentValue(start, valueEnd, index);
+    if (sent !== null) {
+      // A view's reader may compare the number too.
+      const value =
+        isRead && this.#rewriter.hasFraction(start, valueEnd) ? sql`CAST(${sent} AS NUMERIC)` : sent;
+      if (valueEnd < end) return sql`${value} ${trimmed(this.#rewriter.range(valueEnd, end))}`;
+      return isPlainColumn(statement, start, end)
+        ? sql`${value} AS ${quoteName(statement.tokens[end - 1]?.text ?? '')}`
+        : value;
+    }
     const operand = isRead ? readOperand(statement, start, end) : null;
     if (operand?.kind !== 'number' || operand.end === start + 1)
       return trimmed(this.#rewriter.range(start, end));
     const number =
       counted === null
-        ? this.#rewriter.asNumber(start, { end: operand.end, beside: null })
+        ? convertedOperand(this.#rewriter, start, { end: operand.end, beside: null })
         : sql`CAST((SELECT COUNT(*) ${trimmed(counted)}) AS NUMERIC)`;
     return operand.end === end ? number : sql`${number} ${trimmed(this.#rewriter.range(operand.end, end))}`;
   }
@@ -104,7 +159,7 @@ export class SelectList {
   /** A TIMESTAMP that keeps its name, or goes to the client, is converted by whatever reads it next. */
   #heedZone(start: number, end: number): void {
     const { statement } = this.#rewriter;
-    const isInserted = !this.#rewriter.sendsRows && this.#rewriter.depth === 0;
+    const isInserted = this.#rewriter.insertedTypes !== null && this.#rewriter.depth === 0;
     if (isInserted && statement.symbol(end - 1) === '*' && this.#scope?.hasTimestamps() === true)
       throw notSupported('INSERT … SELECT * with TIMESTAMP columns in a time zone other than UTC');
     const isScalar =
@@ -113,10 +168,10 @@ export class SelectList {
     if (!isInserted && !isScalar && isPlainColumn(statement, start, named)) this.storedItem = start;
   }
 
-  rewrite(start: number, end: number, counted: Fragment | null): Fragment {
+  rewrite(start: number, end: number, index: number, counted: Fragment | null): Fragment {
     const { statement } = this.#rewriter;
     if (this.#rewriter.zone !== undefined) this.#heedZone(start, end);
-    const fragment = this.#itemValue(start, end, counted);
+    const fragment = this.#itemValue(start, end, index, counted);
     const source = statement.source(start, end);
     const only = end - start === 1 ? statement.tokens[start] : undefined;
     if (only?.kind === 'string') return sql`${fragment} AS ${quoteName(only.text || ' ')}`;

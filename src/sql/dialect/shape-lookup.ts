@@ -11,7 +11,21 @@ export class TableNeeded extends Error {
 }
 
 /** Undefined: not loaded; null: there is no such table. Records who was asked for. */
-export type ShapeLookup = (name: string) => TableShape | null | undefined;
+export interface ShapeLookup {
+  (name: string): TableShape | null | undefined;
+  /** the statement will be stored in the schema, so it should use only SQLite's own functions */
+  readonly portable?: true;
+}
+
+/** For the statements of a view or a trigger. */
+export const portableLookup = (shapeOf: ShapeLookup): ShapeLookup =>
+  Object.assign(
+    (name: string) => {
+      const shape = shapeOf(name);
+      return shape && { ...shape, portable: true };
+    },
+    { portable: true } as const,
+  );
 
 /** Throws TableNeeded. */
 export function knownShape(table: string, shapeOf: ShapeLookup): TableShape | null {

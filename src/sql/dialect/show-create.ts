@@ -6,6 +6,7 @@ import { quoteName, quoteText } from './fragment.ts';
 import { functionRewrites } from './functions.ts';
 import { indexName } from './indexes.ts';
 import { ownVersion } from './lexer.ts';
+import { nativeTableClause, nativeViewClause } from './native-definitions.ts';
 import { mysqlString, mysqlName as name } from './portable-text.ts';
 
 const defaultCollation = 'utf8mb4_bin';
@@ -50,6 +51,30 @@ function columnLine(
   if (column.mysqlType === undefined)
     parts.push(`/*!${ownVersion} SQLITE_TYPE ${mysqlString(column.declaredType)} */`);
   return parts.join(' ');
+}
+
+/** A column for CREATE TABLE … AS, which copies its type, collation and default, and none of its other properties. */
+export function copiedColumnLine(
+  shape: TableShape,
+  column: TableColumn,
+  newName: string,
+  isNullable: boolean,
+): string {
+  const stored = storedTable(shape.name, shape.sql).columns[column.name];
+  if (shape.view && column.mysqlType !== undefined) return `${name(newName)} ${column.mysqlType}`;
+  const copy = {
+    ...column,
+    name: newName,
+    notNull: !isNullable && (column.notNull || column.autoIncrement),
+    defaultSql: column.autoIncrement ? '0' : column.defaultSql,
+    autoIncrement: false,
+    generated: false,
+  };
+  return columnLine(copy, stored && { ...stored, generated: undefined }, {
+    primary: false,
+    stamped: false,
+    tableCollation: defaultCollation,
+  });
 }
 
 /**
@@ -101,11 +126,13 @@ function keyLine(shape: TableShape, key: TableKey): string {
 }
 
 /** As it was declared, unless SQLite has edited it since, when a table or column was renamed. */
-export function showCreateView({ name: view, sql }: TableShape): string {
+export function showCreateView(shape: TableShape): string {
+  const { name: view, sql } = shape;
   const head = `CREATE VIEW ${quoteName(view)} `;
-  return sql.startsWith(head)
+  const text = sql.startsWith(head)
     ? `CREATE VIEW ${name(view)} ${declaredText(sql.slice(head.length))}`
     : mysqlText(sql);
+  return text + nativeViewClause(shape);
 }
 
 /** A query for the text of CREATE TABLE: the next id changes with every INSERT, so it is read when it is asked for. */
@@ -118,7 +145,7 @@ function tableText(shape: TableShape): string {
   const next = shape.columns.some(({ autoIncrement }) => autoIncrement)
     ? `ifnull((SELECT 'AUTO_INCREMENT=' || (min(seq, ${2n ** 63n - 2n}) + 1) || ' ' FROM sqlite_sequence WHERE name = ${quoteText(shape.name)} AND seq > 0), '')`
     : "''";
-  return `${quoteText(`${definition(shape)} ENGINE=InnoDB `)} || ${next} || ${quoteText(options(shape))}`;
+  return `${quoteText(`${definition(shape)} ENGINE=InnoDB `)} || ${next} || ${quoteText(options(shape) + nativeTableClause(shape))}`;
 }
 
 function options(shape: TableShape): string {

@@ -414,7 +414,7 @@ class ShowPlanner {
       case 'triggers':
         this.#database();
         return enginePlan(
-          sql`SELECT * FROM (SELECT name AS "Trigger", event AS "Event", table_name AS "Table", body AS "Statement", timing AS "Timing", NULL AS "Created", ${triggerMode} AS sql_mode, 'root@%' AS "Definer", ${triggerCharsets} FROM ${triggerRows} ORDER BY table_name, name)${this.#filter('Table')}`,
+          sql`SELECT * FROM (SELECT name AS "Trigger", event AS "Event", table_name AS "Table", body AS "Statement", timing AS "Timing", NULL AS "Created", ${triggerMode} AS sql_mode, 'root@%' AS "Definer", ${triggerCharsets} FROM ${triggerRows} ORDER BY table_name, position, name)${this.#filter('Table')}`,
           this.#context,
         );
       case 'events':

@@ -2,15 +2,21 @@
  * Rewrites function calls with keyword syntax, such as CAST, TRIM, EXTRACT and GROUP_CONCAT. Keywords (AS, FROM, SEPARATOR
  * …) separate their operands, so they are parsed here rather than through the function table.
  */
+import { ObError } from '../../base/errors.ts';
+import { functionPrefix } from '../../tenant/functions/definition.ts';
 import { trimFunction } from '../../tenant/functions/strings.ts';
 import { rememberingFunction } from '../../tenant/remembered-id.ts';
+import { decimalSumFunction } from '../../tenant/values/decimal-arithmetic.ts';
+import { roundEvenFunction } from '../../tenant/values/value-functions.ts';
+import { decimalCall, exactArgument, summedScaleMax } from './arithmetic.ts';
 import { guardDigits, toDigits } from './decimal-operations.ts';
 import { castScale } from './exact-numbers.ts';
-import { type Fragment, joined, sql, trimmed } from './fragment.ts';
-import { castTo, functionRewrites, groupConcat } from './functions.ts';
-import { rewriteJsonCall } from './json-values.ts';
+import { type Fragment, joined, sql, textOf, trimmed } from './fragment.ts';
+import { castTo, groupConcat } from './functions.ts';
+import { momentCast, numberCast, textCast } from './implicit-casts.ts';
+import { documentCast, rewriteJsonCall } from './json-values.ts';
 import type { Rewriter } from './rewriter.ts';
-import { addInterval, extractUnit } from './time-functions.ts';
+import { addInterval, exactInterval, extractUnit } from './time-functions.ts';
 
 const asWord = new Set(['as']);
 const usingWord = new Set(['using']);
@@ -42,12 +48,13 @@ export function rewriteSpecialCall(
     case 'round':
     case 'truncate':
       return decimalDigits(rewriter, name === 'round' ? 'round' : 'trunc', from, to);
-    case 'concat':
-      return (
-        functionRewrites.get(name)?.(
-          statement.list(from, to).map(range => rewriter.textArgument(...range)),
-        ) ?? null
-      );
+    case 'sum':
+      return decimalSum(rewriter, from, to);
+    case 'count':
+      return distinctRows(rewriter, from, to);
+    case 'match':
+      if (statement.word(to + 1) !== 'against') return null;
+      throw new ObError('OBS_SQL_NOT_SUPPORTED', { what: 'MATCH … AGAINST, which needs a FULLTEXT key' });
     case 'cast': {
       const as = statement.find(from, to, asWord);
       return cast(rewriter, from, as, as + 1, to);
@@ -66,7 +73,10 @@ export function rewriteSpecialCall(
       return dateAdd(rewriter, name.endsWith('sub') || name === 'subdate' ? '-' : '+', from, to);
     case 'extract': {
       if (statement.word(from + 1) !== 'from') throw statement.errorAt(from + 1);
-      return extractUnit(statement.word(from), rewriter.argument(from + 2, to));
+      const unit = statement.word(from);
+      if (!rewriter.isPortable && /^(hour|minute|second|microsecond)$/.test(unit))
+        return sql`CAST(${functionPrefix}extract('${unit}', ${rewriter.argument(from + 2, to)}) AS INTEGER)`;
+      return extractUnit(unit, momentCast(rewriter, from + 2, to) ?? rewriter.argument(from + 2, to));
     }
     case 'substring':
     case 'substr':
@@ -85,7 +95,7 @@ export function rewriteSpecialCall(
   }
 }
 
-/** Null unless the value is a DECIMAL and the digits are a literal. */
+/** Null unless the value is a DECIMAL or a DOUBLE and the digits are a literal. */
 function decimalDigits(
   rewriter: Rewriter,
   how: 'round' | 'trunc',
@@ -95,10 +105,57 @@ function decimalDigits(
   const [value, digits, extra] = rewriter.statement.list(from, to);
   const written = digits === undefined ? '0' : rewriter.statement.source(...digits);
   if (value === undefined || extra !== undefined || !/^\d\d?$/.test(written)) return null;
+  if (how === 'round' && !rewriter.isPortable && rewriter.typeOf(...value)?.kind === 'float')
+    return sql`${roundEvenFunction}(${rewriter.argument(...value)}, ${written})`;
+  if (!rewriter.hasFraction(...value)) return null;
+  if (!rewriter.isPortable)
+    return decimalCall(how.charAt(0), Number(written), [exactArgument(rewriter, ...value), [written]]);
   const scale = rewriter.scaleOf(...value);
-  if (scale === 0) return null;
   const guard = Math.max(scale - Number(written), guardDigits);
   return toDigits(how, rewriter.argument(...value), Number(written), guard);
+}
+
+/** Null unless SQLite's sum would lose digits of the scale. */
+function decimalSum(rewriter: Rewriter, from: number, to: number): Fragment | null {
+  const start = rewriter.statement.word(from) === 'distinct' ? from + 1 : from;
+  if (rewriter.isPortable || rewriter.scaleOf(start, to) <= summedScaleMax) return null;
+  return sql`${decimalSumFunction}(${start > from ? 'DISTINCT ' : ''}${exactArgument(rewriter, start, to)})`;
+}
+
+/** COUNT(DISTINCT a, b), which skips a row with any NULL; null for any other COUNT. */
+function distinctRows(rewriter: Rewriter, from: number, to: number): Fragment | null {
+  const { statement } = rewriter;
+  const ranges = statement.word(from) === 'distinct' ? statement.list(from + 1, to) : [];
+  if (ranges.length < 2) return null;
+  const quoted = ranges.map(range => {
+    const value = rewriter.argument(...range);
+    const isCaseless = rewriter.scope?.column(...range)?.column.caseless === true;
+    return sql`nullif(quote(${isCaseless ? sql`lower(${value})` : value}), 'NULL')`;
+  });
+  return sql`count(DISTINCT ${joined(quoted, " || ',' || ")})`;
+}
+
+const textArgument = (rewriter: Rewriter, from: number, to: number): Fragment =>
+  textCast(rewriter, from, to) ?? rewriter.argument(from, to);
+
+/** CAST by the server's functions; null where SQLite's is exact. `sizes`: the numbers after the type. */
+function exactCast(
+  rewriter: Rewriter,
+  from: number,
+  to: number,
+  type: string,
+  sizes: readonly string[],
+): Fragment | null {
+  if (type === 'decimal' || type === 'dec') {
+    const [precision = '10', scale = '0'] = sizes;
+    return decimalCall('rc', Number(scale), [
+      numberCast(rewriter, from, to) ?? exactArgument(rewriter, from, to),
+      [scale],
+      [precision],
+    ]);
+  }
+  if (type !== 'datetime' && type !== 'time') return null;
+  return sql`${functionPrefix}cast_${type}(${rewriter.argument(from, to)}, ${sizes[0] ?? '0'})`;
 }
 
 function cast(rewriter: Rewriter, from: number, valueEnd: number, typeFrom: number, to: number): Fragment {
@@ -110,14 +167,26 @@ function cast(rewriter: Rewriter, from: number, valueEnd: number, typeFrom: numb
       ? rewriter.range(typeFrom + 2, statement.partner(typeFrom + 1))
       : null;
   if (typeFrom >= to) throw statement.errorAt(to);
-  const value = type === 'char' ? rewriter.textArgument(from, valueEnd) : rewriter.argument(from, valueEnd);
+  const sizes = statement.source(typeFrom, to).match(/\b\d+\b/g) ?? [];
+  const exact = rewriter.isPortable ? null : exactCast(rewriter, from, valueEnd, type, sizes);
+  if (exact !== null) return exact;
+  const implicit = {
+    char: textCast,
+    date: momentCast,
+    json: documentCast,
+    signed: numberCast,
+    unsigned: numberCast,
+  }[type];
+  const value = implicit?.(rewriter, from, valueEnd) ?? rewriter.argument(from, valueEnd);
   const scale = castScale(statement.source(typeFrom, to));
   if (scale !== null)
     return scale > guardDigits
       ? sql`round(${value}, ${String(scale)})`
       : toDigits('round', value, scale, guardDigits);
-  const rounds = /^(un)?signed$/.test(type) && rewriter.scaleOf(from, valueEnd) > 0;
-  return castTo(rounds ? sql`round(${value})` : value, type, sized);
+  if (!/^(un)?signed$/.test(type)) return castTo(value, type, sized);
+  if (!rewriter.isPortable && rewriter.typeOf(from, valueEnd)?.kind === 'float')
+    return castTo(sql`${roundEvenFunction}(${value}, 0)`, type, sized);
+  return castTo(rewriter.hasFraction(from, valueEnd) ? sql`round(${value})` : value, type, sized);
 }
 
 function dateAdd(rewriter: Rewriter, sign: '+' | '-', from: number, to: number): Fragment | null {
@@ -126,7 +195,7 @@ function dateAdd(rewriter: Rewriter, sign: '+' | '-', from: number, to: number):
   if (time === undefined || amount === undefined) throw statement.errorAt(to);
   if (statement.word(amount[0]) !== 'interval') return null;
   const unit = statement.word(amount[1] - 1);
-  return addInterval(
+  return (rewriter.isPortable ? addInterval : exactInterval)(
     rewriter.argument(...time),
     sign,
     trimmed(rewriter.range(amount[0] + 1, amount[1] - 1)),
@@ -137,10 +206,22 @@ function dateAdd(rewriter: Rewriter, sign: '+' | '-', from: number, to: number):
 function substring(rewriter: Rewriter, from: number, to: number): Fragment | null {
   const { statement } = rewriter;
   const start = statement.find(from, to, fromWord);
-  if (start === to) return sql`substr(${joined(rewriter.arguments(from, to), ', ')})`;
   const length = statement.find(start, to, forWord);
-  const rest = length < to ? sql`, ${rewriter.argument(length + 1, to)}` : [];
-  return sql`substr(${rewriter.argument(from, start)}, ${rewriter.argument(start + 1, length)}${rest})`;
+  const keyed: (readonly [number, number])[] = [
+    [from, start],
+    [start + 1, length],
+    [length + 1, to],
+  ];
+  const ranges = start === to ? statement.list(from, to) : keyed.slice(0, length < to ? 3 : 2);
+  const args = ranges.map((range, at) =>
+    at === 0 ? textArgument(rewriter, ...range) : rewriter.argument(...range),
+  );
+  // SQLite reads a position or a length below 1 differently.
+  const isSame =
+    rewriter.isPortable ||
+    args.length > 3 ||
+    args.slice(1).every(number => /^[1-9]\d*$/.test(textOf(number)));
+  return sql`${isSame ? 'substr' : `${functionPrefix}substring`}(${joined(args, ', ')})`;
 }
 
 /** TRIM([BOTH | LEADING | TRAILING] [characters] FROM text); SQLite trims characters, MySQL whole strings. */
@@ -170,7 +251,9 @@ function aggregatedText(rewriter: Rewriter, from: number, to: number): Fragment 
   if (separatorAt < to && separator?.kind !== 'string') throw statement.errorAt(separatorAt + 1);
   return groupConcat({
     distinct,
-    values: rewriter.arguments(distinct ? from + 1 : from, orderAt),
+    values: statement
+      .list(distinct ? from + 1 : from, orderAt)
+      .map(range => textArgument(rewriter, ...range)),
     order: orderAt < separatorAt ? rewriter.sortKeys(orderAt, separatorAt) : null,
     separator: separator?.text ?? null,
   });

@@ -67,6 +67,11 @@ export class StatementText {
     this.parameterCount = this.#pair();
   }
 
+  /** A part of the statement may be translated several times. */
+  warnOnce(warning: ObError): void {
+    if (!this.warnings.some(({ code }) => code === warning.code)) this.warnings.push(warning);
+  }
+
   #unreadable(error: LexError): ObError {
     return syntaxError(this.text, error.position, error.what);
   }

@@ -11,12 +11,14 @@ import {
   type ColumnDefinition,
   convertedDefault,
   implicitDefault,
+  isGenerated,
   refuseInvalidDefaults,
 } from './column-definition.ts';
 import { stampName, type TableDefinition, tableDefinition, tableStatements } from './create-table.ts';
 import { storedConstant, storingAs } from './column-values.ts';
 import { decimalText } from './decimal-operations.ts';
 import { quoteName, quoteText, textOf } from './fragment.ts';
+import { isNativeTable } from './native-definitions.ts';
 import { defaultMode } from './portable-text.ts';
 import { declaredTable } from './show-create.ts';
 import { StatementText } from './statement-text.ts';
@@ -26,9 +28,7 @@ export const sameName = (a: string | null, b: string): boolean => a?.toLowerCase
 
 /** The table as it is now. */
 export function draftOf(shape: TableShape, withForeignKeys = true): TableDefinition {
-  const { parts, tail } = partsOf(shape.sql);
-  const isNative = parts.some(({ words }) => words.includes('CONFLICT') || words.includes('RTRIM'));
-  if (!shape.sql.startsWith('CREATE TABLE') || isNative || /WITHOUT/i.test(tail))
+  if (!shape.sql.startsWith('CREATE TABLE') || isNativeTable(shape))
     throw new ObError('OBS_SQL_NOT_SUPPORTED', {
       what: `rebuilding or copying ${shape.name}, which is not an ordinary table`,
     });
@@ -41,9 +41,6 @@ export function draftOf(shape: TableShape, withForeignKeys = true): TableDefinit
   );
   return draft;
 }
-
-const isGenerated = (column: ColumnDefinition): boolean =>
-  column.clauses.some(clause => clause.startsWith('GEN'));
 
 /** What the existing rows get for a column; undefined leaves it to the new table. */
 function valueFor(column: ColumnDefinition, isKept: boolean): string | undefined {

@@ -6,10 +6,12 @@
 import { must } from '../../base/assert.ts';
 import type { Cell } from '../../base/cell.ts';
 import { ObError } from '../../base/errors.ts';
-import { partsOf, storedTable } from '../../base/stored-schema.ts';
+import { declarationOf, partsOf, storedTable } from '../../base/stored-schema.ts';
+import { statementError } from '../../tenant/sqlite-errors.ts';
 import type { SchemaQuery, TableColumn, TableKey, TableShape } from '../plan.ts';
 import { quoteName } from './fragment.ts';
 import { isFullTextSql, isNoShadowSql, prefixIndexSuffix } from './shadow-tables.ts';
+import { type ShapeLookup, TableNeeded } from './shape-lookup.ts';
 
 const text = (cell: Cell | undefined): string => (typeof cell === 'string' ? cell : String(cell ?? ''));
 
@@ -50,6 +52,7 @@ export async function loadTableShape(query: SchemaQuery, name: string): Promise<
     ),
   ];
   const stored = storedTable(text(storedName), text(createSql));
+  const viewTypes = new Map(Object.entries(declarationOf(text(createSql)).types ?? {}));
   return {
     name: text(storedName),
     view: type === 'view',
@@ -57,12 +60,15 @@ export async function loadTableShape(query: SchemaQuery, name: string): Promise<
     sql: text(createSql),
     columns: columns.rows.map(row => {
       const column = tableColumn(row, autoIncrement);
+      const viewType = viewTypes.get(column.name.toLowerCase());
+      if (viewType !== undefined) return { ...column, mysqlType: viewType };
       const {
         type: mysqlType,
         noDefault,
         isDeclared,
         fillsKey = false,
         bytewise = false,
+        caseless = false,
       } = stored.columns[column.name] ?? {};
       if (mysqlType === undefined || isDeclared !== true) return column;
       return {
@@ -70,6 +76,7 @@ export async function loadTableShape(query: SchemaQuery, name: string): Promise<
         mysqlType,
         fillsKey,
         bytewise,
+        caseless,
         defaultSql: noDefault === true ? null : column.defaultSql,
       };
     }),
@@ -95,6 +102,37 @@ export async function existingShape(query: SchemaQuery, table: string): Promise<
   const shape = await loadTableShape(query, table);
   if (shape === null) throw new ObError('OBS_SQL_NO_SUCH_TABLE', { table });
   return shape;
+}
+
+const staleCodes =
+  /^OBS_SQL_(NO_SUCH_COLUMN|NO_SUCH_TABLE|COLUMN_COUNT|NO_DEFAULT|NOT_SUPPORTED|DATA_T\w+|OUT_OF_RANGE|INCORRECT_\w+)$/;
+
+/** Whether an error says that a view or a trigger no longer fits its tables. */
+export function isStaleDefinition(error: unknown): boolean {
+  const known = statementError(error, '');
+  return known instanceof ObError && staleCodes.test(known.code);
+}
+
+/** Runs a translation with the tables as `query` sees them now. A view that cannot run counts as missing. */
+export async function withShapes<Result>(
+  query: SchemaQuery,
+  translate: (shapeOf: ShapeLookup) => Result,
+): Promise<Result> {
+  const shapes = new Map<string, TableShape | null>();
+  for (;;) {
+    try {
+      return translate(name => shapes.get(name));
+    } catch (error) {
+      if (!(error instanceof TableNeeded) || error.tables.length === 0) throw error;
+      for (const name of error.tables) {
+        const shape = await loadTableShape(query, name).catch((failure: unknown) => {
+          if (!isStaleDefinition(failure)) throw failure;
+          return null;
+        });
+        shapes.set(name, shape);
+      }
+    }
+  }
 }
 
 function tableColumn(row: readonly Cell[], autoIncrement: boolean): TableColumn {

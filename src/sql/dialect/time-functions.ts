@@ -1,5 +1,7 @@
 /** MySQL's date arithmetic and formats as SQLite date expressions. Times are `YYYY-MM-DD hh:mm:ss[.ffffff]` text in UTC. */
 import { ObError } from '../../base/errors.ts';
+import { functionPrefix } from '../../tenant/functions/definition.ts';
+import { unitsOf } from '../../tenant/functions/moment-arithmetic.ts';
 import { type Fragment, quoteText, sql, textOf } from './fragment.ts';
 
 /** unit → [SQLite's unit, how many of it, keeps a bare date a date] */
@@ -14,8 +16,14 @@ const intervalUnits: Readonly<Record<string, readonly [string, string, boolean]>
   year: ['years', '1', true],
 };
 
-export const isIntervalUnit = (word: string): boolean =>
-  word === 'microsecond' || Object.hasOwn(intervalUnits, word);
+export const isIntervalUnit = (word: string): boolean => unitsOf(word).length > 0;
+
+/** `addInterval` by the server's function, which keeps fractions and knows every unit and spelling. */
+export function exactInterval(time: Fragment, sign: '+' | '-', count: Fragment, unit: string): Fragment {
+  if (!isIntervalUnit(unit))
+    throw new ObError('OBS_SQL_NOT_SUPPORTED', { what: `INTERVAL … ${unit.toUpperCase()}` });
+  return sql`${functionPrefix}date_add(${time}, '${sign}', ${count}, '${unit}')`;
+}
 
 /** Microseconds since 1970. */
 export const microsOf = (time: Fragment): Fragment =>
@@ -34,8 +42,7 @@ function addMicros(time: Fragment, sign: '+' | '-', count: Fragment): Fragment {
 export function addInterval(time: Fragment, sign: '+' | '-', count: Fragment, unit: string): Fragment {
   if (unit === 'microsecond') return addMicros(time, sign, count);
   const row = intervalUnits[unit];
-  if (row === undefined)
-    throw new ObError('OBS_SQL_NOT_SUPPORTED', { what: `INTERVAL … ${unit.toUpperCase()}` });
+  if (row === undefined) return exactInterval(time, sign, count, unit);
   const [name, factor, keepsDates] = row;
   const scaled = factor === '1' ? sql`(${count})` : sql`((${count}) * ${factor})`;
   const amount = sign === '-' ? sql`-(${scaled})` : scaled;
@@ -61,9 +68,10 @@ export function extractUnit(unit: string, time: Fragment): Fragment {
   if (unit === 'microsecond')
     return sql`CAST(round((CAST(strftime('%f', ${time}) AS REAL) - CAST(strftime('%S', ${time}) AS INTEGER)) * 1000000) AS INTEGER)`;
   const format = strftimeParts[unit];
-  if (format === undefined)
+  if (format !== undefined) return sql`CAST(strftime('${format}', ${time}) AS INTEGER)`;
+  if (!isIntervalUnit(unit))
     throw new ObError('OBS_SQL_NOT_SUPPORTED', { what: `EXTRACT(${unit.toUpperCase()} …)` });
-  return sql`CAST(strftime('${format}', ${time}) AS INTEGER)`;
+  return sql`CAST(${functionPrefix}${unit === 'week' ? 'week(' : `extract('${unit}', `}${time}) AS INTEGER)`;
 }
 
 const secondsPerUnit: Readonly<Record<string, number>> = {
@@ -92,17 +100,14 @@ export function timestampDifference(unit: string, from: Fragment, to: Fragment):
   return sql`((${whole} - (${whole} > 0 AND ${rest(to)} < ${rest(from)}) + (${whole} < 0 AND ${rest(to)} > ${rest(from)})) / ${String(months)})`;
 }
 
-/** MySQL's specifier → SQLite's; the others need names of days and months, which SQLite has not. */
+/** MySQL's specifier → SQLite's; SQLite lacks the others, or pads them. */
 const formatSpecifiers: Readonly<Record<string, string>> = {
   Y: '%Y',
   m: '%m',
   d: '%d',
-  e: '%e',
   H: '%H',
-  k: '%k',
   h: '%I',
   I: '%I',
-  l: '%l',
   i: '%M',
   s: '%S',
   S: '%S',
@@ -110,20 +115,19 @@ const formatSpecifiers: Readonly<Record<string, string>> = {
   j: '%j',
   w: '%w',
   T: '%H:%M:%S',
-  f: '%f',
   '%': '%%',
 };
 
-/** DATE_FORMAT with a literal format. */
+/** Whether a format is a literal that SQLite can express. */
+export function isSqliteFormat(format: Fragment): boolean {
+  const text = textOf(format);
+  return (
+    /^'(?:[^']|'')+'$/.test(text) &&
+    [...text.matchAll(/%(.)/gs)].every(([, letter = '']) => letter in formatSpecifiers)
+  );
+}
+
 export function dateFormat(time: Fragment, format: Fragment): Fragment {
-  const literal = /^'((?:[^']|'')*)'$/.exec(textOf(format));
-  if (literal === null)
-    throw new ObError('OBS_SQL_NOT_SUPPORTED', { what: 'DATE_FORMAT with a format that is not a literal' });
-  const translated = (literal[1] ?? '').replaceAll(/%(.)/g, (_, specifier: string) => {
-    const found = formatSpecifiers[specifier];
-    if (found === undefined || specifier === 'f')
-      throw new ObError('OBS_SQL_NOT_SUPPORTED', { what: `DATE_FORMAT with %${specifier}` });
-    return found;
-  });
-  return sql`strftime('${translated}', ${time})`;
+  if (!isSqliteFormat(format)) return sql`${functionPrefix}date_format(${time}, ${format})`;
+  return sql`strftime(${textOf(format).replaceAll(/%(.)/gs, (_, letter: string) => formatSpecifiers[letter] ?? '')}, ${time})`;
 }

@@ -36,6 +36,22 @@ export function standsAsTable(statement: StatementText, at: number): boolean {
   return false;
 }
 
+/** Whether the number at `at` is a LIMIT beyond SQLite's integers, which is MySQL's idiom for all remaining rows. */
+export const isEndlessLimit = (statement: StatementText, at: number): boolean =>
+  statement.tokens[at]?.text === '18446744073709551615' &&
+  [at - 1, at - 3].some(before => statement.word(before) === 'limit');
+
+/** After FOR UPDATE at `at`: the end of `[OF t, …] [NOWAIT | SKIP LOCKED]`. */
+export function lockingClauseEnd(statement: StatementText, at: number, to: number): number {
+  let next = at;
+  if (statement.word(next) === 'of') {
+    next += 2;
+    while (next < to && statement.symbol(next) === ',') next += 2;
+  }
+  if (statement.word(next) === 'nowait') return next + 1;
+  return statement.word(next) === 'skip' ? next + 2 : next;
+}
+
 export function indexHintEnd(statement: StatementText, at: number): number {
   let open = at + 2;
   while (statement.tokens[open] !== undefined && statement.symbol(open) !== '(') open++;

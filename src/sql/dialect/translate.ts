@@ -26,6 +26,7 @@ import { bytesOf } from '../session-settings.ts';
 import { mentionedViews } from '../views/view-names.ts';
 import { planAlterTable } from './alter-table.ts';
 import { warnOfNamedCollations } from './collation-warnings.ts';
+import { planCreateTableAs } from './create-table-as.ts';
 import { planDatabase, rewriteDdl } from './ddl.ts';
 import { bindTemplate, type Fragment, finish, sql, type Template, trimmed } from './fragment.ts';
 import { withoutGeneratedValues } from './generated-values.ts';
@@ -37,7 +38,7 @@ import { checkDatabases } from './other-databases.ts';
 import { plainUpdate, readsAsWritten } from './plain-columns.ts';
 import { isPlain } from './plain-statement.ts';
 import { Rewriter } from './rewriter.ts';
-import { warnOfDroppedOptions } from './schema-warnings.ts';
+import { warnOfApproximations, warnOfDroppedOptions } from './schema-warnings.ts';
 import { planSessionQuery } from './session-queries.ts';
 import { sessionValue } from './session-values.ts';
 import { planSet } from './set-statement.ts';
@@ -48,6 +49,7 @@ import { planTrigger } from './triggers.ts';
 import { rewriteDelete, rewriteUpdate } from './update-delete.ts';
 import { parseUserStatement } from './user-grammar.ts';
 import { VariableRoom } from './variable-room.ts';
+import { planCreateView } from './views.ts';
 
 /** A translated data statement, without the values of one session. */
 interface KeptTemplate extends Omit<DataStatement, 'fragment'> {
@@ -312,11 +314,12 @@ function dataTemplate(
       const views = mentionedViews(statement, context.schema);
       const rewriter = new Rewriter(statement, views.kind === null ? shapeOf : undefined);
       const verb = first === 'with' ? verbBehindWith(statement) : 0;
-      const fragment =
-        statement.word(verb) === 'update' && views.kind === null
-          ? sql`${trimmed(rewriter.range(0, verb))} ${rewriteUpdate(statement, shapeOf, verb)}`
-          : trimmed(rewriter.rangeWithViews(views));
       const kind = changingVerbs.get(statement.word(verb)) ?? 'select';
+      const write = kind === 'update' ? rewriteUpdate : kind === 'insert' ? rewriteInsert : undefined;
+      const fragment =
+        write !== undefined && views.kind === null
+          ? sql`${trimmed(rewriter.range(0, verb))} ${write(statement, shapeOf, verb)}`
+          : trimmed(rewriter.rangeWithViews(views));
       return {
         fragment,
         class: kind,
@@ -357,11 +360,18 @@ function planOther(statement: StatementText, shapeOf: ShapeLookup, context: Dial
   warnOfDroppedOptions(statement);
   const database = planDatabase(statement);
   if (database !== null) return [database];
+  const checksForeignKeys = !isOff(context, 'foreign_key_checks');
+  const copy = planCreateTableAs(statement, shapeOf, context);
+  if (copy !== null) return [copy];
+  warnOfApproximations(statement);
   const alter =
-    planAlterTable(statement, shapeOf, checksForeignKeys(context)) ??
+    planAlterTable(statement, shapeOf, checksForeignKeys) ??
+    planCreateView(statement, shapeOf) ??
     planTrigger(statement, shapeOf, context);
   if (alter !== null) return [alter];
-  const ddl = rewriteDdl(statement, shapeOf, checksForeignKeys(context), context.defaultCollation);
+  // Dumps begin by turning both checks off. Migrations turn off the first alone.
+  const isDump = !checksForeignKeys && isOff(context, 'unique_checks');
+  const ddl = rewriteDdl(statement, shapeOf, { checksForeignKeys, isDump }, context.defaultCollation);
   if (ddl === null) throw refused(statement);
   if (ddl.length === 0) return [{ kind: 'ok' }];
   const needs = hasQuery(statement) ? { alsoNeeds: reading } : {};
@@ -369,8 +379,8 @@ function planOther(statement: StatementText, shapeOf: ShapeLookup, context: Dial
 }
 
 /** As the client set it; the session has taken no other value. */
-const checksForeignKeys = (context: DialectContext): boolean =>
-  !/^(0|off|false)$/i.test(String(context.variable('foreign_key_checks') ?? 1));
+const isOff = (context: DialectContext, variable: string): boolean =>
+  /^(0|off|false)$/i.test(String(context.variable(variable) ?? 1));
 
 const refusedVerbs: Readonly<Record<string, string>> = {
   call: 'CALL',

@@ -6,6 +6,7 @@ import { ObError } from '../../base/errors.ts';
 import { type Fragment, finish, quoteText, trimmed } from './fragment.ts';
 import { rewriteInsert, type ShapeLookup } from './insert.ts';
 import { Rewriter } from './rewriter.ts';
+import { portableLookup } from './shape-lookup.ts';
 import type { StatementText } from './statement-text.ts';
 import { TokenCursor } from './token-cursor.ts';
 import { rewriteDelete, rewriteUpdate } from './update-delete.ts';
@@ -52,10 +53,7 @@ export class TriggerBody {
   /** Reads one statement at the cursor. `parse` reads a part of the text in the client's mode. */
   constructor(cursor: TokenCursor, shapeOf: ShapeLookup, parse: (text: string) => StatementText) {
     this.#cursor = cursor;
-    this.#shapeOf = name => {
-      const shape = shapeOf(name);
-      return shape && { ...shape, portable: true };
-    };
+    this.#shapeOf = portableLookup(shapeOf);
     this.#parse = parse;
     this.#statement([]);
   }

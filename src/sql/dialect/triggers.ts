@@ -7,18 +7,22 @@
  */
 import { ObError } from '../../base/errors.ts';
 import { declarationComment, declarationOf } from '../../base/stored-schema.ts';
-import type { AlterPlan, LexicalMode, SchemaQuery, TableShape } from '../plan.ts';
+import type { AlterPlan, LexicalMode, Privilege, SchemaQuery, TableShape } from '../plan.ts';
 import { storing, strictColumn } from './column-values.ts';
 import { stampedColumns, stampName } from './create-table.ts';
 import { quoteName, textOf } from './fragment.ts';
+import { definitionAt, nativeStatements } from './native-definitions.ts';
 import { assigningTable } from './shadow-tables.ts';
 import type { ShapeLookup } from './insert.ts';
-import { defaultMode, portableText } from './portable-text.ts';
+import { defaultMode, mysqlName, portableText } from './portable-text.ts';
 import { warnOfServerFunction } from './schema-warnings.ts';
 import { StatementText } from './statement-text.ts';
-import { existingShape } from './table-shape.ts';
+import { existingShape, isStaleDefinition, withShapes } from './table-shape.ts';
 import { TokenCursor } from './token-cursor.ts';
 import { newColumns, refusedInTrigger, TriggerBody, type TriggerStep } from './trigger-body.ts';
+
+/** A trigger runs for every client that writes to its table. */
+export const triggerPrivileges: readonly Privilege[] = ['SELECT', 'INSERT', 'UPDATE', 'DELETE'];
 
 const marks = quoteName(assigningTable);
 const marked = (statement: string): string =>
@@ -43,6 +47,13 @@ export function planTrigger(
   cursor.expect('on');
   const table = cursor.qualifiedName().name;
   cursor.expect('for', 'each', 'row');
+  if (definitionAt(statement, cursor.at) === cursor.at && !cursor.done) {
+    const native = nativeStatements(statement, cursor.at, /^trigger$/);
+    const apply = async (query: SchemaQuery): Promise<void> => {
+      for (const sql of native) await query(sql);
+    };
+    return { kind: 'alter', alsoNeeds: triggerPrivileges, apply };
+  }
   const body = portableText(statement, cursor.at, cursor.end);
   const { steps } = new TriggerBody(cursor, shapeOf, text => new StatementText(text, mode));
   cursor.expectEnd();
@@ -67,8 +78,44 @@ export function planTrigger(
     }
     await markStamps(query, await existingShape(query, table));
   };
-  // A trigger runs for every client that writes to its table.
-  return { kind: 'alter', alsoNeeds: ['SELECT', 'INSERT', 'UPDATE', 'DELETE'], apply };
+  return { kind: 'alter', alsoNeeds: triggerPrivileges, apply };
+}
+
+/** Translates the triggers again that may write to a table, because they convert and check by its column types. */
+export async function retranslateTriggers(query: SchemaQuery, changed: string): Promise<void> {
+  const { rows } = await query(
+    "SELECT name, tbl_name, sql FROM sqlite_schema WHERE type = 'trigger' AND instr(lower(sql), lower(?)) > 0 ORDER BY rowid",
+    [changed],
+  );
+  for (const [name = '', table = '', sql = ''] of rows.map(row => row.map(String))) {
+    const { trigger } = declarationOf(sql);
+    if (trigger === undefined) continue;
+    const text = `CREATE TRIGGER ${mysqlName(name)} ${trigger.timing} ${trigger.event} ON ${mysqlName(table)} FOR EACH ROW ${trigger.body}`;
+    const statement = new StatementText(text, defaultMode);
+    const stored = await storedTriggers(query, name);
+    await query('SAVEPOINT retranslation');
+    try {
+      const plan = await withShapes(query, shapeOf => planTrigger(statement, shapeOf, defaultMode));
+      for (const step of stored) await query(`DROP TRIGGER ${quoteName(step)}`);
+      await plan?.apply(query);
+      // After a rename, the declared text names what is gone. Preparing a write finds that out.
+      await query(`EXPLAIN ${firingStatement(await existingShape(query, table), trigger.event)}`);
+    } catch (error) {
+      if (!isStaleDefinition(error)) throw error;
+      // As in MySQL, a change of the table is not refused for a trigger that no longer fits it.
+      await query('ROLLBACK TO retranslation');
+    }
+    await query('RELEASE retranslation');
+  }
+}
+
+function firingStatement({ name, columns }: TableShape, event: string): string {
+  const [table, column] = [
+    quoteName(name),
+    quoteName(columns.find(({ generated }) => !generated)?.name ?? ''),
+  ];
+  if (event === 'INSERT') return `INSERT INTO ${table} DEFAULT VALUES`;
+  return event === 'UPDATE' ? `UPDATE ${table} SET ${column} = ${column}` : `DELETE FROM ${table}`;
 }
 
 type Trigger = NonNullable<ReturnType<typeof declarationOf>['trigger']>;

@@ -1,12 +1,18 @@
 /** Translates single-table UPDATE and DELETE. The multi-table forms are in `joined-writes.ts`. */
-import { type Fragment, quoteName, sql, trimmed } from './fragment.ts';
-import { rewriteAssignments, type ShapeLookup, type UpdatedRow } from './insert.ts';
+import type { TableShape } from '../plan.ts';
+import { type Assignment, assignmentList, rewriteAssignments, type UpdatedRow } from './assignments.ts';
+import { type Fragment, quoteName, sql, textOf, trimmed } from './fragment.ts';
 import { rewriteJoinedDelete, rewriteJoinedUpdate, updatesJoin } from './joined-writes.ts';
 import { Rewriter } from './rewriter.ts';
+import { knownShape, type ShapeLookup } from './shape-lookup.ts';
 import type { StatementText } from './statement-text.ts';
 import { TokenCursor } from './token-cursor.ts';
+import { rowIdKey } from './written-values.ts';
 
 const updateEnds = new Set(['where', 'order', 'limit', 'returning', 'from']);
+const orderWord = new Set(['order']);
+const limitWord = new Set(['limit']);
+const sqliteClauses = new Set(['returning', 'from']);
 const usingWord = new Set(['using']);
 const hintWords = new Set(['use', 'force', 'ignore']);
 
@@ -31,7 +37,51 @@ export function rewriteUpdate(statement: StatementText, shapeOf: ShapeLookup, fr
     { table, row, ignores: or === ' OR IGNORE' },
     shapeOf,
   );
-  return sql`UPDATE${or} ${text} SET ${assignments}${tail(rewriter, end, cursor.end)}`;
+  const shape = knownShape(table, shapeOf);
+  const isOrdered =
+    statement.find(end, cursor.end, orderWord) < cursor.end &&
+    statement.find(end, cursor.end, sqliteClauses) === cursor.end;
+  if (isOrdered && or === '' && shape !== null && dependsOnOrder(shape, assignments)) {
+    // SQLite updates rows in its own order, but inserts them in that of the query. Each of these meets itself.
+    const columns = shape.columns.flatMap(({ name, generated }) => (generated ? [] : quoteName(name)));
+    const names = (shape.primaryKey.length === 0 ? ['_rowid_', ...columns] : columns).join(', ');
+    const rows = sql`SELECT ${names} FROM ${text}${statement.word(end) === 'where' ? '' : ' WHERE true'}${tail(rewriter, end, cursor.end)}`;
+    return sql`INSERT INTO ${text} (${names}) ${rows} ON CONFLICT DO UPDATE SET ${assignmentList(assignments)}`;
+  }
+  return sql`UPDATE${or} ${text} SET ${assignmentList(assignments)}${tail(rewriter, end, cursor.end)}`;
+}
+
+/** Whether a unique key is shifted, as in `SET position = position + 1`, and an insert of each row would have no effect of its own. */
+function dependsOnOrder(shape: TableShape, assignments: readonly Assignment[]): boolean {
+  const unique = shape.keys.flatMap(key => (key.unique ? key.columns.map(({ name }) => name ?? '') : []));
+  const keyed = new Set([...shape.primaryKey, ...unique].map(name => name.toLowerCase()));
+  // A native primary key may hold NULL, which meets no row.
+  const isIdentified = shape.columns.every(
+    column =>
+      column.mysqlType !== undefined ||
+      column.notNull ||
+      rowIdKey(shape) === column.name ||
+      !shape.primaryKey.includes(column.name),
+  );
+  const firesOnInsert = shape.attached.some(
+    ({ kind, sql }) => kind === 'trigger' && /(?<!AFTER\s+)\bINSERT\s+ON\b/i.test(sql),
+  );
+  return (
+    isIdentified &&
+    !firesOnInsert &&
+    assignments.some(({ column, value }) => {
+      const name = column.toLowerCase();
+      // Without its literals, among which is the column's name for strict mode.
+      return (
+        keyed.has(name) &&
+        textOf(value)
+          .replaceAll(/'[^']*'/g, '')
+          .toLowerCase()
+          .split(/[^\p{L}\d_$]+/u)
+          .includes(name)
+      );
+    })
+  );
 }
 
 /** One DELETE as SQLite text. */
@@ -47,8 +97,12 @@ export function rewriteDelete(statement: StatementText, shapeOf: ShapeLookup): F
   return sql`DELETE FROM ${text}${tail(rewriter, cursor.at, cursor.end)}`;
 }
 
-const tail = (rewriter: Rewriter, from: number, to: number): Fragment =>
-  from < to ? sql` ${trimmed(rewriter.range(from, to))}` : [];
+/** The clauses from WHERE on. SQLite takes an ORDER BY only with a LIMIT. */
+function tail(rewriter: Rewriter, from: number, to: number): Fragment {
+  const { statement } = rewriter;
+  const lacksLimit = statement.find(from, to, orderWord) < to && statement.find(from, to, limitWord) === to;
+  return from < to ? sql` ${trimmed(rewriter.range(from, to))}${lacksLimit ? ' LIMIT -1' : ''}` : [];
+}
 
 function tableWithAlias(cursor: TokenCursor): Omit<UpdatedRow, 'ignores'> & { readonly text: string } {
   const table = cursor.qualifiedName().name;

@@ -1,9 +1,10 @@
 /** What a value of INSERT or UPDATE means in its column: DEFAULT, a zero that generates an id, and conversion to the column's type. */
 import { must } from '../../base/assert.ts';
-import { isString } from '../../tenant/values/value-type.ts';
 import type { TableColumn, TableShape } from '../plan.ts';
+import { implicitDefault } from './column-definition.ts';
 import { inZone, storedDefault, storedLiteral, storing, type TypedColumn } from './column-values.ts';
-import { type Fragment, quoteText, sql, trimmed } from './fragment.ts';
+import { type Fragment, quoteName, quoteText, sql, trimmed } from './fragment.ts';
+import { columnCast } from './implicit-casts.ts';
 import type { Token } from './lexer.ts';
 import { momentFor, textsOfMoment } from './moments.ts';
 import type { Rewriter } from './rewriter.ts';
@@ -32,8 +33,9 @@ export function strictValue(
   if (generates && special === 'zero') return ['NULL'];
   const literal = storedLiteral(rewriter.statement, from, to, typed);
   if (literal !== null) return literal;
-  const isDecimalText = isString(typed.type) && rewriter.scaleOf(from, to) > 0;
-  const given = isDecimalText ? rewriter.textArgument(from, to) : trimmed(rewriter.range(from, to));
+  rewriter.checksOperands = !rewriter.isPortable;
+  const given = columnCast(rewriter, from, to, typed.type) ?? trimmed(rewriter.range(from, to));
+  rewriter.checksOperands = false;
   const value = storing(given, typed);
   return generates && special === 'parameter' ? sql`NULLIF(${value}, 0)` : value;
 }
@@ -128,3 +130,21 @@ export function valueFor(
 /** A column's default as a value. */
 export const defaultOf = (column: TableColumn): Fragment =>
   column.autoIncrement || column.defaultSql === null ? ['NULL'] : [`(${column.defaultSql})`];
+
+/** What MySQL's IGNORE stores in the column for NULL, where SQLite's leaves the row out; undefined: it takes NULL, or makes an id. */
+export function zeroOf(column: TableColumn | undefined, shape: TableShape | null): string | undefined {
+  if (column?.notNull !== true || column.generated || column.autoIncrement || shape === null)
+    return undefined;
+  const isFilled = column.mysqlType === undefined || column.fillsKey === true;
+  if (isFilled && rowIdKey(shape) === column.name) return undefined;
+  // the first value of an ENUM
+  const [, choices = ''] = shape.sql.split(`CHECK (${quoteName(column.name)} COLLATE BINARY IN (`);
+  return /^'(?:[^']|'')*'/.exec(choices)?.[0] ?? implicitDefault(column.declaredType);
+}
+
+export const orZero = (value: Fragment, zero: string | undefined): Fragment =>
+  zero === undefined ? value : sql`IFNULL(${value}, ${zero})`;
+
+/** The primary key that is the row id itself: SQLite keeps an index for every other one. */
+export const rowIdKey = ({ primaryKey, keys }: TableShape): string | undefined =>
+  keys.some(({ name }) => name === 'PRIMARY') ? undefined : primaryKey[0];

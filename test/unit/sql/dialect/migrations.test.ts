@@ -212,6 +212,8 @@ test('a FULLTEXT key is left out only while a dump loads', async () => {
   const create = 'CREATE TABLE t (a TEXT, FULLTEXT KEY k (a))';
   await expect(run(create)).rejects.toThrow(/FULLTEXT/);
   session.variables.set('foreign_key_checks', 0);
+  await expect(run(create)).rejects.toThrow(/FULLTEXT/);
+  session.variables.set('unique_checks', 0);
   await run(create);
   expect(await show('t')).not.toContain('KEY');
 });

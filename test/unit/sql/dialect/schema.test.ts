@@ -28,7 +28,9 @@ test('CREATE TABLE becomes a table and its indexes, in one unit', async () => {
       `"total" DECIMAL(10,2) NOT NULL DEFAULT '0.00', "raw" BLOB DEFAULT NULL, "doc" JSON TEXT DEFAULT NULL, ` +
       `"flag" TINYINT(1) NOT NULL DEFAULT '1', ` +
       `"created" DATETIME(6) NOT NULL DEFAULT ((strftime('%Y-%m-%d %H:%M:%f', 'now') || '000')), ` +
-      '"updated" TIMESTAMP DEFAULT CURRENT_TIMESTAMP, "twice" INT GENERATED ALWAYS AS (flag * 2) STORED)',
+      '"updated" TIMESTAMP DEFAULT CURRENT_TIMESTAMP, "twice" INT GENERATED ALWAYS AS (flag * 2) STORED ' +
+      `CONSTRAINT "Data truncated for column 'twice'" CHECK (NOT (CAST("twice" AS NUMERIC) <> "twice")) ` +
+      `CONSTRAINT "Out of range value for column 'twice'" CHECK (NOT (CAST("twice" AS NUMERIC) NOT BETWEEN -2147483648 AND 2147483647)))`,
     'CREATE UNIQUE INDEX "orders$uk_code" ON "orders" ("code")',
     'CREATE INDEX "orders$by_state" ON "orders" ("state", "total" DESC)',
     'CREATE INDEX "orders$created" ON "orders" ("created")',

@@ -83,9 +83,9 @@ test('a DECIMAL that becomes text keeps its scale', async () => {
 });
 
 test.each([
-  ["JSON_SET(j, '$.a', FALSE, '$.b', JSON_EXTRACT(j, '$.a'))", '{"a":false,"b":true}'],
-  ["JSON_OBJECT('old', j, 'text', '[1]')", '{"old":{"a":true},"text":"[1]"}'],
-  ['JSON_ARRAY(TRUE, t.j, NULL)', '[true,{"a":true},null]'],
+  ["JSON_SET(j, '$.a', FALSE, '$.b', JSON_EXTRACT(j, '$.a'))", '{"a": false, "b": true}'],
+  ["JSON_OBJECT('old', j, 'text', '[1]')", '{"old": {"a": true}, "text": "[1]"}'],
+  ['JSON_ARRAY(TRUE, t.j, NULL)', '[true, {"a": true}, null]'],
 ])('%s keeps booleans and documents', async (value, stored) => {
   const changes = [`UPDATE t SET j = '{"a":true}'`, `UPDATE t SET j = ${value}`];
   expect(await rowAfter([...oneRow('j JSON'), ...changes, 'SELECT j FROM t'])).toEqual([stored]);

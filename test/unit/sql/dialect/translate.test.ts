@@ -4,8 +4,10 @@ import { sessionVariableBytesMax } from '../../../../src/sql/limits.ts';
 import { DialectSession } from '../../../support/dialect-session.ts';
 import { prepared, preparedLenient } from '../../../support/dialect-tables.ts';
 
+const counts = (changed: string): string => ` WHERE obs_mysql_count_changes(${changed})`;
+const changesA = '"a" COLLATE BINARY IS NOT (excluded.a)';
 /** Behind each upsert into t that gives the ids itself. */
-const tellsId = ' WHERE __obs_last_insert_id("id", NULL) IS NOT NULL';
+const tellsId = ' AND __obs_last_insert_id("id", NULL) IS NOT NULL';
 /** Behind one that may leave them to t. */
 const tellsMadeId = tellsId.replace('NULL', 'excluded."id"');
 
@@ -38,7 +40,7 @@ test.each([
   ['SELECT a FROM t WHERE a <=> NULL && b = "x"', `SELECT a FROM t WHERE a IS NULL AND b = 'x'`],
   ['SELECT a DIV 2 AS h, a MOD 2 AS m FROM t', 'SELECT CAST((a / 2) AS INTEGER) AS h, a % 2 AS m FROM t'],
   ['SELECT a/2 FROM t', 'SELECT a * 1.0 / 2 AS "a/2" FROM t'],
-  ['SELECT a FROM t WHERE !a', 'SELECT a FROM t WHERE NOT a'],
+  ['SELECT a FROM t WHERE !a', 'SELECT a FROM t WHERE (NOT a)'],
   ["SELECT a FROM t WHERE b LIKE '10\\%'", "SELECT a FROM t WHERE b LIKE '10\\%' ESCAPE '\\'"],
   [
     "SELECT a FROM t WHERE b COLLATE utf8mb4_general_ci = 'X'",
@@ -51,7 +53,7 @@ test.each([
   ['SELECT a FROM t WHERE c > NOW()', "SELECT a FROM t WHERE c > datetime('now')"],
   [
     "SELECT a FROM t WHERE c > '2024-01-01' - INTERVAL 2 HOUR",
-    "SELECT a FROM t WHERE c > datetime('2024-01-01', -((2)) || ' hours')",
+    "SELECT a FROM t WHERE c > obs_mysql_date_add('2024-01-01', '-', 2, 'hour')",
   ],
   [
     'SELECT CAST(a AS CHAR), CONVERT(b, SIGNED) FROM t',
@@ -83,18 +85,18 @@ test.each([
   ],
   ['INSERT INTO t () VALUES ()', 'INSERT INTO "t" DEFAULT VALUES'],
   ['INSERT IGNORE INTO t (a) VALUES (1)', 'INSERT OR IGNORE INTO "t" ("a") VALUES (1)'],
-  ['REPLACE t (id, a) VALUES (1, 2)', 'REPLACE INTO "t" ("id", "a") VALUES (1, 2)'],
+  ["REPLACE t (b) VALUES ('y')", `REPLACE INTO "t" ("b") VALUES ('y')`],
   [
     'INSERT INTO t (id, a) VALUES (1, 2) ON DUPLICATE KEY UPDATE a = VALUES(a) + t.a, b = DEFAULT',
-    `INSERT INTO "t" ("id", "a") VALUES (1, 2) ON CONFLICT DO UPDATE SET "a" = excluded.a + t.a, "b" = ('x')${tellsId}`,
+    `INSERT INTO "t" ("id", "a") VALUES (1, 2) ON CONFLICT DO UPDATE SET "a" = excluded.a + t.a, "b" = ('x')${counts(`"a" COLLATE BINARY IS NOT (excluded.a + t.a) OR "b" COLLATE BINARY IS NOT (('x'))`)}${tellsId}`,
   ],
   [
     'INSERT INTO t (id, a) VALUES (1, 2) AS n ON DUPLICATE KEY UPDATE a = n.a',
-    `INSERT INTO "t" ("id", "a") VALUES (1, 2) ON CONFLICT DO UPDATE SET "a" = excluded.a${tellsId}`,
+    `INSERT INTO "t" ("id", "a") VALUES (1, 2) ON CONFLICT DO UPDATE SET "a" = excluded.a${counts(changesA)}${tellsId}`,
   ],
   [
     'INSERT INTO t (id, a) SELECT id, a FROM u ON DUPLICATE KEY UPDATE a = VALUES(a)',
-    `INSERT INTO "t" ("id", "a") SELECT * FROM (SELECT id, a FROM u) WHERE true ON CONFLICT DO UPDATE SET "a" = excluded.a${tellsMadeId}`,
+    `INSERT INTO "t" ("id", "a") SELECT * FROM (SELECT id, a FROM u) WHERE true ON CONFLICT DO UPDATE SET "a" = excluded.a${counts(changesA)}${tellsMadeId}`,
   ],
   [
     'INSERT INTO t (a) VALUES (1) ON CONFLICT DO NOTHING RETURNING id',
@@ -153,7 +155,7 @@ test.each([
   ],
   [
     'INSERT INTO t (a) VALUES (1) ON DUPLICATE KEY UPDATE id = LAST_INSERT_ID(id)',
-    `INSERT INTO "t" ("a") VALUES (1) ON CONFLICT DO UPDATE SET "id" = __obs_last_insert_id(CAST(id AS INTEGER))${tellsMadeId}`,
+    `INSERT INTO "t" ("a") VALUES (1) ON CONFLICT DO UPDATE SET "id" = __obs_last_insert_id(CAST(id AS INTEGER))${counts('"id" COLLATE BINARY IS NOT (__obs_last_insert_id(CAST(id AS INTEGER)))')}${tellsMadeId}`,
   ],
 ])('an assignment may give a value to remember: %s', async (text, expected) => {
   const session = preparedLenient();
@@ -350,7 +352,7 @@ test.each([
   ['\n\n  FROB', /line 3, character 5/],
   ['SELECT @@no_such_thing', /Unknown system variable 'no_such_thing'/],
   ['SET version = 1', /read only variable/],
-  ['SELECT a FROM t WHERE b REGEXP 1', /doesn't support REGEXP/],
+  ["SELECT a FROM t WHERE MATCH (b) AGAINST ('x')", /doesn't support MATCH/],
   ['DELETE FROM t WHERE b LIKE BINARY ?', /doesn't support LIKE with BINARY/],
   ["DELETE FROM t WHERE b LIKE BINARY 'a|%' ESCAPE '|'", /doesn't support LIKE with BINARY/],
   ['SELECT @a := 1', /assigning variables inside a query/],
