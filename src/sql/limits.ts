@@ -43,6 +43,8 @@ export const scramIterations = 4_096;
 export const dialectTokensMax = 8_388_608;
 /** Nesting depth of parentheses in one statement. */
 export const dialectNestingMax = 200;
+/** Steps of one rewrite, and pieces of its text. Some constructs repeat their operands, so nesting them multiplies both. */
+export const rewriteStepsMax = (tokens: number): number => 200_000 + 20 * tokens;
 /** Characters that a SET clause may grow by when assigned columns are replaced by their expressions. */
 export const assignedTextMax = 1_048_576;
 /** Statements in one multi-statement query. */

@@ -134,7 +134,14 @@ export function addArithmetic(
   // A bracket may be syntax, as after IN; what it contains is rewritten by itself.
   const isBracket = statement.symbol(from) === '(' && statement.partner(from) === to - 1;
   const chain = to === from + 1 || isBracket ? null : readChain(statement, from, to);
-  if (chain === null) return;
+  // Of single values, only a sum and one with a sign need anything.
+  if (
+    chain === null ||
+    (chain.operators.length === 0 && statement.symbol(from) === '' && statement.word(from) !== 'sum')
+  )
+    return;
+  // Sums and products of integers, the most common chains, need nothing.
+  if (rewriter.exactNumber(from, to)?.scale === 0 && !chain.operators.includes('%')) return;
   const exact = rewriter.isPortable ? null : exactChain(rewriter, chain, [from, to]);
   const rewrite = exact === null ? splitChain(rewriter, chain, [from, to]) : () => exact(false);
   if (rewrite !== null) return void changes.set(from, { end: to, rewrite });

@@ -3,6 +3,7 @@
  * are looked up at the first question, so a statement whose meaning depends on no type needs none. A name that could mean
  * columns of different types resolves to nothing.
  */
+import type { ValueType } from '../../tenant/values/value-type.ts';
 import type { TableShape } from '../plan.ts';
 import { type TypedColumn, typedColumns } from './column-values.ts';
 import { selectListEnds, selectModifiers } from './rewrite-words.ts';
@@ -33,6 +34,8 @@ export class ColumnScope {
   readonly isPortable: boolean;
   /** by token: the select item that a name in HAVING stands for, whatever column has that name */
   readonly aliases = new Map<number, readonly [number, number]>();
+  /** of `typeOf`, by token range: an expression is asked for by each one around it, and a name may lead back to itself */
+  readonly knownTypes = new Map<number, ValueType | undefined>();
   readonly #shapeOf: ShapeLookup;
   #tables: readonly ScopeTable[] | undefined;
   #items: Map<string, NamedItem> | undefined;

@@ -3,6 +3,7 @@
  * floating point. `exact-numbers.ts` infers integers and decimals.
  */
 import { type ValueType, valueType } from '../../tenant/values/value-type.ts';
+import { dialectNestingMax } from '../limits.ts';
 import { type ColumnScope, expressionEnd } from './column-scope.ts';
 import { readOperand, readValue } from './operands.ts';
 import { readChain } from './operator-chains.ts';
@@ -10,9 +11,6 @@ import { selectListEnds } from './rewrite-words.ts';
 import type { StatementText } from './statement-text.ts';
 
 type Range = readonly [from: number, to: number];
-
-/** A name of a derived table may lead back to itself. */
-const depthMax = 16;
 
 const byName = (rows: Readonly<Record<string, string>>): ReadonlyMap<string, string> =>
   new Map(Object.entries(rows).flatMap(([type, names]) => names.split(' ').map(name => [name, type])));
@@ -50,12 +48,20 @@ export function callAt(
 
 /** Undefined where it is not known, and for a column of an earlier release, which may hold anything. Throws TableNeeded. */
 export function typeOf(scope: ColumnScope, from: number, to: number, depth = 0): ValueType | undefined {
+  const { statement, knownTypes: known } = scope;
+  const token = to === from + 1 ? statement.tokens[from] : undefined;
+  if (token !== undefined && token.kind !== 'word' && token.kind !== 'quoted')
+    return token.kind === 'number' && /e/i.test(token.text) ? valueType('double') : undefined;
+  const key = from * (statement.tokens.length + 1) + to;
+  if (!known.has(key)) known.set(key, undefined).set(key, inferredType(scope, from, to, depth));
+  return known.get(key);
+}
+
+function inferredType(scope: ColumnScope, from: number, to: number, depth: number): ValueType | undefined {
   const { statement } = scope;
   const token = statement.tokens[from];
-  if (depth > depthMax || token === undefined) return undefined;
+  if (depth > dialectNestingMax || token === undefined) return undefined;
   const inner = (range: Range | undefined) => range && typeOf(scope, ...range, depth + 1);
-  if (to === from + 1 && token.kind === 'number')
-    return /e/i.test(token.text) ? valueType('double') : undefined;
   if (to === from + 1 && bareCalls.test(token.lower)) return valueType(callTypes.get(token.lower) ?? '');
   if (statement.symbol(from) === '(' && statement.partner(from) === to - 1) {
     if (statement.word(from + 1) !== 'select') return inner([from + 1, to - 1]);

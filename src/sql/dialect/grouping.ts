@@ -4,6 +4,7 @@
  */
 import { type ColumnScope, expressionEnd } from './column-scope.ts';
 import { aggregates } from './having.ts';
+import type { Token } from './lexer.ts';
 import { readValue } from './operands.ts';
 import { selectListEnds } from './rewrite-words.ts';
 import type { StatementText } from './statement-text.ts';
@@ -36,6 +37,8 @@ export function ungroupedColumn(scope: ColumnScope, items: readonly Range[], to:
   const from = items.at(-1)?.[1] ?? to;
   const end = statement.find(from, to, queryEnds);
   const group = statement.find(from, end, groupWord);
+  const isAggregate = ({ lower }: Token): boolean => aggregates.has(lower);
+  if (group === end && !statement.tokens.slice(items[0]?.[0], from).some(isAggregate)) return undefined;
   const expressions = items.map(([start, stop]): Range => [start, expressionEnd(statement, start, stop)]);
   const used = expressions.map(range => namesIn(statement, range));
   if (group === end && !used.some(({ isAggregated }) => isAggregated)) return undefined;

@@ -14,6 +14,7 @@ import { type Fragment, joined, quoteText, sql } from './fragment.ts';
 import { documentCast, jsonText } from './json-values.ts';
 import { readOperand } from './operands.ts';
 import type { Rewriter } from './rewriter.ts';
+import { isPlainColumn } from './select-items.ts';
 
 type Cast = (rewriter: Rewriter, from: number, to: number) => Fragment | null;
 
@@ -78,11 +79,12 @@ export const momentCast: Cast = (rewriter, from, to) => {
 export function columnCast(rewriter: Rewriter, from: number, to: number, type: ValueType): Fragment | null {
   if (isString(type)) return textCast(rewriter, from, to);
   if (type.kind === 'json') return documentCast(rewriter, from, to);
-  if (type.kind !== 'integer' && type.kind !== 'decimal') return null;
-  return (
-    exactValue(rewriter, from, to) ??
-    (rewriter.typeOf(from, to)?.kind === 'enum' ? numberCast(rewriter, from, to) : null)
-  );
+  if (type.kind === 'decimal') return exactValue(rewriter, from, to);
+  const isMember =
+    type.kind === 'integer' &&
+    isPlainColumn(rewriter.statement, from, to) &&
+    rewriter.typeOf(from, to)?.kind === 'enum';
+  return isMember ? numberCast(rewriter, from, to) : null;
 }
 
 /** By the kinds of their arguments: text, number, date, JSON, or `-` for any. A `*` repeats the last. */

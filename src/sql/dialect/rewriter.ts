@@ -5,6 +5,7 @@
  */
 import { ObError } from '../../base/errors.ts';
 import type { ValueType } from '../../tenant/values/value-type.ts';
+import { rewriteStepsMax } from '../limits.ts';
 import type { ResultType } from '../plan.ts';
 import type { MentionedViews } from '../views/view-names.ts';
 import { addArithmetic, losesDigits } from './arithmetic.ts';
@@ -93,6 +94,7 @@ export class Rewriter {
   readonly #changes = new Map<number, Change>();
   /** brackets around what is rewritten */
   #depth = 0;
+  #steps = 0;
   #tableStarts: ReadonlySet<number> | undefined;
   #views: MentionedViews = { kind: null, unqualified: false };
 
@@ -172,6 +174,7 @@ export class Rewriter {
     while (at < to) {
       const token = this.statement.tokens[at];
       if (token === undefined) break;
+      this.#steps++;
       if (token.kind === 'word') {
         if (tableIntroducers.has(token.lower)) tablesFollow = true;
         else if (fromClauseEnds.has(token.lower)) tablesFollow = false;
@@ -201,6 +204,8 @@ export class Rewriter {
         at = change.end;
       }
     }
+    if (Math.max(this.#steps, output.pieces.length) > rewriteStepsMax(this.statement.tokens.length))
+      throw notSupported('expressions that are nested this deeply');
     return output.pieces;
   }
 

@@ -99,3 +99,11 @@ test.each(['LOWER(name)', "doc->>'$.s'", 'DATE(name)'])('an index of %s stays in
   );
   await session.run('DROP INDEX x ON t');
 });
+
+test.each(['(x % score)', 'id > ALL (SELECT x)', "LPAD(x, 3, '0')"])(
+  '%s is refused when nesting multiplies it',
+  async form => {
+    const nested = Array.from({ length: 40 }).reduce((inner: string) => form.replace('x', inner), 'score');
+    await expect(valueOf(nested)).rejects.toThrow(/nested this deeply/);
+  },
+);
