@@ -16,6 +16,7 @@ import {
   errorMessage,
   type TransactionStart,
   type OperationName,
+  type ReadRequest,
   type WorkerOperations,
   type WorkerReply,
   type WorkerRequest,
@@ -59,6 +60,19 @@ export class TenantRequestHandler {
         this.flush();
         this.#serve(request);
     }
+  }
+
+  /** Serves a read in the middle of a long statement of this tenant. False if it has to wait for the end of that statement. */
+  readNested({ id, statement, mayLeave }: ReadRequest): boolean {
+    const core = must(this.#core, 'an open tenant');
+    if (core.hasUncapturedCommit) return false;
+    try {
+      if (!statement.internal) core.refuseIfDamaged();
+      this.#answer(id, core.read(statement, mayLeave, true));
+    } catch (error) {
+      this.#fail(id, error);
+    }
+    return true;
   }
 
   /** Runs the writes that are waiting. Call at the end of each message. */

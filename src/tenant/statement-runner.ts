@@ -86,20 +86,22 @@ export class StatementRunner {
     return this.#writing === undefined && this.#reads.size === 0;
   }
 
-  /** A statement outside transactions. */
-  read(statement: Statement, mayLeave: boolean): WorkerOperations['read']['answer'] {
+  /** A statement outside transactions. `isNested`: another statement is running, possibly on the writer. */
+  read(statement: Statement, mayLeave: boolean, isNested = false): WorkerOperations['read']['answer'] {
     const kind = this.#guard.kind(statement.sql, statement.internal);
     if (kind === 'savepoint') throw this.#noTransaction();
     if (kind !== 'read' && kind !== 'with' && kind !== 'unknown') return { kind: 'needs-writer' };
-    return this.#outside(connection =>
-      translated(statement.sql, () => {
-        const prepared = connection.statement(statement.sql, kind);
-        if (kind === 'unknown') throw unknownStatement();
-        if (!prepared.readOnly) return { kind: 'needs-writer' };
-        const bound = bindable(statement.parameters);
-        if (mayLeave && prepared.mayRunLong(bound)) return { kind: 'runs-long' };
-        return prepared.run(bound, statement.rowsMax, statement.bytesMax);
-      }),
+    return this.#outside(
+      connection =>
+        translated(statement.sql, () => {
+          const prepared = connection.statement(statement.sql, kind);
+          if (kind === 'unknown') throw unknownStatement();
+          if (!prepared.readOnly) return { kind: 'needs-writer' };
+          const bound = bindable(statement.parameters);
+          if (mayLeave && prepared.mayRunLong(bound)) return { kind: 'runs-long' };
+          return prepared.run(bound, statement.rowsMax, statement.bytesMax);
+        }),
+      isNested,
     );
   }
 
@@ -359,8 +361,8 @@ export class StatementRunner {
   }
 
   /** Runs `work` on a connection that is in no transaction. */
-  #outside<Result>(work: (connection: SqlConnection) => Result): Result {
-    if (this.#writerServes && this.#writing === undefined) return work(this.#writer);
+  #outside<Result>(work: (connection: SqlConnection) => Result, onReader = false): Result {
+    if (!onReader && this.#writerServes && this.#writing === undefined) return work(this.#writer);
     const reader = this.#freeReaders.pop() ?? this.#openReader();
     try {
       return work(reader);

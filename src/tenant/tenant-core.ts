@@ -182,11 +182,16 @@ export class TenantCore {
   }
 
   /** A statement outside transactions; one that may leave and runs long is left to a reader of another process. */
-  read(statement: Statement, mayLeave: boolean): WorkerOperations['read']['answer'] {
+  read(statement: Statement, mayLeave: boolean, isNested = false): WorkerOperations['read']['answer'] {
     const { readMarks, runner } = this.#served();
-    const answer = runner.read(statement, mayLeave);
+    const answer = runner.read(statement, mayLeave, isNested);
     if (answer.kind === 'runs-long') readMarks.beforeLongReader();
     return answer;
+  }
+
+  /** A read would see a commit that has no sequence yet: an earlier one of the batch that is running. */
+  get hasUncapturedCommit(): boolean {
+    return this.#served().capture?.hasAll() === false;
   }
 
   beginRead(session: SessionHandle, upgradable = false): void {

@@ -247,6 +247,13 @@ export interface ErrorMessage {
   readonly details: ErrorDetails;
 }
 
+export type ReadRequest = Extract<WorkerRequest, { readonly kind: 'read' }>;
+
+/** Sent to a worker that is busy with a long statement of the same tenant. It needs no `finished`. */
+export interface OvertakingReads {
+  readonly reads: readonly ReadRequest[];
+}
+
 /** What a worker is started with. */
 export interface WorkerStart {
   readonly port: MessagePort;
@@ -258,7 +265,7 @@ export interface WorkerStart {
 export type WorkerNotice =
   | { readonly kind: 'started' }
   /** This request has been running for a while, and can be interrupted. */
-  | { readonly kind: 'long'; readonly id: number }
+  | { readonly kind: 'long'; readonly id: number; readonly tenant: TenantHandle }
   /** Requests are left over for the next message, which must come even if it is empty. */
   | { readonly kind: 'backlog' }
   | { readonly kind: 'load'; readonly load: WorkerLoad };

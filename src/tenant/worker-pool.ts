@@ -25,8 +25,11 @@ import {
   workersMax,
 } from './limits.ts';
 import { LongReads } from './long-reads.ts';
+import { mayCombineTables } from './query-plan.ts';
 import type {
   OperationName,
+  OvertakingReads,
+  ReadRequest,
   StorageState,
   TenantHandle,
   WorkerNotice,
@@ -74,7 +77,7 @@ export interface Captured {
   readonly storage: StorageState;
 }
 
-/** A tenant's line to its worker. Requests are handled in the order of `send`. */
+/** A tenant's line to its worker. Requests are handled in the order of `send`, but a `read` may overtake. */
 export interface WorkerChannel {
   send<Name extends OperationName>(
     kind: Name,
@@ -106,6 +109,8 @@ interface Line extends PlacedWorker {
   hasBacklog: boolean;
   /** the last request that was reported to run long */
   longRequest: number;
+  /** its tenant, until the worker has finished the message */
+  longTenant: TenantHandle | undefined;
   /** counts messages sent and long statements begun */
   progress: number;
   isStopped: boolean;
@@ -207,12 +212,16 @@ export class WorkerPool {
       busySinceMs: undefined,
       hasBacklog: false,
       longRequest: 0,
+      longTenant: undefined,
       progress: 0,
       isStopped: false,
     };
     port.on('message', (flat: FlatMessage) => {
       const { finished, replies } = unflattenReplies(flat);
-      if (finished) line.busySinceMs = undefined;
+      if (finished) {
+        line.busySinceMs = undefined;
+        line.longTenant = undefined;
+      }
       this.#receive(line, replies);
       this.#flush(line);
     });
@@ -262,6 +271,7 @@ export class WorkerPool {
     if (kind === 'write') addWrite(line.outgoing, tenant, id, request as WriteRequest);
     else line.outgoing.push({ ...request, kind, id, tenant } as unknown as WorkerRequest);
     line.waiting += 1;
+    if (tenant === line.longTenant && kind === 'read') sendOvertaking(line, line.outgoing.length - 1);
     this.#flush(line);
   }
 
@@ -323,7 +333,9 @@ export class WorkerPool {
     else if (notice.kind === 'load') this.#placement.loaded(line, notice.load);
     else {
       line.longRequest = notice.id;
+      line.longTenant = notice.tenant;
       line.progress += 1;
+      sendOvertaking(line, 0);
       this.#pending.peek(notice.id).limit?.runsLong({
         interrupt() {
           // Otherwise it has finished, and the signal belongs to the statement after it.
@@ -344,6 +356,24 @@ export class WorkerPool {
       this.#pending.take(ids[index] as number).settle({ kind: 'answer', sequence, value: value as never });
     }
   }
+}
+
+/**
+ * Simple reads do not wait for a long statement of their tenant; above all, a login that has come to KILL it. They may overtake
+ * the tenant's other requests, because none of those has been answered. Looks at the waiting requests from index `from` on.
+ */
+function sendOvertaking(line: Line, from: number): void {
+  const reads: ReadRequest[] = [];
+  for (const request of line.outgoing.splice(from)) {
+    const overtakes =
+      request.kind === 'read' &&
+      request.tenant === line.longTenant &&
+      // Only a client's read may leave; the others are the server's own, and short.
+      (!request.mayLeave || !mayCombineTables(request.statement.sql));
+    if (overtakes) reads.push(request);
+    else line.outgoing.push(request);
+  }
+  if (reads.length > 0) line.port.postMessage({ reads } satisfies OvertakingReads);
 }
 
 type WriteRequest = WorkerOperations['write']['request'];

@@ -2,15 +2,22 @@
  * Entry point of a worker thread. Takes one message of requests at a time, gives each tenant a turn at its request handler, and
  * sends the replies. The last reply message asks for the next requests.
  */
-import { workerData } from 'node:worker_threads';
+import { receiveMessageOnPort, workerData } from 'node:worker_threads';
 import { type FlatMessage, flattenReplies, unflattenRequests } from './flat-messages.ts';
 import { FairQueue } from './isolation/fair-queue.ts';
-import { beginTurn, superviseStatements, WorkerSignals } from './isolation/interrupt-check.ts';
+import { beginTurn, superviseStatements, WorkerSignals, withoutChecks } from './isolation/interrupt-check.ts';
 import { replyDelayMsMax, turnMs } from './isolation/limits.ts';
 import { LoadMeter } from './isolation/load-meter.ts';
 import { writerCacheKibibytesMax, writerCacheKibibytesMin, writerCachesKibibytes } from './limits.ts';
 import { TenantRequestHandler } from './request-handler.ts';
-import type { TenantHandle, WorkerReply, WorkerRequest, WorkerStart } from './worker-messages.ts';
+import type {
+  OvertakingReads,
+  ReadRequest,
+  TenantHandle,
+  WorkerReply,
+  WorkerRequest,
+  WorkerStart,
+} from './worker-messages.ts';
 
 const { port, signals } = workerData as WorkerStart;
 const handlers = new Map<TenantHandle, TenantRequestHandler>();
@@ -26,6 +33,8 @@ const unmetered: ReadonlySet<string> = new Set([
   'suspend',
 ]);
 let replies: WorkerReply[] = [];
+/** reads that came during a long statement and have not run yet */
+let overtaking: ReadRequest[] = [];
 let isServing = false;
 let repliedMs = 0;
 
@@ -91,18 +100,37 @@ function serveTurn(tenant: TenantHandle, requests: readonly WorkerRequest[]): nu
   return served;
 }
 
+/** While it is busy, a worker gets no other messages. */
+function serveNestedReads(tenant: TenantHandle): void {
+  for (let next = receiveMessageOnPort(port); next !== undefined; next = receiveMessageOnPort(port))
+    overtaking.push(...(next.message as OvertakingReads).reads);
+  overtaking = overtaking.filter(read => read.tenant !== tenant || !handlerOf(tenant).readNested(read));
+  if (replies.length > 0) send(false);
+}
+
+/** The long statement has ended, so they run as ordinary reads. Without checks, because ordinary messages may be arriving again. */
+function serveLateReads(reads: readonly ReadRequest[]): void {
+  for (const read of reads) withoutChecks(() => handlerOf(read.tenant).handle(read));
+}
+
 superviseStatements({
   signals: new WorkerSignals(signals),
-  onLong(id) {
-    replies.push({ kind: 'long', id });
+  onLong(id, tenant) {
+    replies.push({ kind: 'long', id, tenant });
     send(false);
   },
+  serveReads: serveNestedReads,
 });
 
-port.on('message', (flat: FlatMessage) => {
+port.on('message', (message: FlatMessage | OvertakingReads) => {
+  if ('reads' in message) {
+    serveLateReads(message.reads);
+    return;
+  }
   isServing = true;
   repliedMs = performance.now();
-  queue.round(unflattenRequests(flat), serveTurn);
+  queue.round(unflattenRequests(message), serveTurn);
+  serveLateReads(overtaking.splice(0));
   const now = performance.now();
   if (meter.isDue(now)) replies.push({ kind: 'load', load: meter.take(now, cpuMs()) });
   if (!queue.isEmpty) replies.push({ kind: 'backlog' });

@@ -64,3 +64,13 @@ export function takeWarnings(): readonly ErrorMessage[] | undefined {
   warnings = undefined;
   return taken;
 }
+
+/** Runs statements in the middle of another one, whose warnings are kept. */
+export function withOwnWarnings(work: () => void): void {
+  const outer = warnings;
+  try {
+    work();
+  } finally {
+    warnings = outer;
+  }
+}

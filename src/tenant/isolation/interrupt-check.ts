@@ -4,9 +4,10 @@
  * calls of such a function into a statement's loops; this module decides whether it throws.
  */
 import { ObError } from '../../base/errors.ts';
+import { withOwnWarnings } from '../functions/definition.ts';
 import type { Connection } from '../pages/connection.ts';
 import type { TenantHandle } from '../worker-messages.ts';
-import { longStatementMs, longTransactionStatementMs } from './limits.ts';
+import { longStatementMs, longTransactionStatementMs, readPollMs } from './limits.ts';
 
 export const checkFunction = '__obs_check';
 
@@ -42,7 +43,9 @@ export class WorkerSignals {
 interface Supervisor {
   readonly signals: WorkerSignals;
   /** Tells the main thread that the request can be interrupted now. */
-  readonly onLong: (request: number) => void;
+  readonly onLong: (request: number, tenant: TenantHandle) => void;
+  /** Serves the reads that have arrived meanwhile. Called inside the long statement. */
+  readonly serveReads?: (tenant: TenantHandle) => void;
 }
 
 // A thread runs one statement at a time.
@@ -52,11 +55,23 @@ let request: number | undefined;
 let leaveAfterMs = longStatementMs;
 let firstCheckMs: number | undefined;
 let isAnnounced = false;
+let readsDueMs = 0;
 let deadlineMs: number | undefined;
 
 /** Without a supervisor, statements of this thread are never interrupted. */
 export function superviseStatements(given: Supervisor | undefined): void {
   supervisor = given;
+}
+
+/** Statements that `work` runs are never interrupted. */
+export function withoutChecks(work: () => void): void {
+  const outer = supervisor;
+  supervisor = undefined;
+  try {
+    work();
+  } finally {
+    supervisor = outer;
+  }
 }
 
 export function beginTurn(handle: TenantHandle): void {
@@ -102,11 +117,19 @@ function check(): 1 {
   const now = performance.now();
   firstCheckMs ??= now;
   if (now - firstCheckMs < longStatementMs) return 1;
-  if (!isAnnounced) supervisor.onLong(request);
+  if (!isAnnounced) supervisor.onLong(request, tenant);
   isAnnounced = true;
   if (supervisor.signals.isInterrupted(request)) throw new ObError('OBS_SQL_INTERRUPTED');
   leaveIfLong(now - firstCheckMs);
+  if (now >= readsDueMs && supervisor.serveReads !== undefined) serveReads(supervisor.serveReads, now);
   return 1;
+}
+
+/** The long statement keeps at least half of the time. */
+function serveReads(serve: (tenant: TenantHandle) => void, startMs: number): void {
+  withoutChecks(() => withOwnWarnings(() => serve(tenant)));
+  const now = performance.now();
+  readsDueMs = now + Math.max(readPollMs, now - startMs);
 }
 
 export function registerInterruptCheck(connection: Connection): void {

@@ -9,6 +9,8 @@ export const replyDelayMsMax = 1;
 export const longStatementMs = 20;
 /** Inside a transaction it leaves only after this long, because all the other tenants have to move then. */
 export const longTransactionStatementMs = 200;
+/** How often a long statement looks for reads of its tenant, to serve them in between. */
+export const readPollMs = 1;
 /** A loop calls the interrupt check for one in this many rows, on average (a prime, so that no common step of ids avoids it). */
 export const rowsPerCheck = 61;
 /** In a plan with up to this many loops those rows are chosen by their id, and in a larger one at random. */

@@ -1,6 +1,7 @@
 /** KILL QUERY and KILL CONNECTION, by MySQL's protocol, over a real engine. */
 import { createConnection, type Connection, type RowDataPacket } from 'mysql2/promise';
-import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest';
+import { afterAll, afterEach, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
+import { StatementLimit } from '../../../src/tenant/isolation/statement-limit.ts';
 import { rootPassword } from '../../support/front-end.ts';
 import { startWholeFrontEnd, type WholeFrontEnd } from '../../support/whole-front-end.ts';
 
@@ -83,6 +84,26 @@ test.each(['SELECT 1', 'START TRANSACTION'])('KILL QUERY ends an endless write a
   await writer.query('COMMIT');
   expect(await valuesOf(other)).toEqual([1]);
 });
+
+test.each(['SELECT 1', 'START TRANSACTION'])(
+  'a client logs in and reads during an endless write after %s',
+  async first => {
+    const writer = await connect();
+    await writer.query('DELETE FROM t');
+    await writer.query('INSERT INTO t VALUES (1, 1)');
+    await writer.query(first);
+    const runsLong = vi.spyOn(StatementLimit.prototype, 'runsLong');
+    onTestFinished(() => runsLong.mockRestore());
+    const endless =
+      'WITH RECURSIVE c (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c) SELECT n FROM c WHERE n < 9';
+    const written = writer.query(`INSERT INTO t (v) ${endless}`).catch((error: unknown) => error);
+    await vi.waitFor(() => expect(runsLong).toHaveBeenCalled(), 60_000);
+    const other = await connect();
+    expect(await valuesOf(other)).toEqual([1]);
+    await other.query(`KILL QUERY ${writer.threadId}`);
+    expect(await written).toMatchObject({ errno: 1317 });
+  },
+);
 
 test('an endless write ends at its timeout, and when its client has gone', async () => {
   const [writer, other] = [await connect(), await connect()];
