@@ -9,7 +9,7 @@ import { unreachable } from '../base/assert.ts';
 import type { Cell, Column } from '../base/cell.ts';
 import { ObError, reviveError } from '../base/errors.ts';
 import { status } from '../mysql/wire-constants.ts';
-import type { DoneResult, StatementResult } from '../tenant/engine.ts';
+import type { DoneResult, EngineSession, StatementResult } from '../tenant/engine.ts';
 import { applyClause, runProcedure } from './client-statements.ts';
 import { executeDatabaseStatement, readDatabaseFacts } from './database-statements.ts';
 import { NamedLocks } from './named-locks.ts';
@@ -65,6 +65,8 @@ export class Session {
   readonly #locks: NamedLocks;
   #transaction: SessionTransaction;
   #idleSeconds: number | undefined;
+  /** of the running `AlterPlan` */
+  #altering: EngineSession | undefined;
   constructor(host: SessionHost, owner: SessionOwner) {
     this.#host = host;
     this.#state = new SessionState(owner, host.clock, () => this.#transaction.isOpen);
@@ -326,13 +328,14 @@ export class Session {
   /** KILL QUERY, from another session. False: no read is under way. */
   interrupt(): boolean {
     const wasReading = this.#transaction.reading.interrupt();
-    this.#transaction.engine.interrupt(new ObError('OBS_SQL_INTERRUPTED'));
+    (this.#altering ?? this.#transaction.engine).interrupt(new ObError('OBS_SQL_INTERRUPTED'));
     return this.#locks.interrupt() || wasReading;
   }
 
   /** Rolls back what is open. Never rejects. */
   close(): Promise<void> {
     this.#locks.close();
+    this.#altering?.interrupt(new ObError('OBS_SQL_INTERRUPTED'));
     return this.#transaction.engine.close();
   }
 
@@ -610,18 +613,21 @@ export class Session {
     await this.owner.tenant.admit();
     const { lockWaitMs } = this.#transaction;
     const rowsMax = this.#host.limits.resultRowsMax;
+    const timeoutMs = this.#state.settings.chosenTimeoutMs(true);
     const engine = this.#transaction.openEngine();
+    this.#altering = engine;
     try {
       await engine.setForeignKeys(false);
       await engine.begin('write', { lockWaitMs });
       await plan.apply(async (sql, parameters = []) => {
-        const result = await engine.execute({ sql, parameters, rowsMax });
+        const result = await engine.execute({ sql, parameters, rowsMax, timeoutMs });
         return result.kind === 'rows' ? result : { kind: 'rows', columns: [], rows: [] };
       });
       this.#state.shapes.clear();
       await engine.commit();
       return this.#answer({ kind: 'ok' });
     } finally {
+      this.#altering = undefined;
       this.#state.shapes.clear();
       await engine.close();
     }

@@ -61,8 +61,9 @@ export function statementsOf(schema: TableSchema, mutations: readonly Mutation[]
   checkSize('bytes in a batch', bytes, batchBytesMax);
   return statements.map(({ family, isPut, where, values }) => {
     const rows = (): string => ', (?, ?, ?, ?)'.repeat(values.length / 4).slice(2);
+    // Unlike REPLACE, this does not look for the rows that it replaces in order to count them.
     const sql = isPut
-      ? `REPLACE INTO ${family.sqlName} (K, Q, T, V) VALUES ${rows()}`
+      ? `INSERT OR REPLACE INTO ${family.sqlName} (K, Q, T, V) VALUES ${rows()}`
       : `DELETE FROM ${family.sqlName} WHERE ${where}`;
     return { sql, values, kind: 'write' };
   });
