@@ -133,7 +133,7 @@ export const jsonVersions: ClientFunctions = {
     if (text.startsWith('"')) return JSON.parse(text) as string;
     if (/^-?\d{1,18}$/.test(text)) return BigInt(text);
     if (/^[[{]/.test(text)) return formatJson(parse('json_unquote', text));
-    return String(Number(text)) === text && text.includes('.') ? Number(text) : text;
+    return /^-?\d+[.e]/i.test(text) ? Number(text) : text;
   }),
   json_set: editing('json_set', (_, value) => value),
   json_insert: editing('json_insert', (old, value) => old ?? value),

@@ -63,6 +63,12 @@ test('a parameter takes part in exact arithmetic', async () => {
   expect(await valueOf('price * ? + ?', 3, '0.1')).toBe(3.4);
 });
 
+test('an extracted number is compared with a parameter as a number', async () => {
+  await session.run('CREATE TABLE prices (doc JSON)');
+  await session.run(`INSERT INTO prices VALUES ('{"p": 9.0}'), ('{"p": 10}')`);
+  expect((await session.run("SELECT COUNT(*) FROM prices WHERE doc->>'$.p' > ?", [9.5])).rows).toEqual([[1]]);
+});
+
 test.each(['wide + 10000000000000000', 'id + 9007199254740992.5', 'SUM(price * 9000000000000001)'])(
   '%s warns that it is rounded',
   async expression => {
