@@ -96,8 +96,8 @@ export const watermarkLateMs = 10_000;
 export const closedScnStaleMs = 5_000;
 /** Interval between the requests with which a server audits its idle tenants at a destination, one after another. */
 export const quietAuditMs = 60_000;
-/** Closed tickets and notices that are cleaned up in one round. */
-export const settledTicketsMax = 256;
+/** Notices that are deleted in one round. */
+export const deletedNoticesMax = 256;
 /** Newest markers of a tenant that a reader considers. */
 export const markersReadMax = 4;
 /** Range of the intervals at which a standby at the archived end looks for a marker. */

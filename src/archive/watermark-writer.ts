@@ -24,7 +24,7 @@ import {
   piecesInFlightMax,
   publishGapMs,
   quietAuditMs,
-  settledTicketsMax,
+  deletedNoticesMax,
   watermarkRetryMs,
   watermarkRoundMs,
   watermarkSweepMs,
@@ -213,7 +213,7 @@ export class WatermarkWriter {
       this.#anchor = 0;
       for (const ticket of this.#members.keys()) this.#expel(ticket, true);
     }
-    for (const key of keys.filter(each => each !== anchor).slice(0, settledTicketsMax))
+    for (const key of keys.filter(each => each !== anchor).slice(0, deletedNoticesMax))
       await store.delete(key);
   }
 
@@ -259,9 +259,9 @@ export class WatermarkWriter {
     this.#isChoreRunning = false;
   }
 
+  /** Takes all closed tickets: with a limit per round, they would pile up when tenants wake faster than that. */
   async #settle(): Promise<void> {
-    const closed = [...this.#book.closed].slice(0, settledTicketsMax);
-    const settling = pipelined(closed, piecesInFlightMax, async ([ticket, lastScn]) => {
+    const settling = pipelined([...this.#book.closed], piecesInFlightMax, async ([ticket, lastScn]) => {
       await this.#unsettled.get(ticket)?.settle(lastScn);
       return ticket;
     });

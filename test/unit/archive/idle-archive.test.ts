@@ -7,6 +7,7 @@ import { dumpArchiveObject } from '../../../src/archive/dump.ts';
 import { EpochFence } from '../../../src/archive/epoch-fence.ts';
 import { deadWriterMs, quietAuditMs, watermarkRoundMs } from '../../../src/archive/limits.ts';
 import { openTickets, TicketBook } from '../../../src/archive/watermark-core.ts';
+import { decodeWatermark } from '../../../src/archive/watermark-format.ts';
 import { WatermarkWatcher } from '../../../src/archive/watermark-watcher.ts';
 import { must } from '../../../src/base/assert.ts';
 import { roleEpoch, scn } from '../../../src/base/scalars.ts';
@@ -209,6 +210,19 @@ test('three servers with 5,000 idle tenants make fewer than 8 small requests a d
   await world.time.run(hourMs);
   expect(((store.requests - before) * 24) / 1_667).toBeLessThan(8);
   expect(Math.max(...[...world.medium.objects.values()].map(({ length }) => length))).toBeLessThan(200);
+});
+
+test('closed tickets do not pile up in the watermark when many tenants wake in each round', async () => {
+  const world = new ArchiveWorld(1);
+  const writer = world.watermark(world.store('archive'));
+  const member = { closedScn: () => scn(world.time.wall()), settle: () => Promise.resolve() };
+  const wakesPerRound = 600;
+  for (let round = 0; round < 5; round += 1) {
+    for (let count = 0; count < wakesPerRound; count += 1) writer.leave(writer.join(member).ticket.number);
+    await world.time.run(watermarkRoundMs);
+  }
+  const [[, stored]] = [...world.medium.objects].filter(([key]) => key.startsWith('watermarks/'));
+  expect(decodeWatermark(stored).closed.length).toBeLessThanOrEqual(2 * wakesPerRound);
 });
 
 test('a watermark lists exactly the open tickets, with the lowest of their SCNs', () => {
