@@ -247,7 +247,9 @@ export class PullerCore {
         if (!this.#isRead(input.read)) return;
         this.#archive = {
           kind: 'idle',
-          retryAt: input.isWatched === true ? never : later(now, archivePollMs),
+          // The driver keeps a watch only while the view shows the archive as the transport.
+          retryAt:
+            input.isWatched === true && this.#writeProblem === null ? never : later(now, archivePollMs),
         };
         this.#archiveFailures = 0;
         this.#archiveProblem = null;
@@ -369,6 +371,8 @@ export class PullerCore {
   /** A source that continues this log has told its end. Recovery-until is reached without an entry if the log is closed past it. */
   #sourceClosed(end: ClosedEnd, now: MonoMs): void {
     if (end.lsn !== this.#received.lsn) return;
+    // An idle source sends no further log whose write would clear the problem.
+    if (end.lsn === this.#flushed.lsn) this.#writeProblem = null;
     this.#noteClosed(end.scn);
     if (end.scn >= this.#until) this.#reachUntil(now);
   }

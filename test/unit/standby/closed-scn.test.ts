@@ -45,3 +45,31 @@ test('a watched archive is not polled, and its statements move the contact witho
   expect(bench.core.closed(first)).toEqual(end);
   expect(bench.step({ kind: 'archive-changed' })).toMatchObject([{ kind: 'read-archive', from: first }]);
 });
+
+/** An archive standby whose write of `first` reported a failure, although the log has it. */
+async function afterFailedWrite() {
+  const bench = new Bench({ sources: { addresses: 0, archive: true } });
+  bench.step({ kind: 'start', end: origin });
+  const chunk = await log.read(0, 1);
+  const { read } = bench.last('read-archive');
+  bench.step({ kind: 'archive-chunk', read, chunk, archivedEnd: first, epoch: 1, wall });
+  const problem = { code: 'OBS_PEER_FAILED', message: 'no lease', begin: null };
+  bench.step({ kind: 'write-failed', end: first, problem });
+  bench.now = bench.wakeAt;
+  bench.step({ kind: 'wake' });
+  bench.step({ kind: 'archive-end', read: bench.last('read-archive').read, wall, isWatched: true });
+  return bench;
+}
+
+test('a standby with a failed write polls its archive, because the driver ends the watch', async () => {
+  const bench = await afterFailedWrite();
+  expect(bench.core.view().transport).toBeNull();
+  bench.now += 1_000;
+  expect(bench.step({ kind: 'wake' })).toContainEqual(expect.objectContaining({ kind: 'read-archive' }));
+});
+
+test('a failed write is no longer reported once the idle source has nothing more to write', async () => {
+  const bench = await afterFailedWrite();
+  bench.step({ kind: 'archive-closed', end: { lsn: first.lsn, scn: 1.5 * hour }, epoch: 1, wall });
+  expect(bench.core.view()).toMatchObject({ status: 'NORMAL', transport: 'archive' });
+});
