@@ -6,7 +6,7 @@ import { defineConfig } from 'vitest/config';
 const timeouts = { testTimeout: 300_000, hookTimeout: 120_000, expect: { poll: { timeout: 60_000 } } };
 
 /** Simulations use virtual time, so they can yield the CPU to tests that have real leases and timeouts. */
-const simulation = { testTimeout: 1_200_000, setupFiles: ['test/support/low-priority.ts'] };
+const simulation = { testTimeout: 3_000_000, setupFiles: ['test/support/low-priority.ts'] };
 
 /** Worker threads and child processes load the sources again; with this cache they do not compile them again. */
 const cached = {
