@@ -165,6 +165,8 @@ export interface BeginPlan {
   readonly readOnly: boolean;
   /** READ WRITE was asked for: it may write, whatever the session has set for transactions that say nothing */
   readonly writes?: boolean;
+  /** SQLite's IMMEDIATE or EXCLUSIVE: it takes the writer at once, at every isolation level */
+  readonly immediate?: boolean;
   /** LOCK TABLES … READ: it ends with UNLOCK TABLES */
   readonly locksTables?: boolean;
   /** it is to see one state of everything; without `writes` it is read-only */

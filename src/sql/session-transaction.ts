@@ -135,7 +135,12 @@ export class SessionTransaction {
    * A tenant that takes no writes gives read transactions: clients that always BEGIN can read a standby. So does one that is
    * asked for a snapshot: dumps and reports ask for it, and would hold the writer to their end.
    */
-  async begin({ readOnly, writes, snapshot }: Omit<BeginPlan, 'kind' | 'locksTables'>): Promise<void> {
+  async begin({
+    readOnly,
+    writes,
+    snapshot,
+    immediate,
+  }: Omit<BeginPlan, 'kind' | 'locksTables'>): Promise<void> {
     const { tenant } = this.#state.owner;
     const admitted = this.#state.settings.weakReads ? undefined : tenant.admit();
     if (admitted !== undefined) await admitted;
@@ -155,7 +160,7 @@ export class SessionTransaction {
     this.#level = level;
     this.#savepoints.take();
     if (!reads && level === 'REPEATABLE-READ' && wantsSnapshot) return this.#beginSnapshot();
-    this.#isDeferred = !reads && level !== 'SERIALIZABLE';
+    this.#isDeferred = !reads && level !== 'SERIALIZABLE' && immediate !== true;
     if (this.#isDeferred) return;
     const options = { lockWaitMs: this.lockWaitMs, mayWantWriter: !asked };
     await this.call(engine => engine.begin(reads ? 'read' : 'write', options));

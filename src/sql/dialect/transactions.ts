@@ -11,12 +11,14 @@ export function planTransaction(statement: StatementText): readonly Plan[] | nul
   const cursor = new TokenCursor(statement);
   const verb = cursor.word();
   switch (verb) {
-    case 'begin':
+    case 'begin': {
       cursor.at++;
-      cursor.takeOne('work', 'immediate', 'deferred', 'exclusive');
+      const mode = cursor.takeOne('work', 'immediate', 'deferred', 'exclusive');
+      const immediate = mode === 'immediate' || mode === 'exclusive';
       cursor.take('transaction');
       cursor.expectEnd();
-      return [{ kind: 'begin', readOnly: false }];
+      return [{ kind: 'begin', readOnly: false, ...(immediate && { immediate }) }];
+    }
     case 'start':
       return [startTransaction(cursor)];
     case 'commit':

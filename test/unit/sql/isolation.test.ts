@@ -41,6 +41,17 @@ test.each(['BEGIN', 'SET autocommit = 0'])(
   },
 );
 
+test.each([
+  ['READ COMMITTED', 'BEGIN IMMEDIATE'],
+  ['REPEATABLE READ', 'BEGIN EXCLUSIVE TRANSACTION'],
+])('at %s, %s takes the writer at once', async (level, begin) => {
+  const client = await at(level, begin);
+  await other.query('SET innodb_lock_wait_timeout = 1');
+  await expect(add(other, 1, 1)).rejects.toMatchObject({ errno: 1205 });
+  await client.query('COMMIT');
+  await add(other, 1, 1);
+});
+
 test('WITH CONSISTENT SNAPSHOT takes it at once, and may write with READ WRITE', async () => {
   const client = await at('REPEATABLE READ', 'START TRANSACTION WITH CONSISTENT SNAPSHOT, READ WRITE');
   await add(other, 1, 1);
