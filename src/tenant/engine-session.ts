@@ -378,6 +378,8 @@ export class TenantSession implements EngineSession {
       if (!abandoned) this.#sendWrite(statement, taker);
     };
     const refuse = (error: ObError) => {
+      waiting = false;
+      this.#cancelWait = undefined;
       if (!abandoned) taker.reject(error);
     };
     writers.shared(this.#lockWaitMs ?? limits.lockWaitMs, grant, refuse);

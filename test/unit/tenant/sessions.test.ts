@@ -256,6 +256,14 @@ test('who waits too long for the writer is refused, and has written nothing', as
   await two.rollback();
 });
 
+test('a session that closes during BEGIN leaves no snapshot, also after an earlier lock timeout', async () => {
+  await one.begin('write');
+  const late = two.execute({ sql: 'DELETE FROM t', parameters: [], rowsMax: 0, lockWaitMs: 1 });
+  expect(await outcomeOf(late)).toBe('OBS_TENANT_LOCK_WAIT');
+  await Promise.all([two.begin('read'), two.close()]);
+  expect(two.inTransaction).toBe(false);
+});
+
 test('an idle transaction is rolled back, and its session is told once', async () => {
   const idle = site.engine.openSession({ idleInTransactionMs: 30 });
   await idle.begin('write');
