@@ -111,6 +111,7 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
     this.limits = { ...engineLimitsDefault, ...options.limits };
     this.#log = log;
     this.channel = new SuspendableChannel({
+      tenant,
       pool: options.pool,
       onCaptured: captured => this.#captured(captured),
       onCorrupt: error => this.#corrupt(error),

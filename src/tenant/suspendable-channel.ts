@@ -5,7 +5,7 @@
  * idle tenants opens none of them.
  */
 import { must } from '../base/assert.ts';
-import type { ObError } from '../base/errors.ts';
+import { ObError } from '../base/errors.ts';
 import type { Movable } from './isolation/placement.ts';
 import { openDatabasesMax } from './limits.ts';
 import type {
@@ -17,6 +17,7 @@ import type {
 import type { Captured, Settled, Settler, WorkerChannel, WorkerPool } from './worker-pool.ts';
 
 export interface SuspendableChannelOptions {
+  readonly tenant: string;
   readonly pool: WorkerPool;
   readonly onCaptured: (captured: Captured) => void;
   readonly onCorrupt: (error: ObError) => void;
@@ -36,6 +37,8 @@ export class SuspendableChannel implements WorkerChannel {
   #suspended: SuspendedDatabase | undefined;
   /** requests that came while the database is closing or reopening; their senders bound them */
   #waiting: Waiting[] | undefined;
+  /** `close` was sent: its worker may be gone, and the file may belong to another engine */
+  #isClosed = false;
 
   constructor(options: SuspendableChannelOptions) {
     this.#options = options;
@@ -58,7 +61,14 @@ export class SuspendableChannel implements WorkerChannel {
   ): void {
     if (this.#waiting !== undefined) {
       this.#waiting.push({ send: () => this.send(kind, request, settler), settler });
-    } else if (this.#worker !== undefined) this.#worker.send(kind, request, settler);
+      return;
+    }
+    if (this.#isClosed) {
+      this.#answerClosed(kind, settler);
+      return;
+    }
+    this.#isClosed = kind === 'close';
+    if (this.#worker !== undefined) this.#worker.send(kind, request, settler);
     else if (!this.#answerSuspended(kind, request, settler)) {
       this.#reopen();
       this.send(kind, request, settler);
@@ -83,7 +93,7 @@ export class SuspendableChannel implements WorkerChannel {
   /** Closes the database, unless it is in use or has changes that no checkpoint holds. */
   suspend(): Promise<'suspended' | SuspendRefusal> {
     const worker = this.#worker;
-    if (this.#waiting !== undefined) return Promise.resolve('in-use');
+    if (this.#waiting !== undefined || this.#isClosed) return Promise.resolve('in-use');
     if (worker === undefined) return Promise.resolve('suspended');
     this.#waiting = [];
     return worker.ask('suspend', {}).then(
@@ -145,6 +155,15 @@ export class SuspendableChannel implements WorkerChannel {
     const first = this.#waiting?.shift();
     this.#sendWaiting();
     first?.settler.settle({ kind: 'failure', sequence, error, transactionEnded: false });
+  }
+
+  #answerClosed(kind: OperationName, settler: Settler<never>): void {
+    const error = new ObError('OBS_TENANT_NOT_OPEN', { tenant: this.#options.tenant, state: 'closed' });
+    const settled: Settled<never> =
+      kind === 'close'
+        ? { kind: 'answer', sequence: 0, value: null as never }
+        : { kind: 'failure', sequence: 0, error, transactionEnded: false };
+    queueMicrotask(() => settler.settle(settled));
   }
 
   /** False if the request needs the database. */

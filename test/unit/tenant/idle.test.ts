@@ -116,6 +116,14 @@ test('an idle database has no descriptor, worker or timer, and serves its old se
   expect(damage).toEqual([]);
 });
 
+test('a request that is late for the close of its engine does not reopen the database', async () => {
+  await suspended(leader);
+  await leader.engine.close();
+  const late = leader.engine.channel.ask('describe', { sql: 'SELECT a FROM t', internal: true });
+  expect(await outcomeOf(late)).toBe('OBS_TENANT_NOT_OPEN');
+  expect([descriptors(leader), leader.pool.tenants]).toEqual([0, 0]);
+});
+
 test('a write that comes at any moment of the closing is kept', async () => {
   const follower = await site('follower', 'follower');
   for (let turns = 0; turns < 25; turns++) {
