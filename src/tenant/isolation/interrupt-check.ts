@@ -29,14 +29,13 @@ export class WorkerSignals {
     return Atomics.load(this.#words, 0) === BigInt(request);
   }
 
-  /** Says whose long statements stay on this worker. */
-  allowLong(tenants: TenantHandle | 'all' | 'none'): void {
-    Atomics.store(this.#words, 1, tenants === 'all' ? -1n : tenants === 'none' ? 0n : BigInt(tenants));
+  /** Says whether long statements stay on this worker. */
+  allowLong(isAllowed: boolean): void {
+    Atomics.store(this.#words, 1, isAllowed ? 1n : 0n);
   }
 
-  allowsLong(tenant: TenantHandle): boolean {
-    const allowed = Atomics.load(this.#words, 1);
-    return allowed === -1n || allowed === BigInt(tenant);
+  get allowsLong(): boolean {
+    return Atomics.load(this.#words, 1) === 1n;
   }
 }
 
@@ -104,7 +103,7 @@ export const isSupervised = (): boolean =>
   deadlineMs !== undefined || (supervisor !== undefined && request !== undefined);
 
 /** The running statement would have to leave if it took long. */
-export const isSharing = (): boolean => supervisor?.signals.allowsLong(tenant) === false;
+export const isSharing = (): boolean => supervisor?.signals.allowsLong === false;
 
 /** Throws OBS_TENANT_STATEMENT_LONG if a statement of that duration must not run beside other tenants. */
 export function leaveIfLong(ms: number): void {

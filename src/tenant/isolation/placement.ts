@@ -52,6 +52,8 @@ interface Slot<Worker> {
   isStarted: boolean;
   /** undefined: shared */
   dedicatedUntilMs: number | undefined;
+  /** of a shared worker: long statements may run on it, because they have nowhere else to go */
+  toleratesUntilMs: number | undefined;
   /** tenants that are on their way to it, or that wait for the others to leave */
   claims: number;
   /** of a dedicated worker: tenants that could not leave, and how long they must wait for a statement before it restarts */
@@ -62,9 +64,11 @@ interface Slot<Worker> {
 export class Placement<Worker extends PlacedWorker> {
   readonly #options: PlacementOptions<Worker>;
   readonly #slots = new Map<Worker, Slot<Worker>>();
-  readonly #seats = new Map<Movable, { readonly slot: Slot<Worker>; readonly handle: TenantHandle }>();
+  readonly #seats = new Map<Movable, Slot<Worker>>();
   readonly #destinations = new WeakMap<Movable, Slot<Worker>>();
-  readonly #isolating = new Map<Movable, Promise<void>>();
+  /** Isolations under way. A transaction must not join a move, which may be waiting for the writer that it holds. */
+  readonly #moving = new Map<Movable, Promise<void>>();
+  readonly #staying = new Map<Movable, Promise<void>>();
   readonly #retryAtMs = new WeakMap<Movable, number>();
   #isBalancing = false;
   #isClosed = false;
@@ -91,7 +95,7 @@ export class Placement<Worker extends PlacedWorker> {
     slot.tenants.set(handle, tenant);
     if (tenant !== undefined) {
       this.#destinations.delete(tenant);
-      this.#seats.set(tenant, { slot, handle });
+      this.#seats.set(tenant, slot);
     }
     return slot.worker;
   }
@@ -107,10 +111,11 @@ export class Placement<Worker extends PlacedWorker> {
   /** Resolves when the tenant's long statements may run. `canMove`: false if it has a transaction open. */
   isolate(tenant: Movable, canMove: boolean): Promise<void> {
     if (this.#options.extraWorkers === 0) return Promise.resolve();
-    let isolating = this.#isolating.get(tenant);
+    const running = canMove ? this.#moving : this.#staying;
+    let isolating = running.get(tenant);
     if (isolating === undefined) {
-      isolating = this.#isolate(tenant, canMove).finally(() => this.#isolating.delete(tenant));
-      this.#isolating.set(tenant, isolating);
+      isolating = this.#isolate(tenant, canMove).finally(() => running.delete(tenant));
+      running.set(tenant, isolating);
     }
     return isolating;
   }
@@ -141,7 +146,7 @@ export class Placement<Worker extends PlacedWorker> {
   }
 
   async #isolate(tenant: Movable, canMove: boolean): Promise<void> {
-    const home = this.#seats.get(tenant)?.slot;
+    const home = this.#seats.get(tenant);
     if (home !== undefined && home.dedicatedUntilMs !== undefined)
       return home.stranded === undefined ? this.#dedicate(home) : this.#evacuate(home, tenant);
     const target = canMove && home?.tenants.size !== 1 ? this.#workerForHeavy() : undefined;
@@ -150,12 +155,11 @@ export class Placement<Worker extends PlacedWorker> {
       if (await this.#moveTo(target, tenant, moveAttemptsMax)) return this.#dedicate(target);
       if (target.tenants.size === 0 && target.claims === 0) this.#share(target);
     }
-    const seat = this.#seats.get(tenant);
-    if (seat === undefined) return;
-    const { slot, handle } = seat;
+    const slot = this.#seats.get(tenant);
+    if (slot === undefined) return;
     const isLastShared = slot.dedicatedUntilMs === undefined && this.#shared.length === 1;
     // The last shared worker stays shared if no other can be started. Its tenants then wait for the statement.
-    if (isLastShared && !this.#hasRoom) slot.worker.signals.allowLong(handle);
+    if (isLastShared && !this.#hasRoom) this.#tolerate(slot);
     else await this.#evacuate(slot, tenant);
   }
 
@@ -192,7 +196,7 @@ export class Placement<Worker extends PlacedWorker> {
     const moveSome = async (): Promise<void> => {
       await this.#leastLoaded().worker.started;
       for (let other = leaving.shift(); other !== undefined; other = leaving.shift()) {
-        for (let attempt = 0; attempt < moveAttemptsMax && this.#seats.get(other)?.slot === slot; attempt++)
+        for (let attempt = 0; attempt < moveAttemptsMax && this.#seats.get(other) === slot; attempt++)
           await other.move();
       }
     };
@@ -218,7 +222,7 @@ export class Placement<Worker extends PlacedWorker> {
     this.#options.clock.after(afterMs, () => {
       if (slot.stranded !== stranded || this.#isClosed) return;
       const isWaiting = worker.outgoing.some(({ tenant }) => stranded.handles.includes(tenant));
-      if (isWaiting && this.#isBlocked(slot)) worker.signals.allowLong('none');
+      if (isWaiting && this.#isBlocked(slot)) worker.signals.allowLong(false);
       else this.#tidy();
       this.#watchStranded(slot, blockedMs);
     });
@@ -226,13 +230,20 @@ export class Placement<Worker extends PlacedWorker> {
 
   #dedicate(slot: Slot<Worker>): void {
     slot.dedicatedUntilMs = this.#options.clock.now() + dedicatedMs;
-    slot.worker.signals.allowLong('all');
+    slot.worker.signals.allowLong(true);
+  }
+
+  /** For all of its tenants: two that took the permission from each other would never finish a statement. */
+  #tolerate(slot: Slot<Worker>): void {
+    slot.toleratesUntilMs = this.#options.clock.now() + dedicatedMs;
+    slot.worker.signals.allowLong(true);
   }
 
   #share(slot: Slot<Worker>): void {
     slot.dedicatedUntilMs = undefined;
+    slot.toleratesUntilMs = undefined;
     slot.stranded = undefined;
-    slot.worker.signals.allowLong('none');
+    slot.worker.signals.allowLong(false);
   }
 
   /** Of the shared workers. Replaces those that have been dedicated. */
@@ -272,7 +283,8 @@ export class Placement<Worker extends PlacedWorker> {
   #tidy(): void {
     const now = this.#options.clock.now();
     for (const slot of this.#slots.values()) {
-      const isCalm = slot.dedicatedUntilMs !== undefined && slot.dedicatedUntilMs <= now;
+      const untilMs = slot.dedicatedUntilMs ?? slot.toleratesUntilMs;
+      const isCalm = untilMs !== undefined && untilMs <= now;
       if (isCalm && slot.claims === 0 && slot.worker.busySinceMs === undefined) this.#share(slot);
     }
     for (const { claims, tenants, worker } of this.#shared.slice(this.#options.workers)) {
@@ -289,12 +301,13 @@ export class Placement<Worker extends PlacedWorker> {
       tenants: new Map(),
       isStarted: false,
       dedicatedUntilMs: undefined,
+      toleratesUntilMs: undefined,
       claims: 0,
       stranded: undefined,
       load: { share: 0, atMs: 0 },
     };
     this.#slots.set(worker, slot);
-    if (this.#options.extraWorkers === 0) worker.signals.allowLong('all');
+    if (this.#options.extraWorkers === 0) worker.signals.allowLong(true);
     void worker.started.then(() => {
       slot.isStarted = true;
     });

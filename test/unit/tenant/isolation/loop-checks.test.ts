@@ -77,7 +77,7 @@ afterAll(() => {
 /** In a transaction that is rolled back, with every statement asked to stop. */
 function beginInterrupted(): void {
   const signals = new WorkerSignals();
-  signals.allowLong('all');
+  signals.allowLong(true);
   superviseStatements({ signals, onLong: id => signals.interrupt(id) });
   beginStatement(1, true);
   writer.checkTriggers();

@@ -12,7 +12,7 @@ function server(extraWorkers = 2) {
   const running = new Set();
   let started = 0;
   const start = () => {
-    const signals = { allowed: 'none', allowLong: tenants => (signals.allowed = tenants) };
+    const signals = { allowed: false, allowLong: allowed => (signals.allowed = allowed) };
     const worker = {
       id: started++,
       signals,
@@ -62,7 +62,7 @@ test('a heavy tenant moves to a new worker, which ends when it is no longer need
   placement.loaded(tenants[0].worker, { share: 0.5, tenants: 2, busiest: 1, heavy: 1 });
   await settled();
   expect(layout()).toEqual([2, 1, 0, 1, 0, 1]);
-  expect(tenants[0].worker.signals.allowed).toBe('all');
+  expect(tenants[0].worker.signals.allowed).toBe(true);
   clock.advance(dedicatedMs);
   await tenants[0].move();
   expect(layout()).toEqual([0, 1, 0, 1, 0, 1]);
@@ -73,7 +73,7 @@ test.each([true, false])('the others leave a tenant that cannot move (it tries: 
   const { neighboursOf, placement, tenants } = server();
   tenants[0].canMove = false;
   await placement.isolate(tenants[0], tries);
-  expect(tenants[0].worker).toMatchObject({ id: 0, signals: { allowed: 'all' } });
+  expect(tenants[0].worker).toMatchObject({ id: 0, signals: { allowed: true } });
   expect(neighboursOf(tenants[0])).toEqual([]);
 });
 
@@ -83,20 +83,33 @@ test('when no worker may be added, heavy tenants share with each other', async (
   expect(layout()).toEqual([2, 2, 0, 1, 0, 1]);
 });
 
-test('every statement may run in the end, and one worker stays shared', async () => {
-  const { placement, running, tenants } = server(1);
+test('every statement may run in the end, and the last shared worker is not given away', async () => {
+  const { clock, placement, tenants } = server(1);
   for (const tenant of tenants) {
     await placement.isolate(tenant, false);
-    expect(['all', tenant.handle]).toContain(tenant.worker.signals.allowed);
+    // Otherwise two of them would restart each other's statements for ever.
+    expect(tenants.slice(0, tenant.handle).map(({ worker }) => worker.signals.allowed)).not.toContain(false);
   }
-  expect([...running].filter(({ signals }) => signals.allowed !== 'all')).toHaveLength(1);
+  const shared = placement.place(7, undefined);
+  expect(shared).toBe(tenants[5].worker);
+  clock.advance(dedicatedMs);
+  placement.remove(shared, 7);
+  expect(shared.signals.allowed).toBe(false);
+});
+
+test('a transaction does not wait for a move of its tenant, which may be waiting for that transaction', async () => {
+  const { neighboursOf, placement, tenants } = server();
+  tenants[0].move = () => new Promise(() => {});
+  void placement.isolate(tenants[0], true);
+  await placement.isolate(tenants[0], false);
+  expect(neighboursOf(tenants[0])).toEqual([]);
 });
 
 test('without extra workers nothing moves', async () => {
   const { layout, placement, tenants } = server(0);
   await placement.isolate(tenants[0], true);
   expect(layout()).toEqual([0, 1, 0, 1, 0, 1]);
-  expect(tenants[0].worker.signals.allowed).toBe('all');
+  expect(tenants[0].worker.signals.allowed).toBe(true);
 });
 
 test('an overloaded worker gives a tenant to an idle one, and not to a busy one', async () => {
