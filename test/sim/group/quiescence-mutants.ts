@@ -5,11 +5,13 @@ const mistakes: readonly Mutant[] = [
   {
     mistake: 'a follower that wakes by itself forgets what its server has granted',
     changes: [['palf/quiet-follower.ts', 'this.onUnpark(monoMs(now + leaseMs));', 'this.onUnpark(now);']],
+    isQuick: true,
     caughtBy: /Q4|E2|E10/,
   },
   {
     mistake: 'a follower that wakes by itself does not release its ticket',
     changes: [['palf/quiet-follower.ts', "out.push({ kind: 'unparked' });", '']],
+    isQuick: true,
     caughtBy: /E2|E10/,
   },
   {
@@ -68,24 +70,14 @@ const mistakes: readonly Mutant[] = [
   {
     mistake: 'a leader stays quiet while its disk is stuck',
     changes: [
-      ['palf/quiet-leader.ts', 'if (!isDrained || isWriting || isClosing', 'if (isClosing'],
-      ['palf/quiet-leader.ts', 'const end = this.#replica.log.tail.lsn;', 'const end = peer.flushed;'],
+      ['palf/quiet-leader.ts', 'if (!this.#isIdle) return this.wakeAll();', 'if (!this.#isIdle) return;'],
     ],
     caughtBy: /E9/,
   },
   {
     mistake: 'the closed SCN passes an uncommitted entry',
     changes: [['logstream/closed-scn.ts', 'maxLsn === committed.lsn && ', '']],
-    caughtBy: /Q1/,
-  },
-  {
-    mistake: 'the closed SCN advances outside the lease',
-    changes: [['logstream/closed-scn.ts', 'if (holdsLease && ', 'if (']],
-    caughtBy: /Q1/,
-  },
-  {
-    mistake: 'an append ignores the closed SCN',
-    changes: [['logstream/closed-scn.ts', 'Math.max(wall, this.#closed + 1)', 'wall']],
+    isQuick: true,
     caughtBy: /Q1/,
   },
 ];

@@ -149,6 +149,17 @@ simulated('a leader that closes is replaced, even if its resignation is lost', (
   expect(leads(fleet.a.log(1))).toBe(true);
 });
 
+simulated('the closed SCN of a quiet leader that is cut off stays below the entries of its successor', () => {
+  const fleet = new Fleet(1);
+  const [old, next] = [fleet.a.log(0), fleet.b.log(0)];
+  expect(old.closedScn()).toBeGreaterThan(old.state().end.scn);
+  fleet.isolate(fleet.a);
+  expect(fleet.until(2_000, () => leads(next))).toBe(true);
+  const { scn } = next.append(redo('new'));
+  fleet.pass(leaseMs);
+  expect(old.closedScn()).toBeLessThan(scn);
+});
+
 simulated('a server of an earlier release keeps its renewals', () => {
   const fleet = new Fleet(3, { isThirdOld: true });
   expect(fleet.traffic(leaseMs).pairs).toEqual(['a>c', 'c>a']);
