@@ -80,9 +80,10 @@ export class HandOver {
     if (!this.#leadership.agreed.members.includes(target))
       return out.refuse(token, { why: 'not-member', node: target });
     if (target === self) return out.reply(token, { kind: 'transferred', to: self });
-    if (this.#transfer !== undefined || (isOptional && this.#stays))
-      return out.refuse(token, { why: 'busy' });
     const peer = this.#leadership.peer(target);
+    // An optional request may have waited behind many others, while its target's server was stopped or the primary zone changed.
+    if (this.#transfer !== undefined || (isOptional && (peer === undefined || !this.isWanted(peer))))
+      return out.refuse(token, { why: 'busy' });
     if (peer === undefined || !this.#mayWin(peer)) return this.#refuse(target, token);
     this.#transfer = { target, token, deadline: monoMs(now + settings.leaseMs), isUrgent: false, isOptional };
   }

@@ -138,7 +138,7 @@ export type PalfInput =
   | ArbitrationNews
   | StayNews
   | QuiescenceInput
-  /** hand the leadership to a member; `isOptional`: not while the leader is asked to stay */
+  /** hand the leadership to a member; `isOptional`: only to one that ranks before the leader, and not while it is asked to stay */
   | {
       readonly kind: 'transfer';
       readonly target: NodeId;

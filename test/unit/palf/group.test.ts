@@ -266,6 +266,27 @@ test('a hand-over for the primary zone that has begun is given up when the leade
   expect(leader.roles.map(({ role }) => role)).toEqual(['leader']);
 });
 
+test('a transfer for the primary zone is refused if the target no longer ranks before the leader', () => {
+  const rig = three();
+  const leader = rig.elect();
+  const target = first(rig.followers(leader));
+  const transfer = (leaderPriority: number, targetPriority: number) => {
+    rig.feed(target, { kind: 'setPriority', priority: targetPriority });
+    rig.settle(leader).run(700);
+    rig.feed(leader, { kind: 'setPriority', priority: leaderPriority });
+    const token = rig.ask(leader, token => ({
+      kind: 'transfer',
+      target: target.id,
+      token,
+      isOptional: true,
+    }));
+    rig.until(() => leader.replies.has(token), 'an answer');
+    return leader.replies.get(token);
+  };
+  expect(transfer(0, 1_000)).toMatchObject({ refusal: { why: 'busy' } });
+  expect(transfer(1, 0)).toEqual({ kind: 'transferred', to: target.id });
+});
+
 test('a leader that should not lead at all does not stay, though it is asked to', () => {
   const rig = three();
   const leader = rig.elect();
