@@ -28,7 +28,13 @@ import { isProblem } from '../codec/clog.ts';
 import type { Clock } from '../platform/clock.ts';
 import { codeOf, type Disk, type DiskFile } from '../platform/disk.ts';
 import type { Logger } from '../platform/logger.ts';
-import { blockReadBytes, diskFullRetryMs, zeroFillBytesMax, zeroFillBytesMin } from './limits.ts';
+import {
+  blockReadBytes,
+  diskFullRetryMs,
+  zeroFillBytesMax,
+  zeroFillBytesMin,
+  zeroFillLargeBytes,
+} from './limits.ts';
 import { isReadable, readAround, writeOver } from './lost-sectors.ts';
 
 export interface BlockStoreOptions {
@@ -382,9 +388,15 @@ export class BlockStore {
     const { blockBytes } = this.#options;
     const to = Math.min(blockBytes, Math.max(needed, block.filledTo + block.step));
     // The page cache keeps together what was written together, and goes through all of that for each little write of log there.
-    const zeros = new Uint8Array(Math.min(zeroFillBytesMin, to - block.filledTo));
-    for (let at = block.filledTo; at < to; at += zeros.length)
-      await block.file.write(at, zeros.subarray(0, Math.min(zeros.length, to - at)));
+    // So pieces are small, except below a large write that waits: many round trips would make its flush look like a slow disk.
+    for (let at = block.filledTo; at < to; ) {
+      const isLarge = needed - at >= zeroFillLargeBytes;
+      const zeros = new Uint8Array(
+        Math.min(to - at, isLarge ? Math.min(needed - at, zeroFillBytesMax) : zeroFillBytesMin),
+      );
+      await block.file.write(at, zeros);
+      at += zeros.length;
+    }
     try {
       await block.file.sync();
     } catch (error) {

@@ -9,6 +9,8 @@ export const tailKeepMs = 5_000;
 /** Steps in which a block file is zero-filled ahead of the log. */
 export const zeroFillBytesMin = 65_536;
 export const zeroFillBytesMax = 4_194_304;
+/** A write that waits for this many zeros gets them in large pieces. */
+export const zeroFillLargeBytes = 524_288;
 /** Bytes read from a block file in one call. */
 export const blockReadBytes = 1_048_576;
 /** Read positions cached so that a reader need not scan a block. */
