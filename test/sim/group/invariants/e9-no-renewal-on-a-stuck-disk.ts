@@ -1,6 +1,8 @@
-/** E9: a leader whose oldest write has been in flight for longer than the hard bound, a lease, renews nothing, by itself or through its server. */
+/**
+ * E9: a leader whose oldest write has been in flight for longer than the hard bound, a lease, renews nothing. Its server renews for
+ * parked followers without looking at the disk, so none is parked during a write.
+ */
 import type { NodeId } from '../../../../src/base/scalars.ts';
-import { hasParked } from './e10-nothing-outside-the-lease.ts';
 import { hold, type MakeInvariant } from './invariant.ts';
 
 export const e9: MakeInvariant = world => {
@@ -8,18 +10,21 @@ export const e9: MakeInvariant = world => {
   const writes = new Map<NodeId, Map<number, number>>();
   return {
     afterEvent() {
-      for (const { self, input, effects, now } of world.facts.steps) {
+      for (const { self, input, effects, now, view } of world.facts.steps) {
         if (input.kind === 'boot') writes.set(self, new Map());
         const own = writes.get(self);
         if (input.kind === 'ioDone') own?.delete(input.ioId);
         for (const effect of effects) if ('ioId' in effect) own?.set(effect.ioId, now);
+        const hasParked = view.peers.some(({ rest }) => rest === 'parked');
+        hold(
+          'E9',
+          !hasParked || view.writingSince === null,
+          () => `${self} writes while a follower is parked`,
+        );
       }
-      const renewing = world.facts.sends.flatMap(({ node, message }) =>
-        message.kind === 'renew' ? [node] : [],
-      );
-      for (const node of [...renewing, ...world.nodes.filter(hasParked)]) {
+      for (const { node, message } of world.facts.sends) {
         // To learners of an only member it is no lease.
-        if (node.view?.governing.members.length === 1) continue;
+        if (message.kind !== 'renew' || node.view?.governing.members.length === 1) continue;
         const now = node.clock?.now() ?? 0;
         const oldest = Math.min(...(writes.get(node.id)?.values() ?? []), now);
         hold(
