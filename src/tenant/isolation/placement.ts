@@ -147,12 +147,15 @@ export class Placement<Worker extends PlacedWorker> {
 
   async #isolate(tenant: Movable, canMove: boolean): Promise<void> {
     const home = this.#seats.get(tenant);
-    if (home !== undefined && home.dedicatedUntilMs !== undefined)
-      return home.stranded === undefined ? this.#dedicate(home) : this.#evacuate(home, tenant);
-    const target = canMove && home?.tenants.size !== 1 ? this.#workerForHeavy() : undefined;
+    if (home?.dedicatedUntilMs !== undefined && home.stranded === undefined) return this.#dedicate(home);
+    const target = canMove && home?.tenants.size !== 1 ? this.#workerForHeavy(home) : undefined;
     if (target !== undefined) {
       this.#dedicate(target);
-      if (await this.#moveTo(target, tenant, moveAttemptsMax)) return this.#dedicate(target);
+      if (await this.#moveTo(target, tenant, moveAttemptsMax)) {
+        // The tenants that could not leave keep the worker.
+        if (home?.stranded !== undefined && home.claims === 0) this.#share(home);
+        return this.#dedicate(target);
+      }
       if (target.tenants.size === 0 && target.claims === 0) this.#share(target);
     }
     const slot = this.#seats.get(tenant);
@@ -164,8 +167,10 @@ export class Placement<Worker extends PlacedWorker> {
   }
 
   /** An empty worker if there is room for one; else heavy tenants share a worker with each other. */
-  #workerForHeavy(): Slot<Worker> | undefined {
-    const dedicated = [...this.#slots.values()].filter(slot => slot.dedicatedUntilMs !== undefined);
+  #workerForHeavy(home: Slot<Worker> | undefined): Slot<Worker> | undefined {
+    const dedicated = [...this.#slots.values()].filter(
+      slot => slot !== home && slot.dedicatedUntilMs !== undefined,
+    );
     const isEmpty = (slot: Slot<Worker>): boolean => slot.tenants.size === 0 && slot.claims === 0;
     return (
       dedicated.find(isEmpty) ??

@@ -77,6 +77,16 @@ test.each([true, false])('the others leave a tenant that cannot move (it tries: 
   expect(neighboursOf(tenants[0])).toEqual([]);
 });
 
+test('a tenant leaves a neighbour that could not leave, once its own transaction has ended', async () => {
+  const { neighboursOf, placement, tenants } = server();
+  tenants[2].canMove = false;
+  await placement.isolate(tenants[0], false);
+  expect(neighboursOf(tenants[0])).toEqual([tenants[2]]);
+  await placement.isolate(tenants[0], true);
+  expect(neighboursOf(tenants[0])).toEqual([]);
+  expect(tenants[2].worker.signals.allowed).toBe(false);
+});
+
 test('when no worker may be added, heavy tenants share with each other', async () => {
   const { layout, placement, tenants } = server(1);
   for (const tenant of tenants.slice(0, 2)) await placement.isolate(tenant, true);
