@@ -510,7 +510,9 @@ describe('dump', () => {
       expect({ ending, exitCode, records }).toMatchObject({ ending, exitCode: 0, records: [{ kind }] });
       expect(text.length).toBeGreaterThan(20);
     }
-    const others = all.filter(file => !Object.values(endings).some(ending => ending.test(file)));
+    // These come and go while the server runs.
+    const idle = /\/(watermarks|quiet)\//;
+    const others = all.filter(file => ![idle, ...Object.values(endings)].some(ending => ending.test(file)));
     for (const file of others) expect((await dump(file)).records).toMatchObject([{ kind: 'format' }]);
   });
 
