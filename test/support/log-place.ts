@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import type { ObError } from '../../src/base/errors.ts';
 import type { NewEntry } from '../../src/base/log-access.ts';
 import { logStreamId, monoMs, wallMicros } from '../../src/base/scalars.ts';
+import { diskFullRetryMs } from '../../src/logstream/limits.ts';
 import { LogStream } from '../../src/logstream/log-stream.ts';
 import type { LogStreamOptions } from '../../src/logstream/log-stream-options.ts';
 import type { Clock } from '../../src/platform/clock.ts';
@@ -22,15 +23,16 @@ export class LogPlace {
   /** the next read of a block file's log waits for this */
   readGate: Promise<void> | undefined;
   #now = 0;
-  #timers: (() => void)[] = [];
+  #timers: { delayMs: number; callback: () => void }[] = [];
   readonly #open = new Set<LogStream>();
 
   readonly clock: Clock = {
     now: () => monoMs(this.#now),
     wall: () => wallMicros(1_000_000_000_000 + this.#now * 1_000),
-    after: (_, callback) => {
-      this.#timers.push(callback);
-      return { cancel: () => (this.#timers = this.#timers.filter(timer => timer !== callback)) };
+    after: (delayMs, callback) => {
+      const timer = { delayMs, callback };
+      this.#timers.push(timer);
+      return { cancel: () => (this.#timers = this.#timers.filter(other => other !== timer)) };
     },
   };
 
@@ -79,11 +81,15 @@ export class LogPlace {
     this.#now += ms;
     const due = this.#timers;
     this.#timers = [];
-    for (const timer of due) timer();
+    for (const { callback } of due) callback();
   }
 
   get hasTimers(): boolean {
     return this.#timers.length > 0;
+  }
+
+  get waitsForRoom(): boolean {
+    return this.#timers.some(({ delayMs }) => delayMs === diskFullRetryMs);
   }
 
   directory(name = 'log'): string {

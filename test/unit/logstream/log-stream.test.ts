@@ -402,7 +402,7 @@ test('a full disk is waited out: ordered entries are committed when it has room 
   const log = await place.open();
   place.isFull = true;
   const ordered = log.append(redo('patient'));
-  await expect.poll(() => place.hasTimers).toBe(true);
+  await expect.poll(() => place.waitsForRoom).toBe(true);
   expect(() => log.append(redo('more'))).toThrow(code('OBS_LOG_DISK_FULL'));
   place.isFull = false;
   place.tick(500);
@@ -421,7 +421,7 @@ test('a log that finds the disk full gives up old blocks of its own, however lit
   place.isFull = true;
   const written = write(8);
   await expect.poll(() => log.state().beginLsn).toBeGreaterThan(0);
-  await expect.poll(() => place.hasTimers).toBe(true);
+  await expect.poll(() => place.waitsForRoom).toBe(true);
   place.tick(500);
   await written;
   expect(place.fatal).toEqual([]);
@@ -432,7 +432,7 @@ test('a log that is closed while it waits for room stays silent about what it co
   place.isFull = true;
   const ordered = log.append(redo('patient'));
   const outcome = expect(log.committed(ordered.endLsn)).rejects.toEqual(code('OBS_LOG_OUTCOME_UNKNOWN'));
-  await expect.poll(() => place.hasTimers).toBe(true);
+  await expect.poll(() => place.waitsForRoom).toBe(true);
   await log.close();
   await outcome;
   place.tick(500);
