@@ -22,6 +22,8 @@ import {
 } from '../support/two-sites.ts';
 
 const program = fileURLToPath(new URL('../../bin/obstandby.js', import.meta.url));
+/** Files of an archive that come and go while its server runs. */
+const transient = /\/(watermarks|quiet|\.staging)\//;
 
 interface Answer {
   readonly exitCode: number;
@@ -170,7 +172,7 @@ describe('commands with --json', () => {
     });
     expect((await json(b, 'tenant', 'drop', 'again', '--force')).exitCode).toBe(0);
     const copy = `${archive}-damaged`;
-    cpSync(archive, copy, { recursive: true });
+    cpSync(archive, copy, { recursive: true, filter: path => !transient.test(path) });
     const segments = readdirSync(copy, { recursive: true, encoding: 'utf8' }).filter(name =>
       /round-.*\/stream-.*\/./.test(name),
     );
@@ -510,9 +512,9 @@ describe('dump', () => {
       expect({ ending, exitCode, records }).toMatchObject({ ending, exitCode: 0, records: [{ kind }] });
       expect(text.length).toBeGreaterThan(20);
     }
-    // These come and go while the server runs.
-    const idle = /\/(watermarks|quiet)\//;
-    const others = all.filter(file => ![idle, ...Object.values(endings)].some(ending => ending.test(file)));
+    const others = all.filter(
+      file => ![transient, ...Object.values(endings)].some(ending => ending.test(file)),
+    );
     for (const file of others) expect((await dump(file)).records).toMatchObject([{ kind: 'format' }]);
   });
 

@@ -25,9 +25,9 @@ test('it starts beside lost+found, survives SIGHUP, and archives its last commit
   process.kill(site.pid, 'SIGHUP');
   await expect.poll(() => readFileSync(join(site.directory, 'server.log'), 'utf8')).toContain('reloading');
   await query(site, 'CREATE TABLE t (id INT)');
-  const { readableScn } = await infoOf(site);
+  const { endScn } = (await infoOf(site)).log;
   await site.stop();
 
   const { head } = await verifyLocation(archive, () => {});
-  expect(head.end.scn).toBeGreaterThanOrEqual(readableScn);
+  expect(head.end.scn).toBeGreaterThanOrEqual(endScn);
 });

@@ -13,7 +13,8 @@ const timeout = 300_000;
 const directory = mkdtempSync(join(tmpdir(), 'obstandby-site-clusters-'));
 let cluster, other;
 
-const create = (site, name) => site.call('tenant-create', { name, rootPassword: sitePassword });
+const create = (site, name) =>
+  site.call('tenant-create', { name, rootPassword: sitePassword, ifNotExists: true });
 const untilRoles = (site, expected) =>
   until(
     `${expected} at ${site.name}`,

@@ -12,8 +12,8 @@ import {
   weakly,
 } from '../support/tenant-nodes.ts';
 
-async function startSites(count = 1, standby: NodesOptions = {}) {
-  const here = await TenantNodes.start({ site: 'here', count });
+async function startSites(count = 1, standby: NodesOptions = {}, primary: NodesOptions = {}) {
+  const here = await TenantNodes.start({ site: 'here', count, ...primary });
   onTestFinished(() => here.close());
   await run(await here.writable(), 'CREATE TABLE t (id INTEGER PRIMARY KEY)');
   const there = await TenantNodes.start({ site: 'there', count: 1, standbyOf: here, ...standby });
@@ -138,7 +138,9 @@ test('maximum availability degrades, records the interval and resynchronizes', a
 });
 
 test('a bounded RPO holds commits once the standby is that far behind', async () => {
-  const { here, there } = await startSites();
+  // Keep-alives make the lag grow.
+  const settings = { engine: { keepAliveMs: 50, quiesceAfterMs: 0 } };
+  const { here, there } = await startSites(1, {}, { settings });
   await protect(here, { mode: 'maximum-performance', maxLagMs: 200 });
   const [primary, standby] = [await here.writable(), await there.led()];
   await run(primary, 'INSERT INTO t VALUES (1)');

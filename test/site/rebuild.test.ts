@@ -206,6 +206,7 @@ test('a replica whose engine cannot apply its log is copied anew, also when it f
   const failure = Promise.withResolvers<void>();
   const { end } = away.unit.log.state();
   spoil(away, failure.promise);
+  await run(await cluster.writable(), 'CREATE TABLE unapplied (id INTEGER)');
   await cluster.until('log to apply', () => away.unit.log.state().end.lsn > end.lsn);
   for (const node of cluster.running) if (node !== away) cluster.mesh.cut(node.id, away.id);
   await cluster.until('a replica that knows no leader', () => away.unit.log.state().leader === null);

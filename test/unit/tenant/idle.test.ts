@@ -53,6 +53,8 @@ const suspended = (...sites: TenantSite[]) =>
   vi.waitFor(
     async () => {
       if (!sites.every(({ engine }) => engine.state().isSuspended)) await tick();
+      // The clock waits for a close that is under way. Otherwise the scrub would come due and reopen a slow one each time.
+      await Promise.all(sites.map(({ engine }) => engine.channel.ask('barrier', {})));
       expect(sites.map(({ engine }) => engine.state().isSuspended)).not.toContain(false);
     },
     { timeout: 30_000, interval: 2 },

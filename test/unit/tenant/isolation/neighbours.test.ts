@@ -88,7 +88,8 @@ test('a leader and its follower move while they work, and keep every commit', as
   };
   for (let round = 0; round < 3; round++) {
     const working = Promise.all([write(round * 40), write(round * 40 + 20), follower.follow(leader)]);
-    expect(await leader.engine.move()).toBe(true);
+    // An attempt gives up if the commits in flight are slow.
+    await expect.poll(() => leader.engine.move()).toBe(true);
     await follower.engine.move();
     await working;
   }
