@@ -18,7 +18,7 @@ beforeEach(() => {
 
 afterEach(async () => {
   for (const cluster of clusters.splice(0).reverse()) await cluster.close();
-  rmSync(root, { recursive: true, force: true });
+  rmSync(root, { recursive: true, force: true, maxRetries: 10 });
 });
 
 async function start(options: Parameters<typeof TenantNodes.start>[0]): Promise<TenantNodes> {

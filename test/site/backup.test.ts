@@ -25,7 +25,7 @@ beforeEach(async () => {
 
 afterEach(async () => {
   await cluster.close();
-  rmSync(root, { recursive: true, force: true });
+  rmSync(root, { recursive: true, force: true, maxRetries: 10 });
 });
 
 const archiveTo = (location: string | null, deferred = false): Promise<void> =>

@@ -473,7 +473,7 @@ export class TenantNodes {
     this.heal();
     await Promise.all(this.running.map(node => node.close()));
     await this.#engine.close();
-    rmSync(this.root, { recursive: true, force: true });
+    rmSync(this.root, { recursive: true, force: true, maxRetries: 10 });
     const [fatal] = [...this.nodes.values()].flatMap(node => node.fatal);
     if (fatal !== undefined) throw fatal;
   }
