@@ -7,7 +7,10 @@ export interface EngineLimits {
   readonly idleInTransactionMs: number;
   /** an idle leader appends a keep-alive this often, so that its SCN follows the clock */
   readonly keepAliveMs: number;
-  /** keep-alives stop this long after the last other entry; 0: never */
+  /**
+   * Keep-alives stop this long after the last other entry; 0: never. The default leaves time for one, whose group records that
+   * the last write was durable (L10).
+   */
   readonly quiesceAfterMs: number;
   /** WAL size from which a checkpoint is due */
   readonly checkpointWalBytes: number;

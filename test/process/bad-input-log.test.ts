@@ -85,7 +85,8 @@ function rewrite(tenant: Tenant, change: (bytes: Buffer, block: Block) => void):
 }
 
 beforeAll(async () => {
-  site = await startSite({ tenants });
+  // Keep-alives provide a last group that carries no client's change.
+  site = await startSite({ tenants, settings: { log: { quiesceAfterMs: 0 } } });
   for (const tenant of tenants) await writeNotes(site, tenant, count);
   for (const tenant of tenants) {
     const { log } = await infoOf(site, tenant);
