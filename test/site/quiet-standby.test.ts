@@ -194,3 +194,12 @@ test('a primary that an operator opens passes the SCN of any standby without a w
   await new TenantHandlers({ host, registry }).openTenant('shop');
   expect(unit.log.state().end.scn).toBeGreaterThanOrEqual(before);
 });
+
+test('a leadership that has ended serves no log to a peer that logged in before', { timeout }, async () => {
+  const here = await startSite({ site: 'here' });
+  const leader = (await here.writable()).unit.lead();
+  const source = leader.peerTenant();
+  expect(source.refusal()).toBeNull();
+  await leader.close();
+  expect(source.refusal()?.code).toBe('OBS_PEER_NOT_READY');
+});

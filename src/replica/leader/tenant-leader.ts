@@ -434,7 +434,11 @@ export class TenantLeader implements Leadership {
           },
         };
       },
-      refusal: () => role.view().logRefused,
+      // A peer that logged in before this leadership ended must look for the next leader.
+      refusal: () =>
+        this.#closed
+          ? new ObError('OBS_PEER_NOT_READY', { tenant: record.name, why: 'its leader is changing' })
+          : role.view().logRefused,
       quiet: {
         revision: () => this.#quietRevision(),
         closedScn: () => this.closedScn(),

@@ -55,7 +55,7 @@ export interface PeerTenant {
   /** null while the tenant is being created or recovered */
   readonly log: (LogReader & LogTailReader) | null;
   state(): PeerTenantState;
-  /** why nobody may copy the log or the database: a newer primary may not have all of it; null when they may */
+  /** why nobody may copy the log or the database: a newer primary may not have all of it, or its leader has changed; else null */
   refusal(): ObError | null;
   /** without it, subscriptions never go quiet */
   readonly quiet?: QuietSource;

@@ -196,6 +196,8 @@ export class ServerSession implements FollowerSession {
       }
       await assertContinues(log, message.from, message.proposalHistory, source);
       if (this.#refusal !== null) throw this.#refusal.error;
+      const refusal = tenant.refusal();
+      if (refusal !== null) throw refusal;
     } finally {
       this.#starting = false;
     }
