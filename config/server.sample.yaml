@@ -26,7 +26,7 @@ sql:
   resultRowsMax: 0
   # Maximum size of a statement. (1024 … 1073741824; reloadable)
   statementBytesMax: 67108864
-  # A write transaction that is idle for longer than this is rolled back. (100 … 86400000; reloadable)
+  # A transaction that holds the writer or a REPEATABLE READ snapshot is rolled back if it is idle for longer than this. (100 … 86400000; reloadable)
   idleInTransactionMs: 60000
   # How long a transaction waits for the write lock before it fails with error 1205. (1 … 3600000)
   lockWaitMs: 50000

@@ -68,7 +68,7 @@ export const configSchema = z.strictObject({
         100,
         86_400_000,
         60_000,
-        'A write transaction that is idle for longer than this is rolled back.',
+        'A transaction that holds the writer or a REPEATABLE READ snapshot is rolled back if it is idle for longer than this.',
         true,
       ),
       lockWaitMs: whole(

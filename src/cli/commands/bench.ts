@@ -47,7 +47,7 @@ export function addBench(program: Command): void {
     .option('--tenants <n>', 'fleet: number of tenants (default: 50; 5000 with --long)')
     .option('--json', 'print only JSON on standard output')
     .description(
-      'run a benchmark on this machine: capture, commit, apply, lag, switchover, memory, fleet, rto, streams, arbitration, observe, proxy, client, archive, restore',
+      'run a benchmark on this machine: capture, commit, oltp, protection, apply, lag, switchover, site, memory, fleet, neighbours, rto, streams, arbitration, observe, proxy, client, adopt, archive, restore, reinstate',
     )
     .addHelpText(
       'after',

@@ -500,7 +500,7 @@ test('whatever happens in whatever order, what is written is a prefix of the sou
         }
         expect(bench.core.view().flushed).toEqual(durable);
       }
-      // Faults stop: it gets everything (S8).
+      // Faults stop: it gets everything.
       if (stopped) {
         if (bench.pendingWrite !== null) {
           durable = bench.pendingWrite.end;
