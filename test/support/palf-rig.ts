@@ -320,6 +320,12 @@ export class PalfRig {
         return this.#reply(node, effect.token, effect.outcome);
       case 'successor':
         throw new Error('no replica of the rig drains before a transfer');
+      // The rig has no server leases, so its replicas stay awake.
+      case 'offerRest':
+      case 'endRest':
+      case 'parked':
+      case 'unparked':
+        return;
       case 'rebuildFrom':
         node.rebuilds.push(effect);
         return;
