@@ -157,7 +157,9 @@ export class TenantReplica {
       });
       replica.#log = log;
       replica.#holdLog();
-      log.onCommitted(() => replica.#committed());
+      log.onCommitted(() => replica.#retryOpening());
+      // A rebuilt replica of an idle tenant becomes whole without a further commit.
+      log.onStateChanged(() => replica.#retryOpening());
       // Where there are others, whatever fails here can be mended by them, or be tried again.
       const { host, tenant } = options;
       if (host.cluster !== null) {
@@ -425,7 +427,7 @@ export class TenantReplica {
     this.#hold = null;
   }
 
-  #committed(): void {
+  #retryOpening(): void {
     if (this.#engine === null && this.#need === null) this.#change();
   }
 
