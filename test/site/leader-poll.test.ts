@@ -256,17 +256,18 @@ test('log that the leader keeps for others is there in every replica', { timeout
 });
 
 /** A primary of three replicas with three rows, and a delayed standby of three with all of its log. */
-async function startDelayed(): Promise<{ readonly here: TenantNodes; readonly there: TenantNodes }> {
+async function startDelayed() {
   const here = await start({ site: 'here' });
   const leader = await here.writable();
   await run(leader, 'CREATE TABLE t (id INTEGER PRIMARY KEY)');
+  const createdAt = Date.now();
   const there = await start({ site: 'there', standbyOf: here, delayMs: hourMs });
   // Three more nodes at once are much for a small machine: it may lead elsewhere by now.
   const writer = await here.writable();
   await run(writer, 'INSERT INTO t VALUES (1), (2), (3)');
   const end = endOf(writer);
   await there.until('a standby with all of the log', () => there.running.every(node => endOf(node) >= end));
-  return { here, there };
+  return { here, there, createdAt };
 }
 
 const shows = (node: TenantNode): Promise<string> =>
@@ -300,7 +301,7 @@ test('a delayed standby is delayed in all its replicas, over restarts and change
 });
 
 test('a failover of a delayed standby takes back what other replicas have shown', { timeout }, async () => {
-  const { here, there } = await startDelayed();
+  const { here, there, createdAt } = await startDelayed();
   const leader = await there.led();
   const [early] = there.followersOf(leader);
   // Its clock is an hour ahead, as it were.
@@ -312,8 +313,9 @@ test('a failover of a delayed standby takes back what other replicas have shown'
   expect(await shows(must(early, 'a follower'))).toBe('3 rows');
   await Promise.all(here.running.map(node => node.close()));
   const order = { kind: 'activate', operationId: nodeRandom.uuid(), verify: false } as const;
-  // Nobody has promised that an hour may go.
-  const bounded = leader.unit.role.command({ ...order, maxLagMs: 600_000, force: false });
+  // The log that the delay holds back counts as lag, and it begins before the table was created.
+  const maxLagMs = Date.now() - createdAt - 1;
+  const bounded = leader.unit.role.command({ ...order, maxLagMs, force: false });
   await expect(bounded).rejects.toMatchObject({ code: 'OBS_ROLE_LAG_EXCEEDED' });
   await leader.unit.role.command({ ...order, maxLagMs: null, force: false });
   const writable = await there.writable();

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { peerDirectory } from '../../../src/server/tenant-access.ts';
 
 test('a standby is told that there is no such tenant only by a server that has looked', () => {
-  const node: { picture: unknown } = { picture: null };
+  const node = { picture: null as unknown, tenantNamed: () => undefined };
   const directory = peerDirectory({
     registry: { find: () => undefined, absence: () => undefined },
     control: { node },
