@@ -264,10 +264,11 @@ async function startDelayed() {
   const there = await start({ site: 'there', standbyOf: here, delayMs: hourMs });
   // Three more nodes at once are much for a small machine: it may lead elsewhere by now.
   const writer = await here.writable();
+  const heldBackMs = Date.now() - createdAt;
   await run(writer, 'INSERT INTO t VALUES (1), (2), (3)');
   const end = endOf(writer);
   await there.until('a standby with all of the log', () => there.running.every(node => endOf(node) >= end));
-  return { here, there, createdAt };
+  return { here, there, heldBackMs };
 }
 
 const shows = (node: TenantNode): Promise<string> =>
@@ -301,7 +302,7 @@ test('a delayed standby is delayed in all its replicas, over restarts and change
 });
 
 test('a failover of a delayed standby takes back what other replicas have shown', { timeout }, async () => {
-  const { here, there, createdAt } = await startDelayed();
+  const { here, there, heldBackMs } = await startDelayed();
   const leader = await there.led();
   const [early] = there.followersOf(leader);
   // Its clock is an hour ahead, as it were.
@@ -313,8 +314,8 @@ test('a failover of a delayed standby takes back what other replicas have shown'
   expect(await shows(must(early, 'a follower'))).toBe('3 rows');
   await Promise.all(here.running.map(node => node.close()));
   const order = { kind: 'activate', operationId: nodeRandom.uuid(), verify: false } as const;
-  // The log that the delay holds back counts as lag, and it begins before the table was created.
-  const maxLagMs = Date.now() - createdAt - 1;
+  // The log that the delay holds back counts as lag.
+  const maxLagMs = heldBackMs - 1;
   const bounded = leader.unit.role.command({ ...order, maxLagMs, force: false });
   await expect(bounded).rejects.toMatchObject({ code: 'OBS_ROLE_LAG_EXCEEDED' });
   await leader.unit.role.command({ ...order, maxLagMs: null, force: false });
