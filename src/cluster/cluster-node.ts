@@ -340,7 +340,7 @@ export class ClusterNode {
     this.#place();
   }
 
-  /** Sets the election priority of the replicas for which it may have changed, including those that were opened anew. */
+  /** Sets the election priority of the replicas for which it may have changed, including those that were reopened. */
   #place(): void {
     const { self, replicas } = this.#options;
     const { picture } = this;

@@ -294,7 +294,7 @@ export class StandbyPuller {
     return { status, comment, ...(code === undefined ? {} : { problem: code }) };
   }
 
-  /** Nothing steps a quiet puller, so whoever looks at it first gives the core the latest statement of its source. */
+  /** A quiet puller has no timer, so each read of its state first passes the latest closed SCN of its source to the core. */
   #refresh(): void {
     for (const connection of this.#links.values()) connection?.refresh();
     const closed = this.#sources.archive?.closedEnd?.() ?? null;
