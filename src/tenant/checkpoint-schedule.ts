@@ -170,7 +170,11 @@ export class CheckpointSchedule {
       throw new ObError('OBS_TENANT_NOT_OPEN', { tenant: this.#options.tenant, state: 'changing its role' });
     }
     const before = this.#position;
-    const running = (this.#running ?? Promise.resolve(before)).then(() => this.#copy(attempt));
+    // The attempt before may have waited less for the writer than this one may. Its other failures apply to this one too.
+    const previous = this.#running?.catch((error: unknown) => {
+      if (!isObError(error, 'OBS_TENANT_LOCK_WAIT')) throw error;
+    });
+    const running = Promise.resolve(previous).then(() => this.#copy(attempt));
     const settled = running.then(position => position ?? before);
     this.#running = settled;
     // its failure is thrown to this caller, below
