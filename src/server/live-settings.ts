@@ -4,6 +4,7 @@
  */
 import type { TenantSettings } from '../replica/host.ts';
 import { type FrontEndLimits, frontEndLimits } from '../sql/front-end-limits.ts';
+import { statementMsMax } from '../tenant/isolation/limits.ts';
 import type { ServerConfig } from './config-schema.ts';
 
 /** All reloadable: a new value counts from the next statement on, a statement's size from the next login. */
@@ -18,6 +19,7 @@ export const reloadableLimits = ({ sql }: ServerConfig): Partial<FrontEndLimits>
 export const frontEndLimitsOf = (config: ServerConfig): Partial<FrontEndLimits> => ({
   ...reloadableLimits(config),
   lockWaitMs: config.sql.lockWaitMs,
+  statementMsMax: statementMsMax(config.tenant.stuckMs),
 });
 
 /** The settings of tenants that a running server takes over. */

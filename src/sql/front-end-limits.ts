@@ -16,6 +16,8 @@ export interface FrontEndLimits {
   readonly idleInTransactionMs: number;
   /** how long BEGIN waits for the tenant's write lock (error 1205) */
   readonly lockWaitMs: number;
+  /** the workers end a statement after this long; the front-end only reports it */
+  readonly statementMsMax: number;
   /** a connection that sends nothing for longer is closed (wait_timeout) */
   readonly idleMs: number;
   /** how long open transactions may continue at shutdown */
@@ -31,6 +33,7 @@ export const frontEndLimits: FrontEndLimits = {
   resultBytesMax: resultBytesMaxDefault,
   idleInTransactionMs: 60_000,
   lockWaitMs: 50_000,
+  statementMsMax: 108_000,
   idleMs: 28_800_000,
   drainMs: 5_000,
 };

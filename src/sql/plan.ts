@@ -97,6 +97,8 @@ export interface Assignment {
   /** lower case, without `@` */
   readonly name: string;
   readonly value: Cell;
+  /** `= DEFAULT`, for a variable whose default means more than its value */
+  readonly unsets?: true;
 }
 
 export type Privilege =

@@ -190,11 +190,21 @@ export class SessionSettings {
       else this.#nextIsolation = parseIsolation(name, value);
       return { kind: 'none' };
     }
+    if (assignment.unsets === true) return this.#unsetTimeout(name);
     const bytes = this.#bytesWith(this.#variables, name, value);
     const change = this.#effect(name, value);
     this.#remember(this.#variables, name, value, bytes);
     this.timeZone = timeZone;
     return change;
+  }
+
+  /** The default limits only unbounded reads, while the same value limits every statement once a client sets it. */
+  #unsetTimeout(name: string): SettingChange {
+    const before = this.#variables.get(name);
+    if (before !== undefined) this.#bytes -= name.length + bytesOf(before);
+    this.#variables.delete(name);
+    this.#timeoutMs = undefined;
+    return { kind: 'none' };
   }
 
   #effect(name: string, value: Cell): SettingChange {

@@ -15,6 +15,7 @@ import type { TenantAccess } from './directory.ts';
 import { warningsMax } from './limits.ts';
 import type { DialectContext, EnginePlan, IdSource, RowsAnswer, TableShape } from './plan.ts';
 import type { PrivilegeSet } from './privileges.ts';
+import type { SessionHost } from './session-host.ts';
 import { SessionSettings } from './session-settings.ts';
 import { type TableShapes, tableKey, tableShapesOf } from './table-shapes.ts';
 
@@ -44,6 +45,7 @@ export class SessionState implements DialectContext {
   readonly shapes: TableShapes;
   readonly databases: DatabaseNames;
   readonly #clock: Clock;
+  readonly #statementMsMax: number;
   readonly #isInTransaction: () => boolean;
   textIsBytes = false;
   lastInsertId: number | bigint = 0;
@@ -60,11 +62,16 @@ export class SessionState implements DialectContext {
   version = 0;
   #warnings: readonly Warning[] = [];
 
-  constructor(owner: SessionOwner, clock: Clock, isInTransaction: () => boolean) {
+  constructor(
+    owner: SessionOwner,
+    { clock, limits }: Pick<SessionHost, 'clock' | 'limits'>,
+    isInTransaction: () => boolean,
+  ) {
     this.owner = owner;
     this.shapes = tableShapesOf(owner.tenant.engine);
     this.databases = new DatabaseNames(owner.tenant.name);
     this.#clock = clock;
+    this.#statementMsMax = limits.statementMsMax;
     this.#isInTransaction = isInTransaction;
   }
 
@@ -124,6 +131,10 @@ export class SessionState implements DialectContext {
   }
 
   variable(name: string): Cell | undefined {
+    const msMax = this.#statementMsMax;
+    if (name === 'global.ob_write_timeout') return msMax * 1_000;
+    if (name === 'ob_write_timeout')
+      return Math.round(Math.min(this.settings.chosenTimeoutMs(true) ?? msMax, msMax) * 1_000);
     return this.settings.variable(name);
   }
 

@@ -69,7 +69,7 @@ export class Session {
   #altering: EngineSession | undefined;
   constructor(host: SessionHost, owner: SessionOwner) {
     this.#host = host;
-    this.#state = new SessionState(owner, host.clock, () => this.#transaction.isOpen);
+    this.#state = new SessionState(owner, host, () => this.#transaction.isOpen);
     this.translator = new StatementTranslator(
       host.services,
       this.#state,

@@ -14,7 +14,7 @@ import { type Clock, nodeClock } from '../platform/clock.ts';
 import { startThread } from '../platform/thread.ts';
 import { type FlatMessage, flattenRequests, unflattenReplies } from './flat-messages.ts';
 import { WorkerSignals } from './isolation/interrupt-check.ts';
-import { stuckShare } from './isolation/limits.ts';
+import { statementMsMax } from './isolation/limits.ts';
 import { type Movable, type PlacedWorker, Placement } from './isolation/placement.ts';
 import type { StatementLimit } from './isolation/statement-limit.ts';
 import {
@@ -341,7 +341,7 @@ export class WorkerPool {
           // Otherwise it has finished, and the signal belongs to the statement after it.
           if (line.longRequest === notice.id) line.signals.interrupt(notice.id);
         },
-        msMax: this.#stuckMs === undefined ? undefined : Math.floor(this.#stuckMs * stuckShare),
+        msMax: this.#stuckMs === undefined ? undefined : statementMsMax(this.#stuckMs),
       });
     }
   }

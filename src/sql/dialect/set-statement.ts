@@ -127,7 +127,12 @@ function assignment(
   const isDefault = cursor.take('default');
   const given = isDefault ? (inherited ?? systemVariables.get(name) ?? null) : value(cursor, context, room);
   if (readOnlyVariables.has(name)) throw new ObError('OBS_SQL_READ_ONLY_VARIABLE', { name });
-  return { scope: target, name, value: given };
+  return {
+    scope: target,
+    name,
+    value: given,
+    ...(isDefault && name === 'ob_query_timeout' && { unsets: true }),
+  };
 }
 
 function equals(cursor: TokenCursor): void {

@@ -75,6 +75,8 @@ export const systemVariables: ReadonlyMap<string, Cell> = new Map<string, Cell>(
   ['ob_tcp_invited_nodes', '%'],
   ['ob_trx_idle_timeout', 86400000000],
   ['ob_trx_timeout', 86400000000],
+  // The session computes it.
+  ['ob_write_timeout', 0],
   ['optimizer_switch', ''],
   ['performance_schema', 0],
   ['port', 2881],
@@ -174,6 +176,7 @@ export const readOnlyVariables: ReadonlySet<string> = new Set([
   'log_bin',
   'lower_case_file_system',
   'lower_case_table_names',
+  'ob_write_timeout',
   'port',
   'protocol_version',
   'socket',

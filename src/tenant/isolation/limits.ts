@@ -18,8 +18,8 @@ export const rowIdSampledLoopsMax = 3;
 /** Estimates for statements that cannot be timed while they run: SQL text that SQLite parses, and pages that it scans. */
 export const textBytesPerMs = 16_384;
 export const scannedBytesPerMs = 1_048_576;
-/** A statement ends after this share of `stuckMs`, before the server would give up on its worker. */
-export const stuckShare = 0.9;
+/** A statement ends after this long, before the server would give up on its worker. */
+export const statementMsMax = (stuckMs: number): number => Math.floor(stuckMs * 0.9);
 /** A role change or a shutdown lets a statement run for at least this long before it interrupts it. */
 export const drainStatementMsMin = 1_000;
 

@@ -117,6 +117,20 @@ test('an endless write ends at its timeout, and when its client has gone', async
   expect(await valuesOf(other)).toEqual([1]);
 });
 
+test('the timeout variables report the limits that apply, and DEFAULT restores both', async () => {
+  const connection = await connect();
+  const after = async (value: string): Promise<unknown[]> => {
+    await connection.query(`SET ob_query_timeout = ${value}`);
+    const sql = 'SELECT @@ob_query_timeout, @@ob_write_timeout, @@global.ob_write_timeout';
+    const [rows] = await connection.query<RowDataPacket[]>({ sql, rowsAsArray: true });
+    return rows.flat().map(micros => Number(micros) / 1e6);
+  };
+  expect(await after('10000000')).toEqual([10, 10, 108]);
+  expect(await after('600000000')).toEqual([600, 108, 108]);
+  expect(await after('DEFAULT')).toEqual([10, 108, 108]);
+  await expect(connection.query('SET ob_write_timeout = 1')).rejects.toMatchObject({ errno: 1238 });
+});
+
 test('KILL QUERY of a connection that does nothing changes nothing', async () => {
   const [idle, other] = [await connect(), await connect()];
   await idle.query('SELECT 1');
