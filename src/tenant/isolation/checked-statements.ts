@@ -116,7 +116,8 @@ export class StatementCost {
     // Checks make a plain scan half as slow again. One that only reads has them just to protect other tenants.
     const isLongScan = scans > 0 && (!this.#isRead || isSharing()) && facts.scanMs >= longStatementMs;
     if (!isProduct && !isLongScan) return undefined;
-    const checked = facts.tryPrepare(withLoopChecks(this.#sql, facts, { scans, searches }));
+    const text = withLoopChecks(this.#sql, facts, { scans, searches });
+    const checked = text === undefined ? undefined : facts.tryPrepare(text);
     if (checked === undefined && this.mayBeUnbounded(bound)) leaveIfLong(Number.POSITIVE_INFINITY);
     else this.#isRewritten = true;
     return checked;

@@ -43,17 +43,15 @@ export class CheckedTriggers {
     this.#state = 'original';
     try {
       const all = "SELECT name, tbl_name AS 'table', sql FROM sqlite_schema WHERE type = 'trigger'";
-      const triggers = (connection.prepare(all).all() as Trigger[]).filter(mayLoop);
-      if (triggers.length === 0) return false;
       this.#facts.forget();
+      const triggers = (connection.prepare(all).all() as Trigger[]).filter(mayLoop).flatMap(trigger => {
+        const sql = withLoopChecks(trigger.sql, this.#facts, assumedLoops);
+        return sql === undefined ? [] : { ...trigger, sql };
+      });
+      if (triggers.length === 0) return false;
       const compiling = this.#writesTo(triggers).filter(sql => this.#facts.tryPrepare(sql) !== undefined);
       this.#state = 'checked';
-      this.#load(
-        triggers.map(trigger => ({
-          ...trigger,
-          sql: withLoopChecks(trigger.sql, this.#facts, assumedLoops),
-        })),
-      );
+      this.#load(triggers);
       for (const sql of compiling) connection.prepare(sql);
     } catch (error) {
       if (!isSqliteError(error)) throw error;

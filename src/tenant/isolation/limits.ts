@@ -15,6 +15,9 @@ export const readPollMs = 1;
 export const rowsPerCheck = 61;
 /** In a plan with up to this many loops those rows are chosen by their id, and in a larger one at random. */
 export const rowIdSampledLoopsMax = 3;
+/** A statement or trigger gets no checks if it uses more views than this, nested ones included, or if their texts are longer. */
+export const expandedViewsMax = 256;
+export const expandedViewCharactersMax = 1_048_576;
 /** Estimates for statements that cannot be timed while they run: SQL text that SQLite parses, and pages that it scans. */
 export const textBytesPerMs = 16_384;
 export const scannedBytesPerMs = 1_048_576;

@@ -9,7 +9,7 @@
 import { sqliteTokens } from '../../base/sqlite-script.ts';
 import type { Loops } from '../query-plan.ts';
 import { checkFunction } from './interrupt-check.ts';
-import { rowIdSampledLoopsMax, rowsPerCheck } from './limits.ts';
+import { expandedViewCharactersMax, expandedViewsMax, rowIdSampledLoopsMax, rowsPerCheck } from './limits.ts';
 
 export interface LoopSchema {
   /** The name of a query's first column; undefined if SQLite cannot prepare the query. */
@@ -63,9 +63,31 @@ const newQuery = (): Query => ({
   place: 'before-from',
 });
 
-/** `sql`: a statement, or the CREATE text of a trigger. `loops`: of its plan; they decide how often it is checked. */
-export function withLoopChecks(sql: string, schema: LoopSchema, loops: Loops): string {
-  return new LoopChecks(sql, schema, loops, []).statement();
+class TooManyViews extends Error {}
+
+/**
+ * `sql`: a statement, or the CREATE text of a trigger. `loops`: of its plan; they decide how often it is checked. Undefined if its
+ * views expand beyond the limits: each level of views can double the text.
+ */
+export function withLoopChecks(sql: string, schema: LoopSchema, loops: Loops): string | undefined {
+  let [views, characters] = [0, 0];
+  const limited: LoopSchema = {
+    firstColumn: query => schema.firstColumn(query),
+    view(name) {
+      const text = schema.view(name);
+      if (text === undefined) return undefined;
+      views += 1;
+      characters += text.length;
+      if (views > expandedViewsMax || characters > expandedViewCharactersMax) throw new TooManyViews();
+      return text;
+    },
+  };
+  try {
+    return new LoopChecks(sql, limited, loops, []).statement();
+  } catch (error) {
+    if (error instanceof TooManyViews) return undefined;
+    throw error;
+  }
 }
 
 class LoopChecks {

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import Database from 'better-sqlite3';
-import { afterAll, expect, onTestFinished, test } from 'vitest';
+import { afterAll, expect, onTestFinished, test, vi } from 'vitest';
 import { LoopFacts } from '../../../../src/tenant/isolation/checked-statements.ts';
 import {
   beginStatement,
@@ -52,7 +52,7 @@ test.each([
     );
     return { text: statement.source, result, tables };
   };
-  expect(outcome(facts => withLoopChecks(sql, facts, { scans: 2, searches: 0 }))).toEqual({
+  expect(outcome(facts => withLoopChecks(sql, facts, { scans: 2, searches: 0 }) ?? sql)).toEqual({
     ...outcome(() => sql),
     text: expect.stringContaining('__obs_check'),
   });
@@ -134,4 +134,26 @@ test('triggers with checks work, are never stored, and survive a change of the s
   expect(other.prepare('SELECT n FROM x').pluck().all()).toEqual([6_667, 6_668, 6_669]);
   expect(other.prepare("SELECT name FROM sqlite_schema WHERE sql LIKE '%obs%'").all()).toEqual([]);
   other.close();
+});
+
+test('views that double at each level are expanded only up to a limit, and other triggers keep their checks', () => {
+  const other = SqlConnection.openWriter(join(directory, 'views.db'), 4096);
+  onTestFinished(() => other.close());
+  const views = Array.from(
+    { length: 40 },
+    (_, n) => `CREATE VIEW v${n + 1} AS SELECT a.n FROM v${n} a, v${n} b;`,
+  );
+  other.exec(`CREATE TABLE v0 (n); CREATE TABLE t (n); CREATE TABLE u (n); ${views.join('')}
+    CREATE TRIGGER wide AFTER INSERT ON t BEGIN SELECT n FROM v40; END;
+    CREATE TRIGGER plain AFTER INSERT ON u BEGIN SELECT n FROM v1; END`);
+  const view = LoopFacts.prototype.view;
+  let lookups = 0;
+  const counted = vi.spyOn(LoopFacts.prototype, 'view').mockImplementation(function (this: LoopFacts, name) {
+    if (++lookups > 2_000) throw new Error('views are expanded without a limit');
+    return view.call(this, name);
+  });
+  onTestFinished(() => counted.mockRestore());
+  other.checkTriggers();
+  const program = other.connection.prepare('EXPLAIN INSERT INTO u VALUES (1)').all();
+  expect(JSON.stringify(program)).toContain('__obs_check');
 });
