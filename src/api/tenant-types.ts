@@ -150,6 +150,8 @@ export interface FailoverOptions {
 export interface FailoverOutcome {
   /** Present if the failover was forced past an archive in which it could not claim its epoch. */
   readonly unfencedArchive?: UnfencedArchiveInfo;
+  /** Present if the new primary has a damaged page, and therefore refuses statements. */
+  readonly damage?: ReplicaFailure;
   /** null when it was only checked */
   readonly certificate: LossCertificate | null;
   readonly steps: readonly StepReport[];

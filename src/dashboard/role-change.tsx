@@ -39,8 +39,11 @@ const failover: RoleChange = {
     `${site} becomes the primary of ${tenant} without the old primary. Commits that have not arrived here are lost.`,
   plan: request => api.call('failover', { ...request, verify: true }),
   run: async (request, progress) => {
-    const { steps, certificate } = await api.call('failover', request, progress);
-    return { steps, detail: certificateText(certificate) };
+    const { steps, certificate, damage } = await api.call('failover', request, progress);
+    return {
+      steps,
+      detail: certificateText(certificate) + (damage === undefined ? '' : `\n${damage.message}`),
+    };
   },
 };
 

@@ -312,14 +312,21 @@ export class TenantHandlers implements LocalOperations {
     { silent: silentSite, ...options }: FailoverOptions,
     progress?: Progress,
   ): Promise<FailoverOutcome> {
-    const { role, sharedProbe } = this.#registry.get(name).lead();
+    const tenant = this.#registry.get(name);
+    const { role, sharedProbe } = tenant.lead();
     const operationId = this.#host.random.uuid();
     const result = await sharedProbe.during(silentSite, () =>
       role.command({ kind: 'activate', operationId, ...options }, progress),
     );
     // The row may have one of an earlier failover.
     if (options.verify) return { certificate: null, steps: steps(result) };
-    return { certificate: result.row.certificate, steps: steps(result), ...unfencedArchiveInfo(result.row) };
+    const damage = tenant.replica.damageInfo;
+    return {
+      certificate: result.row.certificate,
+      steps: steps(result),
+      ...unfencedArchiveInfo(result.row),
+      ...(damage === null ? {} : { damage }),
+    };
   }
 
   async resume(name: string, progress?: Progress): Promise<StepReport[]> {

@@ -3,6 +3,8 @@ import { rmSync } from 'node:fs';
 import { afterEach, expect, test } from 'vitest';
 import { must } from '../../src/base/assert.ts';
 import { createMetrics } from '../../src/ops/metrics.ts';
+import { TenantHandlers } from '../../src/ops/tenant-handlers.ts';
+import type { TenantRegistry } from '../../src/replica/tenant-registry.ts';
 import { tenantInfo } from '../../src/replica/tenant-info.ts';
 import { tenantPaths } from '../../src/replica/tenant-paths.ts';
 import { checksumsPath } from '../../src/tenant/database-path.ts';
@@ -87,4 +89,24 @@ test('a replica without peers refuses statements and snapshots until the operato
   node = await cluster.startNode(node.id);
   await run(await cluster.writable(), "UPDATE account SET owner = 'first-owner'");
   expect(await check(node)).toBe('done');
+});
+
+test('a failover reports that the new primary has a damaged page', { timeout: 60_000 }, async () => {
+  const primary = await start({ site: 'here', count: 1 });
+  const there = await TenantNodes.start({ site: 'there', standbyOf: cluster, count: 1 });
+  try {
+    await there.settled(cluster);
+    const sole = await there.led();
+    await there.digests();
+    expect(await check(sole)).toBe('done');
+    flipIn(tenantPaths(sole.directory, there.record.id).databaseFile, 'first-owner');
+    expect(await check(sole)).toBe('OBS_TENANT_PAGE_DAMAGED');
+    await primary.close();
+    const registry = { get: () => sole.unit } as unknown as TenantRegistry;
+    const options = { maxLagMs: null, force: false, verify: false, overrides: ['unapplied'] } as const;
+    const outcome = await new TenantHandlers({ host: sole.host, registry }).activateStandby('shop', options);
+    expect(outcome.damage).toMatchObject({ code: 'OBS_TENANT_PAGE_DAMAGED' });
+  } finally {
+    await there.close();
+  }
 });

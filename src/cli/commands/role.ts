@@ -143,9 +143,11 @@ export function addRoleChanges(program: Command): void {
               { ok: true, tenant: name, steps },
               options.plan === true ? stepsText(steps) : endText(steps, done),
             );
-            if (options.plan !== true && options.toPrimary === true)
-              await noteNextStep({ api, output }, name);
-            return incompleteSteps(steps) ? exitCodes.incomplete : exitCodes.done;
+            const isDamaged =
+              options.plan !== true &&
+              options.toPrimary === true &&
+              (await noteNextStep({ api, output }, name));
+            return isDamaged || incompleteSteps(steps) ? exitCodes.incomplete : exitCodes.done;
           }
           const outcome = await changeRole(
             api,
@@ -158,8 +160,8 @@ export function addRoleChanges(program: Command): void {
               ? stepsText(outcome.steps)
               : `Tenant ${name} is now primary at this site, epoch ${outcome.newEpoch}; log sealed at LSN ${outcome.sealedLsn}`;
           output.result({ ok: true, tenant: name, ...outcome }, text);
-          if (options.plan !== true) await noteNextStep({ api, output }, name);
-          return incompleteSteps(outcome.steps) ? exitCodes.incomplete : exitCodes.done;
+          const isDamaged = options.plan !== true && (await noteNextStep({ api, output }, name));
+          return isDamaged || incompleteSteps(outcome.steps) ? exitCodes.incomplete : exitCodes.done;
         }),
     );
 
@@ -211,8 +213,8 @@ export function addRoleChanges(program: Command): void {
         );
         const text = options.plan === true ? stepsText(outcome.steps) : certificateText(outcome.certificate);
         output.result({ ok: true, tenant: name, ...outcome }, text);
-        if (options.plan !== true) await noteNextStep({ api, output }, name);
-        return exitCodes.done;
+        const isDamaged = options.plan !== true && (await noteNextStep({ api, output }, name));
+        return isDamaged || outcome.damage !== undefined ? exitCodes.incomplete : exitCodes.done;
       }),
     );
 
@@ -261,7 +263,9 @@ export function addRoleChanges(program: Command): void {
                   `Role change of ${name} ${operation === 'resume' ? 'completed' : 'rolled back'}`,
                 ),
           );
-          return incompleteSteps(steps) ? exitCodes.incomplete : exitCodes.done;
+          const isDamaged =
+            operation === 'resume' && steps.length > 0 && (await noteNextStep({ api, output }, name));
+          return isDamaged || incompleteSteps(steps) ? exitCodes.incomplete : exitCodes.done;
         }),
       );
   }
@@ -275,13 +279,19 @@ function endText(steps: readonly StepReport[], done: string): string {
   return failed.length === 0 ? done : `${done}\nIncomplete steps:\n${stepsText(failed)}`;
 }
 
-/** Prints what a new primary still needs, such as an archive. The promotion has succeeded, so API errors are ignored. */
-async function noteNextStep({ api, output }: CommandContext, name: string): Promise<void> {
+/**
+ * Prints what a new primary still needs, such as an archive. True if it has a damaged page, and so refuses statements. The
+ * promotion has succeeded, so API errors are ignored.
+ */
+async function noteNextStep({ api, output }: CommandContext, name: string): Promise<boolean> {
   const info = await api.call('tenant-show', { name }).catch((error: unknown) => {
     if (isObError(error)) return null;
     throw error;
   });
-  if (info !== null && !info.settling && info.nextStep !== null) output.note(`${name}: ${info.nextStep}`);
+  if (info === null) return false;
+  if (info.damage !== undefined) output.note(`${name}: ${info.damage.message}`);
+  if (!info.settling && info.nextStep !== null) output.note(`${name}: ${info.nextStep}`);
+  return info.damage !== undefined;
 }
 
 const stepsText = (steps: readonly StepReport[]): string =>

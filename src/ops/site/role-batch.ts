@@ -114,7 +114,7 @@ export class RoleBatch {
     if (kind === 'rollback') return this.#rollBack(info, owed !== null);
     const { operations } = this.#options;
     const steps = await operations.resume(info.name);
-    if (steps.length > 0) return resultOf(steps, 'role change completed');
+    if (steps.length > 0) return resultFor(info, steps, 'role change completed');
     // Without the epoch that the operator saw, it is unknown whether the command still applies.
     if (journal !== null && entry?.epoch === 0 && whyNotPromoted(info) === null) {
       const detail = `it had no leader when the command began; run obstandby ${journal.request.kind} ${info.name}`;
@@ -146,21 +146,16 @@ export class RoleBatch {
       if (silent !== null && info.switchoverStatus === 'NORMAL')
         throw new ObError('OBS_SITE_SOURCE_SILENT', { address: silent.addresses });
       const { steps, newEpoch } = await operations.switchover(info.name, { planOnly });
-      return planOnly ? planOf(steps) : resultOf(steps, `primary here, epoch ${newEpoch}`);
+      return planOnly ? planOf(steps) : resultFor(info, steps, `primary here, epoch ${newEpoch}`);
     }
     const options = { maxLagMs, force, overrides, verify: planOnly, ...(silent === null ? {} : { silent }) };
-    const { steps, certificate, unfencedArchive } = await operations.activateStandby(info.name, options);
+    const { steps, certificate, unfencedArchive, damage } = await operations.activateStandby(
+      info.name,
+      options,
+    );
     if (planOnly) return planOf(steps);
     const done = `primary here, epoch ${certificate?.newEpoch}; ${planOf(steps).detail}`;
-    // Replay also stops at a damaged page, and such a tenant refuses statements as a primary too.
-    const { damage } =
-      force || overrides.includes('unapplied') ? await operations.tenant(info.name).catch(() => info) : info;
-    if (damage !== undefined)
-      return {
-        state: 'incomplete',
-        detail: `${done}; its database is damaged: obstandby status ${info.name}`,
-        certificate,
-      };
+    if (damage !== undefined) return { ...damaged(info, done), certificate };
     if (unfencedArchive === undefined) return { ...resultOf(steps, done), certificate };
     return {
       state: 'incomplete',
@@ -220,6 +215,17 @@ const planOf = (steps: readonly StepReport[]): Result => ({
   state: 'planned',
   detail: steps.find(({ state }) => state === 'done')?.detail ?? '',
 });
+
+/** A tenant with a damaged page refuses statements, whatever its role. */
+const damaged = ({ name }: TenantInfo, done: string): Result => ({
+  state: 'incomplete',
+  detail: `${done}; its database is damaged: obstandby status ${name}`,
+});
+
+function resultFor(info: TenantInfo, steps: readonly StepReport[], done: string): Result {
+  const result = resultOf(steps, done);
+  return info.damage === undefined ? result : damaged(info, result.detail);
+}
 
 function resultOf(steps: readonly StepReport[], done: string): Result {
   const last = steps.at(-1);

@@ -95,7 +95,9 @@ export async function executeAdmin(statement: AdminStatement, context: AdminCont
     case 'activate-standby': {
       const { tenant, verify, force, maxLagMs } = statement;
       const outcome = await operations.activateStandby(own(tenant), { verify, force, maxLagMs });
-      return verify ? steps(outcome.steps) : ok(certified(outcome.certificate));
+      if (verify) return steps(outcome.steps);
+      const { certificate, damage } = outcome;
+      return ok(certified(certificate) + (damage === undefined ? '' : `; ${damage.message}`));
     }
     case 'resume-switchover':
       return steps(await operations.resume(own(statement.tenant)));

@@ -11,9 +11,12 @@ const program = fileURLToPath(new URL('../../../bin/obstandby.js', import.meta.u
 const patient = { timeout: 120_000 };
 
 /** Runs the command line against a server that answers each verb with this error. */
-async function endsWith(error: ObError, ...parameters: string[]): Promise<{ code: number; errors: string }> {
+const endsWith = (error: ObError, ...parameters: string[]) =>
+  runWith({ kind: 'error', error }, ...parameters);
+
+async function runWith(reply: object, ...parameters: string[]): Promise<{ code: number; errors: string }> {
   const server = createServer((request, response) => {
-    const line = request.method === 'GET' ? { siteNames: {} } : { kind: 'error', error };
+    const line = request.method === 'GET' ? { siteNames: {} } : reply;
     response.end(`${JSON.stringify(line)}\n`);
   });
   await new Promise<void>(resolve => server.listen(0, '127.0.0.1', resolve));
@@ -56,5 +59,18 @@ test(
     expect(await codeOf(new ObError('OBS_ROLE_STOPPED', { tenant: 'orders' }))).toBe(5);
     expect(await codeOf(unreachable({}))).toBe(1);
     expect(await codeOf(new ObError('OBS_ROLE_NO_SOURCE', { tenant: 'orders' }))).toBe(3);
+  },
+);
+
+test.each(['failover', 'switchover'])(
+  '%s ends with 4 if the new primary has a damaged page',
+  patient,
+  async verb => {
+    const damage = { code: 'OBS_TENANT_PAGE_DAMAGED', message: 'page 7 is damaged', hint: 'Check the disk' };
+    // One value serves as the outcome and as the tenant's status.
+    const value = { steps: [], certificate: null, damage, settling: false, nextStep: damage.hint };
+    const { code, errors } = await runWith({ kind: 'result', value }, verb, 'orders');
+    expect(code).toBe(4);
+    expect(errors).toMatch(/page 7 is damaged.*Check the disk/s);
   },
 );

@@ -13,7 +13,7 @@ function site(names, isSilent = false) {
   const promote = vi.fn(async name => {
     if (errors.has(name)) throw errors.get(name);
     tenants.set(name, { ...tenants.get(name), role: 'PRIMARY', roleEpoch: 2 });
-    return { steps: [], newEpoch: 2, certificate: null };
+    return { steps: [], newEpoch: 2, certificate: null, damage: tenants.get(name).damage };
   });
   const store = {
     state: { journal: null },
@@ -34,7 +34,7 @@ function site(names, isSilent = false) {
   const batch = new RoleBatch({ store, operations, isSourceSilent, clock });
   const run = async (kind, more = {}) =>
     (await batch.run(siteInputs.roleChange.parse({ kind, ...more }), () => {})).map(({ state }) => state);
-  return { tenants, errors, promote, store, isSourceSilent, clock, run };
+  return { tenants, operations, errors, promote, store, isSourceSilent, clock, run };
 }
 
 const interruption = new ObError('OBS_CLUSTER_OUTCOME_UNKNOWN');
@@ -86,11 +86,15 @@ test('rollback cancels the tenants that had not started', async () => {
   expect(await run('resume')).toEqual(['skipped', 'skipped']);
 });
 
-test('a tenant that was promoted with a damaged database is not reported as done', async () => {
-  const { tenants, run } = site(['a', 'b']);
-  tenants.set('a', { ...tenants.get('a'), damage: { code: 'OBS_TENANT_PAGE_DAMAGED' } });
-  expect(await run('failover', { overrides: ['unapplied'] })).toEqual(['incomplete', 'done']);
-});
+test.each(['failover', 'switchover', 'resume'])(
+  '%s does not report a damaged new primary as done',
+  async kind => {
+    const { tenants, operations, run } = site(['a', 'b']);
+    operations.resume = async () => [{ step: 'F6', state: 'done' }];
+    tenants.set('a', { ...tenants.get('a'), damage: { code: 'OBS_TENANT_PAGE_DAMAGED' } });
+    expect(await run(kind)).toEqual(['incomplete', 'done']);
+  },
+);
 
 test('a dead site is probed once', async () => {
   const { isSourceSilent, promote, run } = site(['a', 'b', 'c'], true);
