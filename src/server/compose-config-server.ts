@@ -1,4 +1,5 @@
 /** Connects the config server to this server's replicas, to the other servers and to the listener for remote sites. */
+import { addressText } from '../base/address.ts';
 import { roleEpoch, sysTenantId, type TenantId } from '../base/scalars.ts';
 import type { TenantEntry } from '../cluster/topology.ts';
 import { tenantProxyKey } from '../mysql/proxy-login.ts';
@@ -123,6 +124,7 @@ function sourceOf({ host, registry }: TenantComponents, tenant: string): LinkSou
   // Each registration is a login, and nearly every step of a role change would cause one. Its last step still does.
   if (leadership.role.view().row.switchoverStatus !== 'NORMAL') return null;
   return {
+    site: route.addresses.map(addressText).sort().join(),
     state: [...leadership.sourceAddresses, leadership.pull.status()?.status].join(),
     async exchange(message) {
       const addresses = joinAddresses(

@@ -34,6 +34,7 @@ export const registerMsPerTenant = 10_000;
 export const registerRetryMsMin = 500;
 export const registerRetryMsMax = 30_000;
 export const registerTimeoutMs = 3_000;
+/** With one source. */
 export const registrationsAtOnceMax = 4;
 /** With more waiting, each is followed by a pause: the source is busy taking over the tenants of a failed server. */
 export const registrationsUnpacedMax = 16;

@@ -38,6 +38,8 @@ const messageSchema = z.object({
 
 /** The network source of a tenant that this server leads. */
 export interface LinkSource {
+  /** its configured addresses; tenants that have the same share a queue */
+  readonly site: string;
   /** changes when the source may have lost its links: it is another one, or it was unreachable */
   readonly state: string;
   exchange(message: object): Promise<unknown>;
@@ -65,14 +67,22 @@ interface Registration {
   servers: string;
   dueAt: number;
   failures: number;
-  isQueued: boolean;
+  /** set while it waits or runs */
+  queue: SourceQueue | null;
+}
+
+/** The registrations with one source. Each source has its own queue, so that one that hangs delays no other. */
+interface SourceQueue {
+  readonly site: string;
+  /** by tenant id, oldest first */
+  readonly waiting: Map<number, () => Promise<void>>;
+  running: number;
 }
 
 export class SiteLinks {
   readonly #options: SiteLinksOptions;
   readonly #registrations = new Map<number, Registration>();
-  readonly #queue: (() => Promise<void>)[] = [];
-  #running = 0;
+  readonly #queues = new Map<string, SourceQueue>();
   #prunedAt = 0;
   #described: { readonly site: SiteRecord | null; readonly servers: string } = { site: null, servers: '' };
 
@@ -137,18 +147,22 @@ export class SiteLinks {
       servers: '',
       dueAt: 0,
       failures: 0,
-      isQueued: false,
+      queue: null,
     };
     this.#registrations.set(tenantId, known);
     const { length: links } = this.#options.feed.routes.linksOf(tenantId);
-    const state = [source.state, role, writable, epoch, term, links].join();
+    const state = [source.site, source.state, role, writable, epoch, term, links].join();
     const servers = this.#servers();
     const isCurrent =
       state === known.state && servers === known.servers && this.#options.clock.now() < known.dueAt;
-    if (known.isQueued || isCurrent) return;
-    Object.assign(known, { state, servers, isQueued: true });
-    this.#queue.push(() => this.#register(tenantId, name, known));
-    if (this.#running < registrationsAtOnceMax) this.#work().catch(this.#options.onFatal);
+    const { site } = source;
+    const hasLeftQueue = known.queue?.site !== site && known.queue?.waiting.delete(tenantId) === true;
+    if (!hasLeftQueue && (known.queue !== null || isCurrent)) return;
+    const queue: SourceQueue = this.#queues.get(site) ?? { site, waiting: new Map(), running: 0 };
+    this.#queues.set(site, queue);
+    Object.assign(known, { state, servers, queue });
+    queue.waiting.set(tenantId, () => this.#register(tenantId, name, known));
+    if (queue.running < registrationsAtOnceMax) this.#work(queue).catch(this.#options.onFatal);
   }
 
   /** Forgets expired links and dropped tenants. */
@@ -162,16 +176,20 @@ export class SiteLinks {
   }
 
   stop(): void {
-    this.#queue.length = 0;
+    for (const { waiting } of this.#queues.values()) waiting.clear();
   }
 
-  async #work(): Promise<void> {
-    this.#running += 1;
-    for (let next = this.#queue.shift(); next !== undefined; next = this.#queue.shift()) {
-      await next();
-      if (this.#queue.length > registrationsUnpacedMax) await sleep(this.#options.clock, registrationPauseMs);
+  async #work(queue: SourceQueue): Promise<void> {
+    const { site, waiting } = queue;
+    queue.running += 1;
+    // The iterator sees what is added meanwhile, and skips what another worker has taken.
+    for (const [tenantId, register] of waiting) {
+      waiting.delete(tenantId);
+      await register();
+      if (waiting.size > registrationsUnpacedMax) await sleep(this.#options.clock, registrationPauseMs);
     }
-    this.#running -= 1;
+    queue.running -= 1;
+    if (queue.running === 0) this.#queues.delete(site);
   }
 
   async #register(tenantId: number, tenant: string, registration: Registration): Promise<void> {
@@ -195,7 +213,7 @@ export class SiteLinks {
         delayMs = backoffMs(registration.failures++, registerRetryMsMin, registerRetryMsMax);
     }
     registration.dueAt = clock.now() + delayMs;
-    registration.isQueued = false;
+    registration.queue = null;
   }
 
   /** The part of the site record that matters to a remote proxy. The revision also changes with every new tenant. */

@@ -22,7 +22,11 @@ async function advance(clock: ManualClock, ms: number) {
 }
 
 /** A single server that leads `count` tenants, with ids from 1002. */
-function start({ count = 1, exchange = null } = {}) {
+function start({
+  count = 1,
+  exchange = null,
+  sourceOf = () => exchange && { site: 'b', state: '', exchange },
+} = {}) {
   const clock = new ManualClock();
   const tenants = Array.from({ length: count }, (_, n) => ({
     tenantId: 1002 + n,
@@ -59,7 +63,7 @@ function start({ count = 1, exchange = null } = {}) {
     topology: () => topology,
     leaderState: ({ tenantId }) => (sampled.add(tenantId), leader.state),
     progress: () => [],
-    sourceOf: () => exchange && { state: '', exchange },
+    sourceOf,
   });
   server.start();
   return { clock, server, leader, sampled, routes: server.feed.routes };
@@ -151,6 +155,21 @@ test('many registrations are spread over time', async () => {
   expect(attempts).toBe(registrationsAtOnceMax);
   for (let round = 0; round < 25; round++) await advance(clock, registrationPauseMs);
   expect(attempts).toBe(100);
+});
+
+test('a source that hangs delays neither other sources nor a tenant that has left it', async () => {
+  const registered = new Set<string>();
+  const moved = new Set(['t9']);
+  const sourceOf = (tenant: string) =>
+    moved.has(tenant)
+      ? { site: 'c', state: 'c', exchange: async () => (registered.add(tenant), { links: [] }) }
+      : { site: 'b', state: 'b', exchange: () => new Promise(() => {}) };
+  const { clock } = start({ count: 10, sourceOf });
+  await advance(clock, 0);
+  expect([...registered]).toEqual(['t9']);
+  moved.add('t8');
+  await advance(clock, 1_000);
+  expect([...registered]).toEqual(['t9', 't8']);
 });
 
 test('proxies are listed, marked when silent, forgotten later, and bounded in number', async () => {
