@@ -48,6 +48,7 @@ const state: EngineState = {
   walBytes: 0,
   sessions: 0,
   isSuspended: false,
+  mayHaveFamilies: true,
 };
 
 /** An engine that has nothing itself. */

@@ -6,6 +6,8 @@ import type { Cell } from '../base/cell.ts';
 import { ObError } from '../base/errors.ts';
 import type { EngineSession } from './engine.ts';
 import { expiryBatchCells, familiesPerTenantMax } from './limits.ts';
+import type { Connection } from './pages/connection.ts';
+import { isSqliteError } from './sqlite-errors.ts';
 
 export interface FamilyRow {
   readonly table: string;
@@ -17,6 +19,18 @@ export interface FamilyRow {
 
 const tableExists = `EXISTS (SELECT 1 FROM sqlite_schema
   WHERE type = 'table' AND name = table_name || '$' || family COLLATE NOCASE)`;
+
+const familyTable = "SELECT 1 FROM sqlite_schema WHERE name = '__obs_family'";
+
+/** In a worker. False if no family was ever defined. */
+export function mayHaveFamilyTable(connection: Connection): boolean {
+  try {
+    return connection.prepare(familyTable).get() !== undefined;
+  } catch (error) {
+    if (isSqliteError(error)) return true;
+    throw error;
+  }
+}
 
 async function rowsOf(session: EngineSession, sql: string, ...parameters: Cell[]) {
   const result = await session.execute({ sql, parameters, rowsMax: familiesPerTenantMax });
@@ -51,8 +65,7 @@ export async function defineFamily(session: EngineSession, row: FamilyRow): Prom
 
 /** Of one table, or of all. Needs an internal session. */
 export async function listFamilies(session: EngineSession, table: string | null): Promise<FamilyRow[]> {
-  if ((await rowsOf(session, "SELECT 1 FROM sqlite_schema WHERE name = '__obs_family'")).length === 0)
-    return [];
+  if ((await rowsOf(session, familyTable)).length === 0) return [];
   const sql = `SELECT * FROM __obs_family WHERE table_name = coalesce(?, table_name) AND ${tableExists} ORDER BY 1, 2`;
   return (await rowsOf(session, sql, table)).map(([name, family, maxVersions, ttlSeconds]) => ({
     table: String(name),

@@ -163,6 +163,8 @@ export interface EngineState {
   readonly sessions: number;
   /** idle: its connections and files are closed until the next request */
   readonly isSuspended: boolean;
+  /** false if it is suspended, and known to have no column families */
+  readonly mayHaveFamilies: boolean;
 }
 
 /** A hot snapshot: file bytes (fuzzy) that become consistent with the log from `startLsn` to at least `minimumLsn`. */

@@ -198,6 +198,7 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
       walBytes: this.#storage.walBytes,
       sessions: this.#sessions.size,
       isSuspended: this.channel.isSuspended,
+      mayHaveFamilies: this.channel.mayHaveFamilies,
     };
   }
 

@@ -49,6 +49,11 @@ export class SuspendableChannel implements WorkerChannel {
     return this.#worker === undefined;
   }
 
+  /** False only while the database is suspended, and known to have no column families. */
+  get mayHaveFamilies(): boolean {
+    return !this.isSuspended || this.#suspended?.mayHaveFamilies !== false;
+  }
+
   /** So many databases are open in this process that idle ones should close early. */
   get isCrowded(): boolean {
     return this.#options.pool.tenants > openDatabasesMax;

@@ -14,6 +14,7 @@ import { assert, must } from '../base/assert.ts';
 import { isObError, ObError } from '../base/errors.ts';
 import type { LogChunk, LogPosition } from '../base/log-access.ts';
 import { type Lsn, lsn, scn } from '../base/scalars.ts';
+import { mayHaveFamilyTable } from './column-families.ts';
 import { checksumsPath, databasePath } from './database-path.ts';
 import type { EngineMode } from './engine.ts';
 import { HeldReadMarks } from './held-read-marks.ts';
@@ -502,7 +503,7 @@ export class TenantCore {
 
   /** Closes a database whose file has every commit, and which nothing uses. */
   async suspend(): Promise<SuspendedDatabase | SuspendRefusal> {
-    const { capture, checkpointer, checksums, injector, readMarks, redo, runner } = this.#served();
+    const { capture, checkpointer, checksums, injector, readMarks, redo, runner, writer } = this.#served();
     const isBetweenRecords = redo === undefined || redo.resume.lsn === redo.position.lsn;
     const isUsed = !runner.idle || !this.#snapshots.isEmpty || this.#flush !== undefined;
     if (isUsed || !isBetweenRecords || checksums.damage !== undefined) return 'in-use';
@@ -513,6 +514,8 @@ export class TenantCore {
     injector?.restorePageOne();
     readMarks.release();
     const storage = { ...this.storage(), walBytes: 0 };
+    // A follower would have to parse its schema to find out.
+    const mayHaveFamilies = redo !== undefined || mayHaveFamilyTable(writer.connection);
     if (!checkpointer.truncate()) return 'in-use';
     this.#closeConnections();
     const appliedLsn = lsn(Math.max(redo?.position.lsn ?? 0, this.#demotedLsn));
@@ -525,6 +528,7 @@ export class TenantCore {
       visibleSequence: this.#visibleSequence,
       checksumsLsn,
       fileVersion: fileVersion(this.#path),
+      mayHaveFamilies,
       storage,
     };
   }

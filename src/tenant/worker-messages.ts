@@ -205,6 +205,8 @@ export interface SuspendedDatabase {
   /** of the last record in the checksum file */
   readonly checksumsLsn: Lsn;
   readonly fileVersion: string;
+  /** false if it is known to have no column families */
+  readonly mayHaveFamilies: boolean;
   readonly storage: StorageState;
 }
 

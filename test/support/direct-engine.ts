@@ -116,6 +116,7 @@ export class DirectEngine {
       walBytes: 0,
       sessions: this.openSessions,
       isSuspended: false,
+      mayHaveFamilies: true,
     };
   }
 

@@ -18,6 +18,10 @@ export const clockSkewMsMax = 3_600_000;
 export const calendarsMax = 10_000;
 export const cronGapsMax = 16;
 
+/** Scheduled runs work on at most this many tenants in `paceMs`, for each slot of `jobs.concurrency`. Skipped runs do not count. */
+export const pacedTenantsPerSlot = 50;
+export const paceMs = 60_000;
+
 /** Attempts of a run whose errors are transient. The retries of a scheduled run span about nine minutes. */
 export const attemptsMax = { schedule: 10, manual: 3 } as const;
 export const retryMsFirst = 1_000;

@@ -22,25 +22,34 @@ import { backoffMs } from '../../base/backoff.ts';
 import { ObError } from '../../base/errors.ts';
 import { type WallMicros, wallMicros } from '../../base/scalars.ts';
 import type { Calendar } from './calendar.ts';
-import { attemptsMax, clockSkewMsMax, overdueMsMin, retryMsFirst, retryMsMax } from './limits.ts';
+import {
+  attemptsMax,
+  clockSkewMsMax,
+  overdueMsMin,
+  paceMs,
+  pacedTenantsPerSlot,
+  retryMsFirst,
+  retryMsMax,
+} from './limits.ts';
 
 /** The tenant id under which the site's defaults are stored. */
 export const siteId = 0;
 
 const never = Number.POSITIVE_INFINITY;
-const every = (when: string): JobSchedule => ({ when, timeZone: 'UTC', jitterMs: 3_600_000, keepMs: null });
+const daily: JobSchedule = { when: '1d', timeZone: 'UTC', jitterMs: 3_600_000, keepMs: null };
+const weekly: JobSchedule = { when: '7d', timeZone: 'UTC', jitterMs: 86_400_000, keepMs: null };
 const off: JobSchedule = { when: 'off', timeZone: 'UTC', jitterMs: 0, keepMs: null };
 
 /** No archive is purged, and no scratch space is used, until an operator asks for it. */
 const builtIn: Readonly<Record<JobKind, JobSchedule>> = {
-  backup: every('1d'),
+  backup: daily,
   retention: off,
-  'archive-verify': every('7d'),
-  verify: every('7d'),
+  'archive-verify': weekly,
+  verify: weekly,
   'restore-test': off,
   drill: off,
   reinstate: off,
-  'expire-cells': every('1d'),
+  'expire-cells': daily,
 };
 
 /** The stored state of one kind of job, for a tenant or for the site. */
@@ -131,6 +140,8 @@ export class ScheduleCore {
   readonly #troubled = new Set<number>();
   /** runs that hold a slot */
   readonly #dispatched = new Set<number>();
+  /** when a run last worked on each tenant, by tenant id, oldest first; kept for `paceMs` */
+  readonly #workTimes = new Map<number, number>();
   #changes: Changes = { rows: [], finished: [], droppedTenants: [] };
   #lastRunId: number;
   #wakeTime = 0;
@@ -233,14 +244,29 @@ export class ScheduleCore {
         const rank = activeRun?.trigger === 'manual' ? activeRun.id : (activeRun?.dueTime ?? job.wakeTime);
         waiting.push({ job, rank });
       }
+    const pacedUntil = this.#pacedUntil(now);
     const busy = new Set(this.dispatched.map(id => this.#active.get(id)?.tenantId));
     for (const { job } of waiting.sort((one, other) => one.rank - other.rank)) {
       if (this.#dispatched.size >= this.#options.concurrency) return;
       if (busy.has(job.tenant.id)) continue;
+      const { activeRun } = this.#row(job.tenant.id, job.kind);
+      if (activeRun === null && pacedUntil > now) {
+        this.#wakeTime = Math.min(this.#wakeTime, pacedUntil);
+        continue;
+      }
       busy.add(job.tenant.id);
-      const run = this.#row(job.tenant.id, job.kind).activeRun ?? this.#queue(job, 'schedule', now);
-      this.#dispatched.add(run.id);
+      this.#dispatched.add((activeRun ?? this.#queue(job, 'schedule', now)).id);
     }
+  }
+
+  /** When the next scheduled run may start. A database stays open after a run, so a backlog of short runs would open them all. */
+  #pacedUntil(now: WallMicros): number {
+    for (const [tenantId, time] of this.#workTimes)
+      if (time > now || time + paceMs * 1_000 <= now) this.#workTimes.delete(tenantId);
+    const [oldest = 0] = this.#workTimes.values();
+    return this.#workTimes.size < pacedTenantsPerSlot * this.#options.concurrency
+      ? now
+      : oldest + paceMs * 1_000;
   }
 
   /** When the job next wants a slot. */
@@ -313,6 +339,10 @@ export class ScheduleCore {
     if (row === undefined || run === null) return;
     const isCurrent = run.state === 'running' && attempt === run.attempts;
     if (report.outcome === 'failed' && !isCurrent) return;
+    if (report.outcome !== 'skipped') {
+      this.#workTimes.delete(row.tenantId);
+      this.#workTimes.set(row.tenantId, now);
+    }
     if (!report.isTransient || attempt >= attemptsMax[run.trigger]) {
       this.#end(row, report, now);
       return;

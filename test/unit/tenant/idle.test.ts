@@ -4,6 +4,8 @@ import { closeSync, mkdtempSync, openSync, readdirSync, readlinkSync, rmSync, wr
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { expireTenantCells } from '../../../src/replica/cell-expiry.ts';
+import { defineFamily } from '../../../src/tenant/column-families.ts';
 import { databasePath } from '../../../src/tenant/database-path.ts';
 import { suspendedScrubMs } from '../../../src/tenant/limits.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
@@ -203,4 +205,26 @@ test('the scrub finds damage in a suspended database that nobody uses', async ()
   closeSync(fd);
   clock.advance(suspendedScrubMs);
   await vi.waitFor(() => expect(damage).toEqual(['OBS_TENANT_PAGE_DAMAGED']), 30_000);
+});
+
+test('cell expiry reopens a database only if something in it may have expired', async () => {
+  const reopens = async (): Promise<boolean> => {
+    await suspended(leader);
+    const ask = vi.spyOn(leader.pool, 'attach');
+    await expireTenantCells({ engine: leader.engine, admit: () => undefined }, clock);
+    const hasReopened = ask.mock.calls.length > 0;
+    ask.mockRestore();
+    return hasReopened;
+  };
+  const define = async (ttlSeconds: number): Promise<void> => {
+    const session = leader.engine.openSession({ internal: true });
+    await defineFamily(session, { table: 'c', family: 'f', maxVersions: 1, ttlSeconds });
+    await session.close();
+  };
+  expect(await reopens()).toBe(false);
+  await runOnce(leader, 'CREATE TABLE "c$f" (K, Q, T, V)');
+  await define(0);
+  expect([await reopens(), await reopens()]).toEqual([true, false]);
+  await define(60);
+  expect([await reopens(), await reopens()]).toEqual([true, true]);
 });

@@ -104,7 +104,7 @@ test('by default nothing runs on the first day, no archive is purged, and a tena
   site.archived.delete(2);
   site.runFor(day - hour, hour);
   expect(site.history).toEqual([]);
-  site.runFor(6 * day + 3 * hour, hour);
+  site.runFor(7 * day + hour, hour);
   const counts = Object.entries(Object.groupBy(site.history, ({ tenant, kind }) => `${tenant} ${kind}`));
   expect(Object.fromEntries(counts.map(([key, runs]) => [key, runs?.length]))).toEqual({
     't1 backup': 7,
@@ -123,6 +123,29 @@ test('an idle site of 1,000 tenants stores one row for each kind of job and need
   expect(site.rows.size).toBe(8);
   expect(site.core.isStepDue(wallMicros(start + day - 1))).toBe(false);
   expect(site.core.isStepDue(wallMicros(start + day + hour))).toBe(true);
+});
+
+test('a backlog is worked off at 100 tenants a minute; skipped and manual runs do not wait for that', () => {
+  const site = new Site({ tenants: 250 });
+  site.schedule('1d', { kind: 'verify' });
+  site.runFor(day, day, { ...success, outcome: 'skipped' });
+  expect(site.history.splice(0)).toHaveLength(250);
+  site.runFor(day, day);
+  expect(site.history.splice(0)).toHaveLength(100);
+  expect(site.core.isStepDue(wallMicros(site.now + minute - 1))).toBe(false);
+  site.core.run(250, 'backup', site.now);
+  site.runFor(second, second);
+  expect(site.history.splice(0)).toMatchObject([{ trigger: 'manual' }]);
+  site.runFor(2 * minute, second);
+  expect(site.history).toHaveLength(150);
+});
+
+test('the weekly verification of many tenants is spread over a day', () => {
+  const site = new Site({ tenants: 5_000, builtIn: true });
+  const hours = Object.groupBy(site.tenants, ({ id }) =>
+    Math.floor((site.job('verify', id).nextTime ?? 0) / hour),
+  );
+  expect(Math.max(...Object.values(hours).map(tenants => tenants?.length ?? 0))).toBeLessThan(300);
 });
 
 test('runs that were missed during downtime happen once, and the schedule keeps its phase', () => {
