@@ -27,13 +27,13 @@ export async function recoverFile(
 ): Promise<LogPosition | undefined> {
   const redoTo = lsn(Math.min(replayTo ?? Number.POSITIVE_INFINITY, log.state().end.lsn));
   const request = { directory, tenantName: tenant, incarnation, redoTo };
-  const { checkpoint, hasChecksums, mayBeAhead } = await channel.ask('recover', request);
+  const { checkpoint, hasChecksums, isNewCopy, mayBeAhead } = await channel.ask('recover', request);
   const from = checkpoint ?? logStart;
   const { end } = log.state();
   if (end.lsn < from.lsn) {
     throw new ObError('OBS_TENANT_LOG_SHORT', { tenant, end: end.lsn, checkpoint: from.lsn });
   }
-  if (checkpoint !== undefined && !hasChecksums)
+  if (checkpoint !== undefined && !hasChecksums && !isNewCopy)
     logger.warn({ tenant }, 'no usable page checksums; computing them from the database file as it is');
   if (mayBeAhead) {
     await feedLog(log, from, chunk => channel.ask('lookAhead', { chunk }), end.lsn);

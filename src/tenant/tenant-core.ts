@@ -174,6 +174,7 @@ export class TenantCore {
     return {
       checkpoint: this.#meta.record?.position,
       hasChecksums: this.#checksumFile.wasUsable,
+      isNewCopy: this.#meta.isFirst && !fs.existsSync(checksumsPath(this.#directory)),
       mayBeAhead: this.#recovery?.ahead !== undefined,
     };
   }

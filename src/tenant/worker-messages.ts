@@ -35,6 +35,8 @@ export interface RecoveryStart {
   readonly checkpoint: LogPosition | undefined;
   /** the database has a usable checksum file */
   readonly hasChecksums: boolean;
+  /** the database is a copy that was installed with its first checkpoint record, and has never had a checksum file */
+  readonly isNewCopy: boolean;
   /** another program may have copied any part of the log into the file: `lookAhead` must see all of it */
   readonly mayBeAhead: boolean;
 }

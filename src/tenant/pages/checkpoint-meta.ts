@@ -61,6 +61,11 @@ export class CheckpointMeta {
     return this.#record;
   }
 
+  /** No record has followed the one that the file was created with. */
+  get isFirst(): boolean {
+    return this.#sequence === 0;
+  }
+
   /** Durable when it returns. The LSN never goes back. */
   write(record: CheckpointRecord): void {
     this.#mustAdvance(record);
