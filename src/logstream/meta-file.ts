@@ -14,6 +14,7 @@ import { readFileAround } from './lost-sectors.ts';
 export const metaCopies = 2;
 const copies = [0, 1];
 const metaFileName = 'meta';
+const pageBytes = 4_096;
 
 export type FoundMeta =
   | { readonly kind: 'found'; readonly image: MetaImage }
@@ -29,6 +30,7 @@ export class MetaFile {
   #sequence = 0;
   /** its name is durable */
   #isMade = false;
+  #isAllocated = false;
 
   constructor(disk: Disk, directory: string) {
     this.#disk = disk;
@@ -69,13 +71,16 @@ export class MetaFile {
   }
 
   async #put(image: MetaImage, order: readonly number[]): Promise<void> {
-    // Always the whole place: the file never grows, so that a full disk does not stop a write.
-    const bytes = new Uint8Array(metaImageBytesMax);
-    bytes.set(encodeMeta(image, this.#sequence));
+    const encoded = encodeMeta(image, this.#sequence);
+    // The first write allocates both copies in full, so that a full disk stops no later one. An image states its own length.
+    const pages = Math.ceil(encoded.length / pageBytes);
+    const bytes = new Uint8Array(this.#isAllocated ? pages * pageBytes : metaImageBytesMax);
+    bytes.set(encoded);
     const file: DiskFile = await this.#disk.open(this.#path, { create: !this.#isMade });
     this.#isMade = true;
     try {
       for (const copy of order) await file.writeDurable(copy * metaImageBytesMax, [bytes]);
+      this.#isAllocated = true;
     } finally {
       await file.close();
     }
