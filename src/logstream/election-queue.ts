@@ -2,14 +2,15 @@
  * Limits how many log streams of a server run an election at once. When a server with thousands of leaders dies, unlimited
  * elections would queue behind each other for the disk until all of them time out, and delay the renewal of other leases.
  *
- * Streams that a client waits for go first, and streams whose last attempt failed go last. The limit grows while elections
- * finish quickly, and shrinks when they take a large part of a lease. A turn ends after one lease at the latest.
+ * Streams that a client waits for go first, then those whose voters have answered. Streams whose last attempt failed go last.
+ * The limit grows while elections finish quickly, and shrinks when they take a large part of a lease.
+ * A turn ends after one lease at the latest.
  */
 import type { MonoMs } from '../base/scalars.ts';
 import type { Clock, Timer } from '../platform/clock.ts';
 import { electionsMax, electionsMin, electionsStart } from './limits.ts';
 
-export type ElectionRank = 'urgent' | 'first' | 'retry';
+export type ElectionRank = 'urgent' | 'answered' | 'first' | 'retry';
 
 export interface Candidate {
   /** Its turn has come. It calls `leave` when the election is over. */
@@ -21,9 +22,12 @@ export class ElectionQueue {
   readonly #leaseMs: number;
   readonly #waiting = {
     urgent: new Set<Candidate>(),
+    answered: new Set<Candidate>(),
     first: new Set<Candidate>(),
     retry: new Set<Candidate>(),
   };
+  /** most urgent first */
+  readonly #queues = Object.values(this.#waiting);
   /** since when, oldest first */
   readonly #running = new Map<Candidate, MonoMs>();
   #limit = electionsStart;
@@ -47,9 +51,12 @@ export class ElectionQueue {
     this.#admit();
   }
 
+  hasTurn(candidate: Candidate): boolean {
+    return this.#running.has(candidate);
+  }
+
   #remove(candidate: Candidate): void {
-    const { urgent, first, retry } = this.#waiting;
-    for (const queue of [urgent, first, retry]) queue.delete(candidate);
+    for (const queue of this.#queues) queue.delete(candidate);
     const since = this.#running.get(candidate);
     if (since === undefined) return;
     this.#running.delete(candidate);
@@ -74,16 +81,14 @@ export class ElectionQueue {
 
   /** Urgent streams have a few turns of their own, so that they do not wait for one to end. */
   #next(): Candidate | undefined {
-    const { urgent, first, retry } = this.#waiting;
-    const free = this.#limit - this.#running.size;
-    if (urgent.size > 0) return free + electionsMin >= 1 ? urgent.values().next().value : undefined;
-    return free >= 1 ? (first.values().next().value ?? retry.values().next().value) : undefined;
+    const queue = this.#queues.find(each => each.size > 0);
+    const limit = this.#limit + (queue === this.#waiting.urgent ? electionsMin : 0);
+    return limit - this.#running.size >= 1 ? queue?.values().next().value : undefined;
   }
 
   #watchTurns(): void {
-    const { urgent, first, retry } = this.#waiting;
     const oldest = this.#running.values().next().value;
-    if (this.#timer !== undefined || oldest === undefined || urgent.size + first.size + retry.size === 0)
+    if (this.#timer !== undefined || oldest === undefined || this.#queues.every(each => each.size === 0))
       return;
     this.#timer = this.#clock.after(Math.max(1, oldest + this.#leaseMs - this.#clock.now()), () => {
       this.#timer = undefined;

@@ -259,6 +259,11 @@ export class LogStream implements LogAccess, ReplicatedLog {
     );
   }
 
+  /** This quiet leader hears none of its followers' servers. It steps down or resumes once it is woken. */
+  get isCutOff(): boolean {
+    return this.#driver.rest?.isCutOff(this.#options.clock.now()) === true;
+  }
+
   /** Wakes this leader's parked followers. */
   stir(): void {
     if (!this.#isClosing) this.#driver.step({ kind: 'stir' });
@@ -267,6 +272,7 @@ export class LogStream implements LogAccess, ReplicatedLog {
   /** A client waits for this stream: if it needs an election, that goes before those of other streams. */
   expedite(): void {
     this.#driver.turn?.expedite();
+    if (this.isCutOff) this.stir();
   }
 
   // --- appending ---

@@ -31,6 +31,8 @@ export interface LeaseUser {
   onRest(node: NodeId, rest: PeerRest, grantedAt: MonoMs | undefined): void;
   /** As a follower. It calls `answer` for the ticket before it returns. */
   onOffer(from: NodeId, offer: QuiesceOffer, ticket: Ticket): void;
+  /** The lease has expired. It stays parked until it calls `release`, or a heartbeat renews the lease. */
+  onExpired(ticket: Ticket): void;
   onWake(ticket: Ticket, until: MonoMs): void;
 }
 
@@ -105,6 +107,13 @@ export class ServerLeases {
     grantor.step({ kind: 'answer', ticket: number, isAccepted }, this.#options.clock.now());
   }
 
+  /** Wakes a follower whose lease has expired. */
+  release(user: LeaseUser, ticket: Ticket): void {
+    const input = { kind: 'release', ticket: ticket.number } as const;
+    for (const effect of ticket.grantor.step(input, this.#options.clock.now()))
+      if (effect.kind === 'wake') user.onWake(ticket, effect.until);
+  }
+
   #receive(from: NodeId, bytes: Uint8Array): void {
     const message = decodeServerLease(bytes);
     if (message.kind === 'problem')
@@ -142,6 +151,7 @@ export class ServerLeases {
       const user = this.#users.get(nameOf(effect.key));
       const ticket = { grantor, number: effect.ticket };
       if (effect.kind === 'wake') user?.onWake(ticket, effect.until);
+      else if (effect.kind === 'expired') user?.onExpired(ticket);
       else if (user === undefined) this.answer(ticket, false);
       else user.onOffer(node, effect.offer, ticket);
     }

@@ -27,7 +27,7 @@ import type { Clock } from '../platform/clock.ts';
 import type { Logger } from '../platform/logger.ts';
 import type { MemberNet, StreamKey } from '../rpc/member-net.ts';
 import { WriteGivenUp } from './block-store.ts';
-import { ElectionTurn } from './election-turn.ts';
+import { type ElectingStream, ElectionTurn } from './election-turn.ts';
 import type { LogFiles } from './log-files.ts';
 import type { MetaFile } from './meta-file.ts';
 import { diskError } from './refusals.ts';
@@ -73,6 +73,8 @@ export class StreamDriver {
   readonly #core: PalfCore;
   readonly #clock: Clock;
   readonly #alarm: StreamAlarm;
+  /** delivers the core's timer; one that would start an election waits for its turn */
+  readonly #ring: () => void;
   /** set from a write until the files are released */
   #releaseAlarm: StreamAlarm | undefined;
   #releaseAt: MonoMs = monoMs(0);
@@ -95,12 +97,22 @@ export class StreamDriver {
     const { clock, core, peers, services } = options;
     const wake = (): void => this.step({ kind: 'wake' });
     if (peers !== null && services !== undefined) {
-      this.rest = new StreamRest(services.leases, peers.key, this);
+      const rest = new StreamRest(services.leases, peers.key, this);
+      const stream: ElectingStream = {
+        election: now => (rest.isLeaderOverdue ? 'due' : core.election(now)),
+        isCanvassing: () => this.view.stage === 'canvassing',
+        wake: () => {
+          rest.wakeIfLeaderOverdue();
+          wake();
+        },
+      };
+      this.rest = rest;
       // Every other tenant needs the sys tenant to open.
-      this.turn = new ElectionTurn(services.elections, core, wake, peers.key.tenantId === sysTenantId);
+      this.turn = new ElectionTurn(services.elections, stream, peers.key.tenantId === sysTenantId);
     }
     const { turn } = this;
-    this.#alarm = StreamTimers.of(clock).alarm(turn === undefined ? wake : () => turn.onAlarm(clock.now()));
+    this.#ring = turn === undefined ? wake : () => turn.onAlarm(clock.now());
+    this.#alarm = StreamTimers.of(clock).alarm(this.#ring);
   }
 
   get view(): PalfView {
@@ -140,7 +152,13 @@ export class StreamDriver {
       this.#options.logger.warn({ from, what: message.what }, 'invalid message from another member');
       return;
     }
-    this.step({ kind: 'message', from, message });
+    // Another member's election must not wait for this replica's turn.
+    this.rest?.wakeIfLeaderOverdue();
+    if (this.turn?.mayDeliver(message) !== false) this.step({ kind: 'message', from, message });
+  }
+
+  onLeaderOverdue(): void {
+    this.#ring();
   }
 
   /** Nothing is promised, sent or written from here on. */
@@ -248,7 +266,7 @@ export class StreamDriver {
   readonly #endTurn = (): void => {
     if (!this.#isWakeDue) return;
     this.#isWakeDue = false;
-    this.step({ kind: 'wake' });
+    this.#ring();
   };
 
   #send({ to, message }: PalfSend): void {

@@ -10,10 +10,16 @@ import type { LeaseUser, ServerLeases, Ticket } from './server-leases.ts';
 
 type RestEffect = Extract<PalfEffect, { kind: 'offerRest' | 'endRest' | 'parked' | 'unparked' }>;
 
+interface RestingDriver {
+  step(input: PalfInput): void;
+  /** The server of this parked follower's leader has missed its lease. */
+  onLeaderOverdue(): void;
+}
+
 export class StreamRest implements LeaseUser {
   readonly key: StreamKey;
   readonly #leases: ServerLeases;
-  readonly #driver: { step(input: PalfInput): void };
+  readonly #driver: RestingDriver;
   /** as a leader: the followers that may be parked */
   #nodes: readonly NodeId[] = [];
   /** as a follower */
@@ -21,7 +27,7 @@ export class StreamRest implements LeaseUser {
   #offered: Ticket | undefined;
   #lastConfirmed: LeaseStamp | null = null;
 
-  constructor(leases: ServerLeases, key: StreamKey, driver: { step(input: PalfInput): void }) {
+  constructor(leases: ServerLeases, key: StreamKey, driver: RestingDriver) {
     this.key = key;
     this.#leases = leases;
     this.#driver = driver;
@@ -89,7 +95,21 @@ export class StreamRest implements LeaseUser {
     return votes > 1 && votes * 2 > members.length;
   }
 
+  /** This leader has parked followers, and the lease with each of their servers has expired. */
+  isCutOff(now: MonoMs): boolean {
+    const since = now - surelyKept(this.#leases.leaseMs);
+    return this.#nodes.length > 0 && this.#nodes.every(node => (this.grantedAt(node) ?? since) <= since);
+  }
+
   // --- as a follower ---
+
+  get isLeaderOverdue(): boolean {
+    return this.#ticket?.grantor.hasExpired === true;
+  }
+
+  wakeIfLeaderOverdue(): void {
+    if (this.#ticket !== undefined) this.#leases.release(this, this.#ticket);
+  }
 
   /** `ServerLeaseGrantor.confirmed`, while this follower is parked; afterwards, its last value. */
   get confirmed(): LeaseStamp | null {
@@ -103,10 +123,18 @@ export class StreamRest implements LeaseUser {
     this.#offered = undefined;
   }
 
-  onWake({ grantor, number }: Ticket, until: MonoMs): void {
-    if (this.#ticket?.grantor !== grantor || this.#ticket.number !== number) return;
+  onExpired(ticket: Ticket): void {
+    if (this.#holds(ticket)) this.#driver.onLeaderOverdue();
+  }
+
+  onWake(ticket: Ticket, until: MonoMs): void {
+    if (!this.#holds(ticket)) return;
     this.#dropTicket();
     this.#driver.step({ kind: 'unpark', until });
+  }
+
+  #holds({ grantor, number }: Ticket): boolean {
+    return this.#ticket?.grantor === grantor && this.#ticket.number === number;
   }
 
   #release(): void {

@@ -625,7 +625,7 @@ export class PalfCore {
     const { wakeAt } = elector;
     if (wakeAt === undefined) return 'none';
     if (wakeAt <= now) return 'due';
-    return replica.leader === null ? 'running' : 'none';
+    return replica.leader !== null && replica.lease.isHeld(now) ? 'none' : 'running';
   }
 
   outline(): PalfOutline {

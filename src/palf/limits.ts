@@ -21,3 +21,5 @@ export const serverLeaseOffersMax = 2_048;
 export const serverLeaseIdleLeases = 10;
 /** Quiet streams that are woken per heartbeat for a server that has returned. */
 export const absentWakesMax = 128;
+/** Quiet leaders that are told, per heartbeat, that the lease with a follower's server has expired. */
+export const expiredWithdrawalsMax = 32;

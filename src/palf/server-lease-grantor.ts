@@ -2,8 +2,11 @@
  * The follower's side of the lease between two servers, for one session of the holder (`server-lease-holder.ts`). Pure.
  *
  * An instance is one epoch. It holds the tickets of the quiet followers here, and each heartbeat extends the lease that they have
- * granted. When the lease expires, or the holder begins another session, the epoch ends and all of them wake. Nothing is durable:
- * a follower accepts a ticket only if a restart would keep it silent for a whole lease (E4).
+ * granted. When the holder begins another session, the epoch ends and all of them wake. Nothing is durable: a follower accepts a
+ * ticket only if a restart would keep it silent for a whole lease (E4).
+ *
+ * When the lease expires, each follower stays parked until it can take part in an election, and then releases its ticket. If the
+ * holder was only stalled, its next heartbeat renews the remaining tickets, and those streams keep their leader.
  *
  * Must never send a grant that omits a release, or wake a follower with an earlier time than the last grant promised.
  */
@@ -22,6 +25,8 @@ export type GrantorInput =
   | { readonly kind: 'heartbeat'; readonly heartbeat: LeaseHeartbeat; readonly wall: WallMicros }
   /** the follower accepted the ticket, or refused or released it */
   | { readonly kind: 'answer'; readonly ticket: number; readonly isAccepted: boolean }
+  /** the follower asks to be woken; ignored unless the lease has expired */
+  | { readonly kind: 'release'; readonly ticket: number }
   /** `graceMs`: this process was stalled, and needs so long to read what has arrived; otherwise 0 */
   | { readonly kind: 'tick'; readonly graceMs: number }
   | { readonly kind: 'end' };
@@ -34,6 +39,8 @@ export type GrantorEffect =
       readonly key: QuietStream;
       readonly offer: QuiesceOffer;
     }
+  /** the lease has expired; the ticket is still valid */
+  | { readonly kind: 'expired'; readonly ticket: number; readonly key: QuietStream }
   /** the ticket is void; the follower honours the lease until `until` */
   | { readonly kind: 'wake'; readonly ticket: number; readonly key: QuietStream; readonly until: MonoMs };
 
@@ -49,6 +56,7 @@ export class ServerLeaseGrantor {
   #firstAnswer = 0;
   readonly #tickets = new Map<number, QuietStream>();
   #confirmed: LeaseStamp | null = null;
+  #hasExpired = false;
   #isOver = false;
 
   /** @param epoch a name that no process of this server has used before */
@@ -59,9 +67,14 @@ export class ServerLeaseGrantor {
     this.leaseMs = leaseMs;
   }
 
-  /** When the next `tick` is due; undefined once the epoch has ended. */
+  /** When the next `tick` is due; undefined while there is no lease to expire. */
   get wakeAt(): MonoMs | undefined {
-    return this.#isOver ? undefined : (this.#graceUntil ?? this.#until);
+    return this.#isOver || this.#hasExpired ? undefined : (this.#graceUntil ?? this.#until);
+  }
+
+  /** No heartbeat has come for a whole lease. */
+  get hasExpired(): boolean {
+    return this.#hasExpired;
   }
 
   /** A time, by the clocks here, after which the holder still counted on every ticket that is valid now. */
@@ -84,9 +97,12 @@ export class ServerLeaseGrantor {
         if (!input.isAccepted) this.#tickets.delete(input.ticket);
         this.#answers.push([input.ticket, input.isAccepted]);
         return [];
+      case 'release':
+        return this.#hasExpired ? this.#release(input.ticket) : [];
       case 'tick':
+        if (this.#hasExpired) return [];
         if (now < (this.#graceUntil ?? this.#until)) return [];
-        if (input.graceMs === 0 || this.#graceUntil !== undefined) return this.#end();
+        if (input.graceMs === 0 || this.#graceUntil !== undefined) return this.#expire();
         this.#graceUntil = monoMs(now + input.graceMs);
         return [];
       case 'end':
@@ -100,6 +116,7 @@ export class ServerLeaseGrantor {
     if (this.#answers.length > serverLeaseAnswersMax) return this.#end();
     this.#until = monoMs(now + this.leaseMs);
     this.#graceUntil = undefined;
+    this.#hasExpired = false;
     const effects: GrantorEffect[] = [];
     // After a gap the holder is still in an earlier epoch, and this grant makes it start again.
     for (const order of first > this.#ordersTaken ? [] : orders.slice(this.#ordersTaken - first)) {
@@ -130,6 +147,18 @@ export class ServerLeaseGrantor {
     if (key === undefined) return;
     this.#tickets.delete(ticket);
     effects.push({ kind: 'wake', ticket, key, until: this.#until });
+  }
+
+  #expire(): GrantorEffect[] {
+    this.#hasExpired = true;
+    return Array.from(this.#tickets, ([ticket, key]) => ({ kind: 'expired', ticket, key }));
+  }
+
+  #release(ticket: number): GrantorEffect[] {
+    const effects: GrantorEffect[] = [];
+    if (this.#tickets.has(ticket)) this.#answers.push([ticket, false]);
+    this.#wake(ticket, effects);
+    return effects;
   }
 
   #end(): GrantorEffect[] {

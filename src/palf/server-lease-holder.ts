@@ -7,8 +7,10 @@
  * released), each repeated until it is acknowledged. So the two sides cannot disagree for long about a stream, whatever is lost.
  *
  * Safety (E2): a grant lists every release made before it, and they are applied before the grant counts. A stream is therefore
- * credited only with grants that its follower honours. When either side restarts or the lease expires, the session ends, and
- * with it all tickets.
+ * credited only with grants that its follower honours. When either side restarts, the session ends, and with it all tickets.
+ *
+ * While the lease has expired, a few tickets are withdrawn at each heartbeat, and the session ends with the last. A server cannot
+ * afford to wake thousands of streams at once, and after a mere stall the next grant renews those that remain.
  *
  * Offers are made only to a server that answers heartbeats, so streams keep their own renewals with an earlier release.
  */
@@ -23,7 +25,12 @@ import type {
   QuietStream,
 } from '../codec/server-lease-message.ts';
 import type { PeerRest } from './inputs.ts';
-import { absentWakesMax, serverLeaseIdleLeases, serverLeaseOffersMax } from './limits.ts';
+import {
+  absentWakesMax,
+  expiredWithdrawalsMax,
+  serverLeaseIdleLeases,
+  serverLeaseOffersMax,
+} from './limits.ts';
 import { type PalfSettings, renewalAt } from './settings.ts';
 
 export type ServerLeaseTiming = Pick<PalfSettings, 'leaseMs' | 'renewMs' | 'renewalParts'>;
@@ -157,7 +164,8 @@ export class ServerLeaseHolder<S> {
     this.#firstOrder += done.length;
     if (this.#stamp === null || grant.sentAt > this.#grantedAt) {
       this.#grantedAt = grant.sentAt;
-      this.#stamp = grant.stamp;
+      // Echoing the stamp tells the followers that their leaders held the lease at that time.
+      if (this.#stamp === null || now - grant.sentAt < this.#timing.leaseMs) this.#stamp = grant.stamp;
       this.#hasHadGrace = false;
     }
     return effects;
@@ -173,7 +181,7 @@ export class ServerLeaseHolder<S> {
       else {
         // A server that is connected and has never answered is of an earlier release.
         this.#isDown = this.#knowsLeases || !isConnected;
-        if (this.#stamp !== null) effects = this.#endSession();
+        if (this.#stamp !== null) effects = this.#withdrawExpired();
       }
     }
     if (!this.#isDown) this.#wakeAbsent(effects);
@@ -186,6 +194,19 @@ export class ServerLeaseHolder<S> {
     }
     this.#wakeAt = renewalAt(now, this.#timing);
     return [{ kind: 'send', message: this.#heartbeat(now) }, ...effects];
+  }
+
+  #withdrawExpired(): HolderEffect<S>[] {
+    if (this.#tickets.size <= expiredWithdrawalsMax) return this.#endSession();
+    return [...this.#tickets.keys()].slice(0, expiredWithdrawalsMax).map(stream => {
+      this.#withdraw(stream);
+      return this.#tellWithdrawn(stream, this.#isDown);
+    });
+  }
+
+  #tellWithdrawn(stream: S, isAbsent: boolean): HolderEffect<S> {
+    if (isAbsent) this.#absent.add(stream);
+    return { kind: 'tell', stream, rest: isAbsent ? 'absent' : 'awake', grantedAt: this.#grantedAt };
   }
 
   /** A few at a time: a server that has just started is busy opening its replicas. */
@@ -212,16 +233,9 @@ export class ServerLeaseHolder<S> {
   }
 
   #endSession(): HolderEffect<S>[] {
-    const effects: HolderEffect<S>[] = [];
-    for (const stream of this.#tickets.keys()) {
-      if (this.#isDown) this.#absent.add(stream);
-      effects.push({
-        kind: 'tell',
-        stream,
-        rest: this.#isDown ? 'absent' : 'awake',
-        grantedAt: this.#grantedAt,
-      });
-    }
+    const effects = Array.from(this.#tickets.keys(), (stream, index) =>
+      this.#tellWithdrawn(stream, this.#isDown || index >= absentWakesMax),
+    );
     this.#streams.clear();
     this.#tickets.clear();
     this.#session += 1;

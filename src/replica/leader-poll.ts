@@ -111,7 +111,7 @@ export interface LeaderPollOptions {
   readonly tenant: Pick<ReplicaIdentity, 'id' | 'incarnation'>;
   readonly log: Pick<
     LogStream,
-    'hold' | 'state' | 'onStateChanged' | 'onCommitted' | 'isParked' | 'parkedAsOf' | 'stir'
+    'hold' | 'state' | 'onStateChanged' | 'onCommitted' | 'isParked' | 'parkedAsOf' | 'isCutOff' | 'stir'
   >;
   readonly polls: PollScheduler;
   /** `asked`: it was so then, or later */
@@ -254,7 +254,9 @@ export class LeaderPoll {
 
   /** For the scheduler. */
   sweep(): void {
-    const { host, policy, onServed } = this.#options;
+    const { host, log, policy, onServed } = this.#options;
+    // No follower concludes anything from an expired lease, and a stall must not wake every leader.
+    if (log.isCutOff) return;
     const now = policy();
     this.notePolicy(now);
     if (now?.serves === true) onServed(momentOf(host.clock));

@@ -67,6 +67,7 @@ export class Quiescence {
       key: { tenantId: tenantId(1), stream: logStreamId(1) },
       onRest: () => {},
       onOffer: () => {},
+      onExpired: () => {},
       onWake: () => {},
     });
     const { afterMs } = quiescence;

@@ -23,6 +23,7 @@ const members = ['a', 'b', 'c'].map(nodeId);
 class Server {
   readonly id: NodeId;
   readonly time: ProcessTime;
+  readonly disk: SimDisk;
   readonly logs: LogStream[] = [];
   readonly open: (index: number) => void;
 
@@ -31,7 +32,8 @@ class Server {
     this.time = new ProcessTime(fleet.loop);
     const { net } = fleet.net.attach(id, this.time);
     const clock = simClock(this.time);
-    const disk = new SimDisk(this.time, new SimRandom(1)).attach();
+    this.disk = new SimDisk(this.time, new SimRandom(1));
+    const disk = this.disk.attach();
     const timing = isOld ? {} : { quiesceAfterMs: leaseMs };
     const isConnected = (other: NodeId) => !fleet.net.isCut(id, other);
     const services = streamServices({ clock, net, timing, isConnected, boot: id, logger: silentLogger });
@@ -200,6 +202,59 @@ simulated('when a server dies its streams elect a few at a time, first those tha
   expect(fleet.a.logs.some(leads)).toBe(false);
   fleet.pass(4 * leaseMs);
   expect(fleet.b.logs.every(log => log.isQuiet)).toBe(true);
+});
+
+simulated('most streams keep their leader when its server stalls for several leases', () => {
+  const streams = 300;
+  const fleet = new Fleet(streams);
+  for (const { disk } of [fleet.b, fleet.c]) disk.latency = [80, 100];
+  const before = fleet.a.logs.map(log => log.state().proposalId);
+  fleet.a.time.pauseFor(2.5 * leaseMs);
+  fleet.pass(3.5 * leaseMs);
+  const kept = fleet.a.logs.filter((log, index) => leads(log) && log.state().proposalId === before[index]);
+  expect(kept.length).toBeGreaterThan(streams / 2);
+  expect(kept.filter(log => log.isQuiet).length).toBeGreaterThan(streams / 2);
+  expect(fleet.until(30_000, () => fleet.a.logs.every(log => leads(log) && log.isQuiet))).toBe(true);
+});
+
+simulated(
+  'a server that is cut off wakes its leaders a few at a time, first those that clients wait for',
+  () => {
+    const streams = 300;
+    const fleet = new Fleet(streams);
+    const leaders = () => fleet.a.logs.filter(log => log.state().role === 'leader');
+    fleet.isolate(fleet.a);
+    fleet.pass(leaseMs + renewMs);
+    expect(fleet.a.logs.some(leads)).toBe(false);
+    const quiet = fleet.a.logs.filter(log => log.isQuiet);
+    expect(quiet.length).toBeGreaterThan(streams / 4);
+    quiet.at(-1).expedite();
+    expect(quiet.at(-1).isQuiet).toBe(false);
+    expect(fleet.until(4 * leaseMs, () => leaders().length === 0)).toBe(true);
+  },
+);
+
+simulated('a slow voter does not start all elections at once', () => {
+  const streams = 300;
+  const fleet = new Fleet(streams);
+  const before = fleet.b.log(0).state().proposalId;
+  for (const { disk } of [fleet.b, fleet.c]) disk.latency = [10, 20];
+  fleet.isolate(fleet.a);
+  fleet.isolate(fleet.c);
+  fleet.pass(1.5 * leaseMs);
+  fleet.net.heal();
+  fleet.isolate(fleet.a);
+  fleet.c.time.pauseFor(2 * leaseMs);
+  let candidatesMax = 0;
+  const countCandidates = () => {
+    const candidates = fleet.b.logs.filter(
+      log => log.state().proposalId > before && log.state().leader === null,
+    );
+    candidatesMax = Math.max(candidatesMax, candidates.length);
+    return fleet.b.logs.every(log => ['b', 'c'].includes(log.state().leader));
+  };
+  expect(fleet.until(10_000, countCandidates)).toBe(true);
+  expect(candidatesMax).toBeLessThanOrEqual(2 * electionsMax);
 });
 
 test.for(['', '{', 'null', '{"kind":"grant"}', '{"kind":"heartbeat","boot":"b","session":-1}'])(
