@@ -15,6 +15,7 @@ import type { Random } from '../platform/random.ts';
 import type { ByteStream } from '../rpc/byte-stream.ts';
 import type { MemberNet } from '../rpc/member-net.ts';
 import type { FollowerView } from '../standby/network/peer-tenant.ts';
+import type { LoginLimiter } from '../standby/network/login-limiter.ts';
 import type { SourceServers } from '../standby/network/source-servers.ts';
 import type { SysStore } from '../sys/sys-store.ts';
 import type { TenantEngine } from '../tenant/engine.ts';
@@ -82,6 +83,7 @@ export interface ReplicaHost {
   /** These bound the work when a server fails or returns, and thousands of leaders move. Without them there is no bound. */
   readonly takeovers?: TaskLimiter;
   readonly returns?: TaskLimiter;
+  readonly checkLogins?: LoginLimiter;
   readonly settings: TenantSettings;
   /** null in a cluster of one */
   readonly cluster: ClusterPorts | null;

@@ -44,6 +44,7 @@ import { LoneCalls, type NodeCalls } from '../rpc/node-calls.ts';
 import type { NodeLinks } from '../rpc/node-links.ts';
 import { SecretBox } from '../rpc/secret-box.ts';
 import { createInitialUsers, readUser } from '../sql/users.ts';
+import { LoginLimiter } from '../standby/network/login-limiter.ts';
 import { serveSysRead, sysReadOp } from '../sys/remote-engine.ts';
 import { serveSysCall } from '../sys/sys-calls.ts';
 import { SysClient } from '../sys/sys-client.ts';
@@ -102,6 +103,7 @@ export class TenantComponents {
       dataDirectory: config.dataDirectory,
       takeovers: new TaskLimiter(takeoversAtOnceMax),
       returns: new TaskLimiter(returnsAtOnceMax),
+      checkLogins: new LoginLimiter(),
       settings,
       self,
       siteId,

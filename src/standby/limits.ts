@@ -60,6 +60,8 @@ export const pullLoginsMax = 8;
 export const pullLoginsWaitingMax = 65_536;
 export const pullLoginBurst = 64;
 export const pullLoginGapMs = 5;
+/** Logins of restart checks in progress at one site. Those of all servers of a cluster stay below `peerHandshakesMax`. */
+export const checkLoginsMax = 4;
 /** Delay between two attempts to reach a server that does not respond, for all standbys together. */
 export const silentProbeGapMs = 50;
 /** Source servers that are remembered. */

@@ -6,6 +6,8 @@ import type { TenantHost } from '../../src/replica/host.ts';
 import { PeerLink } from '../../src/replica/leader/peer-link.ts';
 import { RolePeers } from '../../src/replica/leader/role-peers.ts';
 import { SiteNames } from '../../src/replica/site-names.ts';
+import { peerHandshakesMax } from '../../src/standby/limits.ts';
+import { LoginLimiter } from '../../src/standby/network/login-limiter.ts';
 import type { PeerRoute } from '../../src/sys/peer-route.ts';
 import { closeSites, connectOptions, openLog, serve, testTenant } from '../support/peer-sites.ts';
 
@@ -30,6 +32,7 @@ async function lineToMuteSite({ hasRoute }: { readonly hasRoute: boolean }) {
   const route: PeerRoute = { addresses: [address], tenant: 'shop', credential };
   const peers = new RolePeers({
     link: new PeerLink({ host, localTenant: 'shop', incarnation: null }),
+    checkLogins: new LoginLimiter(),
     source: () => route,
     sourceNodes: () => null,
     storeFollower: () => Promise.resolve(),
@@ -53,4 +56,12 @@ test('a site that there is no way to is not said to be counted among the followe
   await expect(peers.expectFollower({ site: 'a', address })).rejects.toMatchObject({
     code: 'OBS_PEER_UNREACHABLE',
   });
+});
+
+test('many restart checks at once do not evict each other at a site', async () => {
+  const { peers, address } = await lineToMuteSite({ hasRoute: true });
+  const checks = Array.from({ length: 3 * peerHandshakesMax }, () =>
+    peers.control(address, { op: 'vouch', epoch: 1, asked: [] }).catch(error => error.code),
+  );
+  expect(new Set(await Promise.all(checks))).toEqual(new Set(['OBS_PEER_BROKE_OFF']));
 });

@@ -7,12 +7,14 @@ import type { RoleEpoch } from '../../base/scalars.ts';
 import { isSilence } from '../../base/silence.ts';
 import { type ControlReply, type ControlRequest, decodeControlReply } from '../../role/control-ops.ts';
 import type { Follower, Peers } from '../../role/ports.ts';
+import type { LoginLimiter } from '../../standby/network/login-limiter.ts';
 import { siteAddressText } from '../../standby/site-address.ts';
 import type { PeerRoute } from '../../sys/peer-route.ts';
-import { noRouteTo, type PeerLink } from './peer-link.ts';
+import { noRouteTo, type PeerLink, type PeerLogin } from './peer-link.ts';
 
 export interface RolePeersOptions {
   readonly link: PeerLink;
+  readonly checkLogins?: LoginLimiter | undefined;
   readonly source: () => PeerRoute | null;
   /** where the nodes of that site are, as it told last */
   readonly sourceNodes: () => string | null;
@@ -58,7 +60,7 @@ export class RolePeers implements Peers {
   }
 
   async control(address: string, request: ControlRequest): Promise<ControlReply> {
-    const { link, knownEpoch, connectMs, requestMs, routesTo } = this.#options;
+    const { link, checkLogins, knownEpoch, connectMs, requestMs, routesTo } = this.#options;
     if (request.op === 'describe' && this.#options.foundSilent?.(address) === true)
       throw new ObError('OBS_PEER_UNREACHABLE', {
         address,
@@ -66,7 +68,10 @@ export class RolePeers implements Peers {
       });
     // A primary that tells its standbys of its heir may be retired next: no restart check shall wait for it there.
     const line = request.op === 'heir-notice' ? link.unlisted() : link;
-    const { connection } = await line.login(address, await routesTo(address), knownEpoch(), connectMs());
+    const routes = await routesTo(address);
+    const login = (): Promise<PeerLogin> => line.login(address, routes, knownEpoch(), connectMs());
+    const isCheck = request.op === 'vouch' && checkLogins !== undefined;
+    const { connection } = await (isCheck ? checkLogins.run(address, login) : login());
     try {
       const { op, ...body } = request;
       return decodeControlReply(await connection.control(op, body, requestMs()));

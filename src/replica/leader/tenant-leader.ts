@@ -203,6 +203,7 @@ export class TenantLeader implements Leadership {
         local,
         peers: new RolePeers({
           link,
+          checkLogins: host.checkLogins,
           source: () => pull.source?.service ?? null,
           sourceNodes: () => pull.sourceNodes,
           followers,
