@@ -18,7 +18,7 @@ import { giveUpFailover } from './failover-rollback.ts';
 import { decide } from './opening.ts';
 import { isOverridden, skips } from './overrides.ts';
 import type { EpochClaim, LocalObservation } from './ports.ts';
-import { refuseAlive, refuseUnknownPrimary } from './primary-probe.ts';
+import { isRelay, refuseAlive, refuseUnknownPrimary } from './primary-probe.ts';
 import { knownPrimary } from './primary-search.ts';
 import { briefError, call, type Procedure, type RoleContext } from './procedure.ts';
 import { afterFailover, beforeFailover, protectionOf } from './protection/record.ts';
@@ -154,7 +154,7 @@ function* checkActivation(context: RoleContext, order: ActivateOrder): Procedure
   const epoch = order.force ? context.row().epoch : row.epoch;
   return {
     source: successor ?? row.sealed?.target ?? knownPrimary(row) ?? source,
-    isSourceFound: found !== null,
+    isSourceFound: found !== null && !isRelay(found),
     local,
     protection,
     detail,
@@ -288,7 +288,7 @@ export function* refuseReturnedPrimary(context: RoleContext): Procedure<void> {
   if (operation?.kind !== 'activate' || switchoverStatus === 'SWITCHING TO PRIMARY') return;
   if (operation.beganWithoutSource !== true || !skips(operation, 'primary')) return;
   try {
-    yield* refuseAlive(context);
+    yield* refuseAlive(context, true);
   } catch (error) {
     // The override still covers whatever responds without being a primary. The archive is read only for a fenced one.
     if (isObError(error, 'OBS_ROLE_PRIMARY_UNCLEAR') || isArchiveFailure(error)) return;

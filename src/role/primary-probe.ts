@@ -16,11 +16,11 @@ import { describeSite, describeSource, type FoundSource, type Search } from './s
 
 /**
  * Neither the source answers, nor the primary that this site has heard of, nor an heir of it. Throws OBS_ROLE_PRIMARY_ALIVE,
- * OBS_ROLE_HEIR_ALIVE or OBS_ROLE_PRIMARY_UNCLEAR.
+ * OBS_ROLE_HEIR_ALIVE or OBS_ROLE_PRIMARY_UNCLEAR. `passesRelay`: a source that only relays log may respond.
  */
-export function* refuseAlive(context: RoleContext): ReturnType<typeof describeSource> {
+export function* refuseAlive(context: RoleContext, passesRelay = false): ReturnType<typeof describeSource> {
   const source = yield* listen(context, () => describeSource(context));
-  yield* refuseServing(context, source.found);
+  if (!(passesRelay && isRelay(source.found))) yield* refuseServing(context, source.found);
   const primary = yield* listen(context, () => describePrimary(context, source.addresses));
   yield* refuseServing(context, primary.found);
   for (const { address } of possibleHeirs(context.row())) {
@@ -28,6 +28,14 @@ export function* refuseAlive(context: RoleContext): ReturnType<typeof describeSo
     if (found !== null) refuseInheriting(context, found);
   }
   return source;
+}
+
+/** A standby at rest that knows another site as the primary of its epoch: the source of a cascaded standby. */
+export function isRelay(found: FoundSource | null): boolean {
+  if (found === null) return false;
+  const { site, role, switchoverStatus, primary, epoch } = found.description;
+  const followsOther = primary !== null && primary.epoch >= epoch && primary.site !== site;
+  return role === 'STANDBY' && switchoverStatus === 'NORMAL' && followsOther;
 }
 
 /**

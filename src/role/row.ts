@@ -231,7 +231,7 @@ export interface RoleOperation {
   readonly forced: boolean;
   /** failover: the guards that are skipped although it is not forced */
   readonly overrides?: readonly FailoverOverride[];
-  /** failover: no source described itself when it began */
+  /** failover: no source described itself when it began, other than one that only relays log */
   readonly beganWithoutSource?: true;
   /** failover forced at a fenced site: the fence, which a rollback puts back */
   readonly fenced?: FencedRecord;

@@ -62,3 +62,19 @@ test('a resumed failover does not pass a primary that has returned, and its roll
   command(world, 'B', 'rollback');
   expect(primaries(world)).toEqual(['A']);
 });
+
+test('a cascaded standby that resumes a failover probes the primary behind its source', () => {
+  for (const returns of [true, false]) {
+    const world = new World({ sites: 3, transport: 'network' });
+    world.site('C').restoreSource = world.site('B').address;
+    world.write();
+    world.settle();
+    world.crash('A');
+    world.command('C', { ...freshCommand(world, 'activate'), overrides: ['primary'] });
+    runUntil(world, () => world.site('C').row.step === 'F3');
+    world.crash('C');
+    restart(world, 'C', ...(returns ? ['A'] : []));
+    const outcome = world.replies.get(command(world, 'C', 'resume'));
+    expect(outcome.error?.code).toBe(returns ? 'OBS_ROLE_PRIMARY_ALIVE' : undefined);
+  }
+});
