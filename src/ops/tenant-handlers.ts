@@ -160,13 +160,13 @@ export class TenantHandlers implements LocalOperations {
       return;
     }
     const unit = this.#registry.get(name);
-    const { row, writesRefused } = unit.role.view();
+    const { row } = unit.role.view();
     // Only an opening that is decided is finished by opening: how another role change ends, the operator has to say.
     if (row.switchoverStatus !== 'SWITCHING TO PRIMARY') refuseUnfinished(row);
-    const wasRefused = row.switchoverStatus === 'NORMAL' && writesRefused !== null;
     unit.role.openAnyway();
     await untilWritable(this.#host, unit);
-    if (wasRefused) await unit.lead().markOpened();
+    // Also if it was open: `standby forget` lets an older copy pass its restart check.
+    if (row.switchoverStatus === 'NORMAL') await unit.lead().markOpened();
   }
 
   // --- archive and backup ---

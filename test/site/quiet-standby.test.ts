@@ -195,6 +195,16 @@ test('a primary that an operator opens passes the SCN of any standby without a w
   expect(unit.log.state().end.scn).toBeGreaterThanOrEqual(before);
 });
 
+test('so does an idle primary that was open already, as after standby forget', { timeout }, async () => {
+  const { primary, quiet } = await startSites();
+  await quiet();
+  const { host, unit } = primary;
+  const before = nodeClock.wall();
+  const registry = { get: () => unit, findClosed: () => undefined };
+  await new TenantHandlers({ host, registry }).openTenant('shop');
+  expect(unit.log.state().end.scn).toBeGreaterThanOrEqual(before);
+});
+
 test('a leadership that has ended serves no log to a peer that logged in before', { timeout }, async () => {
   const here = await startSite({ site: 'here' });
   const leader = (await here.writable()).unit.lead();

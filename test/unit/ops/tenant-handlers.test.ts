@@ -28,7 +28,8 @@ function planeOver(row: RoleRow): {
       return Promise.resolve();
     },
   };
-  const unit = { role, leadership: { role, local }, replica: { leads: true } };
+  const leadership = { role, local, markOpened: () => Promise.resolve() };
+  const unit = { role, leadership, lead: () => leadership, replica: { leads: true } };
   const clock = new ManualClock();
   const host = {
     dataDirectory: '/unused',
