@@ -56,6 +56,14 @@ const serverCalls: ReadonlyMap<string, ServerCall> = new Map<string, ServerCall>
   ['ucase', taking(1, 'upper')],
   ['lcase', taking(1, 'lower')],
   ['char', args => (args.every(code => /^\d\d?$/.test(textOf(code))) ? null : server('char', args))],
+  // SQLite reads a negative length from the other end.
+  [
+    'right',
+    ([text, count, extra]) =>
+      text && count && !extra && !/^\d+$/.test(textOf(count))
+        ? sql`substr(${text}, -(${count}), max(${count}, 0))`
+        : null,
+  ],
   ['regexp_like', matching],
   ...['hour', 'minute', 'second', 'microsecond'].map(unit => [unit, clockPart(unit)] as const),
   ['timediff', taking(2, 'timediff')],
@@ -108,6 +116,23 @@ function isCaseless(rewriter: Rewriter, from: number, to: number): boolean {
   );
 }
 
+const conditionEnds = /^(and|or|select|from|where|on|group|having|order|set|when|then|else)$/;
+/** Keeps the translation of a long list linear. */
+const conditionTokensMax = 1_000;
+
+/** Whether the condition or list around the token at `at` chooses a collation itself, with COLLATE or BINARY. */
+function namesCollation({ statement }: Rewriter, at: number): boolean {
+  return [-1, 1].some(step => {
+    const end = at + step * conditionTokensMax;
+    for (let other = at; other !== end && other in statement.tokens; other += step) {
+      const word = statement.word(other);
+      if (word === 'collate' || word === 'binary') return true;
+      if (conditionEnds.test(word)) break;
+    }
+    return false;
+  });
+}
+
 function ordinaryCall(rewriter: Rewriter, at: number, close: number): Fragment | null {
   const { statement } = rewriter;
   const [name, written] = [statement.word(at), statement.tokens[at]?.text ?? ''];
@@ -134,7 +159,9 @@ export function rewriteCall(rewriter: Rewriter, at: number): Fragment | null {
     zoned ?? rewriteSpecialCall(rewriter, name, at + 2, close) ?? ordinaryCall(rewriter, at, close);
   if (value === null || rewriter.isPortable) return value;
   const isCollated =
-    isCaseless(rewriter, at, close + 1) && statement.word(close + 1) !== 'over' && !rewriter.namesCollation;
+    isCaseless(rewriter, at, close + 1) &&
+    statement.word(close + 1) !== 'over' &&
+    !namesCollation(rewriter, at);
   const isServers = value.some(piece => typeof piece === 'string' && piece.includes(functionPrefix));
   if (!isCollated && !isServers) return value;
   return rewriter.indexed.call(at) ?? (isCollated ? sql`(${value} COLLATE NOCASE)` : value);

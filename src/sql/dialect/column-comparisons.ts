@@ -8,7 +8,8 @@ import { memberNamed } from '../../tenant/values/coercion.ts';
 import { canonicalTime, comparableDatetime } from '../../tenant/values/temporal.ts';
 import { momentFunction } from '../../tenant/values/value-functions.ts';
 import { isString, type ValueType } from '../../tenant/values/value-type.ts';
-import { type ColumnScope, expressionEnd } from './column-scope.ts';
+import type { ColumnScope } from './column-scope.ts';
+import { expressionEnd } from './select-items.ts';
 import type { TypedColumn } from './column-values.ts';
 import type { Change } from './comparisons.ts';
 import { decimalText } from './decimal-operations.ts';
@@ -16,6 +17,7 @@ import { callAt, typeOf } from './expression-types.ts';
 import { quoteName, quoteText, textOf } from './fragment.ts';
 import { memberPositions } from './implicit-casts.ts';
 import type { Token } from './lexer.ts';
+import { compounds } from './name-origins.ts';
 import type { Operand } from './operands.ts';
 import { selectListEnds, selectModifiers } from './rewrite-words.ts';
 
@@ -124,7 +126,6 @@ const pathText = ({ statement }: ColumnScope, from: number, to: number): string 
 const orderEnds: ReadonlySet<string> = new Set(
   'limit for lock separator rows range into returning'.split(' '),
 );
-export const compounds: ReadonlySet<string> = new Set(['union', 'except', 'intersect']);
 
 /** For the ORDER BY at `order` in the query [from, to). SQLite sorts a compound query by its result columns only. */
 export function addSortKeys(

@@ -6,27 +6,12 @@
 import type { ValueType } from '../../tenant/values/value-type.ts';
 import type { TableShape } from '../plan.ts';
 import { type TypedColumn, typedColumns } from './column-values.ts';
+import { haveOneType, isColumn, NameOrigins, type Origin, type ScopeTable } from './name-origins.ts';
 import { selectListEnds, selectModifiers } from './rewrite-words.ts';
 import { hasAlias } from './select-items.ts';
 import { knownShapes, type ShapeLookup } from './shape-lookup.ts';
 import type { StatementText } from './statement-text.ts';
 import { tableReferences } from './table-references.ts';
-
-interface NamedItem {
-  /** the expression's tokens [from, to) */
-  readonly from: number;
-  readonly to: number;
-  /** the tokens of its query; the whole statement for the outermost one */
-  readonly query: readonly [number, number];
-}
-
-interface ScopeTable {
-  /** its first token */
-  readonly at: number;
-  /** in lower case, its name and its alias */
-  readonly names: readonly string[];
-  readonly shape: TableShape | null;
-}
 
 export class ColumnScope {
   readonly statement: StatementText;
@@ -38,7 +23,9 @@ export class ColumnScope {
   readonly knownTypes = new Map<number, ValueType | undefined>();
   readonly #shapeOf: ShapeLookup;
   #tables: readonly ScopeTable[] | undefined;
-  #items: Map<string, NamedItem> | undefined;
+  #origins: NameOrigins | undefined;
+  #hasInnerQuery: boolean | undefined;
+  #aliasNames: Set<string> | undefined;
 
   constructor(statement: StatementText, shapeOf: ShapeLookup) {
     this.statement = statement;
@@ -46,29 +33,30 @@ export class ColumnScope {
     this.isPortable = shapeOf.portable === true;
   }
 
-  /** The column that the tokens [from, to) name, if they are a name. Throws TableNeeded. */
-  column(from: number, to: number): TypedColumn | undefined {
-    if (!this.#isPath(from, to) || this.derivedItem(from, to) !== undefined) return undefined;
-    const name = this.#nameAt(to - 1);
-    const qualifier = to - from > 1 ? this.#nameAt(to - 3) : null;
-    const tables = this.#loadedTables();
-    const named = tables.filter(({ names }) => qualifier !== null && names.includes(qualifier));
-    const [first, ...others] = (named.length > 0 ? named : tables).flatMap(({ shape }) =>
-      shape === null ? [] : (typedColumns(shape).get(name) ?? []),
-    );
-    const agree = others.every(other => other.typeText === first?.typeText && other.strict === first.strict);
-    return agree ? first : undefined;
+  /** What the tokens [from, to) may stand for; nothing unless they are a name. Throws TableNeeded. */
+  origins(from: number, to: number): readonly Origin[] {
+    if (!this.#isPath(from, to)) return [];
+    const alias = to === from + 1 ? this.aliases.get(from) : undefined;
+    if (alias !== undefined) return [alias];
+    this.#origins ??= new NameOrigins(this.statement, this.#loadedTables());
+    return this.#origins.of(from, to);
   }
 
-  /** The select item of another query in the statement that the tokens [from, to) name. */
-  derivedItem(from: number, to: number): Pick<NamedItem, 'from' | 'to'> | undefined {
-    const alias = to === from + 1 && this.#isPath(from, to) ? this.aliases.get(from) : undefined;
-    if (alias !== undefined) return { from: alias[0], to: alias[1] };
-    const item = this.#isPath(from, to) ? this.#namedItems().get(this.#nameAt(to - 1)) : undefined;
-    if (item === undefined || (from >= item.query[0] && from < item.query[1])) return undefined;
-    const isOfTable =
-      to - from > 1 && this.#loadedTables().some(({ names }) => names.includes(this.#nameAt(to - 3)));
-    return isOfTable ? undefined : item;
+  /** The column that the tokens [from, to) name, if they are a name. Throws TableNeeded. */
+  column(from: number, to: number): TypedColumn | undefined {
+    const origins = this.origins(from, to);
+    const [first] = origins;
+    return isColumn(first) && haveOneType(origins) ? first : undefined;
+  }
+
+  /** Whether the tokens [from, to) name a value that an inner query computes. Without one, no table is looked up. */
+  isDerived(from: number, to: number): boolean {
+    const { tokens } = this.statement;
+    this.#hasInnerQuery ??= tokens.some(
+      ({ lower }, at) => lower === 'select' && this.statement.symbol(at - 1) === '(',
+    );
+    const origins = this.#hasInnerQuery ? this.origins(from, to) : [];
+    return origins.some(origin => origin !== null) && !haveOneType(origins);
   }
 
   /** The columns that `*` or `t.*` at the tokens [from, to) may stand for, without those whose name has several types. */
@@ -79,7 +67,7 @@ export class ColumnScope {
       shape === null ? [] : [...typedColumns(shape)],
     );
     const isClear = ([name, typed]: (typeof all)[number]): boolean =>
-      !this.#namedItems().has(name) &&
+      !this.#itemAliases().has(name) &&
       all.every(([other, { typeText }]) => other !== name || typeText === typed.typeText);
     return all.filter(isClear).map(([, typed]) => typed);
   }
@@ -170,35 +158,23 @@ export class ColumnScope {
     return this.#tables;
   }
 
-  #namedItems(): ReadonlyMap<string, NamedItem> {
-    if (this.#items !== undefined) return this.#items;
+  #itemAliases(): ReadonlySet<string> {
+    if (this.#aliasNames !== undefined) return this.#aliasNames;
     const { statement } = this;
-    const items = new Map<string, NamedItem>();
+    const names = new Set<string>();
     const open: number[] = [];
     for (let at = 0; at < statement.tokens.length; at++) {
       if (statement.symbol(at) === '(') open.push(at);
       else if (statement.symbol(at) === ')') open.pop();
       if (statement.word(at) !== 'select') continue;
       const bracket = open.at(-1);
-      const query = [
-        bracket ?? 0,
-        bracket === undefined ? statement.tokens.length : statement.partner(bracket),
-      ] as const;
+      const to = bracket === undefined ? statement.tokens.length : statement.partner(bracket);
       let first = at + 1;
       while (selectModifiers.has(statement.word(first))) first++;
-      for (const [from, end] of statement.list(first, statement.find(first, query[1], selectListEnds))) {
-        // An inner query's item replaces an outer one of the same name, which may refer to it.
-        if (hasAlias(statement, from, end))
-          items.set(this.#nameAt(end - 1), { from, to: expressionEnd(statement, from, end), query });
-      }
+      for (const [from, end] of statement.list(first, statement.find(first, to, selectListEnds)))
+        if (hasAlias(statement, from, end)) names.add(this.#nameAt(end - 1));
     }
-    this.#items = items;
-    return items;
+    this.#aliasNames = names;
+    return names;
   }
-}
-
-/** Where the expression of the select item [from, end) ends, before any alias. */
-export function expressionEnd(statement: StatementText, from: number, end: number): number {
-  if (!hasAlias(statement, from, end)) return end;
-  return statement.word(end - 2) === 'as' ? end - 2 : end - 1;
 }

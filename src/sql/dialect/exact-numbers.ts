@@ -1,6 +1,8 @@
 /** Infers the scale of expressions on integers and decimals by MySQL's rules. `arithmetic.ts` computes them. */
 import { dialectNestingMax } from '../limits.ts';
-import { type ColumnScope, expressionEnd } from './column-scope.ts';
+import type { ColumnScope } from './column-scope.ts';
+import { expressionEnd } from './select-items.ts';
+import { compounds, isColumn, type Origin } from './name-origins.ts';
 import { readOperand } from './operands.ts';
 import { selectListEnds } from './rewrite-words.ts';
 import type { StatementText } from './statement-text.ts';
@@ -132,17 +134,22 @@ export class ExactNumbers {
     if (token?.lower === 'case') return this.#case(from, to);
     if (statement.symbol(from) === '(') {
       if (statement.word(from + 1) !== 'select') return this.of(from + 1, to - 1);
+      if (statement.find(from + 2, to - 1, compounds) < to - 1) return null;
       const end = statement.find(from + 2, to - 1, selectListEnds);
       return settled(this.of(from + 2, expressionEnd(statement, from + 2, end)));
     }
     if (from + 1 < to && statement.symbol(from + 1) === '(')
       return this.#call(statement.word(from), from + 2, statement.partner(from + 1));
-    const item = this.#scope.derivedItem(from, to);
-    if (item !== undefined) return settled(this.of(item.from, item.to));
-    const { type, strict } = this.#scope.column(from, to) ?? {};
-    if (strict !== true) return null;
-    if (type?.kind === 'integer') return { ...whole, unsigned: type.min === 0n };
-    return type?.kind === 'decimal' ? ofScale(type.scale) : null;
+    const [first = null, ...others] = this.#scope.origins(from, to).map(origin => this.#ofOrigin(origin));
+    return others.length === 0 ? first : widest([first, ...others]);
+  }
+
+  #ofOrigin(origin: Origin): ExactNumber | null {
+    if (!isColumn(origin)) return origin && settled(this.of(...origin));
+    const { type, strict } = origin;
+    if (!strict) return null;
+    if (type.kind === 'integer') return { ...whole, unsigned: type.min === 0n };
+    return type.kind === 'decimal' ? ofScale(type.scale) : null;
   }
 
   #case(from: number, to: number): ExactNumber | null {
@@ -163,7 +170,7 @@ export class ExactNumbers {
     if (wholeCalls.has(name)) return whole;
     const ranges = statement.list(statement.word(from) === 'distinct' ? from + 1 : from, to);
     const [first = [from, to], second] = ranges;
-    if (choosingCalls.has(name) || name === 'if')
+    if (choosingCalls.has(name) || name === 'if' || name === 'mod')
       return settled(widest(ranges.slice(name === 'if' ? 1 : 0).map(range => this.of(...range))));
     if (name === 'lag' || name === 'lead')
       return settled(widest(ranges.toSpliced(1, 1).map(range => this.of(...range))));

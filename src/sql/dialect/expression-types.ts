@@ -2,9 +2,12 @@
  * Infers the MySQL type of an expression where SQLite does not keep it: dates and times, which are text there, JSON, ENUM, SET and
  * floating point. `exact-numbers.ts` infers integers and decimals.
  */
+import { isDeepStrictEqual } from 'node:util';
 import { type ValueType, valueType } from '../../tenant/values/value-type.ts';
 import { dialectNestingMax } from '../limits.ts';
-import { type ColumnScope, expressionEnd } from './column-scope.ts';
+import type { ColumnScope } from './column-scope.ts';
+import { expressionEnd } from './select-items.ts';
+import { isColumn } from './name-origins.ts';
 import { readOperand, readValue } from './operands.ts';
 import { readChain } from './operator-chains.ts';
 import { selectListEnds } from './rewrite-words.ts';
@@ -76,7 +79,7 @@ function inferredType(scope: ColumnScope, from: number, to: number, depth: numbe
   const interval = statement.find(from, to, intervalWord);
   if (interval < to && readOperand(statement, from, to)?.end === to)
     return shifted(statement, inner([from, interval - 1]), [interval, to]);
-  if (statement.symbol(to - 2) === '->' && readOperand(statement, from, to)?.kind === 'either')
+  if (statement.symbol(to - 2) === '->' && readValue(statement, from, to)?.end === to - 2)
     return valueType('json');
   const { values = [], operators = [] } = to > from + 2 ? (readChain(statement, from, to) ?? {}) : {};
   if (operators.length > 0) {
@@ -85,10 +88,11 @@ function inferredType(scope: ColumnScope, from: number, to: number, depth: numbe
       values.some(value => inner(value)?.kind === 'float');
     return isReal ? valueType('double') : undefined;
   }
-  const item = scope.derivedItem(from, to);
-  if (item !== undefined) return inner([item.from, item.to]);
-  const typed = scope.column(from, to);
-  return typed?.strict === true || typed?.type.kind === 'enum' ? typed.type : undefined;
+  const [type, ...others] = scope.origins(from, to).map(origin => {
+    if (!isColumn(origin)) return inner(origin ?? undefined);
+    return origin.strict || origin.type.kind === 'enum' ? origin.type : undefined;
+  });
+  return others.every(other => isDeepStrictEqual(other, type)) ? type : undefined;
 }
 
 function callType(
@@ -115,7 +119,7 @@ function callType(
     .filter(([at, end]) => end > at + 1 || statement.word(at) !== 'null')
     .map(inner);
   const isKept = isMoment(type) || type?.kind === 'json' || type?.kind === 'float';
-  return isKept && others.every(other => JSON.stringify(other) === JSON.stringify(type)) ? type : undefined;
+  return isKept && others.every(other => isDeepStrictEqual(other, type)) ? type : undefined;
 }
 
 /** The type of a date or time plus `INTERVAL count unit`. Undefined if the count may bring a fraction. */

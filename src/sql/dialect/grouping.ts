@@ -2,7 +2,8 @@
  * Finds a selected column that MySQL's ONLY_FULL_GROUP_BY would refuse: one that is neither grouped nor aggregated, and that no unique
  * key or equality ties to the grouped ones. When in doubt it finds none.
  */
-import { type ColumnScope, expressionEnd } from './column-scope.ts';
+import type { ColumnScope } from './column-scope.ts';
+import { expressionEnd } from './select-items.ts';
 import { aggregates } from './having.ts';
 import type { Token } from './lexer.ts';
 import { readValue } from './operands.ts';

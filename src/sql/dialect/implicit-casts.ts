@@ -32,6 +32,7 @@ export function numberConversion(
   if (bytes) return () => [String(BigInt(`0x0${Buffer.from(bytes.subarray(-8)).toString('hex')}`))];
   const type = rewriter.typeOf(from, to);
   if (type === undefined) return null;
+  if (type.kind === 'json' && !rewriter.isPortable) return value => sql`(${value} ->> '$')`;
   if (type.kind === 'enum') return value => sql`CASE ${value}${memberPositions(type.members)}`;
   if (type.kind === 'set')
     return value => {

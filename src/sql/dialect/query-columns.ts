@@ -1,11 +1,11 @@
 /** The types of a query's result columns, for a view or a table that is defined by it. */
-import { type ColumnScope, expressionEnd } from './column-scope.ts';
-import { compounds } from './column-comparisons.ts';
+import type { ColumnScope } from './column-scope.ts';
+import { compounds } from './name-origins.ts';
 import type { TypedColumn } from './column-values.ts';
 import { computedTypeText } from './expression-types.ts';
 import { selectListEnds, selectModifiers } from './rewrite-words.ts';
 import type { Rewriter } from './rewriter.ts';
-import { hasAlias, isPlainColumn } from './select-items.ts';
+import { expressionEnd, hasAlias, isPlainColumn } from './select-items.ts';
 import type { TableShape } from '../plan.ts';
 
 export interface QueryColumn {

@@ -24,6 +24,7 @@ import { IndexedExpressions } from './indexed-expressions.ts';
 import { virtualTable } from './information-schema.ts';
 import type { Token } from './lexer.ts';
 import { binaryPattern } from './like-binary.ts';
+import { isColumn } from './name-origins.ts';
 import { beginsOperand, type ItemOf, readOperand } from './operands.ts';
 import {
   rewriteArrow,
@@ -112,7 +113,6 @@ export class Rewriter {
   readonly #exact: ExactNumbers | null;
   /** where the operand begins that is being rewritten inside its rounding */
   #rounding = -1;
-  #namesCollation: boolean | undefined;
 
   /** Without `shapeOf`, as for the text of a schema, nothing depends on the types of columns. */
   constructor(statement: StatementText, shapeOf?: ShapeLookup) {
@@ -127,13 +127,6 @@ export class Rewriter {
   /** brackets around what is being rewritten */
   get depth(): number {
     return this.#depth;
-  }
-
-  /** The statement chooses a collation itself, with COLLATE or BINARY. */
-  get namesCollation(): boolean {
-    return (this.#namesCollation ??= this.statement.tokens.some(({ lower }) =>
-      /^(collate|binary)$/.test(lower),
-    ));
   }
 
   /** Runs a rewrite of what stands inside brackets. */
@@ -522,8 +515,9 @@ export class Rewriter {
 
   /** `value` as the session reads it, if the tokens [from, to) name a TIMESTAMP column. */
   inSessionZone(value: Fragment, from: number, to: number): Fragment {
-    if (this.zone === undefined || this.scope?.column(from, to)?.type.kind !== 'timestamp') return value;
-    return localTime(value, this.zone);
+    if (this.zone === undefined) return value;
+    const [origin] = this.scope?.origins(from, to) ?? [];
+    return isColumn(origin) && origin.type.kind === 'timestamp' ? localTime(value, this.zone) : value;
   }
 
   /** What SET has given the column before; null for every other name, and for words that are none. */

@@ -4,14 +4,14 @@ import { settleFunction } from '../../tenant/values/decimal-arithmetic.ts';
 import { integerFunction, unsignedFunction } from '../../tenant/values/value-functions.ts';
 import { isString } from '../../tenant/values/value-type.ts';
 import type { ResultType } from '../plan.ts';
-import { compounds } from './column-comparisons.ts';
-import { type ColumnScope, expressionEnd } from './column-scope.ts';
+import { compounds } from './name-origins.ts';
+import type { ColumnScope } from './column-scope.ts';
 import { convertedOperand } from './comparisons.ts';
 import { computedTypeText } from './expression-types.ts';
 import { type Fragment, quoteName, sql, textOf, trimmed } from './fragment.ts';
 import { isExtraction, jsonText } from './json-values.ts';
 import { readOperand } from './operands.ts';
-import { hasAlias, isPlainColumn } from './select-items.ts';
+import { expressionEnd, hasAlias, isPlainColumn } from './select-items.ts';
 import { isOneOperand } from './token-roles.ts';
 import type { Rewriter } from './rewriter.ts';
 
@@ -74,9 +74,7 @@ export class SelectList {
   }
 
   #isComputed(from: number, to: number): boolean {
-    return (
-      !isPlainColumn(this.#rewriter.statement, from, to) || this.#scope?.derivedItem(from, to) !== undefined
-    );
+    return !isPlainColumn(this.#rewriter.statement, from, to) || this.#scope?.isDerived(from, to) === true;
   }
 
   get #isCompound(): boolean {

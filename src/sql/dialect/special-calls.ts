@@ -50,6 +50,8 @@ export function rewriteSpecialCall(
       return decimalDigits(rewriter, name === 'round' ? 'round' : 'trunc', from, to);
     case 'sum':
       return decimalSum(rewriter, from, to);
+    case 'mod':
+      return decimalRemainder(rewriter, from, to);
     case 'count':
       return distinctRows(rewriter, from, to);
     case 'match':
@@ -107,12 +109,24 @@ function decimalDigits(
   if (value === undefined || extra !== undefined || !/^\d\d?$/.test(written)) return null;
   if (how === 'round' && !rewriter.isPortable && rewriter.typeOf(...value)?.kind === 'float')
     return sql`${roundEvenFunction}(${rewriter.argument(...value)}, ${written})`;
+  // SQLite's functions would convert a BIGINT to a double.
+  const isInteger = !rewriter.isPortable && rewriter.typeOf(...value)?.kind === 'integer';
+  if (isInteger) return rewriter.argument(...value);
   if (!rewriter.hasFraction(...value)) return null;
   if (!rewriter.isPortable)
     return decimalCall(how.charAt(0), Number(written), [exactArgument(rewriter, ...value), [written]]);
   const scale = rewriter.scaleOf(...value);
   const guard = Math.max(scale - Number(written), guardDigits);
   return toDigits(how, rewriter.argument(...value), Number(written), guard);
+}
+
+/** Null unless a DECIMAL with a fraction takes part. */
+function decimalRemainder(rewriter: Rewriter, from: number, to: number): Fragment | null {
+  const ranges = rewriter.statement.list(from, to);
+  const scale =
+    rewriter.isPortable || ranges.length !== 2 ? 0 : (rewriter.exactNumber(from - 2, to + 1)?.scale ?? 0);
+  const operands = (): Fragment[] => ranges.map(range => exactArgument(rewriter, ...range));
+  return scale === 0 ? null : decimalCall('%', scale, operands());
 }
 
 /** Null unless SQLite's sum would lose digits of the scale. */

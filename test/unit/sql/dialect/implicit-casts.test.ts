@@ -24,7 +24,13 @@ test.each([
   ["price LIKE '%.10'", 1],
   ["TRIM(ci) = 'ANN' AND LOCATE('N', ci) = 2", 1],
   [String.raw`name REGEXP '^é\\-?m' AND name NOT RLIKE BINARY '^é'`, 1],
+  ["TRIM(ci) = 'ANN' AND BINARY name <> ''", 1],
+  ["TRIM(ci) = BINARY 'ANN'", 0],
+  ['RIGHT(name, id - 3)', ''],
   // numbers
+  ['MOD(price, 1)', 0.1],
+  ['COALESCE(score, id) + GREATEST(score, id)', 5],
+  ["-doc->'$.l[1]' + doc->'$.ok'", -1],
   ['role + 0', 3],
   ['role > 2 AND tags & 4 AND NOT tags & 2', 1],
   ['DATE(seen) + 0', 20240131],
