@@ -18,7 +18,7 @@ import { giveUpFailover } from './failover-rollback.ts';
 import { decide } from './opening.ts';
 import { isOverridden, skips } from './overrides.ts';
 import type { EpochClaim, LocalObservation } from './ports.ts';
-import { isRelay, refuseAlive, refuseUnknownPrimary } from './primary-probe.ts';
+import { isRelay, refuseAlive, refuseReturned, refuseUnknownPrimary } from './primary-probe.ts';
 import { knownPrimary } from './primary-search.ts';
 import { briefError, call, type Procedure, type RoleContext } from './procedure.ts';
 import { afterFailover, beforeFailover, protectionOf } from './protection/record.ts';
@@ -288,10 +288,10 @@ export function* refuseReturnedPrimary(context: RoleContext): Procedure<void> {
   if (operation?.kind !== 'activate' || switchoverStatus === 'SWITCHING TO PRIMARY') return;
   if (operation.beganWithoutSource !== true || !skips(operation, 'primary')) return;
   try {
-    yield* refuseAlive(context, true);
+    yield* refuseReturned(context);
   } catch (error) {
-    // The override still covers whatever responds without being a primary. The archive is read only for a fenced one.
-    if (isObError(error, 'OBS_ROLE_PRIMARY_UNCLEAR') || isArchiveFailure(error)) return;
+    // The archive is read only for a primary that is fenced.
+    if (isArchiveFailure(error)) return;
     if (!(error instanceof ObError)) throw error;
     const nextStep =
       `The primary has returned since the failover began. To keep it: obstandby rollback ${tenant}. ` +

@@ -3,24 +3,24 @@
  *
  * Must never treat a site that refuses the request, or is electing a leader, as unreachable (W1).
  */
-import { ObError } from '../base/errors.ts';
+import { isObError, ObError } from '../base/errors.ts';
 import type { RoleEpoch } from '../base/scalars.ts';
 import { isLeaderless, isSilence } from '../base/silence.ts';
 import type { InspectedArchive } from './archived-log.ts';
 import type { SiteDescription } from './control-ops.ts';
 import { possibleHeirs } from './heir-notice.ts';
 import { leaderAwaitedMs } from './limits.ts';
-import { describePrimary } from './primary-search.ts';
+import { describePrimary, knownPrimary } from './primary-search.ts';
 import { call, type Procedure, type RoleContext } from './procedure.ts';
 import { describeSite, describeSource, type FoundSource, type Search } from './seal-search.ts';
 
 /**
  * Neither the source answers, nor the primary that this site has heard of, nor an heir of it. Throws OBS_ROLE_PRIMARY_ALIVE,
- * OBS_ROLE_HEIR_ALIVE or OBS_ROLE_PRIMARY_UNCLEAR. `passesRelay`: a source that only relays log may respond.
+ * OBS_ROLE_HEIR_ALIVE or OBS_ROLE_PRIMARY_UNCLEAR.
  */
-export function* refuseAlive(context: RoleContext, passesRelay = false): ReturnType<typeof describeSource> {
+export function* refuseAlive(context: RoleContext): ReturnType<typeof describeSource> {
   const source = yield* listen(context, () => describeSource(context));
-  if (!(passesRelay && isRelay(source.found))) yield* refuseServing(context, source.found);
+  yield* refuseServing(context, source.found);
   const primary = yield* listen(context, () => describePrimary(context, source.addresses));
   yield* refuseServing(context, primary.found);
   for (const { address } of possibleHeirs(context.row())) {
@@ -28,6 +28,39 @@ export function* refuseAlive(context: RoleContext, passesRelay = false): ReturnT
     if (found !== null) refuseInheriting(context, found);
   }
   return source;
+}
+
+/**
+ * The probe of a resumed failover whose primary guard is overridden. The override covers a source that only relays log, and
+ * a site that responds without describing itself; the sites behind them are still probed. Throws OBS_ROLE_PRIMARY_ALIVE or
+ * OBS_ROLE_HEIR_ALIVE.
+ */
+export function* refuseReturned(context: RoleContext): Procedure<void> {
+  const row = context.row();
+  const source = yield* findDescribed(context, () => describeSource(context));
+  const told = isRelay(source) ? (source?.description.primary ?? null) : null;
+  // The override was not given for the primary of a newer epoch, even if only the source can reach it.
+  if (told === null || (told.epoch > row.epoch && told.site !== row.site)) yield* refuseServing(context, source);
+  const addresses = new Set([knownPrimary(row)?.address, told?.site === row.site ? null : told?.address]);
+  const sources = yield* call('peers', 'sourceAddresses');
+  for (const address of addresses) {
+    if (address === undefined || address === null || sources.includes(address)) continue;
+    yield* refuseServing(context, yield* findDescribed(context, () => describeSite(context, address)));
+  }
+  for (const { address } of possibleHeirs(row)) {
+    const found = yield* findDescribed(context, () => describeSite(context, address));
+    if (found !== null) refuseInheriting(context, found);
+  }
+}
+
+/** Null also for a site that responds without describing itself. */
+function* findDescribed(context: RoleContext, search: () => Procedure<Search>): Procedure<FoundSource | null> {
+  try {
+    return (yield* listen(context, search)).found;
+  } catch (error) {
+    if (isObError(error, 'OBS_ROLE_PRIMARY_UNCLEAR')) return null;
+    throw error;
+  }
 }
 
 /** A standby at rest that knows another site as the primary of its epoch: the source of a cascaded standby. */

@@ -6,7 +6,10 @@ import { longSeeds, seedCounts } from '../seeds.ts';
 
 test(`${seedCounts.overrides.long} runs keep the invariants, and reach every outcome`, () => {
   const reached = longSeeds('overrides').flatMap(seed => Object.keys(runOverrides({ seed })));
-  expect(new Set(reached)).toEqual(new Set(['decided', 'resumed', 'refused', 'returned', 'overridden']));
+  const ofCascades = ['resumed behind a standby', 'returned behind a standby', 'replaced'];
+  expect(new Set(reached)).toEqual(
+    new Set(['decided', 'resumed', 'refused', 'returned', 'overridden', ...ofCascades]),
+  );
 });
 
 test.for(Object.entries(overrideMutants))('the simulation notices when %s', ([, mutant]) => {

@@ -1,12 +1,14 @@
 /**
  * One random failover with overrides. Any set of obstacles stands in its way, the operator names any set of overrides, the
  * standby may crash at any effect, and the primary may return before the operator continues. Checks W10 beside the role invariants.
+ * Every eighth seed runs the cascade of `override-cascade.ts` instead.
  */
 import { ObError } from '../../../src/base/errors.ts';
 import { wallMicros } from '../../../src/base/scalars.ts';
 import type { RoleCommand } from '../../../src/role/commands.ts';
 import type { FailoverOverride } from '../../../src/role/row.ts';
 import { checkAll, InvariantBroken } from './invariants/all.ts';
+import { runCascade } from './override-cascade.ts';
 import { integers } from './random-run.ts';
 import { refusalOf, restart } from './scenario.ts';
 import { tracer } from './trace.ts';
@@ -30,13 +32,9 @@ export function runOverrides({ seed, mutant, trace }: OverrideRun): Record<strin
     checkAll(each);
   };
   const transport = random() < 0.5 ? 'network' : 'both';
-  const world = new World({
-    sites: 2,
-    transport,
-    random,
-    check,
-    ...(mutant === undefined ? {} : { mutant }),
-  });
+  const options = { transport, random, check, ...(mutant === undefined ? {} : { mutant }) } as const;
+  if (seed % 8 === 0) return { [runCascade(options, random)]: 1 };
+  const world = new World({ ...options, sites: 2 });
   const [primary, standby] = [world.site('A'), world.site('B')];
   for (let write = 0; write < 3; write += 1) world.write();
   world.settle();

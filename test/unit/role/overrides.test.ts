@@ -78,3 +78,19 @@ test('a cascaded standby that resumes a failover probes the primary behind its s
     expect(outcome.error?.code).toBe(returns ? 'OBS_ROLE_PRIMARY_ALIVE' : undefined);
   }
 });
+
+test('a resumed failover does not pass a source that has come to follow a newer primary', () => {
+  const world = new World({ sites: 3, transport: 'network' });
+  world.write();
+  world.settle();
+  world.crash('A');
+  world.command('C', { ...freshCommand(world, 'activate'), overrides: ['primary'] });
+  runUntil(world, () => world.site('C').row.step === 'F3');
+  world.crash('C');
+  command(world, 'B', 'activate');
+  world.cut.add('C>B').add('B>C');
+  restart(world, 'A');
+  restart(world, 'C');
+  expect(world.replies.get(command(world, 'C', 'resume')).error?.code).toBe('OBS_ROLE_PRIMARY_ALIVE');
+  expect(primaries(world)).toEqual(['B']);
+});
