@@ -1,11 +1,18 @@
 /** Decides which scheduled archive jobs an idle tenant does not need. It uses only the tenant's status, so it makes no request. Pure. */
 import type { TenantInfo } from '../../api/tenant-types.ts';
-import { idleJobRepeatMs, idleTenantMs } from './limits.ts';
+import { backupLagSecondsMax, idleJobRepeatMs, idleTenantMs } from './limits.ts';
 import type { Assignment } from './schedule-core.ts';
 
 /** The newest base backup is usable, and was completed after the last log entry. */
-export const isBackupCurrent = ({ archive, log }: TenantInfo): boolean =>
-  archive?.fault === undefined && (archive?.lastBackupTime ?? 0) > log.endScn;
+export const isBackupCurrent = ({ role, standby, archive, log }: TenantInfo): boolean =>
+  archive?.fault === undefined &&
+  (archive?.lastBackupTime ?? 0) > log.endScn &&
+  // The log of a lagging standby ends before the tenant's last entry.
+  (role === 'PRIMARY' || (isInSync(standby, 'flush') && standby?.lag.flush.bytes === 0));
+
+/** The standby follows its source, and that stage has a known, small lag. */
+export const isInSync = (standby: TenantInfo['standby'], stage: 'flush' | 'apply'): boolean =>
+  standby?.syncStatus === 'NORMAL' && (standby.lag[stage].seconds ?? Infinity) <= backupLagSecondsMax;
 
 /** Why the run is skipped; null if it is needed. */
 export function idleReason(

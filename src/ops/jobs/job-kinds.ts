@@ -5,7 +5,7 @@ import type { TenantInfo } from '../../api/tenant-types.ts';
 import { AssertionError } from '../../base/assert.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import { verifyRateDefault } from '../../base/limits.ts';
-import { idleReason } from './idle-tenants.ts';
+import { idleReason, isInSync } from './idle-tenants.ts';
 import { runTextLengthMax } from './limits.ts';
 import type { Assignment, RunReport } from './schedule-core.ts';
 
@@ -42,7 +42,7 @@ const jobs: Readonly<Record<JobKind, Job>> = {
     if (logMode !== 'ARCHIVELOG') return notArchiving;
     if (archive?.state === 'SUSPEND') return skipped('archiving is paused');
     // A backup of old data would make the primary skip its own.
-    if (role !== 'PRIMARY' && (standby?.syncStatus !== 'NORMAL' || /\bDELAY=/.test(standby.source ?? '')))
+    if (role !== 'PRIMARY' && (!isInSync(standby, 'apply') || /\bDELAY=/.test(standby?.source ?? '')))
       return skipped('this standby is not in sync with its primary');
     try {
       const { backupId, reusedFrom } = await operations.backup(name, { reuse });

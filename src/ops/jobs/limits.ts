@@ -48,3 +48,6 @@ export const redisLockMs = 10_000;
 export const idleTenantMs = 3_600_000;
 /** The unchanged archive of an idle tenant is still verified and purged at this interval. */
 export const idleJobRepeatMs = 28 * 86_400_000;
+
+/** A standby that lags by more takes no backup, and cannot tell whether the last one is current. An idle archive shows up to 40 s. */
+export const backupLagSecondsMax = 300;

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import type { JobKind } from '../../../../src/api/job-types.ts';
 import type { TenantInfo } from '../../../../src/api/tenant-types.ts';
 import { wallMicros } from '../../../../src/base/scalars.ts';
-import { idleReason } from '../../../../src/ops/jobs/idle-tenants.ts';
+import { idleReason, isBackupCurrent } from '../../../../src/ops/jobs/idle-tenants.ts';
 
 const dayMs = 86_400_000;
 const daysAgo = (days: number) => wallMicros(Math.round((100 - days) * dayMs * 1_000));
@@ -27,7 +27,7 @@ test.each<[JobKind, object, boolean]>([
   ['restore-test', {}, false],
 ])('%s of an idle tenant with %o is skipped: %s', (kind, differences, isSkipped) => {
   const { wrote, backedUp, succeeded, isBuiltIn, isManual, fault } = { ...idle, ...differences };
-  const tenant = { log: { endScn: daysAgo(wrote) }, archive: { lastBackupTime: daysAgo(backedUp), fault } };
+  const tenant = { role: 'PRIMARY', log: { endScn: daysAgo(wrote) }, archive: { lastBackupTime: daysAgo(backedUp), fault } };
   const scheduled = { isBuiltIn, lastSuccessTime: succeeded === null ? null : daysAgo(succeeded) };
   const reason = idleReason(tenant as unknown as TenantInfo, {
     tenant: 'shop',
@@ -38,4 +38,20 @@ test.each<[JobKind, object, boolean]>([
     ...(isManual ? {} : { scheduled }),
   });
   expect(reason !== null).toBe(isSkipped);
+});
+
+test.each([
+  ['NORMAL', 0, 0, true],
+  ['NORMAL', 4_096, 0.5, false],
+  ['NORMAL', 0, 7_200, false],
+  ['NORMAL', null, null, false],
+  ['CHECK NETWORK', 0, 0, false],
+])('at a standby in %s that lacks %s bytes and %s s, a later backup is current: %s', (syncStatus, bytes, seconds, isCurrent) => {
+  const tenant = {
+    role: 'STANDBY',
+    standby: { syncStatus, lag: { flush: { bytes, seconds } } },
+    log: { endScn: daysAgo(40) },
+    archive: { lastBackupTime: daysAgo(39) },
+  };
+  expect(isBackupCurrent(tenant as unknown as TenantInfo)).toBe(isCurrent);
 });

@@ -14,7 +14,7 @@ const primary = {
 };
 const standby = (state: object) => ({
   role: 'STANDBY',
-  standby: { syncStatus: 'NORMAL', source: 'SERVICE=a:1', ...state },
+  standby: { syncStatus: 'NORMAL', source: 'SERVICE=a:1', lag: { apply: { bytes: 0, seconds: 0 } }, ...state },
 });
 
 /** An operation that is not given must not be called. */
@@ -35,6 +35,7 @@ test.each<[JobKind, object, number | null]>([
   ['backup', { archive: { state: 'SUSPEND' } }, null],
   ['backup', standby({ syncStatus: 'RESTORE SUSPEND' }), null],
   ['backup', standby({ source: 'SERVICE=a:1 DELAY=600000ms' }), null],
+  ['backup', standby({ lag: { apply: { bytes: 9_000, seconds: 7_200 } } }), null],
   ['retention', {}, null],
   ['retention', standby({}), 1_000],
   ['archive-verify', standby({}), null],
