@@ -40,8 +40,8 @@ const mistakes: readonly Mutant[] = [
     changes: [
       [
         'logstream/stream-rest.ts',
-        'now - surelyKept(this.#leases.leaseMs)',
-        'now - 2 * this.#leases.leaseMs',
+        'now - surelyKept(this.#leases.leaseMs);\n    let votes',
+        'now - 2 * this.#leases.leaseMs;\n    let votes',
       ],
     ],
     caughtBy: /E2|E10/,
