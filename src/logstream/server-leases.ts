@@ -12,7 +12,7 @@ import {
   serverLeaseKey,
 } from '../codec/server-lease-message.ts';
 import type { PeerRest } from '../palf/inputs.ts';
-import { type GrantorInput, ServerLeaseGrantor } from '../palf/server-lease-grantor.ts';
+import { type GrantorInput, ServerLeaseGrantor, type TicketEnd } from '../palf/server-lease-grantor.ts';
 import { type HolderInput, ServerLeaseHolder, type ServerLeaseTiming } from '../palf/server-lease-holder.ts';
 import type { Clock, Timer } from '../platform/clock.ts';
 import type { Logger } from '../platform/logger.ts';
@@ -33,7 +33,7 @@ export interface LeaseUser {
   onOffer(from: NodeId, offer: QuiesceOffer, ticket: Ticket): void;
   /** The lease has expired. It stays parked until it calls `release`, or a heartbeat renews the lease. */
   onExpired(ticket: Ticket): void;
-  onWake(ticket: Ticket, until: MonoMs): void;
+  onWake(ticket: Ticket, end: TicketEnd): void;
 }
 
 export interface ServerLeasesOptions {
@@ -111,7 +111,7 @@ export class ServerLeases {
   release(user: LeaseUser, ticket: Ticket): void {
     const input = { kind: 'release', ticket: ticket.number } as const;
     for (const effect of ticket.grantor.step(input, this.#options.clock.now()))
-      if (effect.kind === 'wake') user.onWake(ticket, effect.until);
+      if (effect.kind === 'wake') user.onWake(ticket, effect);
   }
 
   #receive(from: NodeId, bytes: Uint8Array): void {
@@ -150,7 +150,7 @@ export class ServerLeases {
       }
       const user = this.#users.get(nameOf(effect.key));
       const ticket = { grantor, number: effect.ticket };
-      if (effect.kind === 'wake') user?.onWake(ticket, effect.until);
+      if (effect.kind === 'wake') user?.onWake(ticket, effect);
       else if (effect.kind === 'expired') user?.onExpired(ticket);
       else if (user === undefined) this.answer(ticket, false);
       else user.onOffer(node, effect.offer, ticket);

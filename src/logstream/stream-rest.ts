@@ -3,6 +3,7 @@ import type { MonoMs, NodeId } from '../base/scalars.ts';
 import type { LeaseStamp, QuiesceOffer } from '../codec/server-lease-message.ts';
 import type { PalfEffect } from '../palf/effects.ts';
 import type { PalfInput, PeerRest, ServerGrant } from '../palf/inputs.ts';
+import type { TicketEnd } from '../palf/server-lease-grantor.ts';
 import { surelyKept } from '../palf/settings.ts';
 import type { PalfView } from '../palf/view.ts';
 import type { StreamKey } from '../rpc/member-net.ts';
@@ -127,9 +128,9 @@ export class StreamRest implements LeaseUser {
     if (this.#holds(ticket)) this.#driver.onLeaderOverdue();
   }
 
-  onWake(ticket: Ticket, until: MonoMs): void {
+  onWake(ticket: Ticket, { until, confirmed }: TicketEnd): void {
     if (!this.#holds(ticket)) return;
-    this.#dropTicket();
+    this.#dropTicket(confirmed);
     this.#driver.step({ kind: 'unpark', until });
   }
 
@@ -139,11 +140,11 @@ export class StreamRest implements LeaseUser {
 
   #release(): void {
     if (this.#ticket !== undefined) this.#leases.answer(this.#ticket, false);
-    this.#dropTicket();
+    this.#dropTicket(this.confirmed);
   }
 
-  #dropTicket(): void {
-    this.#lastConfirmed = this.confirmed;
+  #dropTicket(confirmed: LeaseStamp | null): void {
+    this.#lastConfirmed = confirmed ?? this.#lastConfirmed;
     this.#ticket = undefined;
   }
 }

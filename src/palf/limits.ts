@@ -23,3 +23,8 @@ export const serverLeaseIdleLeases = 10;
 export const absentWakesMax = 128;
 /** Quiet leaders that are told, per heartbeat, that the lease with a follower's server has expired. */
 export const expiredWithdrawalsMax = 32;
+/**
+ * Quiet leaders resume their terms only if the lease between two servers is renewed within this time. It is below `heardLeaderMs`:
+ * after that another site may have been promoted, and only a new term runs the restart check.
+ */
+export const serverLeaseGapMsMax = 8_000;

@@ -41,8 +41,18 @@ export type GrantorEffect =
     }
   /** the lease has expired; the ticket is still valid */
   | { readonly kind: 'expired'; readonly ticket: number; readonly key: QuietStream }
-  /** the ticket is void; the follower honours the lease until `until` */
-  | { readonly kind: 'wake'; readonly ticket: number; readonly key: QuietStream; readonly until: MonoMs };
+  | TicketEnd;
+
+/** The ticket is void. */
+export interface TicketEnd {
+  readonly kind: 'wake';
+  readonly ticket: number;
+  readonly key: QuietStream;
+  /** the follower honours the lease until then */
+  readonly until: MonoMs;
+  /** the last `confirmed` that covers this ticket: the heartbeat that withdraws it confirms only the others (Q5) */
+  readonly confirmed: LeaseStamp | null;
+}
 
 export class ServerLeaseGrantor {
   readonly leaseMs: number;
@@ -146,7 +156,7 @@ export class ServerLeaseGrantor {
     const key = this.#tickets.get(ticket);
     if (key === undefined) return;
     this.#tickets.delete(ticket);
-    effects.push({ kind: 'wake', ticket, key, until: this.#until });
+    effects.push({ kind: 'wake', confirmed: this.#confirmed, ticket, key, until: this.#until });
   }
 
   #expire(): GrantorEffect[] {

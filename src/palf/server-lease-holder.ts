@@ -10,7 +10,8 @@
  * credited only with grants that its follower honours. When either side restarts, the session ends, and with it all tickets.
  *
  * While the lease has expired, a few tickets are withdrawn at each heartbeat, and the session ends with the last. A server cannot
- * afford to wake thousands of streams at once, and after a mere stall the next grant renews those that remain.
+ * afford to wake thousands of streams at once, and after a mere stall the next grant renews those that remain. A grant after
+ * a longer outage than `serverLeaseGapMsMax` ends the session instead (Q6).
  *
  * Offers are made only to a server that answers heartbeats, so streams keep their own renewals with an earlier release.
  */
@@ -28,6 +29,7 @@ import type { PeerRest } from './inputs.ts';
 import {
   absentWakesMax,
   expiredWithdrawalsMax,
+  serverLeaseGapMsMax,
   serverLeaseIdleLeases,
   serverLeaseOffersMax,
 } from './limits.ts';
@@ -58,10 +60,12 @@ export class ServerLeaseHolder<S> {
   readonly #boot: string;
   readonly #timing: ServerLeaseTiming;
   #session = 0;
-  /** of the newest grant; null until the session has one */
+  /** of the newest grant that came in time; null until the session has one */
   #stamp: LeaseStamp | null = null;
   /** when the newest granted heartbeat was sent; before the first, when the wait for one began */
   #grantedAt: MonoMs = monoMs(0);
+  /** when `stamp` arrived */
+  #stampedAt: MonoMs = monoMs(0);
   #orders: LeaseOrder[] = [];
   #firstOrder = 0;
   #answersTaken = 0;
@@ -142,7 +146,8 @@ export class ServerLeaseHolder<S> {
     this.#knowsLeases = true;
     this.#isDown = false;
     const isSameEpoch = this.#stamp === null || this.#stamp.epoch === grant.stamp.epoch;
-    if (!isSameEpoch || grant.first > this.#answersTaken) {
+    const hasLapsed = this.#stamp !== null && now - this.#stampedAt > serverLeaseGapMsMax;
+    if (hasLapsed || !isSameEpoch || grant.first > this.#answersTaken) {
       const effects = this.#endSession();
       this.#grantedAt = now;
       return effects;
@@ -165,7 +170,10 @@ export class ServerLeaseHolder<S> {
     if (this.#stamp === null || grant.sentAt > this.#grantedAt) {
       this.#grantedAt = grant.sentAt;
       // Echoing the stamp tells the followers that their leaders held the lease at that time.
-      if (this.#stamp === null || now - grant.sentAt < this.#timing.leaseMs) this.#stamp = grant.stamp;
+      if (this.#stamp === null || now - grant.sentAt < this.#timing.leaseMs) {
+        this.#stamp = grant.stamp;
+        this.#stampedAt = now;
+      }
       this.#hasHadGrace = false;
     }
     return effects;

@@ -8,6 +8,7 @@ import { LogStream } from '../../../src/logstream/log-stream.ts';
 import { streamServices } from '../../../src/logstream/stream-services.ts';
 import { palfSettingsDefault } from '../../../src/palf/settings.ts';
 import { silentLogger } from '../../../src/platform/logger.ts';
+import { heardLeaderMs } from '../../../src/replica/limits.ts';
 import { redo } from '../../support/log-place.ts';
 import { simClock } from '../../support/sim/clock.ts';
 import { SimDisk } from '../../support/sim/disk.ts';
@@ -215,6 +216,40 @@ simulated('most streams keep their leader when its server stalls for several lea
   expect(kept.length).toBeGreaterThan(streams / 2);
   expect(kept.filter(log => log.isQuiet).length).toBeGreaterThan(streams / 2);
   expect(fleet.until(30_000, () => fleet.a.logs.every(log => leads(log) && log.isQuiet))).toBe(true);
+});
+
+simulated('no leader resumes its term after the whole site was frozen for long', () => {
+  const fleet = new Fleet(3);
+  const terms = () => fleet.a.logs.map(log => (leads(log) ? log.state().proposalId : null));
+  const freeze = (ms: number) => {
+    for (const { time } of [fleet.a, fleet.b, fleet.c]) time.pauseFor(ms);
+    fleet.pass(ms + 5 * leaseMs);
+  };
+  const before = terms();
+  freeze(3 * leaseMs);
+  expect(terms()).toEqual(before);
+  // Another site may have been promoted by now, and only a new term runs the restart check.
+  freeze(heardLeaderMs);
+  expect(terms().map((term, index) => term > before[index])).toEqual([true, true, true]);
+});
+
+simulated('the heartbeat that wakes a follower does not confirm that it was parked', () => {
+  const fleet = new Fleet(2);
+  const follower = fleet.b.log(0);
+  let stirredAt = Infinity;
+  fleet.net.onSend = (from, to) => {
+    if (from !== 'a' || to !== 'b') return;
+    fleet.net.onSend = undefined;
+    // This heartbeat is granted after the leader has woken.
+    fleet.b.time.pauseFor(renewMs / 3);
+    fleet.loop.after(1, () => {
+      stirredAt = fleet.loop.now;
+      fleet.a.log(0).stir();
+    });
+  };
+  expect(fleet.until(leaseMs, () => !follower.isParked)).toBe(true);
+  expect(follower.parkedAsOf.at).toBeLessThanOrEqual(stirredAt);
+  expect(follower.parkedAsOf.at).toBeGreaterThan(stirredAt - leaseMs);
 });
 
 simulated(
