@@ -1,6 +1,7 @@
 /** Every known mistake, put back one at a time: `npm run sim -- --mutants` proves that the simulations find each. */
 import { clusterMutants } from './clusters/mutants.ts';
 import { arbitrationMutants } from './group/arbitration-mutants.ts';
+import { crowdMutants } from './group/crowd-mutants.ts';
 import { groupMutants } from './group/mutants.ts';
 import { idleArchiveMutants } from './idle-archives/mutants.ts';
 import { type Mutant, type MutantVerdict, type SwarmName, tryMutant } from './mutation.ts';
@@ -11,6 +12,7 @@ import { logMutants } from './sites/mutants.ts';
 export const allMutants: readonly (readonly [SwarmName, Mutant])[] = [
   ...groupMutants.map(mutant => ['group', mutant] as const),
   ...arbitrationMutants.map(mutant => ['arbitration', mutant] as const),
+  ...crowdMutants.map(mutant => ['crowded', mutant] as const),
   ...logMutants.map(mutant => ['sites', mutant] as const),
   ...quietMutants.map(mutant => ['quiet', mutant] as const),
   ...clusterMutants.map(mutant => ['clusters', mutant] as const),

@@ -14,7 +14,7 @@
  * on three sites has four more, which run only when named: `switchovers`, `failovers`, `overrides` and `protection`. So does `harsh`: the group with rare
  * faults and long ones (`group/harsh.ts`). And so does `clusters`: two whole sites, composed as the server composes them
  * (`clusters/world.ts`). `quiet` is the standbys of idle tenants (`quiet/world.ts`), and `idle-archives`
- * their archives (`idle-archives/world.ts`).
+ * their archives (`idle-archives/world.ts`). `crowded` is the group on servers with many other streams (`group/crowd.ts`).
  *
  * `--until-failure` stops at the first failing seed; `--jobs 2` shares the seeds among processes.
  * A failing seed prints its replay line; the last line is a summary in JSON.
@@ -80,6 +80,7 @@ const swarms: readonly Swarm[] = (() => {
     case 'sites':
     case 'arbitration':
     case 'harsh':
+    case 'crowded':
     case 'clusters':
     case 'quiet':
     case 'idle-archives':
@@ -90,7 +91,7 @@ const swarms: readonly Swarm[] = (() => {
       return [values.swarm];
     default:
       throw new Error(
-        `--swarm is group, sites, arbitration, harsh, clusters, quiet, idle-archives, switchovers, failovers, overrides or protection, not ${values.swarm}`,
+        `--swarm is group, sites, arbitration, harsh, crowded, clusters, quiet, idle-archives, switchovers, failovers, overrides or protection, not ${values.swarm}`,
       );
   }
 })();
@@ -101,7 +102,7 @@ if (values.mutants) {
     throw new Error('harsh has no mutants; those of roles are proved by role-random.test.ts');
   const chosen =
     values.swarm === undefined
-      ? [...swarms, 'clusters' as const, 'quiet' as const, 'idle-archives' as const]
+      ? [...swarms, 'crowded' as const, 'clusters' as const, 'quiet' as const, 'idle-archives' as const]
       : swarms;
   process.exitCode = (await proveMutants({ only: values.only, swarms: chosen }, Math.max(2, jobs))) ? 0 : 1;
 } else if (values.explore) process.exitCode = await explore();
@@ -204,7 +205,7 @@ async function runOne(swarm: Swarm, seed: number, isTraced: boolean): Promise<To
   };
   const world = new GroupWorld(seed, trace, alter, swarm);
   const { hash: _, seed: __, ...counts } = await world.run();
-  return { ...counts, ...world.faults.harsh?.counts };
+  return { ...counts, ...world.faults.harsh?.counts, ...world.quiescence.crowd?.counts };
 }
 
 function add(totals: Totals, counts: Totals): void {

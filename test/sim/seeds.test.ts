@@ -14,6 +14,7 @@ const simulators: Record<Exclude<Swarm, 'clusters'>, (seed: number) => unknown> 
   group: seed => new GroupWorld(seed).run(),
   arbitration: seed => new GroupWorld(seed, undefined, {}, 'arbitration').run(),
   harsh: seed => new GroupWorld(seed, undefined, {}, 'harsh').run(),
+  crowded: seed => new GroupWorld(seed, undefined, {}, 'crowded').run(),
   sites: seed => new LogWorld(seed, LogStream.open).run(seed),
   switchovers: seed => runRandom({ seed, failover: false }),
   failovers: seed => runRandom({ seed, failover: true }),

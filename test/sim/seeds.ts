@@ -5,6 +5,7 @@ export const seedCounts = {
   group: { quick: 30, long: 300 },
   arbitration: { quick: 24, long: 100 },
   harsh: { quick: 12, long: 48 },
+  crowded: { quick: 6, long: 30 },
   sites: { quick: 30, long: 300 },
   switchovers: { quick: 30, long: 300 },
   failovers: { quick: 30, long: 300 },

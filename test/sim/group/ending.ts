@@ -9,14 +9,15 @@ const statedLeaseMs = 1_200;
 export type Deadline = (seconds: number) => number;
 
 /** Made at the instant of the healing. */
-export function deadlineFromNow({ loop, options, counts }: GroupWorld): Deadline {
+export function deadlineFromNow({ loop, options, counts, quiescence }: GroupWorld): Deadline {
   const { leaseMs, arbitration } = options;
   const start = loop.now;
   // With an arbiter a dead leader's silence comes first.
   const slackMs = arbitration === null ? 0 : arbitration.timeoutMs * 2;
   // Whoever has damaged log asks others for it as it opens, for so long whatever the lease is, at one place or two.
   const mendMs = counts.rots > 0 ? repairRoundMs * repairRoundsMax * 2 : 0;
-  return seconds => start + slackMs + mendMs + (seconds * 1_000 * leaseMs) / statedLeaseMs;
+  const queueMs = quiescence.crowd?.delayMsMax ?? 0;
+  return seconds => start + slackMs + mendMs + queueMs + (seconds * 1_000 * leaseMs) / statedLeaseMs;
 }
 
 export function describe(world: GroupWorld): string {

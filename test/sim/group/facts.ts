@@ -77,6 +77,8 @@ export interface Facts {
   readonly reads: { readonly node: GroupNode; readonly key: string; readonly value: number | null }[];
   readonly flashbacks: { readonly node: GroupNode; readonly to: Scn; readonly kept: LogPosition }[];
   readonly opened: GroupNode[];
+  /** messages of the leases between servers that a leader with parked followers got; in crowded runs only */
+  readonly serverGrants: { readonly node: GroupNode; readonly hasResumed: boolean }[];
 }
 
 export const noFacts = (): Facts => ({
@@ -95,6 +97,7 @@ export const noFacts = (): Facts => ({
   reads: [],
   flashbacks: [],
   opened: [],
+  serverGrants: [],
 });
 
 export const isNothing = (facts: Facts): boolean =>
@@ -109,4 +112,5 @@ export const isNothing = (facts: Facts): boolean =>
   facts.acks.length === 0 &&
   facts.reads.length === 0 &&
   facts.flashbacks.length === 0 &&
-  facts.opened.length === 0;
+  facts.opened.length === 0 &&
+  facts.serverGrants.length === 0;

@@ -9,10 +9,12 @@ import { replicasOf } from '../../../src/codec/config-record.ts';
 import { decodeServerLease } from '../../../src/codec/server-lease-message.ts';
 import type { LogStreamOptions } from '../../../src/logstream/log-stream-options.ts';
 import { streamServices } from '../../../src/logstream/stream-services.ts';
+import { serverLeaseGapMsMax } from '../../../src/palf/limits.ts';
 import type { Clock } from '../../../src/platform/clock.ts';
 import { silentLogger } from '../../../src/platform/logger.ts';
 import type { MemberNet } from '../../../src/rpc/member-net.ts';
 import { SimRandom } from '../../support/sim/random.ts';
+import { Crowd } from './crowd.ts';
 import { deadlineFromNow } from './ending.ts';
 import { isConverged } from './invariants/l11-replicas-end-equal.ts';
 import { q2 } from './invariants/q2-idle-is-silent.ts';
@@ -25,6 +27,7 @@ type Timing = NonNullable<LogStreamOptions['timing']>;
 export class Quiescence {
   /** when a replica last got a message or was woken by its timer */
   stirredAt = 0;
+  readonly crowd: Crowd | undefined;
   readonly #world: GroupWorld;
   readonly #random: SimRandom;
   /** nodes whose present process is of a release without quiescence */
@@ -34,6 +37,8 @@ export class Quiescence {
   constructor(world: GroupWorld) {
     this.#world = world;
     this.#random = new SimRandom(world.seed ^ 0x901e7);
+    const { crowded } = world.options;
+    this.crowd = crowded === undefined ? undefined : new Crowd(world, crowded);
   }
 
   /** All wall clocks stay within the margin of the closed SCN. */
@@ -56,7 +61,7 @@ export class Quiescence {
     }
     const services = streamServices({
       clock,
-      net,
+      net: this.crowd?.watch(node, net) ?? net,
       timing,
       isConnected: id => this.#world.node(id).isUp,
       boot: `${node.id} ${this.#world.loop.steps}`,
@@ -70,6 +75,7 @@ export class Quiescence {
       onExpired: () => {},
       onWake: () => {},
     });
+    this.crowd?.fill(node, clock, services);
     const { afterMs } = quiescence;
     return { timing: { ...timing, quiesceAfterMs: afterMs }, services, releaseAfterMs: afterMs };
   }
@@ -103,8 +109,55 @@ export class Quiescence {
     world.counts.silences += 1;
     // Damage that no replica has read yet would be a second fault.
     if (config.members.length < 3 || world.nodes.some(node => node.isRotten)) return;
+    if (this.crowd !== undefined) for (let round = 0; round < 2; round++) this.#interrupt(this.crowd);
     if (this.#random.chance(1, 2)) this.#loseMember(world.node(this.#random.pick(replicasOf(config))));
     else if (this.#random.chance(1, 3)) this.#stallLeader(must(world.leader(), 'a quiet leader'));
+  }
+
+  /** The leases between servers expire, and then the servers are back. */
+  #interrupt({ counts }: Crowd): void {
+    const world = this.#world;
+    const leader = must(world.leader(), 'a quiet leader');
+    const briefMs = (world.options.leaseMs * this.#random.between(10, 22)) / 10;
+    switch (this.#random.pick(['pause', 'brief cut', 'brief cut', 'long cut', 'freeze'] as const)) {
+      case 'pause':
+        this.#pause([leader], briefMs);
+        counts.leaderPauses += 1;
+        break;
+      case 'freeze':
+        this.#pause(world.nodes, serverLeaseGapMsMax + 2 * briefMs);
+        counts.siteFreezes += 1;
+        break;
+      case 'brief cut':
+        this.#isolate(leader, () => world.runFor(briefMs));
+        break;
+      case 'long cut':
+        this.#isolate(leader, () => {
+          const isReplaced = () => leader.view?.role !== 'leader' && world.leader() !== undefined;
+          q3(world, deadlineFromNow(world)(8), 'one leader, on the side of the majority', isReplaced);
+        });
+        counts.leaderIsolations += 1;
+    }
+    q3(world, deadlineFromNow(world)(30), 'equal replicas', () => isConverged(world));
+    q2(world, 'a group whose leases expired');
+  }
+
+  #pause(nodes: readonly GroupNode[], ms: number): void {
+    this.#world.note(`${nodes.map(({ id }) => id).join(' ')} paused for ${ms} in a quiet group`);
+    for (const { time } of nodes) time.pauseFor(ms);
+    this.#world.runFor(ms);
+  }
+
+  #isolate({ id }: GroupNode, meanwhile: () => void): void {
+    const { net, nodes } = this.#world;
+    this.#world.note(`${id} is cut off in a quiet group`);
+    for (const other of nodes) {
+      net.cut(id, other.id);
+      net.cut(other.id, id);
+    }
+    meanwhile();
+    this.#world.note(`${id} is connected again`);
+    net.heal();
   }
 
   /** The first write after the silence finds the disk stuck (E9). */

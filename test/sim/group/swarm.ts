@@ -94,6 +94,8 @@ export interface SwarmOptions {
   readonly quiescence: QuiescenceOptions | null;
   /** in the swarm of that name only */
   readonly harsh?: Harsh;
+  /** likewise */
+  readonly crowded?: Crowded;
   readonly buggify: {
     /** blocks of log a disk may hold */
     readonly diskBlocks: number;
@@ -122,6 +124,13 @@ interface QuiescenceOptions {
   /** some processes are of a release without it */
   readonly hasOldRelease: boolean;
   readonly hasSmallSkew: boolean;
+}
+
+/** Each server has many other log streams (`crowd.ts`). */
+export interface Crowded {
+  readonly streams: number;
+  /** the longest election of one of them */
+  readonly turnMsMax: number;
 }
 
 /** Messages of some kinds are lost, and what comes of it (`muffling.ts`). */
@@ -383,4 +392,34 @@ function drawHarsh(random: SimRandom): SwarmOptions {
   };
 }
 
-export const swarmDraws = { group: drawSwarm, arbitration: drawArbitration, harsh: drawHarsh };
+/** A run of the group that is often quiet, with pauses and partitions that outlast a lease, but not the withdrawal of all tickets. */
+function drawCrowded(random: SimRandom): SwarmOptions {
+  const base = drawSwarm(random.fork());
+  const { leaseMs } = base;
+  return {
+    ...base,
+    chaosMs: leaseMs * 20,
+    quietMs: leaseMs * 4,
+    net: { ...base.net, lost: random.pick([0, 0, 5, 50]) },
+    process: {
+      ...base.process,
+      crashEveryMs: base.process.crashEveryMs * commonFaultsRarer,
+      pauseEveryMs: leaseMs * random.pick([8, 16]),
+    },
+    links: { ...base.links, partitionMsMax: leaseMs * random.pick([2, 3]) },
+    quiescence: {
+      afterMs: leaseMs * random.pick([0.1, 0.25, 1]),
+      lullEvery: random.pick([2, 8]),
+      hasOldRelease: random.chance(1, 12),
+      hasSmallSkew: random.chance(1, 2),
+    },
+    crowded: { streams: random.pick([40, 100, 160]), turnMsMax: leaseMs * random.pick([0.1, 0.25, 0.5]) },
+  };
+}
+
+export const swarmDraws = {
+  group: drawSwarm,
+  arbitration: drawArbitration,
+  harsh: drawHarsh,
+  crowded: drawCrowded,
+};

@@ -54,6 +54,8 @@ import { m3 } from './m3-flashback-forgets.ts';
 import { m4 } from './m4-sealed-is-the-end.ts';
 import { q1 } from './q1-closed-scn-holds.ts';
 import { q4 } from './q4-server-grants-are-honoured.ts';
+import { q5 } from './q5-parked-as-of-is-true.ts';
+import { q6 } from './q6-no-late-resumption.ts';
 
 // L4 tells the history what is committed before the others are held against it. Of those that look at the end of a run
 // the first to fail is heard: K1 and K2, which mutants name, stand before the others.
@@ -99,6 +101,8 @@ export const invariants: readonly MakeInvariant[] = [
   a9,
   q1,
   q4,
+  q5,
+  q6,
   k1,
   k2,
   k3,
