@@ -40,7 +40,8 @@ export function* refuseReturned(context: RoleContext): Procedure<void> {
   const source = yield* findDescribed(context, () => describeSource(context));
   const told = isRelay(source) ? (source?.description.primary ?? null) : null;
   // The override was not given for the primary of a newer epoch, even if only the source can reach it.
-  if (told === null || (told.epoch > row.epoch && told.site !== row.site)) yield* refuseServing(context, source);
+  if (told === null || (told.epoch > row.epoch && told.site !== row.site))
+    yield* refuseServing(context, source);
   const addresses = new Set([knownPrimary(row)?.address, told?.site === row.site ? null : told?.address]);
   const sources = yield* call('peers', 'sourceAddresses');
   for (const address of addresses) {
@@ -54,7 +55,10 @@ export function* refuseReturned(context: RoleContext): Procedure<void> {
 }
 
 /** Null also for a site that responds without describing itself. */
-function* findDescribed(context: RoleContext, search: () => Procedure<Search>): Procedure<FoundSource | null> {
+function* findDescribed(
+  context: RoleContext,
+  search: () => Procedure<Search>,
+): Procedure<FoundSource | null> {
   try {
     return (yield* listen(context, search)).found;
   } catch (error) {

@@ -29,7 +29,14 @@ export interface Mutant {
   readonly caughtBy: RegExp;
 }
 
-export type SwarmName = 'group' | 'crowded' | 'sites' | 'arbitration' | 'clusters' | 'quiet' | 'idle-archives';
+export type SwarmName =
+  | 'group'
+  | 'crowded'
+  | 'sites'
+  | 'arbitration'
+  | 'clusters'
+  | 'quiet'
+  | 'idle-archives';
 
 export interface MutantVerdict {
   readonly mutant: Mutant;

@@ -28,7 +28,14 @@ export function runCascade(options: Omit<WorldOptions, 'sites'>, random: () => n
   const failover = (site: string): string | null => {
     const overrides: FailoverOverride[] = ['primary'];
     const operationId = world.newOperationId();
-    return give(site, { kind: 'activate', operationId, maxLagMs: null, force: false, overrides, verify: false });
+    return give(site, {
+      kind: 'activate',
+      operationId,
+      maxLagMs: null,
+      force: false,
+      overrides,
+      verify: false,
+    });
   };
   const isPromoted = (): boolean => standby.row.opening !== null;
 
@@ -61,7 +68,8 @@ export function runCascade(options: Omit<WorldOptions, 'sites'>, random: () => n
     throw new InvariantBroken(`W10: the resumed failover passed primary ${rival.name}`);
   if (isPromoted()) return 'resumed behind a standby';
   if (isReplaced) return 'replaced';
-  if (!world.site('A').up) throw new InvariantBroken(`W10: no primary runs, but resume failed with ${refusal}`);
+  if (!world.site('A').up)
+    throw new InvariantBroken(`W10: no primary runs, but resume failed with ${refusal}`);
 
   const last = failover('C');
   if (!isPromoted()) throw new InvariantBroken(`W10: the repeated failover was refused with ${last}`);

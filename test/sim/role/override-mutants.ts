@@ -31,7 +31,8 @@ const stoppingAt =
   (site, effect, world) => {
     const relay = relayOf(site, world);
     if (effect.kind !== 'peers.control' || site.row.operation?.kind !== 'activate') return undefined;
-    if (relay === undefined || effect.parameters[0] === relay.address || !isLast(relay, site, world)) return undefined;
+    if (relay === undefined || effect.parameters[0] === relay.address || !isLast(relay, site, world))
+      return undefined;
     return { outcome: { kind: 'failed', error: new ObError('OBS_PEER_TIMEOUT') } };
   };
 
@@ -45,10 +46,15 @@ export const overrideMutants: Readonly<Record<string, Mutant>> = {
 
   'a resumed failover passes a primary that has returned': withoutProbe,
 
-  'a standby source that responds is taken for the primary that the override covers': (site, effect, world) =>
-    relayOf(site, world) === undefined ? undefined : withoutProbe(site, effect, world),
+  'a standby source that responds is taken for the primary that the override covers': (
+    site,
+    effect,
+    world,
+  ) => (relayOf(site, world) === undefined ? undefined : withoutProbe(site, effect, world)),
 
-  'a source that refuses the login ends the probe': stoppingAt((relay, _, world) => world.refusals.has(relay.name)),
+  'a source that refuses the login ends the probe': stoppingAt((relay, _, world) =>
+    world.refusals.has(relay.name),
+  ),
 
   'the primary that only the source knows is not probed': stoppingAt((_, site) => site.row.primary === null),
 

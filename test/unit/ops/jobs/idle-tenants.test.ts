@@ -27,7 +27,11 @@ test.each<[JobKind, object, boolean]>([
   ['restore-test', {}, false],
 ])('%s of an idle tenant with %o is skipped: %s', (kind, differences, isSkipped) => {
   const { wrote, backedUp, succeeded, isBuiltIn, isManual, fault } = { ...idle, ...differences };
-  const tenant = { role: 'PRIMARY', log: { endScn: daysAgo(wrote) }, archive: { lastBackupTime: daysAgo(backedUp), fault } };
+  const tenant = {
+    role: 'PRIMARY',
+    log: { endScn: daysAgo(wrote) },
+    archive: { lastBackupTime: daysAgo(backedUp), fault },
+  };
   const scheduled = { isBuiltIn, lastSuccessTime: succeeded === null ? null : daysAgo(succeeded) };
   const reason = idleReason(tenant as unknown as TenantInfo, {
     tenant: 'shop',
@@ -46,12 +50,15 @@ test.each([
   ['NORMAL', 0, 7_200, false],
   ['NORMAL', null, null, false],
   ['CHECK NETWORK', 0, 0, false],
-])('at a standby in %s that lacks %s bytes and %s s, a later backup is current: %s', (syncStatus, bytes, seconds, isCurrent) => {
-  const tenant = {
-    role: 'STANDBY',
-    standby: { syncStatus, lag: { flush: { bytes, seconds } } },
-    log: { endScn: daysAgo(40) },
-    archive: { lastBackupTime: daysAgo(39) },
-  };
-  expect(isBackupCurrent(tenant as unknown as TenantInfo)).toBe(isCurrent);
-});
+])(
+  'at a standby in %s that lacks %s bytes and %s s, a later backup is current: %s',
+  (syncStatus, bytes, seconds, isCurrent) => {
+    const tenant = {
+      role: 'STANDBY',
+      standby: { syncStatus, lag: { flush: { bytes, seconds } } },
+      log: { endScn: daysAgo(40) },
+      archive: { lastBackupTime: daysAgo(39) },
+    };
+    expect(isBackupCurrent(tenant as unknown as TenantInfo)).toBe(isCurrent);
+  },
+);

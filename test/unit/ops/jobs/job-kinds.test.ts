@@ -14,7 +14,12 @@ const primary = {
 };
 const standby = (state: object) => ({
   role: 'STANDBY',
-  standby: { syncStatus: 'NORMAL', source: 'SERVICE=a:1', lag: { apply: { bytes: 0, seconds: 0 } }, ...state },
+  standby: {
+    syncStatus: 'NORMAL',
+    source: 'SERVICE=a:1',
+    lag: { apply: { bytes: 0, seconds: 0 } },
+    ...state,
+  },
 });
 
 /** An operation that is not given must not be called. */
