@@ -31,6 +31,7 @@ const mistakes: readonly Mutant[] = [
   },
   {
     mistake: 'the heartbeat that wakes a follower confirms that it was parked',
+    isQuick: true,
     changes: [
       ['logstream/stream-rest.ts', 'this.#dropTicket(confirmed);', 'this.#dropTicket(this.confirmed);'],
     ],
@@ -38,6 +39,7 @@ const mistakes: readonly Mutant[] = [
   },
   {
     mistake: 'a quiet leader resumes its term after any outage',
+    isQuick: true,
     changes: [['palf/server-lease-holder.ts', 'hasLapsed || ', '']],
     caughtBy: /Q6/,
   },

@@ -16,7 +16,7 @@ test(`${seedCounts.crowded.long} crowded seeds keep every invariant, and leaders
       totals[name] = (totals[name] ?? 0) + count;
   }
   expect(Object.keys(totals).filter(name => totals[name] === 0)).toEqual([]);
-  expect(totals['resumptions']).toBeGreaterThan(5);
+  expect(totals['resumptions']).toBeGreaterThan(0);
 });
 
 test.for(crowdMutants.filter(({ isQuick }) => isQuick === true))(

@@ -1,7 +1,7 @@
 /**
  * One random failover with overrides. Any set of obstacles stands in its way, the operator names any set of overrides, the
  * standby may crash at any effect, and the primary may return before the operator continues. Checks W10 beside the role invariants.
- * Every eighth seed runs the cascade of `override-cascade.ts` instead.
+ * Every fourth seed runs the cascade of `override-cascade.ts` instead.
  */
 import { ObError } from '../../../src/base/errors.ts';
 import { wallMicros } from '../../../src/base/scalars.ts';
@@ -33,7 +33,7 @@ export function runOverrides({ seed, mutant, trace }: OverrideRun): Record<strin
   };
   const transport = random() < 0.5 ? 'network' : 'both';
   const options = { transport, random, check, ...(mutant === undefined ? {} : { mutant }) } as const;
-  if (seed % 8 === 0) return { [runCascade(options, random)]: 1 };
+  if (seed % 4 === 0) return { [runCascade(options, random)]: 1 };
   const world = new World({ ...options, sites: 2 });
   const [primary, standby] = [world.site('A'), world.site('B')];
   for (let write = 0; write < 3; write += 1) world.write();
