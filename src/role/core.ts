@@ -367,8 +367,20 @@ export class RoleCore {
     }
   }
 
+  /** Waits out an outage of the store, because nothing would start the site again. */
+  *#loadAtStart(): Procedure<RoleRow> {
+    for (;;) {
+      try {
+        return yield* load(this.#context);
+      } catch (error) {
+        if (!(error instanceof ObError) || error.code === 'OBS_ROLE_STOPPED') throw error;
+      }
+      yield* call('timer', 'sleep', this.#context.settings.fenceRetryMs);
+    }
+  }
+
   *#boot(): Procedure<undefined> {
-    const row = yield* load(this.#context);
+    const row = yield* this.#loadAtStart();
     if (row.fenced !== null) {
       yield* completeFence(this.#context, null);
       return undefined;
@@ -393,7 +405,7 @@ export class RoleCore {
   /** The decision was durable before the site stopped: the opening is finished without being asked. */
   *#finishOpening(): Procedure<CommandResult> {
     const context = this.#context;
-    const row = yield* load(context);
+    const row = yield* this.#loadAtStart();
     if (
       !(yield* confirmEpoch(
         context,

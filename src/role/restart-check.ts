@@ -70,15 +70,21 @@ function* awaitAnswers(
     const { fenced, epoch } = context.row();
     if (fenced !== null || context.fencing() !== null || epoch !== asked) return false;
     if (context.openAnyway()) return true;
-    const archived = yield* askArchive(context);
-    if (archived === 'newer') return false;
-    const heard = yield* askFollowers(context, context.row().epoch, []);
-    if (heard === 'newer' || (yield* wasTakenBack(context))) return false;
-    const waived = waiver();
-    const archive = archived?.kind === 'unreadable' && waived.archive ? null : archived;
-    const sites = heard.filter(doubt => !isWaived(doubt, waived.sites));
-    if (archive === null && sites.length === 0) return context.fencing() === null;
-    waiting(refusalFor(context, archive, sites));
+    try {
+      const archived = yield* askArchive(context);
+      if (archived === 'newer') return false;
+      const heard = yield* askFollowers(context, context.row().epoch, []);
+      if (heard === 'newer' || (yield* wasTakenBack(context))) return false;
+      const waived = waiver();
+      const archive = archived?.kind === 'unreadable' && waived.archive ? null : archived;
+      const sites = heard.filter(doubt => !isWaived(doubt, waived.sites));
+      if (archive === null && sites.length === 0) return context.fencing() === null;
+      waiting(refusalFor(context, archive, sites));
+    } catch (error) {
+      // The list of standbys is in the sys tenant, which may be electing. Nothing else would start the check again.
+      if (!isObError(error) || error.code === 'OBS_ROLE_STOPPED') throw error;
+      waiting(unconfirmed(context.row().tenant, [`this site: ${briefError(error)}`]));
+    }
     yield* call('timer', 'sleep', context.settings.fenceRetryMs);
   }
 }

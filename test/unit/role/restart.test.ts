@@ -224,6 +224,41 @@ test('an opening that was interrupted waits for a silent site for as long as it 
   expect(core.view().writesRefused?.message).toContain('B:1');
 });
 
+test.for(['store.load', 'archive.configured', 'peers.followers'])(
+  'a restarted primary opens after %s has failed for a while',
+  failing => {
+    const { row } = new World({ sites: 2, transport: 'network' }).site('A');
+    const settings = {
+      address: 'A:1',
+      drainMs: 1,
+      catchUpMs: 1,
+      fenceRetryMs: 1_000,
+      restartFencing: 'strict',
+    } as const;
+    const core = new RoleCore({ row, settings, now: wallMicros(1) });
+    const error = new ObError('OBS_CLUSTER_NO_LEADER');
+    const answers = { 'store.load': row, 'archive.configured': null, 'peers.followers': [] };
+    const asked = [];
+    let failures = 3;
+    const outputs = [...core.step({ kind: 'boot' }, wallMicros(1))];
+    for (const output of outputs) {
+      if (output.kind !== 'effect') continue;
+      const { effectId, effect } = output;
+      asked.push(effect.kind);
+      const fails = effect.kind === failing && failures > 0;
+      if (fails) {
+        failures -= 1;
+        expect(core.view().writesRefused?.code).toBe('OBS_ROLE_FENCE_PENDING');
+      }
+      const outcome = fails ? { kind: 'failed', error } : { kind: 'ok', value: answers[effect.kind] };
+      outputs.push(...core.step({ kind: 'done', effectId, outcome } as RoleInput, wallMicros(1)));
+    }
+    expect(failures).toBe(0);
+    expect(asked.at(-1)).toBe('local.promote');
+    expect(core.view().writesRefused).toBeNull();
+  },
+);
+
 test('an operator can give up what a standby has more than an older copy of its primary', () => {
   const world = new World({ sites: 2, transport: 'network' });
   const a = world.site('A');
