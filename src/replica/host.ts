@@ -21,6 +21,7 @@ import type { SysStore } from '../sys/sys-store.ts';
 import type { TenantEngine } from '../tenant/engine.ts';
 import type { EngineLimits } from '../tenant/engine-limits.ts';
 import type { WorkerPool } from '../tenant/worker-pool.ts';
+import type { RetryQueue } from './leader/retry-queue.ts';
 import type { PollScheduler } from './poll-scheduler.ts';
 import type { SiteNames } from './site-names.ts';
 import type { SourceContacts } from './source-contacts.ts';
@@ -84,6 +85,7 @@ export interface ReplicaHost {
   readonly takeovers?: TaskLimiter;
   readonly returns?: TaskLimiter;
   readonly checkLogins?: LoginLimiter;
+  readonly roleRetries?: RetryQueue;
   readonly settings: TenantSettings;
   /** null in a cluster of one */
   readonly cluster: ClusterPorts | null;

@@ -72,3 +72,6 @@ export const takeoversAtOnceMax = 64;
 export const returnsAtOnceMax = 16;
 /** A server with more replicas than this avoids leadership until it has opened all of them. */
 export const quickStartReplicasMax = 32;
+/** Interval between the retries of a server's role managers, and how long a tenant that was asked for is exempt. */
+export const roleRetryGapMs = 20;
+export const roleRetryHurryMs = 3_000;

@@ -27,6 +27,8 @@ export interface SysTenantOptions {
   readonly box: SecretBox;
   /** makes the first users of a new sys tenant; nothing to do when there are any */
   readonly createUsers: (engine: TenantEngine) => Promise<void>;
+  /** The root service waits for this, because it begins with this server's replicas. The tables do not. */
+  readonly replicasOpened: Promise<void>;
   /** begins the root service; tried again while the leadership lasts */
   readonly work: (parts: {
     readonly engine: TenantEngine;
@@ -95,10 +97,12 @@ class SysLeadership implements Leadership {
   }
 
   async #begin(replica: TenantReplica): Promise<void> {
-    const { host, work } = this.#options;
+    const { host, work, replicasOpened } = this.#options;
     const epoch = replica.log.state().proposalId;
     while (!this.#term.over && this.#work === null) {
       try {
+        // That can take minutes, and the next term cannot begin before this one is closed.
+        await this.#term.race(replicasOpened);
         this.#work = await work({ engine: replica.engine, store: this.store, epoch });
       } catch (error) {
         if (!isSurvivable(error)) throw error;

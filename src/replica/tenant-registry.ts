@@ -115,9 +115,10 @@ export class TenantRegistry {
     return id === undefined ? undefined : this.#tenants.get(id);
   }
 
-  /** Throws OBS_SERVER_NO_SUCH_TENANT, OBS_SERVER_TENANT_BUSY, OBS_SERVER_TENANT_NOT_OPENED. */
+  /** For an operation, so the tenant is hurried. Throws OBS_SERVER_NO_SUCH_TENANT, OBS_SERVER_TENANT_BUSY, OBS_SERVER_TENANT_NOT_OPENED. */
   get(name: string): UserTenant {
     const userTenant = this.find(name);
+    userTenant?.hurry();
     if (userTenant !== undefined) return userTenant;
     throw this.absence(name) ?? new ObError('OBS_SERVER_NO_SUCH_TENANT', { tenant: name });
   }

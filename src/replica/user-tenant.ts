@@ -79,9 +79,10 @@ export class UserTenant {
     throw leadsElsewhere(this.#host, name, this.log.state().leader);
   }
 
-  /** A client wants the tenant: if its takeover waits behind others, it goes first. */
+  /** A client or an operator wants the tenant: its takeover and its retries do not wait behind others. */
   hurry(): void {
-    if (this.replica.leads && this.leadership === null) this.#host.takeovers?.hurry(this.record.id);
+    if (this.leadership !== null) this.leadership.retries.hurry();
+    else if (this.replica.leads) this.#host.takeovers?.hurry(this.record.id);
   }
 
   /** Waits for a leadership that is being begun here. Throws what `lead` throws when there is none to wait for. */

@@ -28,6 +28,7 @@ import { closedEndsOp, serveClosedEnds } from '../replica/follower-scns.ts';
 import { SourceContacts } from '../replica/source-contacts.ts';
 import type { ClusterPorts, TenantHost, TenantSettings } from '../replica/host.ts';
 import { protectionProbeOp } from '../replica/leader/member-releases.ts';
+import { RetryQueue } from '../replica/leader/retry-queue.ts';
 import { guideOp, serveGuide } from '../replica/leader-poll.ts';
 import { returnsAtOnceMax, takeoversAtOnceMax } from '../replica/limits.ts';
 import { PollScheduler } from '../replica/poll-scheduler.ts';
@@ -104,6 +105,7 @@ export class TenantComponents {
       takeovers: new TaskLimiter(takeoversAtOnceMax),
       returns: new TaskLimiter(returnsAtOnceMax),
       checkLogins: new LoginLimiter(),
+      roleRetries: new RetryQueue(options.host.clock),
       settings,
       self,
       siteId,
@@ -150,9 +152,8 @@ export class TenantComponents {
           birth,
           box: this.box,
           createUsers: engine => createSysUsers(engine),
+          replicasOpened: this.#opened.promise,
           work: async parts => {
-            // What it looks at first are the replicas of this server.
-            await this.#opened.promise;
             const stopSite = await this.site.lead(parts.engine);
             const root = await this.control.onLead(parts).catch(async (error: unknown) => {
               await stopSite();

@@ -26,6 +26,8 @@ export interface RolePeersOptions {
   readonly knownEpoch: () => RoleEpoch;
   /** whether a probe made for many tenants stands in for this tenant's own */
   readonly foundSilent?: (address: string) => boolean;
+  /** a site has responded to a fence notice */
+  readonly onFenceNoticed?: () => void;
   /** one request, login included */
   readonly connectMs: () => number;
   readonly requestMs: () => number;
@@ -74,7 +76,9 @@ export class RolePeers implements Peers {
     const { connection } = await (isCheck ? checkLogins.run(address, login) : login());
     try {
       const { op, ...body } = request;
-      return decodeControlReply(await connection.control(op, body, requestMs()));
+      const reply = decodeControlReply(await connection.control(op, body, requestMs()));
+      if (op === 'fence-notice') this.#options.onFenceNoticed?.();
+      return reply;
     } catch (error) {
       // It has just logged this site in, so it is there.
       if (!isObError(error) || !isSilence(error)) throw error;

@@ -12,7 +12,6 @@ import { addressText } from '../../base/address.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import { controlTextLengthMax } from '../../base/limits.ts';
 import { type RoleEpoch, type Scn, scn } from '../../base/scalars.ts';
-import { sleep } from '../../platform/clock.ts';
 import type { RoleView } from '../../role/core.ts';
 import { RoleDriver } from '../../role/driver.ts';
 import { wroteHistory } from '../../role/fence.ts';
@@ -34,6 +33,7 @@ import { addressesOf, PeerLink, routesTo } from './peer-link.ts';
 import { PrimaryProtection } from './primary-protection.ts';
 import { type ProtectionParts, protectionInfo } from './protection-info.ts';
 import { protectionOp } from './protection-messages.ts';
+import { RetryTimer } from './retry-queue.ts';
 import { RolePeers } from './role-peers.ts';
 import { RoleTarget } from './role-target.ts';
 import { SharedProbe } from './shared-probe.ts';
@@ -58,6 +58,7 @@ interface Parts extends ProtectionParts {
   readonly archive: TenantArchive;
   readonly local: RoleTarget;
   readonly sharedProbe: SharedProbe;
+  readonly retries: RetryTimer;
 }
 
 export interface TenantLeaderOptions {
@@ -76,6 +77,7 @@ export class TenantLeader implements Leadership {
   readonly standbyProtection: StandbyProtection;
   readonly releases: MemberReleases;
   readonly sharedProbe: SharedProbe;
+  readonly retries: RetryTimer;
   readonly #options: TenantLeaderOptions;
   #peerTenant: PeerTenant | null = null;
   /** as of the last `follow`; the role manager's view is too costly to build for every idle tenant */
@@ -98,6 +100,7 @@ export class TenantLeader implements Leadership {
     this.standbyProtection = parts.standbyProtection;
     this.releases = parts.releases;
     this.sharedProbe = parts.sharedProbe;
+    this.retries = parts.retries;
     this.#keepAwake = new KeepAwake(options.replica, parts.pull);
   }
 
@@ -190,6 +193,7 @@ export class TenantLeader implements Leadership {
       lease: () => standbyProtection.lease(pull.status()?.knownEpoch ?? 0),
     });
     const sharedProbe = new SharedProbe(host.clock, () => pull.contact().time);
+    const retries = new RetryTimer(host.clock, host.roleRetries);
     let leadership: TenantLeader | null = null;
     const roles = store.roleStore(record.id, step => host.reached(`role:${step}`));
     const role = await RoleDriver.start({
@@ -211,6 +215,7 @@ export class TenantLeader implements Leadership {
           routesTo: routesToSite,
           knownEpoch,
           foundSilent: address => sharedProbe.foundSilent(address),
+          onFenceNoticed: () => host.roleRetries?.startNext(),
           connectMs: () => settings.probeMs,
           requestMs: () => settings.drainMs + settings.catchUpMs,
         }),
@@ -225,7 +230,7 @@ export class TenantLeader implements Leadership {
           archive,
           row: (): RoleRow => role.view().row,
         }),
-        timer: { sleep: ms => sleep(host.clock, ms) },
+        timer: retries,
       },
       settings: {
         get address() {
@@ -263,6 +268,7 @@ export class TenantLeader implements Leadership {
       archive,
       local,
       sharedProbe,
+      retries,
     });
     archive.awaitServe();
     leadership.follow(role.view());
@@ -357,6 +363,7 @@ export class TenantLeader implements Leadership {
     this.protection.observe(row);
     this.#options.host.routeChanged?.(this.#options.record.id);
     this.#stay(running !== null);
+    this.retries.setPaced(running === null);
     this.#logRefusal(isUnanswered(view) ? writesRefused : null);
     // A primary that does not serve yet shows what it has.
     if (row.role === 'PRIMARY') this.#options.replica.apply.setDelay(0);
@@ -469,6 +476,7 @@ export class TenantLeader implements Leadership {
         }),
       peerSeen: async (peer, credential) => {
         this.sharedProbe.noteLogin();
+        this.retries.hurry();
         host.siteNames.learn(peer.site, peer.cluster);
         if (peer.address === null) return;
         const { address, site, localTenant } = peer;
@@ -519,6 +527,7 @@ export class TenantLeader implements Leadership {
     host.forgetFollowers(record.incarnation);
     host.routeChanged?.(record.id);
     this.#stay(false);
+    this.retries.setPaced(false);
     this.protection.close();
     this.standbyProtection.close();
     await this.role.close();

@@ -8,6 +8,7 @@
 import type { NetAddress } from '../../base/address.ts';
 import { refuseEpochLeap } from '../../base/epoch-leap.ts';
 import { isFatal, ObError } from '../../base/errors.ts';
+import { isLeaderless } from '../../base/silence.ts';
 import { drawNonce, transcriptOf } from '../../codec/handshake-transcript.ts';
 import { peerHandshakeFrameBytesMax } from '../../codec/limits.ts';
 import type {
@@ -185,7 +186,10 @@ export class LogServer {
           this.#links.delete(login.link.id);
           login.link.closed(error);
         } else {
-          logger.info({ err: error, remote: channel.remoteAddress }, 'peer login failed');
+          // Every search for a leader is refused by the other servers.
+          const level = isLeaderless(error) ? 'debug' : 'info';
+          const context = { remote: channel.remoteAddress, code: error.code, error: error.message };
+          logger[level](context, 'peer login failed');
         }
       },
     });

@@ -2,10 +2,11 @@
  * Server side of an authenticated connection: handles requests and streams log and snapshots. A connection carries one
  * subscription or snapshot, and requests over the limit are rejected. A client that knows a newer role epoch gets no log.
  */
-import { isFatal, ObError } from '../../base/errors.ts';
+import { isFatal, isObError, ObError } from '../../base/errors.ts';
 import { peerControlBytesMax } from '../../base/limits.ts';
 import type { LogReader, LogTailReader } from '../../base/log-access.ts';
 import { lsn } from '../../base/scalars.ts';
+import { isLeaderless } from '../../base/silence.ts';
 import type { PeerDescription, PeerMessage, PeerMessageOf } from '../../codec/peer-message.ts';
 import type { Clock, Timer } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/logger.ts';
@@ -163,7 +164,8 @@ export class ServerSession implements FollowerSession {
     run()
       .catch((error: unknown) => {
         if (isFatal(error)) this.#options.onFatal(error);
-        logger.warn({ err: error, site: peer.site, tenant: peer.tenant }, 'peer request failed');
+        const level = isObError(error) && isLeaderless(error) ? 'debug' : 'warn';
+        logger[level]({ err: error, site: peer.site, tenant: peer.tenant }, 'peer request failed');
         channel.send(errorMessage(id, error));
       })
       .finally(() => {

@@ -6,6 +6,10 @@ import { unfitPriority } from '../../../src/palf/settings.ts';
 import { nodeDisk } from '../../../src/platform/disk.ts';
 import { quickStartReplicasMax } from '../../../src/replica/limits.ts';
 import { writeReplicaFile } from '../../../src/replica/replica-file.ts';
+import { LeaderTerm } from '../../../src/replica/leader-term.ts';
+import { SysTenant } from '../../../src/replica/sys-tenant.ts';
+import { TenantReplica } from '../../../src/replica/tenant-replica.ts';
+import { SysTables } from '../../../src/sys/sys-tables.ts';
 import { TenantRegistry } from '../../../src/replica/tenant-registry.ts';
 import { UserTenant } from '../../../src/replica/user-tenant.ts';
 
@@ -26,4 +30,24 @@ test('a server that has many replicas to open does not attract leaders meanwhile
     files.map(() => true),
   );
   expect(registry.replicas.map(({ file }) => file.priority)).toEqual(files.map(() => 0));
+});
+
+test('a term of the sys tenant can end while its server is still opening replicas', async () => {
+  const tables = { close: vi.fn() };
+  vi.spyOn(SysTables, 'open').mockResolvedValue(tables);
+  const open = vi.spyOn(TenantReplica, 'open').mockResolvedValue({});
+  const work = vi.fn();
+  const replicasOpened = new Promise(() => {});
+  await SysTenant.open({ host: { onFatal: expect.unreachable }, createUsers: vi.fn(), replicasOpened, work });
+  const replica = {
+    apply: { setDelay: vi.fn() },
+    promote: vi.fn(),
+    log: { state: () => ({ proposalId: 1 }) },
+  };
+  const term = new LeaderTerm('sys');
+  const leadership = await open.mock.calls[0][0].lead(replica, term);
+  term.end();
+  await leadership.close();
+  expect(work).not.toHaveBeenCalled();
+  expect(tables.close).toHaveBeenCalled();
 });
