@@ -2,8 +2,8 @@
  * Limits the logins in progress from this server to each other site. The restart checks of thousands of tenants would otherwise
  * exceed the other side's limit on handshakes, and evict each other for as long as they retry.
  *
- * Every login is really attempted, so no tenant takes another's result for its own. When one gets no response, all that wait begin
- * at once: a dead site delays each of them by one timeout, not by those of the whole queue.
+ * Every login is really attempted, so no tenant takes another's result for its own. While the site responds to none, each
+ * failure starts several more, so a dead site delays the last by a few timeouts, and a slow site is not flooded.
  */
 import { isObError } from '../../base/errors.ts';
 import { isSilence } from '../../base/silence.ts';
@@ -11,6 +11,7 @@ import { checkLoginsMax } from '../limits.ts';
 
 interface Line {
   running: number;
+  responses: number;
   /** at most a few for each tenant */
   readonly waiting: (() => void)[];
 }
@@ -19,10 +20,11 @@ export class LoginLimiter {
   readonly #lines = new Map<string, Line>();
 
   async run<Value>(site: string, login: () => Promise<Value>): Promise<Value> {
-    const line = this.#lines.get(site) ?? { running: 0, waiting: [] };
+    const line = this.#lines.get(site) ?? { running: 0, responses: 0, waiting: [] };
     this.#lines.set(site, line);
     if (line.running < checkLoginsMax) line.running += 1;
     else await new Promise<void>(start => line.waiting.push(start));
+    const { responses } = line;
     let isSilent = false;
     try {
       return await login();
@@ -31,7 +33,9 @@ export class LoginLimiter {
       throw error;
     } finally {
       line.running -= 1;
-      const next = line.waiting.splice(0, isSilent ? line.waiting.length : checkLoginsMax - line.running);
+      if (!isSilent) line.responses += 1;
+      const seemsDead = line.responses === responses;
+      const next = line.waiting.splice(0, seemsDead ? checkLoginsMax : checkLoginsMax - line.running);
       line.running += next.length;
       for (const start of next) start();
       if (line.running === 0) this.#lines.delete(site);

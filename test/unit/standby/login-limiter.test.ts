@@ -30,14 +30,33 @@ test('a response lets one more login begin, and other sites do not wait', async 
   expect(started).toHaveLength(checkLoginsMax + 3);
 });
 
-test('after a login without a response all that wait begin, and later ones wait again', async () => {
-  const { started, add } = rig(20);
-  started[0].reject(new ObError('OBS_PEER_UNREACHABLE', { address: 'one', why: 'refused' }));
+const timeout = () => new ObError('OBS_PEER_TIMEOUT', { address: 'one', what: 'the login', timeoutMs: 1 });
+
+test('at a dead site, a thousand logins have all begun after four timeouts', async () => {
+  const { started } = rig(1_000);
+  const counts = [];
+  for (let round = 0; round < 4; round++) {
+    for (const login of started) login.reject(timeout());
+    await turn();
+    counts.push(started.length);
+  }
+  expect(counts).toEqual([20, 84, 340, 1_000]);
+});
+
+test('a timeout at a site that responds to others starts only one more login', async () => {
+  const { started } = rig(1_000);
+  started[0].resolve();
+  await turn();
+  started[1].reject(timeout());
+  await turn();
+  expect(started).toHaveLength(checkLoginsMax + 2);
+});
+
+test('a site that responds after a stall gets no new login until the extra ones have ended', async () => {
+  const { started } = rig(1_000);
+  for (const login of started) login.reject(timeout());
+  await turn();
+  for (const login of started.slice(4, 16)) login.resolve();
   await turn();
   expect(started).toHaveLength(20);
-  add('one');
-  expect(started).toHaveLength(20);
-  for (const login of started) login.resolve();
-  await turn();
-  expect(started).toHaveLength(21);
 });
