@@ -181,6 +181,8 @@ export class TenantRegistry {
         const next = { ...file, priority: file.priority + penalty };
         await this.#step(() => this.#open(next));
         this.#busy.delete(file.tenant.id);
+        // Otherwise thousands of recoveries queue at the workers, and each statement of the sys tenant waits for all of them.
+        await this.#tenants.get(file.tenant.id)?.replica.engineAttempted();
       }
     };
     await Promise.all(Array.from({ length: openingsAtOnce }, open));

@@ -65,6 +65,7 @@ export class TenantReplica {
   /** of all the log, while neither a leadership here nor the leader elsewhere keeps what others lack */
   #hold: LogHold | null = null;
   #engine: TenantEngine | null = null;
+  #engineOpening: Promise<void> = Promise.resolve();
   /** the log leads here */
   #term: LeaderTerm | null = null;
   #led: Led | null = null;
@@ -352,6 +353,11 @@ export class TenantReplica {
   /** Resolves when the replica is what its log says it is, as far as it can be now. */
   settled(): Promise<void> {
     return this.#changes;
+  }
+
+  /** Resolves when the current attempt to open the engine has ended, whatever its outcome. */
+  async engineAttempted(): Promise<void> {
+    await this.#engineOpening.catch(() => undefined);
   }
 
   async close(): Promise<void> {
@@ -643,7 +649,8 @@ export class TenantReplica {
 
   async #tryOpenEngine(): Promise<void> {
     try {
-      await this.#openEngine();
+      this.#engineOpening = this.#openEngine();
+      await this.#engineOpening;
       this.#problem = null;
     } catch (error) {
       if (!isSurvivable(error)) throw error;

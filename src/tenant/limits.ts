@@ -128,3 +128,6 @@ export const requestSlotIdleMs = 86_400_000;
 export const familiesPerTenantMax = 10_000;
 /** Cells that one statement of the expiry job deletes. */
 export const expiryBatchCells = 1_000;
+/** A listing of the machine's file locks is reused if it has this size, about 150 open databases, for this long. */
+export const lockListingKeepBytes = 16_384;
+export const lockListingKeepMs = 60_000;

@@ -5,6 +5,7 @@
 import fs from 'node:fs';
 import { dirname } from 'node:path';
 import { ObError } from '../../base/errors.ts';
+import { lockListingKeepBytes, lockListingKeepMs } from '../limits.ts';
 import { fileFailed } from './database-files.ts';
 
 /**
@@ -37,8 +38,8 @@ export function resetSideFiles(path: string): { readonly wasCheckpointedByAnothe
 }
 
 /** Processes other than this one that hold a lock on the database or its `-shm`, ascending. */
-export function foreignHolders(path: string): number[] {
-  let locks: string | undefined;
+export function foreignHolders(path: string, listing?: string): number[] {
+  let locks = listing;
   const holders = new Set<number>();
   for (const file of [path, `${path}-shm`]) {
     const stat = fs.statSync(file, { throwIfNoEntry: false, bigint: true });
@@ -54,6 +55,8 @@ export function foreignHolders(path: string): number[] {
 
 /** Throws OBS_TENANT_FILE_IN_USE, naming the processes, while another one has the database open. */
 export function refuseForeignHolders(path: string): void {
+  const listing = reusableListing(path);
+  if (listing !== undefined && foreignHolders(path, listing).length === 0) return;
   const pids = foreignHolders(path);
   if (pids.length > 0) throw new ObError('OBS_TENANT_FILE_IN_USE', { path, pids: pids.join(', ') });
 }
@@ -78,10 +81,27 @@ interface FileLock {
   readonly device: string;
 }
 
+/** The last listing of this thread, if it was long. */
+let kept: { readonly text: string; readonly atMs: number } | undefined;
+
+/**
+ * Reading the locks blocks every file lock on the machine, for a quarter of a second if 2,000 databases are open. So a long listing
+ * is reused for a database that nobody has begun to use since this process started: SQLite's first connection creates or truncates
+ * the `-shm`. The exception is a connection in exclusive locking mode that is younger than the listing.
+ */
+function reusableListing(path: string): string | undefined {
+  if (kept === undefined || performance.now() - kept.atMs > lockListingKeepMs) return undefined;
+  const shared = fs.statSync(`${path}-shm`, { throwIfNoEntry: false });
+  const startedMs = Date.now() - process.uptime() * 1_000;
+  return shared === undefined || shared.ctimeMs < startedMs ? kept.text : undefined;
+}
+
 /** The locks of this machine, two lines for each open database; none where the kernel does not list them. */
 function readLocks(): string {
   try {
-    return fs.readFileSync('/proc/locks', 'latin1');
+    const text = fs.readFileSync('/proc/locks', 'latin1');
+    kept = text.length >= lockListingKeepBytes ? { text, atMs: performance.now() } : undefined;
+    return text;
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return '';
     throw fileFailed('read', '/proc/locks', error);

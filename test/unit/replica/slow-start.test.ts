@@ -1,6 +1,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout } from 'node:timers/promises';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { unfitPriority } from '../../../src/palf/settings.ts';
 import { nodeDisk } from '../../../src/platform/disk.ts';
@@ -13,7 +14,7 @@ import { SysTables } from '../../../src/sys/sys-tables.ts';
 import { TenantRegistry } from '../../../src/replica/tenant-registry.ts';
 import { UserTenant } from '../../../src/replica/user-tenant.ts';
 
-test('a server that has many replicas to open does not attract leaders meanwhile, and stores no such priority', async () => {
+test('a server opens many replicas a few at a time, attracts no leaders meanwhile, and stores no such priority', async () => {
   const dataDirectory = mkdtempSync(join(tmpdir(), 'obstandby-start-'));
   onTestFinished(() => rmSync(dataDirectory, { recursive: true }));
   const birth = { members: ['a'], learners: [] };
@@ -23,9 +24,19 @@ test('a server that has many replicas to open does not attract leaders meanwhile
   });
   await Promise.all(files.map(file => writeReplicaFile(nodeDisk, dataDirectory, file)));
   const log = { onStateChanged: () => {}, onCommitted: () => {} };
-  const open = vi.spyOn(UserTenant, 'open').mockImplementation(async (_, record) => ({ log, record }));
+  let [engines, enginesMax] = [0, 0];
+  const engineAttempted = async () => {
+    await setTimeout(20);
+    engines -= 1;
+  };
+  const open = vi.spyOn(UserTenant, 'open').mockImplementation(async (_, record) => {
+    engines += 1;
+    enginesMax = Math.max(enginesMax, engines);
+    return { log, record, replica: { engineAttempted } };
+  });
   const registry = new TenantRegistry({ cluster: {}, disk: nodeDisk, dataDirectory });
   await registry.openAll();
+  expect(enginesMax).toBeLessThanOrEqual(8);
   expect(open.mock.calls.map(([, , { priority }]) => priority >= unfitPriority)).toEqual(
     files.map(() => true),
   );

@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import fs from 'node:fs';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { must } from '../../../../src/base/assert.ts';
 import { RawRedo } from '../../../../src/tenant/pages/raw-redo.ts';
 import {
@@ -47,6 +47,25 @@ test('the locks of this process itself do not count, nor does a file that is not
   expect(foreignHolders(leader.path)).toEqual([]);
   leader.close();
   expect(foreignHolders(`${scratch.path}/absent.db`)).toEqual([]);
+});
+
+test('a long listing of locks is read once for many databases, and again for one that has been opened since', () => {
+  const [idle, opened] = [`${scratch.path}/idle.db`, `${scratch.path}/opened.db`];
+  for (const file of [idle, opened]) fs.writeFileSync(file, '');
+  const line = (inode: bigint) => `1: POSIX  ADVISORY  READ 1 00:00:${inode} 128 128\n`;
+  const read = vi.spyOn(fs, 'readFileSync').mockReturnValue(line(0n).repeat(1_000));
+  const uptime = vi.spyOn(process, 'uptime').mockReturnValue(3_600);
+  onTestFinished(() => void vi.restoreAllMocks());
+  for (let count = 0; count < 10; count++) refuseForeignHolders(idle);
+  expect(read).toHaveBeenCalledTimes(1);
+
+  fs.writeFileSync(`${opened}-shm`, '');
+  refuseForeignHolders(opened);
+  expect(read).toHaveBeenCalledTimes(2);
+  // As if the previous process had left that file.
+  uptime.mockReturnValue(-3_600);
+  refuseForeignHolders(opened);
+  expect(read).toHaveBeenCalledTimes(2);
 });
 
 test('side files are dropped, and a missing one is no error', () => {
