@@ -24,6 +24,7 @@ import { nodeDisk } from '../platform/disk.ts';
 import { type Logger, nodeLogger, type ProcessLogger } from '../platform/logger.ts';
 import { nodeNet } from '../platform/net.ts';
 import { nodeRandom } from '../platform/random.ts';
+import { tuneRuntime } from '../platform/runtime-settings.ts';
 import { flushArchives } from '../replica/final-flush.ts';
 import { SiteNames } from '../replica/site-names.ts';
 import { NodeLinks } from '../rpc/node-links.ts';
@@ -115,6 +116,7 @@ export async function startServer(options: StartOptions): Promise<RunningServer 
   process.umask(0o077);
   // SIGHUP reloads the configuration of a running server. It must not end one that is starting or stopping.
   process.on('SIGHUP', () => {});
+  tuneRuntime();
   const logger = nodeLogger(options.config.logLevel);
   const closers = new Closers(logger);
   const systemd = new SystemdNotifier(process.env, logger, nodeClock);

@@ -5,6 +5,7 @@ import type { RouteSource, RouteTable } from '../api/route-types.ts';
 import { nodeClock } from '../platform/clock.ts';
 import { nodeLogger } from '../platform/logger.ts';
 import { nodeRandom } from '../platform/random.ts';
+import { tuneRuntime } from '../platform/runtime-settings.ts';
 import type { ConnectionSnapshot, HandOver } from '../proxy/client-connection.ts';
 import type { ProxySettings } from '../proxy/settings.ts';
 import type { FromWorker, ToWorker } from '../proxy/supervisor.ts';
@@ -34,6 +35,7 @@ const reportOf = (worker: ProxyWorker): FromWorker<WorkerReport> => ({
 });
 
 export function runProxyWorker(): void {
+  tuneRuntime();
   let table: RouteTable = { sites: [], tenants: [] };
   const listeners = new Set<(table: RouteTable) => void>();
   const routes: RouteSource = {
