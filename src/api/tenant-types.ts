@@ -1,6 +1,6 @@
 /** Result and progress types of the tenant operations, shared by SQL, the HTTP API and the command line. */
 
-import type { ArchiveFault } from '../archive/archiver-language.ts';
+import type { ArchiveFault } from '../archive/archiver/language.ts';
 import type { ErrorKind } from '../base/error-kind.ts';
 import type { AccessMode, ProposalEra } from '../base/log-access.ts';
 import type { Lsn, RoleEpoch, Scn, TenantId, WallMicros } from '../base/scalars.ts';

@@ -9,9 +9,9 @@ import type { Clock } from '../platform/clock.ts';
 import type { Logger } from '../platform/logger.ts';
 import type { ObjectStore } from '../platform/object-store.ts';
 import type { Random } from '../platform/random.ts';
-import type { StoreAccess } from './store-location.ts';
-import { WatermarkWatcher } from './watermark-watcher.ts';
-import { WatermarkWriter } from './watermark-writer.ts';
+import type { StoreAccess } from './store/location.ts';
+import { WatermarkWatcher } from './watermark/watcher.ts';
+import { WatermarkWriter } from './watermark/writer.ts';
 
 export interface DestinationPoolOptions {
   readonly open: (location: string, access: StoreAccess) => Promise<ObjectStore>;

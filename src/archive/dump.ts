@@ -12,7 +12,7 @@ import { decodeSegment, type SegmentHeader } from '../codec/segment.ts';
 import { decodeFormat } from './archive-format.ts';
 import { type ArchiveKey, keyIdOf } from './encryption.ts';
 import { sha256 } from './segment-file.ts';
-import { decodeMarker, decodeWatermark } from './watermark-format.ts';
+import { decodeMarker, decodeWatermark } from './watermark/format.ts';
 
 interface Dumped {
   /** `problem` for damage */

@@ -8,20 +8,20 @@ import type { BackupRecord } from '../codec/backup.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { ObjectStore } from '../platform/object-store.ts';
 import type { ArchivedTenant } from './archive-format.ts';
-import { headOf } from './archive-head.ts';
-import { chooseBackup, listBaseBackups } from './base-backup.ts';
-import type { ChainHead } from './chain-core.ts';
+import { headOf } from './chain/archive-head.ts';
+import { chooseBackup, listBaseBackups } from './backup/base-backup.ts';
+import type { ChainHead } from './chain/chain-core.ts';
 import {
   type BackupObjects,
   type Inspection,
   type InspectionScope,
   missingSegment,
   type RestoreBase,
-} from './integrity-core.ts';
+} from './archiver/integrity-core.ts';
 import { TenantLayout } from './layout.ts';
 import { listedKeysMaxDefault } from './limits.ts';
-import { listPages } from './listing.ts';
-import { ManifestChain } from './manifest-chain.ts';
+import { listPages } from './store/listing.ts';
+import { ManifestChain } from './chain/manifest-chain.ts';
 import { ArchiveReader } from './restore-reader.ts';
 
 export interface InspectedArchive {

@@ -17,7 +17,7 @@
  */
 import { assert } from '../base/assert.ts';
 import type { LogStreamId, Lsn, Scn } from '../base/scalars.ts';
-import type { QuietMarker, Ticket } from './watermark-format.ts';
+import type { QuietMarker, Ticket } from './watermark/format.ts';
 
 const digits = (value: number, width: number): string => {
   const text = String(value);

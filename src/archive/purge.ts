@@ -14,11 +14,11 @@ import type { Clock } from '../platform/clock.ts';
 import type { ObjectStore } from '../platform/object-store.ts';
 import type { Random } from '../platform/random.ts';
 import type { ArchivedTenant } from './archive-format.ts';
-import { backupIds, chooseBackup, listBaseBackups, readBackupFile } from './base-backup.ts';
-import { ownerOf } from './chain-core.ts';
+import { backupIds, chooseBackup, listBaseBackups, readBackupFile } from './backup/base-backup.ts';
+import { ownerOf } from './chain/chain-core.ts';
 import { TenantLayout } from './layout.ts';
 import { listedKeysMaxDefault, manifestRaceMax } from './limits.ts';
-import { ManifestChain } from './manifest-chain.ts';
+import { ManifestChain } from './chain/manifest-chain.ts';
 import { ArchiveReader } from './restore-reader.ts';
 
 export interface PurgeOptions {

@@ -14,15 +14,15 @@ import type { SegmentRecord } from '../codec/manifest.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { ObjectStore } from '../platform/object-store.ts';
 import { type ArchivedTenant, findTenant, type WantedTenant } from './archive-format.ts';
-import { type ArchiveHead, cutSince, headOf, locate } from './archive-head.ts';
-import type { ChainHead } from './chain-core.ts';
+import { type ArchiveHead, cutSince, headOf, locate } from './chain/archive-head.ts';
+import type { ChainHead } from './chain/chain-core.ts';
 import { TenantLayout } from './layout.ts';
 import { archivePollMs, readerRecheckMs } from './limits.ts';
-import { emptyChain, ManifestChain } from './manifest-chain.ts';
-import { QuietMarkers } from './quiet-markers.ts';
+import { emptyChain, ManifestChain } from './chain/manifest-chain.ts';
+import { QuietMarkers } from './watermark/quiet-markers.ts';
 import type { SegmentRun } from './segment-file.ts';
 import { SegmentShelf } from './segment-shelf.ts';
-import { describesChain, type QuietEvidence } from './watermark-core.ts';
+import { describesChain, type QuietEvidence } from './watermark/core.ts';
 
 export interface ArchiveReaderOptions {
   readonly store: ObjectStore;

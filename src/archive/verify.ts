@@ -13,11 +13,11 @@ import { samePosition } from '../codec/clog.ts';
 import type { ArchiveState, SegmentRecord } from '../codec/manifest.ts';
 import type { ObjectStore } from '../platform/object-store.ts';
 import type { ArchivedTenant } from './archive-format.ts';
-import { type ArchiveHead, headOf } from './archive-head.ts';
-import { auditBackups } from './backup-catalog.ts';
-import { applyManifest, type ChainHead } from './chain-core.ts';
+import { type ArchiveHead, headOf } from './chain/archive-head.ts';
+import { auditBackups } from './backup/catalog.ts';
+import { applyManifest, type ChainHead } from './chain/chain-core.ts';
 import { TenantLayout } from './layout.ts';
-import { emptyChain, ManifestChain } from './manifest-chain.ts';
+import { emptyChain, ManifestChain } from './chain/manifest-chain.ts';
 import { SegmentShelf } from './segment-shelf.ts';
 
 /** A hole between rounds: log that was recycled before it was archived, or written while archiving was off. */

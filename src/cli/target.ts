@@ -11,7 +11,7 @@ import { z } from 'zod';
 import { ObError } from '../base/errors.ts';
 import { decodeTextFile } from '../base/text-file.ts';
 import { ApiClient } from '../client/api-client.ts';
-import { readConfig } from '../server/config.ts';
+import { readConfig } from '../server/config/server-config.ts';
 
 export interface TargetOptions {
   readonly config?: string | undefined;

@@ -2,7 +2,7 @@
  * A manifest is one link in an archive's chain; this file also defines the state that a chain folds to. The envelope (magic,
  * version, lengths, checksum) is binary. The content is compressed JSON, which an operator can read with `obstandby dump`.
  *
- * Decoding never throws: untrusted or damaged bytes return a problem. `archive/chain-core.ts` checks that a manifest is a
+ * Decoding never throws: untrusted or damaged bytes return a problem. `archive/chain/chain-core.ts` checks that a manifest is a
  * valid successor of the earlier ones.
  */
 import { crc32, zstdCompressSync, zstdDecompressSync } from 'node:zlib';

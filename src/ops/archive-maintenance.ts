@@ -1,9 +1,9 @@
 /** Listing, verification and purge of a tenant's archive. They run on the tenant's leader, alongside its archiver. */
 import type { ArchiveListing } from '../api/job-types.ts';
 import type { Progress } from '../api/tenant-types.ts';
-import { readCatalog } from '../archive/backup-catalog.ts';
+import { readCatalog } from '../archive/backup/catalog.ts';
 import { type PurgeOutcome, purgeArchive } from '../archive/purge.ts';
-import type { StoreAccess } from '../archive/store-location.ts';
+import type { StoreAccess } from '../archive/store/location.ts';
 import { type ArchiveAudit, verifyArchive } from '../archive/verify.ts';
 import { followerHoldMs } from '../base/limits.ts';
 import { lsn, scn } from '../base/scalars.ts';

@@ -1,8 +1,8 @@
 /** Takes a base backup on a tenant's leader, at the primary or at a standby, or finds an existing one that makes it unnecessary. */
 import type { BackupOutcome, BackupReuse } from '../api/job-types.ts';
 import type { Progress } from '../api/tenant-types.ts';
-import { readCatalog } from '../archive/backup-catalog.ts';
-import { writeBaseBackup } from '../archive/base-backup.ts';
+import { readCatalog } from '../archive/backup/catalog.ts';
+import { writeBaseBackup } from '../archive/backup/base-backup.ts';
 import { type InspectedArchive, mustBeRestorable } from '../archive/inspection.ts';
 import { ArchiveReader } from '../archive/restore-reader.ts';
 import { isObError, ObError } from '../base/errors.ts';

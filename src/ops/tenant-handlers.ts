@@ -19,7 +19,7 @@ import type {
 import type { Verification } from '../api/verify-types.ts';
 import { mustHaveKey } from '../archive/archive-format.ts';
 import type { PurgeOutcome } from '../archive/purge.ts';
-import type { StoreAccess } from '../archive/store-location.ts';
+import type { StoreAccess } from '../archive/store/location.ts';
 import type { ArchiveAudit } from '../archive/verify.ts';
 import { ObError } from '../base/errors.ts';
 import { admitPollMs, storePreflightMs, storePreflightRequestMs, tenantOpenMs } from '../base/limits.ts';

@@ -1,8 +1,8 @@
 /** Opens an archive store on behalf of a server, so that its requests appear in the server's metrics. */
 import { DestinationPool } from '../archive/destination-pool.ts';
-import { openObjectStore } from '../archive/open-store.ts';
-import type { StoreTiming } from '../archive/store-deadline.ts';
-import type { StoreAccess } from '../archive/store-location.ts';
+import { openObjectStore } from '../archive/store/open.ts';
+import type { StoreTiming } from '../archive/store/deadline.ts';
+import type { StoreAccess } from '../archive/store/location.ts';
 import type { ObjectStore } from '../platform/object-store.ts';
 import type { TenantHost } from './host.ts';
 

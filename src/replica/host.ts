@@ -20,7 +20,7 @@ import type { SourceServers } from '../standby/network/source-servers.ts';
 import type { SysStore } from '../sys/sys-store.ts';
 import type { TenantEngine } from '../tenant/engine.ts';
 import type { EngineLimits } from '../tenant/engine-limits.ts';
-import type { WorkerPool } from '../tenant/worker-pool.ts';
+import type { WorkerPool } from '../tenant/main/worker-pool.ts';
 import type { RetryQueue } from './leader/retry-queue.ts';
 import type { PollScheduler } from './poll-scheduler.ts';
 import type { SiteNames } from './site-names.ts';

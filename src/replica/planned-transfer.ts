@@ -3,7 +3,7 @@ import { isSurvivable } from '../base/errors.ts';
 import type { NodeId } from '../base/scalars.ts';
 import type { LogStream } from '../logstream/log-stream.ts';
 import type { Clock } from '../platform/clock.ts';
-import type { ReplyHold } from '../tenant/commit-pipeline.ts';
+import type { ReplyHold } from '../tenant/main/commit-pipeline.ts';
 import type { TenantEngine } from '../tenant/engine.ts';
 import type { ReplicaHost } from './host.ts';
 import { transferStandbyWaitMs } from './limits.ts';

@@ -6,15 +6,15 @@
  */
 import { join } from 'node:path';
 import type { RestoreTestOutcome } from '../api/job-types.ts';
-import { chooseBackup } from '../archive/base-backup.ts';
+import { chooseBackup } from '../archive/backup/base-backup.ts';
 import { ArchiveReader } from '../archive/restore-reader.ts';
 import { isSurvivable, ObError } from '../base/errors.ts';
 import { routedVerbMs } from '../base/limits.ts';
 import { SerialQueue } from '../base/serial-queue.ts';
 import { sleep } from '../platform/clock.ts';
 import type { StoredTenant } from '../sys/sys-store.ts';
-import { openTenantEngine } from '../tenant/sqlite-engine.ts';
-import { WorkerPool } from '../tenant/worker-pool.ts';
+import { openTenantEngine } from '../tenant/main/sqlite-engine.ts';
+import { WorkerPool } from '../tenant/main/worker-pool.ts';
 import type { TenantHost } from './host.ts';
 import { openHostStore } from './host-store.ts';
 import { scratchCloseMs, scratchReserveBytes } from './limits.ts';

@@ -4,10 +4,10 @@
  */
 import { mkdirSync } from 'node:fs';
 import type { Progress } from '../api/tenant-types.ts';
-import { readBackupFile } from '../archive/base-backup.ts';
-import { restoreBase } from '../archive/restore-base.ts';
+import { readBackupFile } from '../archive/backup/base-backup.ts';
+import { restoreBase } from '../archive/backup/restore-base.ts';
 import { ArchiveReader } from '../archive/restore-reader.ts';
-import { parseStoreLocation } from '../archive/store-location.ts';
+import { parseStoreLocation } from '../archive/store/location.ts';
 import { must } from '../base/assert.ts';
 import { isObError, ObError } from '../base/errors.ts';
 import { type Lsn, lsn, type RoleEpoch, roleEpoch, type Scn, scn, scnUnlimited } from '../base/scalars.ts';

@@ -1,6 +1,6 @@
 /** Collects a tenant's status from its components, without blocking, for `status`, the views and the metrics. */
 import type { TenantInfo } from '../api/tenant-types.ts';
-import { locationToRepeat } from '../archive/store-location.ts';
+import { locationToRepeat } from '../archive/store/location.ts';
 import type { LogState } from '../base/log-access.ts';
 import { lsn, roleEpoch, type Scn, scn, scnUnlimited, wallMicros } from '../base/scalars.ts';
 import { archiveToFence } from '../role/late-fence.ts';

@@ -15,9 +15,9 @@ import type { LogStream } from '../logstream/log-stream.ts';
 import type { RebuildNeed, RoleChange } from '../logstream/log-stream-options.ts';
 import { sleep } from '../platform/clock.ts';
 import { FollowerApply } from '../standby/follower-apply.ts';
-import type { ReplyHold } from '../tenant/commit-pipeline.ts';
+import type { ReplyHold } from '../tenant/main/commit-pipeline.ts';
 import type { TenantEngine } from '../tenant/engine.ts';
-import { openTenantEngine } from '../tenant/sqlite-engine.ts';
+import { openTenantEngine } from '../tenant/main/sqlite-engine.ts';
 import { Admission } from './admission.ts';
 import type { ReplicaHost } from './host.ts';
 import {

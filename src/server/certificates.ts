@@ -7,8 +7,8 @@ import { readFileSync } from 'node:fs';
 import { createSecureContext } from 'node:tls';
 import { isDeepStrictEqual } from 'node:util';
 import type { ClientTls, ServerTls } from '../platform/net.ts';
-import { invalidConfig } from './config-file.ts';
-import type { ServerConfig } from './config-schema.ts';
+import { invalidConfig } from './config/file.ts';
+import type { ServerConfig } from './config/schema.ts';
 
 export interface Certificates {
   /** null: no TLS at that door */

@@ -5,7 +5,7 @@
 import { addressText } from '../base/address.ts';
 import { ObError } from '../base/errors.ts';
 import { readClusterSecret } from '../cluster/cluster-secret.ts';
-import type { ServerConfig } from './config-schema.ts';
+import type { ServerConfig } from './config/schema.ts';
 import type { DataDirectory } from './data-directory.ts';
 
 export interface ClusterIdentity {

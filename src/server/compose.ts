@@ -38,22 +38,27 @@ import { refreshFollowerScns } from '../replica/follower-scns.ts';
 import { LogServer } from '../standby/network/log-server.ts';
 import { ownMachineAddress, siteAddressText } from '../standby/site-address.ts';
 import { provePages } from '../tenant/pages/self-test.ts';
-import { WorkerPool } from '../tenant/worker-pool.ts';
+import { WorkerPool } from '../tenant/main/worker-pool.ts';
 import { watchCertificates } from './certificate-watch.ts';
 import { type Certificates, readCertificates } from './certificates.ts';
 import { watchClock } from './clock-watch.ts';
 import { type ClusterIdentity, clusterIdentity } from './cluster-identity.ts';
-import { createConfigServer, withRegistration } from './compose-config-server.ts';
-import { nodesOf, TenantComponents } from './compose-tenants.ts';
-import type { ServerConfig } from './config-schema.ts';
-import { watchConfig } from './config-watch.ts';
+import { createConfigServer, withRegistration } from './wiring/config-server.ts';
+import { nodesOf, TenantComponents } from './wiring/tenants.ts';
+import type { ServerConfig } from './config/schema.ts';
+import { watchConfig } from './config/watch.ts';
 import { type DataDirectory, openDataDirectory } from './data-directory.ts';
 import { exitNow, fatalExit } from './fatal-exit.ts';
 import { httpAnnouncement, httpListener } from './http-listener.ts';
 import { Instruments } from './instruments.ts';
 import { type JoinedCluster, joinCluster } from './join-cluster.ts';
 import { listening } from './listening.ts';
-import { frontEndLimitsOf, reloadableLimits, reloadableSettings, unitSettings } from './live-settings.ts';
+import {
+  frontEndLimitsOf,
+  reloadableLimits,
+  reloadableSettings,
+  unitSettings,
+} from './config/live-settings.ts';
 import { directoryOwner, SysPasswordWatch } from './sys-password.ts';
 import { SystemdNotifier } from './systemd.ts';
 import { peerDirectory, sqlDirectory } from './tenant-access.ts';

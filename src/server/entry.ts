@@ -5,10 +5,10 @@ import { nodeRandom } from '../platform/random.ts';
 import type { RunningServer, StartOptions } from './compose.ts';
 import type { DumpRecord } from './dump.ts';
 
-export { publicLocation } from '../archive/store-location.ts';
+export { publicLocation } from '../archive/store/location.ts';
 export { nextSteps, rebuildStep } from '../ops/cluster-steps.ts';
 export { restoreSourceItem } from '../standby/restore-source.ts';
-export { readConfig, sampleConfig } from './config.ts';
+export { readConfig, sampleConfig } from './config/server-config.ts';
 
 /** A secret for `cluster.secretFile`. */
 export const clusterSecret = (): string => drawClusterSecret(nodeRandom);

@@ -1,7 +1,7 @@
 /** The HTTP listener's settings, and what local commands need to connect to it. */
 import type { HttpApiOptions } from '../ops/http-api.ts';
 import type { Certificates } from './certificates.ts';
-import type { ServerConfig } from './config-schema.ts';
+import type { ServerConfig } from './config/schema.ts';
 
 export const httpListener = (
   { host, port }: ServerConfig['http'],

@@ -16,7 +16,7 @@ import type { Random } from '../platform/random.ts';
 import type { NodeCalls } from '../rpc/node-calls.ts';
 import type { Certificates } from './certificates.ts';
 import type { ClusterIdentity } from './cluster-identity.ts';
-import type { ServerConfig } from './config-schema.ts';
+import type { ServerConfig } from './config/schema.ts';
 import type { DataDirectory } from './data-directory.ts';
 import { httpAnnouncement, httpListener } from './http-listener.ts';
 

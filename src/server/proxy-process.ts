@@ -1,9 +1,12 @@
-/** Entry point of a proxy worker process. Cached bytecode shortens the replacement of a worker. */
+/**
+ * Entry point of a proxy worker process. Cached bytecode shortens the replacement of a worker. Supervisors of other releases start
+ * this file by its path, so it must not move.
+ */
 import { enableCompileCache, flushCompileCache } from 'node:module';
 
 // A terminal signals the whole process group. The supervisor decides when workers stop.
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, () => {});
 enableCompileCache();
-const { runProxyWorker } = await import('./proxy-worker.ts');
+const { runProxyWorker } = await import('./proxy/worker.ts');
 flushCompileCache();
 runProxyWorker();

@@ -5,8 +5,8 @@
 import { closeSync, openSync, readdirSync, readSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import Database from 'better-sqlite3';
-import { openObjectStore } from '../archive/open-store.ts';
-import { parseStoreLocation } from '../archive/store-location.ts';
+import { openObjectStore } from '../archive/store/open.ts';
+import { parseStoreLocation } from '../archive/store/location.ts';
 import { ObError } from '../base/errors.ts';
 import { scn } from '../base/scalars.ts';
 import { nodeClock as clock } from '../platform/clock.ts';

@@ -24,7 +24,7 @@ import type { TenantAccess, TenantDirectory } from '../sql/directory.ts';
 import { verifierFor } from '../sql/users.ts';
 import type { PeerDirectory } from '../standby/network/peer-tenant.ts';
 import { remoteSysEngine } from '../sys/remote-engine.ts';
-import type { TenantComponents } from './compose-tenants.ts';
+import type { TenantComponents } from './wiring/tenants.ts';
 
 type Parts = Pick<TenantComponents, 'host' | 'registry' | 'replicas' | 'control' | 'box' | 'local'>;
 

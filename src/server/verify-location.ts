@@ -1,7 +1,7 @@
 /** `obstandby archive verify --from`: verifies an archive without a server, so it also works after all servers are lost. */
 import { findTenant } from '../archive/archive-format.ts';
-import { openObjectStore } from '../archive/open-store.ts';
-import { parseStoreLocation } from '../archive/store-location.ts';
+import { openObjectStore } from '../archive/store/open.ts';
+import { parseStoreLocation } from '../archive/store/location.ts';
 import { type ArchiveAudit, verifyArchive } from '../archive/verify.ts';
 import { nodeClock } from '../platform/clock.ts';
 import { nodeRandom } from '../platform/random.ts';

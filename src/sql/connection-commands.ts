@@ -20,7 +20,7 @@ import {
 import { convertParameters, decodeParameters } from '../mysql/statement-parameters.ts';
 import { capability, command, status } from '../mysql/wire-constants.ts';
 import type { RowStream } from '../tenant/engine.ts';
-import { toLocal } from '../tenant/values/time-zones.ts';
+import { toLocal } from '../builtins/values/time-zones.ts';
 import { statementsPerTurn } from './limits.ts';
 import type { EnginePlan, Plan, RowsAnswer } from './plan.ts';
 import { type PreparedStatement, PreparedStatements } from './prepared-statements.ts';

@@ -5,7 +5,7 @@
 import type { Cell } from '../base/cell.ts';
 import { ObError } from '../base/errors.ts';
 import { type CharacterSet, characterSet } from '../mysql/character-sets.ts';
-import { isTimeZone } from '../tenant/values/time-zones.ts';
+import { isTimeZone } from '../builtins/values/time-zones.ts';
 import { type IsolationLevel, isIsolationVariable, isolationVariable, parseIsolation } from './isolation.ts';
 import { lockWaitSecondsMax, sessionVariableBytesMax, sessionVariablesMax } from './limits.ts';
 import { type DialectName, dialectVariable, parseDialect } from './native/tenant-dialect.ts';

@@ -2,12 +2,12 @@
  * An archive restore source as the puller sees it: reads log from a position, and reports where the archive ends. While the
  * primary is idle, its watermark tells until when that end held, and when to read again.
  */
-import type { ArchiveHead } from '../archive/archive-head.ts';
+import type { ArchiveHead } from '../archive/chain/archive-head.ts';
 import { markerLookMsMax, markerLookMsMin } from '../archive/limits.ts';
 import type { ArchiveReader } from '../archive/restore-reader.ts';
-import { renewedTicket } from '../archive/watermark-core.ts';
-import type { Ticket } from '../archive/watermark-format.ts';
-import type { WatermarkWatch, WatermarkWatcher } from '../archive/watermark-watcher.ts';
+import { renewedTicket } from '../archive/watermark/core.ts';
+import type { Ticket } from '../archive/watermark/format.ts';
+import type { WatermarkWatch, WatermarkWatcher } from '../archive/watermark/watcher.ts';
 import { backoffMs } from '../base/backoff.ts';
 import type { LogPosition } from '../base/log-access.ts';
 import type { MonoMs, RoleEpoch } from '../base/scalars.ts';

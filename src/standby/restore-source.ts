@@ -5,7 +5,7 @@
  *
  * The display form never includes the password or the keys in a location.
  */
-import { publicLocation } from '../archive/store-location.ts';
+import { publicLocation } from '../archive/store/location.ts';
 import { addressText, type NetAddress, parseAddress, splitAddresses } from '../base/address.ts';
 import { parseDuration } from '../base/duration.ts';
 import { ObError } from '../base/errors.ts';

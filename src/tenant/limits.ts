@@ -60,12 +60,6 @@ export const sampledRowsMax = 1_000_000;
 export const streamBatchBytes = 131_072;
 /** Memory that a result may use in a worker if it is not streamed. */
 export const engineResultBytesMax = 536_870_912;
-/** Warnings that the functions of one statement may raise; later ones are dropped. */
-export const statementWarningsMax = 64;
-/** Time for one match of a regular expression. */
-export const patternMatchMsMax = 1_000;
-/** Nesting of a JSON document that a function inspects, as in MySQL. */
-export const jsonDepthMax = 100;
 /** Sessions per tenant, including internal ones. */
 export const engineSessionsMax = 65_536;
 /** Concurrent read transactions per tenant. Each holds a connection and keeps the WAL from restarting. */

@@ -9,10 +9,10 @@
  */
 import type { Cell } from '../base/cell.ts';
 import { ObError } from '../base/errors.ts';
-import { bindable } from './cells.ts';
+import { bindable } from './worker/cells.ts';
 import type { EngineSession, RequestId, StatementResult } from './engine.ts';
 import { requestSlotIdleMs, requestSlotsMax } from './limits.ts';
-import type { SqlConnection } from './sql-connection.ts';
+import type { SqlConnection } from './worker/sql-connection.ts';
 import { isSqliteError } from './sqlite-errors.ts';
 
 const createTable = `CREATE TABLE IF NOT EXISTS __obs_request (slot INTEGER PRIMARY KEY, nonce INTEGER NOT NULL,

@@ -8,7 +8,7 @@
  */
 import { ObError } from '../base/errors.ts';
 import { autoVacuumSql } from './auto-vacuum.ts';
-import { functionPrefix } from './functions/definition.ts';
+import { functionPrefix } from '../builtins/functions/definition.ts';
 import { rememberingFunction } from './remembered-id.ts';
 
 export type StatementKind =

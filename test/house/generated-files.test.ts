@@ -2,9 +2,9 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { openApiDocument } from '../../src/api/openapi.ts';
-import { sampleArbiterConfig } from '../../src/server/arbiter-config.ts';
-import { sampleConfig } from '../../src/server/config.ts';
-import { sampleProxyConfig } from '../../src/server/proxy-config.ts';
+import { sampleArbiterConfig } from '../../src/server/arbiter/config.ts';
+import { sampleConfig } from '../../src/server/config/server-config.ts';
+import { sampleProxyConfig } from '../../src/server/proxy/config.ts';
 import { cliReference, configurationReference, errorReference } from './reference-pages.ts';
 
 const root = new URL('../../', import.meta.url);

@@ -23,7 +23,7 @@ const longFiles: Readonly<Record<string, string>> = {
   'src/palf/core.ts': 'the one dispatch of all consensus inputs',
   'src/palf/leadership.ts': 'commit, lease and reconfiguration share the state of one term',
   'src/logstream/log-stream.ts': 'implements the whole log port',
-  'src/archive/archive-core.ts': 'one state machine',
+  'src/archive/archiver/core.ts': 'one state machine',
   'src/standby/puller-core.ts': 'one state machine',
   'src/replica/tenant-replica.ts': 'the life cycles of log and engine depend on each other',
   'src/sql/session.ts': 'statement execution and transaction state depend on each other',

@@ -4,10 +4,10 @@ import { catalogue } from '../../src/base/catalogue.ts';
 import type { CatalogueRow, ErrorKind } from '../../src/base/error-kind.ts';
 import { addEveryCommand } from '../../src/cli/every-command.ts';
 import { exitCodes } from '../../src/cli/exit-codes.ts';
-import { sampleArbiterConfig } from '../../src/server/arbiter-config.ts';
-import type { ConfigKey } from '../../src/server/config-keys.ts';
-import { configKeys } from '../../src/server/config-schema.ts';
-import { sampleProxyConfig } from '../../src/server/proxy-config.ts';
+import { sampleArbiterConfig } from '../../src/server/arbiter/config.ts';
+import type { ConfigKey } from '../../src/server/config/keys.ts';
+import { configKeys } from '../../src/server/config/schema.ts';
+import { sampleProxyConfig } from '../../src/server/proxy/config.ts';
 
 const page = (title: string, source: string, parts: readonly string[]): string =>
   `${[`# ${title}`, `Generated from \`${source}\` by \`npm run docs\`. Do not edit.`, ...parts].join('\n\n')}\n`;

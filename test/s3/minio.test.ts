@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { PutBucketVersioningCommand, S3Client } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
-import { openObjectStore } from '../../src/archive/open-store.ts';
+import { openObjectStore } from '../../src/archive/store/open.ts';
 import { isOnPath, type Minio, startMinio } from '../../src/lab/minio.ts';
 import { nodeClock } from '../../src/platform/clock.ts';
 import { nodeRandom } from '../../src/platform/random.ts';

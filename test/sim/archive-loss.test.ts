@@ -1,7 +1,7 @@
 /** An archive that loses what it acknowledged, or belongs to another history, is repaired or reported. */
 import { expect, test } from 'vitest';
 import { findTenant } from '../../src/archive/archive-format.ts';
-import { writeBaseBackup } from '../../src/archive/base-backup.ts';
+import { writeBaseBackup } from '../../src/archive/backup/base-backup.ts';
 import { mustBeRestorable } from '../../src/archive/inspection.ts';
 import { must } from '../../src/base/assert.ts';
 import { lsn } from '../../src/base/scalars.ts';

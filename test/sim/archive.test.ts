@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import type { Archiver } from '../../src/archive/archiver.ts';
-import { EpochFence } from '../../src/archive/epoch-fence.ts';
+import type { Archiver } from '../../src/archive/archiver/driver.ts';
+import { EpochFence } from '../../src/archive/chain/epoch-fence.ts';
 import { must } from '../../src/base/assert.ts';
 import { isObError } from '../../src/base/errors.ts';
 import { roleEpoch } from '../../src/base/scalars.ts';

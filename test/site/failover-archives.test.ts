@@ -2,7 +2,7 @@
 import { mkdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, onTestFinished, test } from 'vitest';
-import { openObjectStore } from '../../src/archive/open-store.ts';
+import { openObjectStore } from '../../src/archive/store/open.ts';
 import { ArchiveReader } from '../../src/archive/restore-reader.ts';
 import { must } from '../../src/base/assert.ts';
 import { nodeClock } from '../../src/platform/clock.ts';

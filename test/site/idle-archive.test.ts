@@ -3,7 +3,7 @@ import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { EpochFence } from '../../src/archive/epoch-fence.ts';
+import { EpochFence } from '../../src/archive/chain/epoch-fence.ts';
 import { must } from '../../src/base/assert.ts';
 import { roleEpoch, type Scn, scn } from '../../src/base/scalars.ts';
 import { TenantHandlers } from '../../src/ops/tenant-handlers.ts';

@@ -8,7 +8,7 @@ import type { LogChunk, LogPosition } from '../../src/base/log-access.ts';
 import { lsn, proposalId, scn } from '../../src/base/scalars.ts';
 import { EntryBody, GroupBuilder } from '../../src/codec/group-builder.ts';
 import { checksumsPath, databasePath } from '../../src/tenant/database-path.ts';
-import { TenantCore } from '../../src/tenant/tenant-core.ts';
+import { TenantCore } from '../../src/tenant/worker/tenant-core.ts';
 
 export class CheckedReplica {
   readonly log: LogChunk[];

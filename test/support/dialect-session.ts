@@ -1,12 +1,12 @@
 /** One client's session as the dialect sees it, over an in-memory SQLite database: translates, runs, answers. */
-import { takeExtraChanges, takeWarnings } from '../../src/tenant/functions/definition.ts';
+import { takeExtraChanges, takeWarnings } from '../../src/builtins/functions/definition.ts';
 import Database from 'better-sqlite3';
 import type { Cell } from '../../src/base/cell.ts';
 import { wallMicros } from '../../src/base/scalars.ts';
 import { loadTableShape } from '../../src/sql/dialect/table-shape.ts';
 import { MysqlDialect } from '../../src/sql/dialect/translate.ts';
 import type { DialectContext, Plan, PlanParameter, RowsAnswer, TableShape } from '../../src/sql/plan.ts';
-import { registerFunctions } from '../../src/tenant/functions/registry.ts';
+import { registerFunctions } from '../../src/builtins/functions/registry.ts';
 import { rememberingFunction } from '../../src/tenant/remembered-id.ts';
 import { guardStatement } from '../../src/tenant/statement-guard.ts';
 

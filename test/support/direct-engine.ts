@@ -9,7 +9,7 @@ import Database from 'better-sqlite3';
 import type { Cell, Column } from '../../src/base/cell.ts';
 import { ObError } from '../../src/base/errors.ts';
 import { lsn, scn } from '../../src/base/scalars.ts';
-import { bindable, mayHaveLostDigits, shrinkIntegers } from '../../src/tenant/cells.ts';
+import { bindable, mayHaveLostDigits, shrinkIntegers } from '../../src/tenant/worker/cells.ts';
 import type {
   EngineSession,
   EngineState,

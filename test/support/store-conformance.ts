@@ -1,6 +1,6 @@
 /** What every object store of the archive must do: one suite, run over each adapter and each real store. */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { probeConditionalWrites } from '../../src/archive/probe.ts';
+import { probeConditionalWrites } from '../../src/archive/store/probe.ts';
 import type { ObjectStore } from '../../src/platform/object-store.ts';
 import { nodeRandom } from '../../src/platform/random.ts';
 

@@ -42,7 +42,7 @@ import type { PeerRoute } from '../../src/sys/peer-route.ts';
 import type { StoredTenant, SysStore } from '../../src/sys/sys-store.ts';
 import { SysTables } from '../../src/sys/sys-tables.ts';
 import type { StatementResult } from '../../src/tenant/engine.ts';
-import { WorkerPool } from '../../src/tenant/worker-pool.ts';
+import { WorkerPool } from '../../src/tenant/main/worker-pool.ts';
 import { DirectEngine } from './direct-engine.ts';
 import { verifierOf } from './peer-sites.ts';
 

@@ -12,8 +12,8 @@ import { nodeClock } from '../../src/platform/clock.ts';
 import { nodeDisk } from '../../src/platform/disk.ts';
 import { silentLogger } from '../../src/platform/logger.ts';
 import type { EngineSession, TenantEngine } from '../../src/tenant/engine.ts';
-import { openTenantEngine, type TenantEngineOptions } from '../../src/tenant/sqlite-engine.ts';
-import { WorkerPool } from '../../src/tenant/worker-pool.ts';
+import { openTenantEngine, type TenantEngineOptions } from '../../src/tenant/main/sqlite-engine.ts';
+import { WorkerPool } from '../../src/tenant/main/worker-pool.ts';
 import { HeldLog } from './held-log.ts';
 
 export interface SiteOptions {

@@ -1,9 +1,9 @@
 /** An object store in a directory, such as an NFS mount: the operations of `object-directory.ts`, with timeouts. */
 import { join } from 'node:path';
 import type { ObjectStore } from '../../platform/object-store.ts';
-import { checkKey } from '../object-key.ts';
-import type { StoreSurroundings } from '../store-deadline.ts';
-import type { StoreAccess } from '../store-location.ts';
+import { checkKey } from '../store/object-key.ts';
+import type { StoreSurroundings } from '../store/deadline.ts';
+import type { StoreAccess } from '../store/location.ts';
 import { Media } from './media.ts';
 import type { DirectoryCall } from './media-frames.ts';
 import type { ObjectDirectory } from './object-directory.ts';

@@ -6,7 +6,7 @@ import { readFile } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { S3Client } from '@aws-sdk/client-s3';
-import type { StoreLocation } from '../store-location.ts';
+import type { StoreLocation } from '../store/location.ts';
 import type { S3Failure } from './failure.ts';
 
 export type S3Location = Extract<StoreLocation, { kind: 's3' }>;

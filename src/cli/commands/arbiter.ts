@@ -7,7 +7,7 @@ import {
   readArbiterConfig,
   sampleArbiterConfig,
   startArbiter,
-} from '../../server/arbiter-entry.ts';
+} from '../../server/arbiter/entry.ts';
 import { runLocal } from '../local.ts';
 
 interface ArbiterOptions {

@@ -1,7 +1,7 @@
 /** `obstandby doctor`: checks whether this machine is fit to run a server, and says what to fix. */
 import type { Command } from 'commander';
 import { ObError } from '../../base/errors.ts';
-import { readConfig } from '../../server/config.ts';
+import { readConfig } from '../../server/config/server-config.ts';
 import type { Diagnosis } from '../../server/doctor/checks.ts';
 import { exitCodes } from '../exit-codes.ts';
 import { runLocal } from '../local.ts';

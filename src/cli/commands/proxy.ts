@@ -15,7 +15,7 @@ import {
   readProxyConfig,
   runProxy,
   sampleProxyConfig,
-} from '../../server/proxy-entry.ts';
+} from '../../server/proxy/entry.ts';
 import { passwordFrom } from '../command.ts';
 import { runLocal } from '../local.ts';
 import type { Output } from '../output.ts';

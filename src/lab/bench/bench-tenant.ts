@@ -10,7 +10,7 @@ import type { LogChunk, LogPosition } from '../../base/log-access.ts';
 import { lsn, proposalId, scn } from '../../base/scalars.ts';
 import { EntryBody, GroupBuilder } from '../../codec/group-builder.ts';
 import { engineLimitsDefault } from '../../tenant/engine-limits.ts';
-import { TenantCore } from '../../tenant/tenant-core.ts';
+import { TenantCore } from '../../tenant/worker/tenant-core.ts';
 import type { Statement } from '../../tenant/worker-messages.ts';
 
 export const benchTableRows = 100_000;

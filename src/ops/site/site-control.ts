@@ -10,7 +10,7 @@ import type {
 } from '../../api/site-types.ts';
 import { selectTenants } from '../../api/tenant-batch.ts';
 import type { Progress, TenantInfo } from '../../api/tenant-types.ts';
-import { publicLocation } from '../../archive/store-location.ts';
+import { publicLocation } from '../../archive/store/location.ts';
 import { parseAddress } from '../../base/address.ts';
 import { ObError } from '../../base/errors.ts';
 import type { Clock } from '../../platform/clock.ts';

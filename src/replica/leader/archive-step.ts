@@ -1,5 +1,5 @@
 /** The next step that `status` suggests for a primary whose archive needs an operator. Pure. */
-import type { ArchiveFault } from '../../archive/archiver-language.ts';
+import type { ArchiveFault } from '../../archive/archiver/language.ts';
 import { unreachable } from '../../base/assert.ts';
 
 export function archiveStep(name: string, fault: ArchiveFault): string {

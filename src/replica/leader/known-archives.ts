@@ -5,10 +5,10 @@
  * Must never write log that does not continue the local log byte for byte (S1, S7).
  */
 import type { ArchivedTenant } from '../../archive/archive-format.ts';
-import { EpochFence } from '../../archive/epoch-fence.ts';
-import type { ArchiveHead } from '../../archive/archive-head.ts';
+import { EpochFence } from '../../archive/chain/epoch-fence.ts';
+import type { ArchiveHead } from '../../archive/chain/archive-head.ts';
 import { ArchiveReader } from '../../archive/restore-reader.ts';
-import { publicLocation, type StoreAccess } from '../../archive/store-location.ts';
+import { publicLocation, type StoreAccess } from '../../archive/store/location.ts';
 import { isSurvivable, ObError } from '../../base/errors.ts';
 import { storePreflightMs } from '../../base/limits.ts';
 import type { LogPosition, LogRawWriter, LogReader } from '../../base/log-access.ts';

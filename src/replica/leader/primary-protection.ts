@@ -18,7 +18,7 @@ import {
   type StandbyId,
 } from '../../role/protection/record.ts';
 import { holdsWrites, type RoleRow } from '../../role/row.ts';
-import type { ReplyHold, ReplyWaiter } from '../../tenant/commit-pipeline.ts';
+import type { ReplyHold, ReplyWaiter } from '../../tenant/main/commit-pipeline.ts';
 import type { TenantHost } from '../host.ts';
 import { protectionIdlePollMs, protectionPollMs, protectionRenewMs, protectionTickMs } from '../limits.ts';
 import type { MemberReleases } from './member-releases.ts';

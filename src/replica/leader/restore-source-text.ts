@@ -1,5 +1,5 @@
 /** Converts LOG_RESTORE_SOURCE from the operator's text to the form stored in the sys tenant. */
-import { checkLocation } from '../../archive/open-store.ts';
+import { checkLocation } from '../../archive/store/open.ts';
 import { storePreflightMs, storePreflightRequestMs } from '../../base/limits.ts';
 import { namesDelay, parseRestoreSource } from '../../standby/restore-source.ts';
 import type { StoredRestoreSource } from '../../sys/sys-store.ts';

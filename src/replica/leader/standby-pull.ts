@@ -7,9 +7,9 @@
  * warn that the log is no longer archived.
  */
 
-import type { ArchiveHead } from '../../archive/archive-head.ts';
+import type { ArchiveHead } from '../../archive/chain/archive-head.ts';
 import { ArchiveReader } from '../../archive/restore-reader.ts';
-import { publicLocation } from '../../archive/store-location.ts';
+import { publicLocation } from '../../archive/store/location.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import type { LogAccess } from '../../base/log-access.ts';
 import type { Lsn, RoleEpoch, Scn } from '../../base/scalars.ts';

@@ -6,14 +6,14 @@
  * epoch, and the chain cannot distinguish the two.
  */
 import type { ArchivedTenant } from '../../archive/archive-format.ts';
-import type { ArchiveHead } from '../../archive/archive-head.ts';
-import { Archiver, type ArchiverStatus } from '../../archive/archiver.ts';
-import type { ArchiveFault } from '../../archive/archiver-language.ts';
+import type { ArchiveHead } from '../../archive/chain/archive-head.ts';
+import { Archiver, type ArchiverStatus } from '../../archive/archiver/driver.ts';
+import type { ArchiveFault } from '../../archive/archiver/language.ts';
 import type { Destination } from '../../archive/destination-pool.ts';
-import { EpochFence } from '../../archive/epoch-fence.ts';
-import { probeConditionalWrites } from '../../archive/probe.ts';
-import { RunBudget } from '../../archive/run-budget.ts';
-import { publicLocation } from '../../archive/store-location.ts';
+import { EpochFence } from '../../archive/chain/epoch-fence.ts';
+import { probeConditionalWrites } from '../../archive/store/probe.ts';
+import { RunBudget } from '../../archive/archiver/run-budget.ts';
+import { publicLocation } from '../../archive/store/location.ts';
 import { must } from '../../base/assert.ts';
 import { isObError, isSurvivable, ObError } from '../../base/errors.ts';
 import {

@@ -7,7 +7,7 @@
  */
 
 import type { ProtectionInfo } from '../../api/protection-types.ts';
-import { publicLocation } from '../../archive/store-location.ts';
+import { publicLocation } from '../../archive/store/location.ts';
 import { addressText } from '../../base/address.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import { controlTextLengthMax } from '../../base/limits.ts';

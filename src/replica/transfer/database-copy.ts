@@ -5,8 +5,8 @@
  * Must never open the tenant's own database file: closing it would drop the worker's POSIX locks.
  */
 import { open, writeFile } from 'node:fs/promises';
-import { readBackupFile } from '../../archive/base-backup.ts';
-import { type RestoreBaseOptions, restoreBase } from '../../archive/restore-base.ts';
+import { readBackupFile } from '../../archive/backup/base-backup.ts';
+import { type RestoreBaseOptions, restoreBase } from '../../archive/backup/restore-base.ts';
 import { ArchiveReader } from '../../archive/restore-reader.ts';
 import type { WantedTenant } from '../../archive/archive-format.ts';
 import { ObError } from '../../base/errors.ts';

@@ -10,8 +10,8 @@ import { createServer } from 'node:net';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import type { TenantInfo } from '../../api/tenant-types.ts';
-import { openObjectStore } from '../../archive/open-store.ts';
-import { publicLocation, type StoreAccess } from '../../archive/store-location.ts';
+import { openObjectStore } from '../../archive/store/open.ts';
+import { publicLocation, type StoreAccess } from '../../archive/store/location.ts';
 import { addressText, parseAddress } from '../../base/address.ts';
 import { isObError } from '../../base/errors.ts';
 import { readClusterSecret } from '../../cluster/cluster-secret.ts';
@@ -19,7 +19,7 @@ import { nodeClock } from '../../platform/clock.ts';
 import { codeOf, nodeDisk } from '../../platform/disk.ts';
 import { nodeRandom } from '../../platform/random.ts';
 import { readCertificates } from '../certificates.ts';
-import type { ServerConfig } from '../config-schema.ts';
+import type { ServerConfig } from '../config/schema.ts';
 import {
   type FileFacts,
   type FsyncProbe,

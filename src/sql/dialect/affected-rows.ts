@@ -1,5 +1,5 @@
 /** MySQL counts a row twice that REPLACE replaces or that ON DUPLICATE KEY UPDATE changes. SQLite counts it once, so these conditions add the rest. */
-import { countFunction } from '../../tenant/values/value-functions.ts';
+import { countFunction } from '../../builtins/values/value-functions.ts';
 import type { TableShape } from '../plan.ts';
 import type { Assignment } from './assignments.ts';
 import { type Fragment, joined, quoteName, sql } from './fragment.ts';

@@ -3,8 +3,8 @@
  * operators whose precedence or meaning differs in SQLite.
  */
 import { fixedText, formatDecimal, parseDecimal } from '../../base/decimal.ts';
-import { decimalFunction, settleFunction } from '../../tenant/values/decimal-arithmetic.ts';
-import { divisorFunction } from '../../tenant/values/value-functions.ts';
+import { decimalFunction, settleFunction } from '../../builtins/values/decimal-arithmetic.ts';
+import { divisorFunction } from '../../builtins/values/value-functions.ts';
 import type { Change } from './comparisons.ts';
 import { type Fragment, joined, quoteText, sql } from './fragment.ts';
 import { functionRewrites } from './functions.ts';

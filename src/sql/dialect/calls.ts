@@ -2,7 +2,7 @@
  * Rewrites one function call. Its arguments are converted (`implicit-casts.ts`), and the first of these applies: the session's time
  * zone, keyword syntax, the server's exact version of the function, an expression of SQLite's functions, or the call as it stands.
  */
-import { functionPrefix } from '../../tenant/functions/definition.ts';
+import { functionPrefix } from '../../builtins/functions/definition.ts';
 import { callAt, isMoment } from './expression-types.ts';
 import { type Fragment, joined, quoteText, sql, textOf } from './fragment.ts';
 import { functionRewrites } from './functions.ts';

@@ -4,10 +4,10 @@
  */
 import { parseDecimal } from '../../base/decimal.ts';
 import { ObError } from '../../base/errors.ts';
-import { memberNamed } from '../../tenant/values/coercion.ts';
-import { canonicalTime, comparableDatetime } from '../../tenant/values/temporal.ts';
-import { momentFunction } from '../../tenant/values/value-functions.ts';
-import { isString, type ValueType } from '../../tenant/values/value-type.ts';
+import { memberNamed } from '../../builtins/values/coercion.ts';
+import { canonicalTime, comparableDatetime } from '../../builtins/values/temporal.ts';
+import { momentFunction } from '../../builtins/values/value-functions.ts';
+import { isString, type ValueType } from '../../builtins/values/value-type.ts';
 import type { ColumnScope } from './column-scope.ts';
 import { expressionEnd } from './select-items.ts';
 import type { TypedColumn } from './column-values.ts';

@@ -10,7 +10,7 @@ import {
   declarationComment,
   withSource,
 } from '../../base/stored-schema.ts';
-import { valueType } from '../../tenant/values/value-type.ts';
+import { valueType } from '../../builtins/values/value-type.ts';
 import { storedConstant } from './column-values.ts';
 import { guardDigits, toDigits } from './decimal-operations.ts';
 import { finish, quoteName, quoteText, textOf, trimmed } from './fragment.ts';

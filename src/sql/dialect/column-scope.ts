@@ -3,7 +3,7 @@
  * are looked up at the first question, so a statement whose meaning depends on no type needs none. A name that could mean
  * columns of different types resolves to nothing.
  */
-import type { ValueType } from '../../tenant/values/value-type.ts';
+import type { ValueType } from '../../builtins/values/value-type.ts';
 import type { TableShape } from '../plan.ts';
 import { type TypedColumn, typedColumns } from './column-values.ts';
 import { haveOneType, isColumn, NameOrigins, type Origin, type ScopeTable } from './name-origins.ts';

@@ -4,9 +4,9 @@
  */
 import type { Cell } from '../../base/cell.ts';
 import { ObError } from '../../base/errors.ts';
-import { storedValue } from '../../tenant/values/coercion.ts';
-import { adjustFunction, storeFunction, zonedFunction } from '../../tenant/values/value-functions.ts';
-import { type ValueType, valueType } from '../../tenant/values/value-type.ts';
+import { storedValue } from '../../builtins/values/coercion.ts';
+import { adjustFunction, storeFunction, zonedFunction } from '../../builtins/values/value-functions.ts';
+import { type ValueType, valueType } from '../../builtins/values/value-type.ts';
 import type { TableColumn, TableShape } from '../plan.ts';
 import { type Fragment, quoteCell, quoteName, quoteText, sql, textOf } from './fragment.ts';
 import type { StatementText } from './statement-text.ts';

@@ -10,7 +10,7 @@ import {
   freeConstraintName,
   unquoted,
 } from '../../base/stored-schema.ts';
-import { valueType } from '../../tenant/values/value-type.ts';
+import { valueType } from '../../builtins/values/value-type.ts';
 import type { TableShape } from '../plan.ts';
 import { shapeOrThrow } from './alter-table.ts';
 import { warnOfBinaryDefault } from './collation-warnings.ts';

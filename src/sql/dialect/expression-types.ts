@@ -3,7 +3,7 @@
  * floating point. `exact-numbers.ts` infers integers and decimals.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { type ValueType, valueType } from '../../tenant/values/value-type.ts';
+import { type ValueType, valueType } from '../../builtins/values/value-type.ts';
 import { dialectNestingMax } from '../limits.ts';
 import type { ColumnScope } from './column-scope.ts';
 import { expressionEnd } from './select-items.ts';

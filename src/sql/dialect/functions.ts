@@ -4,9 +4,9 @@
  * JavaScript, in `tenant/functions`. Times are UTC here; see `session-zone.ts`.
  */
 import { ObError } from '../../base/errors.ts';
-import { clientFunctions } from '../../tenant/functions/client-functions.ts';
-import { functionPrefix } from '../../tenant/functions/definition.ts';
-import { statisticalAggregates } from '../../tenant/functions/statistics.ts';
+import { clientFunctions } from '../../builtins/functions/client-functions.ts';
+import { functionPrefix } from '../../builtins/functions/definition.ts';
+import { statisticalAggregates } from '../../builtins/functions/statistics.ts';
 import { rememberingFunction } from '../../tenant/remembered-id.ts';
 import { lockFunctions } from '../plan.ts';
 import { type Fragment, joined, quoteText, type SessionValue, sql, textOf } from './fragment.ts';

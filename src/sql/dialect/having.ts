@@ -1,5 +1,5 @@
 /** Resolves a name in HAVING to the select item with that name, as MySQL does. SQLite would prefer a table column. */
-import { statisticalAggregates } from '../../tenant/functions/statistics.ts';
+import { statisticalAggregates } from '../../builtins/functions/statistics.ts';
 import { isNoFunction, selectListEnds, selectModifiers } from './rewrite-words.ts';
 import { hasAlias } from './select-items.ts';
 import type { StatementText } from './statement-text.ts';

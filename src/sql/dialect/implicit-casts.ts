@@ -2,11 +2,11 @@
  * MySQL's implicit conversions of a value that is used as a number, as text, as a date or as a JSON document. Each cast returns null
  * where SQLite converts the value in the same way.
  */
-import { functionPrefix } from '../../tenant/functions/definition.ts';
-import { momentText, readMoment } from '../../tenant/functions/moments.ts';
-import { canonicalDatetime } from '../../tenant/values/temporal.ts';
-import { numberFunction, textFunction } from '../../tenant/values/value-functions.ts';
-import { isString, type ValueType } from '../../tenant/values/value-type.ts';
+import { functionPrefix } from '../../builtins/functions/definition.ts';
+import { momentText, readMoment } from '../../builtins/functions/moments.ts';
+import { canonicalDatetime } from '../../builtins/values/temporal.ts';
+import { numberFunction, textFunction } from '../../builtins/values/value-functions.ts';
+import { isString, type ValueType } from '../../builtins/values/value-type.ts';
 import { exactValue } from './arithmetic.ts';
 import { decimalText } from './decimal-operations.ts';
 import { isMoment } from './expression-types.ts';

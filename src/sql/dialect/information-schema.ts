@@ -3,7 +3,7 @@
  * SQLite's schema, so any query works, including joins, and sees the statement's snapshot. Hidden system tables are omitted.
  */
 import { ObError } from '../../base/errors.ts';
-import { functionPrefix } from '../../tenant/functions/definition.ts';
+import { functionPrefix } from '../../builtins/functions/definition.ts';
 import type { MentionedViews } from '../views/view-names.ts';
 import { type Fragment, quoteName, quoteText, sql } from './fragment.ts';
 import type { Token } from './lexer.ts';

@@ -7,8 +7,8 @@
  */
 import { ObError } from '../../base/errors.ts';
 import { rememberingFunction } from '../../tenant/remembered-id.ts';
-import { nullErrorFunction } from '../../tenant/values/value-functions.ts';
-import { isString, valueType } from '../../tenant/values/value-type.ts';
+import { nullErrorFunction } from '../../builtins/values/value-functions.ts';
+import { isString, valueType } from '../../builtins/values/value-type.ts';
 import type { IdSource, TableShape } from '../plan.ts';
 import { countingChanged, countingReplaced } from './affected-rows.ts';
 import { assignmentList, rewriteAssignments } from './assignments.ts';

@@ -2,7 +2,7 @@
  * Rewrites what reads or builds JSON. SQLite has no JSON type and no booleans: its json_extract returns a string without its quotes,
  * and it would put TRUE into a document as 1, and the document of a JSON column as a string.
  */
-import { functionPrefix } from '../../tenant/functions/definition.ts';
+import { functionPrefix } from '../../builtins/functions/definition.ts';
 import { callAt } from './expression-types.ts';
 import { type Fragment, joined, sql, textOf } from './fragment.ts';
 import { functionRewrites } from './functions.ts';

@@ -3,8 +3,8 @@
  * types of its columns. A read that compares columns only with small integers or words needs no table. An UPDATE has its
  * one value checked or wrapped for strict mode, without being parsed.
  */
-import { storedValue } from '../../tenant/values/coercion.ts';
-import { isString } from '../../tenant/values/value-type.ts';
+import { storedValue } from '../../builtins/values/coercion.ts';
+import { isString } from '../../builtins/values/value-type.ts';
 import type { TableShape } from '../plan.ts';
 import { storing, strictColumn, typedColumns } from './column-values.ts';
 import { quoteCell, textOf } from './fragment.ts';

@@ -1,5 +1,5 @@
 /** Rewrites the predicates that SQLite lacks: REGEXP, MEMBER OF, and comparisons with ANY or ALL rows of a subquery. */
-import { functionPrefix } from '../../tenant/functions/definition.ts';
+import { functionPrefix } from '../../builtins/functions/definition.ts';
 import type { Change } from './comparisons.ts';
 import { type Fragment, sql, trimmed } from './fragment.ts';
 import { textCast } from './implicit-casts.ts';

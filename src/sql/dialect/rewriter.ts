@@ -4,7 +4,7 @@
  * for SQLite to check. Result columns keep their MySQL names: a rewritten select item gets its original text as an alias.
  */
 import { ObError } from '../../base/errors.ts';
-import type { ValueType } from '../../tenant/values/value-type.ts';
+import type { ValueType } from '../../builtins/values/value-type.ts';
 import { rewriteStepsMax } from '../limits.ts';
 import type { ResultType } from '../plan.ts';
 import type { MentionedViews } from '../views/view-names.ts';

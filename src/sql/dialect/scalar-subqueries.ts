@@ -1,5 +1,5 @@
 /** A subquery that stands for one value must have at most one row (error 1242). SQLite would take its first. */
-import { manyRowsFunction } from '../../tenant/values/value-functions.ts';
+import { manyRowsFunction } from '../../builtins/values/value-functions.ts';
 import { type Fragment, sql } from './fragment.ts';
 import { aggregates } from './having.ts';
 import { isNoFunction, selectListEnds } from './rewrite-words.ts';

@@ -1,6 +1,6 @@
 /** Warns of the parts of a definition that are not kept, or that other programs cannot evaluate. */
 import { ObError } from '../../base/errors.ts';
-import { functionPrefix } from '../../tenant/functions/definition.ts';
+import { functionPrefix } from '../../builtins/functions/definition.ts';
 import type { StatementText } from './statement-text.ts';
 
 /** INVISIBLE is not reserved: after these, it is a name. */

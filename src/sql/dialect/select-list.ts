@@ -1,8 +1,8 @@
 /** Rewrites the items of a select list. An item keeps its MySQL name, and the outermost ones get the types that SQLite does not know. */
 import { ObError } from '../../base/errors.ts';
-import { settleFunction } from '../../tenant/values/decimal-arithmetic.ts';
-import { integerFunction, unsignedFunction } from '../../tenant/values/value-functions.ts';
-import { isString } from '../../tenant/values/value-type.ts';
+import { settleFunction } from '../../builtins/values/decimal-arithmetic.ts';
+import { integerFunction, unsignedFunction } from '../../builtins/values/value-functions.ts';
+import { isString } from '../../builtins/values/value-type.ts';
 import type { ResultType } from '../plan.ts';
 import { compounds } from './name-origins.ts';
 import type { ColumnScope } from './column-scope.ts';

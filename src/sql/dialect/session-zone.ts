@@ -2,7 +2,7 @@
  * What a session's time zone changes in a data statement: the clock functions, and TIMESTAMP columns, which are stored in
  * UTC. A TIMESTAMP that is only selected is converted as the result is encoded. A session in UTC needs none of this.
  */
-import { localFunction, utcFunction } from '../../tenant/values/value-functions.ts';
+import { localFunction, utcFunction } from '../../builtins/values/value-functions.ts';
 import { type Fragment, quoteText, sql } from './fragment.ts';
 import { functionRewrites } from './functions.ts';
 

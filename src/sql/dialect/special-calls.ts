@@ -3,11 +3,11 @@
  * …) separate their operands, so they are parsed here rather than through the function table.
  */
 import { ObError } from '../../base/errors.ts';
-import { functionPrefix } from '../../tenant/functions/definition.ts';
-import { trimFunction } from '../../tenant/functions/strings.ts';
+import { functionPrefix } from '../../builtins/functions/definition.ts';
+import { trimFunction } from '../../builtins/functions/strings.ts';
 import { rememberingFunction } from '../../tenant/remembered-id.ts';
-import { decimalSumFunction } from '../../tenant/values/decimal-arithmetic.ts';
-import { roundEvenFunction } from '../../tenant/values/value-functions.ts';
+import { decimalSumFunction } from '../../builtins/values/decimal-arithmetic.ts';
+import { roundEvenFunction } from '../../builtins/values/value-functions.ts';
 import { decimalCall, exactArgument, summedScaleMax } from './arithmetic.ts';
 import { guardDigits, toDigits } from './decimal-operations.ts';
 import { castScale } from './exact-numbers.ts';

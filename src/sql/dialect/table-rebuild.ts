@@ -5,7 +5,7 @@
  */
 import { ObError } from '../../base/errors.ts';
 import { partsOf } from '../../base/stored-schema.ts';
-import { isString, valueType } from '../../tenant/values/value-type.ts';
+import { isString, valueType } from '../../builtins/values/value-type.ts';
 import type { SchemaQuery, TableColumn, TableShape } from '../plan.ts';
 import {
   type ColumnDefinition,

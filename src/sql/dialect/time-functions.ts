@@ -1,7 +1,7 @@
 /** MySQL's date arithmetic and formats as SQLite date expressions. Times are `YYYY-MM-DD hh:mm:ss[.ffffff]` text in UTC. */
 import { ObError } from '../../base/errors.ts';
-import { functionPrefix } from '../../tenant/functions/definition.ts';
-import { unitsOf } from '../../tenant/functions/moment-arithmetic.ts';
+import { functionPrefix } from '../../builtins/functions/definition.ts';
+import { unitsOf } from '../../builtins/functions/moment-arithmetic.ts';
 import { type Fragment, quoteText, sql, textOf } from './fragment.ts';
 
 /** unit → [SQLite's unit, how many of it, keeps a bare date a date] */

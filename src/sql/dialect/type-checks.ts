@@ -3,7 +3,7 @@
  * generated ids. These checks are stored in the schema, so other programs enforce them too.
  */
 import { type TypeViolation, typeViolationText } from '../../base/stored-schema.ts';
-import { type ValueType, valueType } from '../../tenant/values/value-type.ts';
+import { type ValueType, valueType } from '../../builtins/values/value-type.ts';
 import { type Fragment, quoteName, quoteText, sql } from './fragment.ts';
 
 const integerMax = 2n ** 63n - 1n;

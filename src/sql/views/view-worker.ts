@@ -10,7 +10,7 @@ import Database from 'better-sqlite3';
 import { must } from '../../base/assert.ts';
 import type { Cell, Column } from '../../base/cell.ts';
 import { ObError } from '../../base/errors.ts';
-import { registerFunctions } from '../../tenant/functions/registry.ts';
+import { registerFunctions } from '../../builtins/functions/registry.ts';
 import { statementError } from '../../tenant/sqlite-errors.ts';
 import { viewTables } from './view-definitions.ts';
 import type { ViewReply, ViewRequest } from './view-messages.ts';

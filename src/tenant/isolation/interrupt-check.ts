@@ -4,7 +4,7 @@
  * calls of such a function into a statement's loops; this module decides whether it throws.
  */
 import { ObError } from '../../base/errors.ts';
-import { withOwnWarnings } from '../functions/definition.ts';
+import { withOwnWarnings } from '../../builtins/functions/definition.ts';
 import type { Connection } from '../pages/connection.ts';
 import type { TenantHandle } from '../worker-messages.ts';
 import { longStatementMs, longTransactionStatementMs, readPollMs } from './limits.ts';

@@ -6,7 +6,7 @@ import { cpSync, renameSync, rmSync } from 'node:fs';
 import { must } from '../../../src/base/assert.ts';
 import type { Clock } from '../../../src/platform/clock.ts';
 import { type Disk, type DiskFile, nodeDisk } from '../../../src/platform/disk.ts';
-import type { WorkerChannel, WorkerPool } from '../../../src/tenant/worker-pool.ts';
+import type { WorkerChannel, WorkerPool } from '../../../src/tenant/main/worker-pool.ts';
 import { simClock } from '../../support/sim/clock.ts';
 import type { Scheduler } from './scheduler.ts';
 

@@ -14,7 +14,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { must, unreachable } from '../../../src/base/assert.ts';
 import { isObError } from '../../../src/base/errors.ts';
-import { WorkerPool } from '../../../src/tenant/worker-pool.ts';
+import { WorkerPool } from '../../../src/tenant/main/worker-pool.ts';
 import { SimRandom } from '../../support/sim/random.ts';
 import { SimArchive } from './archive.ts';
 import { call, type CommandResult, runCommand } from './cli.ts';

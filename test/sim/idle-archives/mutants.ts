@@ -10,17 +10,17 @@ const mutant = (mistake: string, caughtBy: RegExp, ...changes: TextChange[]): Mu
 
 export const idleArchiveMutants: readonly Mutant[] = [
   mutant('believes a marker of a fenced epoch', /R6/, [
-    'archive/watermark-core.ts',
+    'archive/watermark/core.ts',
     'if (epoch !== headEpochOf(state)) return false;',
     '',
   ]),
   mutant('believes a marker of another log end', /R6/, [
-    'archive/watermark-core.ts',
+    'archive/watermark/core.ts',
     'state.end !== null && samePosition(end, state.end)',
     'state.end !== null',
   ]),
   mutant('applies the watermark to a closed ticket', /R6/, [
-    'archive/watermark-core.ts',
+    'archive/watermark/core.ts',
     'if (openTickets(watermark)(number)) return',
     'if (number >= 0) return',
   ]),
@@ -30,12 +30,12 @@ export const idleArchiveMutants: readonly Mutant[] = [
     'const late = await new QuietMarkers(this.#store, tenant.incarnation).evidence();\n    return { ...headOf(tenant, state, late), quiet };',
   ]),
   mutant('sends no notice of a claim', /R6|R7/, [
-    'archive/quiet-markers.ts',
+    'archive/watermark/quiet-markers.ts',
     'for (const key of keys) await this.#notify(key, epoch);',
     '',
   ]),
   mutant('does not read the chain after it stored a marker', /R6|R7/, [
-    'archive/archiver.ts',
+    'archive/archiver/driver.ts',
     'const { hash } = await this.#chain.reload(head);',
     'const { hash } = head;',
   ]),
@@ -43,7 +43,7 @@ export const idleArchiveMutants: readonly Mutant[] = [
     'keeps a deposed leader in the watermark',
     /V9/,
     [
-      'archive/watermark-writer.ts',
+      'archive/watermark/writer.ts',
       'else this.#expel(ticket, false);\n    }\n    return samples;',
       '}\n    return samples;',
     ],

@@ -6,12 +6,12 @@
  * was told. R7: a fenced idle archiver finds out within a round. V9: after faults heal, the archive is complete up to a moment
  * ago, and standbys have its log.
  */
-import type { Archiver } from '../../../src/archive/archiver.ts';
-import { EpochFence } from '../../../src/archive/epoch-fence.ts';
+import type { Archiver } from '../../../src/archive/archiver/driver.ts';
+import { EpochFence } from '../../../src/archive/chain/epoch-fence.ts';
 import { watermarkRoundMs } from '../../../src/archive/limits.ts';
 import { ArchiveReader } from '../../../src/archive/restore-reader.ts';
-import { WatermarkWatcher } from '../../../src/archive/watermark-watcher.ts';
-import type { WatermarkWriter } from '../../../src/archive/watermark-writer.ts';
+import { WatermarkWatcher } from '../../../src/archive/watermark/watcher.ts';
+import type { WatermarkWriter } from '../../../src/archive/watermark/writer.ts';
 import { must } from '../../../src/base/assert.ts';
 import { isObError } from '../../../src/base/errors.ts';
 import { closedScnMarginMs } from '../../../src/base/limits.ts';

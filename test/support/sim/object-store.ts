@@ -3,7 +3,7 @@
  * come after virtual time; a write may fail before or after it took effect, take effect after its writer gave up, or
  * stop a process right there.
  */
-import { sameBytes } from '../../../src/archive/object-key.ts';
+import { sameBytes } from '../../../src/archive/store/object-key.ts';
 import { ObError } from '../../../src/base/errors.ts';
 import type { ObjectStore } from '../../../src/platform/object-store.ts';
 import type { VirtualTime } from './virtual-time.ts';

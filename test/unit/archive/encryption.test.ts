@@ -5,7 +5,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { ensureFormat, findTenant } from '../../../src/archive/archive-format.ts';
 import { dumpArchiveObject } from '../../../src/archive/dump.ts';
 import { ArchiveKey } from '../../../src/archive/encryption.ts';
-import { openObjectStore } from '../../../src/archive/open-store.ts';
+import { openObjectStore } from '../../../src/archive/store/open.ts';
 import { verifyArchive } from '../../../src/archive/verify.ts';
 import { logStreamId, roleEpoch } from '../../../src/base/scalars.ts';
 import { nodeClock } from '../../../src/platform/clock.ts';

@@ -1,14 +1,14 @@
 /** Archives of idle tenants, in virtual time. `test/sim/idle-archives` tries the same rules with random faults. */
 import { expect, test } from 'vitest';
-import { readCatalog } from '../../../src/archive/backup-catalog.ts';
-import { chooseBackup } from '../../../src/archive/base-backup.ts';
+import { readCatalog } from '../../../src/archive/backup/catalog.ts';
+import { chooseBackup } from '../../../src/archive/backup/base-backup.ts';
 import { DestinationPool } from '../../../src/archive/destination-pool.ts';
 import { dumpArchiveObject } from '../../../src/archive/dump.ts';
-import { EpochFence } from '../../../src/archive/epoch-fence.ts';
+import { EpochFence } from '../../../src/archive/chain/epoch-fence.ts';
 import { deadWriterMs, quietAuditMs, watermarkRoundMs } from '../../../src/archive/limits.ts';
-import { openTickets, TicketBook } from '../../../src/archive/watermark-core.ts';
-import { decodeWatermark } from '../../../src/archive/watermark-format.ts';
-import { WatermarkWatcher } from '../../../src/archive/watermark-watcher.ts';
+import { openTickets, TicketBook } from '../../../src/archive/watermark/core.ts';
+import { decodeWatermark } from '../../../src/archive/watermark/format.ts';
+import { WatermarkWatcher } from '../../../src/archive/watermark/watcher.ts';
 import { must } from '../../../src/base/assert.ts';
 import { roleEpoch, scn } from '../../../src/base/scalars.ts';
 import { silentLogger } from '../../../src/platform/logger.ts';

@@ -5,11 +5,11 @@ import {
   chooseBackup,
   readBackupFile,
   writeBaseBackup,
-} from '../../../src/archive/base-backup.ts';
+} from '../../../src/archive/backup/base-backup.ts';
 import { TenantLayout } from '../../../src/archive/layout.ts';
 import { retiredKeepMs } from '../../../src/archive/limits.ts';
 import { purgeArchive, type PurgeOptions } from '../../../src/archive/purge.ts';
-import { restoreBase } from '../../../src/archive/restore-base.ts';
+import { restoreBase } from '../../../src/archive/backup/restore-base.ts';
 import { verifyArchive } from '../../../src/archive/verify.ts';
 import { must } from '../../../src/base/assert.ts';
 import type { LogPosition } from '../../../src/base/log-access.ts';

@@ -1,6 +1,6 @@
 /** What a reader of an archive refuses, and what it follows. */
 import { expect, test } from 'vitest';
-import { EpochFence } from '../../../src/archive/epoch-fence.ts';
+import { EpochFence } from '../../../src/archive/chain/epoch-fence.ts';
 import { ArchiveReader } from '../../../src/archive/restore-reader.ts';
 import { must } from '../../../src/base/assert.ts';
 import { logStreamId, lsn, roleEpoch } from '../../../src/base/scalars.ts';

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { openObjectStore } from '../../../src/archive/open-store.ts';
+import { openObjectStore } from '../../../src/archive/store/open.ts';
 import { nodeClock } from '../../../src/platform/clock.ts';
 import type { ObjectStore } from '../../../src/platform/object-store.ts';
 import { nodeRandom } from '../../../src/platform/random.ts';

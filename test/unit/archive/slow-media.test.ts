@@ -1,12 +1,12 @@
 /** The archiver's core with much log waiting, over media that take only so many bytes a second. */
 import { expect, test } from 'vitest';
-import { ArchiveCore } from '../../../src/archive/archive-core.ts';
+import { ArchiveCore } from '../../../src/archive/archiver/core.ts';
 import type {
   ActivityResult,
   ArchiverEffect,
   ArchiverInput,
-} from '../../../src/archive/archiver-language.ts';
-import { applyManifest, type ChainHead, emptyArchive } from '../../../src/archive/chain-core.ts';
+} from '../../../src/archive/archiver/language.ts';
+import { applyManifest, type ChainHead, emptyArchive } from '../../../src/archive/chain/chain-core.ts';
 import { segmentTargetBytes, storeRequestMsDefault } from '../../../src/archive/limits.ts';
 import type { LogPosition } from '../../../src/base/log-access.ts';
 import { logStreamId, lsn, monoMs, roleEpoch, scn, wallMicros } from '../../../src/base/scalars.ts';

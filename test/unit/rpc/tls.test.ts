@@ -8,7 +8,7 @@ import { afterEach, expect, test } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { type Connection, nodeNet } from '../../../src/platform/net.ts';
 import { readCertificates } from '../../../src/server/certificates.ts';
-import { parseConfig } from '../../../src/server/config.ts';
+import { parseConfig } from '../../../src/server/config/server-config.ts';
 import { makeCertificate } from '../../support/certificate.ts';
 import { afterwards, introduce, say, startNode, stopNodes, until } from '../../support/nodes.ts';
 

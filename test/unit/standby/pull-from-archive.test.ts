@@ -1,6 +1,6 @@
 /** A standby that pulls from an archive what its network source does not give, into a real log. */
 import { afterEach, expect, test, vi } from 'vitest';
-import { openObjectStore } from '../../../src/archive/open-store.ts';
+import { openObjectStore } from '../../../src/archive/store/open.ts';
 import { ArchiveReader } from '../../../src/archive/restore-reader.ts';
 import { logStreamId } from '../../../src/base/scalars.ts';
 import { nodeClock } from '../../../src/platform/clock.ts';

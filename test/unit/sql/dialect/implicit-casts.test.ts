@@ -1,6 +1,6 @@
 /** Expressions whose meaning depends on the types of their operands. The expected values are those of a real MySQL. */
 import { beforeAll, expect, test } from 'vitest';
-import { takeWarnings } from '../../../../src/tenant/functions/definition.ts';
+import { takeWarnings } from '../../../../src/builtins/functions/definition.ts';
 import { DialectSession } from '../../../support/dialect-session.ts';
 
 const session = new DialectSession();

@@ -11,7 +11,7 @@ import {
   WorkerSignals,
 } from '../../../../src/tenant/isolation/interrupt-check.ts';
 import { withLoopChecks } from '../../../../src/tenant/isolation/loop-checks.ts';
-import { SqlConnection } from '../../../../src/tenant/sql-connection.ts';
+import { SqlConnection } from '../../../../src/tenant/worker/sql-connection.ts';
 import { guardStatement } from '../../../../src/tenant/statement-guard.ts';
 
 const counting = (rows: number) =>

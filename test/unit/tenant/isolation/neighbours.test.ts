@@ -3,7 +3,7 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { ObError } from '../../../../src/base/errors.ts';
 import { Placement } from '../../../../src/tenant/isolation/placement.ts';
 import { StatementLimit } from '../../../../src/tenant/isolation/statement-limit.ts';
-import { WorkerPool } from '../../../../src/tenant/worker-pool.ts';
+import { WorkerPool } from '../../../../src/tenant/main/worker-pool.ts';
 import { outcomeOf, rows, run, runOnce, TenantSite } from '../../../support/tenant-site.ts';
 
 const endless =

@@ -1,0 +1,575 @@
+/**
+ * Driver of the archiver core: executes its effects against a log and a store, feeds the results back and responds to
+ * callers. Makes no decisions about rounds, manifests or epochs. A crash needs no cleanup: an object that no manifest
+ * references is an orphan, and the next archiver continues from the chain.
+ */
+import { AssertionError, assert, must, unreachable } from '../../base/assert.ts';
+import { isSurvivable, ObError } from '../../base/errors.ts';
+import { archiveRunBytesMax, optionalHoldBytesDefault } from '../../base/limits.ts';
+import type { LogChunk, LogHold, LogPosition, ReplicatedLog } from '../../base/log-access.ts';
+import { type Lsn, lsn, type RoleEpoch, type Scn, scn } from '../../base/scalars.ts';
+import type { RoundRecord, SealRecord, SegmentRecord } from '../../codec/manifest.ts';
+import type { Clock, Timer } from '../../platform/clock.ts';
+import type { Logger } from '../../platform/logger.ts';
+import type { ObjectStore } from '../../platform/object-store.ts';
+import type { Random } from '../../platform/random.ts';
+import { ArchiveCore } from './core.ts';
+import { type ArchivedTenant, ensureFormat, repairFormat } from '../archive-format.ts';
+import type {
+  ActivityResult,
+  ArchiveFault,
+  ArchiverEffect,
+  ArchiverInput,
+  ArchiverView,
+  Outcome,
+  RoundState,
+} from './language.ts';
+import type { ChainHead } from '../chain/chain-core.ts';
+import { EpochFence } from '../chain/epoch-fence.ts';
+import { auditArchive, inspectArchive } from '../inspection.ts';
+import { TenantLayout } from '../layout.ts';
+import { archiverNoticeMs, archiverQuietMs, idleArchiveMsDefault, manifestDeletionsMax } from '../limits.ts';
+import { readLogRange, readLogRun } from './log-run.ts';
+import { ManifestChain } from '../chain/manifest-chain.ts';
+import { compareHistory, type OpenedEpoch } from './missed-epochs.ts';
+import { QuietMarkers } from '../watermark/quiet-markers.ts';
+import { QuietPeriod } from './quiet-period.ts';
+import { RunBudget, type RunClaim } from './run-budget.ts';
+import { SegmentShelf } from '../segment-shelf.ts';
+import type { WatermarkWriter } from '../watermark/writer.ts';
+
+export interface ArchiverOptions {
+  readonly log: ReplicatedLog;
+  readonly store: ObjectStore;
+  readonly tenant: ArchivedTenant;
+  readonly epoch: RoleEpoch;
+  readonly siteId: string;
+  /** of the role change that made this epoch; the archiver claims with it where the role manager could not */
+  readonly operationId: string;
+  /** where this epoch began to write, if an older epoch may have archived beyond it (failover); else null */
+  readonly openedAt: LogPosition | null;
+  /** the epochs of the log, oldest first; default: none is known */
+  readonly openings?: readonly OpenedEpoch[];
+  readonly binding: 'Optional' | 'Mandatory';
+  readonly pieceSwitchIntervalMs: number;
+  readonly lagTargetMs: number;
+  /** begin a new round even where an open one could go on (ALTER SYSTEM ARCHIVELOG) */
+  readonly newRound?: boolean;
+  readonly idleMs?: number;
+  /** log kept for an Optional archive that is behind; may change while the archiver runs */
+  readonly optionalHoldBytes?: number;
+  /** vouches for the archive while the log stands still; without it the archiver never goes quiet */
+  readonly watermark?: WatermarkWriter;
+  /** shared with the archivers of other tenants; default: one of its own */
+  readonly budget?: RunBudget;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+  /** a higher epoch owns the archive: this site is not the primary any more */
+  readonly onFenced: (error: ObError) => void;
+  /** a broken invariant: the process must end */
+  readonly onFatal: (error: Error) => void;
+}
+
+/** What DBA_OB_ARCHIVELOG shows. */
+export interface ArchiverStatus {
+  readonly dest: string;
+  readonly state: RoundState;
+  readonly comment: string;
+  readonly fault: ArchiveFault | null;
+  readonly backupTime: ArchiverView['backupTime'];
+  readonly epoch: RoleEpoch;
+  readonly round: RoundRecord | null;
+  /** everything below is archived */
+  readonly archivedLsn: Lsn;
+  /** the archive can be restored up to this SCN, which advances while the tenant is idle */
+  readonly checkpointScn: Scn;
+  readonly lagBytes: number;
+  readonly manifestNumber: number;
+  readonly sealed: SealRecord | null;
+}
+
+interface Caller {
+  readonly resolve: () => void;
+  readonly reject: (error: ObError) => void;
+  readonly timer: Timer | null;
+}
+
+export class Archiver {
+  readonly #options: ArchiverOptions;
+  readonly #core: ArchiveCore;
+  readonly #chain: ManifestChain;
+  readonly #shelf: SegmentShelf;
+  readonly #nonce: string;
+  readonly #runs = new Map<number, LogChunk>();
+  readonly #budget: RunBudget;
+  /** of the runs in hand, and of the one that is read */
+  readonly #claims: RunClaim[] = [];
+  readonly #callers = new Map<number, Caller>();
+  #nextRunId = 1;
+  #nextToken = 1;
+  #isOpen = false;
+  #formatIsChecked = false;
+  #hold: LogHold | null = null;
+  #unsubscribe: (() => void) | null = null;
+  #wake: Timer | null = null;
+  #notice: Timer | null = null;
+  #quiet: QuietPeriod | null = null;
+  /** what the idle periods that are over left in the archive */
+  #quietUntil: { readonly lsn: Lsn; readonly scn: Scn } | null = null;
+  #hintIsBusy = false;
+  #isStepping = false;
+  readonly #inputs: ArchiverInput[] = [];
+
+  constructor(options: ArchiverOptions) {
+    this.#options = options;
+    this.#nonce = options.random.uuid();
+    this.#budget = options.budget ?? new RunBudget(archiveRunBytesMax);
+    const layout = new TenantLayout(options.tenant.incarnation);
+    this.#chain = new ManifestChain(options.store, layout, options.tenant);
+    this.#shelf = new SegmentShelf(options.store, layout, options.tenant);
+    this.#core = new ArchiveCore({
+      epoch: options.epoch,
+      siteId: options.siteId,
+      operationId: options.operationId,
+      openedAt: options.openedAt,
+      openings: options.openings ?? [],
+      newRound: options.newRound ?? false,
+      binding: options.binding,
+      pieceSwitchMicros: options.pieceSwitchIntervalMs * 1_000,
+      lagTargetMs: options.lagTargetMs,
+      idleMs: Math.max(options.lagTargetMs, options.idleMs ?? idleArchiveMsDefault),
+      ...(options.watermark === undefined ? {} : { quietMs: archiverQuietMs }),
+      get optionalHoldBytes() {
+        return options.optionalHoldBytes ?? optionalHoldBytesDefault;
+      },
+    });
+  }
+
+  /** Begins to archive; from here on the log is held. Errors show in `status()` and heal by themselves where they can. */
+  start(): void {
+    assert(!this.#isOpen && this.#hold === null, 'an archiver starts once');
+    this.#isOpen = true;
+    const { log } = this.#options;
+    // other replicas may have older log than this one, which the archive lacks
+    this.#hold = log.hold('archive', lsn(0));
+    this.#unsubscribe = log.onCommitted(() => {
+      this.#noticeCommits();
+    });
+    this.#step({ kind: 'begin', committed: log.state().end });
+  }
+
+  status(): ArchiverStatus {
+    const view = this.#core.view();
+    const committed = this.#options.log.state().end.lsn;
+    const archived = view.head?.state.end ?? null;
+    // An archive of another history holds no known part of this log.
+    const end = view.fault === 'diverged' || (archived?.lsn ?? 0) > committed ? null : archived;
+    const problem = this.#quiet === null ? null : (this.#options.watermark?.problem ?? null);
+    const before = this.#quietUntil !== null && this.#quietUntil.lsn === end?.lsn ? this.#quietUntil.scn : 0;
+    return {
+      dest: this.#options.store.name,
+      state: problem === null ? view.state : 'INTERRUPTED',
+      comment: problem ?? view.comment,
+      fault: problem === null ? view.fault : 'unavailable',
+      backupTime: view.backupTime,
+      epoch: this.#options.epoch,
+      round: view.round,
+      archivedLsn: end?.lsn ?? lsn(0),
+      checkpointScn: scn(Math.max(end?.scn ?? 0, before, this.#quiet?.completeScn ?? 0)),
+      lagBytes: committed - (end?.lsn ?? 0),
+      manifestNumber: view.head?.state.number ?? 0,
+      sealed: view.sealed,
+    };
+  }
+
+  get archivedLsn(): Lsn {
+    return this.status().archivedLsn;
+  }
+
+  /**
+   * Resolves when everything below `to` is in the archive, sooner than the lag target would have it. Rejects with
+   * OBS_ARCHIVE_FENCED, _SEALED, _STOPPED, _DIVERGED, or OBS_ARCHIVE_UNAVAILABLE after `withinMs`.
+   */
+  flushTo(to: Lsn, withinMs: number): Promise<void> {
+    return this.#wait(withinMs, token => ({ kind: 'flush', token, to }));
+  }
+
+  /** Inspects the whole archive and repairs it where possible. A later `flushTo` waits for that. */
+  inspect(): void {
+    this.#step({ kind: 'inspect' });
+  }
+
+  /**
+   * Archives up to the sealed end and writes the seal: nothing but a claim of a higher epoch can follow in this archive.
+   * The same seal again is fine. Rejects as `flushTo` does; after OBS_ARCHIVE_UNAVAILABLE the seal may still appear.
+   */
+  seal(record: SealRecord, withinMs: number): Promise<void> {
+    return this.#wait(withinMs, token => ({ kind: 'seal', token, record }));
+  }
+
+  /** DEFER: stops sending, keeps the round. Within seconds, even when the media is dead. */
+  suspend(): void {
+    this.#step({ kind: 'suspend' });
+  }
+
+  resume(): void {
+    this.#step({ kind: 'resume' });
+  }
+
+  /** NOARCHIVELOG: ends the round. Resolves within seconds even when the media does not take the record. */
+  async stop(): Promise<void> {
+    if (!this.#isOpen) return;
+    await this.#wait(null, token => ({ kind: 'stop', token }));
+    this.close();
+  }
+
+  /** Leaves everything as it is: the role moved, or the process ends. The round goes on elsewhere. */
+  close(): void {
+    this.#isOpen = false;
+    this.#unsubscribe?.();
+    this.#hold?.release();
+    this.#wake?.cancel();
+    this.#notice?.cancel();
+    this.#endQuiet();
+    this.#forgetRuns();
+    for (const token of this.#callers.keys()) this.#answer(token, { kind: 'stopped', state: 'STOP' });
+  }
+
+  #wait(withinMs: number | null, inputOf: (token: number) => ArchiverInput): Promise<void> {
+    if (!this.#isOpen) return Promise.reject(this.#refusal({ kind: 'stopped', state: 'STOP' }));
+    const token = this.#nextToken++;
+    return new Promise<void>((resolve, reject) => {
+      const giveUp = () => {
+        const { comment } = this.#core.view();
+        const why =
+          comment === ''
+            ? `still ${this.status().lagBytes} bytes of log behind after ${withinMs} ms`
+            : comment;
+        this.#callers.delete(token);
+        reject(new ObError('OBS_ARCHIVE_UNAVAILABLE', { dest: this.#options.store.name, why }));
+        this.#step({ kind: 'forget', token });
+      };
+      const timer = withinMs === null ? null : this.#options.clock.after(withinMs, giveUp);
+      this.#callers.set(token, { resolve, reject, timer });
+      this.#step(inputOf(token));
+    });
+  }
+
+  /** Commits come thousands a second; the core is told a few times. */
+  #noticeCommits(): void {
+    if (this.#notice !== null) return;
+    this.#notice = this.#options.clock.after(archiverNoticeMs, () => {
+      this.#notice = null;
+      this.#step({ kind: 'committed', end: this.#options.log.state().end });
+    });
+  }
+
+  /** Inputs that come while effects are being performed (a callback asked for something) wait their turn. */
+  #step(input: ArchiverInput): void {
+    this.#inputs.push(input);
+    if (this.#isStepping) return;
+    const { clock, onFatal } = this.#options;
+    this.#isStepping = true;
+    try {
+      for (let next = this.#inputs.shift(); next !== undefined; next = this.#inputs.shift()) {
+        if (!this.#isOpen) continue;
+        const effects = this.#core.step(next, { mono: clock.now(), wall: clock.wall() });
+        for (const effect of effects) this.#perform(effect);
+      }
+    } catch (error) {
+      this.close();
+      onFatal(error instanceof Error ? error : new Error(String(error)));
+    } finally {
+      this.#isStepping = false;
+    }
+  }
+
+  #perform(effect: ArchiverEffect): void {
+    switch (effect.kind) {
+      case 'loadChain':
+        return this.#work(effect.generation, () => this.#loadChain(effect.known));
+      case 'inspect':
+        return this.#work(effect.generation, () => this.#inspect(effect));
+      case 'rebuild':
+        return this.#work(effect.generation, async () => ({
+          kind: 'rebuilt',
+          by: await this.#rebuild(effect.segments),
+        }));
+      case 'putBack':
+        this.#options.logger.warn(
+          { manifestBefore: effect.from, manifestNow: effect.to },
+          'the archive has lost its newest manifests; archiving continues from its older end',
+        );
+        this.#hold?.release();
+        this.#hold = this.#options.log.hold('archive', lsn(0));
+        return;
+      case 'readRun':
+        return this.#work(effect.generation, () => this.#readRun(effect));
+      case 'storeRun':
+        return this.#work(effect.generation, async () => {
+          const chunk = must(this.#runs.get(effect.run.runId), 'a run in hand');
+          const { roundId, epoch, run } = effect;
+          const record = await this.#shelf.store(chunk, { roundId, pieceId: run.pieceId, epoch });
+          return { kind: 'segmentStored', runId: run.runId, record };
+        });
+      case 'writeManifest':
+        return this.#work(effect.generation, () => this.#writeManifest(effect));
+      case 'merge':
+        return this.#work(effect.generation, async () => ({
+          kind: 'segmentsMerged',
+          by: await this.#shelf.merge(effect.merge.segments, effect.epoch),
+        }));
+      case 'deleteObjects':
+        return this.#work(effect.generation, async () => {
+          for (const key of effect.keys) await this.#options.store.delete(key);
+          return { kind: 'objectsDeleted' };
+        });
+      case 'deleteManifests':
+        return this.#work(effect.generation, async () => {
+          const { from, below } = effect.range;
+          return {
+            kind: 'manifestsDeleted',
+            next: await this.#chain.removeOld(from, below, manifestDeletionsMax),
+          };
+        });
+      case 'goQuiet':
+        return this.#work(effect.generation, () => this.#goQuiet(effect.head));
+      case 'endQuiet':
+        this.#endQuiet();
+        return;
+      case 'forgetRuns':
+        this.#forgetRuns();
+        return;
+      case 'holdFrom':
+        this.#hold?.advance(effect.lsn);
+        return;
+      case 'wakeAt':
+        this.#setWake(effect.at);
+        return;
+      case 'reply':
+        this.#answer(effect.token, effect.outcome);
+        return;
+      case 'stateChanged':
+        this.#options.logger.info(
+          { state: effect.state, comment: effect.comment },
+          'archive round changed state',
+        );
+        return;
+      case 'fenced':
+        this.#options.logger.warn({ epoch: effect.epoch, site: effect.siteId }, 'archive fenced');
+        this.#options.onFenced(this.#refusal({ kind: 'fenced', epoch: effect.epoch }));
+        return;
+      default:
+        unreachable(effect);
+    }
+  }
+
+  async #loadChain(known: ChainHead | null): Promise<ActivityResult> {
+    const { store, tenant } = this.#options;
+    if (!this.#formatIsChecked) await ensureFormat(store, tenant);
+    this.#formatIsChecked = true;
+    const head = await this.#chain.reload(known);
+    // An emptied store needs its format object again. A missing mount also looks empty, and fails here.
+    if (head.state.number < (known?.state.number ?? 0)) await ensureFormat(store, tenant);
+    return { kind: 'chainLoaded', head };
+  }
+
+  async #inspect(effect: Extract<ArchiverEffect, { kind: 'inspect' }>): Promise<ActivityResult> {
+    const { log, store, tenant } = this.#options;
+    const { end } = effect.head.state;
+    const history = end === null ? 'same' : await compareHistory(log, end);
+    if (effect.scope === 'full') await repairFormat(store, tenant);
+    const found = await inspectArchive(this.#options, effect.head, effect);
+    return found === 'stale' ? { kind: 'manifestLost' } : { kind: 'inspected', found: { ...found, history } };
+  }
+
+  async #goQuiet(head: ChainHead): Promise<ActivityResult> {
+    const { store, tenant, log, epoch, watermark } = this.#options;
+    const end = must(head.state.end, 'an archived end');
+    this.#quiet = new QuietPeriod({
+      writer: must(watermark, 'a watermark writer'),
+      markers: new QuietMarkers(store, tenant.incarnation),
+      log,
+      epoch,
+      end,
+      isArchiveAtEnd: () => {
+        const view = this.#core.view();
+        return !view.fenced && view.head?.state.end?.lsn === end.lsn;
+      },
+      audit: () => this.#audit(),
+      onExpelled: isSuspect => {
+        if (isSuspect) this.inspect();
+        this.#step({ kind: 'quietEnded' });
+      },
+    });
+    if (!(await this.#quiet.begin())) {
+      this.#step({ kind: 'quietEnded' });
+      return { kind: 'wentQuiet' };
+    }
+    // A claim that did not see the marker has left no notice.
+    const { hash } = await this.#chain.reload(head);
+    return { kind: hash === head.hash ? 'wentQuiet' : 'manifestLost' };
+  }
+
+  #endQuiet(): void {
+    if (this.#quiet === null) return;
+    this.#quiet.close();
+    const { end, completeScn } = this.#quiet;
+    if (completeScn > 0) this.#quietUntil = { lsn: end.lsn, scn: completeScn };
+    this.#quiet = null;
+  }
+
+  async #audit(): Promise<number> {
+    const { head, backupObjects } = this.#core.view();
+    const { isAsExpected, requests } = await auditArchive(
+      this.#options,
+      must(head, 'a chain'),
+      backupObjects,
+    );
+    if (!isAsExpected) this.inspect();
+    return requests;
+  }
+
+  async #rebuild(segments: readonly SegmentRecord[]): Promise<SegmentRecord | null> {
+    const { start, roundId, pieceId } = must(segments[0], 'a first segment');
+    const { end, epoch } = must(segments.at(-1), 'a last segment');
+    const chunk = await readLogRange(this.#options.log, start, end).catch((error: unknown) => {
+      if (isSurvivable(error) && error.kind === 'corrupt') return undefined;
+      throw error;
+    });
+    return chunk === undefined ? null : this.#shelf.store(chunk, { roundId, pieceId, epoch });
+  }
+
+  async #readRun(effect: Extract<ArchiverEffect, { kind: 'readRun' }>): Promise<ActivityResult> {
+    const { log, store } = this.#options;
+    const bytes = Math.max(0, Math.min(effect.bytesMax, log.state().end.lsn - effect.from));
+    const claim = this.#budget.claim(bytes);
+    this.#claims.push(claim);
+    if (claim.granted !== null) {
+      // Everybody could wait for what the others have: a batch that has begun goes with what it has.
+      if (this.#runs.size > 0) {
+        claim.release();
+        return { kind: 'runEmpty' };
+      }
+      await claim.granted;
+    }
+    if (claim.isReleased) return { kind: 'runEmpty' };
+    const reading = await readLogRun(log, store.name, effect);
+    // The batch was given up meanwhile: nobody would forget this run.
+    if (claim.isReleased) return { kind: 'runEmpty' };
+    switch (reading.kind) {
+      case 'empty':
+        return { kind: 'runEmpty' };
+      case 'recycled':
+        return { kind: 'runRecycled', begin: reading.begin };
+      case 'run': {
+        const { chunk, firstScn, pieceId, substantial } = reading;
+        const runId = this.#nextRunId++;
+        this.#runs.set(runId, chunk);
+        return {
+          kind: 'runRead',
+          run: { runId, start: chunk.start, end: chunk.end, firstScn, pieceId, substantial },
+        };
+      }
+      default:
+        return unreachable(reading);
+    }
+  }
+
+  #forgetRuns(): void {
+    this.#runs.clear();
+    for (const claim of this.#claims.splice(0)) claim.release();
+  }
+
+  async #writeManifest(effect: Extract<ArchiverEffect, { kind: 'writeManifest' }>): Promise<ActivityResult> {
+    const { epoch, siteId, clock, log, openings = [], openedAt: cut } = this.#options;
+    let { records } = effect;
+    const [first, ...rest] = records;
+    if (first?.kind === 'claim') {
+      const fence = new EpochFence(this.#options);
+      if (await fence.claimMissed({ log, openings }, { epoch, cut })) return { kind: 'manifestLost' };
+      if (cut !== null) records = [{ ...first, cut: await fence.sharedCut({ log, openings }, cut) }, ...rest];
+    }
+    // Creating the next number proves nothing about the ones before it.
+    if (!(await this.#chain.holds(effect.head))) return { kind: 'manifestLost' };
+    const wall = clock.wall();
+    const draft = { epoch, siteId, nonce: this.#nonce, wall, records };
+    const head = await this.#chain.append(effect.head, draft);
+    if (head === 'lost') return { kind: 'manifestLost' };
+    void this.#writeHint(head.state.number);
+    if (first?.kind === 'claim') await new EpochFence(this.#options).announce(epoch);
+    return { kind: 'manifestWritten', head };
+  }
+
+  async #writeHint(number: number): Promise<void> {
+    if (this.#hintIsBusy) return;
+    this.#hintIsBusy = true;
+    try {
+      await this.#chain.hint(number);
+    } catch (error) {
+      // readers then search a little longer
+      this.#options.logger.debug({ error: String(error) }, 'failed to write the archive head hint');
+    } finally {
+      this.#hintIsBusy = false;
+    }
+  }
+
+  /** Runs one effect and reports its result; only broken invariants get past the core. */
+  #work(generation: number, task: () => Promise<ActivityResult>): void {
+    task().then(
+      result => {
+        this.#step({ kind: 'done', generation, result });
+      },
+      (error: unknown) => {
+        if (isSurvivable(error)) {
+          const failure = { kind: error.kind, message: error.message };
+          this.#step({ kind: 'done', generation, result: { kind: 'failed', failure } });
+          return;
+        }
+        if (!this.#isOpen) return;
+        this.close();
+        this.#options.onFatal(error instanceof Error ? error : new AssertionError(String(error)));
+      },
+    );
+  }
+
+  #setWake(at: number | null): void {
+    this.#wake?.cancel();
+    this.#wake = null;
+    if (at === null || !this.#isOpen) return;
+    const { clock } = this.#options;
+    this.#wake = clock.after(Math.max(0, at - clock.now()), () => {
+      this.#step({ kind: 'wake' });
+    });
+  }
+
+  #answer(token: number, outcome: Outcome): void {
+    const caller = this.#callers.get(token);
+    if (caller === undefined) return;
+    this.#callers.delete(token);
+    caller.timer?.cancel();
+    if (outcome.kind === 'ok') caller.resolve();
+    else caller.reject(this.#refusal(outcome));
+  }
+
+  #refusal(outcome: Exclude<Outcome, { kind: 'ok' }>): ObError {
+    const dest = this.#options.store.name;
+    switch (outcome.kind) {
+      case 'fenced':
+        return new ObError('OBS_ARCHIVE_FENCED', { dest, epoch: outcome.epoch });
+      case 'sealed':
+        return new ObError('OBS_ARCHIVE_SEALED', {
+          dest,
+          lsn: outcome.by.lsn,
+          switchoverId: outcome.by.switchoverId,
+        });
+      case 'diverged':
+        return new ObError('OBS_ARCHIVE_DIVERGED', { dest, lsn: outcome.lsn });
+      case 'stopped':
+        return new ObError('OBS_ARCHIVE_STOPPED', { dest, state: outcome.state });
+      default:
+        return unreachable(outcome);
+    }
+  }
+}

@@ -1,0 +1,33 @@
+/**
+ * Limits the log bytes in flight to the store. On a slow link a large batch would leave the archive without progress for
+ * so long that it counts as stalled. Pure.
+ */
+import { flightBytesMin, segmentsInFlightMax, segmentTargetBytes, storeRequestMsDefault } from '../limits.ts';
+
+const flightBytesMax = segmentsInFlightMax * segmentTargetBytes;
+
+export class Flight {
+  #bytesMax = flightBytesMax;
+
+  /** of all segments together */
+  get bytesMax(): number {
+    return this.#bytesMax;
+  }
+
+  /** of one segment */
+  get runBytesMax(): number {
+    return Math.min(segmentTargetBytes, this.#bytesMax);
+  }
+
+  failed(): void {
+    this.#bytesMax = Math.max(flightBytesMin, this.#bytesMax / 2);
+  }
+
+  /** Twice as much is tried where it will arrive well in time; little log says nothing about that. */
+  arrived(bytes: number, tookMs: number): void {
+    if (tookMs > storeRequestMsDefault) this.failed();
+    const wasFull = bytes > this.#bytesMax / 2;
+    if (wasFull && tookMs < storeRequestMsDefault / 4)
+      this.#bytesMax = Math.min(flightBytesMax, this.#bytesMax * 2);
+  }
+}

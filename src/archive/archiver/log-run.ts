@@ -1,0 +1,135 @@
+/**
+ * Reads the next run of committed groups for the archiver, from the local log or, if this replica was rebuilt without that
+ * range, from other replicas. Verifies the run, ends it at a piece boundary, and detects whether it has only keep-alives.
+ * Must never read past the committed end (R1).
+ */
+import { assert, must } from '../../base/assert.ts';
+import { isObError, ObError } from '../../base/errors.ts';
+import type { LogChunk, LogPosition, ReplicatedLog } from '../../base/log-access.ts';
+import { type Lsn, lsn, type Scn } from '../../base/scalars.ts';
+import { decodeGroupHeader, decodeGroups, isProblem, samePosition } from '../../codec/clog.ts';
+import { decodeEntries } from '../../codec/clog-entry.ts';
+import type { PieceCut } from './language.ts';
+import { pieceOf } from '../chain/chain-core.ts';
+import { joinBytes } from '../store/object-key.ts';
+import { indexRun } from '../segment-file.ts';
+
+/** Runs above this are not searched for changes: keep-alives are small. */
+const keepAliveRunBytesMax = 65_536;
+
+export type RunReading =
+  | {
+      readonly kind: 'run';
+      readonly chunk: LogChunk;
+      readonly firstScn: Scn;
+      readonly pieceId: number;
+      readonly substantial: boolean;
+    }
+  | { readonly kind: 'empty' }
+  | { readonly kind: 'recycled'; readonly begin: Lsn };
+
+/** Throws OBS_ARCHIVE_DIVERGED when the log says something else about `continues` than the archive. */
+export async function readLogRun(
+  log: ReplicatedLog,
+  dest: string,
+  wanted: { from: Lsn; continues: LogPosition | null; bytesMax: number; pieces: PieceCut },
+): Promise<RunReading> {
+  const chunk = await readOn(log, wanted);
+  if (chunk === 'recycled') return { kind: 'recycled', begin: log.state().beginLsn };
+  const { stream } = log.state();
+  const corrupt = (at: Lsn, what: string) => new ObError('OBS_LOG_CORRUPT', { stream, lsn: at, what });
+  const diverged = () => new ObError('OBS_ARCHIVE_DIVERGED', { dest, lsn: wanted.from });
+  if (wanted.continues !== null && !samePosition(chunk.start, wanted.continues)) throw diverged();
+  if (chunk.bytes.length === 0) return { kind: 'empty' };
+  assert(chunk.end.lsn <= log.state().end.lsn, 'R1: only committed log is archived');
+  const first = decodeGroupHeader(chunk.bytes, 0, chunk.start.lsn);
+  if (isProblem(first)) throw corrupt(first.lsn, first.what);
+  const pieces = { ...wanted.pieces, startScn: wanted.pieces.startScn ?? first.maxScn };
+  const pieceId = pieceOf(pieces, first.maxScn);
+  const indexed = indexRun(chunk.start, chunk.bytes, null, groupScn => pieceOf(pieces, groupScn) !== pieceId);
+  if (indexed.kind === 'problem') throw corrupt(chunk.start.lsn, indexed.why);
+  const { bytes, start, end } = indexed.run;
+  assert(end.lsn === lsn(start.lsn + bytes.length), 'a run is as long as its LSN range');
+  return {
+    kind: 'run',
+    chunk: { start, end, bytes },
+    firstScn: first.maxScn,
+    pieceId,
+    substantial: bytes.length > keepAliveRunBytesMax || holdsChanges(start, bytes),
+  };
+}
+
+/** Exactly the log between two positions; undefined if no replica has it intact. */
+export async function readLogRange(
+  log: ReplicatedLog,
+  start: LogPosition,
+  end: LogPosition,
+): Promise<LogChunk | undefined> {
+  if (end.lsn > log.state().end.lsn) return undefined;
+  const parts: Uint8Array[] = [];
+  for (let at = start; at.lsn < end.lsn; ) {
+    const chunk = await readPart(log, at.lsn, at, end.lsn - at.lsn);
+    if (chunk === undefined || chunk.bytes.length === 0 || !samePosition(chunk.start, at)) return undefined;
+    parts.push(chunk.bytes);
+    at = chunk.end;
+  }
+  const bytes = new Uint8Array(Buffer.concat(parts, end.lsn - start.lsn));
+  const indexed = indexRun(start, bytes, null);
+  return indexed.kind !== 'problem' && samePosition(indexed.run.end, end) ? { start, end, bytes } : undefined;
+}
+
+/** Joins reads, which end at blocks, up to the wanted size. */
+async function readOn(
+  log: ReplicatedLog,
+  { from, continues, bytesMax }: { from: Lsn; continues: LogPosition | null; bytesMax: number },
+): Promise<LogChunk | 'recycled'> {
+  const parts: LogChunk[] = [];
+  let size = 0;
+  let at = from;
+  while (size < bytesMax) {
+    const chunk = await readPart(log, at, parts.at(-1)?.end ?? continues, bytesMax - size);
+    if (parts.length > 0) {
+      // a last group may be larger than what was left: it is for the next run
+      if (chunk === undefined || chunk.bytes.length === 0 || size + chunk.bytes.length > bytesMax) break;
+      assert(
+        samePosition(chunk.start, must(parts.at(-1), 'a chunk').end),
+        'reads of a log follow each other',
+      );
+    } else if (chunk === undefined) {
+      assert(log.state().beginLsn > from, 'what is recycled is below what is there');
+      return 'recycled';
+    }
+    parts.push(chunk);
+    size += chunk.bytes.length;
+    at = chunk.end.lsn;
+    if (chunk.bytes.length === 0) break;
+  }
+  const [first, ...more] = parts;
+  if (first === undefined || more.length === 0) return must(first, 'a chunk');
+  const { end } = must(parts.at(-1), 'a chunk');
+  return { start: first.start, end, bytes: joinBytes(parts.map(({ bytes }) => bytes)) };
+}
+
+/** Log that is recycled here may be elsewhere, behind the position that it `follows`; undefined if it is not. */
+async function readPart(
+  log: ReplicatedLog,
+  from: Lsn,
+  follows: LogPosition | null,
+  bytesMax: number,
+): Promise<LogChunk | undefined> {
+  try {
+    return await log.read(from, bytesMax);
+  } catch (error) {
+    if (!isObError(error, 'OBS_LOG_RECYCLED')) throw error;
+    return follows === null ? undefined : log.readElsewhere(follows);
+  }
+}
+
+function holdsChanges(start: LogPosition, bytes: Uint8Array): boolean {
+  const groups = decodeGroups(bytes, start);
+  if (isProblem(groups)) return true;
+  return groups.some(group => {
+    const entries = decodeEntries(group);
+    return isProblem(entries) || entries.some(({ kind }) => kind !== 'keep-alive');
+  });
+}

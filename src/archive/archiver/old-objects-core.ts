@@ -1,0 +1,46 @@
+/**
+ * Decides what to delete from the store, and when: objects that the chain has retired, and old manifests, of which a busy
+ * tenant writes thousands a day. Pure.
+ *
+ * Tracks how far this archiver has deleted manifests; after a restart that position is read from the store. Deleting a
+ * manifest is safe because of the milestones (`manifest-chain.ts`), not because of the retention time.
+ */
+import { type MonoMs, monoMs } from '../../base/scalars.ts';
+import type { ArchiveState } from '../../codec/manifest.ts';
+import type { ArchiverTime, ManifestRange } from './language.ts';
+import { removableBelow } from '../chain/chain-core.ts';
+import { deletionsMax, oldManifestKeepMs, retiredKeepMs } from '../limits.ts';
+
+export type Removal =
+  | { readonly kind: 'objects'; readonly keys: readonly string[] }
+  | { readonly kind: 'manifests'; readonly range: ManifestRange }
+  /** ask again then; null: when there are more manifests */
+  | { readonly kind: 'later'; readonly at: MonoMs | null };
+
+export class OldObjects {
+  /** manifests below are gone */
+  #next: number | null = null;
+  #waiting: { readonly below: number; readonly dueAt: MonoMs } | null = null;
+
+  /** What goes next, as of the newest manifest. */
+  plan({ retired, number }: ArchiveState, now: ArchiverTime): Removal {
+    const oldest = now.wall - retiredKeepMs * 1_000;
+    const keys = retired.filter(({ wall }) => wall <= oldest).map(({ key }) => key);
+    if (keys.length > 0) return { kind: 'objects', keys: keys.slice(0, deletionsMax) };
+    const below = removableBelow(number);
+    if (this.#waiting === null && below > (this.#next ?? 0))
+      this.#waiting = { below, dueAt: monoMs(now.mono + oldManifestKeepMs) };
+    if (this.#waiting !== null && now.mono >= this.#waiting.dueAt)
+      return { kind: 'manifests', range: { from: this.#next, below: this.#waiting.below } };
+    const times: number[] = this.#waiting === null ? [] : [this.#waiting.dueAt];
+    const [first] = retired;
+    if (first !== undefined) times.push(now.mono + Math.max(1_000, (first.wall - oldest) / 1_000));
+    return { kind: 'later', at: times.length === 0 ? null : monoMs(Math.min(...times)) };
+  }
+
+  /** Manifests below `next` are gone. */
+  manifestsRemoved(next: number): void {
+    this.#next = next;
+    if (this.#waiting !== null && next >= this.#waiting.below) this.#waiting = null;
+  }
+}

@@ -1,0 +1,102 @@
+/** Lists and audits the base backups of an archive. */
+import { isObError } from '../../base/errors.ts';
+import { lsn, type Scn } from '../../base/scalars.ts';
+import type { BackupRecord } from '../../codec/backup.ts';
+import type { ObjectStore } from '../../platform/object-store.ts';
+import type { ArchivedTenant } from '../archive-format.ts';
+import { headOf } from '../chain/archive-head.ts';
+import { backupIds, isArchived, listBaseBackups, readBackupFile, readRecord } from './base-backup.ts';
+import type { ChainHead } from '../chain/chain-core.ts';
+import type { InspectedArchive } from '../inspection.ts';
+import { TenantLayout } from '../layout.ts';
+import { ManifestChain } from '../chain/manifest-chain.ts';
+import { QuietMarkers } from '../watermark/quiet-markers.ts';
+import { ArchiveReader } from '../restore-reader.ts';
+
+export interface BackupCatalog {
+  /** the site that archives there */
+  readonly owner: string | null;
+  /** in the order of their completion */
+  readonly backups: readonly { readonly record: BackupRecord; readonly restorable: boolean }[];
+  readonly ranges: readonly { readonly fromScn: Scn; readonly toScn: Scn }[];
+}
+
+export interface BackupAudit {
+  readonly backups: number;
+  readonly problems: readonly string[];
+}
+
+const loadChain = (store: ObjectStore, tenant: ArchivedTenant): Promise<ChainHead> =>
+  new ManifestChain(store, new TenantLayout(tenant.incarnation), tenant).load();
+
+/** A purge has retired it, and the archiver is about to delete it. */
+const isRetired = ({ state }: ChainHead, { incarnation }: ArchivedTenant, backupId: string): boolean => {
+  const record = new TenantLayout(incarnation).backupRecord(backupId);
+  return state.retired.some(({ key }) => key === record);
+};
+
+/**
+ * Goes by the manifests and the backup records; it does not check that the other objects exist. Backups completed before
+ * `since` are ignored, and so are damaged records, which `auditBackups` reports.
+ */
+export async function readCatalog(
+  { store, tenant, clock }: InspectedArchive,
+  since = 0,
+): Promise<BackupCatalog> {
+  const evidence = await new QuietMarkers(store, tenant.incarnation).evidence();
+  const chain = await loadChain(store, tenant);
+  const { begin, end, earlier, epochs, owner, checkpointScn } = headOf(tenant, chain.state, evidence);
+  const stretches =
+    begin === null || end === null ? [] : [...earlier, { begin, end: { ...end, scn: checkpointScn } }];
+  const reader = new ArchiveReader({ store, clock, identity: tenant, known: chain });
+  const backups = [];
+  for (const record of await listBaseBackups(store, tenant.incarnation, () => {})) {
+    const { backupId, start, minimum } = record;
+    if (record.wall < since || isRetired(chain, tenant, backupId)) continue;
+    const stretch = stretches.find(each => each.begin.lsn <= start.lsn && minimum.lsn <= each.end.lsn);
+    // Only the checksum tells on which side of a failover a backup was taken.
+    const mayBeCut = epochs.some(({ cut }) => cut !== null && cut.lsn < minimum.lsn);
+    const restorable = stretch !== undefined && (!mayBeCut || (await isArchived(reader, minimum)));
+    backups.push({ record, restorable, stretch });
+  }
+  const ranges = [];
+  for (const stretch of stretches) {
+    const starts = backups.flatMap(each =>
+      each.restorable && each.stretch === stretch ? [each.record.minimum.scn] : [],
+    );
+    // Log that is complete from its first byte needs no backup.
+    const [fromScn] =
+      stretch.begin.lsn === 0 ? [await firstScn(reader)] : starts.sort((one, other) => one - other);
+    if (fromScn !== undefined) ranges.push({ fromScn, toScn: stretch.end.scn });
+  }
+  backups.sort((one, other) => one.record.wall - other.record.wall);
+  return { owner: owner?.siteId ?? null, backups, ranges };
+}
+
+const firstScn = async (reader: ArchiveReader): Promise<Scn | undefined> =>
+  (await reader.read(lsn(0), 1))?.end.scn;
+
+/** Reads every backup and checks its hashes. Throws only when the store does not answer. */
+export async function auditBackups(
+  store: ObjectStore,
+  tenant: ArchivedTenant,
+  onProgress: (line: string) => void,
+): Promise<BackupAudit> {
+  const problems: string[] = [];
+  let backups = 0;
+  for await (const id of backupIds(store, tenant.incarnation)) {
+    try {
+      const record = await readRecord(store, tenant.incarnation, id);
+      if (record === undefined) continue;
+      for await (const { position } of readBackupFile(store, record))
+        onProgress(`base backup ${id}: ${position} of ${record.fileBytes} bytes`);
+      backups += 1;
+    } catch (error) {
+      if (!isObError(error) || (error.kind !== 'corrupt' && error.kind !== 'invalid')) throw error;
+      // The archiver deletes the record of a purged backup first.
+      const key = new TenantLayout(tenant.incarnation).backupRecord(id);
+      if ((await store.get(key)) !== undefined) problems.push(`base backup ${id}: ${error.message}`);
+    }
+  }
+  return { backups, problems };
+}

@@ -1,0 +1,213 @@
+/**
+ * The archive as the arbiter between primaries. The site that creates the next manifest with a claim of a higher role epoch
+ * owns the archive, and the older epoch's archiver can write nothing after it (R4, W5). Needs no clock and no LIST. An idle
+ * archiver writes nothing, so it is also sent a notice.
+ */
+import { isSurvivable, ObError } from '../../base/errors.ts';
+import { closedScnMarginMs } from '../../base/limits.ts';
+import type { LogPosition } from '../../base/log-access.ts';
+import { type RoleEpoch, scn } from '../../base/scalars.ts';
+import { samePosition } from '../../codec/clog.ts';
+import type { ArchiveState, ClaimRecord, SealRecord } from '../../codec/manifest.ts';
+import type { Clock } from '../../platform/clock.ts';
+import type { ObjectStore } from '../../platform/object-store.ts';
+import type { Random } from '../../platform/random.ts';
+import { type ArchivedTenant, ensureFormat } from '../archive-format.ts';
+import { type ArchiveHead, headOf } from './archive-head.ts';
+import { type ChainHead, headEpochOf, ownerOf } from './chain-core.ts';
+import { TenantLayout } from '../layout.ts';
+import { manifestRaceMax, preparedHeadMs } from '../limits.ts';
+import { ManifestChain } from './manifest-chain.ts';
+import { missedEpochs, type OwnHistory, sharedCut } from '../archiver/missed-epochs.ts';
+import { QuietMarkers } from '../watermark/quiet-markers.ts';
+import { ArchiveReader } from '../restore-reader.ts';
+import { completeScn } from '../watermark/core.ts';
+
+export interface EpochFenceOptions {
+  readonly store: ObjectStore;
+  readonly tenant: ArchivedTenant;
+  readonly siteId: string;
+  readonly clock: Clock;
+  readonly random: Random;
+}
+
+export type ClaimOutcome =
+  | { readonly kind: 'claimed' }
+  /** somebody else's claim of this epoch or a higher one is there */
+  | { readonly kind: 'lost'; readonly to: ClaimRecord };
+
+export class EpochFence {
+  readonly #options: EpochFenceOptions;
+  readonly #chain: ManifestChain;
+  readonly #markers: QuietMarkers;
+  readonly #nonce: string;
+  #prepared: { readonly head: ChainHead; readonly until: number } | null = null;
+
+  constructor(options: EpochFenceOptions) {
+    this.#options = options;
+    this.#markers = new QuietMarkers(options.store, options.tenant.incarnation);
+    this.#nonce = options.random.uuid();
+    this.#chain = new ManifestChain(
+      options.store,
+      new TenantLayout(options.tenant.incarnation),
+      options.tenant,
+    );
+  }
+
+  /**
+   * Does at the target of a switchover, beforehand, what its claim would otherwise do while no site accepts writes. For a short time afterwards,
+   * the chain is read on from this head, which takes two requests instead of a search and up to a thousand reads.
+   */
+  async prepare(): Promise<void> {
+    const { store, tenant, clock } = this.#options;
+    this.#prepared = null;
+    const head = await this.#chain.load();
+    // An empty location may be a missing mount, where nothing must be written.
+    if (head.state.number === 0) return;
+    await ensureFormat(store, tenant);
+    this.#prepared = { head, until: clock.now() + preparedHeadMs };
+  }
+
+  /** What the chain says now. */
+  async head(): Promise<ArchiveHead> {
+    const head = await this.#chain.load(this.#preparedHead());
+    if (this.#prepared !== null) this.#prepared = { ...this.#prepared, head };
+    return headOf(this.#options.tenant, head.state);
+  }
+
+  #preparedHead(): ChainHead | null {
+    if (this.#prepared !== null && this.#options.clock.now() > this.#prepared.until) this.#prepared = null;
+    return this.#prepared?.head ?? null;
+  }
+
+  /** The highest epoch that claimed the archive; 0 when none did. */
+  async headEpoch(): Promise<RoleEpoch> {
+    return headEpochOf((await this.#chain.load()).state);
+  }
+
+  /** The exact end the current epoch left by a switchover, or null. */
+  async sealed(): Promise<SealRecord | null> {
+    return (await this.head()).sealed;
+  }
+
+  /**
+   * Makes the archive `epoch`'s. The same claim again (same epoch, site and operation) is `claimed`. `cut` is the
+   * end of the log that the new primary takes over; what the archive has above it is nobody's past.
+   * Throws OBS_ARCHIVE_OUTCOME_UNKNOWN (call again: it reads back), OBS_ARCHIVE_UNAVAILABLE, OBS_ARCHIVE_DIVERGED (the
+   * cut is not on the archived history).
+   */
+  async claimEpoch(claim: {
+    readonly epoch: RoleEpoch;
+    readonly operationId: string;
+    readonly cut?: LogPosition | null;
+    /** the site that shall own the epoch, if it is not this one: a sealed primary grants, a standby hands back */
+    readonly siteId?: string;
+    /** throw OBS_ARCHIVE_NO_TENANT instead of starting a chain: an empty location may be a missing mount */
+    readonly mustExist?: boolean;
+    /** the epoch has written no log yet, so what the archive says of the idle time before stays true */
+    readonly precedesWrites?: boolean;
+  }): Promise<ClaimOutcome> {
+    const { store, tenant, clock } = this.#options;
+    const siteId = claim.siteId ?? this.#options.siteId;
+    const prepared = this.#preparedHead();
+    this.#prepared = null;
+    let head = await this.#chain.reload(prepared);
+    if (claim.mustExist === true && head.state.number === 0)
+      throw new ObError('OBS_ARCHIVE_NO_TENANT', { dest: store.name, wanted: tenant.name });
+    if (prepared === null || head.state.number === 0) await ensureFormat(store, tenant);
+    for (let attempt = 0; attempt < manifestRaceMax; attempt += 1) {
+      const { state } = head;
+      const owner = ownerOf(state);
+      const mine = state.epochs.find(({ epoch }) => epoch === claim.epoch);
+      if (owner !== null && owner.epoch >= claim.epoch) {
+        const same = mine?.siteId === siteId && mine.operationId === claim.operationId;
+        if (!same || owner !== mine) return { kind: 'lost', to: claimOf(owner) };
+        await this.announce(claim.epoch);
+        return { kind: 'claimed' };
+      }
+      const cut = claim.cut ?? null;
+      const { epoch, operationId } = claim;
+      const next = await this.#chain.append(head, {
+        epoch,
+        siteId,
+        nonce: this.#nonce,
+        wall: clock.wall(),
+        records: [{ kind: 'claim', epoch, siteId, operationId, cut }],
+      });
+      if (next !== 'lost') {
+        const announced = Promise.all([
+          // Without the hint readers only search a little longer.
+          optional(this.#chain.hint(next.state.number)),
+          this.announce(epoch),
+        ]);
+        // A sealed archiver needs no notice to stop, and no site accepts writes until this returns.
+        if (prepared !== null && (owner?.sealed ?? null) !== null) {
+          void announced;
+          return { kind: 'claimed' };
+        }
+        const [, hasMarkers] = await announced;
+        if (hasMarkers && claim.precedesWrites === true && cut !== null)
+          await optional(this.#keepIdleTime(state, epoch, cut));
+        return { kind: 'claimed' };
+      }
+      head = await this.#chain.load(head);
+    }
+    throw new ObError('OBS_ARCHIVE_UNAVAILABLE', {
+      dest: store.name,
+      why: `lost ${manifestRaceMax} races for the next manifest`,
+    });
+  }
+
+  /**
+   * Claims for the sites that opened them the epochs that the archive has to hear of before `next`, so that log which a
+   * failover left behind is cut off where it was left. True when there were any. Throws what `claimEpoch` throws.
+   */
+  async claimMissed(
+    history: OwnHistory,
+    next: { readonly epoch: RoleEpoch; readonly cut: LogPosition | null },
+  ): Promise<boolean> {
+    const { store, tenant, clock } = this.#options;
+    const reader = new ArchiveReader({ store, clock, identity: tenant });
+    const missed = await missedEpochs(reader, await this.head(), history, next);
+    for (const { epoch, site: siteId, cut } of missed) {
+      const { kind } = await this.claimEpoch({ epoch, siteId, cut, operationId: '' });
+      if (kind === 'lost') break;
+    }
+    return missed.length > 0;
+  }
+
+  /** The cut to claim with for a log that ends at `cut`: an earlier one if the archive has another branch. */
+  async sharedCut(history: OwnHistory, cut: LogPosition): Promise<LogPosition> {
+    const { store, tenant, clock } = this.#options;
+    return sharedCut(new ArchiveReader({ store, clock, identity: tenant }), await this.head(), history, cut);
+  }
+
+  /**
+   * Sends idle archivers a notice of a claim that was made; true if the tenant has markers. A failure must not stop a failover:
+   * they then find the claim in an audit.
+   */
+  async announce(epoch: RoleEpoch): Promise<boolean> {
+    return (await optional(this.#markers.announceClaim(epoch))) === true;
+  }
+
+  /** A claim voids the markers of older epochs, and the new primary may never archive here. */
+  async #keepIdleTime(before: ArchiveState, epoch: RoleEpoch, cut: LogPosition): Promise<void> {
+    if (before.end === null || !samePosition(before.end, cut)) return;
+    const complete = completeScn(before, await this.#markers.evidence());
+    const until = scn(Math.min(complete, this.#options.clock.wall() - closedScnMarginMs * 1_000));
+    if (until > cut.scn) await this.#markers.write({ epoch, end: cut, scn: until, ticket: null });
+  }
+}
+
+const optional = <Result>(work: Promise<Result>): Promise<Result | undefined> =>
+  work.catch((error: unknown) => {
+    if (isSurvivable(error)) return undefined;
+    throw error;
+  });
+
+const claimOf = ({ epoch, siteId, operationId, cut }: ClaimRecord): ClaimRecord => ({
+  epoch,
+  siteId,
+  operationId,
+  cut,
+});

@@ -1,0 +1,304 @@
+/**
+ * The manifest chain in the store: finds its head, reads it and appends to it. The writer that creates manifest n+1 decides
+ * what follows n; this exclusive creation is the epoch fence. The head is found by probing numbers, never by LIST. A hint
+ * gives the starting point, and may be stale or missing.
+ *
+ * Old manifests are deleted, so an absent number may have existed: a writer paused for days on an old head could create it
+ * again and mistake it for the next one. Milestones (multiples of `manifestMilestone`) prevent that. They are never deleted,
+ * and a manifest between two milestones is deleted only after the upper one was created. The upper milestone is therefore
+ * checked AFTER a number was found absent or was created. If it is absent, nothing in this range had been deleted: the
+ * absent number never existed, and the created manifest is the first with its number. If it is present, the result is
+ * discarded and the head is searched again from the milestones, which have no gaps from the first. This needs no clock, hint
+ * or LIST, only the read-after-write consistency that `putIfAbsent` already requires.
+ *
+ * Maintains R3 and R4. A chain that does not fold, or whose hashes do not link, is OBS_ARCHIVE_CORRUPT.
+ */
+import { assert } from '../../base/assert.ts';
+import { isObError, ObError } from '../../base/errors.ts';
+import type { RoleEpoch, WallMicros } from '../../base/scalars.ts';
+import {
+  decodeManifest,
+  encodeManifest,
+  type Manifest,
+  type ManifestRecord,
+  noHash,
+} from '../../codec/manifest.ts';
+import type { ObjectStore } from '../../platform/object-store.ts';
+import { applyManifest, type ChainHead, emptyArchive } from './chain-core.ts';
+import type { TenantLayout } from '../layout.ts';
+import { manifestMilestone, manifestWalkMax, manifestWalkMin } from '../limits.ts';
+import { type ArchivedLog, sha256 } from '../segment-file.ts';
+
+export const emptyChain: ChainHead = { state: emptyArchive, hash: noHash, fullAt: 0 };
+
+/** Who writes a manifest, and what it says. */
+export interface ManifestDraft {
+  readonly epoch: RoleEpoch;
+  readonly siteId: string;
+  readonly nonce: string;
+  readonly wall: WallMicros;
+  readonly records: readonly ManifestRecord[];
+}
+
+export interface ManifestLink {
+  readonly manifest: Manifest;
+  readonly hash: string;
+}
+
+const parallelReads = 8;
+
+export class ManifestChain {
+  readonly #store: ObjectStore;
+  readonly #layout: TenantLayout;
+  readonly #log: ArchivedLog;
+
+  constructor(store: ObjectStore, layout: TenantLayout, log: ArchivedLog) {
+    this.#store = store;
+    this.#layout = layout;
+    this.#log = log;
+  }
+
+  /** The newest manifest. `known` is a head seen before: then usually two requests tell that nothing is newer. */
+  async load(known: ChainHead | null = null): Promise<ChainHead> {
+    if (known !== null && known.state.number > 0) {
+      const followed = await this.#follow(known);
+      if (followed !== undefined) return followed;
+    }
+    for (;;) {
+      const newest = await this.newest();
+      if (newest === 0) return emptyChain;
+      try {
+        return await this.#fold(newest);
+      } catch (error) {
+        // A reader so slow that what it folds is removed meanwhile begins anew.
+        if (!isObError(error) || error.kind !== 'corrupt' || !(await this.#isPassed(newest))) throw error;
+      }
+    }
+  }
+
+  /** As `load`, and also right if the store has lost `known`, or the manifest after it. Two more requests. */
+  async reload(known: ChainHead | null): Promise<ChainHead> {
+    if (known === null || known.state.number === 0 || !(await this.holds(known))) return this.load();
+    const hint = await this.#readHint();
+    const head = await this.load(known);
+    return hint > head.state.number && (await this.#exists(hint)) ? this.load() : head;
+  }
+
+  /** Whether the store still has this very manifest. A store that was put back to an older copy does not. */
+  async holds({ state, hash }: ChainHead): Promise<boolean> {
+    if (state.number === 0) return true;
+    const bytes = await this.#store.get(this.#layout.manifest(state.number));
+    return bytes !== undefined && sha256(bytes) === hash;
+  }
+
+  /** One manifest, checked by itself; undefined if there is none of that number. */
+  async read(number: number): Promise<ManifestLink | undefined> {
+    const key = this.#layout.manifest(number);
+    const bytes = await this.#store.get(key);
+    if (bytes === undefined) return undefined;
+    const dest = this.#store.name;
+    const decoded = decodeManifest(bytes);
+    if (decoded.kind === 'newer')
+      throw new ObError('OBS_ARCHIVE_FORMAT_NEWER', { dest, key, version: decoded.version });
+    if (decoded.kind === 'problem') throw this.#corrupt(number, decoded.why);
+    const { manifest } = decoded;
+    if (manifest.number !== number)
+      throw this.#corrupt(number, `it contains manifest number ${manifest.number}`);
+    if (manifest.incarnation !== this.#log.incarnation || manifest.stream !== this.#log.stream) {
+      throw new ObError('OBS_ARCHIVE_FOREIGN', {
+        dest,
+        found: `a manifest of tenant incarnation ${manifest.incarnation}`,
+        wanted: `tenant incarnation ${this.#log.incarnation}`,
+      });
+    }
+    return { manifest, hash: sha256(bytes) };
+  }
+
+  /**
+   * Creates the manifest after `head`. Returns the new head, or `lost` when another manifest of that number was there
+   * first, or the chain went on so far that only a `load` tells. Throws OBS_ARCHIVE_DIVERGED (a claim's cut is not on the archived history), OBS_ARCHIVE_OUTCOME_UNKNOWN or OBS_ARCHIVE_UNAVAILABLE; then only a fresh `load` tells.
+   */
+  async append(head: ChainHead, draft: ManifestDraft): Promise<ChainHead | 'lost'> {
+    const number = head.state.number + 1;
+    const link: Omit<Manifest, 'fullAt' | 'state'> = {
+      number,
+      previousHash: head.hash,
+      incarnation: this.#log.incarnation,
+      stream: this.#log.stream,
+      ...draft,
+    };
+    const step = applyManifest(head.state, { ...link, fullAt: number, state: null });
+    if (step.kind === 'broken') {
+      const [first] = draft.records;
+      assert(first?.kind === 'claim' && first.cut !== null, `an own manifest follows the chain: ${step.why}`);
+      // the caller's history never was the archived one
+      throw new ObError('OBS_ARCHIVE_DIVERGED', { dest: this.#store.name, lsn: first.cut.lsn });
+    }
+    const { state } = step;
+    const walk = Math.min(manifestWalkMax, Math.max(manifestWalkMin, state.segments.length >>> 3));
+    const isFull = head.fullAt === 0 || number - head.fullAt >= walk;
+    const fullAt = isFull ? number : head.fullAt;
+    const bytes = encodeManifest({ ...link, fullAt, state: isFull ? state : null });
+    if ((await this.#store.putIfAbsent(this.#layout.manifest(number), bytes)) === 'exists') return 'lost';
+    if (await this.#isPassedAfterWrite(number)) return 'lost';
+    return { state, hash: sha256(bytes), fullAt };
+  }
+
+  /** Tells readers where to begin. Losing or overtaking each other is harmless. */
+  async hint(number: number): Promise<void> {
+    await this.#store.put(this.#layout.head, new TextEncoder().encode(`${number}\n`));
+  }
+
+  /**
+   * Removes manifests from number `from` (null: the first that is left) to below `below`, at most `max` and lowest first, but
+   * for the milestones. Returns where to go on. `below` is what `removableBelow` says of a head that was there.
+   */
+  async removeOld(from: number | null, below: number, max: number): Promise<number> {
+    assert(below % manifestMilestone === 0, 'whole stretches are removed');
+    const start = from ?? (await this.#firstLeft(below));
+    const end = Math.min(below, start + max);
+    for (let number = start; number < end; number += 1)
+      if (number % manifestMilestone !== 0) await this.#store.delete(this.#layout.manifest(number));
+    return end;
+  }
+
+  /** The number from which on every manifest up to `newest` is there. */
+  async oldest(newest: number): Promise<number> {
+    let at = newest - (newest % manifestMilestone);
+    // Lowest are removed first. One alone may be of a writer that slept: nobody follows it.
+    while (
+      at > 0 &&
+      (await this.#exists(at - manifestMilestone + 1)) &&
+      (await this.#exists(at - manifestMilestone + 2))
+    )
+      at -= manifestMilestone;
+    return Math.max(1, at);
+  }
+
+  async #firstLeft(below: number): Promise<number> {
+    let at = below;
+    // Highest are removed last.
+    while (at > 0 && (await this.#exists(at - 1))) at -= manifestMilestone;
+    return at + 1;
+  }
+
+  async #follow(known: ChainHead): Promise<ChainHead | undefined> {
+    let head = known;
+    for (let walked = 0; walked < manifestWalkMax; walked += 1) {
+      const link = await this.read(head.state.number + 1);
+      const next = link === undefined ? undefined : linked(head, link);
+      if (next === undefined || 'why' in next) {
+        if (await this.#isPassed(head.state.number)) return undefined;
+        if (next === undefined) return head;
+        if (!(await this.holds(head))) return undefined;
+        throw this.#corrupt(head.state.number + 1, next.why);
+      }
+      head = next;
+    }
+    return undefined;
+  }
+
+  async #fold(newest: number): Promise<ChainHead> {
+    const { fullAt } = (await this.required(newest)).manifest;
+    const base = await this.required(fullAt);
+    if (base.manifest.state === null || base.manifest.state.number !== fullAt)
+      throw this.#corrupt(fullAt, 'it has no full state');
+    let head: ChainHead = { state: base.manifest.state, hash: base.hash, fullAt };
+    for (let number = fullAt + 1; number <= newest; number += parallelReads) {
+      const count = Math.min(parallelReads, newest - number + 1);
+      const links = await Promise.all(
+        Array.from({ length: count }, (_, index) => this.required(number + index)),
+      );
+      for (const link of links) {
+        const next = linked(head, link);
+        if ('why' in next) throw this.#corrupt(link.manifest.number, next.why);
+        head = next;
+      }
+    }
+    return head;
+  }
+
+  /** Throws OBS_ARCHIVE_OBJECT_MISSING, and what `read` does. */
+  async required(number: number): Promise<ManifestLink> {
+    const link = await this.read(number);
+    if (link !== undefined) return link;
+    throw new ObError('OBS_ARCHIVE_OBJECT_MISSING', {
+      dest: this.#store.name,
+      key: this.#layout.manifest(number),
+    });
+  }
+
+  /** The number of the newest manifest, 0 if there is none: from the hint, and where that leads astray from the newest milestone. */
+  async newest(): Promise<number> {
+    const hint = await this.#readHint();
+    let from = hint > 0 && (await this.#exists(hint)) ? hint : 0;
+    for (;;) {
+      const newest = await this.#lastOf(from, 1);
+      if (!(await this.#isPassed(newest))) return newest;
+      from = await this.#lastOf(0, manifestMilestone);
+    }
+  }
+
+  /** The last that exists of `from` and the numbers after it in steps of `unit`, which are dense: steps double, then halve. */
+  async #lastOf(from: number, unit: number): Promise<number> {
+    let low = from;
+    let step = unit;
+    while (await this.#exists(low + step)) {
+      low += step;
+      step *= 2;
+      assert(Number.isSafeInteger(low + step), 'manifest numbers are bounded');
+    }
+    let high = low + step;
+    while (high - low > unit) {
+      const middle = low + Math.floor((high - low) / unit / 2) * unit;
+      if (await this.#exists(middle)) low = middle;
+      else high = middle;
+    }
+    return low;
+  }
+
+  /** Whether the milestone above `number` was created: only then may manifests around it have been removed. */
+  #isPassed(number: number): Promise<boolean> {
+    return this.#exists(number - (number % manifestMilestone) + manifestMilestone);
+  }
+
+  /** The manifest may be in the chain: no failure of the question may say that it is not. */
+  async #isPassedAfterWrite(number: number): Promise<boolean> {
+    try {
+      return await this.#isPassed(number);
+    } catch (error) {
+      if (!isObError(error)) throw error;
+      const key = this.#layout.manifest(number);
+      throw new ObError(
+        'OBS_ARCHIVE_OUTCOME_UNKNOWN',
+        { dest: this.#store.name, key, why: error.message },
+        error,
+      );
+    }
+  }
+
+  async #readHint(): Promise<number> {
+    const bytes = await this.#store.get(this.#layout.head);
+    const text = bytes === undefined ? '' : new TextDecoder().decode(bytes.subarray(0, 32)).trim();
+    return /^[1-9][0-9]{0,14}$/.test(text) ? Number(text) : 0;
+  }
+
+  async #exists(number: number): Promise<boolean> {
+    return (await this.#store.getRange(this.#layout.manifest(number), 0, 1)) !== undefined;
+  }
+
+  #corrupt(number: number, why: string): ObError {
+    return new ObError('OBS_ARCHIVE_CORRUPT', {
+      dest: this.#store.name,
+      key: this.#layout.manifest(number),
+      why,
+    });
+  }
+}
+
+function linked(head: ChainHead, { manifest, hash }: ManifestLink): ChainHead | { readonly why: string } {
+  if (manifest.previousHash !== head.hash)
+    return { why: 'its hash link does not match the previous manifest' };
+  const step = applyManifest(head.state, manifest);
+  return step.kind === 'broken' ? step : { state: step.state, hash, fullAt: manifest.fullAt };
+}

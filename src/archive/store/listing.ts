@@ -1,0 +1,13 @@
+/** Lists all keys with a prefix, however many requests that takes. */
+import type { ObjectStore } from '../../platform/object-store.ts';
+import { listedKeysMaxDefault } from '../limits.ts';
+
+/** Yields the result of each request. */
+export async function* listPages(store: ObjectStore, prefix: string): AsyncGenerator<readonly string[]> {
+  for (let after = ''; ; ) {
+    const page = await store.list(prefix, { after, max: listedKeysMaxDefault });
+    yield page;
+    if (page.length < listedKeysMaxDefault) return;
+    after = page.at(-1) ?? '';
+  }
+}

@@ -1,0 +1,225 @@
+/**
+ * Parses and prints an archive location, as used in LOG_ARCHIVE_DEST and LOG_RESTORE_SOURCE:
+ *
+ *     file:///absolute/directory[?create=true][&mode=0770]
+ *     s3://bucket/prefix?endpoint=http://host:port&region=us-east-1[&access_id=…&access_key=…][&create=true]
+ *
+ * `host=` is OceanBase's name for the endpoint. Keys may instead come from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, but
+ * only for the endpoint in AWS_ENDPOINT_URL_S3: a tenant's administrator can specify any other endpoint and would receive
+ * them. `tenant=` selects one of several tenants in an archive, by name, or by incarnation if several had that name. The
+ * printed form never includes keys.
+ */
+import { ObError } from '../../base/errors.ts';
+import { locationForms, locationUri } from '../../base/location.ts';
+
+interface S3Credentials {
+  readonly accessKeyId: string;
+  readonly secretAccessKey: string;
+  readonly sessionToken: string | null;
+}
+
+/**
+ * `read`: only that it is there is tried; works with read-only credentials. `write`: all that an archiver or a claim needs, at a
+ * place that was written to before: what is empty now is not that place, but what a mount leaves when it goes away. `begin`: the
+ * same at a place that is new to the tenant, where what is missing may be made.
+ */
+export type StoreAccess = 'read' | 'write' | 'begin';
+
+export type StoreLocation =
+  | {
+      readonly kind: 'file';
+      readonly directory: string;
+      /** The path with its percent escapes as written, if it has any. Version 0.1.0 stored archives under that name. */
+      readonly undecodedDirectory?: string;
+      /** permissions of new directories; files get the same without execute */
+      readonly mode?: number;
+      readonly keyFile?: string;
+      readonly create: boolean;
+      readonly tenant: string | null;
+    }
+  | {
+      readonly kind: 's3';
+      readonly bucket: string;
+      /** without slashes at its ends; may be empty */
+      readonly prefix: string;
+      readonly endpoint: string | null;
+      /** null: that of the AWS profile */
+      readonly region: string | null;
+      /** default: only with an endpoint */
+      readonly pathStyle?: boolean;
+      readonly keyFile?: string;
+      /** null: whatever the SDK finds on this machine (instance role, shared file) */
+      readonly credentials: S3Credentials | null;
+      readonly create: boolean;
+      readonly tenant: string | null;
+    };
+
+const fileKeys = new Set(['create', 'tenant', 'key_file', 'mode']);
+const publicKeys = new Set([
+  ...fileKeys,
+  'endpoint',
+  'host',
+  'region',
+  's3_region',
+  'path_style',
+  'delete_mode',
+]);
+const s3Keys = new Set([...publicKeys, 'access_id', 'access_key'].filter(key => key !== 'mode'));
+
+/** Throws OBS_ARCHIVE_URI_INVALID; the error text shows the location without its keys. */
+export function parseStoreLocation(
+  text: string,
+  environment: Readonly<Record<string, string | undefined>>,
+): StoreLocation {
+  const invalid = (why: string): ObError =>
+    new ObError('OBS_ARCHIVE_URI_INVALID', { location: publicLocation(text), why });
+  const split = /^(file|s3):\/\/([^?]*)(?:\?(.*))?$/s.exec(locationUri(text) ?? '');
+  if (split === null) throw invalid(`it must be ${locationForms}`);
+  const [, scheme = '', rest = '', query = ''] = split;
+  const parameters = parseQuery(query);
+  const known = scheme === 'file' ? fileKeys : s3Keys;
+  const unknown = [...parameters.keys()].filter(name => !known.has(name));
+  if (unknown.length > 0) throw invalid(`unknown parameter ${unknown.join(', ')}`);
+  const create = /^(true|yes|1)$/i.test(parameters.get('create') ?? '');
+  const tenant = parameters.get('tenant') ?? null;
+  const keyFile = parameters.get('key_file');
+  if (keyFile?.startsWith('/') === false) throw invalid('key_file must be an absolute path');
+  const encryption = keyFile === undefined ? {} : { keyFile };
+  if (scheme === 'file')
+    return { kind: 'file', ...directoryOf(rest, parameters, invalid), ...encryption, create, tenant };
+  const [bucket = '', ...parts] = rest.split('/');
+  if (!/^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$/.test(bucket))
+    throw invalid('the bucket name must be 3 to 63 characters from a-z, 0-9, dot and hyphen');
+  const prefix = parts.filter(part => part !== '').join('/');
+  if (prefix !== '' && !/^[A-Za-z0-9._=/-]+$/.test(prefix))
+    throw invalid('the prefix may contain only A-Z, a-z, 0-9 and . _ = - /');
+  const ownEndpoint = endpointOf(environment['AWS_ENDPOINT_URL_S3'] ?? environment['AWS_ENDPOINT_URL']);
+  const endpoint = endpointOf(parameters.get('endpoint') ?? parameters.get('host')) ?? ownEndpoint;
+  if (endpoint !== null && !URL.canParse(endpoint)) throw invalid('the endpoint is not a URL');
+  if (endpoint !== null && new URL(endpoint).username !== '')
+    throw invalid('the endpoint must not contain a user name');
+  const region = parameters.get('region') ?? parameters.get('s3_region');
+  // It becomes a part of AWS's host name, and must not make another host of it.
+  if (region !== undefined && !/^[A-Za-z0-9-]+$/.test(region))
+    throw invalid('the region may contain only a-z, 0-9 and hyphen');
+  const pathStyle = parameters.get('path_style')?.toLowerCase();
+  if (pathStyle !== undefined && !/^(true|false)$/.test(pathStyle))
+    throw invalid('path_style must be true or false');
+  const credentials = credentialsOf(parameters, invalid);
+  if (credentials === null && !isSameUrl(endpoint, ownEndpoint))
+    throw invalid("an endpoint other than the server's own needs access_id and access_key");
+  return {
+    kind: 's3',
+    bucket,
+    prefix,
+    endpoint,
+    region: region ?? environment['AWS_REGION'] ?? environment['AWS_DEFAULT_REGION'] ?? null,
+    ...(pathStyle === undefined ? {} : { pathStyle: pathStyle === 'true' }),
+    ...encryption,
+    credentials: credentials ?? ownCredentials(environment),
+    create,
+    tenant,
+  };
+}
+
+function directoryOf(
+  path: string,
+  parameters: ReadonlyMap<string, string>,
+  invalid: (why: string) => ObError,
+): { directory: string; undecodedDirectory?: string; mode?: number } {
+  const trimmed = (text: string): string => `/${text.replaceAll(/^\/+|\/+$/g, '')}`;
+  const [directory, undecodedDirectory] = [trimmed(decode(path)), trimmed(path)];
+  if (directory === '/') throw invalid('the directory must be an absolute path other than /');
+  if (directory.split('/').includes('..') || directory.includes('\0'))
+    throw invalid('the directory must not contain .. or a NUL character');
+  const mode = parameters.get('mode');
+  if (mode !== undefined && !/^0?2?7[057][05]$/.test(mode))
+    throw invalid('mode must be the octal permissions of a directory, such as 0750, 0770 or 2770');
+  return {
+    directory,
+    ...(undecodedDirectory === directory ? {} : { undecodedDirectory }),
+    ...(mode === undefined ? {} : { mode: Number.parseInt(mode, 8) }),
+  };
+}
+
+/** For people: without keys. */
+export const printStoreLocation = (location: StoreLocation): string =>
+  location.kind === 'file'
+    ? `file://${location.directory}`
+    : `s3://${location.bucket}${location.prefix === '' ? '' : `/${location.prefix}`}${
+        location.endpoint === null ? '' : `?endpoint=${location.endpoint}`
+      }`;
+
+/**
+ * Any text of a location, for people: without user info, and with those parameters only that are known to be no secret.
+ * What was never a valid location may hold a key under any name.
+ */
+export function publicLocation(text: string): string {
+  const uri = locationUri(text) ?? text.trim();
+  const isDirectory = uri.startsWith('file:///');
+  const [, scheme = '', rest = '', query = ''] =
+    (isDirectory ? /^(file:\/\/)([^?]*)(.*)$/s : /^(\w+:\/\/)?([^?&]*)(.*)$/s).exec(uri) ?? [];
+  // A key may have slashes: all before the last @ is user info. A directory has none, and may have an @ in its name.
+  const place = isDirectory ? rest : rest.slice(rest.lastIndexOf('@') + 1);
+  const shown = query
+    .split(/[?&]/)
+    // an endpoint is a URL, which may have user info of its own
+    .filter(pair => publicKeys.has(pair.replace(/=.*$/s, '')) && !decode(pair).includes('@'));
+  return `${scheme}${place}${shown.length === 0 ? '' : `?${shown.join('&')}`}`;
+}
+
+/** For people who have to give the location again: it has a word in the place of each key. */
+export function locationToRepeat(text: string): string {
+  const shown = publicLocation(text);
+  if (!/[?&]access_key=/.test(text)) return shown;
+  return `${shown}${shown.includes('?') ? '&' : '?'}access_id=ID&access_key=KEY`;
+}
+
+function parseQuery(query: string): Map<string, string> {
+  const parameters = new Map<string, string>();
+  for (const pair of query.split('&')) {
+    if (pair === '') continue;
+    const at = pair.indexOf('=');
+    const name = at < 0 ? pair : pair.slice(0, at);
+    // a plus is part of a key here, not a blank
+    parameters.set(name, decode(at < 0 ? '' : pair.slice(at + 1)));
+  }
+  return parameters;
+}
+
+const decode = (value: string): string => {
+  try {
+    return decodeURIComponent(value);
+  } catch {
+    return value;
+  }
+};
+
+function endpointOf(given: string | undefined): string | null {
+  if (given === undefined || given === '') return null;
+  return /^https?:\/\//.test(given) ? given : `https://${given}`;
+}
+
+const isSameUrl = (one: string | null, other: string | null): boolean =>
+  one === other || (one !== null && other !== null && URL.parse(one)?.href === URL.parse(other)?.href);
+
+function credentialsOf(
+  parameters: ReadonlyMap<string, string>,
+  invalid: (why: string) => ObError,
+): S3Credentials | null {
+  const [id, key] = [parameters.get('access_id'), parameters.get('access_key')];
+  if ((id === undefined) !== (key === undefined))
+    throw invalid('access_id and access_key must be given together');
+  if (id === undefined || key === undefined) return null;
+  return { accessKeyId: id, secretAccessKey: key, sessionToken: null };
+}
+
+function ownCredentials(environment: Readonly<Record<string, string | undefined>>): S3Credentials | null {
+  const [envId, envKey] = [environment['AWS_ACCESS_KEY_ID'], environment['AWS_SECRET_ACCESS_KEY']];
+  if (envId === undefined || envKey === undefined) return null;
+  return {
+    accessKeyId: envId,
+    secretAccessKey: envKey,
+    sessionToken: environment['AWS_SESSION_TOKEN'] ?? null,
+  };
+}

@@ -1,0 +1,100 @@
+/** Opens an archive store from its location string and runs the preflight check. */
+import { isObError, ObError } from '../../base/errors.ts';
+import type { Clock } from '../../platform/clock.ts';
+import type { ObjectStore } from '../../platform/object-store.ts';
+import type { Random } from '../../platform/random.ts';
+import { ArchiveKey, encryptedStore } from '../encryption.ts';
+import { FileObjectStore } from '../file/object-store.ts';
+import { probeConditionalWrites } from './probe.ts';
+import type { S3ObjectStore } from '../s3/object-store.ts';
+import { defaultStoreTiming, type StoreTiming } from './deadline.ts';
+import { parseStoreLocation, type StoreAccess, type StoreLocation } from './location.ts';
+
+export interface StoreEnvironment {
+  readonly clock: Clock;
+  readonly random: Random;
+  /** AWS_* variables */
+  readonly variables: Readonly<Record<string, string | undefined>>;
+  /** the server's own, which no archive may share; null where there is no server */
+  readonly dataDirectory: string | null;
+  readonly timing?: StoreTiming;
+  readonly access: StoreAccess;
+}
+
+/**
+ * Opens `file:///dir` or `s3://bucket/prefix?…`. Throws OBS_ARCHIVE_URI_INVALID, OBS_ARCHIVE_IN_DATA_DIRECTORY,
+ * OBS_ARCHIVE_NO_DESTINATION, OBS_ARCHIVE_PREFLIGHT_FAILED, OBS_ARCHIVE_NO_CONDITIONAL_WRITES,
+ * OBS_ARCHIVE_BUCKET_VERSIONED, OBS_ARCHIVE_KEY_FILE, OBS_ARCHIVE_DENIED, OBS_ARCHIVE_UNAVAILABLE.
+ */
+export async function openObjectStore(location: string, environment: StoreEnvironment): Promise<ObjectStore> {
+  const parsed = parseStoreLocation(location, environment.variables);
+  const key = parsed.keyFile === undefined ? null : await ArchiveKey.read(parsed.keyFile);
+  const store =
+    parsed.kind === 'file'
+      ? await existingFileStore(parsed, environment)
+      : await s3Store(parsed, environment);
+  try {
+    await store.preflight(environment.access);
+    if (environment.access !== 'read') await probeConditionalWrites(store, environment.random);
+  } catch (error) {
+    await store.close();
+    const isVersioned = 'traits' in store && store.traits.keepsVersions;
+    if (isVersioned && isObError(error, 'OBS_ARCHIVE_NO_CONDITIONAL_WRITES'))
+      throw new ObError('OBS_ARCHIVE_BUCKET_VERSIONED', { dest: store.name }, error);
+    throw error;
+  }
+  return key === null ? store : encryptedStore(store, key);
+}
+
+/** Loaded on demand: the SDK would be a large part of a process that archives to a directory. */
+async function s3Store(
+  location: Extract<StoreLocation, { kind: 's3' }>,
+  { clock, random, variables, timing = defaultStoreTiming }: StoreEnvironment,
+): Promise<S3ObjectStore> {
+  const [adapter, { profileRegion }] = await Promise.all([
+    import('../s3/object-store.ts'),
+    import('../s3/connection.ts'),
+  ]);
+  const region = location.region ?? (await profileRegion(variables)) ?? 'us-east-1';
+  return new adapter.S3ObjectStore({ clock, random, timing, location, region });
+}
+
+/**
+ * For a location that is opened later, when log is wanted from it: throws OBS_ARCHIVE_URI_INVALID and
+ * OBS_ARCHIVE_IN_DATA_DIRECTORY. The archive may be away now.
+ */
+export async function checkLocation(
+  location: string,
+  environment: Omit<StoreEnvironment, 'access' | 'random'>,
+): Promise<void> {
+  const parsed = parseStoreLocation(location, environment.variables);
+  if (parsed.kind !== 'file') return;
+  try {
+    await fileStore(parsed, environment).apart();
+  } catch (error) {
+    // Whoever opens it asks again.
+    if (!isObError(error) || error.code === 'OBS_ARCHIVE_IN_DATA_DIRECTORY') throw error;
+  }
+}
+
+/** Prefers a directory whose name has the percent escapes literally, because an earlier version may have archived there. */
+async function existingFileStore(
+  location: Extract<StoreLocation, { kind: 'file' }>,
+  environment: StoreEnvironment,
+): Promise<FileObjectStore> {
+  if (location.undecodedDirectory !== undefined) {
+    const store = fileStore({ ...location, directory: location.undecodedDirectory }, environment);
+    try {
+      await store.preflight('read');
+      return store;
+    } catch (error) {
+      if (!isObError(error, 'OBS_ARCHIVE_NO_DESTINATION')) throw error;
+    }
+  }
+  return fileStore(location, environment);
+}
+
+const fileStore = (
+  { directory, create, mode }: Extract<StoreLocation, { kind: 'file' }>,
+  { clock, dataDirectory, timing = defaultStoreTiming }: Omit<StoreEnvironment, 'access' | 'random'>,
+): FileObjectStore => new FileObjectStore({ directory, create, mode, clock, dataDirectory, timing });

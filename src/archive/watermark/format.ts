@@ -1,0 +1,79 @@
+/**
+ * The stored form of quiet markers and watermarks (`watermark-core.ts` explains them): a line of JSON, and a line with its
+ * checksum. An object that is damaged or of a newer version decodes to nothing, and so vouches for nothing.
+ */
+import { crc32 } from 'node:zlib';
+import { z } from 'zod';
+import type { LogPosition } from '../../base/log-access.ts';
+import { lsn, type RoleEpoch, roleEpoch, type Scn, scn } from '../../base/scalars.ts';
+
+/** Identifies one idle period of one tenant in one writer's watermark. */
+export interface Ticket {
+  readonly writer: string;
+  readonly number: number;
+}
+
+/** The tenant's log ended at `end` as of `scn`. A watermark that lists the ticket extends that to a later SCN. */
+export interface QuietMarker {
+  readonly epoch: RoleEpoch;
+  readonly end: LogPosition;
+  readonly scn: Scn;
+  /** null once the idle period is over */
+  readonly ticket: Ticket | null;
+}
+
+export interface Watermark {
+  /** holds for every open ticket */
+  readonly scn: Scn;
+  /** the interval at which the writer renews it */
+  readonly renewMs: number;
+  /** Run lengths of ticket numbers from 0 on, alternately not open and open. */
+  readonly open: readonly number[];
+  /** tickets that ended recently, each with its last SCN */
+  readonly closed: readonly (readonly [ticket: number, scn: Scn])[];
+}
+
+const whole = z.number().int().min(0);
+const anyScn = whole.transform(scn);
+
+const markerSchema = z.object({
+  kind: z.literal('quiet-marker'),
+  version: z.literal(1),
+  epoch: whole.max(0xffff_ffff).transform(roleEpoch),
+  end: z.object({ lsn: whole.transform(lsn), scn: anyScn, checksum: whole }),
+  scn: anyScn,
+  ticket: z.object({ writer: z.string().regex(/^[\w-]{1,64}$/), number: whole }).nullable(),
+});
+
+const watermarkSchema = z.object({
+  kind: z.literal('watermark'),
+  version: z.literal(1),
+  scn: anyScn,
+  renewMs: whole,
+  open: z.array(whole),
+  closed: z.array(z.tuple([whole, anyScn])),
+});
+
+export const encodeMarker = (marker: QuietMarker): Uint8Array => encode('quiet-marker', marker);
+export const encodeWatermark = (watermark: Watermark): Uint8Array => encode('watermark', watermark);
+
+export const decodeMarker = (bytes: Uint8Array): (QuietMarker & { kind: string }) | undefined =>
+  markerSchema.safeParse(decode(bytes)).data;
+
+export const decodeWatermark = (bytes: Uint8Array): (Watermark & { kind: string }) | undefined =>
+  watermarkSchema.safeParse(decode(bytes)).data;
+
+function encode(kind: string, content: object): Uint8Array {
+  const json = JSON.stringify({ kind, version: 1, ...content });
+  return new TextEncoder().encode(`${json}\n${crc32(json)}\n`);
+}
+
+function decode(bytes: Uint8Array): unknown {
+  const [json = '', checksum] = new TextDecoder().decode(bytes).split('\n');
+  if (checksum !== String(crc32(json))) return undefined;
+  try {
+    return JSON.parse(json);
+  } catch {
+    return undefined;
+  }
+}

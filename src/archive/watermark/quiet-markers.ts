@@ -1,0 +1,69 @@
+/** A tenant's quiet markers in the store (`watermark-core.ts`): writes and reads them, and reaches the writers that they name. */
+import type { RoleEpoch } from '../../base/scalars.ts';
+import type { ObjectStore } from '../../platform/object-store.ts';
+import { parseMarkerKey, TenantLayout, WriterLayout } from '../layout.ts';
+import { markersReadMax } from '../limits.ts';
+import type { QuietEvidence } from './core.ts';
+import { decodeMarker, decodeWatermark, encodeMarker, type QuietMarker, type Watermark } from './format.ts';
+
+/** Null if it is missing or damaged. */
+export async function readWatermark(store: ObjectStore, writer: string): Promise<Watermark | null> {
+  const bytes = await store.get(new WriterLayout(writer).watermark);
+  return (bytes === undefined ? undefined : decodeWatermark(bytes)) ?? null;
+}
+
+export class QuietMarkers {
+  readonly #store: ObjectStore;
+  readonly #layout: TenantLayout;
+
+  constructor(store: ObjectStore, incarnation: string) {
+    this.#store = store;
+    this.#layout = new TenantLayout(incarnation);
+  }
+
+  /** Stores the marker and deletes those before it. Each has its own key, so a late write replaces nothing. */
+  async write(marker: QuietMarker): Promise<void> {
+    const key = this.#layout.marker(marker);
+    await this.#store.put(key, encodeMarker(marker));
+    for (const other of await this.#keys()) {
+      if (other >= key) continue;
+      // The claim may have failed to store its notice.
+      await this.#notify(other, marker.epoch);
+      await this.#store.delete(other);
+    }
+  }
+
+  /** The newest markers. Read the chain afterwards. */
+  async evidence(): Promise<readonly QuietEvidence[]> {
+    const found: QuietEvidence[] = [];
+    for (const key of (await this.#keys()).slice(-markersReadMax)) {
+      const bytes = await this.#store.get(key);
+      const marker = bytes === undefined ? undefined : decodeMarker(bytes);
+      if (marker === undefined) continue;
+      const { ticket } = marker;
+      found.push({ marker, watermark: ticket && (await readWatermark(this.#store, ticket.writer)) });
+    }
+    return found;
+  }
+
+  /**
+   * Tells the idle archivers of older epochs to read the chain; true if there are markers. Call after the claim: an archiver
+   * reads the chain after it has stored its marker, so one of the two sees the other.
+   */
+  async announceClaim(epoch: RoleEpoch): Promise<boolean> {
+    const keys = await this.#keys();
+    for (const key of keys) await this.#notify(key, epoch);
+    return keys.length > 0;
+  }
+
+  async #notify(markerKey: string, claimed: RoleEpoch): Promise<void> {
+    const marked = parseMarkerKey(markerKey);
+    if (marked === null || marked.epoch >= claimed) return;
+    const { writer, number } = marked.ticket;
+    await this.#store.put(new WriterLayout(writer).notice(number), new Uint8Array(1));
+  }
+
+  #keys(): Promise<string[]> {
+    return this.#store.list(this.#layout.markers);
+  }
+}

@@ -1,0 +1,26 @@
+/**
+ * Deletes the objects of watermark writers that are gone. A watermark stays while a marker names it, because it is the only
+ * record of how long that tenant stayed idle. A tenant's next archiver replaces its marker.
+ */
+import type { WallMicros } from '../../base/scalars.ts';
+import type { ObjectStore } from '../../platform/object-store.ts';
+import { markersPrefix, parseMarkerKey, watermarksPrefix, writerOfKey } from '../layout.ts';
+import { deadWriterMs } from '../limits.ts';
+import { listPages } from '../store/listing.ts';
+import { readWatermark } from './quiet-markers.ts';
+
+/** A live writer that is taken for dead loses nothing: it has no ticket, and stores its objects again for the next. */
+export async function sweepWatermarks(store: ObjectStore, self: string, now: WallMicros): Promise<void> {
+  const keys: string[] = [];
+  for await (const page of listPages(store, watermarksPrefix)) keys.push(...page);
+  const dead = Map.groupBy(keys, writerOfKey);
+  dead.delete(self);
+  for (const writer of dead.keys()) {
+    const watermark = /^[\w-]+$/.test(writer) ? await readWatermark(store, writer) : undefined;
+    if (watermark === undefined || now - (watermark?.scn ?? 0) < deadWriterMs * 1_000) dead.delete(writer);
+  }
+  if (dead.size === 0) return;
+  for await (const page of listPages(store, markersPrefix))
+    for (const key of page) dead.delete(parseMarkerKey(key)?.ticket.writer ?? '');
+  for (const key of [...dead.values()].flat()) await store.delete(key);
+}

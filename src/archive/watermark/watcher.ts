@@ -1,0 +1,90 @@
+/**
+ * Polls the watermarks of one destination for all standbys of a server whose primary is idle, so that they need not poll their
+ * chains (`watermark-core.ts`). A standby is released, and polls by itself again, as soon as the watermark does not vouch for it.
+ *
+ * A writer that dies does not close its tickets, and the next leader may write before the watermark is overdue. One standby per
+ * poll therefore also checks its chain, which finds that at once unless there are very many.
+ */
+import { isSurvivable } from '../../base/errors.ts';
+import type { Scn } from '../../base/scalars.ts';
+import type { Clock, Timer } from '../../platform/clock.ts';
+import type { ObjectStore } from '../../platform/object-store.ts';
+import { crowdedTenants, watermarkPollMs, watermarkRoundMs } from '../limits.ts';
+import { readWatermark } from './quiet-markers.ts';
+import { isRenewed, openTickets } from './core.ts';
+import type { Ticket } from './format.ts';
+
+export interface WatermarkWatch {
+  readonly ticket: Ticket;
+  /** The log still ended at the marker's position as of this SCN. */
+  renewed(scn: Scn): void;
+  /** Resolves false if the chain has another end or epoch than the marker. */
+  isCurrent(): Promise<boolean>;
+  released(): void;
+}
+
+export interface WatermarkWatcherOptions {
+  readonly store: ObjectStore;
+  readonly clock: Clock;
+  readonly onFatal: (error: unknown) => void;
+}
+
+export class WatermarkWatcher {
+  readonly #options: WatermarkWatcherOptions;
+  /** the longest without a check of its chain first */
+  readonly #watches = new Set<WatermarkWatch>();
+  /** not null while a poll is due or running */
+  #timer: Timer | null = null;
+
+  constructor(options: WatermarkWatcherOptions) {
+    this.#options = options;
+  }
+
+  add(watch: WatermarkWatch): void {
+    this.#watches.add(watch);
+    if (this.#timer === null) this.#schedule();
+  }
+
+  remove(watch: WatermarkWatch): void {
+    this.#watches.delete(watch);
+  }
+
+  get #isCrowded(): boolean {
+    return this.#watches.size >= crowdedTenants;
+  }
+
+  #schedule(): void {
+    const { clock, onFatal } = this.#options;
+    const poll = (): void => void this.#poll().then(() => this.#schedule(), onFatal);
+    const pollMs = this.#isCrowded ? watermarkRoundMs : watermarkPollMs;
+    this.#timer = this.#watches.size === 0 ? null : clock.after(pollMs, poll);
+  }
+
+  async #poll(): Promise<void> {
+    const { store, clock } = this.#options;
+    for (const [writer, watches] of Map.groupBy(this.#watches, ({ ticket }) => ticket.writer)) {
+      const watermark = await orElse(readWatermark(store, writer), null);
+      const isOpen = watermark !== null && isRenewed(watermark, clock.wall()) && openTickets(watermark);
+      for (const watch of watches) {
+        if (watermark === null || isOpen === false || !isOpen(watch.ticket.number)) this.#release(watch);
+        else if (this.#watches.has(watch)) watch.renewed(watermark.scn);
+      }
+    }
+    const [next] = this.#watches;
+    if (next === undefined || this.#isCrowded) return;
+    this.#watches.delete(next);
+    this.#watches.add(next);
+    if (!(await orElse(next.isCurrent(), false))) this.#release(next);
+  }
+
+  #release(watch: WatermarkWatch): void {
+    if (this.#watches.delete(watch)) watch.released();
+  }
+}
+
+/** A released standby meets the error again, and reports it. */
+const orElse = <Value>(request: Promise<Value>, fallback: Value): Promise<Value> =>
+  request.catch((error: unknown) => {
+    if (isSurvivable(error)) return fallback;
+    throw error;
+  });

@@ -1,0 +1,46 @@
+/**
+ * Registers the JavaScript functions on a connection. Replication is physical, so a replica never evaluates them. Other
+ * programs lack them, so the statement guard keeps them out of tables and indexes.
+ */
+import type { Database } from 'better-sqlite3';
+import type { Cell } from '../../base/cell.ts';
+import { decimalFunctions } from '../values/decimal-arithmetic.ts';
+import { valueFunctions } from '../values/value-functions.ts';
+import { clientFunctions } from './client-functions.ts';
+import { type Accumulator, type FunctionTable, functionPrefix } from './definition.ts';
+import { statisticalAggregates } from './statistics.ts';
+import { schemaFunctions } from './schema.ts';
+import { serverVersions } from './server-versions.ts';
+import { stringOperations } from './strings.ts';
+
+const tables: readonly FunctionTable[] = [
+  clientFunctions,
+  statisticalAggregates,
+  schemaFunctions,
+  stringOperations,
+  valueFunctions,
+  decimalFunctions,
+  serverVersions,
+];
+
+export function registerFunctions(connection: Database): void {
+  const options = { varargs: true, safeIntegers: true };
+  for (const [name, definition] of tables.flatMap(table => Object.entries(table))) {
+    if ('scalar' in definition) {
+      const deterministic = definition.volatile !== true;
+      connection.function(functionPrefix + name, { ...options, deterministic }, definition.scalar);
+      continue;
+    }
+    const inverse = (state: Accumulator, ...args: unknown[]): Accumulator => {
+      state.remove?.(...(args as Cell[]));
+      return state;
+    };
+    connection.aggregate<Accumulator>(functionPrefix + name, {
+      ...options,
+      start: definition.aggregate,
+      step: (state: Accumulator, ...args: unknown[]) => state.add(...(args as Cell[])),
+      ...(definition.aggregate().remove === undefined ? {} : { inverse }),
+      result: state => state.result(),
+    });
+  }
+}

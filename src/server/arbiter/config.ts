@@ -1,0 +1,92 @@
+/** Arbiter configuration: its listen address, its data directory and the clusters it votes for. */
+import { dirname, resolve } from 'node:path';
+import { z } from 'zod';
+import { arbiterClustersMax } from '../../base/limits.ts';
+import { invalidConfig, parseYaml, readSource, sampleText } from '../config/file.ts';
+import { configPath } from '../config/values.ts';
+import { filePath, host, keysOf, notes, port, section, text } from '../config/keys.ts';
+
+const cluster = z.strictObject({
+  name: z.string().regex(/^[A-Za-z0-9_.-]{1,64}$/, 'must be 1 to 64 letters, digits, "_", "." or "-"'),
+  secretFile: z.string().min(1).max(4096),
+});
+
+const arbiterSchema = z.strictObject({
+  dataDirectory: text('Directory for the journal, created with mode 0700. Each arbiter needs its own.'),
+  clusters: z
+    .array(cluster)
+    .min(1)
+    .max(arbiterClustersMax)
+    .register(notes, {
+      description:
+        'Clusters that this arbiter votes for. Each has a name (its clusterName) and a ' +
+        'secretFile (a copy of its cluster.secretFile, mode 0600).',
+      sample: '[{ name: obstandby, secretFile: ./cluster.secret }]',
+    }),
+
+  listen: section(
+    {
+      host: host('Listen address for cluster servers.'),
+      port: port(
+        2887,
+        'Port for cluster servers; 0 selects a free port. The arbiter opens no outgoing connections.',
+      ),
+      tlsCertFile: filePath(
+        'PEM certificate. If set, all connections use TLS, and the servers must be configured for TLS too.',
+      ),
+      tlsKeyFile: filePath('PEM private key of the certificate.'),
+      tlsCaFile: filePath('PEM CA certificates used to verify the servers.'),
+    },
+    'Connections from cluster servers.',
+  ),
+
+  http: section(
+    {
+      host: host('Listen address for /health, /status and /metrics.'),
+      port: port(2888, 'HTTP port; 0 selects a free port.'),
+    },
+    'Monitoring: JSON status and /metrics (bearer token from <dataDirectory>/http.token).',
+  ),
+
+  logLevel: z.enum(['debug', 'info', 'warn', 'error', 'silent']).default('info').register(notes, {
+    description: 'Minimum level of the log records written to standard error as JSON lines.',
+  }),
+});
+
+export type ArbiterConfig = z.output<typeof arbiterSchema>;
+
+/** Relative paths are relative to `baseDirectory`. Throws OBS_CONFIG_INVALID. */
+export function parseArbiterConfig(source: string, baseDirectory: string): ArbiterConfig {
+  const config = parseYaml(source, arbiterSchema);
+  const problems: string[] = [];
+  const names = config.clusters.map(({ name }) => name);
+  if (new Set(names).size !== names.length)
+    problems.push('clusters: names must be unique, because a connection identifies its cluster by name');
+  const { listen, http } = config;
+  if ((listen.tlsCertFile === null) !== (listen.tlsKeyFile === null))
+    problems.push('listen.tlsKeyFile: tlsCertFile and tlsKeyFile must be set together');
+  if (listen.port !== 0 && listen.port === http.port) problems.push('listen.port, http.port: must differ');
+  if (problems.length > 0) throw invalidConfig(problems);
+  const absolute = (path: string | null): string | null =>
+    path === null ? null : configPath(baseDirectory, path);
+  return {
+    ...config,
+    dataDirectory: configPath(baseDirectory, config.dataDirectory),
+    clusters: config.clusters.map(({ name, secretFile }) => ({
+      name,
+      secretFile: configPath(baseDirectory, secretFile),
+    })),
+    listen: {
+      ...listen,
+      tlsCertFile: absolute(listen.tlsCertFile),
+      tlsKeyFile: absolute(listen.tlsKeyFile),
+      tlsCaFile: absolute(listen.tlsCaFile),
+    },
+  };
+}
+
+/** Throws OBS_CONFIG_UNREADABLE, OBS_CONFIG_INVALID. */
+export const readArbiterConfig = (path: string): ArbiterConfig =>
+  parseArbiterConfig(readSource(path), dirname(resolve(path)));
+
+export const sampleArbiterConfig = (): string => sampleText('obstandby arbiter', keysOf(arbiterSchema.shape));

@@ -1,0 +1,48 @@
+/**
+ * Maps the configuration to the settings of each server component, and applies reloaded values to a running server. Must
+ * agree with the keys that the schema marks reloadable.
+ */
+import type { TenantSettings } from '../../replica/host.ts';
+import { type FrontEndLimits, frontEndLimits } from '../../sql/front-end-limits.ts';
+import { statementMsMax } from '../../tenant/isolation/limits.ts';
+import type { ServerConfig } from './schema.ts';
+
+/** All reloadable: a new value counts from the next statement on, a statement's size from the next login. */
+export const reloadableLimits = ({ sql }: ServerConfig): Partial<FrontEndLimits> => ({
+  tenantConnectionsMax: sql.connectionsPerTenantMax,
+  statementBytesMax: sql.statementBytesMax,
+  resultRowsMax: sql.resultRowsMax || frontEndLimits.resultRowsMax,
+  streamedRowsMax: sql.resultRowsMax || frontEndLimits.streamedRowsMax,
+  idleInTransactionMs: sql.idleInTransactionMs,
+});
+
+export const frontEndLimitsOf = (config: ServerConfig): Partial<FrontEndLimits> => ({
+  ...reloadableLimits(config),
+  lockWaitMs: config.sql.lockWaitMs,
+  statementMsMax: statementMsMax(config.tenant.stuckMs),
+});
+
+/** The settings of tenants that a running server takes over. */
+export const reloadableSettings = ({ log, role }: ServerConfig) => ({
+  logDiskBytesMax: log.diskBytesMax,
+  drainMs: role.drainMs,
+  catchUpMs: role.catchUpMs,
+  probeMs: role.probeMs,
+});
+
+export const unitSettings = (config: ServerConfig): TenantSettings => ({
+  ...reloadableSettings(config),
+  blockBytes: config.log.blockBytes,
+  pageBytes: config.tenant.pageBytes,
+  engine: {
+    keepAliveMs: config.log.keepAliveMs,
+    quiesceAfterMs: config.log.quiesceAfterMs,
+    closeAfterMs: config.tenant.closeAfterMs,
+    checkpointWalBytes: config.tenant.checkpointWalBytes,
+    checkpointIntervalMs: config.tenant.checkpointIntervalMs,
+    lockWaitMs: config.sql.lockWaitMs,
+    idleInTransactionMs: config.sql.idleInTransactionMs,
+  },
+  archiveLagTargetMs: config.archive.lagTargetMs,
+  restartFencing: config.role.restartFencing,
+});

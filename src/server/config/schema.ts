@@ -1,0 +1,286 @@
+/**
+ * The server's configuration schema. The parser, the sample file and the reference table are all derived from it.
+ *
+ * Every key has a default or is required, and has a range, a unit in its name, a description and a `reloadable` flag that
+ * says whether a running server applies a new value. Unknown keys are errors, so that a typo cannot silently select a
+ * default.
+ */
+import { z } from 'zod';
+import { leaseMsMax } from '../../base/limits.ts';
+import {
+  address,
+  type ConfigKey,
+  filePath,
+  host,
+  keysOf,
+  notes,
+  place,
+  port,
+  section,
+  text,
+  whole,
+} from './keys.ts';
+
+/** The Redis client throws on a malformed percent escape, and takes query parameters for options. */
+const isRedisUrl = (text: string): boolean =>
+  URL.canParse(text) && /^rediss?:\/\/([^\s/?#%]|%[0-7][0-9a-fA-F])+(\/\d*)?$/.test(text);
+
+export const configSchema = z.strictObject({
+  clusterName: z
+    .string()
+    .regex(/^[A-Za-z0-9_.-]{1,64}$/, 'must be 1 to 64 letters, digits, "_", "." or "-"')
+    .default('obstandby')
+    .register(notes, {
+      description:
+        'Name of this cluster. Remote sites display it, and clients may append it to the user name after #.',
+    }),
+  zone: place(
+    'zone1',
+    'Zone (failure domain) of this server. Servers in one zone may fail together. LOCALITY refers to zones.',
+  ),
+  region: place('default_region', 'Region that contains the zone. Shown in the views.'),
+  dataDirectory: text(
+    'Directory for all data of this server, created with mode 0700. Each server needs its own.',
+  ),
+
+  sql: section(
+    {
+      host: host('Listen address for MySQL clients.'),
+      port: port(2881, 'Port for MySQL clients; 0 selects a free port.'),
+      tlsCertFile: filePath('PEM certificate. If set, clients may use TLS.'),
+      tlsKeyFile: filePath('PEM private key of the certificate.'),
+      connectionsPerTenantMax: whole(
+        1,
+        100_000,
+        1000,
+        'Maximum number of client connections per tenant.',
+        true,
+      ),
+      resultRowsMax: whole(
+        0,
+        100_000_000,
+        0,
+        'Maximum number of rows that a statement may return. With 0, only a result that cannot be streamed is limited, to a million.',
+        true,
+      ),
+      statementBytesMax: whole(1024, 1_073_741_824, 67_108_864, 'Maximum size of a statement.', true),
+      idleInTransactionMs: whole(
+        100,
+        86_400_000,
+        60_000,
+        'A transaction that holds the writer or a REPEATABLE READ snapshot is rolled back if it is idle for longer than this.',
+        true,
+      ),
+      lockWaitMs: whole(
+        1,
+        3_600_000,
+        50_000,
+        'How long a transaction waits for the write lock before it fails with error 1205.',
+      ),
+    },
+    'Client connections (MySQL protocol).',
+  ),
+
+  peer: section(
+    {
+      host: host(
+        'Listen address for remote sites. It must be reachable from every other site, on a standby as well as on a primary.',
+      ),
+      port: port(2882, 'Port for remote sites; 0 selects a free port.'),
+      advertise: address(
+        'host:port that remote sites connect to, if different. Required if host is ' +
+          '0.0.0.0 or :: and cluster.secretFile is not set.',
+      ),
+      tlsCertFile: filePath('PEM certificate. If set, all connections between sites use TLS.'),
+      tlsKeyFile: filePath('PEM private key of the certificate.'),
+      tlsCaFile: filePath(
+        'PEM CA certificates used to verify remote sites, on both incoming and outgoing connections.',
+      ),
+    },
+    'Connections to remote sites, for log shipping and role changes.',
+  ),
+
+  cluster: section(
+    {
+      host: host('Listen address for the other servers of this cluster.'),
+      port: port(2885, 'Port for the other servers of this cluster; 0 selects a free port.'),
+      advertise: address(
+        'host:port that the other servers connect to, if different. This address identifies the server.',
+      ),
+      secretFile: filePath(
+        'File (mode 0600) with the secret that authenticates cluster members. Generate it with ' +
+          'obstandby cluster secret. If not set, the server runs standalone.',
+      ),
+      tlsCertFile: filePath('PEM certificate. If set, all connections between cluster members use TLS.'),
+      tlsKeyFile: filePath('PEM private key of the certificate.'),
+      tlsCaFile: filePath(
+        'PEM CA certificates used to verify cluster members, on both incoming and outgoing connections.',
+      ),
+    },
+    'Connections between the servers of this cluster.',
+  ),
+
+  palf: section(
+    {
+      leaseMs: whole(
+        200,
+        leaseMsMax,
+        1200,
+        'Leader lease: how long a leader remains leader without a response from a majority. Use ' +
+          'the same value on all servers; change it with a rolling restart.',
+      ),
+      renewMs: whole(20, 1000, 300, 'Interval between lease renewals.'),
+      canvassMs: whole(10, 1000, 40, 'Delay between successive candidates in an election.'),
+      quiescence: z.enum(['on', 'off']).default('on').register(notes, {
+        description:
+          'Idle log streams share one lease for each pair of servers. With off, each stream led here renews its own.',
+      }),
+    },
+    'Consensus timing, which determines how quickly a failed leader is replaced.',
+  ),
+
+  http: section(
+    {
+      host: host('Listen address for the admin API and metrics.'),
+      port: port(2886, 'Port for the admin API and metrics; 0 selects a free port.'),
+      advertise: address(
+        'host:port that local commands and login URLs use, if different. With TLS, the host must be in the certificate.',
+      ),
+      tlsCertFile: filePath('PEM certificate. If set, the listener accepts only HTTPS.'),
+      tlsKeyFile: filePath('PEM private key of the certificate.'),
+      tlsCaFile: filePath(
+        'PEM CA certificates with which local commands verify this server. Not needed for a public CA or a self-signed certificate.',
+      ),
+    },
+    'The admin API, /metrics and the dashboard.',
+  ),
+
+  log: section(
+    {
+      blockBytes: whole(262_144, 1_073_741_824, 16_777_216, 'Size of one clog block file.'),
+      diskBytesMax: whole(
+        1_048_576,
+        1_099_511_627_776,
+        8_589_934_592,
+        'Maximum clog size per tenant; writes are rejected above it. With less than 1 GiB of free disk space, unneeded ' +
+          'log is recycled earlier. Reserve this much for each tenant whose standby or archive may lag for long.',
+        true,
+      ),
+      keepAliveMs: whole(10, 60_000, 500, 'Interval between the keep-alive entries that follow a write.'),
+      quiesceAfterMs: whole(
+        0,
+        86_400_000,
+        1000,
+        'Time after its last write at which a tenant stops writing keep-alive entries and becomes quiescent. 0: never.',
+      ),
+    },
+    'The commit log.',
+  ),
+
+  tenant: section(
+    {
+      workerThreads: whole(1, 64, 2, 'Number of threads that run SQLite and are shared by the tenants.'),
+      dedicatedThreadsMax: whole(
+        0,
+        64,
+        8,
+        'Further threads that are started for tenants with long statements or a heavy load. With 0, tenants never change threads.',
+      ),
+      stuckMs: whole(
+        1_000,
+        86_400_000,
+        120_000,
+        'A statement is ended shortly before it has run for this long. If it cannot be interrupted, the server ' +
+          'exits so that other servers can lead its tenants.',
+      ),
+      checkpointWalBytes: whole(65_536, 1_073_741_824, 4_194_304, 'WAL size that triggers a checkpoint.'),
+      checkpointIntervalMs: whole(
+        100,
+        3_600_000,
+        30_000,
+        'Maximum time between checkpoints, if anything was written.',
+      ),
+      closeAfterMs: whole(
+        0,
+        86_400_000,
+        60_000,
+        'Idle time after which a database is closed until it is needed again. 0: never.',
+      ),
+      pageBytes: z
+        .union([512, 1024, 2048, 4096, 8192, 16_384, 32_768, 65_536].map(size => z.literal(size)))
+        .default(4096)
+        .register(notes, {
+          description: 'SQLite page size of new tenants: a power of two from 512 to 65536.',
+        }),
+    },
+    'The SQLite engine.',
+  ),
+
+  archive: section(
+    {
+      lagTargetMs: whole(10, 7_200_000, 1000, 'Default target for the maximum archive lag.'),
+    },
+    'Log archiving.',
+  ),
+
+  jobs: section(
+    {
+      concurrency: whole(
+        1,
+        64,
+        2,
+        'Maximum number of jobs that run at once at this site. Use the same value on all servers.',
+      ),
+      redisUrl: z
+        .string()
+        .refine(isRedisUrl, 'must be redis://[[user]:password@]host[:port][/database], or rediss://… for TLS')
+        .nullable()
+        .default(null)
+        .register(notes, {
+          description:
+            'If set, the servers share jobs through BullMQ in this Redis: redis://[[user]:password@]host[:port][/database], ' +
+            'or rediss://… for TLS. If not, the leader of the sys tenant runs them.',
+        }),
+    },
+    'Background jobs. Set their schedules with obstandby jobs schedule.',
+  ),
+
+  role: section(
+    {
+      restartFencing: z
+        .enum(['strict', 'off'])
+        .default('strict')
+        .register(notes, {
+          description:
+            'strict: a restarted primary accepts writes only after all its standbys, and its archive if it has ' +
+            'one, confirm that no standby was promoted. off: it skips this check.',
+        }),
+      drainMs: whole(
+        10,
+        600_000,
+        5000,
+        'How long a switchover or leader transfer lets running transactions finish.',
+        true,
+      ),
+      catchUpMs: whole(
+        100,
+        3_600_000,
+        30_000,
+        'How long a switchover waits for the standby to catch up.',
+        true,
+      ),
+      probeMs: whole(50, 60_000, 2000, 'How long a failover tries to reach the primary.', true),
+    },
+    'Role changes.',
+  ),
+
+  logLevel: z.enum(['debug', 'info', 'warn', 'error', 'silent']).default('info').register(notes, {
+    description: 'Minimum level of the log records written to standard error as JSON lines.',
+    reloadable: true,
+  }),
+});
+
+export type ServerConfig = z.output<typeof configSchema>;
+
+/** Every key of the schema, sections before their keys, in the order of the file. */
+export const configKeys = (): ConfigKey[] => keysOf(configSchema.shape);

@@ -1,0 +1,116 @@
+/**
+ * Reads and validates the server's configuration file. All errors are reported at once, each with its key; no value is
+ * guessed.
+ */
+import { dirname, resolve } from 'node:path';
+import { addressText, parseAddress } from '../../base/address.ts';
+import { degradedTakeoverMs, palfSettingsDefault, takeoverMsMax } from '../../palf/settings.ts';
+import { invalidConfig, parseYaml, readSource, sampleText } from './file.ts';
+import { configPath } from './values.ts';
+import { configKeys, configSchema, type ServerConfig } from './schema.ts';
+
+/** Parses YAML text. Relative paths are relative to `baseDirectory`. Throws OBS_CONFIG_INVALID. */
+export function parseConfig(source: string, baseDirectory: string): ServerConfig {
+  const config = parseYaml(source, configSchema);
+  const problems = relations(config);
+  if (problems.length > 0) throw invalidConfig(problems);
+  const absolute = (path: string | null): string | null =>
+    path === null ? null : configPath(baseDirectory, path);
+  return {
+    ...config,
+    dataDirectory: configPath(baseDirectory, config.dataDirectory),
+    sql: {
+      ...config.sql,
+      tlsCertFile: absolute(config.sql.tlsCertFile),
+      tlsKeyFile: absolute(config.sql.tlsKeyFile),
+    },
+    peer: {
+      ...config.peer,
+      tlsCertFile: absolute(config.peer.tlsCertFile),
+      tlsKeyFile: absolute(config.peer.tlsKeyFile),
+      tlsCaFile: absolute(config.peer.tlsCaFile),
+    },
+    http: {
+      ...config.http,
+      tlsCertFile: absolute(config.http.tlsCertFile),
+      tlsKeyFile: absolute(config.http.tlsKeyFile),
+      tlsCaFile: absolute(config.http.tlsCaFile),
+    },
+    cluster: {
+      ...config.cluster,
+      secretFile: absolute(config.cluster.secretFile),
+      tlsCertFile: absolute(config.cluster.tlsCertFile),
+      tlsKeyFile: absolute(config.cluster.tlsKeyFile),
+      tlsCaFile: absolute(config.cluster.tlsCaFile),
+    },
+  };
+}
+
+/** Reads and parses a file. Throws OBS_CONFIG_UNREADABLE or OBS_CONFIG_INVALID. */
+export const readConfig = (path: string): ServerConfig =>
+  parseConfig(readSource(path), dirname(resolve(path)));
+
+/** Relations between keys, which no single key can state. */
+function relations(config: ServerConfig): string[] {
+  const problems: string[] = [];
+  for (const section of ['sql', 'peer', 'cluster', 'http'] as const) {
+    const { tlsCertFile, tlsKeyFile } = config[section];
+    if ((tlsCertFile === null) !== (tlsKeyFile === null)) {
+      problems.push(`${section}.tlsKeyFile: tlsCertFile and tlsKeyFile must be set together`);
+    }
+  }
+  if (config.log.diskBytesMax < 4 * config.log.blockBytes) {
+    problems.push('log.diskBytesMax: must be at least four times log.blockBytes');
+  }
+  const doors = [
+    config.sql,
+    config.peer,
+    config.http,
+    ...(config.cluster.secretFile === null ? [] : [config.cluster]),
+  ];
+  const ports = doors.map(({ port }) => port).filter(port => port !== 0);
+  if (new Set(ports).size !== ports.length)
+    problems.push('sql.port, peer.port, http.port, cluster.port: must differ');
+  if (config.cluster.secretFile !== null && config.cluster.port === 0)
+    problems.push('cluster.port: must not be 0, because the port is part of the server identity');
+  problems.push(...clusterAddressProblems(config.cluster));
+  problems.push(...peerAddressProblems(config));
+  problems.push(...palfProblems(config.palf));
+  return problems;
+}
+
+/** Other sites keep the address they are told. A server of a cluster has a name already that leads to its machine. */
+function peerAddressProblems({ peer: { advertise, host }, cluster }: ServerConfig): string[] {
+  if (advertise !== null || cluster.secretFile !== null || !isEverywhere(host)) return [];
+  return [`peer.advertise: required, because remote sites cannot connect to peer.host ${host}`];
+}
+
+const isEverywhere = (host: string): boolean => host === '0.0.0.0' || host === '::';
+
+/** The others connect to the address that names a server, and it is remembered for good. */
+function clusterAddressProblems({ secretFile, advertise, host, port }: ServerConfig['cluster']): string[] {
+  if (secretFile === null || advertise !== null || port === 0) return [];
+  if (isEverywhere(host))
+    return [`cluster.advertise: required, because other servers cannot connect to cluster.host ${host}`];
+  if (parseAddress(addressText({ host, port })) !== undefined) return [];
+  return [`cluster.host: '${host}' is not a host name or address that other servers can connect to`];
+}
+
+/** What the timing of consensus allows at worst must keep the promise of how soon a dead leader is replaced. */
+function palfProblems(palf: ServerConfig['palf']): string[] {
+  const problems: string[] = [];
+  if (palf.renewMs * 3 > palf.leaseMs)
+    problems.push(
+      'palf.renewMs: must be at most a third of palf.leaseMs, so that the lease survives two lost renewals',
+    );
+  const settings = { ...palfSettingsDefault, ...palf };
+  const worstMs = degradedTakeoverMs(settings);
+  if (worstMs >= takeoverMsMax)
+    problems.push(
+      `palf: replacing a failed leader could take ${worstMs} ms; reduce leaseMs or canvassMs to stay below ${takeoverMsMax} ms`,
+    );
+  return problems;
+}
+
+/** The sample file: every key with its description, range and default, commented out unless required. */
+export const sampleConfig = (): string => sampleText('obstandby server', configKeys());

@@ -1,0 +1,126 @@
+/** Composition root of the proxy's supervisor process. It owns the listeners and reports to the sites; workers serve the clients. */
+import { once } from 'node:events';
+import { type AddressInfo, createServer, type Server } from 'node:net';
+import { hostname } from 'node:os';
+import { setDefaultCACertificates } from 'node:tls';
+import { z } from 'zod';
+import { type ProxyReport, proxyReportPath, reportEntriesMax } from '../../api/route-protocol.ts';
+import { addressText, isLocalHost, type NetAddress, netAddress } from '../../base/address.ts';
+import { askConfigServer } from '../../client/route-request.ts';
+import { nodeClock as clock, sleep } from '../../platform/clock.ts';
+import { nodeLogger } from '../../platform/logger.ts';
+import { invalidConfig, readSource } from '../config/file.ts';
+import { listening } from '../listening.ts';
+import type { ProxyConfig } from './config.ts';
+import { createProxyHttp } from './monitoring.ts';
+import { ProxyRuntime } from './runtime.ts';
+import { FleetSync, type ManagedProxy } from './sync.ts';
+import { readProxyTls } from './tls.ts';
+import { SystemdNotifier } from '../systemd.ts';
+
+/** Connections that wait for a worker. Further ones are closed. */
+const waitingMax = 16_384;
+const listenBacklog = 4_096;
+const reportMs = 2_000;
+
+export interface ProxyAddresses {
+  readonly sqlAddress: string;
+  readonly httpAddress: string;
+}
+
+/** Checks the files that the configuration names, and returns the metrics token. Throws OBS_CONFIG_*. */
+export function loadProxyFiles(config: ProxyConfig): string | null {
+  const { authorities } = readProxyTls(config);
+  if (authorities !== null) setDefaultCACertificates([...authorities]);
+  const token = config.http.tokenFile === null ? null : readSource(config.http.tokenFile).trim();
+  if (token === '') throw invalidConfig(['http.tokenFile: the file is empty']);
+  return token;
+}
+
+/** Runs until SIGTERM or SIGINT, or until it is deleted from its fleet. Throws OBS_CONFIG_*, OBS_SERVER_CANNOT_LISTEN. */
+export async function runProxy(
+  config: ProxyConfig,
+  onReady: (addresses: ProxyAddresses) => void,
+): Promise<void> {
+  const metricsToken = loadProxyFiles(config);
+  const logger = nodeLogger(config.logLevel);
+  const signalled = Promise.race(['SIGTERM', 'SIGINT'].map(signal => once(process, signal)));
+  process.on('SIGHUP', () => logger.info({}, 'SIGHUP ignored; configuration changes require a restart'));
+  const runtime = new ProxyRuntime(config, logger);
+  await runtime.start();
+  const { supervisor } = runtime;
+  const deleted = Promise.withResolvers<void>();
+  let sync: FleetSync | undefined;
+
+  const sql = createServer({ pauseOnConnect: true, noDelay: true, keepAlive: true }, socket =>
+    supervisor.accept(socket),
+  );
+  sql.maxConnections = waitingMax;
+  const http = createProxyHttp(metricsToken, () => runtime.state());
+  try {
+    const addresses = {
+      sqlAddress: await listen('SQL', sql, config.sql),
+      httpAddress: await listen('http', http, config.http),
+    };
+    for (const server of [sql, http])
+      server.on('error', error => logger.warn({ error: String(error) }, 'failed to accept a connection'));
+    void supervisor.ready.then(() => {
+      logger.info({ ...addresses, tenants: runtime.watcher.table().tenants.length }, 'proxy is ready');
+      new SystemdNotifier(process.env, logger, clock).ready(`Listening on ${addresses.sqlAddress}`);
+      onReady(addresses);
+      const address = publicAddress(addresses.sqlAddress);
+      const name = config.name ?? address;
+      void reportForever(runtime, name);
+      void runtime.resumeVersion();
+      sync = new FleetSync(managed(runtime, name, address), { proxyKey: runtime.home.key, clock, logger });
+      void sync.run().then(deleted.resolve);
+    });
+    await Promise.race([signalled, deleted.promise]);
+    logger.info({}, 'stopping');
+  } finally {
+    sql.close();
+    http.close();
+    http.closeAllConnections();
+    sync?.stop();
+    await runtime.stop();
+  }
+}
+
+const managed = (runtime: ProxyRuntime, name: string, address: string): ManagedProxy => ({
+  homeUrls: () => runtime.homeUrls(),
+  status: () => ({ name, address, ...runtime.status() }),
+  assign: assignment => runtime.assign(assignment),
+  run: command => runtime.run(name, command),
+});
+
+function publicAddress(sqlAddress: string): string {
+  const { host, port } = netAddress(sqlAddress);
+  return addressText({ host: isLocalHost(host) ? hostname() : host, port });
+}
+
+/** For the sites' dashboards. The watcher logs the config servers that fail. */
+async function reportForever(runtime: ProxyRuntime, name: string): Promise<void> {
+  for (;;) {
+    const { workers, sessions, held, twoPrimaries, blocklist } = runtime.state();
+    const body: ProxyReport = {
+      name,
+      workers,
+      sessions,
+      held,
+      twoPrimaries: twoPrimaries.slice(0, reportEntriesMax),
+      blocklist: blocklist.slice(0, reportEntriesMax),
+    };
+    const signal = AbortSignal.timeout(reportMs);
+    const targets = runtime.watcher.configServers().filter(({ isUp }) => isUp);
+    await Promise.allSettled(
+      targets.map(target => askConfigServer({ ...target, path: proxyReportPath, body, signal }, z.unknown())),
+    );
+    await sleep(clock, reportMs);
+  }
+}
+
+const listen = (name: string, server: Server, { host, port }: NetAddress): Promise<string> =>
+  listening(name, { host, port }, async () => {
+    await once(server.listen({ host, port, backlog: listenBacklog }), 'listening');
+    return addressText({ host, port: (server.address() as AddressInfo).port });
+  });

@@ -1,0 +1,137 @@
+/** Proxy configuration: its listeners, the sites that it serves, and the settings of its workers. */
+import { statSync } from 'node:fs';
+import { dirname, resolve } from 'node:path';
+import { stringify } from 'yaml';
+import { z } from 'zod';
+import { proxyName } from '../../api/fleet-operations.ts';
+import { proxyParametersSchema } from '../../api/proxy-parameters.ts';
+import { isLocalHost, isWildcardHost } from '../../base/address.ts';
+import { invalidConfig, parseYaml, readSource, sampleText } from '../config/file.ts';
+import { filePath, host, keysOf, notes, port, section, whole } from '../config/keys.ts';
+import { configPath } from '../config/values.ts';
+
+const flag = (value: boolean, description: string) =>
+  z.boolean().default(value).register(notes, { description });
+const name = z.string().min(1).max(300);
+
+for (const schema of Object.values<z.ZodType>(proxyParametersSchema.shape))
+  notes.add(schema, { description: schema.description ?? '' });
+
+const site = z.strictObject({
+  id: name,
+  urls: z
+    .array(z.url({ protocol: /^https?$/ }).transform(url => url.replace(/\/$/, '')))
+    .min(1)
+    .max(128),
+  token: z.string().regex(/^[!-~]{1,300}$/, 'must be a token from obstandby token create'),
+  key: z
+    .string()
+    .regex(/^[0-9a-f]{64}$/, 'must be the 64 hexadecimal digits that obstandby proxy init wrote'),
+});
+
+const proxySchema = z.strictObject({
+  sites: z
+    .array(site)
+    .min(1)
+    .max(64)
+    .register(notes, {
+      description:
+        'Written by obstandby proxy init: for each site its id, config servers, read token and proxy key. ' +
+        'The last two are secrets, so other users must not be able to read this file. The first site can manage the proxy.',
+      sample: `[{ id: SITE-ID, urls: ["http://127.0.0.1:2886"], token: TOKEN, key: "${'0'.repeat(64)}" }]`,
+    }),
+  workers: whole(0, 256, 0, 'Number of worker processes; 0 means one per processor core.'),
+  name: proxyName.nullable().default(null).register(notes, {
+    description: 'Name of this proxy in a fleet. Default: its host name and SQL port.',
+  }),
+  versionsDirectory: filePath(
+    'Directory with a subdirectory for each installed version that obstandby proxy upgrade may select.',
+  ),
+  cacheFile: filePath(
+    "File that caches the route table. Default: routes.json in systemd's state directory, or this file's name plus .routes.json.",
+  ),
+  ignoreLocalConfig: flag(
+    true,
+    'true: at startup, use the cache only for sites that do not respond. false: start from the cache without waiting.',
+  ),
+  ...proxyParametersSchema.shape,
+  logLevel: z.enum(['debug', 'info', 'warn', 'error', 'silent']).default('info').register(notes, {
+    description: 'Minimum level of the log records written to standard error as JSON lines.',
+  }),
+
+  sql: section(
+    {
+      host: host('Listen address for MySQL clients.'),
+      port: port(2883, 'Port for MySQL clients; 0 selects a free port.'),
+      tlsCertFile: filePath('PEM certificate. If set, clients may use TLS.'),
+      tlsKeyFile: filePath('PEM private key of the certificate.'),
+      tlsRequired: flag(false, 'Refuse clients that do not use TLS.'),
+    },
+    'Client connections.',
+  ),
+
+  servers: section(
+    {
+      tls: flag(
+        false,
+        'Use TLS for all MySQL connections to servers. Config servers use TLS if their URLs say https.',
+      ),
+      tlsCaFile: filePath(
+        "PEM CA certificates used to verify servers and config servers. Default: Node's own list.",
+      ),
+    },
+    'Connections to the sites.',
+  ),
+
+  http: section(
+    {
+      host: host('Listen address for /health and /metrics.'),
+      port: port(2884, 'HTTP port; 0 selects a free port.'),
+      tokenFile: filePath(
+        'File with a bearer token that /metrics then requires. Required unless host is a loopback address.',
+      ),
+    },
+    'Monitoring.',
+  ),
+});
+
+export type ProxyConfig = z.output<typeof proxySchema> & { readonly cacheFile: string };
+export type ProxySite = z.output<typeof site>;
+
+/** Relative paths are relative to the file. Throws OBS_CONFIG_UNREADABLE, OBS_CONFIG_INVALID. */
+export function readProxyConfig(path: string): ProxyConfig {
+  const config = parseYaml(readSource(path), proxySchema);
+  const { sites, sql, servers, http } = config;
+  const isLoopback = isLocalHost(http.host) && !isWildcardHost(http.host);
+  const problems = [
+    (statSync(path).mode & 0o007) !== 0 &&
+      `(file): other users have access to its secrets; run chmod o= ${path}`,
+    new Set(sites.map(({ id }) => id)).size !== sites.length && 'sites: a site is listed twice',
+    (sql.tlsCertFile === null) !== (sql.tlsKeyFile === null) &&
+      'sql.tlsKeyFile: tlsCertFile and tlsKeyFile must be set together',
+    sql.tlsRequired && sql.tlsCertFile === null && 'sql.tlsRequired: needs tlsCertFile',
+    sql.port !== 0 && sql.port === http.port && 'sql.port, http.port: must differ',
+    !isLoopback &&
+      http.tokenFile === null &&
+      'http.tokenFile: required unless http.host is a loopback address',
+  ].filter(problem => problem !== false);
+  if (problems.length > 0) throw invalidConfig(problems);
+  const absolute = (file: string | null): string | null =>
+    file === null ? null : configPath(dirname(path), file);
+  const stateDirectory = process.env['STATE_DIRECTORY'];
+  return {
+    ...config,
+    cacheFile:
+      absolute(config.cacheFile) ??
+      (stateDirectory ? resolve(stateDirectory, 'routes.json') : `${resolve(path)}.routes.json`),
+    versionsDirectory: absolute(config.versionsDirectory),
+    sql: { ...sql, tlsCertFile: absolute(sql.tlsCertFile), tlsKeyFile: absolute(sql.tlsKeyFile) },
+    servers: { ...servers, tlsCaFile: absolute(servers.tlsCaFile) },
+    http: { ...http, tokenFile: absolute(http.tokenFile) },
+  };
+}
+
+export const proxyConfigText = (config: z.input<typeof proxySchema>): string =>
+  `# obstandby proxy configuration. It contains secrets. obstandby proxy run --sample lists every key.\n${stringify(config)}`;
+
+export const sampleProxyConfig = (): string => sampleText('obstandby proxy', keysOf(proxySchema.shape));

@@ -1,0 +1,47 @@
+/** What the proxy's supervisor and its workers send each other. */
+import type { ProxyParameters } from '../../api/proxy-parameters.ts';
+import type { RouteTable, SiteRecord, TenantRoute } from '../../api/route-types.ts';
+import { must } from '../../base/assert.ts';
+import type { Recording } from '../../proxy/traffic-recorder.ts';
+import type { ProxyStats, ProxyWorker } from '../../proxy/worker.ts';
+import type { ProxyConfig } from './config.ts';
+
+/** A number stands for the record at that index of the previous table. */
+export interface TableDelta {
+  readonly sites: readonly (SiteRecord | number)[];
+  readonly tenants: readonly (TenantRoute | number)[];
+}
+
+export interface SiteKey {
+  readonly id: string;
+  readonly key: string;
+}
+
+export interface WorkerUpdate {
+  /** in the first update only */
+  readonly start?: { readonly config: ProxyConfig; readonly version: string };
+  /** in the first update, and when the fleet changes them; they override `config` */
+  readonly live?: { readonly parameters: ProxyParameters; readonly sites: readonly SiteKey[] };
+  readonly routes: TableDelta;
+}
+
+export interface WorkerReport {
+  readonly stats: ProxyStats;
+  /** since the last report */
+  readonly recording: Recording;
+  readonly blocklist: ReturnType<ProxyWorker['blocklist']>;
+}
+
+export function tableDelta(previous: RouteTable, next: RouteTable): TableDelta {
+  const delta = <Item>(before: readonly Item[], now: readonly Item[]): (Item | number)[] => {
+    const indexes = new Map(before.map((item, index) => [item, index]));
+    return now.map(item => indexes.get(item) ?? item);
+  };
+  return { sites: delta(previous.sites, next.sites), tenants: delta(previous.tenants, next.tenants) };
+}
+
+export function applyDelta(previous: RouteTable, delta: TableDelta): RouteTable {
+  const apply = <Item extends object>(before: readonly Item[], items: readonly (Item | number)[]): Item[] =>
+    items.map(item => (typeof item === 'number' ? must(before[item], 'an unchanged route record') : item));
+  return { sites: apply(previous.sites, delta.sites), tenants: apply(previous.tenants, delta.tenants) };
+}

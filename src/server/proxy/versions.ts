@@ -1,0 +1,41 @@
+/** The versions that a proxy can run as workers: its own, and those in the directory that its configuration names. */
+import type { ChildProcess } from 'node:child_process';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { proxyVersionsMax } from '../../api/fleet-protocol.ts';
+import { startProcess } from '../../platform/process.ts';
+
+/** Below a version's directory: the result of `npm install --prefix`, an unpacked package, or a checkout. */
+const entryPoints = [
+  'node_modules/obstandby/dist/server/proxy-process.js',
+  'src/server/proxy-process.ts',
+  'dist/server/proxy-process.js',
+];
+
+export const { version: ownVersion } = JSON.parse(
+  readFileSync(new URL('../../../package.json', import.meta.url), 'utf8'),
+) as { version: string };
+
+export const startOwnWorker = (): ChildProcess => startProcess('../proxy-process', import.meta.url);
+
+/** How to start a worker of each version. A requested version is only ever looked up here, never used as a path. */
+export function installedVersions(directory: string | null): Map<string, () => ChildProcess> {
+  const versions = new Map([[ownVersion, startOwnWorker]]);
+  if (directory === null) return versions;
+  for (const name of namesIn(directory)) {
+    const entry = entryPoints.map(path => join(directory, name, path)).find(path => existsSync(path));
+    if (entry !== undefined && !versions.has(name) && versions.size < proxyVersionsMax)
+      versions.set(name, () => startProcess('./proxy-process', pathToFileURL(entry).href));
+  }
+  return versions;
+}
+
+/** A directory that cannot be read has no versions. */
+function namesIn(directory: string): string[] {
+  try {
+    return readdirSync(directory).sort();
+  } catch {
+    return [];
+  }
+}

@@ -1,0 +1,151 @@
+/** Composition root of a proxy worker: runs the data path on the routes and connections that the supervisor sends. */
+import type { Socket } from 'node:net';
+import { proxyParametersSchema } from '../../api/proxy-parameters.ts';
+import type { RouteSource, RouteTable } from '../../api/route-types.ts';
+import { nodeClock } from '../../platform/clock.ts';
+import { nodeLogger } from '../../platform/logger.ts';
+import { nodeRandom } from '../../platform/random.ts';
+import { tuneRuntime } from '../../platform/runtime-settings.ts';
+import type { ConnectionSnapshot, HandOver } from '../../proxy/client-connection.ts';
+import type { ProxySettings } from '../../proxy/settings.ts';
+import type { FromWorker, ToWorker } from '../../proxy/supervisor.ts';
+import { tickMs } from '../../proxy/supervisor-core.ts';
+import { type ProxyWorker, startProxyWorker } from '../../proxy/worker.ts';
+import { openLinkKey } from '../link-keys.ts';
+import type { ProxyConfig } from './config.ts';
+import { applyDelta, type SiteKey, type WorkerReport, type WorkerUpdate } from './messages.ts';
+import { readProxyTls } from './tls.ts';
+
+const heartbeatsPerReport = 5;
+/** How long after its drain time a worker exits in any case. */
+const exitMs = 5_000;
+
+function send(message: FromWorker<WorkerReport>, sent = (): void => {}, socket?: Socket): void {
+  // If the supervisor is gone, `disconnect` follows.
+  if (process.connected) process.send?.(message, socket, { keepOpen: true }, sent);
+  else sent();
+}
+
+const handOver: HandOver = (snapshot, socket) =>
+  send({ kind: 'session', snapshot }, () => socket.destroy(), socket);
+
+const reportOf = (worker: ProxyWorker): FromWorker<WorkerReport> => ({
+  kind: 'heartbeat',
+  report: { stats: worker.stats(), blocklist: worker.blocklist(), recording: worker.takeRecording() },
+});
+
+export function runProxyWorker(): void {
+  tuneRuntime();
+  let table: RouteTable = { sites: [], tenants: [] };
+  const listeners = new Set<(table: RouteTable) => void>();
+  const routes: RouteSource = {
+    table: () => table,
+    onChange(listener) {
+      listeners.add(listener);
+      return () => listeners.delete(listener);
+    },
+    refresh: () => send({ kind: 'refresh' }),
+  };
+  const settings = proxyParametersSchema.parse({});
+  const keys = new SiteKeys();
+  let worker: ProxyWorker | null = null;
+  let stopping: Promise<void> | null = null;
+  const close = async (to?: HandOver): Promise<void> => {
+    if (worker === null) process.exit(0);
+    // A socket on its way to a supervisor that has died is never confirmed.
+    setTimeout(() => process.exit(0), settings.drainMs + exitMs);
+    await worker.close(settings.drainMs, to);
+    // This message is sent only when the supervisor has received every socket.
+    send(reportOf(worker), () => process.exit(0));
+  };
+  const stop = (to?: HandOver): void => {
+    stopping ??= close(to);
+  };
+
+  process.on('message', (message: ToWorker<WorkerUpdate>, socket: Socket | undefined) => {
+    if (message.kind === 'stop') return stop();
+    if (message.kind === 'retire') return stop(handOver);
+    if (message.kind === 'check')
+      return void worker?.check().then(result => send({ kind: 'checked', result }));
+    if (message.kind === 'connection') {
+      send({ kind: 'accepted' });
+      if (socket === undefined) return;
+      if (message.snapshot === undefined) worker?.accept(socket);
+      else worker?.resume(socket, message.snapshot as ConnectionSnapshot);
+      return;
+    }
+    const { start, live, routes: delta } = message.update;
+    if (live !== undefined) {
+      // Parsing supplies the parameters that an older supervisor does not know.
+      Object.assign(settings, proxyParametersSchema.parse(live.parameters));
+      keys.setSites(live.sites);
+    }
+    table = applyDelta(table, delta);
+    keys.addLinked(table);
+    for (const listener of listeners) listener(table);
+    if (start !== undefined) worker = startWorker(start, settings, keys.all, routes);
+  });
+  // Without the supervisor its routes would go stale.
+  process.on('disconnect', () => stop());
+  if (!process.connected) stop();
+}
+
+function startWorker(
+  { config, version }: { readonly config: ProxyConfig; readonly version: string },
+  settings: ProxySettings,
+  siteKeys: ReadonlyMap<string, string>,
+  routes: RouteSource,
+): ProxyWorker {
+  const logger = nodeLogger(config.logLevel).child({ pid: process.pid });
+  const { certificate, authorities } = readProxyTls(config);
+  if (certificate !== null)
+    void import('../certificate-watch.ts').then(({ watchCertificates }) =>
+      watchCertificates([certificate], logger, nodeClock),
+    );
+  const worker = startProxyWorker({
+    routes,
+    settings,
+    siteKeys,
+    // The certificate is renewed in place.
+    clientTls: certificate && Object.assign(certificate.server, { required: config.sql.tlsRequired }),
+    serverTls: config.servers.tls
+      ? authorities === null
+        ? {}
+        : { authorities: authorities.join('') }
+      : null,
+    version,
+    clock: nodeClock,
+    random: nodeRandom,
+    logger,
+  });
+  let count = 0;
+  const heartbeat = (): void =>
+    send(count++ % heartbeatsPerReport === 0 ? reportOf(worker) : { kind: 'heartbeat' });
+  heartbeat();
+  setInterval(heartbeat, tickMs);
+  return worker;
+}
+
+/** The connectable sites' keys, and those that linked sites have issued for single tenants. */
+class SiteKeys {
+  readonly all = new Map<string, string>();
+  #sites: readonly SiteKey[] = [];
+  #seen = new WeakSet<object>();
+
+  setSites(sites: readonly SiteKey[]): void {
+    for (const { id } of this.#sites) this.all.delete(id);
+    for (const { id, key } of sites) this.all.set(id, key);
+    this.#sites = sites;
+    this.#seen = new WeakSet();
+  }
+
+  addLinked({ tenants }: RouteTable): void {
+    for (const route of tenants) {
+      const { site, identity, sealedKey } = route;
+      if (sealedKey === undefined || this.#seen.has(route)) continue;
+      this.#seen.add(route);
+      const [key] = this.#sites.flatMap(home => openLinkKey(home.key, identity, sealedKey) ?? []);
+      if (key !== undefined) this.all.set(`${site}/${identity}`, key);
+    }
+  }
+}

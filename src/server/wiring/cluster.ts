@@ -1,0 +1,237 @@
+/**
+ * Wires the cluster components of a server: the cluster node, the router that forwards each operation to the server that
+ * must run it, and the root service, which runs while this server leads the sys tenant.
+ */
+import { z } from 'zod';
+import type { SiteOperations } from '../../api/site-types.ts';
+import { ObError } from '../../base/errors.ts';
+import type { NodeId, TenantId } from '../../base/scalars.ts';
+import type { ArbitrationPicture } from '../../cluster/arbitration.ts';
+import type { ClusterServer } from '../../cluster/cluster-file.ts';
+import { ClusterNode, type ClusterNodeOptions } from '../../cluster/cluster-node.ts';
+import { sealedJoinKey } from '../../cluster/join/join-service.ts';
+import { ArbitrationStore } from '../../cluster/root/arbitration-store.ts';
+import { RootService } from '../../cluster/root/root-service.ts';
+import { sysRow } from '../../cluster/root/root-state.ts';
+import { RootStore } from '../../cluster/root/root-store.ts';
+import type { ServerFacts } from '../../cluster/topology.ts';
+import type { ApiTokens } from '../../ops/api-tokens.ts';
+import type { EventLog } from '../../ops/events/event-log.ts';
+import type { FleetService } from '../../ops/fleet/fleet-service.ts';
+import { JobService, type JobSettings } from '../../ops/jobs/job-service.ts';
+import { RootHandlers } from '../../ops/root-handlers.ts';
+import { type LocalOperations, Router } from '../../ops/router.ts';
+import type { Clock } from '../../platform/clock.ts';
+import type { Logger } from '../../platform/logger.ts';
+import type { Random } from '../../platform/random.ts';
+import type { LocalReplicas } from '../../replica/local-replicas.ts';
+import {
+  copyOrderSchema,
+  copyRequestSchema,
+  finishOrderSchema,
+  type Provisioner,
+} from '../../replica/provisioner.ts';
+import { decryptJson, encryptJson } from '../../rpc/encrypted-json.ts';
+import { parseBody, tenantShape } from '../../rpc/node-body.ts';
+import type { NodeCalls } from '../../rpc/node-calls.ts';
+import type { SecretBox } from '../../rpc/secret-box.ts';
+import { SysSession } from '../../sys/sys-session.ts';
+import type { SysStore } from '../../sys/sys-store.ts';
+import type { TenantEngine } from '../../tenant/engine.ts';
+import { createFleetService } from './fleet.ts';
+
+export interface ClusterComponentsOptions {
+  readonly self: NodeId;
+  readonly clusterId: string;
+  readonly clusterName: string;
+  readonly calls: NodeCalls;
+  readonly replicas: LocalReplicas;
+  readonly works: Provisioner;
+  readonly local: LocalOperations;
+  readonly jobs: JobSettings;
+  readonly site: () => SiteOperations;
+  readonly tokens: ApiTokens;
+  readonly events: EventLog;
+  readonly sysIncarnation: string;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+  /** the same key on every server of the cluster */
+  readonly box: SecretBox;
+  readonly proxyKey: string;
+  /** what servers that join are handed: the cluster's key, under its secret; null: no server can join */
+  readonly joinKey: { readonly secret: string; readonly key: Uint8Array } | null;
+  readonly facts: () => ServerFacts;
+  /** bytes that are free where the replicas are */
+  readonly freeBytes: () => Promise<number>;
+  readonly known: {
+    readonly servers: readonly ClusterServer[];
+    readonly sysNodes: readonly NodeId[];
+    /** when the cluster was made */
+    readonly firstSysNodes: readonly NodeId[];
+    readonly arbitration: ArbitrationPicture | null;
+  };
+  readonly onServers: ClusterNodeOptions['onServers'];
+  readonly version: string;
+  readonly leaseMs: number;
+  /** of new tenants */
+  readonly blockBytes: number;
+  readonly pageBytes: number;
+  readonly reached: (point: string) => void;
+  readonly onFatal: (error: unknown) => void;
+}
+
+const ofTenant = z.object({ tenantId: tenantShape });
+const password = z.object({ rootPassword: z.string() });
+
+export class ClusterComponents {
+  readonly node: ClusterNode;
+  readonly operations: Router;
+  readonly jobs: JobService;
+  readonly fleets: FleetService;
+  readonly #options: ClusterComponentsOptions;
+
+  constructor(options: ClusterComponentsOptions) {
+    const { self, calls, replicas } = options;
+    this.#options = options;
+    this.node = new ClusterNode(options);
+    this.fleets = createFleetService({ ...options, leaders: this.node.leaders });
+    this.operations = new Router({
+      node: this.node,
+      self,
+      calls,
+      replicas,
+      local: options.local,
+      root: () =>
+        Object.assign(
+          new RootHandlers(this.node.root(), { ...options, scheduler: () => this.jobs.scheduler() }),
+          this.fleets.operations,
+        ),
+      tokens: options.tokens,
+      events: options.events,
+      box: options.box,
+      proxyKey: options.proxyKey,
+      random: options.random,
+      clusterId: options.clusterId,
+      clusterName: options.clusterName,
+    });
+    this.jobs = new JobService({
+      ...options,
+      settings: options.jobs,
+      address: () => options.facts().address,
+      leaders: this.node.leaders,
+      operations: this.operations,
+    });
+    this.#serveWorks();
+  }
+
+  /** What this server has is open, or known not to be. */
+  start(): void {
+    this.operations.reportReplicas();
+    this.node.start();
+    this.jobs.start();
+  }
+
+  stop(): void {
+    this.node.stop();
+  }
+
+  /** The sys tenant leads here, its tables are open. `stop` before they close. */
+  async onLead(parts: {
+    readonly engine: TenantEngine;
+    readonly store: SysStore;
+    /** the proposal of this leadership */
+    readonly epoch: number;
+  }): Promise<{ stop(): Promise<void> }> {
+    const { clusterId, self, calls, clock, logger, random, known, facts, joinKey } = this.#options;
+    const session = new SysSession(parts.engine);
+    const store = new RootStore(session);
+    const now = facts();
+    const servers = known.servers.map(server => ({ ...server, version: now.version }));
+    const start = RootService.start({
+      clusterId,
+      self,
+      epoch: parts.epoch,
+      store,
+      arbitration: new ArbitrationStore(session),
+      tenants: parts.store,
+      sys: sysRow(this.#options.sysIncarnation),
+      calls,
+      leaders: this.node.leaders,
+      clock,
+      logger,
+      first: {
+        servers: servers.length === 0 ? [now] : servers,
+        sysReplicas: known.firstSysNodes.map(node => ({
+          node,
+          type: 'F',
+        })),
+      },
+      version: this.#options.version,
+      leaseMs: this.#options.leaseMs,
+      clusterName: this.#options.clusterName,
+      sealJoinKey: () => {
+        if (joinKey === null) throw new ObError('OBS_CLUSTER_OF_ONE');
+        return sealedJoinKey(joinKey.secret, clusterId, joinKey.key, random);
+      },
+      seal: value => this.#seal(value),
+      blockBytes: this.#options.blockBytes,
+      reached: this.#options.reached,
+      onFatal: this.#options.onFatal,
+    });
+    // Tried again while the leadership lasts: each time with a session of its own.
+    const root = await start.catch(async (error: unknown) => {
+      await store.close();
+      throw error;
+    });
+    this.node.lead(root);
+    const stopJobs = await this.jobs.lead(
+      () => new SysSession(parts.engine),
+      () => root.facts.tenants,
+    );
+    const stopFleets = this.fleets.lead(new SysSession(parts.engine));
+    return {
+      stop: async () => {
+        this.node.lead(null);
+        await stopFleets();
+        await stopJobs();
+        await store.close();
+      },
+    };
+  }
+
+  #serveWorks(): void {
+    const { calls, works, self } = this.#options;
+    const { local } = this.#options;
+    const mustLead = (tenantId: TenantId): void => {
+      const state = this.#options.replicas.find(tenantId)?.state();
+      if (state?.isActive === true) return;
+      const leader = state?.leader ?? null;
+      const node = leader === self ? null : leader;
+      throw new ObError('OBS_CLUSTER_NOT_LEADER', { what: `tenant ${tenantId}`, self, node });
+    };
+    calls.onRequest('tenant.info', async body => {
+      const { tenantId } = parseBody(ofTenant, body);
+      mustLead(tenantId);
+      return local.tenantInfo(tenantId, true);
+    });
+    calls.onRequest('tenant.finish', async body => {
+      const { tenantId, autoVacuum, sealed } = parseBody(finishOrderSchema, body);
+      mustLead(tenantId);
+      await works.finish(tenantId, parseBody(password, this.#open(sealed)).rootPassword, autoVacuum);
+    });
+    calls.onRequest('tenant.copy', (body, _from, progress) => {
+      const { record, replicaId, sealed } = parseBody(copyOrderSchema, body);
+      const request = parseBody(copyRequestSchema, this.#open(sealed));
+      return works.copy(record, replicaId, request, progress);
+    });
+  }
+
+  #seal(value: object): string {
+    return encryptJson(this.#options.box, 'root order', value);
+  }
+
+  #open(sealed: string): unknown {
+    return decryptJson(this.#options.box, 'root order', sealed);
+  }
+}

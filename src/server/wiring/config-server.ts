@@ -1,0 +1,148 @@
+/** Connects the config server to this server's replicas, to the other servers and to the listener for remote sites. */
+import { addressText } from '../../base/address.ts';
+import { roleEpoch, sysTenantId, type TenantId } from '../../base/scalars.ts';
+import type { TenantEntry } from '../../cluster/topology.ts';
+import { tenantProxyKey } from '../../mysql/proxy-login.ts';
+import type { ReadProgress } from '../../ops/config-server/cluster-relay.ts';
+import { ConfigServer } from '../../ops/config-server/config-server.ts';
+import { registerTimeoutMs } from '../../ops/config-server/limits.ts';
+import type { LeaderState } from '../../ops/config-server/publisher.ts';
+import type { LinkSource } from '../../ops/config-server/site-links.ts';
+import { PeerLink } from '../../replica/leader/peer-link.ts';
+import { LoneCalls } from '../../rpc/node-calls.ts';
+import type { NodeLinks } from '../../rpc/node-links.ts';
+import type { PeerDirectory } from '../../standby/network/peer-tenant.ts';
+import { joinAddresses, parseSiteAddress } from '../../standby/site-address.ts';
+import type { TenantComponents } from './tenants.ts';
+import type { ServerConfig } from '../config/schema.ts';
+import type { DataDirectory } from '../data-directory.ts';
+import { openLinkKey, sealLinkKey } from '../link-keys.ts';
+
+/** The control request with which sites exchange their links. */
+const registerOp = 'register-routes';
+
+export function createConfigServer(
+  parts: TenantComponents,
+  directory: DataDirectory,
+  links: NodeLinks | null,
+  { http }: ServerConfig,
+): ConfigServer {
+  const { self, clusterName, clock, random, logger, onFatal } = parts.host;
+  const server = new ConfigServer({
+    self,
+    clusterName,
+    clock,
+    random,
+    logger,
+    onFatal,
+    scheme: http.tlsCertFile === null ? 'http' : 'https',
+    calls: links ?? new LoneCalls(self),
+    key: directory.secretKey,
+    fleets: parts.control.fleets,
+    proxyKeys: {
+      issue: identity => tenantProxyKey(parts.proxyKey, identity),
+      seal: (identity, key) => sealLinkKey(parts.proxyKey, identity, key),
+      open: (identity, sealed) => openLinkKey(parts.proxyKey, identity, sealed),
+    },
+    knownServers: directory.cluster?.servers.map(({ nodeId }) => nodeId) ?? [],
+    topology: () => parts.control.node.picture,
+    leaderState: tenant => leaderState(parts, tenant),
+    progress: tenants => readProgress(parts, tenants),
+    sourceOf: tenant => sourceOf(parts, tenant),
+  });
+  const touched = (tenant: TenantId): void => server.publisher.touched(tenant);
+  parts.registry.onChange(touched);
+  parts.registry.onCommit(touched);
+  return server;
+}
+
+/**
+ * Adds the registration request to each tenant. Any user that may replicate is told the routes. Only one that may change roles can
+ * register a site, because proxies send the tenant's clients there, and only such a user gets the proxy keys.
+ */
+export function withRegistration(
+  directory: PeerDirectory,
+  { host, registry }: TenantComponents,
+  { links }: ConfigServer,
+): PeerDirectory {
+  return {
+    ...directory,
+    find(name) {
+      const tenant = directory.find(name);
+      const unit = registry.find(name);
+      if (tenant === undefined || unit === undefined) return tenant;
+      return {
+        ...tenant,
+        async control(op, body, peer) {
+          if (op !== registerOp) return tenant.control(op, body, peer);
+          const isTrusted = await host.mayChangeRoles(unit.engine, peer.user);
+          if (isTrusted) links.receive(unit.record.id, body);
+          return links.message(unit.record.id, isTrusted);
+        },
+      };
+    },
+  };
+}
+
+function leaderState(
+  { registry, replicas }: TenantComponents,
+  { tenantId, name }: TenantEntry,
+): LeaderState | null {
+  if (tenantId === sysTenantId) {
+    const replica = replicas.sys?.replica;
+    if (replica?.leads !== true) return null;
+    return { role: 'PRIMARY', writable: true, epoch: 1, term: replica.log.state().proposalId, lagMs: 0 };
+  }
+  const unit = registry.find(name);
+  const leadership = unit?.record.id === tenantId ? unit.leadership : null;
+  if (unit === undefined || leadership === null) return null;
+  const { role, epoch } = leadership.role.view().row;
+  const lagSeconds = role === 'PRIMARY' ? 0 : (leadership.pull.status()?.lag.apply.seconds ?? null);
+  return {
+    role,
+    epoch,
+    writable: leadership.local.writable,
+    term: unit.log.state().proposalId,
+    lagMs: lagSeconds === null ? null : lagSeconds * 1_000,
+  };
+}
+
+const readProgress = (
+  { registry }: TenantComponents,
+  tenants: Iterable<number> = registry.ids(),
+): ReadProgress =>
+  [...tenants].flatMap(id => {
+    const replica = registry.replica(id as TenantId)?.unit?.replica;
+    return replica?.hasEngine === true ? [[id, replica.engine.state().readableScn]] : [];
+  });
+
+function sourceOf({ host, registry }: TenantComponents, tenant: string): LinkSource | null {
+  const unit = registry.find(tenant);
+  const leadership = unit?.leadership ?? null;
+  const route = leadership?.route ?? null;
+  if (unit === undefined || leadership === null || route === null) return null;
+  // Each registration is a login, and nearly every step of a role change would cause one. Its last step still does.
+  if (leadership.role.view().row.switchoverStatus !== 'NORMAL') return null;
+  return {
+    site: route.addresses.map(addressText).sort().join(),
+    state: [...leadership.sourceAddresses, leadership.pull.status()?.status].join(),
+    async exchange(message) {
+      const addresses = joinAddresses(
+        route.addresses,
+        parseSiteAddress(leadership.pull.sourceNodes ?? '') ?? [],
+      );
+      // Without an address and an epoch, this login has no effect on roles or fencing.
+      const link = new PeerLink({
+        host,
+        localTenant: tenant,
+        incarnation: unit.record.incarnation,
+      }).unlisted();
+      const connection = await link.connect({ ...route, addresses }, roleEpoch(0), registerTimeoutMs);
+      try {
+        return await connection.control(registerOp, message, registerTimeoutMs);
+      } finally {
+        connection.close();
+      }
+    },
+  };
+}

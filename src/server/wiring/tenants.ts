@@ -1,0 +1,427 @@
+/**
+ * Wires the components behind a server's listeners: the tenant host, the tenant registry, the sys tenant's replica, the root
+ * service and the operations. A standalone server runs the same code as a cluster with one member.
+ */
+
+import { join } from 'node:path';
+import { addressText, parseAddress } from '../../base/address.ts';
+import { must } from '../../base/assert.ts';
+import { isObError, ObError } from '../../base/errors.ts';
+import { admitPollMs, admitWaitMs } from '../../base/limits.ts';
+import { sysTenantId, type TenantId, wallMicros } from '../../base/scalars.ts';
+import { TaskLimiter } from '../../base/task-limiter.ts';
+import { type ArbitrationPicture, noArbitration } from '../../cluster/arbitration.ts';
+import type { ClusterServer } from '../../cluster/cluster-file.ts';
+import type { ServerFacts } from '../../cluster/topology.ts';
+import { proxyKeyOf } from '../../mysql/proxy-login.ts';
+import { ApiTokens } from '../../ops/api-tokens.ts';
+import { auditedCall } from '../../ops/events/audit.ts';
+import { EventLog } from '../../ops/events/event-log.ts';
+import { watchLeaderChanges } from '../../ops/events/leader-changes.ts';
+import { roleEvents } from '../../ops/events/role-events.ts';
+import { TenantHandlers } from '../../ops/tenant-handlers.ts';
+import type { Transfers } from '../../ops/transfer-routes.ts';
+import { sleep } from '../../platform/clock.ts';
+import { streamServices } from '../../logstream/stream-services.ts';
+import { nodeRandom } from '../../platform/random.ts';
+import { closedEndsOp, serveClosedEnds } from '../../replica/follower-scns.ts';
+import { SourceContacts } from '../../replica/source-contacts.ts';
+import type { ClusterPorts, TenantHost, TenantSettings } from '../../replica/host.ts';
+import { protectionProbeOp } from '../../replica/leader/member-releases.ts';
+import { RetryQueue } from '../../replica/leader/retry-queue.ts';
+import { guideOp, serveGuide } from '../../replica/leader-poll.ts';
+import { returnsAtOnceMax, takeoversAtOnceMax } from '../../replica/limits.ts';
+import { PollScheduler } from '../../replica/poll-scheduler.ts';
+import { LocalProvisioner } from '../../replica/local-provisioner.ts';
+import { copyStreamOp, serveCopy } from '../../replica/rebuild.ts';
+import { ReplicaSet } from '../../replica/replica-set.ts';
+import { SysTenant } from '../../replica/sys-tenant.ts';
+import { TenantRegistry } from '../../replica/tenant-registry.ts';
+import type { TenantReplica } from '../../replica/tenant-replica.ts';
+import { openExport } from '../../replica/transfer/export.ts';
+import { Staging } from '../../replica/transfer/staging.ts';
+import { verifyReplicaOp } from '../../replica/verify/messages.ts';
+import { LoneCalls, type NodeCalls } from '../../rpc/node-calls.ts';
+import type { NodeLinks } from '../../rpc/node-links.ts';
+import { SecretBox } from '../../rpc/secret-box.ts';
+import { createInitialUsers, readUser } from '../../sql/users.ts';
+import { LoginLimiter } from '../../standby/network/login-limiter.ts';
+import { serveSysRead, sysReadOp } from '../../sys/remote-engine.ts';
+import { serveSysCall } from '../../sys/sys-calls.ts';
+import { SysClient } from '../../sys/sys-client.ts';
+import type { TenantEngine } from '../../tenant/engine.ts';
+import type { ClusterIdentity } from '../cluster-identity.ts';
+import { ClusterComponents } from './cluster.ts';
+import { SiteComponents } from './site.ts';
+import { composeRejoin } from './rejoin.ts';
+import type { ServerConfig } from '../config/schema.ts';
+import type { DataDirectory } from '../data-directory.ts';
+
+export interface TenantComponentsOptions {
+  readonly config: ServerConfig;
+  readonly directory: DataDirectory;
+  readonly settings: TenantSettings;
+  readonly version: string;
+  /** null for a server of its own */
+  readonly cluster: { readonly identity: ClusterIdentity; readonly links: NodeLinks } | null;
+  /** what of the host is the composition root's own affair */
+  readonly host: Omit<TenantHost, 'store' | 'cluster' | 'self' | 'siteId' | 'settings' | 'dataDirectory'>;
+  /** of this server now */
+  readonly facts: () => Pick<ServerFacts, 'startTime' | 'sqlAddress' | 'peerAddress' | 'httpAddress'>;
+}
+
+/** How long one call of the sys store looks for its leader before its caller looks again. */
+const sysFindMs = 1_000;
+
+export class TenantComponents {
+  readonly host: TenantHost;
+  readonly registry: TenantRegistry;
+  readonly replicas: ReplicaSet;
+  readonly control: ClusterComponents;
+  readonly site: SiteComponents;
+  /** what this server's own replicas do and tell */
+  readonly local: TenantHandlers;
+  readonly transfers: Transfers;
+  readonly tokens: ApiTokens;
+  readonly events: EventLog;
+  readonly #options: TenantComponentsOptions;
+  /** the same key on every server of the cluster */
+  readonly box: SecretBox;
+  readonly proxyKey: string;
+  readonly #rejoin: ReturnType<typeof composeRejoin>;
+  readonly #opened = Promise.withResolvers<void>();
+  readonly #stops: (() => void)[] = [];
+
+  constructor(options: TenantComponentsOptions) {
+    const { config, directory, settings, cluster } = options;
+    const { nodeId: self, siteId } = directory;
+    this.#options = options;
+    this.box = new SecretBox(directory.secretKey, nodeRandom);
+    this.proxyKey = proxyKeyOf(cluster?.identity.secret ?? directory.httpToken);
+    const calls: NodeCalls = cluster?.links ?? new LoneCalls(self);
+    this.host = {
+      ...options.host,
+      dataDirectory: config.dataDirectory,
+      takeovers: new TaskLimiter(takeoversAtOnceMax),
+      returns: new TaskLimiter(returnsAtOnceMax),
+      checkLogins: new LoginLimiter(),
+      roleRetries: new RetryQueue(options.host.clock),
+      settings,
+      self,
+      siteId,
+      cluster: cluster === null ? null : this.#ports(cluster.links),
+      sourceContacts: new SourceContacts({ ...options.host, dataDirectory: config.dataDirectory }),
+      store: new SysClient({
+        local: () => this.replicas.sys?.store ?? null,
+        remote: (body, timeoutMs) =>
+          this.control.node.leaders.ask(sysTenantId, 'the root service', 'sys.store', body, {
+            findMs: Math.min(timeoutMs, sysFindMs),
+            timeoutMs,
+            repeatable: false,
+          }),
+        box: this.box,
+        clock: options.host.clock,
+        onRoleRow: (before, after) => {
+          for (const event of roleEvents(before, after)) this.events.record(event);
+        },
+      }),
+    };
+    this.registry = new TenantRegistry(this.host);
+    const staging = new Staging(this.host);
+    this.transfers = {
+      staging,
+      openExport: (name, until, caller) =>
+        auditedCall(
+          {
+            operation: 'tenant-export',
+            tenant: name,
+            words: until === null ? [name] : [name, `untilScn=${until}`],
+          },
+          caller,
+          { logger: this.host.logger, record: event => this.events.record(event) },
+          () => openExport(this.host, staging, this.registry.get(name), until),
+        ),
+    };
+    this.replicas = new ReplicaSet({
+      host: this.host,
+      registry: this.registry,
+      openSys: ({ tenant, ...birth }) =>
+        SysTenant.open({
+          host: this.host,
+          tenant,
+          birth,
+          box: this.box,
+          createUsers: engine => createSysUsers(engine),
+          replicasOpened: this.#opened.promise,
+          work: async parts => {
+            const stopSite = await this.site.lead(parts.engine);
+            const root = await this.control.onLead(parts).catch(async (error: unknown) => {
+              await stopSite();
+              throw error;
+            });
+            return {
+              stop: async () => {
+                await Promise.all([stopSite(), root.stop()]);
+              },
+            };
+          },
+        }),
+    });
+    this.local = new TenantHandlers({ host: this.host, registry: this.registry });
+    const address = cluster?.identity.address ?? addressText(config.cluster);
+    this.events = new EventLog({ ...this.host, address, topology: () => this.control.node.picture });
+    this.tokens = new ApiTokens({
+      ...this.host,
+      clusterId: siteId,
+      path: join(directory.path, 'tokens.json'),
+      calls,
+      servers: async () => {
+        const servers = (await this.control.node.freshPicture())?.servers ?? directory.cluster?.servers;
+        return servers ?? [{ nodeId: self, address }];
+      },
+    });
+    this.control = this.#makeControl(calls, address);
+    const { node, operations } = this.control;
+    this.site = new SiteComponents({
+      host: this.host,
+      registry: this.registry,
+      node,
+      operations,
+      calls,
+      box: this.box,
+    });
+    this.#rejoin = composeRejoin(this, calls);
+    this.#stops.push(
+      calls.onRequest('sys.store', body => this.#serveSysStore(body)),
+      calls.onRequest(sysReadOp, body => this.#serveSysRead(body)),
+      calls.onRequest(protectionProbeOp, () => Promise.resolve({})),
+      calls.onRequest(guideOp, body => Promise.resolve(serveGuide(id => this.#replica(id), body))),
+      calls.onRequest(closedEndsOp, () => Promise.resolve(serveClosedEnds(this.registry))),
+      calls.onRequest(verifyReplicaOp, body =>
+        this.local.verifier.serveReplica(id => this.#replica(id), body),
+      ),
+      () => this.local.verifier.close(),
+      ...(cluster === null ? [] : [this.#serveCopies(cluster.links)]),
+    );
+  }
+
+  /** Opens what is here: the sys tenant's replica, then the others. A server of its own has all of them open then. */
+  async open(): Promise<void> {
+    const { directory } = this.#options;
+    const { cluster, nodeId, siteId } = directory;
+    const members = cluster === null ? [nodeId] : cluster.firstSysNodes;
+    const first = {
+      replicaId: 0,
+      tenant: {
+        id: sysTenantId,
+        name: 'sys',
+        incarnation: `sys-${siteId}`,
+        createTime: wallMicros(0),
+        pageBytes: 4096,
+      },
+      blockBytes: this.host.settings.blockBytes,
+      priority: 0,
+      birth: { members: [...members], learners: [] },
+    };
+    await this.local.restoreTests.removeLeftovers();
+    await this.transfers.staging.clear();
+    await this.#rejoin.removeLeftovers();
+    await this.host.sourceContacts?.load();
+    await this.replicas.openSys(members.includes(nodeId) ? first : null);
+    await this.registry.openAll();
+    this.#opened.resolve();
+    this.control.start();
+    if (cluster === null) await this.#rootLeads();
+  }
+
+  /** Whoever asks a server of its own for a tenant is not told that there is none because it has only just begun. */
+  async #rootLeads(): Promise<void> {
+    const { clock } = this.host;
+    const deadline = clock.now() + admitWaitMs;
+    while (!this.control.node.leadsRoot && clock.now() < deadline) await sleep(clock, admitPollMs);
+  }
+
+  /** Starts to record leader changes and to store events. Returns the function that stops both. */
+  startEvents(): () => Promise<void> {
+    const { events, replicas, control } = this;
+    events.record({
+      module: 'SERVER',
+      event: 'START',
+      tenant: null,
+      detail: { version: this.#options.version },
+    });
+    events.start();
+    const takeChanged = replicas.changes();
+    const stopWatching = watchLeaderChanges({
+      ...this.host,
+      leaders: () => [...takeChanged()].map(id => [id, replicas.find(id)?.state().leader]),
+      topology: () => control.node.picture,
+      record: (event, time) => events.record(event, time),
+    });
+    return () => {
+      stopWatching();
+      return events.stop();
+    };
+  }
+
+  async close(): Promise<void> {
+    this.#opened.resolve();
+    this.site.stop();
+    this.control.stop();
+    await Promise.all([this.control.jobs.stop(), this.local.restoreTests.close(), this.#rejoin.close()]);
+    for (const stop of this.#stops) stop();
+    await this.replicas.close();
+    await this.transfers.staging.clear();
+  }
+
+  #makeControl(calls: NodeCalls, address: string): ClusterComponents {
+    const { config, directory, cluster, version, host } = this.#options;
+    return new ClusterComponents({
+      self: directory.nodeId,
+      clusterId: directory.siteId,
+      clusterName: config.clusterName,
+      calls,
+      replicas: this.replicas,
+      works: new LocalProvisioner({
+        staging: this.transfers.staging,
+        host: this.host,
+        registry: this.registry,
+        createUsers: makeUsers,
+      }),
+      local: this.local,
+      jobs: config.jobs,
+      site: () => this.site.control(),
+      tokens: this.tokens,
+      events: this.events,
+      sysIncarnation: `sys-${directory.siteId}`,
+      clock: host.clock,
+      random: host.random,
+      logger: host.logger,
+      box: this.box,
+      proxyKey: this.proxyKey,
+      joinKey: cluster === null ? null : { secret: cluster.identity.secret, key: directory.secretKey },
+      facts: () => ({
+        nodeId: directory.nodeId,
+        address,
+        zone: config.zone,
+        region: config.region,
+        version,
+        ...this.#options.facts(),
+      }),
+      freeBytes: () => host.disk.freeBytes(directory.path),
+      known: {
+        servers: directory.cluster?.servers ?? [],
+        sysNodes: directory.cluster?.sysNodes ?? [],
+        firstSysNodes: directory.cluster?.firstSysNodes ?? [directory.nodeId],
+        arbitration: directory.cluster?.arbitration ?? null,
+      },
+      onServers: async (servers, sysNodes, arbitration) => {
+        if (cluster === null) return;
+        cluster.links.setNodes(nodesOf(servers, arbitration));
+        await directory.remember(servers, sysNodes, arbitration);
+      },
+      version,
+      leaseMs: config.palf.leaseMs,
+      blockBytes: config.log.blockBytes,
+      pageBytes: config.tenant.pageBytes,
+      reached: host.reached,
+      onFatal: host.onFatal,
+    });
+  }
+
+  #ports(links: NodeLinks): ClusterPorts {
+    const { leaseMs, renewMs, canvassMs, quiescence } = this.#options.config.palf;
+    const { clock, logger, random } = this.#options.host;
+    const timing = { leaseMs, renewMs, canvassMs, quiesceAfterMs: quiescence === 'on' ? leaseMs : null };
+    return {
+      links,
+      timing,
+      services: streamServices({
+        clock,
+        net: links,
+        isConnected: node => links.connected(node),
+        boot: random.uuid(),
+        timing,
+        logger,
+      }),
+      polls: new PollScheduler(clock),
+      doorsOf: node => this.control.node.doorsOf(node),
+      replicasOf: name => this.control.node.replicasOf(name),
+    };
+  }
+
+  async #serveSysStore(body: unknown): Promise<unknown> {
+    const store = this.replicas.sys?.store ?? null;
+    if (store === null) throw this.#sysElsewhere();
+    return serveSysCall(store, this.box, body);
+  }
+
+  async #serveSysRead(body: unknown): Promise<unknown> {
+    const { sys } = this.replicas;
+    if (sys === null || !sys.replica.leads) throw this.#sysElsewhere();
+    return serveSysRead(sys.replica.engine, this.box, body);
+  }
+
+  #sysElsewhere(): ObError {
+    const { self } = this.host;
+    const leader = this.control.node.leaders.leaderOf(sysTenantId);
+    const node = leader === self ? null : leader;
+    return new ObError('OBS_CLUSTER_NOT_LEADER', { what: 'the root service', self, node });
+  }
+
+  #replica(id: TenantId): TenantReplica | undefined {
+    if (id === sysTenantId) return this.replicas.sys?.replica;
+    return this.registry.replica(id)?.unit?.replica;
+  }
+
+  #serveCopies(links: NodeLinks): () => void {
+    return links.onStream(copyStreamOp, (body, from, sink) =>
+      serveCopy(
+        id => {
+          const replica = this.#replica(id);
+          if (replica === undefined) return undefined;
+          const { engine, log, tenant } = replica;
+          return { engine, log, incarnation: tenant.incarnation };
+        },
+        this.host.clock,
+        body,
+        from,
+        sink,
+      ),
+    );
+  }
+}
+
+/** The servers, the arbiter if there is one, and those before it that may still have to vote, as the links want them. */
+export function nodesOf(servers: readonly ClusterServer[], arbitration: ArbitrationPicture | null) {
+  const { arbiter, replaced } = arbitration ?? noArbitration;
+  return [...servers, ...(arbiter === null ? [] : [arbiter]), ...replaced].map(({ nodeId, address }) => ({
+    id: nodeId,
+    address: must(parseAddress(address), 'the address of a server'),
+  }));
+}
+
+async function createSysUsers(engine: TenantEngine): Promise<void> {
+  if (await hasUsers(engine)) return;
+  await makeUsers(engine, '');
+  // From here on a log that vanishes is missed, not begun anew.
+  await engine.checkpoint();
+}
+
+async function hasUsers(engine: TenantEngine): Promise<boolean> {
+  try {
+    return (await readUser(engine, 'root')) !== undefined;
+  } catch (error) {
+    if (isObError(error, 'OBS_SQL_NO_SUCH_TABLE')) return false;
+    throw error;
+  }
+}
+
+async function makeUsers(engine: TenantEngine, rootPassword: string): Promise<void> {
+  const session = engine.openSession({ internal: true });
+  try {
+    await createInitialUsers(session, rootPassword, nodeRandom);
+  } finally {
+    await session.close();
+  }
+}

@@ -1,0 +1,413 @@
+/**
+ * One client session of a tenant, on the main thread. Calls run in order. The session routes each statement (to a reader, the
+ * shared writer or its own transaction, `engine-transaction.ts`).
+ *
+ * Must never send a reply before the commits it depends on are committed: every reply goes through the commit pipeline.
+ */
+import { assert } from '../../base/assert.ts';
+import { isObError, ObError } from '../../base/errors.ts';
+import type {
+  BeginOptions,
+  EngineSession,
+  RowStream,
+  SessionOptions,
+  StatementDescription,
+  StatementRequest,
+  StatementResult,
+} from '../engine.ts';
+import { EngineTransaction, stateError, type TransactionHost } from './engine-transaction.ts';
+import { ask, askAgain, ignored } from './gated-requests.ts';
+import { sharedWorkerMsMax } from '../isolation/interrupt-check.ts';
+import { textBytesPerMs } from '../isolation/limits.ts';
+import { StatementLimit } from '../isolation/statement-limit.ts';
+import { streamFromBytes } from '../limits.ts';
+import type { LongRead, LongReadOrder } from './long-reads.ts';
+import { type AnswerTaker, PendingAnswer, UndoneAnswer } from './pending-answer.ts';
+import { startsAsRead } from '../statement-guard.ts';
+import type { SessionHandle, Statement } from '../worker-messages.ts';
+
+/** What a session needs of its engine. */
+export interface SessionHost extends TransactionHost {
+  readonly tenant: string;
+  /** A client asks for something: the tenant is in use. Throws if the engine is not open. */
+  beginCall(): void;
+  /** The term of the leader whose answers it gives now; undefined for those of a follower, which claim nothing. */
+  term(): number | undefined;
+  forget(session: TenantSession): void;
+  /** Throws OBS_TENANT_OVERLOADED. */
+  startLongRead(order: Omit<LongReadOrder, 'path'>, limitMs: number): LongRead;
+  /** Resolves when the tenant's long statements delay no other tenant. `canMove`: the caller has no transaction open. */
+  isolate(canMove: boolean): Promise<void>;
+  readonly undone: UndoCount;
+}
+
+/** How often commits were taken back; `begun` is ahead while that is under way. */
+export interface UndoCount {
+  readonly begun: number;
+  readonly ended: number;
+}
+
+type Run = () => Promise<StatementResult>;
+
+export class TenantSession implements EngineSession {
+  readonly #host: SessionHost;
+  readonly #handle: SessionHandle;
+  readonly #internal: boolean;
+  readonly #weak: boolean;
+  readonly #transaction: EngineTransaction;
+  readonly #limit: StatementLimit;
+  #foreignKeys = true;
+  /** a call runs */
+  #busy = false;
+  /** calls behind it */
+  readonly #waiting: (() => void)[] = [];
+  /** gives up the wait for the writer */
+  #cancelWait: ((error: ObError) => void) | undefined;
+  #longRead: LongRead | undefined;
+  /** the result that is being streamed, and why it must stop */
+  #stream: { interruption?: Error } | undefined;
+  /** of the running statement */
+  #lockWaitMs: number | undefined;
+  #closed = false;
+
+  constructor(host: SessionHost, handle: SessionHandle, options: SessionOptions) {
+    this.#host = host;
+    this.#handle = handle;
+    this.#internal = options.internal ?? false;
+    const idleMs = options.idleInTransactionMs ?? host.limits.idleInTransactionMs;
+    this.#transaction = new EngineTransaction(host, handle, this.#internal, idleMs);
+    this.#limit = new StatementLimit(host.clock);
+    this.#weak = options.weak ?? false;
+  }
+
+  get inTransaction(): boolean {
+    return this.#transaction.isOpen;
+  }
+
+  /** Holds the writer. */
+  get writes(): boolean {
+    return this.#transaction.writes;
+  }
+
+  execute(request: StatementRequest): Promise<StatementResult> {
+    const { sql, parameters, rowsMax, limitMs, streamedRowsMax, requestId, weak = this.#weak } = request;
+    const bytesMax = streamedRowsMax === undefined ? undefined : streamFromBytes;
+    const statement: Statement = { sql, parameters, rowsMax, internal: this.#internal, bytesMax, requestId };
+    this.#lockWaitMs = request.lockWaitMs;
+    const isLarge = sql.length >= textBytesPerMs * sharedWorkerMsMax(this.inTransaction);
+    if (this.#isFree && !isLarge && !startsAsRead(sql)) return this.#writeNow(statement, request.timeoutMs);
+    const run: Run = () => {
+      if (this.inTransaction) return this.#transaction.step(statement, this.#claimOf(weak), this.#limit);
+      return startsAsRead(sql) ? this.#read(statement, weak, limitMs) : this.#write(statement);
+    };
+    return this.#inOrder(async () => {
+      const { inTransaction } = this;
+      this.#limit.begin(request.timeoutMs);
+      try {
+        return await (isLarge ? this.#runIsolated(run) : run());
+      } catch (failure) {
+        return this.#afterFailure(failure, inTransaction, run).catch((error: unknown) => {
+          if (streamedRowsMax === undefined || !isWorthStreaming(error)) throw error;
+          this.#transaction.throwNotice();
+          return this.#openStream({ ...statement, rowsMax: streamedRowsMax }, weak, inTransaction);
+        });
+      }
+    });
+  }
+
+  /** A statement that was too long for a shared worker has changed nothing, and runs again. */
+  async #afterFailure(error: unknown, inTransaction: boolean, run: Run): Promise<StatementResult> {
+    for (let failure = error; ; ) {
+      if (isObError(failure, 'OBS_SQL_INTERRUPTED')) this.#throwIfEnded();
+      if (!isObError(failure, 'OBS_TENANT_STATEMENT_LONG')) throw failure;
+      this.#throwIfEnded();
+      if (inTransaction !== this.inTransaction)
+        throw new ObError('OBS_TENANT_TRANSACTION_ENDED', { why: failure.message });
+      try {
+        return await this.#runIsolated(run);
+      } catch (next) {
+        failure = next;
+      }
+    }
+  }
+
+  async #runIsolated(run: Run): Promise<StatementResult> {
+    await this.#host.isolate(!this.inTransaction);
+    this.#host.refuseAll();
+    this.#throwIfEnded();
+    return run();
+  }
+
+  /** The statement, or its transaction, was ended from outside. */
+  #throwIfEnded(): void {
+    this.#transaction.throwNotice();
+    if (this.#limit.reason !== undefined) throw this.#limit.reason;
+  }
+
+  describe(sql: string): Promise<StatementDescription> {
+    return this.#inOrder(() =>
+      askAgain(this.#host, 'describe', { sql, internal: this.#internal }, undefined),
+    );
+  }
+
+  begin(kind: 'read' | 'write', options: BeginOptions = {}): Promise<void> {
+    const transaction = this.#transaction;
+    return this.#inOrder(() =>
+      kind === 'read' ? transaction.beginRead(options) : transaction.beginWrite(options, this.#foreignKeys),
+    );
+  }
+
+  commit(): Promise<void> {
+    return this.#inOrder(() => this.#transaction.commit());
+  }
+
+  rollback(): Promise<void> {
+    return this.#inOrder(() => this.#transaction.rollback());
+  }
+
+  get owesNotice(): boolean {
+    return this.#transaction.owesNotice;
+  }
+
+  setForeignKeys(on: boolean): Promise<void> {
+    return this.#inOrder(async () => {
+      if (this.inTransaction && !this.#transaction.isUpgradable)
+        throw stateError('that no transaction is open');
+      this.#foreignKeys = on;
+    });
+  }
+
+  /** Ends the running statement if it is a long one, and has interrupt checks. */
+  interruptStatement(reason: Error): void {
+    this.#limit.interrupt(reason);
+  }
+
+  interrupt(reason: Error): void {
+    this.interruptStatement(reason);
+    this.#longRead?.cancel(reason);
+    if (this.#stream !== undefined) this.#stream.interruption = reason;
+  }
+
+  async close(): Promise<void> {
+    if (this.#closed) return;
+    this.#closed = true;
+    this.#transaction.stopWaiting(this.#closedError());
+    this.#cancelWait?.(this.#closedError());
+    this.interrupt(this.#closedError());
+    // what runs is finished first; its failure is its caller's
+    if (this.#busy) await new Promise<void>(resolve => this.#waiting.push(resolve));
+    this.#closeStream();
+    if (this.inTransaction) await this.#transaction.rollback().catch(() => undefined);
+    this.#host.forget(this);
+  }
+
+  /**
+   * Ends the session's transaction from outside: a limit, a drain, an undo. The client is told at its next call.
+   * `rolledBack`: the worker has ended it already.
+   */
+  endTransaction(notice: ObError, rolledBack: boolean): void {
+    if (this.inTransaction) this.interruptStatement(notice);
+    this.#transaction.end(notice, rolledBack);
+  }
+
+  /** Runs calls one after the other. */
+  #inOrder<Result>(call: () => Promise<Result>): Promise<Result> {
+    if (this.#closed) return Promise.reject(this.#closedError());
+    if (!this.#busy) return this.#run(call);
+    return new Promise((resolve, reject) => {
+      this.#waiting.push(() => {
+        this.#run(call).then(resolve, reject);
+      });
+    });
+  }
+
+  async #run<Result>(call: () => Promise<Result>): Promise<Result> {
+    this.#busy = true;
+    try {
+      this.#transaction.stopIdleTimer();
+      this.#host.beginCall();
+      this.#transaction.throwNotice();
+      return await call();
+    } finally {
+      this.#ran();
+    }
+  }
+
+  /** A call has run: the next one may. */
+  #ran(): void {
+    this.#limit.end();
+    this.#transaction.startIdleTimer();
+    const next = this.#waiting.shift();
+    if (next === undefined) this.#busy = false;
+    else queueMicrotask(next);
+  }
+
+  /** Nothing of this session runs, and nothing is to be told first. */
+  get #isFree(): boolean {
+    return !this.#busy && !this.#closed && !this.inTransaction && !this.owesNotice;
+  }
+
+  /** A leader's answer claims to be the newest, unless nobody asked for that. */
+  #claimOf(weak: boolean): number | undefined {
+    return weak ? undefined : this.#host.term();
+  }
+
+  async #read(statement: Statement, weak: boolean, limitMs: number | undefined): Promise<StatementResult> {
+    const mayLeave = limitMs !== undefined;
+    const result = await askAgain(
+      this.#host,
+      'read',
+      { statement, mayLeave },
+      this.#claimOf(weak),
+      this.#limit,
+    );
+    if (result.kind === 'needs-writer') return this.#write(statement);
+    if (result.kind !== 'runs-long') return result;
+    assert(mayLeave, 'a read leaves its worker if it may');
+    return this.#readLong(statement, weak, limitMs);
+  }
+
+  /**
+   * Runs a query again whose result was too large to return whole. The first batch passes the commit pipeline like any
+   * response. That proves the snapshot committed, so later batches wait for nothing.
+   */
+  async #openStream(statement: Statement, weak: boolean, inTransaction: boolean): Promise<StatementResult> {
+    const session = this.#handle;
+    const stream: { interruption?: Error } = {};
+    this.#stream = stream;
+    const rest: Omit<RowStream, 'samples'> = {
+      next: () =>
+        this.#inOrder(() => {
+          if (stream.interruption !== undefined) throw stream.interruption;
+          return this.#host.channel.ask('fetch', { session });
+        }),
+      close: () => this.#closeStream(),
+    };
+    try {
+      const request = { session, statement, inTransaction };
+      const { isLast, samples, ...first } = await ask(this.#host, 'openCursor', request, this.#claimOf(weak));
+      if (!isLast) return { kind: 'rows', ...first, rest: { ...rest, samples } };
+      rest.close();
+      return { kind: 'rows', ...first };
+    } catch (error) {
+      rest.close();
+      throw error instanceof UndoneAnswer ? error.reason : error;
+    }
+  }
+
+  #closeStream(): void {
+    if (this.#stream === undefined) return;
+    this.#stream = undefined;
+    this.#host.channel.send('closeCursor', { session: this.#handle }, ignored);
+  }
+
+  /**
+   * A read in a process of its own sees whatever the file has. Its answer leaves when all that the worker has committed by then is
+   * kept, and only if nothing was taken back while it ran.
+   */
+  async #readLong(statement: Statement, weak: boolean, limitMs: number): Promise<StatementResult> {
+    const host = this.#host;
+    for (;;) {
+      const claim = this.#claimOf(weak);
+      const { begun, ended } = host.undone;
+      if (begun === ended) {
+        this.#longRead = host.startLongRead(statement, limitMs);
+        if (this.#closed) this.#longRead.cancel(this.#closedError());
+        const outcome = await this.#longRead.answer.then(
+          result => ({ result }),
+          (error: unknown) => ({ error }),
+        );
+        this.#longRead = undefined;
+        if (host.undone.begun === begun) {
+          if ('error' in outcome) throw outcome.error;
+          if (await this.#isKept(claim)) return outcome.result;
+        }
+      } else await host.channel.ask('barrier', {});
+      host.refuseAll();
+    }
+  }
+
+  /** Resolves when everything the worker has committed is kept; false: some of it was taken back. */
+  async #isKept(claim: number | undefined): Promise<boolean> {
+    try {
+      await ask(this.#host, 'barrier', {}, claim);
+      return true;
+    } catch (error) {
+      if (error instanceof UndoneAnswer) return false;
+      throw error;
+    }
+  }
+
+  /** What nearly every statement is, a write of a free session: as `#run` does it, without the promises in between. */
+  #writeNow(statement: Statement, timeoutMs: number | undefined): Promise<StatementResult> {
+    return new Promise((resolve, reject) => {
+      this.#host.beginCall();
+      this.#host.refuseWrites();
+      this.#busy = true;
+      this.#limit.begin(timeoutMs);
+      this.#startWrite(statement, {
+        resolve: result => {
+          this.#ran();
+          resolve(result);
+        },
+        reject: error => {
+          this.#afterFailure(error, false, () => this.#write(statement))
+            .finally(() => this.#ran())
+            .then(resolve, reject);
+        },
+      });
+    });
+  }
+
+  #write(statement: Statement): Promise<StatementResult> {
+    this.#host.refuseWrites();
+    return new Promise((resolve, reject) => this.#startWrite(statement, { resolve, reject }));
+  }
+
+  #startWrite(statement: Statement, taker: AnswerTaker<StatementResult>): void {
+    const { writers, limits } = this.#host;
+    if (writers.isOpen) {
+      this.#sendWrite(statement, taker);
+      return;
+    }
+    let waiting = true;
+    let abandoned = false;
+    const grant = () => {
+      waiting = false;
+      this.#cancelWait = undefined;
+      if (!abandoned) this.#sendWrite(statement, taker);
+    };
+    const refuse = (error: ObError) => {
+      waiting = false;
+      this.#cancelWait = undefined;
+      if (!abandoned) taker.reject(error);
+    };
+    writers.shared(this.#lockWaitMs ?? limits.lockWaitMs, grant, refuse);
+    if (waiting) {
+      this.#waitOr(error => {
+        abandoned = true;
+        taker.reject(error);
+      });
+    }
+  }
+
+  #sendWrite(statement: Statement, taker: AnswerTaker<StatementResult>): void {
+    const pending = new PendingAnswer(this.#host, 'write', this.#claimOf(false), taker, this.#limit);
+    this.#host.channel.send('write', { statement, foreignKeys: this.#foreignKeys }, pending);
+  }
+
+  /** `cancel` gives up a wait for the writer when the session is closed. */
+  #waitOr(cancel: (error: ObError) => void): void {
+    if (this.#closed) cancel(this.#closedError());
+    else this.#cancelWait = cancel;
+  }
+
+  #closedError(): ObError {
+    return new ObError('OBS_TENANT_SESSION_CLOSED', { tenant: this.#host.tenant });
+  }
+}
+
+const isWorthStreaming = (error: unknown): boolean =>
+  isObError(error, 'OBS_SQL_RESULT_TOO_LARGE') &&
+  error.details['unit'] === 'bytes' &&
+  error.details['max'] === streamFromBytes;

@@ -1,0 +1,307 @@
+/**
+ * The explicit transaction of one engine session, on the main thread: its turn at the writer, its requests to the worker, and
+ * the notice that its client gets if the engine ends it.
+ *
+ * The worker runs a tenant's requests in order, so the writer is passed on as soon as the request that frees it is sent. That
+ * requires a request that cannot leave the transaction open.
+ */
+import { assert } from '../../base/assert.ts';
+import { isObError, ObError } from '../../base/errors.ts';
+import type { Clock, Timer } from '../../platform/clock.ts';
+import type { BeginOptions, StatementResult } from '../engine.ts';
+import { ask, askAgain, ignored, type RequestHost } from './gated-requests.ts';
+import type { StatementLimit } from '../isolation/statement-limit.ts';
+import { EndedTransaction, PendingAnswer, UndoneAnswer, UntoldStep } from './pending-answer.ts';
+import { firstWord } from '../statement-guard.ts';
+import type { SessionHandle, Statement, TransactionStart } from '../worker-messages.ts';
+import type { Settled } from './worker-pool.ts';
+import type { WriterQueue, WriterTurn } from './writer-queue.ts';
+
+export interface TransactionHost extends RequestHost {
+  readonly writers: WriterQueue;
+  readonly clock: Clock;
+  readonly limits: { readonly lockWaitMs: number; readonly idleInTransactionMs: number };
+  /** Throws why no write may begin now. */
+  refuseWrites(): void;
+}
+
+interface Reading {
+  readonly kind: 'read';
+  readonly mayWantWriter: boolean;
+  readonly upgradable: boolean;
+}
+
+interface Writing {
+  readonly kind: 'write';
+  readonly turn: WriterTurn;
+  readonly pipelined: boolean;
+  /** false once it is known that no deferred foreign key can make COMMIT fail and leave the transaction open */
+  mayRefuseCommit: boolean;
+  changesSchema: boolean;
+}
+
+export class EngineTransaction {
+  readonly #host: TransactionHost;
+  readonly #session: SessionHandle;
+  readonly #internal: boolean;
+  readonly #idleMs: number;
+  #open: Reading | Writing | undefined;
+  /** what the client is told at its next call: its transaction was ended meanwhile */
+  #notice: ObError | undefined;
+  #idleTimer: Timer | undefined;
+  #committing = false;
+  /** gives up the wait for the writer */
+  #cancelWait: ((error: ObError) => void) | undefined;
+  #closedBy: ObError | undefined;
+
+  constructor(host: TransactionHost, session: SessionHandle, internal: boolean, idleMs: number) {
+    this.#host = host;
+    this.#session = session;
+    this.#internal = internal;
+    this.#idleMs = idleMs;
+  }
+
+  get isOpen(): boolean {
+    return this.#open !== undefined;
+  }
+
+  get writes(): boolean {
+    return this.#open?.kind === 'write';
+  }
+
+  get isUpgradable(): boolean {
+    return this.#open?.kind === 'read' && this.#open.upgradable;
+  }
+
+  get owesNotice(): boolean {
+    return this.#notice !== undefined;
+  }
+
+  throwNotice(): void {
+    const notice = this.#notice;
+    this.#notice = undefined;
+    if (notice !== undefined) throw notice;
+  }
+
+  async beginRead({ mayWantWriter = false, upgradable = false }: BeginOptions): Promise<void> {
+    if (this.isOpen) throw stateError('that no transaction is open');
+    const access = upgradable ? 'upgradable' : 'read';
+    await askAgain(this.#host, 'begin', { session: this.#session, access, foreignKeys: false }, undefined);
+    this.#open = { kind: 'read', mayWantWriter, upgradable };
+  }
+
+  /** An upgradable transaction stays open if the writer cannot be had. */
+  async beginWrite({ lockWaitMs, pipelined = false }: BeginOptions, foreignKeys: boolean): Promise<void> {
+    const host = this.#host;
+    if (this.isOpen && !this.isUpgradable) throw stateError('that no transaction is open');
+    host.refuseWrites();
+    const turn = await this.#writerTurn(lockWaitMs ?? host.limits.lockWaitMs);
+    try {
+      host.refuseWrites();
+    } catch (error) {
+      turn.release();
+      throw error;
+    }
+    const request = {
+      session: this.#session,
+      access: this.isOpen ? 'upgrade' : 'write',
+      foreignKeys,
+    } as const;
+    // Set before the worker knows of it, so that a drain or an undo ends this transaction too.
+    const writing: Writing = { kind: 'write', turn, pipelined, mayRefuseCommit: true, changesSchema: false };
+    this.#open = writing;
+    if (pipelined) {
+      host.channel.send('begin', request, { settle: settled => this.#begun(writing, settled) });
+      return;
+    }
+    try {
+      writing.mayRefuseCommit = (await ask(host, 'begin', request, undefined)).mayRefuseCommit;
+    } catch (error) {
+      this.#ended(writing);
+      this.throwNotice();
+      throw error instanceof UndoneAnswer ? error.reason : error;
+    }
+    this.throwNotice();
+  }
+
+  /** The caller has gone on, so a failure must tell it that the whole transaction is over. */
+  #begun(writing: Writing, settled: Settled<TransactionStart>): void {
+    if (settled.kind === 'answer') writing.mayRefuseCommit = settled.value.mayRefuseCommit;
+    else if (this.#open === writing) {
+      const { error } = settled;
+      this.end(error.code === 'OBS_TENANT_SERIALIZATION' ? error : endedBy(error), true);
+    }
+  }
+
+  async step(
+    statement: Statement,
+    claim: number | undefined,
+    limit: StatementLimit,
+  ): Promise<StatementResult> {
+    const open = this.#open;
+    assert(open !== undefined, 'a step runs in a transaction');
+    if (open.kind === 'write') open.changesSchema ||= definingWords.has(firstWord(statement.sql));
+    try {
+      return await this.#sendStep(statement, claim, limit, open.kind === 'write' && open.pipelined);
+    } catch (error) {
+      if (error instanceof EndedTransaction) {
+        this.#ended(open);
+        // It explains more than the error of a statement that found no transaction.
+        this.throwNotice();
+        const isExpired = open.kind === 'read' && open.upgradable;
+        throw isExpired && error.reason.code === 'OBS_TENANT_TRANSACTION_ENDED' ? expired() : error.reason;
+      }
+      if (open.kind === 'read' && open.mayWantWriter && isObError(error, 'OBS_TENANT_READ_TRANSACTION'))
+        this.#refuseUnaskedRead();
+      if (!(error instanceof UntoldStep)) throw error;
+      // What it changed is in the transaction: a client that runs it again would have that twice. The server's own work rolls
+      // back after any error, and goes where this one points.
+      if (open.kind === 'write' && !this.#internal) this.end(endedBy(error.reason), false);
+      this.throwNotice();
+      throw error.reason;
+    }
+  }
+
+  /**
+   * In a pipelined transaction, a write that changed rows is answered without waiting for earlier commits. Its effect is
+   * provisional anyway: COMMIT waits for them, and an undo ends the transaction. Rows, errors and "no row matched" are reads.
+   */
+  #sendStep(
+    statement: Statement,
+    claim: number | undefined,
+    limit: StatementLimit,
+    pipelined: boolean,
+  ): Promise<StatementResult> {
+    const host = this.#host;
+    const request = { session: this.#session, statement };
+    if (!pipelined) return ask(host, 'step', request, claim, limit);
+    return new Promise((resolve, reject) => {
+      const pending = new PendingAnswer(host, 'step', claim, { resolve, reject });
+      const settle = (settled: Settled<StatementResult>) => {
+        const isCurrent = claim !== undefined && host.outdated(claim) === undefined;
+        if (isCurrent && host.pipeline.hasRoom && settled.kind === 'answer' && isProvisional(settled.value))
+          resolve(settled.value);
+        else pending.settle(settled);
+      };
+      host.channel.send('step', request, { settle, limit });
+    });
+  }
+
+  /** The client made no mistake. What it has read may be old by now, so its transaction cannot become one that writes. */
+  #refuseUnaskedRead(): void {
+    this.#host.refuseWrites();
+    const why = 'the transaction began while the tenant was read-only';
+    this.end(new ObError('OBS_TENANT_TRANSACTION_ENDED', { why }), false);
+    this.throwNotice();
+  }
+
+  async commit(): Promise<void> {
+    const open = this.#open;
+    // Each read has waited for what it saw, so there is nothing left to confirm.
+    if (open?.kind !== 'write') return this.rollback();
+    const { channel, pipeline } = this.#host;
+    const isFinal = !open.mayRefuseCommit && !open.changesSchema;
+    this.#committing = true;
+    return new Promise((resolve, reject) => {
+      const settle = (settled: Settled<null>) => {
+        this.#committing = false;
+        // A COMMIT that is refused leaves the transaction open, as in SQLite.
+        if (settled.kind === 'answer' || settled.transactionEnded) {
+          this.#ended(open);
+          // An undo may have ended it meanwhile: the response to this COMMIT tells the client.
+          this.#notice = undefined;
+        }
+        const release = (refusal?: ObError) => {
+          if (settled.kind !== 'answer') reject(settled.error);
+          else if (refusal === undefined) resolve();
+          else reject(refusal);
+        };
+        pipeline.settle(settled.sequence, { release, undone: reject });
+      };
+      channel.send('commit', { session: this.#session, isFinal }, { settle });
+      if (isFinal) open.turn.release();
+    });
+  }
+
+  async rollback(): Promise<void> {
+    const open = this.#open;
+    if (open === undefined) throw stateError('an open transaction');
+    const request = { session: this.#session };
+    if (open.kind === 'read') {
+      this.#host.channel.send('rollback', request, ignored);
+      return this.#ended(open);
+    }
+    const rolledBack = this.#host.channel.ask('rollback', request);
+    this.#ended(open);
+    await rolledBack;
+  }
+
+  /** Ends it from outside. The client is told at its next call. `rolledBack`: the worker has ended it already. */
+  end(notice: ObError, rolledBack: boolean): void {
+    const open = this.#open;
+    // A COMMIT on its way decides by itself.
+    if (open === undefined || (this.#committing && !rolledBack)) return;
+    this.stopIdleTimer();
+    this.#notice = notice;
+    if (!rolledBack) this.#host.channel.send('rollback', { session: this.#session }, ignored);
+    this.#ended(open);
+  }
+
+  /** The session is closing: ends a wait for the writer, and any later one. */
+  stopWaiting(reason: ObError): void {
+    this.#closedBy = reason;
+    this.stopIdleTimer();
+    this.#cancelWait?.(reason);
+  }
+
+  /** Call when the session has nothing more to do. */
+  startIdleTimer(): void {
+    if (!this.isOpen || this.#closedBy !== undefined) return;
+    assert(this.#idleTimer === undefined, 'one idle timer');
+    this.#idleTimer = this.#host.clock.after(this.#idleMs, () => {
+      this.#idleTimer = undefined;
+      this.end(new ObError('OBS_TENANT_TRANSACTION_IDLE', { ms: this.#idleMs }), false);
+    });
+  }
+
+  stopIdleTimer(): void {
+    this.#idleTimer?.cancel();
+    this.#idleTimer = undefined;
+  }
+
+  #ended(transaction: Reading | Writing): void {
+    if (this.#open === transaction) this.#open = undefined;
+    if (transaction.kind === 'write') transaction.turn.release();
+  }
+
+  #writerTurn(waitMs: number): Promise<WriterTurn> {
+    return new Promise((resolve, reject) => {
+      if (this.#closedBy !== undefined) throw this.#closedBy;
+      this.#cancelWait = error => {
+        turn.release();
+        reject(error);
+      };
+      const grant = () => {
+        this.#cancelWait = undefined;
+        resolve({ release: () => turn.release() });
+      };
+      const turn: WriterTurn = this.#host.writers.exclusive(waitMs, grant, reject);
+    });
+  }
+}
+
+/** Only these can add a foreign key. */
+const definingWords: ReadonlySet<string> = new Set(['CREATE', 'ALTER']);
+
+/** LAST_INSERT_ID(value) and warnings may show stored values. */
+const isProvisional = (result: StatementResult): boolean =>
+  result.kind === 'done' && result.changes > 0 && !result.remembered && result.warnings === undefined;
+
+const endedBy = (reason: ObError): ObError =>
+  new ObError('OBS_TENANT_TRANSACTION_ENDED', { why: reason.message }, reason);
+
+const expired = (): ObError =>
+  new ObError('OBS_TENANT_SERIALIZATION', { why: 'its snapshot was too old to keep' });
+
+export const stateError = (wanted: string): ObError =>
+  new ObError('OBS_TENANT_TRANSACTION_STATE', { wanted });

@@ -1,0 +1,143 @@
+/**
+ * The periodic work of an engine that is in use. It appends keep-alive entries for a while after the last write, starts a
+ * checkpoint when the last one is old, releases memory when no statement has run for a moment, and at last closes the database.
+ * Then it stops: an idle tenant has no timer until a statement comes or its log grows.
+ */
+import { ObError } from '../../base/errors.ts';
+import type { LogAppender } from '../../base/log-access.ts';
+import type { Lsn } from '../../base/scalars.ts';
+import type { Clock, Timer } from '../../platform/clock.ts';
+import type { CheckpointSchedule } from './checkpoint-schedule.ts';
+import type { EngineLimits } from '../engine-limits.ts';
+import type { SuspendableChannel } from './suspendable-channel.ts';
+
+export interface IdleTickerOptions {
+  readonly clock: Clock;
+  readonly limits: EngineLimits;
+  readonly log: LogAppender;
+  readonly channel: SuspendableChannel;
+  readonly checkpoints: CheckpointSchedule;
+  /** the log takes entries of this engine */
+  readonly leads: () => boolean;
+  /** no commit is in flight, and no page check is running */
+  readonly maySuspend: () => boolean;
+  readonly onFailure: (error: unknown) => void;
+}
+
+export class IdleTicker {
+  readonly #options: IdleTickerOptions;
+  #timer: Timer | undefined;
+  #isRunning = false;
+  #isSuspending = false;
+  /** the appended end at the last tick, or after its keep-alive */
+  #lastEnd: Lsn | undefined;
+  #used = false;
+  /** since the last statement */
+  #idleMs = 0;
+  /** since the log last grew by anything but this ticker's keep-alives */
+  #quietMs = Number.POSITIVE_INFINITY;
+  /** since the last attempt to close the database was refused */
+  #refusedMs = Number.POSITIVE_INFINITY;
+  #holds = 0;
+
+  constructor(options: IdleTickerOptions) {
+    this.#options = options;
+  }
+
+  start(): void {
+    this.#isRunning = true;
+    this.#lastEnd = this.#options.log.state().maxLsn;
+    this.wake();
+  }
+
+  stop(): void {
+    this.#isRunning = false;
+    this.#timer?.cancel();
+    this.#timer = undefined;
+  }
+
+  /** The database is being used. */
+  busy(): void {
+    this.#used = true;
+    this.wake();
+  }
+
+  /** Makes sure that there is a next tick. */
+  wake(): void {
+    if (this.#timer !== undefined || !this.#isRunning) return;
+    const { clock, limits } = this.#options;
+    this.#timer = clock.after(limits.keepAliveMs, () => this.#tick());
+  }
+
+  /** Keep-alives continue until the returned function is called. */
+  keepAwake(): () => void {
+    let isHeld = true;
+    this.#holds += 1;
+    this.wake();
+    return () => {
+      if (isHeld) this.#holds -= 1;
+      isHeld = false;
+    };
+  }
+
+  get #wantsKeepAlives(): boolean {
+    const { quiesceAfterMs } = this.#options.limits;
+    return this.#holds > 0 || quiesceAfterMs === 0 || this.#quietMs < quiesceAfterMs;
+  }
+
+  #tick(): void {
+    const { channel, checkpoints, leads, limits, log } = this.#options;
+    this.#timer = undefined;
+    const { end, maxLsn } = log.state();
+    const hasGrown = this.#lastEnd !== maxLsn;
+    this.#lastEnd = maxLsn;
+    const wasIdleMs = this.#idleMs;
+    this.#quietMs = hasGrown ? 0 : this.#quietMs + limits.keepAliveMs;
+    this.#idleMs = this.#used ? 0 : this.#idleMs + limits.keepAliveMs;
+    this.#refusedMs += limits.keepAliveMs;
+    this.#used = false;
+
+    checkpoints.tick();
+    // Otherwise the last one is still on its way, or real entries move the SCN.
+    if (this.#wantsKeepAlives && !hasGrown && end.lsn === maxLsn && leads()) this.#keepAlive();
+    if (wasIdleMs < limits.restAfterMs && this.#idleMs >= limits.restAfterMs)
+      channel.ask('rest', {}).catch(this.#options.onFailure);
+    if (this.#isDueToSuspend()) this.#suspend().catch(this.#options.onFailure);
+    if (!channel.isSuspended || this.#wantsKeepAlives) this.wake();
+  }
+
+  #isDueToSuspend(): boolean {
+    const { channel, limits, maySuspend } = this.#options;
+    if (this.#isSuspending || channel.isSuspended || limits.closeAfterMs === 0) return false;
+    const afterMs = channel.isCrowded
+      ? Math.min(limits.restAfterMs, limits.closeAfterMs)
+      : limits.closeAfterMs;
+    return Math.min(this.#idleMs, this.#quietMs, this.#refusedMs) >= afterMs && maySuspend();
+  }
+
+  async #suspend(): Promise<void> {
+    const { channel, checkpoints } = this.#options;
+    this.#isSuspending = true;
+    try {
+      if ((await channel.suspend()) !== 'unsaved' || !this.#isRunning) return;
+      await checkpoints.attempt();
+      if (this.#isRunning) await channel.suspend();
+    } finally {
+      this.#isSuspending = false;
+      if (!channel.isSuspended) this.#refusedMs = 0;
+    }
+  }
+
+  #keepAlive(): void {
+    const { log } = this.#options;
+    try {
+      log.append({ kind: 'keep-alive', body: [] });
+      this.#lastEnd = log.state().maxLsn;
+    } catch (error) {
+      // A log that has just been taken away, or is full, says so to the writes as well: nothing is lost with this entry.
+      const isTransient =
+        error instanceof ObError && (error.kind === 'not-leader' || error.kind === 'unavailable');
+      if (!isTransient) this.#options.onFailure(error);
+    }
+  }
+}

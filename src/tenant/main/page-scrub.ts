@@ -1,0 +1,193 @@
+/**
+ * Decides when all pages of a database are verified: right after it opens, before it leads, periodically in the background,
+ * and on request. SQLite's own reads cannot be checked, so these passes are what finds damage in pages that are only read.
+ *
+ * A pass asks the worker for one slice at a time, so statements and replay run in between. Suspended databases take turns,
+ * much more rarely, on one timer.
+ */
+import { isObError, ObError } from '../../base/errors.ts';
+import type { Clock } from '../../platform/clock.ts';
+import type { PageCheckOptions } from '../engine.ts';
+import {
+  leadCheckBytesMax,
+  leadCheckWaitMs,
+  openingCheckBytesPerSecond,
+  scrubBytesPerSecond,
+  scrubPauseMs,
+  suspendedScrubMs,
+} from '../limits.ts';
+import type { SuspendableChannel } from './suspendable-channel.ts';
+import type { WorkerPool } from './worker-pool.ts';
+
+/** Limits a byte rate. Allows a burst of one second's worth. */
+class Pace {
+  readonly #bytesPerSecond: number;
+  #paidUntilMs = Number.NEGATIVE_INFINITY;
+
+  constructor(bytesPerSecond: number) {
+    this.#bytesPerSecond = bytesPerSecond;
+  }
+
+  /** Accounts for `bytes`, and returns how long to wait. */
+  spend(bytes: number, nowMs: number): number {
+    this.#paidUntilMs = Math.max(this.#paidUntilMs, nowMs - 1_000) + (bytes / this.#bytesPerSecond) * 1_000;
+    return this.#paidUntilMs - nowMs;
+  }
+}
+
+/** The background scrub of all tenants of a server: their common rate, and the queue of suspended databases. */
+class ServerScrub {
+  readonly pace = new Pace(scrubBytesPerSecond);
+  readonly #clock: Clock;
+  /** since when each has waited, the longest first */
+  readonly #suspended = new Map<PageScrub, number>();
+  #hasTimer = false;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  add(scrub: PageScrub): void {
+    this.#suspended.set(scrub, this.#clock.now());
+    if (!this.#hasTimer) this.#takeTurn();
+  }
+
+  /** False if it was not waiting. */
+  remove(scrub: PageScrub): boolean {
+    return this.#suspended.delete(scrub);
+  }
+
+  #takeTurn(): void {
+    const [first] = this.#suspended;
+    this.#hasTimer = first !== undefined;
+    if (first === undefined) return;
+    const [scrub, since] = first;
+    const leftMs = since + suspendedScrubMs - this.#clock.now();
+    this.#clock.after(Math.max(leftMs, scrubPauseMs), () => this.#takeTurn());
+    if (leftMs <= 0) scrub.resume();
+  }
+}
+
+const serverScrubs = new WeakMap<WorkerPool, ServerScrub>();
+
+export interface PageScrubOptions {
+  readonly tenant: string;
+  readonly pool: WorkerPool;
+  readonly channel: SuspendableChannel;
+  readonly clock: Clock;
+  /** An automatic pass failed for another reason than damage, which the channel reports. */
+  readonly onFailure: (error: unknown) => void;
+}
+
+export class PageScrub {
+  readonly #options: PageScrubOptions;
+  /** ends each running wait */
+  readonly #waits = new Set<() => void>();
+  /** the unthrottled pass that is running */
+  #urgent: Promise<void> | undefined;
+  readonly #server: ServerScrub;
+  #passes = 0;
+  #isStopped = false;
+
+  constructor(options: PageScrubOptions) {
+    this.#options = options;
+    this.#server = serverScrubs.get(options.pool) ?? new ServerScrub(options.clock);
+    serverScrubs.set(options.pool, this.#server);
+  }
+
+  get isRunning(): boolean {
+    return this.#passes > 0;
+  }
+
+  start(): void {
+    void this.checkSoon()
+      .then(() => this.#scrub())
+      .catch((error: unknown) => this.#failed(error));
+  }
+
+  /** Continues the background scrub of a database that was suspended, with a pass at once. */
+  resume(): void {
+    if (!this.#server.remove(this)) return;
+    void this.#pass(this.#server.pace)
+      .catch((error: unknown) => {
+        // A database that cannot reopen now gets another turn.
+        if (!isObError(error, 'OBS_TENANT_FILE_IN_USE')) throw error;
+      })
+      .then(() => this.#scrub())
+      .catch((error: unknown) => this.#failed(error));
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#server.remove(this);
+    for (const end of this.#waits) end();
+  }
+
+  /** Starts a fast pass unless one is running. Resolves when it has ended, whatever it found. */
+  checkSoon(): Promise<void> {
+    this.#urgent ??= this.#pass(new Pace(openingCheckBytesPerSecond))
+      .catch((error: unknown) => this.#failed(error))
+      .then(() => {
+        this.#urgent = undefined;
+      });
+    return this.#urgent;
+  }
+
+  /** Waits, for a bounded time, for the pass after opening. A small database is verified again, a suspended one when it reopens. */
+  async beforeLeading(databaseBytes: number): Promise<void> {
+    if (this.#options.channel.isSuspended) return;
+    const pass = databaseBytes <= leadCheckBytesMax ? this.checkSoon() : this.#urgent;
+    if (pass !== undefined) await this.#wait(leadCheckWaitMs, pass);
+  }
+
+  check({ bytesPerSecond, signal }: PageCheckOptions): Promise<{ readonly pages: number }> {
+    return this.#pass(new Pace(bytesPerSecond), signal);
+  }
+
+  async #scrub(): Promise<void> {
+    for (;;) {
+      await this.#wait(scrubPauseMs);
+      if (this.#isStopped) return;
+      if (this.#options.channel.isSuspended) break;
+      await this.#pass(this.#server.pace);
+    }
+    this.#server.add(this);
+  }
+
+  async #pass(pace: Pace, signal?: AbortSignal): Promise<{ readonly pages: number }> {
+    const { channel, clock, tenant } = this.#options;
+    this.#passes += 1;
+    try {
+      for (let pages = 0; ; ) {
+        signal?.throwIfAborted();
+        if (this.#isStopped) throw new ObError('OBS_TENANT_NOT_OPEN', { tenant, state: 'closed' });
+        const slice = await channel.ask('verifyPages', { first: pages + 1 });
+        pages += slice.pages;
+        const waitMs = pace.spend(slice.bytes, clock.now());
+        if (slice.isLast) return { pages };
+        if (waitMs > 0) await this.#wait(waitMs);
+      }
+    } finally {
+      this.#passes -= 1;
+    }
+  }
+
+  /** Ends early at `stop`, and when `until` resolves. */
+  #wait(ms: number, until?: Promise<void>): Promise<void> {
+    if (this.#isStopped) return Promise.resolve();
+    return new Promise(resolve => {
+      const end = (): void => {
+        timer.cancel();
+        this.#waits.delete(end);
+        resolve();
+      };
+      const timer = this.#options.clock.after(ms, end);
+      this.#waits.add(end);
+      void until?.then(end);
+    });
+  }
+
+  #failed(error: unknown): void {
+    if (!this.#isStopped && !isObError(error, 'OBS_TENANT_PAGE_DAMAGED')) this.#options.onFailure(error);
+  }
+}

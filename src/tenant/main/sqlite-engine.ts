@@ -1,0 +1,583 @@
+/**
+ * The tenant engine (interface: engine.ts): connects a tenant's worker, log and sessions on the main thread. The database file
+ * is a cache of the log, so opening the engine first recovers the file to the committed end of the log. As leader, the engine
+ * appends captured redo to the log and gates replies (commit-pipeline.ts). As follower, it passes committed log to the worker.
+ * The role manager decides mode changes; the engine never does.
+ */
+import { isObError, ObError } from '../../base/errors.ts';
+import type { LogAppender, LogChunk, LogPosition, LogReader } from '../../base/log-access.ts';
+import { type Lsn, lsn, type Scn } from '../../base/scalars.ts';
+import type { Clock } from '../../platform/clock.ts';
+import { ApplyGate } from './apply-gate.ts';
+import { CheckpointSchedule, type Quiet } from './checkpoint-schedule.ts';
+import { CommitPipeline, type ReplyHold } from './commit-pipeline.ts';
+import { databasePath } from '../database-path.ts';
+import type {
+  EngineMode,
+  EngineSession,
+  EngineSnapshot,
+  EngineState,
+  PageCheckOptions,
+  SessionOptions,
+  TenantEngine,
+} from '../engine.ts';
+import { type EngineLimits, engineLimitsDefault } from '../engine-limits.ts';
+import { type SessionHost, TenantSession, type UndoCount } from './engine-session.ts';
+import { HotSnapshot } from './hot-snapshot.ts';
+import { IdleTicker } from './idle-ticker.ts';
+import { drainStatementMsMin, moveLockWaitMs } from '../isolation/limits.ts';
+import type { Movable } from '../isolation/placement.ts';
+import { engineSessionsMax } from '../limits.ts';
+import { feedLog, type RecoveryOptions, recoverFile } from './log-feed.ts';
+import type { LongRead, LongReadOrder } from './long-reads.ts';
+import { PageScrub } from './page-scrub.ts';
+import { SuspendableChannel } from './suspendable-channel.ts';
+import { type AppliedState, appliedEnd, type StorageState } from '../worker-messages.ts';
+import type { Captured, WorkerPool } from './worker-pool.ts';
+import { WriterQueue } from './writer-queue.ts';
+
+export interface TenantEngineOptions extends RecoveryOptions {
+  readonly pool: WorkerPool;
+  readonly log: LogAppender & LogReader;
+  readonly mode: 'leader' | 'follower';
+  /** page size of a database that is made now; an existing one keeps its own */
+  readonly pageBytes: number;
+  readonly limits?: Partial<EngineLimits>;
+  readonly clock: Clock;
+  /** The process must end. */
+  readonly onFatal: (error: Error) => void;
+  /** A page failed its checksum, or SQLite found the database corrupt while no client asked. */
+  readonly onDamage?: (error: ObError) => void;
+  /** The file gets pages from up to `to` when this has resolved (`forbidCutsBelow`). */
+  readonly beforeCopy?: (to: Lsn) => Promise<void>;
+  /** The file is durable up to `position`: older log may go (`advanceBase`). */
+  readonly onCheckpoint?: (position: LogPosition) => void;
+  /** What clients are told who need the leader while this engine is not it; default: that the tenant is a standby. */
+  readonly notLeading?: () => ObError;
+  /** What delays acknowledgements and strong reads beyond the local commit; default: nothing. */
+  readonly replyHold?: () => ReplyHold | null;
+}
+
+/**
+ * Opens a tenant's engine: recovers the database to the log's committed end, then serves. Leader: the log must lead in
+ * APPEND. Throws OBS_TENANT_FILE_IN_USE, OBS_TENANT_CHECKPOINT_CORRUPT, OBS_TENANT_LOG_SHORT, OBS_LOG_RECYCLED,
+ * OBS_TENANT_REDO_CORRUPT, OBS_TENANT_PAGE_DAMAGED.
+ */
+export async function openTenantEngine(options: TenantEngineOptions): Promise<TenantEngine> {
+  const engine = new SqliteEngine(options);
+  await engine.open();
+  return engine;
+}
+
+class SqliteEngine implements TenantEngine, SessionHost, Movable {
+  readonly tenant: string;
+  readonly channel: SuspendableChannel;
+  readonly pipeline: CommitPipeline;
+  readonly writers: WriterQueue;
+  readonly clock: Clock;
+  readonly limits: EngineLimits;
+  modeChanges = 0;
+  damage: ObError | null = null;
+  readonly #options: TenantEngineOptions;
+  readonly #log: LogAppender & LogReader;
+  readonly #sessions = new Set<TenantSession>();
+  readonly #checkpoints: CheckpointSchedule;
+  readonly #ticker: IdleTicker;
+  readonly #scrub: PageScrub;
+  readonly #gate = new ApplyGate();
+  readonly #unsubscribe: () => void;
+  #mode: EngineMode = 'closed';
+  #nextSession = 1;
+  /** follower: behind the last group that readers see */
+  #applied: LogPosition;
+  #storage: StorageState;
+  /** why no write may begin, although this is the leader */
+  #refusal: ObError | undefined;
+  /** the log's leadership has ended since this engine began to take it over */
+  #outrun = false;
+  /** counts the leaderships that ended */
+  #term = 0;
+  /** undos that the worker was asked for, and that it has made */
+  #undosBegun = 0;
+  #undosEnded = 0;
+  readonly #databasePath: string;
+
+  constructor(options: TenantEngineOptions) {
+    const { log, clock, tenant } = options;
+    this.#options = options;
+    this.#databasePath = databasePath(options.directory);
+    this.tenant = tenant;
+    this.clock = clock;
+    this.limits = { ...engineLimitsDefault, ...options.limits };
+    this.#log = log;
+    this.channel = new SuspendableChannel({
+      tenant,
+      pool: options.pool,
+      onCaptured: captured => this.#captured(captured),
+      onCorrupt: error => this.#corrupt(error),
+      movable: this,
+      onReopened: () => {
+        this.#ticker.busy();
+        this.#scrub.resume();
+      },
+    });
+    this.writers = new WriterQueue(tenant, clock, () => this.pipeline.hasRoom);
+    const { end } = log.state();
+    this.pipeline = new CommitPipeline(
+      {
+        tenant,
+        log,
+        undo: keep => this.#undo(keep),
+        onLost: cause => this.#logLost(cause),
+        hold: options.replyHold,
+        appliedEnd: () => (this.#mode === 'leader' ? undefined : this.#applied.lsn),
+        onRoom: () => this.writers.pump(),
+        onFatal: error => this.#fatal(error),
+      },
+      end,
+    );
+    this.#applied = end;
+    this.#storage = { pageBytes: options.pageBytes, databasePages: 0, walBytes: 0 };
+    this.#checkpoints = new CheckpointSchedule({
+      tenant,
+      channel: this.channel,
+      clock,
+      limits: this.limits,
+      // Asked at every commit: the log's state is dear, and a schedule may be a commit behind.
+      end: () => (this.#mode === 'leader' ? this.pipeline.resume : this.#applied).lsn,
+      quiesce: lockWaitMs => this.#quiesce(lockWaitMs),
+      onStorage: storage => {
+        this.#storage = storage;
+      },
+      beforeCopy: async to => options.beforeCopy?.(to),
+      onCheckpoint: position => options.onCheckpoint?.(position),
+      onFailure: error => this.#backgroundFailure(error, 'checkpoint'),
+    });
+    this.#ticker = new IdleTicker({
+      clock,
+      limits: this.limits,
+      log,
+      channel: this.channel,
+      leads: () => this.#mode === 'leader' && this.#refusal === undefined,
+      checkpoints: this.#checkpoints,
+      maySuspend: () => this.pipeline.quiet && !this.#scrub.isRunning,
+      onFailure: error => this.#backgroundFailure(error, 'idle work'),
+    });
+    this.#scrub = new PageScrub({
+      tenant,
+      pool: options.pool,
+      channel: this.channel,
+      clock,
+      onFailure: error => this.#backgroundFailure(error, 'page check'),
+    });
+    this.#unsubscribe = log.onCommitted(end => this.#logAdvanced(end));
+  }
+
+  async open(): Promise<void> {
+    try {
+      await this.#recover(this.#options.mode);
+    } catch (error) {
+      this.#unsubscribe();
+      await this.channel.ask('close', {});
+      this.channel.release();
+      throw error;
+    }
+    this.#ticker.start();
+    this.#scrub.start();
+  }
+
+  state(): EngineState {
+    const end = this.#visibleEnd();
+    return {
+      mode: this.#mode,
+      pageBytes: this.#storage.pageBytes,
+      databasePages: this.#storage.databasePages,
+      appliedLsn: end.lsn,
+      readableScn: end.scn,
+      checkpointLsn: this.#checkpoints.position.lsn,
+      walBytes: this.#storage.walBytes,
+      sessions: this.#sessions.size,
+      isSuspended: this.channel.isSuspended,
+      mayHaveFamilies: this.channel.mayHaveFamilies,
+    };
+  }
+
+  /** What readers see: of an engine whose log is lost, what was kept when it was. */
+  #visibleEnd(): LogPosition {
+    if (this.#mode !== 'leader') return this.#applied;
+    return this.pipeline.lost ? this.pipeline.resume : this.#log.state().end;
+  }
+
+  openSession(options: SessionOptions = {}): EngineSession {
+    this.refuseAll();
+    if (this.#sessions.size >= engineSessionsMax) {
+      throw new ObError('OBS_TENANT_OVERLOADED', {
+        tenant: this.tenant,
+        count: engineSessionsMax,
+        what: 'sessions',
+      });
+    }
+    const session = new TenantSession(this, this.#nextSession++, options);
+    this.#sessions.add(session);
+    return session;
+  }
+
+  async apply(chunk: LogChunk): Promise<{ readonly appliedLsn: Lsn; readonly readableScn: Scn }> {
+    this.#mustBe('follower');
+    try {
+      return appliedEnd(await this.#gate.pass(chunk, () => this.#applyNext(chunk)));
+    } catch (error) {
+      // The database has nothing of it: a failover may still cut it off.
+      this.#gate.begin(this.#applied.lsn);
+      throw error;
+    }
+  }
+
+  async promote(): Promise<void> {
+    this.#mustBe('follower');
+    this.#outrun = false;
+    await this.#scrub.beforeLeading(this.#storage.databasePages * this.#storage.pageBytes);
+    this.#mustBe('follower');
+    await this.#checkpoints.pause();
+    try {
+      // entries that came after the last apply are the role's: the database has nothing of them
+      await feedLog(this.#log, this.#applied, chunk => this.#applyNext(chunk));
+      this.#storage = await this.channel.ask('promote', {});
+    } catch (error) {
+      // It follows on, with as much as it has by now.
+      this.#gate.begin(this.#applied.lsn);
+      this.#checkpoints.resume();
+      throw error;
+    }
+    // Closed meanwhile, to be opened anew, it leads nothing.
+    this.#mustBe('follower');
+    this.pipeline.lead(this.#applied);
+    this.#refusal = undefined;
+    this.#mode = 'leader';
+    this.modeChanges += 1;
+    this.#checkpoints.resume();
+    if (this.#outrun) this.leadershipEnded();
+  }
+
+  leadershipEnded(): void {
+    this.#outrun = true;
+    this.#term += 1;
+    if (this.#mode !== 'leader' || this.pipeline.lost) return;
+    this.pipeline.leadershipEnded(this.#notLeader());
+  }
+
+  async drainWrites(why: string, drainMs: number): Promise<void> {
+    this.#mustBe('leader');
+    this.#refusal = new ObError('OBS_TENANT_WRITES_REFUSED', { tenant: this.tenant, why });
+    this.writers.refuseWaiting(this.#refusal);
+    const refusal = this.#refusal;
+    const late = this.clock.after(Math.max(drainMs, drainStatementMsMin), () => {
+      for (const session of this.#sessions) session.interruptStatement(refusal);
+    });
+    try {
+      await this.#endTransactions(why, drainMs);
+      await this.#barrier();
+    } finally {
+      late.cancel();
+    }
+    await this.pipeline.whenQuiet();
+  }
+
+  resumeWrites(): void {
+    if (this.#mode !== 'leader' || this.pipeline.lost) return;
+    this.#refusal = undefined;
+    this.writers.pump();
+  }
+
+  async demote(): Promise<void> {
+    if (this.#mode === 'follower') return;
+    await this.drainWrites('the tenant is becoming a standby', 0);
+    await this.#checkpoints.pause();
+    for (;;) {
+      const { resume, committedEnd } = this.pipeline;
+      const appliedLsn = committedEnd > resume.lsn ? committedEnd : resume.lsn;
+      const applied = await this.channel.ask('demote', { position: resume, appliedLsn });
+      if (applied !== null) {
+        this.#gate.begin(appliedLsn);
+        this.#mode = 'follower';
+        this.modeChanges += 1;
+        this.#follow(applied);
+        this.#checkpoints.resume();
+        return;
+      }
+      await this.#catchUp();
+    }
+  }
+
+  keepAwake(): () => void {
+    return this.#ticker.keepAwake();
+  }
+
+  async checkpoint(): Promise<Lsn> {
+    this.refuseAll();
+    return (await this.#checkpoints.run()).lsn;
+  }
+
+  async snapshot(from = 0): Promise<EngineSnapshot> {
+    this.refuseAll();
+    if (!this.#checkpoints.taken) await this.#checkpoints.run();
+    return HotSnapshot.open(this.channel, this.#log, this.#checkpoints.position, from);
+  }
+
+  async checkPages(options: PageCheckOptions): Promise<{ readonly pages: number }> {
+    this.refuseAll();
+    return this.#scrub.check(options);
+  }
+
+  async close(): Promise<void> {
+    if (this.#mode === 'closed') return;
+    if (this.#mode === 'leader') await this.drainWrites('the server is shutting down', 0);
+    this.#mode = 'closed';
+    this.#ticker.stop();
+    this.#scrub.stop();
+    this.#unsubscribe();
+    await this.#checkpoints.pause();
+    await Promise.all([...this.#sessions].map(session => session.close()));
+    await this.#options.pool.longReads.end(this.#databasePath, this.#notOpen());
+    await this.channel.ask('close', {});
+    this.channel.release();
+  }
+
+  startLongRead(order: Omit<LongReadOrder, 'path'>, limitMs: number): LongRead {
+    return this.#options.pool.longReads.start(this.tenant, { ...order, path: this.#databasePath }, limitMs);
+  }
+
+  isolate(canMove: boolean): Promise<void> {
+    return this.#options.pool.isolate(this, canMove);
+  }
+
+  async move(): Promise<boolean> {
+    let hasClosed = this.channel.isSuspended;
+    if (hasClosed || this.#mode === 'closed') return hasClosed;
+    try {
+      await this.#checkpoints.attemptThen(moveLockWaitMs, async () => {
+        hasClosed = (await this.channel.suspend()) === 'suspended';
+      });
+    } catch (error) {
+      if (!isObError(error, 'OBS_TENANT_LOCK_WAIT')) this.#backgroundFailure(error, 'move to another worker');
+    }
+    if (hasClosed) this.#options.logger.info({ tenant: this.tenant }, 'moving to another worker thread');
+    return hasClosed;
+  }
+
+  get undone(): UndoCount {
+    return { begun: this.#undosBegun, ended: this.#undosEnded };
+  }
+
+  beginCall(): void {
+    this.refuseAll();
+    this.#ticker.busy();
+  }
+
+  refuseAll(): void {
+    if (this.#mode === 'closed') throw this.#notOpen();
+  }
+
+  #notOpen(): ObError {
+    return new ObError('OBS_TENANT_NOT_OPEN', { tenant: this.tenant, state: 'closed' });
+  }
+
+  refuseWrites(): void {
+    this.refuseAll();
+    if (this.#mode === 'follower' || this.pipeline.lost) throw this.#notLeading();
+    if (this.#refusal !== undefined) throw this.#refusal;
+  }
+
+  get leads(): boolean {
+    return this.#mode === 'leader' && !this.pipeline.lost;
+  }
+
+  term(): number | undefined {
+    if (this.#mode === 'leader') return this.#term;
+    // A primary that is not open for writes yet reads what it leads.
+    const { role, accessMode } = this.#log.state();
+    return role === 'leader' && accessMode === 'APPEND' ? this.#term : undefined;
+  }
+
+  outdated(term: number): ObError | undefined {
+    if (term === this.#term && this.#log.holdsLease()) return undefined;
+    return this.#options.notLeading?.() ?? this.#notLeader();
+  }
+
+  forget(session: TenantSession): void {
+    this.#sessions.delete(session);
+  }
+
+  /** Takes the database over and brings it to the log's committed end. */
+  async #recover(mode: 'leader' | 'follower'): Promise<void> {
+    const checkpoint = await recoverFile(this.channel, this.#options);
+    const { pageBytes } = this.#options;
+    const applied = await this.channel.ask('start', { mode, pageBytes });
+    this.#checkpoints.opened(checkpoint, applied.position);
+    // A crash can come between a checkpoint and telling it: the log must know what the database holds before it is cut.
+    if (checkpoint !== undefined) this.#options.onCheckpoint?.(checkpoint);
+    this.#follow(applied);
+    this.#gate.begin(applied.position.lsn);
+    this.pipeline.lead(applied.position);
+    this.#mode = mode;
+  }
+
+  async #applyNext(chunk: LogChunk): Promise<AppliedState> {
+    const applied = await this.channel.ask('apply', { chunk });
+    const { walBytes } = this.#storage;
+    this.#follow(applied);
+    // Log without redo, as an idle leader's, leaves nothing to copy.
+    if (applied.storage.walBytes !== walBytes) this.#checkpoints.grown(applied.storage.walBytes);
+    return applied;
+  }
+
+  #follow(applied: AppliedState): void {
+    this.#applied = applied.position;
+    this.#storage = applied.storage;
+  }
+
+  #captured(captured: Captured): void {
+    this.#storage = captured.storage;
+    this.pipeline.captured(captured);
+    this.#checkpoints.grown(captured.storage.walBytes);
+  }
+
+  #logAdvanced(end: LogPosition): void {
+    this.#ticker.wake();
+    if (this.#mode !== 'leader' || this.pipeline.lost) return;
+    // another site's log may come in before the role manager demotes this engine: the database does not have that
+    const { role, accessMode } = this.#log.state();
+    if (role === 'leader' && accessMode === 'APPEND') this.pipeline.advanced(end);
+  }
+
+  #undo(keep: number): void {
+    this.#options.logger.warn({ tenant: this.tenant, keep }, 'rolling back local commits');
+    this.#undosBegun += 1;
+    this.channel.send(
+      'undo',
+      { sequence: keep },
+      {
+        settle: settled => {
+          this.#undosEnded += 1;
+          if (settled.kind === 'failure') this.#fatal(settled.error);
+          else this.pipeline.undone();
+        },
+      },
+    );
+    // After that: the writer they release goes to the next at once, whose writes must come behind the undo.
+    const notice = new ObError('OBS_TENANT_TRANSACTION_ENDED', { why: 'the log stopped accepting changes' });
+    for (const session of this.#sessions) if (session.writes) session.endTransaction(notice, true);
+  }
+
+  #logLost(cause: ObError): void {
+    this.#refusal = cause;
+    this.writers.refuseWaiting(cause);
+  }
+
+  #notLeading(): ObError {
+    const told = this.#options.notLeading?.();
+    if (told !== undefined) return told;
+    return this.#mode === 'follower'
+      ? new ObError('OBS_TENANT_READ_ONLY', { tenant: this.tenant })
+      : this.#notLeader();
+  }
+
+  /** For an engine that nobody told where else to send clients. */
+  #notLeader(): ObError {
+    const leader = 'an unknown address';
+    return new ObError('OBS_TENANT_NOT_LEADER', { tenant: this.tenant, leader, node: null });
+  }
+
+  /** Lets write transactions finish within `waitMs`, then rolls back the rest. */
+  async #endTransactions(why: string, waitMs: number): Promise<void> {
+    try {
+      const turn = await this.writers.acquire(waitMs);
+      turn.release();
+      return;
+    } catch (error) {
+      if (!isObError(error, 'OBS_TENANT_LOCK_WAIT')) throw error;
+    }
+    const notice = new ObError('OBS_TENANT_TRANSACTION_ENDED', { why });
+    // A COMMIT on its way decides by itself; one that is refused leaves its transaction open, to be ended then.
+    for (;;) {
+      const writing = [...this.#sessions].filter(session => session.writes);
+      if (writing.length === 0) return;
+      for (const session of writing) session.endTransaction(notice, false);
+      await this.#barrier();
+    }
+  }
+
+  /** Resolves when everything sent to the worker so far has run, and its commits were announced. */
+  async #barrier(): Promise<void> {
+    await this.channel.ask('barrier', {});
+  }
+
+  /** Resolves when everything that is in a leader's database is committed in the log, or taken back. */
+  async #catchUp(): Promise<void> {
+    const commits = await this.channel.ask('catchUp', {});
+    if (commits > 0) {
+      const { logger, tenant } = this.#options;
+      logger.warn(
+        { tenant, commits },
+        'another program wrote to the database file; its commits are treated as client commits',
+      );
+    }
+    await this.pipeline.whenQuiet();
+  }
+
+  /** Holds the writer with nothing in flight; a follower has nothing of its own in flight, and is given nothing. */
+  async #quiesce(lockWaitMs: number): Promise<Quiet> {
+    if (this.#mode === 'follower') return { end: null, lsn: this.#gate.passed, release: this.#gate.shut() };
+    const turn = await this.writers.acquire(lockWaitMs);
+    try {
+      await this.#catchUp();
+      const { resume: position, committedEnd } = this.pipeline;
+      const committedLsn = lsn(Math.max(position.lsn, committedEnd));
+      return { end: { position, committedLsn }, lsn: committedLsn, release: () => turn.release() };
+    } catch (error) {
+      turn.release();
+      throw error;
+    }
+  }
+
+  /** Any request may have met the corruption. */
+  #corrupt(error: ObError): void {
+    if (this.#mode === 'closed' || this.damage !== null) return;
+    // The checksums tell whether this replica alone is affected.
+    if (error.code === 'OBS_SQL_CORRUPT') void this.#scrub.checkSoon();
+    if (error.code !== 'OBS_TENANT_PAGE_DAMAGED') return;
+    this.damage = error;
+    // The worker may have rewound a commit that a long read has seen.
+    this.#undosBegun += 1;
+    this.#undosEnded += 1;
+    this.#options.onDamage?.(error);
+  }
+
+  #backgroundFailure(error: unknown, what: string): void {
+    // `#corrupt` has reported it.
+    if (isObError(error, 'OBS_TENANT_PAGE_DAMAGED')) return;
+    const { onDamage } = this.#options;
+    // No other tenant ends for the contents of this one.
+    if (isObError(error, 'OBS_SQL_CORRUPT') && onDamage !== undefined) {
+      onDamage(error);
+      return;
+    }
+    const fatal = !(error instanceof ObError) || ['disk', 'bug', 'corrupt'].includes(error.kind);
+    if (fatal) this.#fatal(error);
+    else this.#options.logger.warn({ tenant: this.tenant, code: error.code, what }, error.message);
+  }
+
+  #fatal(error: unknown): void {
+    this.#options.onFatal(error instanceof Error ? error : new Error(String(error)));
+  }
+
+  #mustBe(mode: EngineMode): void {
+    this.refuseAll();
+    if (this.#mode !== mode) {
+      throw new ObError('OBS_TENANT_NOT_OPEN', {
+        tenant: this.tenant,
+        state: `a ${this.#mode}, not a ${mode}`,
+      });
+    }
+  }
+}

@@ -1,0 +1,207 @@
+/**
+ * A tenant's channel to the workers that lets an idle database be closed. While it is suspended, the tenant has no connection,
+ * no open file and no worker. The next request reopens it, on the worker that the pool chooses then; senders notice only the
+ * delay. Role changes and requests that need no data are answered without reopening, so that a leader change of thousands of
+ * idle tenants opens none of them.
+ */
+import { must } from '../../base/assert.ts';
+import { ObError } from '../../base/errors.ts';
+import type { Movable } from '../isolation/placement.ts';
+import { openDatabasesMax } from '../limits.ts';
+import type {
+  OperationName,
+  SuspendedDatabase,
+  SuspendRefusal,
+  WorkerOperations,
+} from '../worker-messages.ts';
+import type { Captured, Settled, Settler, WorkerChannel, WorkerPool } from './worker-pool.ts';
+
+export interface SuspendableChannelOptions {
+  readonly tenant: string;
+  readonly pool: WorkerPool;
+  readonly onCaptured: (captured: Captured) => void;
+  readonly onCorrupt: (error: ObError) => void;
+  readonly movable: Movable;
+  readonly onReopened: () => void;
+}
+
+interface Waiting {
+  readonly send: () => void;
+  readonly settler: Settler<never>;
+}
+
+export class SuspendableChannel implements WorkerChannel {
+  readonly #options: SuspendableChannelOptions;
+  /** exactly one of these two is set, apart from the time while it reopens */
+  #worker: WorkerChannel | undefined;
+  #suspended: SuspendedDatabase | undefined;
+  /** requests that came while the database is closing or reopening; their senders bound them */
+  #waiting: Waiting[] | undefined;
+  /** `close` was sent: its worker may be gone, and the file may belong to another engine */
+  #isClosed = false;
+
+  constructor(options: SuspendableChannelOptions) {
+    this.#options = options;
+    this.#worker = this.#attach();
+  }
+
+  get isSuspended(): boolean {
+    return this.#worker === undefined;
+  }
+
+  /** False only while the database is suspended, and known to have no column families. */
+  get mayHaveFamilies(): boolean {
+    return !this.isSuspended || this.#suspended?.mayHaveFamilies !== false;
+  }
+
+  /** So many databases are open in this process that idle ones should close early. */
+  get isCrowded(): boolean {
+    return this.#options.pool.tenants > openDatabasesMax;
+  }
+
+  send<Name extends OperationName>(
+    kind: Name,
+    request: WorkerOperations[Name]['request'],
+    settler: Settler<WorkerOperations[Name]['answer']>,
+  ): void {
+    if (this.#waiting !== undefined) {
+      this.#waiting.push({ send: () => this.send(kind, request, settler), settler });
+      return;
+    }
+    if (this.#isClosed) {
+      this.#answerClosed(kind, settler);
+      return;
+    }
+    this.#isClosed = kind === 'close';
+    if (this.#worker !== undefined) this.#worker.send(kind, request, settler);
+    else if (!this.#answerSuspended(kind, request, settler)) {
+      this.#reopen();
+      this.send(kind, request, settler);
+    }
+  }
+
+  ask<Name extends OperationName>(
+    kind: Name,
+    request: WorkerOperations[Name]['request'],
+  ): Promise<WorkerOperations[Name]['answer']> {
+    return new Promise((resolve, reject) => {
+      this.send(kind, request, {
+        settle: settled => (settled.kind === 'answer' ? resolve(settled.value) : reject(settled.error)),
+      });
+    });
+  }
+
+  release(): void {
+    this.#worker?.release();
+  }
+
+  /** Closes the database, unless it is in use or has changes that no checkpoint holds. */
+  suspend(): Promise<'suspended' | SuspendRefusal> {
+    const worker = this.#worker;
+    if (this.#waiting !== undefined || this.#isClosed) return Promise.resolve('in-use');
+    if (worker === undefined) return Promise.resolve('suspended');
+    this.#waiting = [];
+    return worker.ask('suspend', {}).then(
+      async answer => {
+        if (typeof answer !== 'string') {
+          await this.#detach(worker);
+          this.#suspended = answer;
+        }
+        this.#sendWaiting();
+        return typeof answer === 'string' ? answer : 'suspended';
+      },
+      (error: unknown) => {
+        this.#sendWaiting();
+        throw error;
+      },
+    );
+  }
+
+  #reopen(): void {
+    const database = must(this.#suspended, 'a tenant without a worker is suspended');
+    const worker = this.#attach();
+    this.#worker = worker;
+    this.#waiting = [];
+    const settle = (settled: Settled<null>): void => {
+      if (settled.kind === 'failure') {
+        void this.#detach(worker).then(() => this.#refuseWaiting(settled.error));
+        return;
+      }
+      this.#suspended = undefined;
+      this.#options.onReopened();
+      this.#sendWaiting();
+    };
+    worker.send('reopen', { database }, { settle });
+  }
+
+  #attach(): WorkerChannel {
+    const { pool, onCaptured, onCorrupt, movable } = this.#options;
+    return pool.attach(onCaptured, onCorrupt, movable);
+  }
+
+  async #detach(worker: WorkerChannel): Promise<void> {
+    await worker.ask('close', {});
+    worker.release();
+    this.#worker = undefined;
+  }
+
+  #sendWaiting(): void {
+    const waiting = this.#waiting ?? [];
+    this.#waiting = undefined;
+    for (const { send } of waiting) send();
+  }
+
+  /** The first request caused the attempt. Each of the others may need no database, or gets an attempt of its own. */
+  #refuseWaiting(error: ObError): void {
+    const { visibleSequence: sequence } = must(
+      this.#suspended,
+      'a database that did not reopen is suspended',
+    );
+    const first = this.#waiting?.shift();
+    this.#sendWaiting();
+    first?.settler.settle({ kind: 'failure', sequence, error, transactionEnded: false });
+  }
+
+  #answerClosed(kind: OperationName, settler: Settler<never>): void {
+    const error = new ObError('OBS_TENANT_NOT_OPEN', { tenant: this.#options.tenant, state: 'closed' });
+    const settled: Settled<never> =
+      kind === 'close'
+        ? { kind: 'answer', sequence: 0, value: null as never }
+        : { kind: 'failure', sequence: 0, error, transactionEnded: false };
+    queueMicrotask(() => settler.settle(settled));
+  }
+
+  /** False if the request needs the database. */
+  #answerSuspended(kind: OperationName, request: unknown, settler: Settler<never>): boolean {
+    const database = must(this.#suspended, 'a tenant without a worker is suspended');
+    let value: unknown = null;
+    switch (kind) {
+      case 'promote':
+        this.#suspended = { ...database, follows: null };
+        value = database.storage;
+        break;
+      case 'demote': {
+        const follows = request as WorkerOperations['demote']['request'];
+        this.#suspended = { ...database, follows };
+        value = { position: follows.position, resume: follows.position, storage: database.storage };
+        break;
+      }
+      case 'catchUp':
+        value = 0;
+        break;
+      case 'barrier':
+      case 'undo':
+      case 'rollback':
+      case 'closeCursor':
+      case 'closeSnapshot':
+      case 'rest':
+      case 'close':
+        break;
+      default:
+        return false;
+    }
+    const sequence = database.visibleSequence;
+    queueMicrotask(() => settler.settle({ kind: 'answer', sequence, value: value as never }));
+    return true;
+  }
+}

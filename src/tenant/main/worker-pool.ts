@@ -1,0 +1,410 @@
+/**
+ * The main thread's side of the worker threads that run SQLite. A tenant stays on one worker while its database is open
+ * (`isolation/placement.ts`). The requests of a few event-loop turns are sent as one message, and so are the replies: one message per request would double the
+ * cost of a small statement. A worker handles one message at a time. Requests that arrive while it is busy are sent together
+ * afterwards, and share one commit and one wake-up.
+ *
+ * If a worker exits unexpectedly, all its databases become unusable and the process must exit (`onFatal`).
+ */
+import { MessageChannel, type MessagePort, type Worker } from 'node:worker_threads';
+import { assert } from '../../base/assert.ts';
+import { AwaitedReplies } from '../../base/awaited-replies.ts';
+import { ObError, reviveError } from '../../base/errors.ts';
+import { type Clock, nodeClock } from '../../platform/clock.ts';
+import { startThread } from '../../platform/thread.ts';
+import { type FlatMessage, flattenRequests, unflattenReplies } from '../flat-messages.ts';
+import { WorkerSignals } from '../isolation/interrupt-check.ts';
+import { statementMsMax } from '../isolation/limits.ts';
+import { type Movable, type PlacedWorker, Placement } from '../isolation/placement.ts';
+import type { StatementLimit } from '../isolation/statement-limit.ts';
+import {
+  batchBytesMax,
+  batchStatementsMax,
+  gatherTurnsMax,
+  workerRequestsMax,
+  workersMax,
+} from '../limits.ts';
+import { LongReads } from './long-reads.ts';
+import { mayCombineTables } from '../query-plan.ts';
+import type {
+  OperationName,
+  OvertakingReads,
+  ReadRequest,
+  StorageState,
+  TenantHandle,
+  WorkerNotice,
+  WorkerOperations,
+  WorkerReply,
+  WorkerRequest,
+  WorkerStart,
+  WriteRun,
+} from '../worker-messages.ts';
+
+export interface WorkerPoolOptions {
+  /** number of worker threads, at least 1 */
+  readonly workers: number;
+  /** further threads that may be started for heavy tenants; default: none, and tenants never move */
+  readonly extraWorkers?: number;
+  /** a worker that is kept by one message for longer is a failure; default: never */
+  readonly stuckMs?: number;
+  readonly clock?: Clock;
+  /** A worker ended, failed by itself, or is stuck. Called once. */
+  readonly onFatal: (error: Error) => void;
+}
+
+/** An answer, or a failure, with the commit whose effects it may show. */
+export type Settled<Value> =
+  | { readonly kind: 'answer'; readonly sequence: number; readonly value: Value }
+  | {
+      readonly kind: 'failure';
+      readonly sequence: number;
+      readonly error: ObError;
+      readonly transactionEnded: boolean;
+    };
+
+/** Who asked for something. */
+export interface Settler<Value> {
+  /** Called once, in a later turn than the request; captured commits it depends on were announced before. */
+  settle(settled: Settled<Value>): void;
+  /** of a client's statement: is told if the statement runs long */
+  readonly limit?: StatementLimit | undefined;
+}
+
+export interface Captured {
+  readonly sequence: number;
+  readonly body: readonly Uint8Array<ArrayBuffer>[];
+  readonly bytes: number;
+  readonly storage: StorageState;
+}
+
+/** A tenant's line to its worker. Requests are handled in the order of `send`, but a `read` may overtake. */
+export interface WorkerChannel {
+  send<Name extends OperationName>(
+    kind: Name,
+    request: WorkerOperations[Name]['request'],
+    settler: Settler<WorkerOperations[Name]['answer']>,
+  ): void;
+  /** The same as a promise that rejects with the failure's error. */
+  ask<Name extends OperationName>(
+    kind: Name,
+    request: WorkerOperations[Name]['request'],
+  ): Promise<WorkerOperations[Name]['answer']>;
+  release(): void;
+}
+
+interface Line extends PlacedWorker {
+  readonly worker: Worker;
+  readonly signals: WorkerSignals;
+  readonly onStarted: () => void;
+  /** to the worker; its own one would have the environment looked up for each message */
+  readonly port: MessagePort;
+  readonly outgoing: WorkerRequest[];
+  /** requests since the last message */
+  waiting: number;
+  /** a message is due within a few turns */
+  flushing: boolean;
+  /** when the message was sent that the worker has not finished */
+  busySinceMs: number | undefined;
+  /** the worker needs a message even if there are no requests */
+  hasBacklog: boolean;
+  /** the last request that was reported to run long */
+  longRequest: number;
+  /** its tenant, until the worker has finished the message */
+  longTenant: TenantHandle | undefined;
+  /** counts messages sent and long statements begun */
+  progress: number;
+  isStopped: boolean;
+}
+
+export class WorkerPool {
+  /** reads that may take for ever */
+  readonly longReads = new LongReads();
+  readonly #placement: Placement<Line>;
+  readonly #clock: Clock;
+  readonly #stuckMs: number | undefined;
+  readonly #pending = new AwaitedReplies<Settler<never>>();
+  readonly #captured = new Map<TenantHandle, (captured: Captured) => void>();
+  readonly #corrupt = new Map<TenantHandle, (error: ObError) => void>();
+  readonly #onFatal: (error: Error) => void;
+  #nextTenant: TenantHandle = 1;
+  #failed = false;
+  #closed = false;
+
+  constructor(options: WorkerPoolOptions) {
+    assert(
+      Number.isInteger(options.workers) && options.workers >= 1 && options.workers <= workersMax,
+      `a pool has 1 to ${workersMax} workers`,
+    );
+    this.#onFatal = options.onFatal;
+    this.#clock = options.clock ?? nodeClock;
+    this.#stuckMs = options.stuckMs;
+    this.#placement = new Placement({
+      clock: this.#clock,
+      workers: options.workers,
+      extraWorkers: options.extraWorkers ?? 0,
+      start: () => this.#startLine(),
+      stop: line => void this.#stopLine(line),
+    });
+  }
+
+  /** Tenants that are attached to a worker. */
+  get tenants(): number {
+    return this.#captured.size;
+  }
+
+  /** Gives a tenant a worker. `onCorrupt` sees failures of that kind before their requesters do. */
+  attach(
+    onCaptured: (captured: Captured) => void,
+    onCorrupt: (error: ObError) => void = () => {},
+    movable?: Movable,
+  ): WorkerChannel {
+    assert(!this.#failed && !this.#closed, 'a pool that has ended takes no tenants');
+    const tenant = this.#nextTenant++;
+    const line = this.#placement.place(tenant, movable);
+    this.#captured.set(tenant, onCaptured);
+    this.#corrupt.set(tenant, onCorrupt);
+    return {
+      send: (kind, request, settler) => this.#send(line, tenant, kind, request, settler),
+      ask: (kind, request) =>
+        new Promise((resolve, reject) => {
+          this.#send(line, tenant, kind, request, {
+            settle: (settled: Settled<never>) => {
+              if (settled.kind === 'answer') resolve(settled.value);
+              else reject(settled.error);
+            },
+          });
+        }),
+      release: () => {
+        this.#corrupt.delete(tenant);
+        if (this.#captured.delete(tenant)) this.#placement.remove(line, tenant);
+      },
+    };
+  }
+
+  /** Resolves when the tenant's long statements may run. `canMove`: false if it has a transaction open. */
+  isolate(tenant: Movable, canMove: boolean): Promise<void> {
+    return this.#placement.isolate(tenant, canMove);
+  }
+
+  /** Stops the threads. Every tenant must have been closed before. */
+  async close(): Promise<void> {
+    if (this.#closed) return;
+    assert(this.#failed || this.#captured.size === 0, 'tenants are closed before their workers');
+    this.#closed = true;
+    await Promise.all([this.longReads.close(), ...this.#placement.close().map(line => this.#stopLine(line))]);
+  }
+
+  #startLine(): Line {
+    const { port1: port, port2: its } = new MessageChannel();
+    const signals = new WorkerSignals();
+    const workerData: WorkerStart = { port: its, signals: signals.memory };
+    const worker = startThread('../worker/thread', import.meta.url, { workerData, transferList: [its] });
+    const { promise: started, resolve: onStarted } = Promise.withResolvers<void>();
+    const line: Line = {
+      worker,
+      signals,
+      started,
+      onStarted,
+      port,
+      outgoing: [],
+      waiting: 0,
+      flushing: false,
+      busySinceMs: undefined,
+      hasBacklog: false,
+      longRequest: 0,
+      longTenant: undefined,
+      progress: 0,
+      isStopped: false,
+    };
+    port.on('message', (flat: FlatMessage) => {
+      const { finished, replies } = unflattenReplies(flat);
+      if (finished) {
+        line.busySinceMs = undefined;
+        line.longTenant = undefined;
+      }
+      this.#receive(line, replies);
+      this.#flush(line);
+    });
+    worker.on('error', error => this.#fail(error instanceof Error ? error : new Error(String(error))));
+    worker.on('exit', code => {
+      if (!line.isStopped) this.#fail(new ObError('OBS_TENANT_WORKER_LOST', { why: `exit code ${code}` }));
+    });
+    if (this.#stuckMs !== undefined) this.#watch(line, this.#stuckMs);
+    return line;
+  }
+
+  async #stopLine(line: Line): Promise<void> {
+    line.isStopped = true;
+    line.onStarted();
+    await line.worker.terminate();
+  }
+
+  /** The last resort for a statement without interrupt checks, which would keep its tenant and a processor for ever. */
+  #watch(line: Line, stuckMs: number): void {
+    const { progress, busySinceMs } = line;
+    this.#clock.after(stuckMs, () => {
+      if (line.isStopped || this.#failed) return;
+      if (busySinceMs !== undefined && line.busySinceMs !== undefined && line.progress === progress) {
+        const tenants = this.#placement.tenantsOf(line);
+        this.#fail(new ObError('OBS_TENANT_WORKER_STUCK', { tenants, ms: stuckMs }));
+      } else this.#watch(line, stuckMs);
+    });
+  }
+
+  #fail(cause: Error): void {
+    if (this.#failed || this.#closed) return;
+    this.#failed = true;
+    const why = cause.message;
+    const known = cause instanceof ObError ? cause : new ObError('OBS_TENANT_WORKER_LOST', { why }, cause);
+    this.#onFatal(known);
+  }
+
+  #send<Name extends OperationName>(
+    line: Line,
+    tenant: TenantHandle,
+    kind: Name,
+    request: WorkerOperations[Name]['request'],
+    settler: Settler<WorkerOperations[Name]['answer']>,
+  ): void {
+    assert(this.#pending.size < workerRequestsMax, 'requests to workers are bounded by their senders');
+    const id = this.#pending.add(settler as Settler<never>);
+    if (kind === 'write') addWrite(line.outgoing, tenant, id, request as WriteRequest);
+    else line.outgoing.push({ ...request, kind, id, tenant } as unknown as WorkerRequest);
+    line.waiting += 1;
+    if (tenant === line.longTenant && kind === 'read') sendOvertaking(line, line.outgoing.length - 1);
+    this.#flush(line);
+  }
+
+  #flush(line: Line): void {
+    if (line.flushing || line.busySinceMs !== undefined || (line.outgoing.length === 0 && !line.hasBacklog))
+      return;
+    line.flushing = true;
+    setImmediate(() => setImmediate(() => this.#gather(line, line.waiting, gatherTurnsMax)));
+  }
+
+  /**
+   * Clients that were answered together ask again within some turns. The first of them alone would make all others wait for its
+   * message, and for its commit: it is sent when a turn has brought no other.
+   */
+  #gather(line: Line, waiting: number, turnsLeft: number): void {
+    if (line.waiting > waiting && turnsLeft > 0) {
+      setImmediate(() => this.#gather(line, line.waiting, turnsLeft - 1));
+      return;
+    }
+    line.flushing = false;
+    line.busySinceMs = this.#clock.now();
+    line.hasBacklog = false;
+    line.progress += 1;
+    line.waiting = 0;
+    line.port.postMessage(flattenRequests(line.outgoing));
+    line.outgoing.length = 0;
+  }
+
+  #receive(line: Line, replies: readonly WorkerReply[]): void {
+    for (const reply of replies) {
+      if (reply.kind === 'captured') {
+        const { sequence, body, bytes, storage } = reply;
+        this.#captured.get(reply.tenant)?.({ sequence, body, bytes, storage });
+        continue;
+      }
+      if (reply.kind === 'written') {
+        this.#written(reply);
+        continue;
+      }
+      if (reply.kind !== 'answer' && reply.kind !== 'failure') {
+        this.#notice(line, reply);
+        continue;
+      }
+      const settler = this.#pending.take(reply.id);
+      if (reply.kind === 'answer') {
+        settler.settle({ kind: 'answer', sequence: reply.sequence, value: reply.value as never });
+      } else {
+        const { sequence, transactionEnded } = reply;
+        const error = reviveError(reply.error);
+        if (error.kind === 'corrupt') this.#corrupt.get(reply.tenant)?.(error);
+        settler.settle({ kind: 'failure', sequence, error, transactionEnded });
+      }
+    }
+  }
+
+  #notice(line: Line, notice: WorkerNotice): void {
+    if (notice.kind === 'started') line.onStarted();
+    else if (notice.kind === 'backlog') line.hasBacklog = true;
+    else if (notice.kind === 'load') this.#placement.loaded(line, notice.load);
+    else {
+      line.longRequest = notice.id;
+      line.longTenant = notice.tenant;
+      line.progress += 1;
+      sendOvertaking(line, 0);
+      this.#pending.peek(notice.id).limit?.runsLong({
+        interrupt() {
+          // Otherwise it has finished, and the signal belongs to the statement after it.
+          if (line.longRequest === notice.id) line.signals.interrupt(notice.id);
+        },
+        msMax: this.#stuckMs === undefined ? undefined : statementMsMax(this.#stuckMs),
+      });
+    }
+  }
+
+  #written({ sequence, ids, changes, rowids }: Extract<WorkerReply, { kind: 'written' }>): void {
+    for (let index = 0; index < ids.length; index++) {
+      const value = {
+        kind: 'done',
+        changes: changes[index] as number,
+        lastInsertRowid: rowids[index] as number | bigint,
+      };
+      this.#pending.take(ids[index] as number).settle({ kind: 'answer', sequence, value: value as never });
+    }
+  }
+}
+
+/**
+ * Simple reads do not wait for a long statement of their tenant; above all, a login that has come to KILL it. They may overtake
+ * the tenant's other requests, because none of those has been answered. Looks at the waiting requests from index `from` on.
+ */
+function sendOvertaking(line: Line, from: number): void {
+  const reads: ReadRequest[] = [];
+  for (const request of line.outgoing.splice(from)) {
+    const overtakes =
+      request.kind === 'read' &&
+      request.tenant === line.longTenant &&
+      // Only a client's read may leave; the others are the server's own, and short.
+      (!request.mayLeave || !mayCombineTables(request.statement.sql));
+    if (overtakes) reads.push(request);
+    else line.outgoing.push(request);
+  }
+  if (reads.length > 0) line.port.postMessage({ reads } satisfies OvertakingReads);
+}
+
+type WriteRequest = WorkerOperations['write']['request'];
+
+/** Adds a write to the run before it, if it differs in its parameters alone. */
+function addWrite(outgoing: WorkerRequest[], tenant: TenantHandle, id: number, request: WriteRequest): void {
+  const { statement, foreignKeys } = request;
+  const { sql, parameters, rowsMax, internal, requestId } = statement;
+  let bytes = sql.length;
+  for (const value of parameters) {
+    if (typeof value === 'string' || value instanceof Uint8Array) bytes += value.length;
+  }
+  const last = outgoing.at(-1);
+  if (last?.kind === 'writes' && last.tenant === tenant && continues(last, request, bytes)) {
+    last.bytes += bytes;
+    last.ids.push(id);
+    if (requestId !== undefined) last.requestIds?.push(requestId);
+    for (const value of parameters) last.parameters.push(value);
+    return;
+  }
+  const run = { bytes, sql, rowsMax, internal, foreignKeys, ids: [id], parameters: [...parameters] };
+  outgoing.push({ kind: 'writes', tenant, ...run, requestIds: requestId && [requestId] });
+}
+
+/** A run is no larger than a batch may be. */
+const continues = (run: WriteRun, { statement, foreignKeys }: WriteRequest, bytes: number): boolean =>
+  run.sql === statement.sql &&
+  run.rowsMax === statement.rowsMax &&
+  run.internal === statement.internal &&
+  run.foreignKeys === foreignKeys &&
+  (run.requestIds === undefined) === (statement.requestId === undefined) &&
+  run.parameters.length === run.ids.length * statement.parameters.length &&
+  run.ids.length < batchStatementsMax &&
+  run.bytes + bytes <= batchBytesMax;

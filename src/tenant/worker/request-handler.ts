@@ -1,0 +1,336 @@
+/**
+ * Handles one tenant's requests in its worker: translates them into `TenantCore` calls, batches the writes of a message, and
+ * replies. Every reply carries the newest commit that its session may have seen.
+ *
+ * Catalogued errors and SQLite errors are returned as replies. Any other error is a broken invariant and terminates the
+ * thread, and with it the process.
+ */
+import { assert, must, unreachable } from '../../base/assert.ts';
+import { isObError, ObError } from '../../base/errors.ts';
+import { beginStatement } from '../isolation/interrupt-check.ts';
+import { batchBytesMax, batchStatementsMax, writerCacheKibibytesMin } from '../limits.ts';
+import { statementError } from '../sqlite-errors.ts';
+import { type NumberedCommit, TenantCore } from './tenant-core.ts';
+import {
+  type CopiedState,
+  errorMessage,
+  type TransactionStart,
+  type OperationName,
+  type ReadRequest,
+  type WorkerOperations,
+  type WorkerReply,
+  type WorkerRequest,
+  type WriteRun,
+} from '../worker-messages.ts';
+import type { GuardedStatement } from './write-batch.ts';
+
+export class TenantRequestHandler {
+  readonly #tenant: number;
+  readonly #reply: (reply: WorkerReply) => void;
+  #core: TenantCore | undefined;
+  #cacheKibibytes = writerCacheKibibytesMin;
+  /** writes of the running message that have not run yet */
+  #runs: WriteRun[] = [];
+  #writes = 0;
+  #writesBytes = 0;
+
+  constructor(tenant: number, reply: (reply: WorkerReply) => void) {
+    this.#tenant = tenant;
+    this.#reply = reply;
+  }
+
+  /** How much page cache the tenant's writer may take from now on. */
+  set cacheKibibytes(kibibytes: number) {
+    if (kibibytes === this.#cacheKibibytes) return;
+    this.#cacheKibibytes = kibibytes;
+    if (this.#core !== undefined) this.#core.cacheKibibytes = kibibytes;
+  }
+
+  /** Reads run at once, before the writes that came with them; writes wait for their batch. */
+  handle(request: WorkerRequest): void {
+    switch (request.kind) {
+      case 'writes':
+        this.#gather(request);
+        return;
+      case 'read':
+      case 'describe':
+        this.#serve(request);
+        return;
+      default:
+        this.flush();
+        this.#serve(request);
+    }
+  }
+
+  /** Serves a read in the middle of a long statement of this tenant. False if it has to wait for the end of that statement. */
+  readNested({ id, statement, mayLeave }: ReadRequest): boolean {
+    const core = must(this.#core, 'an open tenant');
+    if (core.hasUncapturedCommit) return false;
+    try {
+      if (!statement.internal) core.refuseIfDamaged();
+      this.#answer(id, core.read(statement, mayLeave, true));
+    } catch (error) {
+      this.#fail(id, error);
+    }
+    return true;
+  }
+
+  /** Runs the writes that are waiting. Call at the end of each message. */
+  flush(): void {
+    const runs = this.#runs;
+    if (runs.length === 0) return;
+    this.#runs = [];
+    this.#writes = 0;
+    this.#writesBytes = 0;
+    for (let from = 0; from < runs.length; ) {
+      const { foreignKeys } = must(runs[from], 'a waiting write');
+      let to = from + 1;
+      while (runs[to]?.foreignKeys === foreignKeys) to += 1;
+      this.#runWrites(runs.slice(from, to), foreignKeys);
+      from = to;
+    }
+  }
+
+  #gather(run: WriteRun): void {
+    const count = run.ids.length;
+    const fits = this.#writes + count <= batchStatementsMax && this.#writesBytes + run.bytes <= batchBytesMax;
+    if (!fits) this.flush();
+    this.#runs.push(run);
+    this.#writes += count;
+    this.#writesBytes += run.bytes;
+  }
+
+  #runWrites(runs: readonly WriteRun[], foreignKeys: boolean): void {
+    const core = must(this.#core, 'an open tenant');
+    const batch: GuardedStatement[] = [];
+    const owners: number[] = [];
+    for (const run of runs) this.#guard(run, batch, owners);
+    if (batch.length === 0) return;
+    const { outcomes, transactions } = core.runner.write(batch, foreignKeys);
+    try {
+      this.#capture(Math.max(1, transactions));
+    } catch (error) {
+      if (!isObError(error, 'OBS_TENANT_PAGE_DAMAGED')) throw error;
+      for (const id of owners) this.#fail(id, error);
+      return;
+    }
+    const ids: number[] = [];
+    const changes: number[] = [];
+    const rowids: (number | bigint)[] = [];
+    for (let index = 0; index < outcomes.length; index++) {
+      const outcome = must(outcomes[index], 'an outcome');
+      const id = must(owners[index], 'the request of an outcome');
+      if (outcome.kind === 'failed') this.#fail(id, outcome.error);
+      else if (outcome.result.kind === 'rows' || outcome.result.remembered || outcome.result.warnings)
+        this.#answer(id, outcome.result);
+      else {
+        ids.push(id);
+        changes.push(outcome.result.changes);
+        rowids.push(outcome.result.lastInsertRowid);
+      }
+    }
+    if (ids.length === 0) return;
+    const { visibleSequence: sequence } = core;
+    this.#reply({ kind: 'written', tenant: this.#tenant, sequence, ids, changes, rowids });
+  }
+
+  /** Adds the statements of a run to a batch, with the requests they belong to; those the guard refuses are answered. */
+  #guard(run: WriteRun, batch: GuardedStatement[], owners: number[]): void {
+    const { sql, rowsMax, internal, ids, parameters } = run;
+    const core = must(this.#core, 'an open tenant');
+    try {
+      core.refuseIfDamaged();
+      const kind = core.runner.guard(sql, internal);
+      const count = parameters.length / ids.length;
+      for (let index = 0; index < ids.length; index++) {
+        const own = parameters.slice(index * count, (index + 1) * count);
+        const requestId = run.requestIds?.[index];
+        const id = must(ids[index], 'a request');
+        const statement = { sql, parameters: own, rowsMax, internal, requestId };
+        batch.push({ statement, kind, id: internal ? undefined : id });
+        owners.push(id);
+      }
+    } catch (error) {
+      for (const id of ids) this.#fail(id, error);
+    }
+  }
+
+  #serve(request: SingleRequest): void {
+    const { id } = request;
+    const isClients = (request.kind === 'read' || request.kind === 'step') && !request.statement.internal;
+    beginStatement(isClients ? id : undefined, request.kind === 'step');
+    try {
+      const value = this.#run(request);
+      if (value instanceof Promise) {
+        // a failed flush must end the process: an error that is no answer is thrown again by the runtime
+        void value.then(
+          answer => this.#answer(id, answer),
+          (error: unknown) => this.#fail(id, error),
+        );
+      } else if (request.kind === 'step')
+        this.#answer(id, value, this.#core?.runner.snapshotSequence(request.session));
+      else this.#answer(id, value);
+    } catch (error) {
+      const ended =
+        (request.kind === 'step' || request.kind === 'commit') && !this.#core?.runner.has(request.session);
+      this.#fail(id, error, ended);
+    }
+  }
+
+  #run(request: SingleRequest): Answer | Promise<Answer> {
+    if (request.kind === 'recover') {
+      assert(this.#core === undefined, 'a database is taken over once');
+      this.#core = TenantCore.recover(
+        request.directory,
+        request.tenantName,
+        request.incarnation,
+        request.redoTo,
+      );
+      this.#core.cacheKibibytes = this.#cacheKibibytes;
+      return this.#core.recoveryStart;
+    }
+    if (request.kind === 'reopen') {
+      assert(this.#core === undefined, 'a database is taken over once');
+      this.#core = TenantCore.reopen(request.database, this.#cacheKibibytes);
+      return null;
+    }
+    const core = this.#core;
+    // nothing to close where taking over failed
+    if (core === undefined && request.kind === 'close') return null;
+    if (core === undefined) throw new ObError('OBS_TENANT_NOT_OPEN', { tenant: '', state: 'closed' });
+    switch (request.kind) {
+      case 'redo':
+        core.redo(request.chunk);
+        return null;
+      case 'lookAhead':
+        return core.lookAhead(request.chunk).then(() => null);
+      case 'start':
+        return core.start(request.mode, request.pageBytes);
+      case 'read':
+        if (!request.statement.internal) core.refuseIfDamaged();
+        return core.read(request.statement, request.mayLeave);
+      case 'describe':
+        return core.runner.describe(request.sql, request.internal);
+      case 'begin':
+        return begin(core, request);
+      case 'step':
+        if (!request.statement.internal) core.refuseIfDamaged();
+        return core.runner.step(request.session, request.statement);
+      case 'openCursor':
+        if (!request.inTransaction) core.beginRead(request.session);
+        return core.runner.openCursor(request.session, request.statement, !request.inTransaction);
+      case 'fetch':
+        core.refuseIfDamaged();
+        return core.runner.fetch(request.session);
+      case 'closeCursor':
+        core.runner.closeCursor(request.session);
+        return null;
+      case 'commit':
+        if (core.runner.commit(request.session, request.isFinal)) this.#capture(1);
+        return null;
+      case 'rollback':
+        if (core.runner.has(request.session)) core.runner.rollback(request.session);
+        return null;
+      case 'apply':
+        return core.apply(request.chunk);
+      case 'promote':
+        return core.promote();
+      case 'demote':
+        return core.demote(request.position, request.appliedLsn);
+      case 'undo':
+        core.undo(request.sequence);
+        return null;
+      case 'prepareCopy':
+        return core.prepareCopy(request.end, request.verifiesWal);
+      case 'copy':
+        return copy(core, request);
+      case 'makeDurable':
+        return core.makeDurable();
+      case 'openSnapshot':
+        return core.openSnapshot(request.from);
+      case 'readSnapshot':
+        return core.readSnapshot(request.snapshot);
+      case 'closeSnapshot':
+        core.closeSnapshot(request.snapshot);
+        return null;
+      case 'verifyPages':
+        return core.verifyPages(request.first);
+      case 'barrier':
+        return null;
+      case 'catchUp':
+        assert(!core.runner.inWriteTransaction, 'the writer is held');
+        return this.#announce(core.captureForeign());
+      case 'rest':
+        core.rest();
+        return null;
+      case 'suspend':
+        return core.suspend();
+      case 'close':
+        this.#core = undefined;
+        return core.close().then(() => null);
+      default:
+        return unreachable(request);
+    }
+  }
+
+  #capture(transactions: number): void {
+    this.#announce(must(this.#core, 'an open tenant').capture(transactions));
+  }
+
+  /** Returns how many commits there were. */
+  #announce(captured: NumberedCommit | undefined): number {
+    const core = must(this.#core, 'an open tenant');
+    if (captured === undefined) return 0;
+    const { sequence, commit } = captured;
+    this.#reply({
+      kind: 'captured',
+      tenant: this.#tenant,
+      sequence,
+      body: commit.parts,
+      bytes: commit.bytes,
+      storage: core.storage(),
+    });
+    return commit.commits;
+  }
+
+  #answer(id: number, value: Answer, sequence = this.#core?.visibleSequence ?? 0): void {
+    this.#reply({ kind: 'answer', id, tenant: this.#tenant, sequence, value });
+  }
+
+  #fail(id: number, error: unknown, transactionEnded = false): void {
+    const known = error instanceof ObError ? error : statementError(error, '');
+    if (!(known instanceof ObError)) throw known;
+    const sequence = this.#core?.visibleSequence ?? 0;
+    this.#reply({
+      kind: 'failure',
+      id,
+      tenant: this.#tenant,
+      sequence,
+      error: errorMessage(known),
+      transactionEnded,
+    });
+  }
+}
+
+function begin(core: TenantCore, request: WorkerOperations['begin']['request']): TransactionStart {
+  const { session, access, foreignKeys } = request;
+  if (access === 'read' || access === 'upgradable') {
+    core.beginRead(session, access === 'upgradable');
+    return { mayRefuseCommit: false };
+  }
+  if (access === 'upgrade') core.runner.endForUpgrade(session, core.visibleSequence);
+  core.runner.beginWrite(session, foreignKeys);
+  return { mayRefuseCommit: core.runner.mayRefuseCommit };
+}
+
+/** A leader's copy waits for readers when its WAL has reached the limit. Snapshots in this thread cannot end meanwhile. */
+function copy(core: TenantCore, { end, readersWaitMs }: WorkerOperations['copy']['request']): CopiedState {
+  const work = () => core.copy(end, readersWaitMs);
+  return end === null || readersWaitMs === 0
+    ? work()
+    : core.runner.withoutSnapshots(core.visibleSequence, work);
+}
+
+/** Everything but writes, which are gathered. */
+type SingleRequest = Exclude<WorkerRequest, WriteRun>;
+type Answer = WorkerOperations[OperationName]['answer'];

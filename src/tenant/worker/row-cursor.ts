@@ -1,0 +1,78 @@
+/** A query that is read in batches, in the worker. It keeps its connection busy until its last batch or `close`. */
+import type Database from 'better-sqlite3';
+import type { Cell } from '../../base/cell.ts';
+import { ObError } from '../../base/errors.ts';
+import { rowBytes, shrinkIntegers } from './cells.ts';
+import type { RowBatch } from '../engine.ts';
+import { takeWarnings } from '../../builtins/functions/definition.ts';
+import { sampledRowsMax } from '../limits.ts';
+import { errorMessage } from '../worker-messages.ts';
+import type { Connection } from '../pages/connection.ts';
+import { isSqliteError } from '../sqlite-errors.ts';
+
+export class RowCursor {
+  readonly #rows: IterableIterator<Cell[]>;
+  readonly #rowsMax: number;
+  #count = 0;
+
+  /** `statement` must not be shared. `bound` comes from `bindable`. */
+  constructor(statement: Database.Statement, bound: readonly unknown[], rowsMax: number) {
+    this.#rows = statement.raw(true).safeIntegers(true).iterate(bound) as IterableIterator<Cell[]>;
+    this.#rowsMax = rowsMax;
+  }
+
+  /** The next rows, of about `bytesMax`. Throws SQLite's errors as they are, and OBS_SQL_RESULT_TOO_LARGE. */
+  next(bytesMax: number): RowBatch {
+    takeWarnings();
+    const rows: Cell[][] = [];
+    let isLast = false;
+    for (let bytes = 0; bytes < bytesMax; ) {
+      const row = this.#rows.next();
+      if (row.done === true) {
+        isLast = true;
+        break;
+      }
+      if (++this.#count > this.#rowsMax)
+        throw new ObError('OBS_SQL_RESULT_TOO_LARGE', { max: this.#rowsMax, unit: 'rows' });
+      bytes += rowBytes(row.value);
+      rows.push(row.value);
+    }
+    shrinkIntegers(rows);
+    return { rows, isLast, warnings: takeWarnings()?.map(errorMessage) ?? [] };
+  }
+
+  close(): void {
+    this.#rows.return?.();
+  }
+}
+
+/**
+ * SQLite lets a column mix types, and a client is sent one type before any row. Returns three rows with the least, the
+ * greatest and a floating-point value of each column that may be numeric. Text and blobs sort above numbers, so they show too.
+ */
+export function sampleValues(
+  connection: Connection,
+  sql: string,
+  bound: readonly unknown[],
+  first: RowBatch['rows'],
+): Cell[][] {
+  const names = first[0]?.map((_, index) => `c${index}`) ?? [];
+  const isText = (value: Cell | undefined) => typeof value === 'string' || value instanceof Uint8Array;
+  const items = names.flatMap((name, index) =>
+    first.some(row => isText(row[index]))
+      ? ['NULL', 'NULL', 'NULL']
+      : [`min(${name})`, `max(${name})`, `max(iif(typeof(${name}) = 'real', ${name}, NULL))`],
+  );
+  const query = `WITH __obs_rows(${names.join()}) AS (${sql.replace(/;\s*$/, '')}\n)
+    SELECT ${items.join()} FROM (SELECT * FROM __obs_rows LIMIT ${sampledRowsMax})`;
+  try {
+    const found = connection.prepare(query).raw(true).safeIntegers(true).get(bound) as Cell[];
+    const samples = [0, 1, 2].map(kind => found.filter((_, index) => index % 3 === kind));
+    shrinkIntegers(samples);
+    return samples;
+  } catch (error) {
+    // A PRAGMA cannot be a subquery, and the number of columns is limited. The first rows decide then.
+    if (isSqliteError(error, 'SQLITE_ERROR')) return [];
+    throw error;
+  }
+}

@@ -1,0 +1,223 @@
+/**
+ * One SQLite connection of a tenant, with its prepared statements, in the worker. It is opened with the settings that capture
+ * and apply rely on: no automatic checkpoint, no fsync (the clog provides durability), and no waiting for locks (the thread
+ * that would wait is the one that holds them).
+ */
+import Database from 'better-sqlite3';
+import { assert } from '../../base/assert.ts';
+import { CheckedTriggers } from '../isolation/checked-triggers.ts';
+import { readerCacheKibibytes, writerCacheKibibytesMin } from '../limits.ts';
+import type { Connection } from '../pages/connection.ts';
+import { RowCursor } from './row-cursor.ts';
+import { type PreparedStatement, StatementCache } from './statement-cache.ts';
+import type { StatementKind } from '../statement-guard.ts';
+
+export class SqlConnection {
+  readonly connection: Connection;
+  readonly #statements: StatementCache;
+  readonly #triggers: CheckedTriggers;
+  readonly #schemaVersion: Database.Statement;
+  /** prepared at their first use: most connections of an idle tenant never need them */
+  #failedCommits = 0;
+  #cacheDrops = 0;
+  #begin: Database.Statement | undefined;
+  #commit: Database.Statement | undefined;
+  #cursor: RowCursor | undefined;
+  /** set while a cursor was open, when the binding runs no PRAGMA */
+  #pendingCacheKibibytes: number | undefined;
+  #schema = 0;
+  #schemaKnown = false;
+  /** `#written` right after the last VACUUM; undefined: there was none, or it may have been taken back */
+  #vacuumedAt: string | undefined;
+
+  private constructor(connection: Connection) {
+    this.connection = connection;
+    this.#statements = new StatementCache(connection);
+    this.#triggers = new CheckedTriggers(this.#statements.loopFacts);
+    this.#schemaVersion = connection.prepare('PRAGMA schema_version').pluck(true);
+  }
+
+  /** The connection that writes, or applies. Creates the database, in WAL mode, if there is none. */
+  static openWriter(path: string, pageBytes: number): SqlConnection {
+    return SqlConnection.#prepared(new Database(path, { timeout: 0 }), connection => {
+      // has an effect on a database without pages only
+      connection.pragma(`page_size = ${pageBytes}`);
+      const journal = connection.pragma('journal_mode = WAL', { simple: true });
+      assert(journal === 'wal', 'a tenant database is in WAL mode');
+      connection.pragma('synchronous = OFF');
+      connection.pragma('wal_autocheckpoint = 0');
+      connection.pragma('journal_size_limit = -1');
+      connection.pragma(`cache_size = -${writerCacheKibibytesMin}`);
+    });
+  }
+
+  /** A connection that can only read. Closed last, it leaves the WAL and the database as they are. */
+  static openReader(path: string): SqlConnection {
+    return SqlConnection.#prepared(
+      new Database(path, { readonly: true, fileMustExist: true, timeout: 0 }),
+      connection => connection.pragma(`cache_size = -${readerCacheKibibytes}`),
+    );
+  }
+
+  /** One that cannot serve is closed: it would keep its locks and its files until somebody collects it. */
+  static #prepared(connection: Connection, prepare: (connection: Connection) => void): SqlConnection {
+    try {
+      prepare(connection);
+      return new SqlConnection(connection);
+    } catch (error) {
+      connection.close();
+      throw error;
+    }
+  }
+
+  get inTransaction(): boolean {
+    return this.connection.inTransaction;
+  }
+
+  statement(sql: string, kind: StatementKind): PreparedStatement {
+    if (kind === 'schema' || kind === 'alone') this.#triggers.remove();
+    this.#followSchema();
+    return this.#statements.get(sql, kind);
+  }
+
+  /** Of the writer, outside transactions: makes its triggers interruptible until the schema changes. */
+  checkTriggers(): void {
+    if (this.#triggers.install()) this.rolledBack();
+  }
+
+  /** The connection runs nothing else until `closeCursor`. */
+  openCursor(sql: string, bound: readonly unknown[], rowsMax: number): RowCursor {
+    assert(this.#cursor === undefined, 'a connection has one cursor');
+    this.#cursor = new RowCursor(this.connection.prepare(sql), bound, rowsMax);
+    return this.#cursor;
+  }
+
+  closeCursor(): void {
+    this.#cursor?.close();
+    this.#cursor = undefined;
+    if (this.#pendingCacheKibibytes !== undefined) this.cacheKibibytes = this.#pendingCacheKibibytes;
+  }
+
+  /** The schema may be another one from here on. */
+  schemaMayHaveChanged(): void {
+    this.#schemaKnown = false;
+  }
+
+  /** A change of the schema may have been taken back: its number may come again with another meaning. */
+  forget(): void {
+    this.#cacheDrops += 1;
+    this.#schemaKnown = false;
+    this.#vacuumedAt = undefined;
+    this.#statements.clear();
+  }
+
+  /**
+   * The same for what was committed. SQLite has read that schema, and compares its number alone: with another schema of the
+   * same number it would write to pages that are something else by now. Outside transactions only.
+   */
+  forgetCommitted(): void {
+    this.forget();
+    this.#triggers.remove();
+    this.connection.pragma('writable_schema = RESET');
+  }
+
+  /** Nothing was written since the last VACUUM of this connection. */
+  get isVacuumed(): boolean {
+    return this.#vacuumedAt !== undefined && this.#vacuumedAt === this.#written();
+  }
+
+  vacuumed(): void {
+    this.#cacheDrops += 1;
+    this.#vacuumedAt = this.#written();
+  }
+
+  /** Bytes of the pages that hold anything. */
+  get usedBytes(): number {
+    const of = (name: string) => Number(this.connection.pragma(name, { simple: true }));
+    return (of('page_count') - of('freelist_count')) * of('page_size');
+  }
+
+  /** Begins a read transaction and takes its snapshot now. */
+  beginRead(): void {
+    this.connection.exec('BEGIN');
+    this.#schemaKnown = false;
+    this.#followSchema();
+  }
+
+  /** BEGIN IMMEDIATE, prepared once: it and COMMIT run for every batch. */
+  beginWrite(): void {
+    this.#begin ??= this.connection.prepare('BEGIN IMMEDIATE');
+    this.#begin.run();
+  }
+
+  commit(): void {
+    this.#commit ??= this.connection.prepare('COMMIT');
+    try {
+      this.#commit.run();
+    } catch (error) {
+      this.commitFailed();
+      throw error;
+    }
+  }
+
+  /** Commits that failed, of COMMIT and of statements by themselves, for whatever reason. */
+  get failedCommits(): number {
+    return this.#failedCommits;
+  }
+
+  commitFailed(): void {
+    this.#failedCommits += 1;
+    this.#cacheDrops += 1;
+  }
+
+  /** Counts the events after which SQLite may read a page again that it had cached. */
+  get cacheDrops(): number {
+    return this.#cacheDrops;
+  }
+
+  /** A transaction, or part of one, was rolled back. */
+  rolledBack(): void {
+    this.#cacheDrops += 1;
+  }
+
+  exec(sql: string): void {
+    this.connection.exec(sql);
+  }
+
+  /** How much page cache it may take. */
+  set cacheKibibytes(kibibytes: number) {
+    this.#pendingCacheKibibytes = this.#cursor === undefined ? undefined : kibibytes;
+    if (this.#cursor !== undefined) return;
+    this.#cacheDrops += 1;
+    this.connection.pragma(`cache_size = -${kibibytes}`);
+  }
+
+  /** Gives page cache and statements back. */
+  shrink(): void {
+    this.#cacheDrops += 1;
+    this.#statements.clear();
+    this.#begin = undefined;
+    this.#commit = undefined;
+    this.connection.pragma('shrink_memory');
+  }
+
+  close(): void {
+    this.#cursor?.close();
+    this.connection.close();
+  }
+
+  /** Another one after each change of rows or schema. */
+  #written(): string {
+    const changes = this.connection.prepare('SELECT total_changes()').pluck(true).get() as number;
+    return `${changes} ${this.#schemaVersion.get() as number}`;
+  }
+
+  /** What was prepared for another schema would tell of its columns. */
+  #followSchema(): void {
+    if (this.#schemaKnown) return;
+    const schema = this.#schemaVersion.get() as number;
+    if (schema !== this.#schema) this.#statements.clear();
+    this.#schema = schema;
+    this.#schemaKnown = true;
+  }
+}

@@ -1,0 +1,372 @@
+/**
+ * The prepared statements of one connection, keyed by SQL text. The connection clears them when the schema changes. A
+ * statement is cached on its second use: most texts from clients that use no parameters occur once, and a cached statement
+ * holds SQLite memory until it is evicted.
+ *
+ * Results are bounded (rows by the caller's limit, bytes by `resultBytesMax`) and are never truncated silently.
+ */
+import type Database from 'better-sqlite3';
+import type { Cell, Column } from '../../base/cell.ts';
+import { ObError } from '../../base/errors.ts';
+import { errorMessage } from '../worker-messages.ts';
+import { exact, mayHaveLostDigits, rowBytes, shrinkIntegers } from './cells.ts';
+import { DeclaredTypes } from './declared-types.ts';
+import type { DoneResult, StatementResult } from '../engine.ts';
+import { functionPrefix, takeExtraChanges, takeWarnings } from '../../builtins/functions/definition.ts';
+import { registerFunctions } from '../../builtins/functions/registry.ts';
+import { LoopFacts, StatementCost } from '../isolation/checked-statements.ts';
+import {
+  engineResultBytesMax,
+  fastBytesMax,
+  fastColumnsMax,
+  fastRowsMax,
+  statementsCachedMax,
+  statementTextCachedMax,
+} from '../limits.ts';
+import type { Connection } from '../pages/connection.ts';
+import { RememberedId, rememberingFunction } from '../remembered-id.ts';
+import { firstWord, guardStatement, type StatementKind } from '../statement-guard.ts';
+import { countFunction } from '../../builtins/values/value-functions.ts';
+import { VirtualTables } from './virtual-tables.ts';
+
+/** Writes that give a row id: only their results carry one, since the connection is shared. */
+const insertingWords = new Set(['INSERT', 'REPLACE', 'WITH']);
+
+export class PreparedStatement {
+  readonly sql: string;
+  readonly kind: StatementKind;
+  /** changes nothing, by what SQLite says and by what the statement is */
+  readonly readOnly: boolean;
+  /** not where its rows only tell the first id that was used */
+  readonly returnsRows: boolean;
+  /** it may fail when it has written, and SQLite would not take that back by itself */
+  readonly mayFailHalfDone: boolean;
+  /** replaced by one with interrupt checks if it may run long */
+  #statement: Database.Statement;
+  readonly #cost: StatementCost;
+  /** the same with limits: the quick way to a small result; undefined when it cannot be had, or was too small */
+  #limited: Database.Statement | undefined;
+  readonly #connection: Connection;
+  readonly #inserts: boolean;
+  /** it counts the rows that it replaces or updates twice, as MySQL does */
+  readonly #counts: boolean;
+  readonly #declaredTypes: DeclaredTypes;
+  /** undefined for a statement without LAST_INSERT_ID(value) */
+  readonly #remembered: RememberedId | undefined;
+  #columns: readonly Column[] | undefined;
+  #bigIntegers = false;
+  /** of the result that is being read */
+  #bytesMax = engineResultBytesMax;
+
+  constructor(
+    connection: Connection,
+    sql: string,
+    kind: StatementKind,
+    remembered: RememberedId,
+    virtualTables: VirtualTables,
+    declaredTypes: DeclaredTypes,
+    loopFacts: LoopFacts,
+  ) {
+    this.#cost = new StatementCost(loopFacts, sql, kind);
+    this.sql = sql;
+    this.kind = kind;
+    this.#declaredTypes = declaredTypes;
+    this.#connection = connection;
+    this.#statement = connection.prepare(sql);
+    if (this.#statement.reader) this.#statement.raw(true);
+    this.readOnly = kind === 'read' || (kind === 'with' && this.#statement.readonly);
+    this.#inserts = insertingWords.has(firstWord(sql));
+    this.#counts = this.#inserts && sql.includes(countFunction);
+    this.#remembered = kind === 'write' && sql.includes(rememberingFunction) ? remembered : undefined;
+    this.returnsRows = this.#statement.reader && !(this.#remembered !== undefined && this.#tellsFirstId());
+    const writesRows = !this.readOnly && (kind === 'write' || kind === 'with');
+    this.mayFailHalfDone =
+      !this.readOnly && (this.returnsRows || (writesRows && virtualTables.mayBeNamedIn(sql)));
+  }
+
+  /** Called once the text has come again. */
+  prepareLimited(): void {
+    if (!this.readOnly || !this.#statement.reader || !limitable.test(this.sql)) return;
+    const text = this.sql.replace(/;\s*$/, '');
+    // The wrapper may evaluate an expression twice, which would repeat a function's warnings.
+    if (unlimitable.test(text) || text.includes(functionPrefix)) return;
+    const columns = this.#statement.columns();
+    if (columns.length > fastColumnsMax) return;
+    const names = columns.map((_, index) => `c${index}`);
+    // One call returns all rows, and nobody can count bytes meanwhile: so no value may be larger than its share.
+    const bytesMax = Math.floor(fastBytesMax / (fastRowsMax + 1) / names.length);
+    const isTooLarge = names.map(name => `octet_length(${name}) > ${bytesMax}`).join(' OR ');
+    const check = `SELECT * FROM __obs_rows WHERE CASE WHEN ${isTooLarge} THEN ${failing} ELSE 1 END`;
+    const limit = `\nLIMIT ${fastRowsMax + 1}`;
+    // With the limit outside SQLite makes one SELECT of both: quicker, but expressions run twice, and no order is promised.
+    const isPlain = !/\border\b/i.test(text) && columns.every(({ column }) => column !== null);
+    const [inside, outside] = isPlain ? ['', limit] : [limit, ''];
+    this.#limited = this.#connection.prepare(
+      `WITH __obs_rows(${names.join()}) AS (${text}${inside}) ${check}${outside}`,
+    );
+    // The binding takes much longer than JavaScript to create a row.
+    if (names.length === 1) this.#limited.pluck(true);
+    else this.#limited.raw(true);
+  }
+
+  /** By its plan, and by the size of the database now. `bound` comes from `bindable`. */
+  mayRunLong(bound: readonly unknown[]): boolean {
+    return this.#cost.mayBeUnbounded(bound);
+  }
+
+  #useChecked(checked: Database.Statement): void {
+    // The original's columns are kept, because an expression is named by its text.
+    this.columns();
+    this.#statement = checked.reader ? checked.raw(true) : checked;
+    this.#limited = undefined;
+  }
+
+  #tellsFirstId(): boolean {
+    return this.#statement.columns()[0]?.name === rememberingFunction;
+  }
+
+  columns(): readonly Column[] {
+    if (!this.returnsRows) return [];
+    this.#columns ??= this.#statement.columns().map(column => ({
+      name: column.name,
+      // a hidden column without a type, as the rank of FTS5, has an empty one
+      declaredType:
+        (this.#declaredTypes.of(column.table, column.column) ?? column.type)?.toUpperCase() || null,
+      table: column.table,
+      originColumn: column.column,
+    }));
+    return this.#columns;
+  }
+
+  /**
+   * Runs it. `bound` comes from `bindable`. Throws SQLite's errors as they are, and OBS_SQL_RESULT_TOO_LARGE; a writing
+   * statement whose result is too large has written: the caller undoes it.
+   */
+  run(bound: readonly unknown[], rowsMax: number, bytesMax = engineResultBytesMax): StatementResult {
+    const checked = this.#cost.beforeRun(bound);
+    if (checked !== undefined) this.#useChecked(checked);
+    // A statement that failed has left its own.
+    takeWarnings();
+    this.#bytesMax = this.readOnly ? bytesMax : engineResultBytesMax;
+    const result = this.#counts ? this.#runCounting(bound, rowsMax) : this.#run(bound, rowsMax);
+    const warnings = takeWarnings()?.map(errorMessage);
+    return warnings === undefined ? result : { ...result, warnings };
+  }
+
+  #runCounting(bound: readonly unknown[], rowsMax: number): StatementResult {
+    takeExtraChanges();
+    const result = this.#run(bound, rowsMax);
+    return result.kind === 'done' ? { ...result, changes: result.changes + takeExtraChanges() } : result;
+  }
+
+  #run(bound: readonly unknown[], rowsMax: number): StatementResult {
+    if (!this.returnsRows) {
+      if (this.#remembered !== undefined) return this.#runRemembering(this.#remembered, bound);
+      return this.#write(bound);
+    }
+    const rows = this.readOnly ? this.#read(bound, rowsMax) : this.#collectExact(bound, rowsMax);
+    return { kind: 'rows', columns: this.columns(), rows };
+  }
+
+  #write(bound: readonly unknown[]): DoneResult {
+    const { changes, lastInsertRowid } = this.#statement.run(bound);
+    const rowid = this.#inserts && changes > 0 ? this.#exactRowid(lastInsertRowid) : 0;
+    return { kind: 'done', changes, lastInsertRowid: rowid };
+  }
+
+  #runRemembering(remembered: RememberedId, bound: readonly unknown[]): DoneResult {
+    const { reader } = this.#statement;
+    const [result, value] = remembered.during(() =>
+      reader ? this.#insertTelling(bound) : this.#write(bound),
+    );
+    return value === undefined ? result : { ...result, lastInsertRowid: exact(value), remembered: true };
+  }
+
+  /** Its rows are there to be counted: the function has kept the first one's id. */
+  #insertTelling(bound: readonly unknown[]): DoneResult {
+    return { kind: 'done', changes: this.#statement.all(bound).length, lastInsertRowid: 0 };
+  }
+
+  #read(bound: readonly unknown[], rowsMax: number): Cell[][] {
+    if (this.#bigIntegers) return this.#collectExact(bound, rowsMax);
+    const rows = this.#readNumbers(bound, rowsMax);
+    if (!mayHaveLostDigits(rows)) return rows;
+    this.#bigIntegers = true;
+    return this.#collectExact(bound, rowsMax);
+  }
+
+  #readNumbers(bound: readonly unknown[], rowsMax: number): Cell[][] {
+    if (this.#limited !== undefined && rowsMax >= fastRowsMax) {
+      const rows = allOf(this.#limited, bound, this.columns().length);
+      if (rows !== undefined && rows.length <= fastRowsMax) return rows;
+      this.#limited = undefined;
+    }
+    return this.#collect(bound, rowsMax);
+  }
+
+  #collectExact(bound: readonly unknown[], rowsMax: number): Cell[][] {
+    this.#statement.safeIntegers(true);
+    try {
+      const rows = this.#collect(bound, rowsMax);
+      shrinkIntegers(rows);
+      return rows;
+    } finally {
+      this.#statement.safeIntegers(false);
+    }
+  }
+
+  #collect(bound: readonly unknown[], rowsMax: number): Cell[][] {
+    const rows: Cell[][] = [];
+    let bytes = 0;
+    // An earlier attempt has left its own.
+    takeWarnings();
+    for (const row of this.#statement.iterate(bound) as Iterable<Cell[]>) {
+      if (rows.length >= rowsMax)
+        throw new ObError('OBS_SQL_RESULT_TOO_LARGE', { max: rowsMax, unit: 'rows' });
+      bytes += rowBytes(row);
+      if (bytes > this.#bytesMax) {
+        throw new ObError('OBS_SQL_RESULT_TOO_LARGE', { max: this.#bytesMax, unit: 'bytes' });
+      }
+      rows.push(row);
+    }
+    return rows;
+  }
+
+  /** The binding rounds row ids above 2^53: those are asked for again. */
+  #exactRowid(rowid: number | bigint): number | bigint {
+    if (typeof rowid === 'number' && Number.isSafeInteger(rowid)) return rowid;
+    const ask = this.#connection.prepare('SELECT last_insert_rowid()').pluck(true).safeIntegers(true);
+    return exact(ask.get() as bigint);
+  }
+
+  /** `?` markers. SQLite is asked by binding nulls, since the binding does not tell. */
+  parameterCount(): number {
+    const binds = (count: number): 'fits' | 'few' | 'many' => {
+      try {
+        this.#connection.prepare(this.sql).bind(Array.from({ length: count }, () => null));
+        return 'fits';
+      } catch (error) {
+        if (!(error instanceof RangeError)) throw error;
+        return error.message.startsWith('Too few') ? 'few' : 'many';
+      }
+    };
+    const guess = this.sql.split('?').length - 1;
+    if (binds(guess) === 'fits') return guess;
+    // a question mark in a text or a name was counted: there are fewer
+    let low = 0;
+    let high = guess;
+    while (low < high) {
+      const middle = (low + high) >> 1;
+      const answer = binds(middle);
+      if (answer === 'fits') return middle;
+      if (answer === 'few') low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+}
+
+/** An expression that ends its statement with an error: the integer has no positive counterpart. */
+const failing = 'abs(-9223372036854775807 - 1)';
+
+/** Undefined if it failed, for a value too large or by itself: who reads row by row learns why. */
+function allOf(
+  statement: Database.Statement,
+  bound: readonly unknown[],
+  columns: number,
+): Cell[][] | undefined {
+  try {
+    const all = statement.all(bound);
+    return (columns === 1 ? all.map(value => [value]) : all) as Cell[][];
+  } catch {
+    return undefined;
+  }
+}
+
+/** A plain SELECT takes a LIMIT at its end unless it has one, or something that may swallow it. */
+const limitable = /^\s*select\b/i;
+const unlimitable = /\blimit\b|--|\/\*|;/i;
+
+export class StatementCache {
+  readonly loopFacts: LoopFacts;
+  readonly #connection: Connection;
+  readonly #remembered: RememberedId;
+  readonly #virtualTables: VirtualTables;
+  readonly #declaredTypes: DeclaredTypes;
+  readonly #kept = new Map<string, PreparedStatement>();
+  /** the newest of them */
+  #last: PreparedStatement | undefined;
+  /** texts seen once */
+  readonly #seen = new Set<string>();
+
+  constructor(connection: Connection) {
+    this.#connection = connection;
+    registerFunctions(connection);
+    this.loopFacts = new LoopFacts(connection);
+    this.#remembered = new RememberedId(connection);
+    this.#virtualTables = new VirtualTables(connection);
+    this.#declaredTypes = new DeclaredTypes(connection);
+  }
+
+  /** The statement for a text that passed the guard as `kind`. Throws SQLite's errors of preparing it. */
+  get(sql: string, kind: StatementKind): PreparedStatement {
+    if (this.#last?.sql === sql) return this.#last;
+    const kept = this.#kept.get(sql);
+    if (kept !== undefined) {
+      this.#last = kept;
+      // newest last: the order of a Map is the order of use
+      this.#kept.delete(sql);
+      this.#kept.set(sql, kept);
+      return kept;
+    }
+    const statement = new PreparedStatement(
+      this.#connection,
+      sql,
+      kind,
+      this.#remembered,
+      this.#virtualTables,
+      this.#declaredTypes,
+      this.loopFacts,
+    );
+    if (sql.length > statementTextCachedMax) return statement;
+    if (this.#seen.delete(sql)) {
+      statement.prepareLimited();
+      this.#kept.set(sql, statement);
+      this.#last = statement;
+      if (this.#kept.size > statementsCachedMax) this.#kept.delete(oldest(this.#kept.keys()));
+    } else {
+      this.#seen.add(sql);
+      if (this.#seen.size > statementsCachedMax) this.#seen.delete(oldest(this.#seen));
+    }
+    return statement;
+  }
+
+  clear(): void {
+    this.#kept.clear();
+    this.#last = undefined;
+    this.#seen.clear();
+    this.#virtualTables.forget();
+    this.#declaredTypes.forget();
+    this.loopFacts.forget();
+  }
+}
+
+/** Guard verdicts by text, so that a repeated statement is read once. Shared by a tenant's connections. */
+export class GuardCache {
+  readonly #clients = new Map<string, StatementKind>();
+
+  kind(sql: string, internal: boolean): StatementKind {
+    if (internal || sql.length > statementTextCachedMax) return guardStatement(sql, { internal });
+    const known = this.#clients.get(sql);
+    if (known !== undefined) return known;
+    const kind = guardStatement(sql, { internal });
+    this.#clients.set(sql, kind);
+    if (this.#clients.size > statementsCachedMax) this.#clients.delete(oldest(this.#clients.keys()));
+    return kind;
+  }
+}
+
+const oldest = (keys: Iterable<string>): string => {
+  for (const key of keys) return key;
+  return '';
+};

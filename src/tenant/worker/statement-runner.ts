@@ -1,0 +1,474 @@
+/**
+ * Runs client statements on a tenant's connections in its worker: reads, write batches and explicit transactions. One explicit
+ * write transaction runs at a time, on the writer. Each read transaction has its own reader, and an upgradable one also a
+ * read set (`read-set.ts`).
+ *
+ * It does not know about the log: `tenant-core.ts` captures redo after each call that may have committed.
+ */
+import { assert, must } from '../../base/assert.ts';
+import { ObError } from '../../base/errors.ts';
+import { bindable } from './cells.ts';
+import type { RowBatch, StatementDescription, StatementResult } from '../engine.ts';
+import {
+  readTransactionsMax,
+  streamBatchBytes,
+  streamFromBytes,
+  upgradableTransactionsMax,
+} from '../limits.ts';
+import { ReadSet } from './read-set.ts';
+import { type RowCursor, sampleValues } from './row-cursor.ts';
+import type { SqlConnection } from './sql-connection.ts';
+import { isSqliteError, statementError } from '../sqlite-errors.ts';
+import { GuardCache } from './statement-cache.ts';
+import type { StatementKind } from '../statement-guard.ts';
+import type { SessionHandle, Statement, WorkerOperations } from '../worker-messages.ts';
+import {
+  type BatchOutcome,
+  type GuardedStatement,
+  runBatch,
+  runOneByOne,
+  runUndoable,
+} from './write-batch.ts';
+
+interface ReadTransaction {
+  readonly reader: SqlConnection;
+  /** the newest commit its snapshot has */
+  sequence: number;
+  /** `#generation` when the snapshot was taken */
+  generation: number;
+  /** of an upgradable transaction */
+  readonly readSet: ReadSet | undefined;
+}
+
+interface OpenCursor {
+  readonly connection: SqlConnection;
+  readonly cursor: RowCursor;
+  /** its read transaction was begun for it, and ends with it */
+  readonly ownsTransaction: boolean;
+}
+
+export class StatementRunner {
+  readonly #tenant: string;
+  readonly #writer: SqlConnection;
+  readonly #openReader: () => SqlConnection;
+  readonly #guard = new GuardCache();
+  readonly #reads = new Map<SessionHandle, ReadTransaction>();
+  readonly #cursors = new Map<SessionHandle, OpenCursor>();
+  readonly #freeReaders: SqlConnection[] = [];
+  #writing: SessionHandle | undefined;
+  #foreignKeys: boolean | undefined;
+  /** false on a follower: there the writer belongs to the injector */
+  #writerServes: boolean;
+  /** the schema has deferred foreign keys; unknown after it may have changed */
+  #defersForeignKeys: boolean | undefined;
+  /** the open write transaction has changed the schema */
+  #schemaTouched = false;
+  /** counts the changes that have no sequence: replay, undo and changes of role */
+  #generation = 0;
+
+  constructor(options: {
+    readonly tenant: string;
+    readonly writer: SqlConnection;
+    readonly openReader: () => SqlConnection;
+    readonly writerServes: boolean;
+  }) {
+    this.#tenant = options.tenant;
+    this.#writer = options.writer;
+    this.#openReader = options.openReader;
+    this.#writerServes = options.writerServes;
+  }
+
+  get inWriteTransaction(): boolean {
+    return this.#writing !== undefined;
+  }
+
+  get idle(): boolean {
+    return this.#writing === undefined && this.#reads.size === 0;
+  }
+
+  /** A statement outside transactions. `isNested`: another statement is running, possibly on the writer. */
+  read(statement: Statement, mayLeave: boolean, isNested = false): WorkerOperations['read']['answer'] {
+    const kind = this.#guard.kind(statement.sql, statement.internal);
+    if (kind === 'savepoint') throw this.#noTransaction();
+    if (kind !== 'read' && kind !== 'with' && kind !== 'unknown') return { kind: 'needs-writer' };
+    return this.#outside(
+      connection =>
+        translated(statement.sql, () => {
+          const prepared = connection.statement(statement.sql, kind);
+          if (kind === 'unknown') throw unknownStatement();
+          if (!prepared.readOnly) return { kind: 'needs-writer' };
+          const bound = bindable(statement.parameters);
+          if (mayLeave && prepared.mayRunLong(bound)) return { kind: 'runs-long' };
+          return prepared.run(bound, statement.rowsMax, statement.bytesMax);
+        }),
+      isNested,
+    );
+  }
+
+  /** What a statement for `write` is. Throws what the guard throws. */
+  guard(sql: string, internal: boolean): StatementKind {
+    const kind = this.#guard.kind(sql, internal);
+    if (kind === 'savepoint') throw this.#noTransaction();
+    if (kind === 'unknown') {
+      translated(sql, () => this.#writer.statement(sql, kind));
+      throw unknownStatement();
+    }
+    return kind;
+  }
+
+  /** Writes that are ready together, of sessions with the same foreign key setting. */
+  write(batch: readonly GuardedStatement[], foreignKeys: boolean): BatchOutcome {
+    assert(this.#writerServes && this.#writing === undefined, 'the writer is free');
+    this.#setForeignKeys(foreignKeys);
+    if (!batch.every(({ kind }) => changesSchema(kind))) this.#writer.checkTriggers();
+    const together = batch.length > 1 && !(foreignKeys && this.#hasDeferredForeignKeys());
+    const outcome = together ? runBatch(this.#writer, batch) : runOneByOne(this.#writer, batch);
+    for (const { kind } of batch) {
+      if (!changesSchema(kind)) continue;
+      this.#schemaChanged();
+      break;
+    }
+    return outcome;
+  }
+
+  describe(sql: string, internal: boolean): StatementDescription {
+    const kind = this.#guard.kind(sql, internal);
+    return this.#outside(connection =>
+      translated(sql, () => {
+        const prepared = connection.statement(sql, kind);
+        if (kind === 'unknown') throw unknownStatement();
+        return {
+          parameterCount: prepared.parameterCount(),
+          columns: prepared.columns(),
+          readOnly: prepared.readOnly,
+        };
+      }),
+    );
+  }
+
+  beginWrite(session: SessionHandle, foreignKeys: boolean): void {
+    assert(this.#writerServes && this.#writing === undefined, 'the writer is free');
+    this.#setForeignKeys(foreignKeys);
+    this.#writer.checkTriggers();
+    translated('BEGIN', () => this.#writer.beginWrite());
+    this.#writing = session;
+  }
+
+  /** Ends the session's upgradable snapshot. Throws OBS_TENANT_SERIALIZATION unless its reads hold at `sequence`, the newest commit. */
+  endForUpgrade(session: SessionHandle, sequence: number): void {
+    const reading = this.#reads.get(session);
+    const isValid = reading !== undefined && this.#holdsNow(reading, sequence);
+    this.#endRead(session);
+    if (isValid) return;
+    const why =
+      reading === undefined ? 'its snapshot was too old to keep' : 'data that it read may have changed';
+    throw new ObError('OBS_TENANT_SERIALIZATION', { why });
+  }
+
+  /**
+   * Runs `work` while no snapshot is open, if all of them are upgradable. Those whose reads still hold continue at `sequence`,
+   * the newest commit, and the others end. Overlapping snapshots would otherwise keep the WAL from ever restarting.
+   */
+  withoutSnapshots<Result>(sequence: number, work: () => Result): Result {
+    const isPinned = [...this.#reads.values()].some(({ readSet }) => readSet === undefined);
+    if (isPinned || this.#cursors.size > 0) return work();
+    for (const [session, reading] of this.#reads) {
+      if (this.#holdsNow(reading, sequence)) reading.reader.commit();
+      else this.#endRead(session);
+    }
+    try {
+      return work();
+    } finally {
+      for (const [session, reading] of this.#reads) this.#resume(session, reading, sequence);
+    }
+  }
+
+  #resume(session: SessionHandle, reading: ReadTransaction, sequence: number): void {
+    try {
+      reading.reader.beginRead();
+      reading.sequence = sequence;
+      reading.generation = this.#generation;
+    } catch (error) {
+      if (!isSqliteError(error)) throw error;
+      this.#endRead(session);
+    }
+  }
+
+  #holdsNow(reading: ReadTransaction, sequence: number): boolean {
+    if (reading.sequence === sequence && reading.generation === this.#generation) return true;
+    return this.#outside(current => reading.readSet?.isSameOn(reading.reader, current) ?? false);
+  }
+
+  /** The newest commit that the session's snapshot has; undefined if it has no snapshot. */
+  snapshotSequence(session: SessionHandle): number | undefined {
+    return this.#reads.get(session)?.sequence;
+  }
+
+  /** The open write transaction checks deferred foreign keys at its COMMIT. */
+  get mayRefuseCommit(): boolean {
+    return this.#foreignKeys === true && this.#hasDeferredForeignKeys();
+  }
+
+  beginRead(session: SessionHandle, sequence: number, upgradable = false): void {
+    assert(!this.#reads.has(session), 'a session has one transaction');
+    const count = upgradable ? upgradableTransactionsMax : readTransactionsMax;
+    if (this.#reads.size >= count) {
+      throw new ObError('OBS_TENANT_OVERLOADED', {
+        tenant: this.#tenant,
+        count,
+        what: 'read transactions',
+      });
+    }
+    const reader = this.#freeReaders.pop() ?? this.#openReader();
+    reader.beginRead();
+    const readSet = upgradable ? new ReadSet() : undefined;
+    this.#reads.set(session, { reader, sequence, generation: this.#generation, readSet });
+  }
+
+  /** A statement of a session's transaction. */
+  step(session: SessionHandle, statement: Statement): StatementResult {
+    const kind = this.#guard.kind(statement.sql, statement.internal);
+    return translated(statement.sql, () => {
+      const reading = this.#reads.get(session);
+      if (reading !== undefined) return this.#stepReading(session, reading, kind, statement);
+      const writer = this.#writerOf(session);
+      try {
+        const prepared = writer.statement(statement.sql, kind);
+        if (kind === 'unknown') throw unknownStatement();
+        return runUndoable(writer, prepared, statement);
+      } catch (error) {
+        writer.rolledBack();
+        throw error;
+      } finally {
+        if (kind === 'savepoint') writer.rolledBack();
+        if (changesSchema(kind)) this.#schemaTouched = true;
+        // ROLLBACK TO may have taken a schema change back
+        if (this.#schemaTouched && (kind === 'savepoint' || changesSchema(kind))) writer.forget();
+        if (!writer.inTransaction) this.#ended();
+      }
+    });
+  }
+
+  /** Starts a query in the session's transaction, and returns its first batch. */
+  openCursor(
+    session: SessionHandle,
+    { sql, parameters, rowsMax, internal }: Statement,
+    ownsTransaction: boolean,
+  ): WorkerOperations['openCursor']['answer'] {
+    const connection = this.#reads.get(session)?.reader ?? this.#writerOf(session);
+    this.#reads.get(session)?.readSet?.giveUp();
+    try {
+      return translated(sql, () => {
+        const columns = connection.statement(sql, this.#guard.kind(sql, internal)).columns();
+        const bound = bindable(parameters);
+        const cursor = connection.openCursor(sql, bound, rowsMax);
+        this.#cursors.set(session, { connection, cursor, ownsTransaction });
+        const first = cursor.next(streamFromBytes);
+        const samples = first.isLast ? [] : sampleValues(connection.connection, sql, bound, first.rows);
+        return { columns, samples, ...first };
+      });
+    } catch (error) {
+      this.closeCursor(session);
+      if (ownsTransaction) this.#endRead(session);
+      throw error;
+    }
+  }
+
+  fetch(session: SessionHandle): RowBatch {
+    const open = this.#cursors.get(session);
+    if (open === undefined) throw undoneTransaction();
+    return translated('', () => open.cursor.next(streamBatchBytes));
+  }
+
+  closeCursor(session: SessionHandle): void {
+    const open = this.#cursors.get(session);
+    if (open === undefined) return;
+    this.#cursors.delete(session);
+    open.connection.closeCursor();
+    // An I/O error takes the transaction with it.
+    if (open.ownsTransaction || !open.connection.inTransaction) this.#endRead(session);
+    if (this.#writing === session && !open.connection.inTransaction) this.#ended();
+  }
+
+  /** True while the session has a transaction open: a statement may have ended it. */
+  has(session: SessionHandle): boolean {
+    return this.#writing === session || this.#reads.has(session);
+  }
+
+  /**
+   * Returns true if it was a write transaction: something may have been committed. Stays open if COMMIT is refused, unless
+   * `isFinal`. It is over if it fails for want of room or for an I/O error: SQLite rolls it back then.
+   */
+  commit(session: SessionHandle, isFinal = false): boolean {
+    if (this.#endRead(session)) return false;
+    const writer = this.#writerOf(session);
+    try {
+      translated('COMMIT', () => writer.commit());
+    } finally {
+      if (!writer.inTransaction) this.#ended();
+      else if (isFinal) this.rollback(session);
+    }
+    return true;
+  }
+
+  rollback(session: SessionHandle): void {
+    if (this.#endRead(session)) return;
+    const writer = this.#writerOf(session);
+    writer.exec('ROLLBACK');
+    writer.rolledBack();
+    this.#ended();
+  }
+
+  /** Before an undo: ends the write transaction, and reads that have seen more than `sequence`. */
+  dropAfter(sequence: number): void {
+    if (this.#writing !== undefined) this.rollback(this.#writing);
+    for (const [session, { sequence: seen }] of this.#reads) {
+      if (seen > sequence) this.#endRead(session);
+    }
+  }
+
+  /** After an undo, or when the database was changed below the connections. */
+  forget(): void {
+    this.#generation += 1;
+    this.#writer.forgetCommitted();
+    this.#defersForeignKeys = undefined;
+    for (const reader of this.#freeReaders) reader.forgetCommitted();
+  }
+
+  /** The injector has changed the database: schemas are looked at again. */
+  applied(): void {
+    this.#generation += 1;
+    for (const reader of this.#freeReaders) reader.schemaMayHaveChanged();
+  }
+
+  /** Leader: the writer serves reads too (its page cache stays warm). Follower: it is the injector's. */
+  serveFromWriter(serves: boolean): void {
+    this.#writerServes = serves;
+    this.forget();
+  }
+
+  /** Gives memory back; the next statement opens and prepares again. */
+  rest(): void {
+    for (const reader of this.#freeReaders.splice(0)) reader.close();
+    if (this.#writing === undefined) this.#writer.shrink();
+  }
+
+  close(): void {
+    for (const { reader } of this.#reads.values()) reader.close();
+    this.#reads.clear();
+    for (const reader of this.#freeReaders.splice(0)) reader.close();
+    if (this.#writing !== undefined) this.rollback(this.#writing);
+  }
+
+  /** Runs `work` on a connection that is in no transaction. */
+  #outside<Result>(work: (connection: SqlConnection) => Result, onReader = false): Result {
+    if (!onReader && this.#writerServes && this.#writing === undefined) return work(this.#writer);
+    const reader = this.#freeReaders.pop() ?? this.#openReader();
+    try {
+      return work(reader);
+    } finally {
+      this.#freeReaders.push(reader);
+    }
+  }
+
+  #stepReading(
+    session: SessionHandle,
+    { reader, readSet }: ReadTransaction,
+    kind: StatementKind,
+    statement: Statement,
+  ): StatementResult {
+    try {
+      const prepared = reader.statement(statement.sql, kind);
+      if (kind === 'unknown') throw unknownStatement();
+      // a savepoint changes nothing by itself: dumps set one for each table, frameworks one for a nested transaction
+      if (!prepared.readOnly && kind !== 'savepoint') throw new ObError('OBS_TENANT_READ_TRANSACTION');
+      const run = () => prepared.run(bindable(statement.parameters), statement.rowsMax, statement.bytesMax);
+      return readSet === undefined ? run() : readSet.record(statement, kind, run);
+    } finally {
+      // its snapshot went with an I/O error
+      if (!reader.inTransaction) this.#endRead(session);
+    }
+  }
+
+  /** Every transaction ends through here, and its cursor with it. False: it is not a read transaction. */
+  #endRead(session: SessionHandle): boolean {
+    this.#cursors.get(session)?.connection.closeCursor();
+    this.#cursors.delete(session);
+    const reading = this.#reads.get(session);
+    if (reading === undefined) return false;
+    if (reading.reader.inTransaction) reading.reader.commit();
+    reading.reader.schemaMayHaveChanged();
+    this.#reads.delete(session);
+    this.#freeReaders.push(reading.reader);
+    return true;
+  }
+
+  #writerOf(session: SessionHandle): SqlConnection {
+    if (this.#writing !== session) throw undoneTransaction();
+    return this.#writer;
+  }
+
+  #noTransaction(): ObError {
+    return new ObError('OBS_TENANT_TRANSACTION_STATE', { wanted: 'an open transaction' });
+  }
+
+  #setForeignKeys(on: boolean): void {
+    if (this.#foreignKeys === on) return;
+    assert(!this.#writer.inTransaction, 'foreign keys are switched outside transactions');
+    this.#writer.connection.pragma(`foreign_keys = ${on ? 'ON' : 'OFF'}`);
+    this.#foreignKeys = on;
+  }
+
+  /** Also true of a schema that cannot be read: one by one, each statement meets that by itself. */
+  #hasDeferredForeignKeys(): boolean {
+    try {
+      this.#defersForeignKeys ??=
+        must(
+          this.#writer.connection
+            .prepare("SELECT count(*) FROM sqlite_schema WHERE sql LIKE '%deferrable%initially%deferred%'")
+            .pluck(true)
+            .get() as number | undefined,
+          'a count',
+        ) > 0;
+      return this.#defersForeignKeys;
+    } catch (error) {
+      if (!isSqliteError(error)) throw error;
+      return true;
+    }
+  }
+
+  /** The write transaction is over, either way. */
+  #ended(): void {
+    this.#writing = undefined;
+    if (!this.#schemaTouched) return;
+    this.#schemaTouched = false;
+    this.#writer.forget();
+    this.#schemaChanged();
+  }
+
+  #schemaChanged(): void {
+    this.#writer.schemaMayHaveChanged();
+    this.#defersForeignKeys = undefined;
+    for (const reader of this.#freeReaders) reader.schemaMayHaveChanged();
+  }
+}
+
+const undoneTransaction = (): ObError =>
+  new ObError('OBS_TENANT_TRANSACTION_ENDED', { why: 'the tenant undid its most recent changes' });
+
+const changesSchema = (kind: StatementKind): boolean => kind === 'schema' || kind === 'alone';
+
+/** Preparing it should have failed: what is not known is not run. */
+const unknownStatement = (): ObError =>
+  new ObError('OBS_SQL_FORBIDDEN', {
+    what: 'this statement',
+    instead: 'Use the data, schema and transaction statements of SQLite.',
+  });
+
+function translated<Result>(sql: string, work: () => Result): Result {
+  try {
+    return work();
+  } catch (error) {
+    throw statementError(error, sql);
+  }
+}

@@ -1,0 +1,587 @@
+/**
+ * One tenant's database in its worker thread, and the sole owner of its connections and file descriptors. It recovers the
+ * database from the log, runs statements, captures their commits (leader) or injects redo from the log (follower), undoes
+ * commits that the log rejected, and copies committed pages into the file.
+ *
+ * Synchronous except for its flushes. It never decides what is committed: the main thread tells it what to undo and what to
+ * copy. Invariants: each commit is captured before the next request runs (K4), only committed changes reach the database file,
+ * a follower shows only complete prefixes of the log (S2), and no page that fails its checksum is captured, used as a base or
+ * sent in a snapshot.
+ */
+import fs from 'node:fs';
+import { dirname, join } from 'node:path';
+import { assert, must } from '../../base/assert.ts';
+import { isObError, ObError } from '../../base/errors.ts';
+import type { LogChunk, LogPosition } from '../../base/log-access.ts';
+import { type Lsn, lsn, scn } from '../../base/scalars.ts';
+import { mayHaveFamilyTable } from '../column-families.ts';
+import { checksumsPath, databasePath } from '../database-path.ts';
+import type { EngineMode } from '../engine.ts';
+import { HeldReadMarks } from './held-read-marks.ts';
+import { failedOpenCheckBytesMax, writerCacheKibibytesMin } from '../limits.ts';
+import { OpenSnapshots } from './open-snapshots.ts';
+import { CheckpointMeta } from '../pages/checkpoint-meta.ts';
+import { Checkpointer } from '../pages/checkpointer.ts';
+import { ChecksumFile } from '../pages/checksum-file.ts';
+import { checkBeforeReopening, fileVersion, firstPages } from '../pages/closed-file.ts';
+import { DatabaseFiles } from '../pages/database-files.ts';
+import { PageChecksums, verifyClosedFile } from '../pages/page-checksums.ts';
+import { RawRedo } from '../pages/raw-redo.ts';
+import { refuseForeignHolders, resetSideFiles } from '../pages/recovery-guard.ts';
+import { type CapturedCommit, WalCapture } from '../pages/wal-capture.ts';
+import type { WalMark } from '../pages/wal-format.ts';
+import { WalInjector } from '../pages/wal-injector.ts';
+import { rewindWal } from '../pages/wal-rewind.ts';
+import { RedoReader } from './redo-reader.ts';
+import { SqlConnection } from './sql-connection.ts';
+import { isSqliteError } from '../sqlite-errors.ts';
+import { StatementRunner } from './statement-runner.ts';
+import { UndoMarks } from './undo-marks.ts';
+import type {
+  AppliedState,
+  CopiedState,
+  LeaderEnd,
+  RecoveryStart,
+  SessionHandle,
+  SnapshotEnd,
+  SnapshotPiece,
+  Statement,
+  StorageState,
+  SuspendedDatabase,
+  SuspendRefusal,
+  VerifiedPages,
+  WorkerOperations,
+} from '../worker-messages.ts';
+
+/** A captured commit with its number. */
+export interface NumberedCommit {
+  readonly sequence: number;
+  readonly commit: CapturedCommit;
+}
+
+const logStart: LogPosition = { lsn: lsn(0), scn: scn(0), checksum: 0 };
+
+/** Between `recover` and `start`: nobody reads, redo goes straight into the file. */
+interface Recovery {
+  readonly reader: RedoReader;
+  raw: RawRedo | undefined;
+  /** reads beyond the redo, if another program may have copied more into the file */
+  readonly ahead: RedoReader | undefined;
+}
+
+/** From `start` to `close`. */
+interface Serving {
+  readonly files: DatabaseFiles;
+  readonly writer: SqlConnection;
+  readonly guard: SqlConnection;
+  readonly checkpointer: Checkpointer;
+  readonly checksums: PageChecksums;
+  readonly runner: StatementRunner;
+  readonly readMarks: HeldReadMarks;
+  /** leader */
+  capture: WalCapture | undefined;
+  /** follower */
+  injector: WalInjector | undefined;
+  redo: RedoReader | undefined;
+}
+
+export class TenantCore {
+  readonly #directory: string;
+  readonly #path: string;
+  readonly #tenant: string;
+  readonly #incarnation: string;
+  readonly #meta: CheckpointMeta;
+  readonly #checksumFile: ChecksumFile;
+  #recovery: Recovery | undefined;
+  #serving: Serving | undefined;
+  /** last number given to a commit */
+  #lastSequence = 0;
+  /** newest commit that is in the database */
+  #visibleSequence = 0;
+  #undoMarks = new UndoMarks();
+  /** how far the newest change has come: into the WAL, the file, or a durable checkpoint */
+  #newest: 'in-wal' | 'copied' | 'durable' = 'durable';
+  /** log that recovery wrote into the file */
+  #recoveredLsn: Lsn = lsn(0);
+  /** what the database had at its last demotion; the redo reader may still be before it */
+  #demotedLsn: Lsn = lsn(0);
+  #flush: Promise<LogPosition> | undefined;
+  #cacheKibibytes = writerCacheKibibytesMin;
+  /** of the writer, that capture knows of */
+  #failedCommits = 0;
+  #cacheDrops = -1;
+  readonly #snapshots: OpenSnapshots;
+
+  private constructor(
+    directory: string,
+    tenant: string,
+    incarnation: string,
+    redoTo: Lsn,
+    isReopened: boolean,
+  ) {
+    this.#directory = directory;
+    this.#path = databasePath(directory);
+    this.#incarnation = incarnation;
+    this.#tenant = tenant;
+    this.#meta = new CheckpointMeta(join(dirname(this.#path), 'checkpoint'), incarnation, isReopened);
+    const checkpoint = this.#meta.record?.position.lsn;
+    this.#checksumFile = new ChecksumFile(checksumsPath(directory), incarnation, checkpoint, redoTo);
+    this.#snapshots = new OpenSnapshots(tenant);
+  }
+
+  /** Takes the database over; redo will reach at least `redoTo`. Throws OBS_TENANT_FILE_IN_USE, OBS_TENANT_CHECKPOINT_CORRUPT. */
+  static recover(directory: string, tenant: string, incarnation: string, redoTo: Lsn = lsn(0)): TenantCore {
+    const path = databasePath(directory);
+    fs.mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
+    refuseForeignHolders(path);
+    const { wasCheckpointedByAnother } = resetSideFiles(path);
+    const core = new TenantCore(directory, tenant, incarnation, redoTo, false);
+    core.#beginRecovery(wasCheckpointedByAnother && core.#checksumFile.wasUsable);
+    return core;
+  }
+
+  /** Continues where `suspend` stopped. Throws what `recover` throws, and OBS_TENANT_PAGE_DAMAGED. */
+  static reopen(database: SuspendedDatabase, cacheKibibytes: number): TenantCore {
+    const { directory, tenantName, incarnation, checksumsLsn, follows, storage } = database;
+    const core = new TenantCore(directory, tenantName, incarnation, checksumsLsn, true);
+    core.#cacheKibibytes = cacheKibibytes;
+    core.#lastSequence = database.lastSequence;
+    core.#visibleSequence = database.visibleSequence;
+    core.#undoMarks = new UndoMarks(database.lastSequence);
+    core.#recoveredLsn = checksumsLsn;
+    core.#demotedLsn = follows?.appliedLsn ?? lsn(0);
+    try {
+      checkBeforeReopening(core.#path, database.fileVersion, storage.pageBytes, core.#checksumFile.table);
+      const reader = follows && new RedoReader(core.#path, follows.position, follows.appliedLsn);
+      core.#serve(reader, storage.pageBytes);
+    } catch (error) {
+      core.#meta.close();
+      throw error;
+    }
+    return core;
+  }
+
+  get mode(): EngineMode {
+    if (this.#serving === undefined) return 'closed';
+    return this.#serving.capture === undefined ? 'follower' : 'leader';
+  }
+
+  get visibleSequence(): number {
+    return this.#visibleSequence;
+  }
+
+  get recoveryStart(): RecoveryStart {
+    return {
+      checkpoint: this.#meta.record?.position,
+      hasChecksums: this.#checksumFile.wasUsable,
+      isNewCopy: this.#meta.isFirst && !fs.existsSync(checksumsPath(this.#directory)),
+      mayBeAhead: this.#recovery?.ahead !== undefined,
+    };
+  }
+
+  get runner(): StatementRunner {
+    return this.#served().runner;
+  }
+
+  /** A statement outside transactions; one that may leave and runs long is left to a reader of another process. */
+  read(statement: Statement, mayLeave: boolean, isNested = false): WorkerOperations['read']['answer'] {
+    const { readMarks, runner } = this.#served();
+    const answer = runner.read(statement, mayLeave, isNested);
+    if (answer.kind === 'runs-long') readMarks.beforeLongReader();
+    return answer;
+  }
+
+  /** A read would see a commit that has no sequence yet: an earlier one of the batch that is running. */
+  get hasUncapturedCommit(): boolean {
+    return this.#served().capture?.hasAll() === false;
+  }
+
+  beginRead(session: SessionHandle, upgradable = false): void {
+    const { readMarks, runner } = this.#served();
+    readMarks.beforeLongReader();
+    runner.beginRead(session, this.#visibleSequence, upgradable);
+  }
+
+  /** Throws OBS_TENANT_PAGE_DAMAGED once a damaged page has been found. */
+  refuseIfDamaged(): void {
+    const damage = this.#serving?.checksums.damage;
+    if (damage !== undefined) throw damage;
+  }
+
+  /** Null ends it. The outcome is made durable then, because the next recovery finds a `-wal` again. */
+  async lookAhead(chunk: LogChunk | null): Promise<void> {
+    const reader = must(this.#recovery?.ahead, 'the file may be ahead of its checksums');
+    if (chunk === null) await this.#checksumFile.save();
+    else reader.take(chunk, (records, endLsns) => this.#checksumFile.mayContain(records, endLsns));
+  }
+
+  redo(chunk: LogChunk): void {
+    const recovery = must(this.#recovery, 'redo runs in recovery');
+    recovery.reader.take(chunk, (records, endLsns) => {
+      const first = records[0];
+      if (first === undefined) return;
+      recovery.raw ??= new RawRedo(this.#path, {
+        pageBytes: this.#meta.record?.pageBytes ?? first.pageBytes,
+        databasePages: this.#meta.record?.databasePages ?? 0,
+      });
+      this.#checksumFile.mayContain(records, endLsns);
+      recovery.raw.apply(records);
+    });
+  }
+
+  /** Opens the database at the end of the log fed to `redo`. `pageBytes` counts for a database that is made now. */
+  start(mode: 'leader' | 'follower', pageBytes: number): AppliedState {
+    const recovery = must(this.#recovery, 'a start ends a recovery');
+    recovery.raw?.finish();
+    this.#recoveredLsn = recovery.reader.position.lsn;
+    this.#recovery = undefined;
+    if (recovery.raw !== undefined || this.#meta.record === undefined) this.#newest = 'in-wal';
+    const { table } = this.#checksumFile;
+    // SQLite trusts the settings in page 1, and would turn an empty or missing file into a new database.
+    verifyClosedFile(this.#path, this.#meta.record?.pageBytes ?? pageBytes, table, [1, table.highest]);
+    this.#serve(mode === 'leader' ? null : recovery.reader, pageBytes);
+    return this.#applied(recovery.reader);
+  }
+
+  /** Opens the connections: of a follower that continues with `reader`, or of a leader. */
+  #serve(reader: RedoReader | null, pageBytes: number): void {
+    const opened: { close(): void }[] = [];
+    try {
+      this.#serving = this.#open(pageBytes, reader, opened);
+    } catch (error) {
+      // In the order of `#closeConnections`. The next try is another core's, and may come in this process.
+      for (const part of opened) part.close();
+      if (isSqliteError(error, 'SQLITE_CORRUPT')) {
+        const { table } = this.#checksumFile;
+        const storedPageBytes = this.#meta.record?.pageBytes ?? pageBytes;
+        const pages = firstPages(Math.min(table.highest, failedOpenCheckBytesMax / storedPageBytes));
+        verifyClosedFile(this.#path, storedPageBytes, table, pages);
+      }
+      throw error;
+    }
+  }
+
+  /** @param opened gets what was opened, the writer first */
+  #open(pageBytes: number, reader: RedoReader | null, opened: { close(): void }[]): Serving {
+    const writer = SqlConnection.openWriter(this.#path, pageBytes);
+    opened.push(writer);
+    writer.cacheKibibytes = this.#cacheKibibytes;
+    const guard = SqlConnection.openReader(this.#path);
+    opened.push(guard);
+    const files = DatabaseFiles.open(this.#path);
+    opened.push(files);
+    const checkpointer = new Checkpointer({
+      files,
+      guard: guard.connection,
+      worker: writer.connection,
+      meta: this.#meta,
+      incarnation: this.#incarnation,
+    });
+    const checksums = new PageChecksums(files, this.#checksumFile);
+    this.#checksumFile.recovered(checksums.databasePages);
+    const leads = reader === null;
+    const openReader = () => SqlConnection.openReader(this.#path);
+    return {
+      files,
+      writer,
+      guard,
+      checkpointer,
+      checksums,
+      runner: new StatementRunner({ tenant: this.#tenant, writer, openReader, writerServes: leads }),
+      readMarks: new HeldReadMarks(openReader),
+      capture: leads ? new WalCapture(files, checksums) : undefined,
+      injector: leads ? undefined : new WalInjector(files, writer.connection, checksums),
+      redo: reader ?? undefined,
+    };
+  }
+
+  /**
+   * What the last call committed, numbered. Call after each call that may have committed, before anything else. On a damaged
+   * database it rewinds the commit instead, and throws OBS_TENANT_PAGE_DAMAGED.
+   */
+  capture(transactions: number): NumberedCommit | undefined {
+    const { capture, readMarks, writer } = this.#served();
+    assert(capture !== undefined, 'a leader captures');
+    if (writer.failedCommits !== this.#failedCommits) capture.commitFailed();
+    if (writer.cacheDrops !== this.#cacheDrops) capture.writerCacheBytes = this.#cacheKibibytes * 1_024;
+    this.#cacheDrops = writer.cacheDrops;
+    this.#failedCommits = writer.failedCommits;
+    const commit = this.#captureVerified(capture, transactions);
+    if (commit === undefined) return undefined;
+    this.#newest = 'in-wal';
+    const sequence = ++this.#lastSequence;
+    this.#visibleSequence = sequence;
+    this.#undoMarks.add(sequence, commit.frameStart);
+    readMarks.onCommit();
+    return { sequence, commit };
+  }
+
+  #captureVerified(capture: WalCapture, transactions: number): CapturedCommit | undefined {
+    const { checksums } = this.#served();
+    // Nothing new: a damaged database can still be checkpointed and demoted.
+    if (checksums.damage !== undefined && capture.hasAll()) return undefined;
+    try {
+      const commit = capture.capture(transactions);
+      if (commit === undefined || checksums.damage === undefined) return commit;
+      this.#rewind(commit.frameStart);
+    } catch (error) {
+      if (!isObError(error, 'OBS_TENANT_PAGE_DAMAGED')) throw error;
+      this.#rewind(capture.position);
+    }
+    throw must(checksums.damage, 'the damage that the commit was rewound for');
+  }
+
+  /** Captures what another program has committed. Its frames are in the WAL before its commit is, so only the count proves it. */
+  captureForeign(): NumberedCommit | undefined {
+    const capture = must(this.#served().capture, 'a leader captures');
+    capture.commitFailed();
+    if (capture.hasAll()) return undefined;
+    capture.writerCacheDropped();
+    const captured = this.capture(1);
+    capture.writerCacheDropped();
+    return captured;
+  }
+
+  apply(chunk: LogChunk): AppliedState {
+    const { injector, redo, runner } = this.#served();
+    if (injector === undefined || redo === undefined) {
+      throw new ObError('OBS_TENANT_NOT_OPEN', {
+        tenant: this.#tenant,
+        state: 'the leader and does not apply log',
+      });
+    }
+    redo.take(chunk, records => {
+      if (records.length === 0) return;
+      this.#newest = 'in-wal';
+      injector.apply(records);
+      runner.applied();
+    });
+    return this.#applied(redo);
+  }
+
+  promote(): StorageState {
+    const serving = this.#served();
+    assert(serving.injector !== undefined, 'a follower is promoted');
+    // First: it may fail, and then this goes on as a follower.
+    serving.injector.restorePageOne();
+    serving.capture = new WalCapture(serving.files, serving.checksums);
+    serving.injector = undefined;
+    serving.redo = undefined;
+    serving.runner.serveFromWriter(true);
+    return this.storage();
+  }
+
+  /**
+   * `position`: a group boundary to apply from; entries that end at or before `appliedLsn` are in the database. Null, with
+   * nothing changed, if another program has committed what was not captured yet.
+   */
+  demote(position: LogPosition, appliedLsn: Lsn): AppliedState | null {
+    const serving = this.#served();
+    assert(serving.capture !== undefined, 'a leader is demoted');
+    assert(!serving.runner.inWriteTransaction, 'write transactions end before a demotion');
+    if (!serving.capture.hasAll()) return null;
+    serving.readMarks.close();
+    serving.capture = undefined;
+    serving.injector = new WalInjector(serving.files, serving.writer.connection, serving.checksums);
+    this.#demotedLsn = appliedLsn;
+    serving.redo = new RedoReader(this.#path, position, appliedLsn);
+    serving.runner.serveFromWriter(false);
+    return this.#applied(serving.redo);
+  }
+
+  /**
+   * Takes back every commit after `sequence`, in place. Since only committed frames are ever copied, the WAL cannot have
+   * been copied or started over since the first of them, unless somebody else did it (OBS_TENANT_CAPTURE_LOST).
+   */
+  undo(sequence: number): void {
+    const { capture, runner } = this.#served();
+    assert(capture !== undefined, 'a leader undoes its commits');
+    runner.dropAfter(sequence);
+    if (this.#visibleSequence <= sequence) return;
+    this.#rewind(this.#undoMarks.firstAfter(sequence));
+    this.#visibleSequence = sequence;
+    this.#undoMarks.cut(sequence);
+  }
+
+  #rewind(mark: WalMark | undefined): void {
+    const { capture, checkpointer, files, readMarks, runner, writer } = this.#served();
+    readMarks.release();
+    if (
+      mark === undefined ||
+      checkpointer.wasCopiedByAnother() ||
+      !rewindWal(files, writer.connection, mark)
+    ) {
+      const detail = 'the WAL was checkpointed or restarted before its last commits could be undone';
+      throw new ObError('OBS_TENANT_CAPTURE_LOST', { path: this.#path, detail });
+    }
+    must(capture, 'a leader rewinds').rewound(mark);
+    runner.forget();
+  }
+
+  /** Makes the checksums of what `copy` will copy durable. Returns the LSN that the database is at. */
+  async prepareCopy(given: LeaderEnd | null, verifiesWal: boolean): Promise<Lsn> {
+    const { checksums, injector, redo } = this.#served();
+    injector?.restorePageOne();
+    const at = given?.committedLsn ?? lsn(Math.max(must(redo, 'a follower').position.lsn, this.#demotedLsn));
+    if (verifiesWal) checksums.verifyWal();
+    const entries = checksums.changes();
+    await this.#checksumFile.append({ lsn: at, databasePages: checksums.databasePages, entries });
+    return at;
+  }
+
+  /** Copies what is committed into the file. */
+  copy(given: LeaderEnd | null, readersWaitMs: number): CopiedState {
+    const { capture, checkpointer, checksums, injector, readMarks, redo, runner } = this.#served();
+    assert(!runner.inWriteTransaction, 'a copy runs outside write transactions');
+    const position = given?.position ?? must(redo, 'a follower knows its position').resume;
+    // Another program has just written: the next attempt finds that captured, and committed.
+    if (capture?.hasAll() === false) return { kind: 'held-back', position, storage: this.storage() };
+    readMarks.release();
+    checkpointer.pin(position, given?.committedLsn ?? must(redo, 'a follower').position.lsn);
+    let { kind } = checkpointer.copy();
+    if (kind !== 'complete') {
+      checkpointer.release();
+      // only a follower between two records has committed all it shows at a position it can start from
+      const settled = redo === undefined || redo.resume.lsn === redo.position.lsn;
+      if (readersWaitMs > 0 && settled) ({ kind } = checkpointer.copyAll(position, readersWaitMs));
+    }
+    checksums.followCopies();
+    if (kind === 'complete') {
+      this.#newest = 'copied';
+      injector?.restartLog();
+    }
+    return { kind: kind === 'complete' ? 'complete' : 'held-back', position, storage: this.storage() };
+  }
+
+  /** Makes the last complete copy durable, and records it. */
+  async makeDurable(): Promise<LogPosition> {
+    assert(this.#flush === undefined, 'one flush at a time');
+    try {
+      if (this.#newest === 'copied') this.#newest = 'durable';
+      this.#flush = this.#served().checkpointer.makeDurableLater();
+      const [position] = await Promise.all([this.#flush, this.#checksumFile.compact()]);
+      return position;
+    } finally {
+      this.#flush = undefined;
+    }
+  }
+
+  openSnapshot(from = 0): WorkerOperations['openSnapshot']['answer'] {
+    this.refuseIfDamaged();
+    const { files, checkpointer } = this.#served();
+    return this.#snapshots.open(files, checkpointer, this.#meta, from);
+  }
+
+  readSnapshot(snapshot: number): SnapshotPiece | SnapshotEnd {
+    this.refuseIfDamaged();
+    return this.#snapshots.read(snapshot, this.#served().checksums, this.#recoveredLsn);
+  }
+
+  closeSnapshot(snapshot: number): void {
+    this.#snapshots.close(snapshot);
+  }
+
+  /** Verifies one slice. After the last one, saves the checksums that were computed from the file. */
+  async verifyPages(first: number): Promise<VerifiedPages> {
+    this.refuseIfDamaged();
+    const slice = this.#served().checksums.verifySlice(first);
+    if (slice.isLast && this.#meta.record !== undefined) await this.#checksumFile.save();
+    return slice;
+  }
+
+  /** Gives memory back: without it each connection keeps room for twenty pages. */
+  rest(): void {
+    this.#serving?.runner.rest();
+    this.#serving?.readMarks.close();
+    this.#serving?.guard.shrink();
+  }
+
+  /** How much page cache the writer may take, now and after it is opened. */
+  set cacheKibibytes(kibibytes: number) {
+    this.#cacheKibibytes = kibibytes;
+    if (this.#serving !== undefined) this.#serving.writer.cacheKibibytes = kibibytes;
+  }
+
+  /** Closes a database whose file has every commit, and which nothing uses. */
+  async suspend(): Promise<SuspendedDatabase | SuspendRefusal> {
+    const { capture, checkpointer, checksums, injector, readMarks, redo, runner, writer } = this.#served();
+    const isBetweenRecords = redo === undefined || redo.resume.lsn === redo.position.lsn;
+    const isUsed = !runner.idle || !this.#snapshots.isEmpty || this.#flush !== undefined;
+    if (isUsed || !isBetweenRecords || checksums.damage !== undefined) return 'in-use';
+    if (this.#newest !== 'durable') return 'unsaved';
+    await this.#checksumFile.save();
+    const checksumsLsn = this.#checksumFile.savedLsn;
+    if (checksumsLsn === undefined || capture?.hasAll() === false) return 'unsaved';
+    injector?.restorePageOne();
+    readMarks.release();
+    const storage = { ...this.storage(), walBytes: 0 };
+    // A follower would have to parse its schema to find out.
+    const mayHaveFamilies = redo !== undefined || mayHaveFamilyTable(writer.connection);
+    if (!checkpointer.truncate()) return 'in-use';
+    this.#closeConnections();
+    const appliedLsn = lsn(Math.max(redo?.position.lsn ?? 0, this.#demotedLsn));
+    return {
+      directory: this.#directory,
+      tenantName: this.#tenant,
+      incarnation: this.#incarnation,
+      follows: redo === undefined ? null : { position: redo.position, appliedLsn },
+      lastSequence: this.#lastSequence,
+      visibleSequence: this.#visibleSequence,
+      checksumsLsn,
+      fileVersion: fileVersion(this.#path),
+      mayHaveFamilies,
+      storage,
+    };
+  }
+
+  /** Waits for a running flush, then closes everything without a checkpoint. */
+  async close(): Promise<void> {
+    await this.#flush;
+    await this.#checksumFile.idle();
+    this.#recovery?.raw?.abandon();
+    this.#recovery = undefined;
+    if (this.#serving !== undefined) this.#closeConnections();
+    this.#meta.close();
+  }
+
+  storage(): StorageState {
+    const { files, capture, injector } = this.#served();
+    const source = must(capture ?? injector, 'an open database is captured or injected');
+    return {
+      pageBytes: files.pageBytes,
+      databasePages: source.position.databasePages,
+      walBytes: source.walBytes,
+    };
+  }
+
+  #served(): Serving {
+    if (this.#serving === undefined)
+      throw new ObError('OBS_TENANT_NOT_OPEN', { tenant: this.#tenant, state: 'closed' });
+    return this.#serving;
+  }
+
+  #beginRecovery(mayBeAhead: boolean): void {
+    const start = this.#meta.record?.position;
+    // without a record nothing in the file can be relied on: the log makes it anew
+    if (start === undefined) fs.rmSync(this.#path, { force: true });
+    const newReader = () => new RedoReader(this.#path, start ?? logStart);
+    this.#recovery = { reader: newReader(), raw: undefined, ahead: mayBeAhead ? newReader() : undefined };
+  }
+
+  #applied(reader: RedoReader): AppliedState {
+    return { position: reader.position, resume: reader.resume, storage: this.storage() };
+  }
+
+  /** The guard goes last: a connection that can only read leaves the WAL and the file as they are. */
+  #closeConnections(): void {
+    const { runner, readMarks, writer, guard, files, checkpointer } = this.#served();
+    checkpointer.release();
+    runner.close();
+    readMarks.close();
+    writer.close();
+    guard.close();
+    files.close();
+    this.#snapshots.clear();
+    this.#serving = undefined;
+  }
+}

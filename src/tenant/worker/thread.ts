@@ -1,0 +1,146 @@
+/**
+ * Entry point of a worker thread. Takes one message of requests at a time, gives each tenant a turn at its request handler, and
+ * sends the replies. The last reply message asks for the next requests.
+ */
+import { receiveMessageOnPort, workerData } from 'node:worker_threads';
+import { type FlatMessage, flattenReplies, unflattenRequests } from '../flat-messages.ts';
+import { FairQueue } from '../isolation/fair-queue.ts';
+import {
+  beginTurn,
+  superviseStatements,
+  WorkerSignals,
+  withoutChecks,
+} from '../isolation/interrupt-check.ts';
+import { replyDelayMsMax, turnMs } from '../isolation/limits.ts';
+import { LoadMeter } from '../isolation/load-meter.ts';
+import { writerCacheKibibytesMax, writerCacheKibibytesMin, writerCachesKibibytes } from '../limits.ts';
+import { TenantRequestHandler } from './request-handler.ts';
+import type {
+  OvertakingReads,
+  ReadRequest,
+  TenantHandle,
+  WorkerReply,
+  WorkerRequest,
+  WorkerStart,
+} from '../worker-messages.ts';
+
+const { port, signals } = workerData as WorkerStart;
+const handlers = new Map<TenantHandle, TenantRequestHandler>();
+const queue = new FairQueue<WorkerRequest>();
+const meter = new LoadMeter(performance.now(), cpuMs());
+/** Opening and closing happen once, so they say nothing about a tenant's load. */
+const unmetered: ReadonlySet<string> = new Set([
+  'recover',
+  'lookAhead',
+  'redo',
+  'start',
+  'reopen',
+  'suspend',
+]);
+let replies: WorkerReply[] = [];
+/** reads that came during a long statement and have not run yet */
+let overtaking: ReadRequest[] = [];
+let isServing = false;
+let repliedMs = 0;
+
+function cpuMs(): number {
+  const { user, system } = process.threadCpuUsage();
+  return (user + system) / 1_000;
+}
+
+function reply(message: WorkerReply): void {
+  replies.push(message);
+  // an answer that comes by itself, after a flush in the thread pool
+  if (!isServing) send(false);
+}
+
+function send(finished: boolean): void {
+  const { flat, handedOver } = flattenReplies({ finished, replies });
+  port.postMessage(flat, handedOver);
+  replies = [];
+}
+
+/** With few tenants each may keep more of its pages. */
+function shareCaches(): void {
+  const share = Math.floor(writerCachesKibibytes / Math.max(1, handlers.size));
+  const kibibytes = Math.min(writerCacheKibibytesMax, Math.max(writerCacheKibibytesMin, share));
+  for (const handler of handlers.values()) handler.cacheKibibytes = kibibytes;
+}
+
+function handlerOf(tenant: TenantHandle): TenantRequestHandler {
+  let handler = handlers.get(tenant);
+  if (handler === undefined) {
+    handler = new TenantRequestHandler(tenant, reply);
+    handlers.set(tenant, handler);
+    shareCaches();
+  }
+  return handler;
+}
+
+/** Returns how many of the requests it has run. */
+function serveTurn(tenant: TenantHandle, requests: readonly WorkerRequest[]): number {
+  const startMs = performance.now();
+  if (replies.length > 0 && startMs - repliedMs >= replyDelayMsMax) {
+    send(false);
+    repliedMs = startMs;
+  }
+  beginTurn(tenant);
+  const handler = handlerOf(tenant);
+  let served = 0;
+  let isMetered = true;
+  for (const request of requests) {
+    handler.handle(request);
+    served += 1;
+    isMetered &&= !unmetered.has(request.kind);
+    if (request.kind === 'close') {
+      handlers.delete(tenant);
+      shareCaches();
+      break;
+    }
+    if (served < requests.length && handlers.size > 1 && performance.now() - startMs >= turnMs) break;
+  }
+  handler.flush();
+  if (isMetered) meter.count(tenant, performance.now() - startMs);
+  else meter.countOverhead(performance.now() - startMs);
+  return served;
+}
+
+/** While it is busy, a worker gets no other messages. */
+function serveNestedReads(tenant: TenantHandle): void {
+  for (let next = receiveMessageOnPort(port); next !== undefined; next = receiveMessageOnPort(port))
+    overtaking.push(...(next.message as OvertakingReads).reads);
+  overtaking = overtaking.filter(read => read.tenant !== tenant || !handlerOf(tenant).readNested(read));
+  if (replies.length > 0) send(false);
+}
+
+/** The long statement has ended, so they run as ordinary reads. Without checks, because ordinary messages may be arriving again. */
+function serveLateReads(reads: readonly ReadRequest[]): void {
+  for (const read of reads) withoutChecks(() => handlerOf(read.tenant).handle(read));
+}
+
+superviseStatements({
+  signals: new WorkerSignals(signals),
+  onLong(id, tenant) {
+    replies.push({ kind: 'long', id, tenant });
+    send(false);
+  },
+  serveReads: serveNestedReads,
+});
+
+port.on('message', (message: FlatMessage | OvertakingReads) => {
+  if ('reads' in message) {
+    serveLateReads(message.reads);
+    return;
+  }
+  isServing = true;
+  repliedMs = performance.now();
+  queue.round(unflattenRequests(message), serveTurn);
+  serveLateReads(overtaking.splice(0));
+  const now = performance.now();
+  if (meter.isDue(now)) replies.push({ kind: 'load', load: meter.take(now, cpuMs()) });
+  if (!queue.isEmpty) replies.push({ kind: 'backlog' });
+  isServing = false;
+  send(true);
+});
+
+reply({ kind: 'started' });

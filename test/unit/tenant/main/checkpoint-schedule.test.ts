@@ -1,0 +1,25 @@
+import { afterEach, expect, test } from 'vitest';
+import type { Movable } from '../../../../src/tenant/isolation/placement.ts';
+import { moveLockWaitMs } from '../../../../src/tenant/isolation/limits.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
+import { outcomeOf, run, runOnce, TenantSite } from '../../../support/tenant-site.ts';
+
+let site: TenantSite;
+afterEach(() => site.close());
+
+test('a requested checkpoint does not fail with the short lock timeout of a move before it', async () => {
+  const clock = new ManualClock();
+  site = await TenantSite.open({ engine: { clock } });
+  await runOnce(site, 'CREATE TABLE t(a)');
+  const session = site.engine.openSession();
+  await session.begin('write');
+  await run(session, 'INSERT INTO t VALUES (1)');
+
+  const checkpoint = outcomeOf(site.engine.checkpoint());
+  const moved = (site.engine as unknown as Movable).move();
+  await new Promise(setImmediate);
+  clock.advance(moveLockWaitMs);
+  expect(await moved).toBe(false);
+  await session.commit();
+  expect(await checkpoint).toBe('done');
+});
