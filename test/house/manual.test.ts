@@ -5,7 +5,7 @@ import { expect, test } from 'vitest';
 import { layers } from './layers.ts';
 import { filesBelow, readSource } from './source-tree.ts';
 
-const pages = ['README.md', 'CONTRIBUTING.md', ...filesBelow('docs', '.md')];
+const pages = ['README.md', 'CHANGELOG.md', 'CONTRIBUTING.md', ...filesBelow('docs', '.md')];
 const exists = (path: string): boolean => existsSync(new URL(`../../${path}`, import.meta.url));
 const captures = (text: string, pattern: RegExp): string[] =>
   [...text.matchAll(pattern)].map(match => match[1] ?? '');
