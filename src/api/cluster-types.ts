@@ -118,7 +118,7 @@ export interface ArbiterOutcome {
 }
 
 /** The arbitration service as recorded by the root service. */
-export interface ArbitrationFacts {
+export interface ArbitrationRecords {
   readonly service: {
     readonly address: string;
     readonly nodeId: NodeId;
@@ -150,7 +150,7 @@ export interface ArbitrationFacts {
   }[];
 }
 
-export interface ArbitrationInfo extends ArbitrationFacts {
+export interface ArbitrationInfo extends ArbitrationRecords {
   /** the arbiter's status as seen from each reachable server */
   readonly servers: readonly { readonly nodeId: NodeId; readonly status: 'ACTIVE' | 'INACTIVE' }[];
   /** the arbiter's own record of each log stream; empty if it is unreachable */

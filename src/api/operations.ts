@@ -10,7 +10,7 @@
 import { z } from 'zod';
 import { historyPerModuleMax, localityLengthMax, verifyRateDefault, verifyRateMin } from '../base/limits.ts';
 import { scn } from '../base/scalars.ts';
-import type { ArbitrationFacts, ServerEventInfo } from './cluster-types.ts';
+import type { ArbitrationRecords, ServerEventInfo } from './cluster-types.ts';
 import { eventModules } from './event-types.ts';
 import { fleetOperations } from './fleet-operations.ts';
 import { type JobFilter, type JobPage, jobInputs } from './job-types.ts';
@@ -636,7 +636,7 @@ export const operations = {
 export interface InternalCalls {
   /** The jobs of the tenants whose id is greater than `after`. */
   jobPage(filter: JobFilter, after: number): Promise<JobPage>;
-  arbitrationFacts(): Promise<ArbitrationFacts>;
+  arbitrationFacts(): Promise<ArbitrationRecords>;
   /** One page of the events after the given id, oldest first. */
   serverEvents(after: number): Promise<readonly (ServerEventInfo & { readonly id: number })[]>;
   openTenant(name: string): Promise<void>;

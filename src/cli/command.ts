@@ -53,7 +53,7 @@ async function waitForServer(options: TargetOptions, waitMs: number): Promise<vo
   const deadline = performance.now() + waitMs;
   for (;;) {
     try {
-      const { state } = await connectTarget(options).facts();
+      const { state } = await connectTarget(options).about();
       if (state === 'STARTING') throw new ObError('OBS_SERVER_STARTING');
       return;
     } catch (error) {

@@ -27,7 +27,7 @@ interface ApiLine {
 }
 
 /** The response of `GET /api/v1`. */
-export interface ServerFacts {
+export interface AboutServer {
   /** WAITING: not in a cluster yet. STARTING: in a cluster, and opening its replicas */
   readonly state: 'SERVING' | 'WAITING' | 'STARTING';
   readonly clusterName: string;
@@ -81,7 +81,7 @@ export class ApiClient {
     return this.#target.url;
   }
 
-  facts(): Promise<ServerFacts> {
+  about(): Promise<AboutServer> {
     return this.#get('/api/v1');
   }
 

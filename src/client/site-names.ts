@@ -3,9 +3,9 @@
  * name, an id prefix is appended.
  */
 import { ObError } from '../base/errors.ts';
-import type { ServerFacts } from './api-client.ts';
+import type { AboutServer } from './api-client.ts';
 
-export type NamesOf = Pick<ServerFacts, 'siteNames'>;
+export type NamesOf = Pick<AboutServer, 'siteNames'>;
 
 /** Replaces every known site id in a text by the site's name. */
 export function withSiteNames({ siteNames }: NamesOf, text: string): string {

@@ -19,7 +19,7 @@ import type { Logger } from '../platform/logger.ts';
 import type { LocalReplica, LocalReplicas } from '../replica/local-replicas.ts';
 import { nodeShape, parseBody, tenantShape } from '../rpc/node-body.ts';
 import type { NodeCalls } from '../rpc/node-calls.ts';
-import { type ArbitrationPicture, timeoutMsOf } from './arbitration.ts';
+import { type ArbitrationSettings, timeoutMsOf } from './arbitration.ts';
 import { arbitrationProbeMs, arbitrationProbeTimeoutMs, probeSilenceMs } from './limits.ts';
 import { sysTenant } from './root/root-state.ts';
 import type { ServerEvent } from './topology.ts';
@@ -30,7 +30,7 @@ export interface ArbitrationWatchOptions {
   readonly replicas: LocalReplicas;
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly picture: () => ArbitrationPicture;
+  readonly settings: () => ArbitrationSettings;
   /** servers of the cluster that are not stopped, as far as is known here */
   readonly stopped: () => ReadonlySet<NodeId>;
   readonly servers: () => readonly NodeId[];
@@ -119,13 +119,13 @@ export class ArbitrationWatch {
   }
 
   #look(): void {
-    const { clock, replicas, picture, isRootReachable } = this.#options;
+    const { clock, replicas, settings, isRootReachable } = this.#options;
     const now = clock.now();
     // A process that stood still has heard nobody meanwhile, whoever spoke.
     if (now - this.#lookedAt > 2 * arbitrationProbeMs)
       for (const probed of this.#probed.values()) if (probed.silentSince !== null) probed.silentSince = now;
     this.#lookedAt = now;
-    const { arbiter, policy } = picture();
+    const { arbiter, policy } = settings();
     if (arbiter !== null) this.#askArbiter(arbiter.nodeId);
     const reachable = isRootReachable();
     const wanted = new Set<NodeId>();
@@ -141,7 +141,7 @@ export class ArbitrationWatch {
       if (config.arbiter === null) continue;
       this.#arbitrated.add(id);
       const isSys = replica.tenantId === sysTenant.id;
-      const timeoutMs = timeoutMsOf(picture(), replica.tenantId);
+      const timeoutMs = timeoutMsOf(settings(), replica.tenantId);
       // The root service itself cannot wait for the root service.
       replica.inform({ kind: 'set-arbitration', timeoutMs, policy: isSys ? 'LS_POLICY' : policy });
       replica.inform({ kind: 'root-service', reachable });
@@ -220,8 +220,8 @@ export class ArbitrationWatch {
 
   /** Whether the arbiter or any third server answers: else it is this server that may be cut off. */
   async #isAnybodyThere(silent: NodeId): Promise<boolean> {
-    const { self, servers, picture } = this.#options;
-    const { arbiter } = picture();
+    const { self, servers, settings } = this.#options;
+    const { arbiter } = settings();
     const third = servers().filter(node => node !== self && node !== silent);
     const witnesses = [
       ...(arbiter === null ? [] : [this.#ask(arbiter.nodeId, 'arbiter.hears')]),

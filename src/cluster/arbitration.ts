@@ -18,7 +18,7 @@ const arbiterPlaceSchema = z.object({ nodeId: nodeShape, address: addressShape }
 export type ArbiterPlace = Readonly<z.output<typeof arbiterPlaceSchema>>;
 
 /** What every server is told, and keeps for when nobody can tell it. */
-export const arbitrationPictureSchema = z.object({
+export const arbitrationSettingsSchema = z.object({
   arbiter: arbiterPlaceSchema.nullable(),
   /** those it took the place of, as long as a log stream may need their vote */
   replaced: z.array(arbiterPlaceSchema).default([]),
@@ -26,9 +26,9 @@ export const arbitrationPictureSchema = z.object({
   /** of tenants that have a time of their own */
   timeouts: z.array(z.object({ tenantId: z.int(), timeoutMs: z.int() })),
 });
-export type ArbitrationPicture = Readonly<z.output<typeof arbitrationPictureSchema>>;
+export type ArbitrationSettings = Readonly<z.output<typeof arbitrationSettingsSchema>>;
 
-export const noArbitration: ArbitrationPicture = {
+export const noArbitration: ArbitrationSettings = {
   arbiter: null,
   replaced: [],
   policy: palfSettingsDefault.degradationPolicy,
@@ -39,7 +39,7 @@ export const noArbitration: ArbitrationPicture = {
  * How long a tenant waits for a replica. The root service's own waits no longer than by default: while it waits for a server that is
  * gone for good nobody can tell it, or any other tenant, to wait no more.
  */
-export function timeoutMsOf({ timeouts }: ArbitrationPicture, tenant: number): number {
+export function timeoutMsOf({ timeouts }: ArbitrationSettings, tenant: number): number {
   const { arbitrationTimeoutMs: byDefault } = palfSettingsDefault;
   const timeoutMs = timeouts.find(({ tenantId }) => tenantId === tenant)?.timeoutMs ?? byDefault;
   return tenant === sysTenantId ? Math.min(timeoutMs, byDefault) : timeoutMs;

@@ -9,7 +9,7 @@ import type { NodeId } from '../base/scalars.ts';
 import { parseJson } from '../codec/json-bytes.ts';
 import type { Disk } from '../platform/disk.ts';
 import { addressShape, nodeShape } from '../rpc/node-body.ts';
-import { type ArbitrationPicture, arbitrationPictureSchema } from './arbitration.ts';
+import { type ArbitrationSettings, arbitrationSettingsSchema } from './arbitration.ts';
 
 const formatVersion = 1;
 
@@ -32,7 +32,7 @@ const schema = z.object({
   servers: z.array(clusterServerSchema).min(1),
   sysNodes: z.array(nodeShape).min(1),
   firstSysNodes: z.array(nodeShape),
-  arbitration: arbitrationPictureSchema.nullable().default(null),
+  arbitration: arbitrationSettingsSchema.nullable().default(null),
 });
 
 const versionSchema = z.object({ format: z.literal('obstandby-cluster'), version: z.int() });
@@ -47,7 +47,7 @@ export interface ClusterFile {
   /** where it had them when the cluster was made; empty on a server that was added later: it makes none by itself */
   readonly firstSysNodes: readonly NodeId[];
   /** the arbiter and its terms, as far as is known; absent: none was ever told */
-  readonly arbitration?: ArbitrationPicture | null;
+  readonly arbitration?: ArbitrationSettings | null;
 }
 
 /** Null when there is none. Throws OBS_CLUSTER_FILE_DAMAGED, OBS_SERVER_FORMAT_NEWER. */

@@ -15,7 +15,7 @@ import type { LocalReplicas } from '../replica/local-replicas.ts';
 import { LeaderCalls } from '../rpc/leader-calls.ts';
 import { parseBody } from '../rpc/node-body.ts';
 import type { NodeCalls } from '../rpc/node-calls.ts';
-import { type ArbitrationPicture, noArbitration } from './arbitration.ts';
+import { type ArbitrationSettings, noArbitration } from './arbitration.ts';
 import { ArbitrationWatch } from './arbitration-watch.ts';
 import type { ClusterServer } from './cluster-file.ts';
 import { HeartbeatSender } from './heartbeat.ts';
@@ -26,7 +26,7 @@ import { replicaPriority, sysTenant } from './root/root-state.ts';
 import {
   heartbeatSchema,
   reportSchema,
-  type ServerFacts,
+  type ServerDescription,
   type TenantEntry,
   type Topology,
   topologyPageRequestSchema,
@@ -43,7 +43,7 @@ export interface ClusterNodeOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   /** of this server now */
-  readonly facts: () => ServerFacts;
+  readonly description: () => ServerDescription;
   readonly leaseMs: number;
   /** bytes that are free where the replicas are */
   readonly freeBytes: () => Promise<number>;
@@ -51,13 +51,13 @@ export interface ClusterNodeOptions {
   readonly known: {
     readonly servers: readonly ClusterServer[];
     readonly sysNodes: readonly NodeId[];
-    readonly arbitration: ArbitrationPicture | null;
+    readonly arbitration: ArbitrationSettings | null;
   };
   /** the other servers, and the arbiter, are these from now on */
   readonly onServers: (
     servers: readonly ClusterServer[],
     sysNodes: readonly NodeId[],
-    arbitration: ArbitrationPicture,
+    arbitration: ArbitrationSettings,
   ) => Promise<void>;
   readonly onFatal: (error: unknown) => void;
 }
@@ -91,7 +91,7 @@ export class ClusterNode {
   #news: {
     readonly servers: readonly ClusterServer[];
     readonly sysNodes: readonly NodeId[];
-    readonly arbitration: ArbitrationPicture;
+    readonly arbitration: ArbitrationSettings;
   } | null = null;
   #isForgetful = false;
   /** its disk is nearly full: writes would fail here that another server can take */
@@ -105,9 +105,9 @@ export class ClusterNode {
     this.#takeChanged = replicas.changes();
     this.#watch = new ArbitrationWatch({
       ...options,
-      picture: () => this.arbitration,
+      settings: () => this.arbitration,
       stopped: () => this.#stoppedServers(),
-      servers: () => (this.picture?.servers ?? options.known.servers).map(({ nodeId }) => nodeId),
+      servers: () => (this.topology?.servers ?? options.known.servers).map(({ nodeId }) => nodeId),
       isFull: () => this.#isFull,
       isRootReachable: () => this.problem === null,
     });
@@ -125,7 +125,7 @@ export class ClusterNode {
         Promise.resolve(this.root().feed.nextPage(parseBody(topologyPageRequestSchema, body))),
       ),
       calls.onRequest('root.heartbeat', body => this.root().hear(parseBody(heartbeatSchema, body))),
-      calls.onRequest('root.picture', () => Promise.resolve({ picture: this.root().facts.picture })),
+      calls.onRequest('root.picture', () => Promise.resolve({ picture: this.root().rootState.topology })),
     ];
   }
 
@@ -166,25 +166,25 @@ export class ClusterNode {
   }
 
   /** The newest picture there is here; null before the first. */
-  get picture(): Topology | null {
-    return this.#topology.current;
+  get topology(): Topology | null {
+    return this.#topologyCopy.current;
   }
 
-  get #topology(): TopologyCopy {
-    return this.#root?.facts.topology ?? this.#sender.topology;
+  get #topologyCopy(): TopologyCopy {
+    return this.#root?.rootState.topologyCopy ?? this.#sender.topology;
   }
 
   tenantNamed(name: string): TenantEntry | undefined {
-    return this.#topology.named(name);
+    return this.#topologyCopy.named(name);
   }
 
   /** The arbiter and its terms, as far as is known here: as they were when nobody can tell. */
-  get arbitration(): ArbitrationPicture {
-    return this.picture?.arbitration ?? this.#options.known.arbitration ?? noArbitration;
+  get arbitration(): ArbitrationSettings {
+    return this.topology?.arbitration ?? this.#options.known.arbitration ?? noArbitration;
   }
 
   #stoppedServers(): ReadonlySet<NodeId> {
-    const stopped = (this.picture?.servers ?? []).filter(({ stopTime }) => stopTime !== null);
+    const stopped = (this.topology?.servers ?? []).filter(({ stopTime }) => stopTime !== null);
     return new Set(stopped.map(({ nodeId }) => nodeId));
   }
 
@@ -194,10 +194,10 @@ export class ClusterNode {
   }
 
   /** The picture as the root service has it now; what is known here when it cannot be asked. */
-  async freshPicture(): Promise<Topology | null> {
-    if (this.#root !== null) return this.#root.facts.picture;
+  async freshTopology(): Promise<Topology | null> {
+    if (this.#root !== null) return this.#root.rootState.topology;
     await this.#beat();
-    return this.picture;
+    return this.topology;
   }
 
   /** Reports this server's addresses without waiting for the next heartbeat. Waits for the result only if the root service is here. */
@@ -208,7 +208,7 @@ export class ClusterNode {
 
   /** Throws OBS_SERVER_NO_SUCH_TENANT when the root service does not know it either, OBS_CLUSTER_NO_LEADER when it cannot be asked. */
   async tenantId(name: string): Promise<TenantId> {
-    if (this.tenantNamed(name) === undefined) await this.freshPicture();
+    if (this.tenantNamed(name) === undefined) await this.freshTopology();
     const id = this.tenantNamed(name)?.tenantId;
     if (id !== undefined) return id;
     const { problem } = this;
@@ -217,8 +217,8 @@ export class ClusterNode {
     throw new ObError('OBS_SERVER_NO_SUCH_TENANT', { tenant: name });
   }
 
-  doorsOf(node: NodeId): NodeEndpoints | null {
-    const server = this.picture?.servers.find(({ nodeId }) => nodeId === node);
+  endpointsOf(node: NodeId): NodeEndpoints | null {
+    const server = this.topology?.servers.find(({ nodeId }) => nodeId === node);
     return server === undefined
       ? null
       : { sql: server.sqlAddress, peer: server.peerAddress, cluster: server.address };
@@ -232,13 +232,13 @@ export class ClusterNode {
 
   #nodesOf(tenant: TenantId): readonly NodeId[] {
     const { known } = this.#options;
-    const replicas = tenantEntry(this.picture, tenant)?.replicas ?? [];
+    const replicas = tenantEntry(this.topology, tenant)?.replicas ?? [];
     const nodes = [...replicas]
       .sort((one, other) => (one.type < other.type ? -1 : 1))
       .map(({ node }) => node);
     if (tenant !== sysTenant.id) return nodes;
     // Whoever is asked for the root service knows where it is, or knows somebody who does.
-    const others = (this.picture?.servers ?? known.servers).map(({ nodeId }) => nodeId);
+    const others = (this.topology?.servers ?? known.servers).map(({ nodeId }) => nodeId);
     return [...new Set([...nodes, ...known.sysNodes, ...others])];
   }
 
@@ -266,13 +266,13 @@ export class ClusterNode {
   }
 
   async #beat(): Promise<void> {
-    const { facts, leaseMs } = this.#options;
+    const { description, leaseMs } = this.#options;
     await this.#lookAtDisk();
     for (const id of this.#takeChanged()) {
       this.#sender.mayHaveChanged(id);
       this.#unplaced.add(id);
     }
-    const beat = { server: facts(), leaseMs, events: this.#watch.events };
+    const beat = { server: description(), leaseMs, events: this.#watch.events };
     const options = { findMs: 0, timeoutMs: rootCallMs, repeatable: true };
     try {
       await this.#sender.send(
@@ -290,21 +290,21 @@ export class ClusterNode {
     }
   }
 
-  #take(picture: Topology | null): void {
+  #take(topology: Topology | null): void {
     const before = this.#taken;
-    if (picture === null || picture === before) return;
-    this.#taken = picture;
-    if (tenantChanges(before?.tenants ?? [], picture.tenants).removed.length > 0)
-      this.leaders.keepOnly(new Set(picture.tenants.map(({ tenantId }) => tenantId)));
+    if (topology === null || topology === before) return;
+    this.#taken = topology;
+    if (tenantChanges(before?.tenants ?? [], topology.tenants).removed.length > 0)
+      this.leaders.keepOnly(new Set(topology.tenants.map(({ tenantId }) => tenantId)));
     // Of two servers at one address the newer one is there.
-    const servers = picture.servers
+    const servers = topology.servers
       .filter(({ address, id }) =>
-        picture.servers.every(other => other.address !== address || other.id <= id),
+        topology.servers.every(other => other.address !== address || other.id <= id),
       )
       .map(({ nodeId, address, zone, region }) => ({ nodeId, address, zone, region }));
-    const sys = picture.tenants.find(({ tenantId }) => tenantId === sysTenant.id);
+    const sys = topology.tenants.find(({ tenantId }) => tenantId === sysTenant.id);
     const sysNodes = sys?.replicas.map(({ node }) => node) ?? [];
-    this.#news = { servers, sysNodes, arbitration: picture.arbitration };
+    this.#news = { servers, sysNodes, arbitration: topology.arbitration };
   }
 
   /** A disk without room takes it later: it only helps the next start to find the others. */
@@ -343,18 +343,18 @@ export class ClusterNode {
   /** Sets the election priority of the replicas for which it may have changed, including those that were reopened. */
   #place(): void {
     const { self, replicas } = this.#options;
-    const { picture } = this;
-    if (picture === null) return;
-    const { zone, stopTime, status } = picture.servers.find(({ nodeId }) => nodeId === self) ?? {};
+    const { topology } = this;
+    if (topology === null) return;
+    const { zone, stopTime, status } = topology.servers.find(({ nodeId }) => nodeId === self) ?? {};
     const server = [zone, stopTime, status === 'DELETING', this.#isFull].join();
-    const { tenants } = picture;
+    const { tenants } = topology;
     const placed = server === this.#placedBy.server ? this.#placedBy.tenants : [];
     if (placed !== tenants)
       for (const { tenantId } of tenantChanges(placed, tenants).tenants) this.#unplaced.add(tenantId);
     this.#placedBy = { tenants, server };
     for (const id of this.#unplaced) {
       // A new replica keeps the priority that it was created with until the topology has its tenant.
-      const priority = replicaPriority(picture, self, id);
+      const priority = replicaPriority(topology, self, id);
       if (priority !== undefined)
         replicas.find(id)?.setPriority(priority + (this.#isFull ? fullDiskPriority : 0));
     }

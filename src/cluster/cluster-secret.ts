@@ -21,12 +21,12 @@ export function readClusterSecret(path: string): string {
     new ObError('OBS_CLUSTER_SECRET_FILE', { path, why }, cause);
   let secret: string;
   try {
-    const facts = statSync(path);
-    if (!facts.isFile()) throw wrong('it is not a regular file');
-    const mode = facts.mode & 0o777;
+    const stats = statSync(path);
+    if (!stats.isFile()) throw wrong('it is not a regular file');
+    const mode = stats.mode & 0o777;
     if ((mode & 0o077) !== 0)
       throw wrong(`it is accessible to other users (mode 0${mode.toString(8)}, expected 0600)`);
-    if (facts.size > clusterSecretBytesMax) throw wrong(`it is longer than ${clusterSecretBytesMax} bytes`);
+    if (stats.size > clusterSecretBytesMax) throw wrong(`it is longer than ${clusterSecretBytesMax} bytes`);
     secret = readFileSync(path, 'utf8').trim();
   } catch (error) {
     if (error instanceof ObError) throw error;

@@ -7,7 +7,7 @@ import { z } from 'zod';
 import { arbitrationStates } from '../api/parameters.ts';
 import { serverEventsReportMax } from '../base/limits.ts';
 import { addressShape, nodeShape, tenantShape } from '../rpc/node-body.ts';
-import { arbitrationPictureSchema, noArbitration } from './arbitration.ts';
+import { arbitrationSettingsSchema, noArbitration } from './arbitration.ts';
 import { clusterServerSchema } from './cluster-file.ts';
 
 /** As DBA_OB_SERVERS shows it. INACTIVE: does not answer. DELETING: its replicas are moving away. */
@@ -59,7 +59,7 @@ export const topologySchema = z.object({
   clusterId: z.string(),
   /** the server that leads the root service */
   root: nodeShape,
-  arbitration: arbitrationPictureSchema.default(noArbitration as z.output<typeof arbitrationPictureSchema>),
+  arbitration: arbitrationSettingsSchema.default(noArbitration as z.output<typeof arbitrationSettingsSchema>),
   servers: z.array(serverEntrySchema),
   /** ordered by id */
   tenants: z.array(tenantEntrySchema),
@@ -70,14 +70,14 @@ export const isNewer = (one: Revision, other: Revision): boolean =>
   one.epoch !== other.epoch ? one.epoch > other.epoch : one.number > other.number;
 
 /** What a server says of itself when it reports to the root service. */
-const serverFactsSchema = clusterServerSchema.extend({
+const serverDescriptionSchema = clusterServerSchema.extend({
   version: z.string().max(64),
   startTime: z.int(),
   sqlAddress: addressShape.nullable(),
   peerAddress: addressShape.nullable(),
   httpAddress: addressShape.nullable(),
 });
-export type ServerFacts = Readonly<z.output<typeof serverFactsSchema>>;
+export type ServerDescription = Readonly<z.output<typeof serverDescriptionSchema>>;
 
 /** A replica as its server reports it. */
 const replicaReportSchema = z.object({
@@ -108,7 +108,7 @@ export type ServerEvent = Readonly<z.output<typeof serverEventSchema>>;
 
 /** The heartbeat of release 0.1.0, with all replicas. */
 export const heartbeatSchema = z.object({
-  server: serverFactsSchema,
+  server: serverDescriptionSchema,
   leaseMs: z.int().optional(),
   replicas: z.array(replicaReportSchema),
   /** of the picture it has */

@@ -45,7 +45,7 @@ export function JobsPage({ overview }: { overview: Overview }): JSX.Element {
         <h1>
           Jobs <span class="muted">Site defaults · {list.queue.backend} queue</span>
         </h1>
-        <dl class="facts">
+        <dl class="properties">
           {list.defaults.map(({ kind, schedule, paused }) => (
             <>
               <dt>{kind}</dt>

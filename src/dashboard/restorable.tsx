@@ -57,7 +57,7 @@ function Listing({
             restorable && <circle key={backupId} cx={at(minimumScn)} cy="50%" r="5" />,
         )}
       </svg>
-      <dl class="facts">
+      <dl class="properties">
         {ranges.map(({ fromScn, toScn }) => (
           <>
             <dt>Any time</dt>

@@ -132,7 +132,7 @@ function Replication({
   return (
     <section class="card">
       <h2>Replication</h2>
-      <dl class="facts">
+      <dl class="properties">
         {rows.map(([label, text]) => (
           <>
             <dt>{label}</dt>

@@ -5,7 +5,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { must } from '../base/assert.ts';
 import { LocalArbiter } from './local-arbiter.ts';
-import { LocalCluster, type LocalClusterOptions, type ReplicaPicture } from './local-cluster.ts';
+import { LocalCluster, type LocalClusterOptions, type ReplicaSummary } from './local-cluster.ts';
 import type { LocalSite } from './local-site.ts';
 
 export type ArbitratedShape = '2F1A' | '4F1A';
@@ -76,7 +76,7 @@ export class ArbitratedCluster {
   }
 
   /** The replica that leads, as it tells of itself. */
-  async leading(tenant: string): Promise<ReplicaPicture | undefined> {
+  async leading(tenant: string): Promise<ReplicaSummary | undefined> {
     const asked = this.cluster.running.map(server => server.api.call('cluster-status', {}));
     const told = await Promise.allSettled(asked);
     const leaders = told.flatMap(answer => {

@@ -30,7 +30,7 @@ export interface LocalClusterOptions {
 }
 
 /** A replica as its server tells of it: of `cluster-status`, what is needed here. */
-export interface ReplicaPicture {
+export interface ReplicaSummary {
   readonly tenantId: number;
   readonly nodeId: string;
   readonly role: 'LEADER' | 'FOLLOWER';
@@ -48,7 +48,7 @@ export interface Topology {
   readonly clusterId: string;
   readonly servers: readonly { readonly nodeId: string; readonly address: string; readonly status: string }[];
   readonly tenants: readonly { readonly tenantId: number; readonly name: string }[];
-  readonly replicas: readonly ReplicaPicture[];
+  readonly replicas: readonly ReplicaSummary[];
   /** why it may be old, or null */
   readonly problem: string | null;
 }
@@ -184,13 +184,13 @@ export class LocalCluster {
   }
 
   /** What the servers that answer say of their replicas of a tenant, by server. */
-  async replicasOf(tenant: string): Promise<Map<LocalSite, ReplicaPicture>> {
+  async replicasOf(tenant: string): Promise<Map<LocalSite, ReplicaSummary>> {
     return this.#replicasIn(await this.call('cluster-status', {}), tenant);
   }
 
-  #replicasIn({ tenants, replicas, servers }: Topology, tenant: string): Map<LocalSite, ReplicaPicture> {
+  #replicasIn({ tenants, replicas, servers }: Topology, tenant: string): Map<LocalSite, ReplicaSummary> {
     const id = tenants.find(({ name }) => name === tenant)?.tenantId;
-    const byServer = new Map<LocalSite, ReplicaPicture>();
+    const byServer = new Map<LocalSite, ReplicaSummary>();
     for (const replica of replicas) {
       // One that is gone may have left its address to another.
       const isIts = ({ nodeId, status }: Topology['servers'][number]): boolean =>

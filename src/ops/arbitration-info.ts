@@ -3,7 +3,7 @@
  * state.
  */
 import { z } from 'zod';
-import type { ArbitrationFacts, ArbitrationInfo } from '../api/cluster-types.ts';
+import type { ArbitrationRecords, ArbitrationInfo } from '../api/cluster-types.ts';
 import { isObError } from '../base/errors.ts';
 import { rootCallMs } from '../base/limits.ts';
 import type { NodeId } from '../base/scalars.ts';
@@ -24,16 +24,16 @@ const streamsSchema = z.object({
 
 export async function gatherArbitration(
   calls: NodeCalls,
-  facts: ArbitrationFacts,
+  records: ArbitrationRecords,
   servers: readonly NodeId[],
 ): Promise<ArbitrationInfo> {
-  const { service } = facts;
-  if (service === null) return { ...facts, servers: [], streams: [] };
+  const { service } = records;
+  if (service === null) return { ...records, servers: [], streams: [] };
   const [seen, streams] = await Promise.all([
     Promise.all(servers.map(node => howSeen(calls, node))),
     rememberedBy(calls, service.nodeId),
   ]);
-  return { ...facts, servers: seen.flat(), streams };
+  return { ...records, servers: seen.flat(), streams };
 }
 
 /** Empty if the server is unreachable. */

@@ -36,11 +36,15 @@ async function withStore<T>(
 
 export function listTenantArchive(
   host: TenantHost,
-  unit: UserTenant,
+  userTenant: UserTenant,
   location: string,
 ): Promise<ArchiveListing> {
   return withStore(host, location, 'read', async store => {
-    const { backups, ranges } = await readCatalog({ store, tenant: archivedTenant(unit), clock: host.clock });
+    const { backups, ranges } = await readCatalog({
+      store,
+      tenant: archivedTenant(userTenant),
+      clock: host.clock,
+    });
     return {
       dest: store.name,
       backups: backups.slice(-listedBackupsMax).map(({ record, restorable }) => ({
@@ -61,7 +65,7 @@ export function listTenantArchive(
 /** Reads the whole archive. Store errors are thrown; damage is reported in the result. */
 export function verifyTenantArchive(
   host: TenantHost,
-  unit: UserTenant,
+  userTenant: UserTenant,
   location: string,
   progress: Progress,
 ): Promise<ArchiveAudit> {
@@ -69,7 +73,7 @@ export function verifyTenantArchive(
   const tell = (detail: string, state: 'running' | 'done'): void =>
     progress({ step: 'verify the archive', site: '', state, detail, ms: host.clock.now() - started });
   return withStore(host, location, 'read', async store => {
-    const audit = await verifyArchive(store, archivedTenant(unit), line => tell(line, 'running'));
+    const audit = await verifyArchive(store, archivedTenant(userTenant), line => tell(line, 'running'));
     tell(`${audit.segments} segments`, 'done');
     return audit;
   });
@@ -78,7 +82,7 @@ export function verifyTenantArchive(
 /** Throws what `purgeArchive` throws. */
 export async function purgeTenantArchive(
   host: TenantHost,
-  unit: UserTenant,
+  userTenant: UserTenant,
   location: string,
   { keepMs, planOnly }: { readonly keepMs: number; readonly planOnly: boolean },
 ): Promise<PurgeOutcome> {
@@ -87,13 +91,13 @@ export async function purgeTenantArchive(
   // reports its position periodically. Standbys not seen recently are ignored, or they would block purging forever.
   const heardSince = clock.wall() - followerHoldMs * 1_000;
   const behind = host
-    .followers(unit.record.incarnation)
+    .followers(userTenant.record.incarnation)
     .filter(({ connected, ackedTime }) => connected || (ackedTime ?? 0) >= heardSince)
     .map(({ ackedLsn }) => ackedLsn);
   const outcome = await withStore(host, location, planOnly ? 'read' : 'write', store =>
     purgeArchive({
       store,
-      tenant: archivedTenant(unit),
+      tenant: archivedTenant(userTenant),
       siteId,
       windowStart: scn(Math.max(0, clock.wall() - keepMs * 1_000)),
       neededFrom: behind.length === 0 ? null : lsn(Math.min(...behind)),
@@ -102,6 +106,6 @@ export async function purgeTenantArchive(
       random,
     }),
   );
-  if (!planOnly) unit.leadership?.archive.notePurge();
+  if (!planOnly) userTenant.leadership?.archive.notePurge();
   return outcome;
 }

@@ -83,7 +83,7 @@ export class ClusterStatus {
   }
 
   async tenants(): Promise<readonly TenantInfo[]> {
-    const topology = await this.#options.node.freshPicture();
+    const topology = await this.#options.node.freshTopology();
     const lost = new Set<NodeId>();
     const best = await this.#bestReports(topology, { withFollowers: topology === null }, lost);
     // The reports of followers matter only for a tenant that has no leader.
@@ -120,12 +120,12 @@ export class ClusterStatus {
 
   /** The lag of every tenant; unknown if it has no leader, or one of release 0.1.0. Throws OBS_CLUSTER_NO_LEADER. */
   async lags(): Promise<readonly TenantLags[]> {
-    const { picture, problem } = this.#options.node;
-    if (picture === null)
+    const { topology, problem } = this.#options.node;
+    if (topology === null)
       throw new ObError('OBS_CLUSTER_NO_LEADER', { what: 'the root service', why: problem ?? '' });
-    const reports = await this.#gather<Omit<TenantLags, 'name'>>(picture, 'node.lags', {}, new Set());
+    const reports = await this.#gather<Omit<TenantLags, 'name'>>(topology, 'node.lags', {}, new Set());
     const known = new Map(reports.map(({ info }) => [info.tenantId, info.lags]));
-    return picture.tenants
+    return topology.tenants
       .filter(({ tenantId }) => tenantId !== sysTenant.id)
       .map(({ tenantId, name }) => ({ tenantId, name, lags: known.get(tenantId) ?? unknownLags }));
   }
@@ -138,7 +138,7 @@ export class ClusterStatus {
     });
     const leader = id === null ? null : node.leaders.leaderOf(id);
     const led = leader === null || id === null ? null : await this.#ask(calls, leader, id);
-    if (led !== null) return this.#withPlace({ info: led, from: leader }, node.picture);
+    if (led !== null) return this.#withPlace({ info: led, from: leader }, node.topology);
     const info = (await this.tenants()).find(entry => entry.name === name);
     if (info === undefined) throw new ObError('OBS_SERVER_NO_SUCH_TENANT', { tenant: name });
     return info;
@@ -159,7 +159,7 @@ export class ClusterStatus {
 
   async cluster(): Promise<ClusterInfo> {
     const { node, self, clusterId, clusterName } = this.#options;
-    const topology = await node.freshPicture();
+    const topology = await node.freshTopology();
     const unreachable = new Set<NodeId>();
     const replicas = await this.#gather<ReplicaInfo>(topology, 'node.replicas', {}, unreachable);
     return {

@@ -1,5 +1,5 @@
 /** Operations that run on the leader of the root service. Validates their arguments and passes them to the root service. */
-import type { ArbiterOutcome, ArbitrationFacts, TenantJob, TenantPlacement } from '../api/cluster-types.ts';
+import type { ArbiterOutcome, ArbitrationRecords, TenantJob, TenantPlacement } from '../api/cluster-types.ts';
 import type { FleetOperations } from '../api/fleet-operations.ts';
 import type {
   JobFilter,
@@ -57,7 +57,7 @@ export class RootHandlers implements Omit<RootOperations, keyof FleetOperations>
     if (ifNotExists && this.#exists(name)) return;
     const incarnation = options.creationId ?? this.#options.random.uuid();
     // The previous leader finished this very call, and lost its leadership before it could say so.
-    if (this.#root.facts.named(name)?.incarnation === incarnation) return;
+    if (this.#root.rootState.named(name)?.incarnation === incarnation) return;
     await this.#root.tenants.createTenant({
       name,
       incarnation,
@@ -122,22 +122,22 @@ export class RootHandlers implements Omit<RootOperations, keyof FleetOperations>
    */
   async #untilReplicated(name: string, progress: Progress): Promise<void> {
     const { clock } = this.#options;
-    const { facts } = this.#root;
+    const { rootState } = this.#root;
     const started = clock.now();
     let reported = '';
     try {
       while (clock.now() - started < localityWaitMs) {
-        const { id } = facts.tenant(name);
-        const job = facts.runningJob(id);
+        const { id } = rootState.tenant(name);
+        const job = rootState.runningJob(id);
         if (job === undefined) return;
         const zones = new Set(parseLocality(job.target).map(({ zone }) => zone));
-        if (facts.seenServers(id).some(({ zone, takes }) => zones.has(zone) && !takes)) return;
+        if (rootState.seenServers(id).some(({ zone, takes }) => zones.has(zone) && !takes)) return;
         const { detail } = job;
         if (detail !== reported)
           progress({ step: 'replicas', site: '', state: 'running', detail, ms: clock.now() - started });
         reported = detail;
         await sleep(clock, copyPollMs);
-        await facts.refreshTenant(id);
+        await rootState.refreshTenant(id);
       }
     } catch (error) {
       if (!isSurvivable(error)) throw error;
@@ -145,9 +145,9 @@ export class RootHandlers implements Omit<RootOperations, keyof FleetOperations>
   }
 
   async dropTenant(name: string, { force, ifExists }: { force: boolean; ifExists: boolean }): Promise<void> {
-    const { facts } = this.#root;
+    const { rootState } = this.#root;
     if (ifExists && !this.#exists(name)) return;
-    const tenant = facts.tenant(name);
+    const tenant = rootState.tenant(name);
     if (!force) {
       const info = await this.#root.tenants.leaderInfo(tenant).catch((error: unknown) => {
         if (!isObError(error, 'OBS_CLUSTER_NO_LEADER')) throw error;
@@ -200,7 +200,7 @@ export class RootHandlers implements Omit<RootOperations, keyof FleetOperations>
     return this.#root.arbitration.setParameter(name, value, tenant);
   }
 
-  arbitrationFacts(): Promise<ArbitrationFacts> {
+  arbitrationFacts(): Promise<ArbitrationRecords> {
     return this.#root.arbitration.tell(this.#root.arbiterProblem);
   }
 
@@ -209,12 +209,12 @@ export class RootHandlers implements Omit<RootOperations, keyof FleetOperations>
   }
 
   async tenantJobs(): Promise<readonly TenantJob[]> {
-    const { facts } = this.#root;
-    await facts.refresh();
-    return facts.jobs.map(job => ({
+    const { rootState } = this.#root;
+    await rootState.refresh();
+    return rootState.jobs.map(job => ({
       id: job.id,
       tenantId: job.tenantId,
-      tenant: facts.withId(job.tenantId)?.name ?? '',
+      tenant: rootState.withId(job.tenantId)?.name ?? '',
       type: job.kind,
       status: job.status,
       previousLocality: job.previous,
@@ -259,7 +259,7 @@ export class RootHandlers implements Omit<RootOperations, keyof FleetOperations>
   readonly changeRoles: SiteOperations['changeRoles'] = (...all) => this.#options.site().changeRoles(...all);
 
   #exists(name: string): boolean {
-    return this.#root.facts.named(name) !== undefined;
+    return this.#root.rootState.named(name) !== undefined;
   }
 }
 

@@ -111,7 +111,7 @@ async function forward(
       repeatable: false,
       onProgress: report => progress?.(report as StepReport),
     });
-  const isResumable = roleChanges.has(method) && (node.picture?.servers.length ?? 1) > 1;
+  const isResumable = roleChanges.has(method) && (node.topology?.servers.length ?? 1) > 1;
   const response = await (isResumable ? acrossLeaderChanges(ask) : ask());
   return resultOf(calls, response);
 }
@@ -237,9 +237,9 @@ export class Router extends Forwarder implements ServerOperations {
 
   async arbitration(): Promise<ArbitrationInfo> {
     const { calls } = this.#options;
-    const facts = await this.#call('arbitrationFacts');
-    const servers = (this.#options.node.picture?.servers ?? []).map(({ nodeId }) => nodeId);
-    return gatherArbitration(calls, facts, servers);
+    const records = await this.#call('arbitrationFacts');
+    const servers = (this.#options.node.topology?.servers ?? []).map(({ nodeId }) => nodeId);
+    return gatherArbitration(calls, records, servers);
   }
 
   proxyKey(): ReturnType<ServerOperations['proxyKey']> {

@@ -26,25 +26,29 @@ const turns = new WeakMap<UserTenant, SerialQueue>();
 
 export function backUpTenant(
   host: TenantHost,
-  unit: UserTenant,
+  userTenant: UserTenant,
   request: BackupRequest,
 ): Promise<BackupOutcome> {
-  if (request.reuse === undefined) return backUp(host, unit, request);
-  const queue = turns.get(unit) ?? new SerialQueue();
-  turns.set(unit, queue);
-  return queue.run(() => backUp(host, unit, request));
+  if (request.reuse === undefined) return backUp(host, userTenant, request);
+  const queue = turns.get(userTenant) ?? new SerialQueue();
+  turns.set(userTenant, queue);
+  return queue.run(() => backUp(host, userTenant, request));
 }
 
-async function backUp(host: TenantHost, unit: UserTenant, request: BackupRequest): Promise<BackupOutcome> {
+async function backUp(
+  host: TenantHost,
+  userTenant: UserTenant,
+  request: BackupRequest,
+): Promise<BackupOutcome> {
   const { location, reuse, progress } = request;
-  const { name, incarnation } = unit.record;
-  const { row } = unit.role.view();
-  const isOwnDest = unit.archive.dest?.location === location;
+  const { name, incarnation } = userTenant.record;
+  const { row } = userTenant.role.view();
+  const isOwnDest = userTenant.archive.dest?.location === location;
   const isShared = isOwnDest && row.role !== 'PRIMARY';
   // Found after the copy it would have cost the copy, and leave its pieces behind.
   if (isOwnDest && !isShared) {
-    await unit.archive.running();
-    await unit.archive.inspectAndFlushTo(lsn(0), archiveSealMs);
+    await userTenant.archive.running();
+    await userTenant.archive.inspectAndFlushTo(lsn(0), archiveSealMs);
   }
   const store = await openHostStore(host, location, isOwnDest ? 'write' : 'begin');
   try {
@@ -53,9 +57,9 @@ async function backUp(host: TenantHost, unit: UserTenant, request: BackupRequest
       throw new ObError('OBS_ARCHIVE_NOT_RUNNING', { tenant: name, why: 'only the primary archives' });
     const found = reuse === undefined ? undefined : await reusable(archive, host.siteId, reuse);
     // A backup starts at the last checkpoint. A restore downloads all log after it, and retention deletes only the log before it.
-    if (found === undefined) await unit.engine.checkpoint();
-    const record = found ?? (await write(host, unit, archive, progress));
-    if (isOwnDest) unit.leadership?.archive.noteBackup(record.wall);
+    if (found === undefined) await userTenant.engine.checkpoint();
+    const record = found ?? (await write(host, userTenant, archive, progress));
+    if (isOwnDest) userTenant.leadership?.archive.noteBackup(record.wall);
     const outcome = { backupId: record.backupId, startLsn: record.start.lsn, minimumScn: record.minimum.scn };
     if (found === undefined) return outcome;
     return { ...outcome, reusedFrom: found.siteId === host.siteId ? 'this-site' : 'other-site' };
@@ -101,36 +105,37 @@ async function reusable(
 
 async function write(
   { clock, random, siteId }: TenantHost,
-  unit: UserTenant,
+  userTenant: UserTenant,
   { store, tenant }: InspectedArchive,
   progress: Progress,
 ): Promise<BackupRecord> {
   // The log in a place that is not archived to from here can only be waited for.
-  const isArchived = unit.archive.status()?.dest === store.name;
+  const isArchived = userTenant.archive.status()?.dest === store.name;
   const elsewhere = isArchived ? null : new ArchiveReader({ store, clock, identity: tenant });
-  const snapshot = await unit.engine.snapshot();
+  const snapshot = await userTenant.engine.snapshot();
   const started = clock.now();
   const report = (state: 'running' | 'done', detail: string): void =>
     progress({ step: 'base backup', site: '', state, detail, ms: clock.now() - started });
-  const hold = unit.log.hold('backup', snapshot.startLsn);
+  const hold = userTenant.log.hold('backup', snapshot.startLsn);
   try {
     const { startLsn, startScn, startChecksum } = snapshot;
     const start = { lsn: startLsn, scn: startScn, checksum: startChecksum };
-    await (elsewhere?.reaches(start, archiveSealMs) ?? unit.archive.running());
+    await (elsewhere?.reaches(start, archiveSealMs) ?? userTenant.archive.running());
     const record = await writeBaseBackup({
       store,
       tenant,
       siteId,
       snapshot,
-      log: unit.log,
-      blockBytes: unit.log.blockBytes,
+      log: userTenant.log,
+      blockBytes: userTenant.log.blockBytes,
       archivedTo: position =>
-        elsewhere?.reaches(position, archiveSealMs) ?? unit.archive.flushTo(position.lsn, archiveSealMs),
+        elsewhere?.reaches(position, archiveSealMs) ??
+        userTenant.archive.flushTo(position.lsn, archiveSealMs),
       clock,
       random,
       onProgress: bytes => report('running', `${bytes} bytes`),
     });
-    if (isArchived) await unit.archive.inspectAndFlushTo(record.minimum.lsn, archiveSealMs);
+    if (isArchived) await userTenant.archive.inspectAndFlushTo(record.minimum.lsn, archiveSealMs);
     await mustBeRestorable({ store, tenant, clock }, record);
     report('done', record.backupId);
     return record;

@@ -70,17 +70,17 @@ export class TenantHandlers implements LocalOperations {
   }
 
   tenants(): Promise<readonly TenantInfo[]> {
-    const { units, closed } = this.#registry;
+    const { userTenants, closed } = this.#registry;
     return Promise.resolve([
-      ...units.map(unit => tenantInfo(this.#host, unit)),
+      ...userTenants.map(userTenant => tenantInfo(this.#host, userTenant)),
       ...closed.map(tenant => closedTenantInfo(tenant)),
     ]);
   }
 
   tenantInfo(id: TenantId, withFollowers = true): TenantInfo | undefined {
-    const { unit } = this.#registry.replica(id) ?? {};
-    if (unit !== undefined)
-      return withFollowers || unit.leadership !== null ? tenantInfo(this.#host, unit) : undefined;
+    const { userTenant } = this.#registry.replica(id) ?? {};
+    if (userTenant !== undefined)
+      return withFollowers || userTenant.leadership !== null ? tenantInfo(this.#host, userTenant) : undefined;
     const closed = this.#registry.closedReplica(id);
     return closed === undefined ? undefined : closedTenantInfo(closed);
   }
@@ -94,9 +94,9 @@ export class TenantHandlers implements LocalOperations {
     const { clock } = this.#host;
     const deadline = clock.now() + tenantOpenMs;
     for (;;) {
-      const unit = this.#registry.find(name);
-      if (unit === undefined || unit.leadership !== null || !unit.replica.leads) return;
-      if (unit.replica.problem !== null || clock.now() >= deadline) return;
+      const userTenant = this.#registry.find(name);
+      if (userTenant === undefined || userTenant.leadership !== null || !userTenant.replica.leads) return;
+      if (userTenant.replica.problem !== null || clock.now() >= deadline) return;
       await sleep(clock, admitPollMs);
     }
   }
@@ -108,43 +108,45 @@ export class TenantHandlers implements LocalOperations {
   // --- standbys ---
 
   async setLogRestoreSource(name: string, source: string): Promise<void> {
-    const unit = this.#registry.get(name);
-    const stored = await storedSource(source, this.#host, unit.pull.source);
+    const userTenant = this.#registry.get(name);
+    const stored = await storedSource(source, this.#host, userTenant.pull.source);
     const cannotConfirm = stored !== null && (stored.service === null || stored.delayMs > 0);
-    if (cannotConfirm && unit.lead().standbyProtection.report?.isChosen === true)
+    if (cannotConfirm && userTenant.lead().standbyProtection.report?.isChosen === true)
       throw new ObError('OBS_PROTECTION_STANDBY_IN_USE', { tenant: name });
-    await unit.pull.setSource(stored);
-    const { row } = unit.role.view();
+    await userTenant.pull.setSource(stored);
+    const { row } = userTenant.role.view();
     // During a role change the role manager says when to pull: a failover has set a bound that its rollback takes back.
-    if (row.role === 'STANDBY' && !isUnfinished(row)) await unit.pull.start();
+    if (row.role === 'STANDBY' && !isUnfinished(row)) await userTenant.pull.start();
   }
 
   async recoverStandby(name: string, until: Parameters<LocalOperations['recoverStandby']>[1]): Promise<void> {
-    const unit = this.#registry.get(name);
+    const userTenant = this.#registry.get(name);
     if (until.kind === 'cancel') {
-      await unit.pull.cancelRecovery();
-      await unit.role.command({ kind: 'set-recovery-until', until: 'cancel' });
+      await userTenant.pull.cancelRecovery();
+      await userTenant.role.command({ kind: 'set-recovery-until', until: 'cancel' });
       return;
     }
     const bound = until.kind === 'scn' ? until.scn : scnUnlimited;
-    const { recoveryUntilScn: previous } = unit.role.view().row;
-    await unit.role.command({ kind: 'set-recovery-until', until: bound });
+    const { recoveryUntilScn: previous } = userTenant.role.view().row;
+    await userTenant.role.command({ kind: 'set-recovery-until', until: bound });
     try {
-      unit.pull.recoverUntil(bound);
+      userTenant.pull.recoverUntil(bound);
     } catch (error) {
       // Later log is here and was not durable yet. Left in the row, the bound would stop the standby at its next start.
-      await unit.role.command({ kind: 'set-recovery-until', until: previous });
+      await userTenant.role.command({ kind: 'set-recovery-until', until: previous });
       throw error;
     }
-    await unit.pull.start();
+    await userTenant.pull.start();
   }
 
   async forgetFollower(name: string, site: string): Promise<void> {
-    const unit = this.#registry.get(name);
+    const userTenant = this.#registry.get(name);
     // A standby that is there can be promoted: a primary that did not ask it could open beside it.
-    if (this.#host.followers(unit.record.incarnation).some(each => each.site === site && each.connected))
+    if (
+      this.#host.followers(userTenant.record.incarnation).some(each => each.site === site && each.connected)
+    )
       throw new ObError('OBS_SERVER_FOLLOWER_CONNECTED', { tenant: name, site });
-    if (!(await this.#host.store.forgetFollower(unit.record.id, site))) {
+    if (!(await this.#host.store.forgetFollower(userTenant.record.id, site))) {
       throw new ObError('OBS_SERVER_NO_SUCH_FOLLOWER', { tenant: name, site });
     }
   }
@@ -159,69 +161,73 @@ export class TenantHandlers implements LocalOperations {
       this.#registry.get(name);
       return;
     }
-    const unit = this.#registry.get(name);
-    const { row } = unit.role.view();
+    const userTenant = this.#registry.get(name);
+    const { row } = userTenant.role.view();
     // Only an opening that is decided is finished by opening: how another role change ends, the operator has to say.
     if (row.switchoverStatus !== 'SWITCHING TO PRIMARY') refuseUnfinished(row);
-    unit.role.openAnyway();
-    await untilWritable(this.#host, unit);
+    userTenant.role.openAnyway();
+    await untilWritable(this.#host, userTenant);
     // Also if it was open: `standby forget` lets an older copy pass its restart check.
-    if (row.switchoverStatus === 'NORMAL') await unit.lead().markOpened();
+    if (row.switchoverStatus === 'NORMAL') await userTenant.lead().markOpened();
   }
 
   // --- archive and backup ---
 
   async setLogArchiveDest(name: string, text: string): Promise<void> {
-    const unit = this.#registry.get(name);
+    const userTenant = this.#registry.get(name);
     const parsed = parseArchiveDest(text);
-    const old = unit.archive.dest;
+    const old = userTenant.archive.dest;
     if (old?.enabled === true && parsed?.location !== old.location) {
       throw new ObError('OBS_ARCHIVE_ALREADY_ON', { tenant: name });
     }
     if (parsed !== null)
-      await this.#preflight(unit, parsed.location, parsed.location === old?.location ? 'write' : 'begin');
+      await this.#preflight(
+        userTenant,
+        parsed.location,
+        parsed.location === old?.location ? 'write' : 'begin',
+      );
     const dest =
       parsed === null
         ? null
         : { ...parsed, enabled: old?.enabled ?? false, deferred: old?.deferred ?? false };
-    await this.#storeDest(unit, dest);
+    await this.#storeDest(userTenant, dest);
   }
 
   async setLogArchiveDestState(name: string, state: 'ENABLE' | 'DEFER'): Promise<void> {
-    const unit = this.#registry.get(name);
-    await this.#storeDest(unit, { ...destOf(unit), deferred: state === 'DEFER' });
+    const userTenant = this.#registry.get(name);
+    await this.#storeDest(userTenant, { ...destOf(userTenant), deferred: state === 'DEFER' });
   }
 
   async archivelog(name: string): Promise<void> {
-    const unit = this.#registry.get(name);
-    const dest = destOf(unit);
+    const userTenant = this.#registry.get(name);
+    const dest = destOf(userTenant);
     refuseDeferred(dest);
     if (dest.enabled) throw new ObError('OBS_ARCHIVE_ALREADY_ON', { tenant: name });
-    await this.#preflight(unit, dest.location, 'write');
-    await this.#storeDest(unit, { ...dest, enabled: true });
+    await this.#preflight(userTenant, dest.location, 'write');
+    await this.#storeDest(userTenant, { ...dest, enabled: true });
   }
 
   async noarchivelog(name: string): Promise<void> {
-    const unit = this.#registry.get(name);
-    const dest = destOf(unit);
+    const userTenant = this.#registry.get(name);
+    const dest = destOf(userTenant);
     if (!dest.enabled) throw new ObError('OBS_ARCHIVE_ALREADY_OFF', { tenant: name });
-    await this.#storeDest(unit, { ...dest, enabled: false });
+    await this.#storeDest(userTenant, { ...dest, enabled: false });
   }
 
   /** Opens the destination, so that a bad one fails now with a specific error. */
-  async #preflight(unit: UserTenant, location: string, access: StoreAccess): Promise<void> {
+  async #preflight(userTenant: UserTenant, location: string, access: StoreAccess): Promise<void> {
     const timing = { requestMs: storePreflightRequestMs, operationMs: storePreflightMs };
     const store = await openHostStore(this.#host, location, access, timing);
     try {
-      await mustHaveKey(store, unit.record.incarnation);
+      await mustHaveKey(store, userTenant.record.incarnation);
     } finally {
       await store.close();
     }
   }
 
-  async #storeDest(unit: UserTenant, dest: StoredArchiveDest | null): Promise<void> {
-    await this.#host.store.setArchiveDest(unit.record.id, dest);
-    await unit.archive.setDest(dest);
+  async #storeDest(userTenant: UserTenant, dest: StoredArchiveDest | null): Promise<void> {
+    await this.#host.store.setArchiveDest(userTenant.record.id, dest);
+    await userTenant.archive.setDest(dest);
   }
 
   async backup(
@@ -229,13 +235,17 @@ export class TenantHandlers implements LocalOperations {
     { dest, reuse }: { dest?: string; reuse?: BackupReuse },
     progress: Progress = silent,
   ): Promise<BackupOutcome> {
-    const unit = this.#registry.get(name);
-    return backUpTenant(this.#host, unit, { location: dest ?? destOf(unit).location, reuse, progress });
+    const userTenant = this.#registry.get(name);
+    return backUpTenant(this.#host, userTenant, {
+      location: dest ?? destOf(userTenant).location,
+      reuse,
+      progress,
+    });
   }
 
   async listArchive(name: string): Promise<ArchiveListing> {
-    const unit = this.#registry.get(name);
-    return listTenantArchive(this.#host, unit, readableLocation(unit));
+    const userTenant = this.#registry.get(name);
+    return listTenantArchive(this.#host, userTenant, readableLocation(userTenant));
   }
 
   async expireCells(name: string): Promise<{ readonly families: number; readonly cells: number }> {
@@ -243,18 +253,18 @@ export class TenantHandlers implements LocalOperations {
   }
 
   async restoreTest(name: string): Promise<RestoreTestOutcome> {
-    const unit = this.#registry.get(name);
-    return this.restoreTests.run(unit.record, readableLocation(unit));
+    const userTenant = this.#registry.get(name);
+    return this.restoreTests.run(userTenant.record, readableLocation(userTenant));
   }
 
   async verifyArchive(name: string, progress: Progress = silent): Promise<ArchiveAudit> {
-    const unit = this.#registry.get(name);
-    return verifyTenantArchive(this.#host, unit, destOf(unit).location, progress);
+    const userTenant = this.#registry.get(name);
+    return verifyTenantArchive(this.#host, userTenant, destOf(userTenant).location, progress);
   }
 
   async purgeArchive(name: string, options: { keepMs: number; planOnly: boolean }): Promise<PurgeOutcome> {
-    const unit = this.#registry.get(name);
-    return purgeTenantArchive(this.#host, unit, destOf(unit).location, options);
+    const userTenant = this.#registry.get(name);
+    return purgeTenantArchive(this.#host, userTenant, destOf(userTenant).location, options);
   }
 
   // --- roles ---
@@ -264,10 +274,12 @@ export class TenantHandlers implements LocalOperations {
     { verify }: { verify: boolean },
     progress?: Progress,
   ): Promise<StepReport[]> {
-    const unit = this.#registry.get(name);
+    const userTenant = this.#registry.get(name);
     const operationId = this.#host.random.uuid();
-    await this.#mustHaveSuccessor(unit);
-    return steps(await unit.role.command({ kind: 'switchover-to-standby', operationId, verify }, progress));
+    await this.#mustHaveSuccessor(userTenant);
+    return steps(
+      await userTenant.role.command({ kind: 'switchover-to-standby', operationId, verify }, progress),
+    );
   }
 
   /** A primary that is closed for nobody is closed for nothing. A standby that reads the archive is not known here. */
@@ -346,15 +358,15 @@ export class TenantHandlers implements LocalOperations {
   }
 
   async lossCertificate(name: string): Promise<LossCertificate | null> {
-    const unit = this.#registry.get(name);
-    const { row } = unit.role.view();
+    const userTenant = this.#registry.get(name);
+    const { row } = userTenant.role.view();
     if (row.certificate !== null || row.fenced === null) return row.certificate;
     const { ownEpoch, by, cut, suffix } = row.fenced;
     if (cut === null) return null;
     // An old primary's own view of what it lost: the same numbers, told by the one that has the log.
     return {
       tenant: name,
-      incarnation: unit.record.incarnation,
+      incarnation: userTenant.record.incarnation,
       oldEpoch: ownEpoch,
       newEpoch: by.epoch,
       cutLsn: cut.lsn,
@@ -385,11 +397,11 @@ export class TenantHandlers implements LocalOperations {
 const steps = (result: CommandResult): StepReport[] => [...result.steps];
 
 /** A standby without a destination may still read its primary's archive. */
-const readableLocation = (unit: UserTenant): string =>
-  unit.archive.dest?.location ?? unit.pull.source?.location ?? destOf(unit).location;
+const readableLocation = (userTenant: UserTenant): string =>
+  userTenant.archive.dest?.location ?? userTenant.pull.source?.location ?? destOf(userTenant).location;
 
-function destOf(unit: UserTenant): StoredArchiveDest {
-  const { dest } = unit.archive;
-  if (dest === null) throw new ObError('OBS_ARCHIVE_NOT_CONFIGURED', { tenant: unit.record.name });
+function destOf(userTenant: UserTenant): StoredArchiveDest {
+  const { dest } = userTenant.archive;
+  if (dest === null) throw new ObError('OBS_ARCHIVE_NOT_CONFIGURED', { tenant: userTenant.record.name });
   return dest;
 }

@@ -12,10 +12,10 @@ import { protectionEffectMs, protectionReportMs, protectionStartLagMs } from './
 
 export async function setProtection(
   host: TenantHost,
-  unit: UserTenant,
+  userTenant: UserTenant,
   order: ProtectionOrder,
 ): Promise<ProtectionInfo> {
-  const leader = unit.lead();
+  const leader = userTenant.lead();
   const { role, protection } = leader;
   const { row } = role.view();
   const { tenant } = row;
@@ -28,11 +28,11 @@ export async function setProtection(
   // Neither lowering the mode nor changing its limits needs the standby.
   const isRaised = strength.indexOf(mode) > strength.indexOf(before.mode);
   const choosesStandby = isRaised || order.standby !== undefined;
-  const standby = choosesStandby ? await chooseStandby(host, unit, leader, order) : before.standby;
+  const standby = choosesStandby ? await chooseStandby(host, userTenant, leader, order) : before.standby;
   const setting = { mode, maxLagMs, timeoutMs: order.timeoutMs ?? before.timeoutMs, standby };
   await role.command({ kind: 'protection', change: { kind: 'set', setting } });
   await waitUntil(host, protectionEffectMs, () => {
-    if (unit.leadership !== leader) return true;
+    if (userTenant.leadership !== leader) return true;
     if (!choosesStandby) return protection.level !== 'pre-maximum-performance';
     const poll = protection.polls.find(each => isSameStandby(each.standby, standby));
     const isLeased = !isSynchronous(mode) || protectionOf(role.view().row).lease !== null;
@@ -45,11 +45,11 @@ const strength = ['maximum-performance', 'bounded-rpo', 'maximum-availability', 
 
 async function chooseStandby(
   host: TenantHost,
-  unit: UserTenant,
+  userTenant: UserTenant,
   { protection, releases, role }: TenantLeader,
   order: ProtectionOrder,
 ): Promise<StandbyId> {
-  const { name: tenant, incarnation } = unit.record;
+  const { name: tenant, incarnation } = userTenant.record;
   const unfit = (why: string): ObError => new ObError('OBS_PROTECTION_NO_STANDBY', { tenant, why });
   const unreliable = await releases.check();
   if (unreliable !== null) throw new ObError('OBS_PROTECTION_CLUSTER_OUTDATED', { tenant, why: unreliable });
@@ -65,7 +65,7 @@ async function chooseStandby(
       .map(follower => {
         const id = { site: follower.site, tenant: follower.localTenant };
         const poll = protection.polls.find(each => isSameStandby(each.standby, id));
-        const end = unit.replica.scns.end;
+        const end = userTenant.replica.scns.end;
         const lagMs = follower.ackedLsn < end.lsn ? Math.round((end.scn - follower.ackedScn) / 1_000) : 0;
         const behind = lagMs > protectionStartLagMs ? `it is ${lagMs} ms behind` : null;
         const passing =

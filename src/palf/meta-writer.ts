@@ -27,7 +27,7 @@ interface Promises {
 const noPromises = (): Promises => ({ sends: [], replies: [] });
 
 /** What an image says of the log: taken at the moment it is written. */
-interface LogFacts {
+interface LogInfo {
   readonly history: readonly ProposalEra[];
   readonly flushed: LogPosition;
 }
@@ -104,7 +104,7 @@ export class MetaWriter {
   }
 
   /** At the end of each step: starts the next write if one is due. */
-  issue(log: LogFacts, now: MonoMs): void {
+  issue(log: LogInfo, now: MonoMs): void {
     if (this.#inFlight !== undefined || !this.#hasChanged) return;
     const { truncateTo } = this.#wanted;
     const end: Lsn = lsn(Math.min(log.flushed.lsn, truncateTo?.lsn ?? log.flushed.lsn));

@@ -18,8 +18,10 @@ const closedEnds = z.array(
 );
 
 /** Rows of tenant id, committed end and closed SCN, for the tenants that this server leads. */
-export const serveClosedEnds = ({ units }: Pick<TenantRegistry, 'units'>): z.output<typeof closedEnds> =>
-  units.flatMap(({ record, replica }) => {
+export const serveClosedEnds = ({
+  userTenants,
+}: Pick<TenantRegistry, 'userTenants'>): z.output<typeof closedEnds> =>
+  userTenants.flatMap(({ record, replica }) => {
     if (replica.leadership === null) return [];
     const { end } = replica.scns;
     return [[record.id, end.lsn, end.scn]];
@@ -27,11 +29,11 @@ export const serveClosedEnds = ({ units }: Pick<TenantRegistry, 'units'>): z.out
 
 export async function refreshFollowerScns(
   { cluster, self }: Pick<ReplicaHost, 'cluster' | 'self'>,
-  { units }: Pick<TenantRegistry, 'units'>,
+  { userTenants }: Pick<TenantRegistry, 'userTenants'>,
 ): Promise<void> {
   if (cluster === null) return;
-  const replicas = new Map(units.map(({ record, replica }) => [record.id, replica]));
-  const leaders = new Set(units.flatMap(({ log }) => log.state().leader ?? []));
+  const replicas = new Map(userTenants.map(({ record, replica }) => [record.id, replica]));
+  const leaders = new Set(userTenants.flatMap(({ log }) => log.state().leader ?? []));
   leaders.delete(self);
   const ask = async (leader: NodeId): Promise<void> => {
     try {

@@ -60,7 +60,7 @@ export interface ClusterPorts {
   readonly services: StreamServices;
   readonly polls: PollScheduler;
   /** null for a node that is not known here */
-  doorsOf(node: NodeId): NodeEndpoints | null;
+  endpointsOf(node: NodeId): NodeEndpoints | null;
   /** nodes with a replica of that tenant, those that may lead first; empty for one that is not known here */
   replicasOf(tenantName: string): readonly NodeId[];
 }

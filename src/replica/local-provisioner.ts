@@ -45,7 +45,7 @@ export class LocalProvisioner implements Provisioner {
 
   async finish(id: TenantId, rootPassword: string, autoVacuum: boolean): Promise<void> {
     const { host, registry, createUsers } = this.#options;
-    const userTenant = registry.replica(id)?.unit;
+    const userTenant = registry.replica(id)?.userTenant;
     if (userTenant === undefined) throw new ObError('OBS_SERVER_NO_SUCH_TENANT', { tenant: id });
     await untilWritable(host, userTenant);
     if (autoVacuum) await turnOnAutoVacuum(userTenant.engine);

@@ -15,7 +15,7 @@ export const userLogStream: LogStreamId = logStreamId(1001);
 export type ReplicaIdentity = Pick<StoredTenant, 'id' | 'name' | 'incarnation' | 'pageBytes'>;
 
 /** Where the log of a copied tenant begins, and what its copy knows of the history before. */
-export interface InitialUnitLog {
+export interface InitialReplicaLog {
   readonly position: LogPosition;
   /** the copied file holds changes up to here */
   readonly checkpointLsn: Lsn;
@@ -40,7 +40,7 @@ export interface ReplicaBirth {
 
 export interface ReplicaLogOptions {
   /** of a log that is made now and does not begin at LSN 0 */
-  readonly initial?: InitialUnitLog;
+  readonly initial?: InitialReplicaLog;
   readonly birth?: ReplicaBirth;
   readonly onRole?: (change: RoleChange) => void;
   readonly onSuccessor?: (node: NodeId) => void;
@@ -97,9 +97,9 @@ export function openReplicaLog(
 }
 
 /** Opens the log of a user tenant that is being made here: nobody else takes part in it yet. */
-export const openUnitLog = (
+export const openUserLog = (
   host: ReplicaHost,
   tenant: Pick<ReplicaIdentity, 'id' | 'incarnation' | 'name'>,
-  initial?: InitialUnitLog,
+  initial?: InitialReplicaLog,
 ): Promise<LogStream> =>
   openReplicaLog(host, tenant, userLogStream, initial === undefined ? {} : { initial });

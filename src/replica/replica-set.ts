@@ -215,11 +215,11 @@ export class ReplicaSet implements LocalReplicas {
   }
 }
 
-function localReplica({ file, unit, failure }: RegisteredReplica, host: ReplicaHost): LocalReplica {
-  if (unit === undefined) return closedReplica(file, failure);
+function localReplica({ file, userTenant, failure }: RegisteredReplica, host: ReplicaHost): LocalReplica {
+  if (userTenant === undefined) return closedReplica(file, failure);
   return {
-    ...openReplica(file.tenant.id, file.replicaId, unit.replica),
-    transfer: to => transferAfterWrites(unit.replica, to, host),
+    ...openReplica(file.tenant.id, file.replicaId, userTenant.replica),
+    transfer: to => transferAfterWrites(userTenant.replica, to, host),
   };
 }
 

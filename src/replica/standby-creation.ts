@@ -30,7 +30,7 @@ import { openHostStore } from './host-store.ts';
 import { PeerLink } from './leader/peer-link.ts';
 import { openingsOf } from './leader/tenant-archive.ts';
 import { standbyPullMs } from './limits.ts';
-import { openUnitLog } from './replica-log.ts';
+import { openUserLog } from './replica-log.ts';
 import { mustHaveSpace, mustNotBeFull, noSpace } from './restore-space.ts';
 import { type TenantPaths, tenantPaths } from './tenant-paths.ts';
 
@@ -83,7 +83,7 @@ export async function createFromNetwork(
       basePath: base?.path,
       writeCheckpoint: checkpoint => writeCheckpoint(host, paths, checkpoint),
       openLog: async initial => {
-        log = await openUnitLog(host, { ...tenant, incarnation: peer.incarnation }, initial);
+        log = await openUserLog(host, { ...tenant, incarnation: peer.incarnation }, initial);
         return log;
       },
       pullTimeoutMs: standbyPullMs,
@@ -175,7 +175,7 @@ export async function createFromArchive(
     });
     const start = backup?.start ?? { lsn: lsn(0), scn: scn(0), checksum: 0 };
     const blockBytes = backup?.blockBytes ?? host.settings.blockBytes;
-    log = await openUnitLog(
+    log = await openUserLog(
       host,
       { ...tenant, incarnation },
       {

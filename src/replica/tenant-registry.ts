@@ -43,7 +43,7 @@ const startingPriority = 1_000;
 export interface RegisteredReplica {
   readonly file: ReplicaFile;
   /** undefined for one that did not open, or is being opened */
-  readonly unit: UserTenant | undefined;
+  readonly userTenant: UserTenant | undefined;
   /** why it did not open */
   readonly failure: ObError | null;
 }
@@ -80,7 +80,7 @@ export class TenantRegistry {
     this.#host = host;
   }
 
-  get units(): readonly UserTenant[] {
+  get userTenants(): readonly UserTenant[] {
     return [...this.#tenants.values()];
   }
 
@@ -135,7 +135,7 @@ export class TenantRegistry {
 
   #registered(file: ReplicaFile): RegisteredReplica {
     const { id } = file.tenant;
-    return { file, unit: this.#tenants.get(id), failure: this.#closed.get(id)?.failure ?? null };
+    return { file, userTenant: this.#tenants.get(id), failure: this.#closed.get(id)?.failure ?? null };
   }
 
   /** Tenants that did not open. */
@@ -314,7 +314,7 @@ export class TenantRegistry {
     this.#isClosed = true;
     this.#retry?.cancel();
     await Promise.allSettled(this.#steps);
-    await Promise.all(this.units.map(each => each.close()));
+    await Promise.all(this.userTenants.map(each => each.close()));
     this.#tenants.clear();
   }
 

@@ -767,7 +767,7 @@ function otherSource(log: LogStream, self: NodeId, asked: NodeId): NodeId {
 
 /** What clients are told who need the leader, which is another node, or nobody yet. */
 export function leadsElsewhere(host: ReplicaHost, tenant: string, leader: NodeId | null): ObError {
-  const at = leader === null ? null : (host.cluster?.doorsOf(leader)?.sql ?? null);
+  const at = leader === null ? null : (host.cluster?.endpointsOf(leader)?.sql ?? null);
   return new ObError('OBS_TENANT_NOT_LEADER', {
     tenant,
     leader: at ?? 'an address that is not known yet',

@@ -122,7 +122,7 @@ export class UserTenant {
 
 async function delayOf(host: TenantHost, record: StoredTenant): Promise<number> {
   const { role } = await host.store.role(record.id);
-  return role === 'PRIMARY' ? 0 : ((await host.store.unitState(record.id)).restoreSource?.delayMs ?? 0);
+  return role === 'PRIMARY' ? 0 : ((await host.store.startState(record.id)).restoreSource?.delayMs ?? 0);
 }
 
 /** Throws why it does not open, and OBS_TENANT_NOT_LEADER when it is led elsewhere. */

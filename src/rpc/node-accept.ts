@@ -21,7 +21,7 @@ import type { NodePeer, NodePorts } from './node-ports.ts';
 import { remoteError } from './remote-error.ts';
 
 /** Whom a connection is for. */
-export interface DoorHost {
+export interface ListenerHost {
   readonly ports: NodePorts;
   /** Why the peer, which has proven itself, is refused all the same; undefined if it is not. */
   refusal(peer: NodePeer, purpose: NodePurpose): ObError | undefined;
@@ -31,26 +31,30 @@ export interface DoorHost {
 
 export interface AcceptEvents {
   /** by what the one who connects says of itself, which is not proven yet */
-  hostOf(hello: NodeHello): DoorHost | ObError;
+  hostOf(hello: NodeHello): ListenerHost | ObError;
   /** The handshake is over: the channel belongs to its host, or has ended. */
   over(channel: NodeChannel, error: ObError | null): void;
 }
 
 interface Challenged {
-  readonly host: DoorHost;
+  readonly host: ListenerHost;
   readonly hello: NodeHello;
   readonly transcript: Uint8Array;
 }
 
 /** What a door needs before it knows for whom a connection is. */
-export type DoorPorts = Pick<NodePorts, 'clock' | 'random' | 'watch'> & { readonly self: NodeId };
+export type ListenerPorts = Pick<NodePorts, 'clock' | 'random' | 'watch'> & { readonly self: NodeId };
 
 /** Takes a new connection through the handshake. */
-export function acceptNode(door: DoorPorts, connection: Connection, events: AcceptEvents): NodeChannel {
+export function acceptNode(
+  listener: ListenerPorts,
+  connection: Connection,
+  events: AcceptEvents,
+): NodeChannel {
   let challenged: Challenged | null = null;
   const address = connection.remoteAddress;
   const refuse = (error: ObError): void => {
-    channel.send({ kind: 'refusal', ...remoteError(error, door.self) });
+    channel.send({ kind: 'refusal', ...remoteError(error, listener.self) });
     channel.finish(error);
   };
   const channel: NodeChannel = new NodeChannel(connection, {
@@ -68,7 +72,7 @@ export function acceptNode(door: DoorPorts, connection: Connection, events: Acce
           return;
         }
         const version = must(agreedNodeVersion(message), 'the version of a hello that is not refused');
-        const nonce = drawNonce(door.random);
+        const nonce = drawNonce(listener.random);
         const sent = must(channel.send({ kind: 'challenge', version, ...self, nonce }), 'a challenge');
         challenged = { host, hello: message, transcript: transcriptOf(payload, sent) };
       } else if (message.kind === 'proof' && challenged !== null) {
@@ -103,11 +107,11 @@ export function acceptNode(door: DoorPorts, connection: Connection, events: Acce
       events.over(channel, error);
     },
   });
-  const timer = door.clock.after(nodeHandshakeMs, () =>
+  const timer = listener.clock.after(nodeHandshakeMs, () =>
     channel.close(
       new ObError('OBS_NODE_CLOSED', { node: address, why: `no handshake within ${nodeHandshakeMs} ms` }),
     ),
   );
-  door.watch.add(channel);
+  listener.watch.add(channel);
   return channel;
 }

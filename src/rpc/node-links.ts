@@ -19,7 +19,7 @@ import { type ByteStream, IncomingByteStream, type StreamHandler, serveStream } 
 import { ChannelWatch } from './channel-watch.ts';
 import { nodeCallsMax, nodeRequestMsDefault, nodeStreamsMax } from './limits.ts';
 import type { MemberNet, StreamKey } from './member-net.ts';
-import type { DoorHost } from './node-accept.ts';
+import type { ListenerHost } from './node-accept.ts';
 import type { NodeChannel } from './node-channel.ts';
 import { dialNode, shownAddress } from './node-dial.ts';
 import { nodeSecretKey } from './node-handshake.ts';
@@ -77,7 +77,7 @@ export class NodeLinks implements MemberNet {
   readonly #streamHandlers = new HandlerTable<StreamHandler>();
   readonly #watch: ChannelWatch;
   readonly #boot: string;
-  readonly #door: NodeListener;
+  readonly #listener: NodeListener;
   #stopped = false;
   #calls = 0;
   #streamsServed = 0;
@@ -106,7 +106,7 @@ export class NodeLinks implements MemberNet {
       }),
       onFatal: options.onFatal,
     };
-    this.#door = new NodeListener({
+    this.#listener = new NodeListener({
       net,
       ports: { clock, random, watch: this.#watch, self },
       listen,
@@ -118,11 +118,11 @@ export class NodeLinks implements MemberNet {
 
   /** Listens. Resolves with the address bound; rejects with the system's error. Not needed behind a door that others share. */
   start(): Promise<NetAddress> {
-    return this.#door.open();
+    return this.#listener.open();
   }
 
   /** For a door: what this cluster does with a connection that is for it. */
-  get host(): DoorHost {
+  get host(): ListenerHost {
     return {
       ports: this.#ports,
       refusal: (peer, purpose) => this.#refusal(peer, purpose),
@@ -133,7 +133,7 @@ export class NodeLinks implements MemberNet {
   /** Stops listening and cuts every connection; what was asked ends as lost. */
   async stop(): Promise<void> {
     this.#stopped = true;
-    const closing = this.#door.close();
+    const closing = this.#listener.close();
     for (const link of this.#links.values()) link.stop('this server is shutting down');
     this.#watch.closeAll('this server is shutting down');
     await closing;
@@ -385,7 +385,7 @@ export class NodeLinks implements MemberNet {
   }
 
   #listeningAt(): string | null {
-    const { address } = this.#door;
+    const { address } = this.#listener;
     return address === null ? null : shownAddress(address);
   }
 }

@@ -8,15 +8,15 @@ import { ObError } from '../base/errors.ts';
 import type { NodeHello } from '../codec/node-message.ts';
 import type { Connection, Listener, Net, ServerTls } from '../platform/net.ts';
 import { nodeConnectionsMax, nodeHandshakesMax } from './limits.ts';
-import { acceptNode, type DoorHost, type DoorPorts } from './node-accept.ts';
+import { acceptNode, type ListenerHost, type ListenerPorts } from './node-accept.ts';
 import type { NodeChannel } from './node-channel.ts';
 
 export interface NodeListenerOptions {
   readonly net: Net;
-  readonly ports: DoorPorts;
+  readonly ports: ListenerPorts;
   readonly listen: NetAddress;
   readonly tls?: ServerTls;
-  readonly hostOf: (hello: NodeHello) => DoorHost | ObError;
+  readonly hostOf: (hello: NodeHello) => ListenerHost | ObError;
   /** a handshake that came to nothing; `from` is the other machine */
   readonly onFailed: (from: string, error: ObError) => void;
 }

@@ -10,7 +10,7 @@ import { ObError } from '../base/errors.ts';
 import type { MonoMs } from '../base/scalars.ts';
 import type { Clock, Timer } from '../platform/clock.ts';
 import type { Logger } from '../platform/logger.ts';
-import type { DoorCertificate } from './certificates.ts';
+import type { ListenerCertificate } from './certificates.ts';
 
 /** A certificate and its key are written one after the other. */
 const settleMs = 1_000;
@@ -21,11 +21,11 @@ const expiresSoonMs = 14 * dayMs;
 
 /** Returns the function that stops watching. */
 export function watchCertificates(
-  doors: readonly (DoorCertificate | null)[],
+  listeners: readonly (ListenerCertificate | null)[],
   logger: Logger,
   clock: Clock,
 ): () => Promise<void> {
-  const watched = doors.filter(door => door !== null);
+  const watched = listeners.filter(listener => listener !== null);
   if (watched.length === 0) return () => Promise.resolve();
   const toldAt = new Map<string, MonoMs>();
   const warnDaily = (error: ObError): void => {
@@ -38,16 +38,18 @@ export function watchCertificates(
   const look = (): void => {
     const renewed: string[] = [];
     for (const certificate of watched) {
-      const { door } = certificate;
+      const { listener } = certificate;
       const found = certificate.renew();
-      if (found.renewed) renewed.push(door);
+      if (found.renewed) renewed.push(listener);
       if (found.problems.length > 0)
-        warnDaily(new ObError('OBS_CONFIG_CERTIFICATE_NOT_USED', { door, why: found.problems.join('; ') }));
+        warnDaily(
+          new ObError('OBS_CONFIG_CERTIFICATE_NOT_USED', { door: listener, why: found.problems.join('; ') }),
+        );
       const { from, to } = certificate.validity;
       // Some live for hours, and are renewed in time all the same.
       const soonMs = Math.min(expiresSoonMs, (to.getTime() - from.getTime()) / 4);
       if (to.getTime() - clock.wall() / 1_000 < soonMs)
-        warnDaily(new ObError('OBS_CONFIG_CERTIFICATE_EXPIRES', { door, at: to.toISOString() }));
+        warnDaily(new ObError('OBS_CONFIG_CERTIFICATE_EXPIRES', { door: listener, at: to.toISOString() }));
     }
     if (renewed.length > 0) {
       toldAt.clear();

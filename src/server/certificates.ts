@@ -12,15 +12,15 @@ import type { ServerConfig } from './config/schema.ts';
 
 export interface Certificates {
   /** null: no TLS at that door */
-  readonly sql: DoorCertificate | null;
+  readonly sql: ListenerCertificate | null;
   /** between sites */
-  readonly peer: DoorCertificate | null;
+  readonly peer: ListenerCertificate | null;
   /** between the servers of the cluster */
-  readonly cluster: DoorCertificate | null;
-  readonly http: DoorCertificate | null;
+  readonly cluster: ListenerCertificate | null;
+  readonly http: ListenerCertificate | null;
 }
 
-type DoorFiles = Readonly<
+type CertificateFiles = Readonly<
   Record<'tlsCertFile' | 'tlsKeyFile', string | null> & { tlsCaFile?: string | null }
 >;
 type Texts = Pick<ServerTls, 'certificate' | 'key' | 'authorities'>;
@@ -34,19 +34,22 @@ export function readCertificates({
 }: Pick<ServerConfig, 'sql' | 'peer' | 'cluster' | 'http'>): Certificates {
   const problems: string[] = [];
   const certificates: Certificates = {
-    sql: readDoor('sql', sql, problems),
-    peer: readDoor('peer', peer, problems),
-    cluster: readDoor('cluster', cluster, problems),
-    http: readDoor('http', http, problems),
+    sql: readListener('sql', sql, problems),
+    peer: readListener('peer', peer, problems),
+    cluster: readListener('cluster', cluster, problems),
+    http: readListener('http', http, problems),
   };
   if (problems.length > 0) throw invalidConfig(problems);
   return certificates;
 }
 
 /** The same of an arbiter's one door. */
-export function readDoorCertificate(door: string, files: DoorFiles): DoorCertificate | null {
+export function readListenerCertificate(
+  listener: string,
+  files: CertificateFiles,
+): ListenerCertificate | null {
   const problems: string[] = [];
-  const certificate = readDoor(door, files, problems);
+  const certificate = readListener(listener, files, problems);
   if (problems.length > 0) throw invalidConfig(problems);
   return certificate;
 }
@@ -55,16 +58,16 @@ export function readDoorCertificate(door: string, files: DoorFiles): DoorCertifi
  * Both ends of a door; towards other servers each shows its certificate where authorities are asked about it. The two objects stay:
  * whoever holds one finds the renewed texts in it at the next connection.
  */
-export class DoorCertificate {
-  readonly door: string;
+export class ListenerCertificate {
+  readonly listener: string;
   readonly server: ServerTls;
   readonly client: ClientTls;
-  readonly #files: DoorFiles;
+  readonly #files: CertificateFiles;
   readonly #listeners: (() => void)[] = [];
   #texts: Texts;
 
-  constructor(door: string, files: DoorFiles, texts: Texts) {
-    this.door = door;
+  constructor(listener: string, files: CertificateFiles, texts: Texts) {
+    this.listener = listener;
     this.#files = files;
     this.#texts = texts;
     this.server = { ...texts, onRenewed: listener => void this.#listeners.push(listener) };
@@ -84,9 +87,9 @@ export class DoorCertificate {
   /** Takes what the files say now, if all of it can be used together. `renewed` is false when nothing is taken. */
   renew(): { readonly renewed: boolean; readonly problems: readonly string[] } {
     const problems: string[] = [];
-    const texts = readTexts(this.door, this.#files, problems);
+    const texts = readTexts(this.listener, this.#files, problems);
     if (texts === null || isDeepStrictEqual(texts, this.#texts)) return { renewed: false, problems };
-    tryTexts(this.door, texts, problems);
+    tryTexts(this.listener, texts, problems);
     if (problems.length > 0) return { renewed: false, problems };
     this.#texts = texts;
     Object.assign(this.server, texts);
@@ -101,22 +104,26 @@ const clientEnd = ({ certificate, key, authorities }: Texts): ClientTls => ({
   ...(authorities === undefined ? {} : { authorities }),
 });
 
-function readDoor(door: string, files: DoorFiles, problems: string[]): DoorCertificate | null {
-  const texts = readTexts(door, files, problems);
+function readListener(
+  listener: string,
+  files: CertificateFiles,
+  problems: string[],
+): ListenerCertificate | null {
+  const texts = readTexts(listener, files, problems);
   if (texts === null) return null;
-  tryTexts(door, texts, problems);
-  return new DoorCertificate(door, files, texts);
+  tryTexts(listener, texts, problems);
+  return new ListenerCertificate(listener, files, texts);
 }
 
-function readTexts(door: string, files: DoorFiles, problems: string[]): Texts | null {
-  const read = (name: keyof DoorFiles): string | undefined => {
+function readTexts(listener: string, files: CertificateFiles, problems: string[]): Texts | null {
+  const read = (name: keyof CertificateFiles): string | undefined => {
     const path = files[name] ?? null;
     if (path === null) return undefined;
     try {
       return readFileSync(path, 'utf8');
     } catch (error) {
       const why = (error as NodeJS.ErrnoException).code ?? 'unknown';
-      problems.push(`${door}.${name}: cannot read ${path}: ${why}`);
+      problems.push(`${listener}.${name}: cannot read ${path}: ${why}`);
       return undefined;
     }
   };
@@ -127,15 +134,15 @@ function readTexts(door: string, files: DoorFiles, problems: string[]): Texts | 
   return { certificate, key, ...(authorities === undefined ? {} : { authorities }) };
 }
 
-function tryTexts(door: string, { certificate, key, authorities }: Texts, problems: string[]): void {
+function tryTexts(listener: string, { certificate, key, authorities }: Texts, problems: string[]): void {
   // The library's words may quote the file; the key stays unsaid.
   if (!isUsable(() => createSecureContext({ cert: certificate, key })))
     problems.push(
-      `${door}.tlsCertFile, ${door}.tlsKeyFile: not a PEM certificate and its matching private key`,
+      `${listener}.tlsCertFile, ${listener}.tlsKeyFile: not a PEM certificate and its matching private key`,
     );
   // A context takes authorities that are none, and then trusts nobody.
   if (authorities !== undefined && !isUsable(() => new X509Certificate(authorities)))
-    problems.push(`${door}.tlsCaFile: contains no PEM certificate`);
+    problems.push(`${listener}.tlsCaFile: contains no PEM certificate`);
 }
 
 function isUsable(use: () => unknown): boolean {

@@ -16,15 +16,15 @@ export interface ClusterIdentity {
 
 /** Null for a server of its own. Throws OBS_CLUSTER_SECRET_FILE, OBS_CLUSTER_DIRECTORY_*, OBS_CLUSTER_ZONE_MISMATCH. */
 export function clusterIdentity(
-  { cluster: door, zone }: Pick<ServerConfig, 'cluster' | 'zone'>,
+  { cluster: settings, zone }: Pick<ServerConfig, 'cluster' | 'zone'>,
   { path, nodeId, cluster }: Pick<DataDirectory, 'path' | 'nodeId' | 'cluster'>,
 ): ClusterIdentity | null {
-  if (door.secretFile === null) {
+  if (settings.secretFile === null) {
     if (cluster === null) return null;
     throw new ObError('OBS_CLUSTER_DIRECTORY_OTHER_MODE', { path, cluster: cluster.clusterId });
   }
-  const secret = readClusterSecret(door.secretFile);
-  const address = door.advertise ?? addressText(door);
+  const secret = readClusterSecret(settings.secretFile);
+  const address = settings.advertise ?? addressText(settings);
   const self = cluster?.servers.find(server => server.nodeId === nodeId);
   if (self === undefined) return { secret, address };
   if (self.address !== address) {

@@ -57,7 +57,7 @@ import {
   frontEndLimitsOf,
   reloadableLimits,
   reloadableSettings,
-  unitSettings,
+  tenantSettings,
 } from './config/live-settings.ts';
 import { directoryOwner, SysPasswordWatch } from './sys-password.ts';
 import { SystemdNotifier } from './systemd.ts';
@@ -169,8 +169,8 @@ async function start(
     return null;
   }
   if (joined !== null) {
-    closers.add('join listener', () => joined.door.stop());
-    if (joined.api !== null) closers.add('API door', () => joined.api?.stop());
+    closers.add('join listener', () => joined.listener.stop());
+    if (joined.api !== null) closers.add('API listener', () => joined.api?.stop());
     const { servers = [], arbitration = null } = directory.cluster ?? {};
     links?.links.setNodes(nodesOf(servers, arbitration));
   }
@@ -184,11 +184,11 @@ async function start(
   closers.add('worker threads', () => pool.close());
 
   let logServer: LogServer | null = null;
-  let sqlDoor: MysqlFrontEnd | null = null;
+  let sqlListener: MysqlFrontEnd | null = null;
   let sqlAddress: string | null = null;
   let peerAddress: string | null = null;
   let httpAddress: string | null = null;
-  const settings = unitSettings(config);
+  const settings = tenantSettings(config);
   const siteNames = new SiteNames();
   siteNames.learn(directory.siteId, config.clusterName);
   const metrics = new Registry();
@@ -227,11 +227,11 @@ async function start(
         return found !== undefined && holds(found.privileges, 'SUPER');
       },
       routeChanged: tenant => configServer.publisher.changed(tenant),
-      engineClosed: name => sqlDoor?.disconnectTenant(name),
+      engineClosed: name => sqlListener?.disconnectTenant(name),
       reached: killPoint(process.env['OBSTANDBY_KILL_AT']),
       onFatal,
     },
-    facts: () => ({
+    description: () => ({
       startTime: Math.floor((performance.timeOrigin + startedAt) * 1000),
       sqlAddress,
       peerAddress: config.peer.advertise ?? peerAddress,
@@ -264,7 +264,7 @@ async function start(
   closers.add('remote site listener', () => peers.stop());
 
   closers.add('tenants', () => parts.close());
-  closers.add('archives', () => flushArchives(registry.units, logger));
+  closers.add('archives', () => flushArchives(registry.userTenants, logger));
   closers.add('config server', () => configServer.stop());
   await parts.open();
   configServer.start();
@@ -301,10 +301,10 @@ async function start(
     version,
     onFatal,
   });
-  sqlDoor = frontEnd;
+  sqlListener = frontEnd;
   const sqlPort = (await listening('SQL', config.sql, () => frontEnd.start())).port;
   sqlAddress = addressText({ host: reachable(config.sql.host, links), port: sqlPort });
-  closers.add('SQL door', () => frontEnd.stop());
+  closers.add('SQL listener', () => frontEnd.stop());
 
   const historyPath = joinPath(directory.path, 'lag-history');
   const monitor = new Monitor({
@@ -368,7 +368,7 @@ async function start(
   if (joined !== null && joined.api !== null) httpAddress = joined.httpAddress;
   else {
     httpAddress = addressText({ host: config.http.host, port: await api.start() });
-    closers.add('API door', () => api.stop());
+    closers.add('API listener', () => api.stop());
   }
   const addresses: ServerAddresses = { sqlAddress, peerAddress, httpAddress };
   await parts.control.node.report();
@@ -384,7 +384,10 @@ async function start(
       logger.setLevel(next.logLevel);
     }),
   );
-  logger.info({ ...addresses, site: directory.siteId, tenants: registry.units.length }, 'server is ready');
+  logger.info(
+    { ...addresses, site: directory.siteId, tenants: registry.userTenants.length },
+    'server is ready',
+  );
   void sysPassword.warn(logger);
   return { addresses, ended: stop.ended, stop: () => stop.begin() };
 }
@@ -461,7 +464,7 @@ async function join(
  * loopback only is told of where all do: sites on this machine reach it.
  */
 function siteAddress(parts: TenantComponents, own: string | null): string | null {
-  const others = parts.control.node.picture?.servers ?? [];
+  const others = parts.control.node.topology?.servers ?? [];
   const texts = others.map(({ nodeId, peerAddress }) => (nodeId === parts.host.self ? own : peerAddress));
   const known = (texts.includes(own) ? texts : [own, ...texts]).filter(text => text !== null);
   const addresses = known.flatMap(text => parseAddress(text) ?? []);

@@ -11,7 +11,7 @@ import { z } from 'zod';
 import { must } from '../base/assert.ts';
 import { isObError, ObError } from '../base/errors.ts';
 import { type NodeId, nodeId } from '../base/scalars.ts';
-import type { ArbitrationPicture } from '../cluster/arbitration.ts';
+import type { ArbitrationSettings } from '../cluster/arbitration.ts';
 import {
   type ClusterFile,
   type ClusterServer,
@@ -57,7 +57,7 @@ export interface DataDirectory {
   remember(
     servers: readonly ClusterServer[],
     sysNodes: readonly NodeId[],
-    arbitration: ArbitrationPicture,
+    arbitration: ArbitrationSettings,
   ): Promise<void>;
   /** Tells local commands where this server listens. */
   announce(addresses: Readonly<Record<string, string | number>>): Promise<void>;

@@ -38,7 +38,7 @@ export interface JoinClusterOptions {
 }
 
 export interface JoinedCluster {
-  readonly door: JoinService;
+  readonly listener: JoinService;
   /** the API door, if it is open already: `serve` gives it what is behind it from now on */
   readonly api: HttpApi | null;
 }
@@ -49,9 +49,9 @@ export async function joinCluster(options: JoinClusterOptions): Promise<JoinedCl
   const { zone, region, clusterName, palf } = config;
   const { nodeId } = directory;
   const { address, secret } = identity;
-  const door = await JoinService.open({
+  const listener = await JoinService.open({
     calls,
-    facts: { nodeId, address, zone, region, clusterName, version, leaseMs: palf.leaseMs },
+    description: { nodeId, address, zone, region, clusterName, version, leaseMs: palf.leaseMs },
     directory,
     disk,
     path: join(directory.path, 'join.json'),
@@ -68,28 +68,28 @@ export async function joinCluster(options: JoinClusterOptions): Promise<JoinedCl
       'this server is now a one-server cluster; more servers can be added',
     );
   }
-  if (directory.cluster !== null) return { door, api: null };
-  const api = await openApi(options, door);
+  if (directory.cluster !== null) return { listener, api: null };
+  const api = await openApi(options, listener);
   const hasJoined = await Promise.race([
-    door.server.joined.then(() => true),
+    listener.server.joined.then(() => true),
     options.stopped.then(() => false),
   ]);
   if (!hasJoined) {
-    door.stop();
+    listener.stop();
     await api.stop();
     return null;
   }
   logger.info({ cluster: directory.siteId, node: nodeId }, 'this server joined a cluster');
   api.serve(startingBackend(options));
-  return { door, api };
+  return { listener, api };
 }
 
-async function openApi(options: JoinClusterOptions, door: JoinService): Promise<HttpApi> {
+async function openApi(options: JoinClusterOptions, listener: JoinService): Promise<HttpApi> {
   const { config, certificates, directory, identity, logger, onFatal, onWaiting } = options;
   const api = new HttpApi({
     ...httpListener(config.http, certificates),
     token: directory.httpToken,
-    backend: waitingBackend(options, door),
+    backend: waitingBackend(options, listener),
     clock: nodeClock,
     logger,
     onFatal,
@@ -104,16 +104,16 @@ async function openApi(options: JoinClusterOptions, door: JoinService): Promise<
   return api;
 }
 
-function waitingBackend(options: JoinClusterOptions, door: JoinService): HttpApiBackend {
+function waitingBackend(options: JoinClusterOptions, listener: JoinService): HttpApiBackend {
   const refuse = (): Promise<never> => Promise.reject(new ObError('OBS_CLUSTER_NOT_BOOTSTRAPPED'));
   const bootstrap: ServerOperations['bootstrap'] = (servers, progress = () => {}) =>
-    door.bootstrap(servers, progress);
+    listener.bootstrap(servers, progress);
   return {
     state: 'WAITING',
     operations: onlyAnswering({ bootstrap, tenants: () => Promise.resolve([]) }, refuse),
     tenantsNotOpen: () => 0,
     metrics: () => Promise.resolve(''),
-    serverInfo: () => waitingFacts(options),
+    serverInfo: () => waitingDescription(options),
   };
 }
 
@@ -124,11 +124,11 @@ function startingBackend(options: JoinClusterOptions): HttpApiBackend {
     operations: onlyAnswering({}, refuse),
     tenantsNotOpen: () => 0,
     metrics: () => Promise.resolve(''),
-    serverInfo: () => waitingFacts(options),
+    serverInfo: () => waitingDescription(options),
   };
 }
 
-const waitingFacts = ({ config, directory, identity, version }: JoinClusterOptions): object => ({
+const waitingDescription = ({ config, directory, identity, version }: JoinClusterOptions): object => ({
   clusterName: config.clusterName,
   siteId: directory.siteId,
   siteNames: {},

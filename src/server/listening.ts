@@ -4,7 +4,7 @@ import { codeOf } from '../platform/disk.ts';
 
 /** Throws OBS_SERVER_CANNOT_LISTEN, and what `start` throws that no operating system said. */
 export async function listening<Bound>(
-  door: string,
+  listener: string,
   { host, port }: { readonly host: string; readonly port: number },
   start: () => Promise<Bound>,
 ): Promise<Bound> {
@@ -13,6 +13,6 @@ export async function listening<Bound>(
   } catch (error) {
     const why = codeOf(error);
     if (isObError(error) || why === undefined) throw error;
-    throw new ObError('OBS_SERVER_CANNOT_LISTEN', { door, address: `${host}:${port}`, why }, error);
+    throw new ObError('OBS_SERVER_CANNOT_LISTEN', { door: listener, address: `${host}:${port}`, why }, error);
   }
 }

@@ -71,18 +71,18 @@ export function sqlDirectory(parts: Parts): TenantDirectory {
           () => 1,
         );
       }
-      const unit = registry.find(name);
-      if (unit !== undefined) {
-        unit.hurry();
+      const userTenant = registry.find(name);
+      if (userTenant !== undefined) {
+        userTenant.hurry();
         return accessOf(
-          unit,
-          unit.record.id,
-          unit.replica,
+          userTenant,
+          userTenant.record.id,
+          userTenant.replica,
           {
-            info: () => tenantInfo(host, unit),
-            writable: () => unit.leadership?.local.writable ?? false,
+            info: () => tenantInfo(host, userTenant),
+            writable: () => userTenant.leadership?.local.writable ?? false,
           },
-          () => unit.leadership?.role.view().row.epoch ?? 0,
+          () => userTenant.leadership?.role.view().row.epoch ?? 0,
         );
       }
       // Before a login nothing is told of files and damage.
@@ -102,7 +102,7 @@ function replicaStatus(
   epoch: number,
 ): ReturnType<TenantAccess['status']> {
   const { accessMode, isActive, leader, proposalId } = replica.log.state();
-  const address = doorsOf(host, leader)?.sql ?? null;
+  const address = endpointsOf(host, leader)?.sql ?? null;
   if (!replica.hasEngine) return noReplica(address);
   return {
     identity: replica.tenant.incarnation,
@@ -127,7 +127,7 @@ function awaySysAccess(parts: Parts): TenantAccess {
     name: 'sys',
     engine,
     info: () => awaySysInfo(`sys-${host.siteId}`),
-    status: () => noReplica(doorsOf(host, leaders.leaderOf(sysTenantId))?.sql ?? null),
+    status: () => noReplica(endpointsOf(host, leaders.leaderOf(sysTenantId))?.sql ?? null),
     writable: () => false,
     admit: () => Promise.reject(refusal()),
   };
@@ -137,23 +137,24 @@ export function peerDirectory(parts: Parts): PeerDirectory {
   const { registry } = parts;
   return {
     find(name) {
-      const unit = registry.find(name);
-      if (unit !== undefined) {
-        if (unit.leadership !== null) return parts.local.verifier.peerTenant(unit.replica, unit.leadership);
-        if (unit.replica.leads) throw notReady(name, 'it is being opened');
-        throw peersElsewhere(parts, name, unit.log.state().leader);
+      const userTenant = registry.find(name);
+      if (userTenant !== undefined) {
+        if (userTenant.leadership !== null)
+          return parts.local.verifier.peerTenant(userTenant.replica, userTenant.leadership);
+        if (userTenant.replica.leads) throw notReady(name, 'it is being opened');
+        throw peersElsewhere(parts, name, userTenant.log.state().leader);
       }
       // Not "dropped": its standbys wait.
       if (registry.absence(name) !== undefined) throw notReady(name, 'it is being opened or failed to open');
       const [node] = nodesFor(parts, name);
       if (node !== undefined) throw peersElsewhere(parts, name, node);
       // Nor is it told so of a tenant that this server has not looked for yet.
-      if (parts.control.node.picture === null) throw notReady(name, 'this server has only just started');
+      if (parts.control.node.topology === null) throw notReady(name, 'this server has only just started');
       return undefined;
     },
     async verifier(name, user) {
-      const unit = registry.find(name);
-      return unit === undefined ? undefined : verifierFor(unit.engine, user);
+      const userTenant = registry.find(name);
+      return userTenant === undefined ? undefined : verifierFor(userTenant.engine, user);
     },
   };
 }
@@ -163,19 +164,21 @@ export function peerDirectory(parts: Parts): PeerDirectory {
  * is told who leads now; any server with a replica that is up knows.
  */
 function nodesFor({ host, control }: Parts, name: string): readonly NodeId[] {
-  const { picture, leaders } = control.node;
+  const { topology, leaders } = control.node;
   const replicas = host.cluster?.replicasOf(name) ?? [];
   const tenant = control.node.tenantNamed(name);
   const leader = tenant === undefined ? null : leaders.leaderOf(tenantId(tenant.tenantId));
   const nodes = leader === null ? replicas : [leader, ...replicas];
-  const up = new Set(picture?.servers.flatMap(({ nodeId, status }) => (status === 'ACTIVE' ? [nodeId] : [])));
+  const up = new Set(
+    topology?.servers.flatMap(({ nodeId, status }) => (status === 'ACTIVE' ? [nodeId] : [])),
+  );
   return [...nodes.filter(node => up.has(node)), ...nodes.filter(node => !up.has(node))];
 }
 
 const elsewhere = ({ host }: Parts, name: string, node: NodeId | null): ObError =>
   new ObError('OBS_TENANT_NOT_LEADER', {
     tenant: name,
-    leader: doorsOf(host, node)?.sql ?? notKnown,
+    leader: endpointsOf(host, node)?.sql ?? notKnown,
     node,
   });
 
@@ -183,13 +186,13 @@ const peersElsewhere = ({ host }: Parts, name: string, node: NodeId | null): ObE
   new ObError('OBS_PEER_NOT_LEADER', {
     tenant: name,
     address: 'this node',
-    leader: doorsOf(host, node)?.peer ?? notKnown,
+    leader: endpointsOf(host, node)?.peer ?? notKnown,
   });
 
 const notKnown = 'an address that is not known yet';
 
-const doorsOf = (host: TenantHost, node: NodeId | null): NodeEndpoints | null =>
-  node === null ? null : (host.cluster?.doorsOf(node) ?? null);
+const endpointsOf = (host: TenantHost, node: NodeId | null): NodeEndpoints | null =>
+  node === null ? null : (host.cluster?.endpointsOf(node) ?? null);
 
 const notReady = (tenant: string, why: string): ObError => new ObError('OBS_PEER_NOT_READY', { tenant, why });
 

@@ -8,7 +8,7 @@
 import { ObError } from '../base/errors.ts';
 
 /** What the tenant holds at the time of a statement. */
-export interface DatabaseFacts {
+export interface DatabaseInfo {
   /** the default collation of new tables; null: none was chosen */
   readonly collation: string | null;
   readonly storedName: string | null;
@@ -96,7 +96,7 @@ export class DatabaseNames {
   }
 
   /** Throws OBS_SQL_UNKNOWN_DATABASE. */
-  useOther(name: string, { storedName, empty }: DatabaseFacts): void {
+  useOther(name: string, { storedName, empty }: DatabaseInfo): void {
     this.stored = storedName;
     const isFirstChoice = this.#chosen === null && storedName === null;
     if (this.isOwn(name) || (!this.#wasRefused && (empty || isFirstChoice))) {
@@ -109,7 +109,7 @@ export class DatabaseNames {
   }
 
   /** CREATE DATABASE. Returns the name that the tenant should store. */
-  create(name: string, ifNotExists: boolean, { storedName, empty }: DatabaseFacts): string | null {
+  create(name: string, ifNotExists: boolean, { storedName, empty }: DatabaseInfo): string | null {
     this.stored = storedName;
     const exists = isSystemDatabase(name) || (!empty && this.isOwn(name));
     if (exists && !ifNotExists) throw new ObError('OBS_SQL_DATABASE_EXISTS', { database: name });
@@ -125,7 +125,7 @@ export class DatabaseNames {
   }
 
   /** DROP DATABASE, which never drops tables. Returns the name that the tenant should store. */
-  drop(name: string, ifExists: boolean, { storedName, empty }: DatabaseFacts): string | null {
+  drop(name: string, ifExists: boolean, { storedName, empty }: DatabaseInfo): string | null {
     this.stored = storedName;
     if (isSystemDatabase(name)) throw new ObError('OBS_SQL_SYSTEM_DATABASE', { database: name });
     if (!this.isOwn(name)) {

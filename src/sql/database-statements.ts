@@ -6,7 +6,7 @@
 import type { Cell } from '../base/cell.ts';
 import { ObError } from '../base/errors.ts';
 import type { EngineSession, TenantEngine } from '../tenant/engine.ts';
-import type { DatabaseFacts, DatabaseNames } from './database-names.ts';
+import type { DatabaseInfo, DatabaseNames } from './database-names.ts';
 import { visibleObjects } from './dialect/information-schema.ts';
 import type { DatabasePlan } from './plan.ts';
 import { holds } from './privileges.ts';
@@ -14,10 +14,10 @@ import type { SessionOwner } from './session-state.ts';
 import { inWriteTransaction } from './users.ts';
 
 /** Reads this replica's copy, so it also works on a follower and beside the client's open transaction. */
-export async function readDatabaseFacts(engine: TenantEngine): Promise<DatabaseFacts> {
+export async function readDatabaseInfo(engine: TenantEngine): Promise<DatabaseInfo> {
   const session = engine.openSession({ internal: true, weak: true });
   try {
-    return await factsOf(session);
+    return await databaseInfoOf(session);
   } finally {
     await session.close();
   }
@@ -30,7 +30,7 @@ export async function executeDatabaseStatement(
   owner: SessionOwner,
 ): Promise<void> {
   const { action, name, collation = null } = plan;
-  const seen = await readDatabaseFacts(owner.tenant.engine);
+  const seen = await readDatabaseInfo(owner.tenant.engine);
   if (action === 'alter') {
     names.stored = seen.storedName;
     if (name !== '' && !names.isOwn(name)) throw new ObError('OBS_SQL_UNKNOWN_DATABASE', { database: name });
@@ -58,7 +58,7 @@ async function storeName(
   { action, name, conditional }: DatabasePlan & { readonly action: 'create' | 'drop' },
   names: DatabaseNames,
   { tenant, privileges }: SessionOwner,
-  seen: DatabaseFacts,
+  seen: DatabaseInfo,
 ): Promise<void> {
   if (names[action](name, conditional, seen) === seen.storedName) return;
   const mayWrite = holds(privileges, 'DDL');
@@ -70,7 +70,7 @@ async function storeName(
   try {
     names.stored = await inWriteTransaction(session, async () => {
       // Another client may have created a table since the first read.
-      const stored = names[action](name, conditional, await factsOf(session));
+      const stored = names[action](name, conditional, await databaseInfoOf(session));
       await firstRow(session, 'CREATE TABLE IF NOT EXISTS __obs_database (name TEXT NOT NULL)');
       await firstRow(session, 'DELETE FROM __obs_database');
       if (stored !== null) await firstRow(session, 'INSERT INTO __obs_database VALUES (?)', [stored]);
@@ -81,7 +81,7 @@ async function storeName(
   }
 }
 
-async function factsOf(session: EngineSession): Promise<DatabaseFacts> {
+async function databaseInfoOf(session: EngineSession): Promise<DatabaseInfo> {
   const [hasName, hasCollation, hasTables] = await firstRow(
     session,
     `SELECT EXISTS (SELECT 1 FROM sqlite_schema WHERE name = '__obs_database'), EXISTS (SELECT 1 FROM sqlite_schema WHERE name = '__obs_collation'), EXISTS ${visibleObjects}`,

@@ -11,7 +11,7 @@ import { ObError, reviveError } from '../base/errors.ts';
 import { status } from '../mysql/wire-constants.ts';
 import type { DoneResult, EngineSession, StatementResult } from '../tenant/engine.ts';
 import { applyClause, runProcedure } from './client-statements.ts';
-import { executeDatabaseStatement, readDatabaseFacts } from './database-statements.ts';
+import { executeDatabaseStatement, readDatabaseInfo } from './database-statements.ts';
 import { NamedLocks } from './named-locks.ts';
 import { dialectVariable, parseDialect, storeTenantDialect } from './native/tenant-dialect.ts';
 import type {
@@ -205,7 +205,7 @@ export class Session {
       const plans = await translated;
       const [only] = plans;
       if (plans.length === 1 && only?.kind === 'engine') return await this.runPrepared(only, parameters);
-      return await this.#runUnit(plans, parameters);
+      return await this.#runTogether(plans, parameters);
     } catch (error) {
       this.#state.noteError(error);
       throw error;
@@ -340,7 +340,7 @@ export class Session {
   }
 
   /** All plans of one statement. Several engine plans happen together or not at all. */
-  async #runUnit(plans: readonly Plan[], parameters: readonly Cell[]): Promise<StatementAnswer> {
+  async #runTogether(plans: readonly Plan[], parameters: readonly Cell[]): Promise<StatementAnswer> {
     const [only] = plans;
     if (only === undefined) return plainOk;
     if (only.kind !== 'warnings') this.#state.clearWarnings();
@@ -397,7 +397,7 @@ export class Session {
       case 'use':
         this.#state.version++;
         if (!this.#state.databases.useKnown(plan.schema))
-          this.#state.databases.useOther(plan.schema, await readDatabaseFacts(this.owner.tenant.engine));
+          this.#state.databases.useOther(plan.schema, await readDatabaseInfo(this.owner.tenant.engine));
         return plainOk;
       case 'database':
         this.#state.version++;

@@ -5,7 +5,7 @@
 import { ObError } from '../base/errors.ts';
 import { beyondAscii, type CharacterSet } from '../mysql/character-sets.ts';
 import { translateStatement } from './client-statements.ts';
-import { readDatabaseFacts } from './database-statements.ts';
+import { readDatabaseInfo } from './database-statements.ts';
 import { largeTextMin, tableRequestsMax } from './limits.ts';
 import { NativeDialect } from './native/dialect.ts';
 import { type DialectName, dialectVariable, readTenantDialect } from './native/tenant-dialect.ts';
@@ -96,7 +96,7 @@ export class StatementTranslator {
         if (!isWeak || !/^\s*select\b/i.test(source.text))
           await this.#state.owner.tenant.admit()?.catch(() => undefined);
         if (plan.names.length === 0) {
-          const { storedName, collation } = await readDatabaseFacts(this.#state.owner.tenant.engine);
+          const { storedName, collation } = await readDatabaseInfo(this.#state.owner.tenant.engine);
           this.#state.databases.stored = storedName;
           this.#state.defaultCollation = collation;
           this.#state.loadedDatabaseName = true;

@@ -32,7 +32,7 @@ const calls = {
   removeTenant: repeatable((store, ...of: Of<'removeTenant'>) => store.removeTenant(...of)),
   insertRole: repeatable((store, ...of: Of<'insertRole'>) => store.insertRole(...of)),
   role: repeatable((store, ...of: Of<'role'>) => store.role(...of)),
-  unitState: repeatable((store, ...of: Of<'unitState'>) => store.unitState(...of)),
+  unitState: repeatable((store, ...of: Of<'startState'>) => store.startState(...of)),
   // It compares: sent again after it was done it is refused with the row that it made itself.
   compareAndSet: repeatable((store, ...[id, ...of]: OfRole<'compareAndSet'>) =>
     rolesOf(store, id).compareAndSet(...of),

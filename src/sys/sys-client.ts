@@ -33,7 +33,7 @@ import type {
   StoredSourceEnd,
   StoredTenant,
   SysStore,
-  UnitState,
+  TenantStartState,
 } from './sys-store.ts';
 import type { StoredToken } from './token-table.ts';
 
@@ -104,7 +104,7 @@ export class SysClient implements SysStore {
     };
   }
 
-  unitState(id: TenantId): Promise<UnitState> {
+  startState(id: TenantId): Promise<TenantStartState> {
     return this.#ask('unitState', [id]);
   }
 

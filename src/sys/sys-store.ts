@@ -70,7 +70,7 @@ export interface SourceSite {
 }
 
 /** What a tenant needs to open. */
-export interface UnitState {
+export interface TenantStartState {
   readonly epoch: RoleEpoch;
   readonly recoveryUntilScn: Scn;
   readonly restoreSource: StoredRestoreSource | null;
@@ -97,7 +97,7 @@ export interface SysStore {
   roleStore(id: TenantId, onStep: (step: StepId) => void): RoleStore;
   /** The steps of the latest role changes, oldest first. */
   latestRoleJournals(id: TenantId): Promise<readonly JournalEntry[]>;
-  unitState(id: TenantId): Promise<UnitState>;
+  startState(id: TenantId): Promise<TenantStartState>;
 
   setRestoreSource(id: TenantId, source: StoredRestoreSource | null): Promise<void>;
   setSourceEnd(id: TenantId, end: StoredSourceEnd): Promise<void>;

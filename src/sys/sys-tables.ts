@@ -32,7 +32,7 @@ import type {
   StoredSourceEnd,
   StoredTenant,
   SysStore,
-  UnitState,
+  TenantStartState,
 } from './sys-store.ts';
 import { deleteToken, insertToken, readTokens, type StoredToken } from './token-table.ts';
 
@@ -152,7 +152,7 @@ export class SysTables implements SysStore {
     return new SysRoleStore(this.#session, id, () => {}).latestJournals();
   }
 
-  async unitState(id: TenantId): Promise<UnitState> {
+  async startState(id: TenantId): Promise<TenantStartState> {
     const [row, [source], [end], [dest]] = await Promise.all([
       this.role(id),
       this.#session.rowsOf('__obs_restore_source', id),

@@ -29,7 +29,7 @@ afterAll(endAll);
 /** Every door answers, and what was acknowledged is there. */
 async function stillServes(): Promise<void> {
   expect(await notesOf(site, 'orders')).toEqual(upTo(3));
-  expect((await site.api.facts()).pid).toBe(site.pid);
+  expect((await site.api.about()).pid).toBe(site.pid);
   expect(site.isRunning).toBe(true);
 }
 

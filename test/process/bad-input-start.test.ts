@@ -196,7 +196,7 @@ test('a second server on a directory is refused, and the first serves on', async
   expect(refusal.message).toContain(`process ${site.pid}`);
   await writeNotes(site, 'orders', 1, 4);
   expect(await notesOf(site, 'orders')).toEqual(upTo(4));
-  expect((await site.api.facts()).pid, 'its announcement is still there').toBe(site.pid);
+  expect((await site.api.about()).pid, 'its announcement is still there').toBe(site.pid);
 });
 
 test('a data directory of a newer format is refused and not changed', async () => {

@@ -250,7 +250,7 @@ describe('commands with --json', () => {
 
   test('a site that follows is not forgotten; one that does not is, by name or id; an unknown one is an error', async () => {
     const { a, b } = sites;
-    const { siteId } = await b.api.facts();
+    const { siteId } = await b.api.about();
     const forget = (site: string) => json(a, 'standby', 'forget', tenant, '--site', site);
     expect(await forget('site-b')).toMatchObject({
       exitCode: 3,
@@ -404,8 +404,8 @@ describe('the operators’ API', () => {
   });
 
   test('lists its verbs, and refuses unknown ones and wrong arguments by name', async () => {
-    const facts = (await (await call('/api/v1', bearer(token()))).json()) as { verbs: { verb: string }[] };
-    expect(facts.verbs.map(({ verb }) => verb).sort()).toEqual(Object.keys(operations).sort());
+    const about = (await (await call('/api/v1', bearer(token()))).json()) as { verbs: { verb: string }[] };
+    expect(about.verbs.map(({ verb }) => verb).sort()).toEqual(Object.keys(operations).sort());
     await expect(sites.a.api.call('tenant-fly' as 'tenant-list', {})).rejects.toMatchObject({
       code: 'OBS_API_NO_SUCH_VERB',
     });

@@ -106,7 +106,7 @@ test('a bootstrap whose server was killed in the middle is ended by the same com
   const outcome = await bootstrap(coordinator, list).catch((error: unknown) => error);
   if (outcome instanceof Error) expect(outcome).toMatchObject({ code: 'OBS_CLUSTER_BOOTSTRAPPED' });
   await Promise.all(members.map(({ site }) => site.serving()));
-  const ids = await Promise.all([coordinator, other].map(async site => (await site.api.facts()).siteId));
+  const ids = await Promise.all([coordinator, other].map(async site => (await site.api.about()).siteId));
   expect(new Set(ids).size).toBe(1);
 });
 
@@ -193,7 +193,7 @@ test('a server of its own takes a secret and then other servers', async () => {
   const grown = await member(parent, 1, { settings: { clusterName: 'alone', zone: 'zone1' } });
   cpSync(alone.dataDirectory, grown.site.dataDirectory, { recursive: true });
   await grown.site.start();
-  expect((await grown.site.api.facts()).siteId).toBe(siteId);
+  expect((await grown.site.api.about()).siteId).toBe(siteId);
   const second = await member(parent, 2, { settings: { clusterName: 'alone', zone: 'zone2' } });
   await second.site.start();
   await grown.site.api.call('cluster-add-server', { server: second.address });

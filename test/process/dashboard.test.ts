@@ -47,7 +47,7 @@ describe.runIf(isPresent('the dashboard test', ['chromium']))('the dashboard', (
     await page.getByLabel('Search tenants').fill('ORD');
     await page.getByRole('link', { name: tenant }).click();
     await page.locator('.chart canvas').waitFor();
-    const logEnd = async () => Number(/LSN (\d+)/.exec(await page.locator('.facts').innerText())[1]);
+    const logEnd = async () => Number(/LSN (\d+)/.exec(await page.locator('.properties').innerText())[1]);
     const before = await logEnd();
     sites.ledger.start(1);
     await expect.poll(logEnd).toBeGreaterThan(before + 20_000);

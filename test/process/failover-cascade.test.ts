@@ -44,7 +44,7 @@ test('a failover at a site that slept through the last switchover ends with one 
 }, async () => {
   await withThreeSites(async ({ a, b, c }) => {
     // Both may open under one epoch: then the greater id stays.
-    const ids = await Promise.all([b, c].map(async site => (await site.api.facts()).siteId));
+    const ids = await Promise.all([b, c].map(async site => (await site.api.about()).siteId));
     const [next, late] = String(ids[0]) < String(ids[1]) ? [b, c] : [c, b];
     await query(a, 'CREATE TABLE kept (n INTEGER PRIMARY KEY)');
     const { endLsn } = (await infoOf(a)).log;
@@ -86,7 +86,7 @@ test('after a switchover the third site follows the new primary, and is not prom
   timeout,
 }, async () => {
   await withThreeSites(async ({ a, b, c }) => {
-    const { siteId: retired } = await a.api.facts();
+    const { siteId: retired } = await a.api.about();
     await b.api.call('switchover', { name: tenant });
     await until(
       'the third site follows the new primary',

@@ -96,6 +96,6 @@ describe.runIf(isPresent('the systemd test', programs))('under systemd', () => {
     await expect
       .poll(() => readFileSync(join(server.directory, 'server.log'), 'utf8'))
       .toContain('cannot notify systemd');
-    expect((await server.api.facts()).state).toBe('SERVING');
+    expect((await server.api.about()).state).toBe('SERVING');
   });
 });

@@ -27,14 +27,14 @@ async function start(options: Parameters<typeof TenantNodes.start>[0]): Promise<
   return cluster;
 }
 
-const controlOf = ({ host, unit }: TenantNode): TenantHandlers =>
-  new TenantHandlers({ host, registry: { get: () => unit } as unknown as TenantRegistry });
+const controlOf = ({ host, userTenant }: TenantNode): TenantHandlers =>
+  new TenantHandlers({ host, registry: { get: () => userTenant } as unknown as TenantRegistry });
 
 test('a purge keeps the log of a standby that came back too late for the log of its source', async () => {
   const location = `file://${makeArchivePlace(join(root, 'archive'))}`;
   const here = await start({ site: 'here', isAlone: true, settings: { logDiskBytesMax: 1_048_576 } });
   const primary = await here.writable();
-  const { archive, engine, log, record } = primary.unit;
+  const { archive, engine, log, record } = primary.userTenant;
   await archive.setDest({
     location,
     binding: 'Optional',
@@ -47,7 +47,7 @@ test('a purge keeps the log of a standby that came back too late for the log of 
   const there = await start({ site: 'there', standbyOf: here });
   await there.settled(here);
   const away = must(there.running[0], 'a standby');
-  const { end } = away.unit.log.state();
+  const { end } = away.userTenant.log.state();
   await away.close();
   // What a minute without it does.
   primary.server.forget(record.incarnation);
@@ -65,12 +65,12 @@ test('a purge keeps the log of a standby that came back too late for the log of 
     () => followers(record.incarnation).length > 0,
   );
   expect(followers(record.incarnation)).toMatchObject([
-    { connected: false, ackedLsn: standby.unit.log.state().end.lsn },
+    { connected: false, ackedLsn: standby.userTenant.log.state().end.lsn },
   ]);
   await controlOf(primary).purgeArchive('shop', { keepMs: 0, planOnly: false });
   await controlOf(standby).setLogRestoreSource('shop', `LOCATION=${location}`);
   await there.until(
     'a standby that its source can serve again',
-    () => standby.unit.log.state().end.lsn > log.state().beginLsn,
+    () => standby.userTenant.log.state().end.lsn > log.state().beginLsn,
   );
 });

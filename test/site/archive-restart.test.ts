@@ -32,13 +32,13 @@ test.each([
     const leader = await cluster.writable();
     const dest = destination(join(cluster.root, 'gone'), 'Mandatory');
     await cluster.store.setArchiveDest(cluster.record.id, dest);
-    await leader.unit.archive.setDest(dest);
+    await leader.userTenant.archive.setDest(dest);
     await run(leader, 'CREATE TABLE t (id INTEGER PRIMARY KEY, v TEXT)');
-    const isEnough = () => leader.unit.log.state().end.lsn > logDiskBytesMax * (recycleAtShare + 0.08);
+    const isEnough = () => leader.userTenant.log.state().end.lsn > logDiskBytesMax * (recycleAtShare + 0.08);
     for (let id = 1; !isEnough(); id += 1)
       await run(leader, `INSERT INTO t VALUES (${id}, '${'x'.repeat(20_000)}')`);
     await cluster.settled();
-    const begins = () => cluster.running.map(({ unit }) => unit.log.state().beginLsn);
+    const begins = () => cluster.running.map(({ userTenant }) => userTenant.log.state().beginLsn);
     const none = cluster.ids.map(() => 0);
     expect(begins()).toEqual(none);
 
@@ -47,12 +47,14 @@ test.each([
     const led = await cluster.led();
     await cluster.until(
       'a restart check that waits for the archive',
-      () => led.unit.role.view().writesRefused?.code === 'OBS_ROLE_FENCE_PENDING',
+      () => led.userTenant.role.view().writesRefused?.code === 'OBS_ROLE_FENCE_PENDING',
     );
-    await cluster.until('engines', () => cluster.running.every(({ unit }) => unit.replica.hasEngine));
+    await cluster.until('engines', () =>
+      cluster.running.every(({ userTenant }) => userTenant.replica.hasEngine),
+    );
     // Longer than a leader waits before it lets go of what was only guessed at.
     await new Promise(resolve => setTimeout(resolve, 1_000));
-    for (const { unit } of cluster.running) await unit.engine.checkpoint();
+    for (const { userTenant } of cluster.running) await userTenant.engine.checkpoint();
     await new Promise(resolve => setTimeout(resolve, 200));
     expect(begins()).toEqual(none);
   },
@@ -63,7 +65,7 @@ test('an Optional archive that goes away stops no writes, however much more is w
 }, async () => {
   cluster = await TenantNodes.start({ isAlone: true, settings: { logDiskBytesMax } });
   const leader = await cluster.writable();
-  const { archive, engine, log } = leader.unit;
+  const { archive, engine, log } = leader.userTenant;
   const directory = makeArchivePlace(join(cluster.root, 'archive'));
   await archive.setDest(destination(directory, 'Optional'));
   await run(leader, 'CREATE TABLE t (id INTEGER PRIMARY KEY, v TEXT)');

@@ -19,7 +19,7 @@ beforeEach(async () => {
   makeArchivePlace(join(root, 'archive'));
   cluster = await TenantNodes.start({ count: 1 });
   node = await cluster.writable();
-  const registry = { get: () => node.unit } as unknown as TenantRegistry;
+  const registry = { get: () => node.userTenant } as unknown as TenantRegistry;
   control = new TenantHandlers({ host: node.host, registry });
 });
 
@@ -29,7 +29,7 @@ afterEach(async () => {
 });
 
 const archiveTo = (location: string | null, deferred = false): Promise<void> =>
-  node.unit.archive.setDest(
+  node.userTenant.archive.setDest(
     location === null
       ? null
       : {
@@ -63,13 +63,13 @@ test('a backup goes only where the log is archived, whatever that place is calle
   await expect(control.backup('shop', elsewhere)).rejects.toMatchObject({ code: 'OBS_ARCHIVE_NO_TENANT' });
   expect(existsSync(join(root, 'other', 'tenants'))).toBe(false);
 
-  await node.unit.engine.checkpoint();
+  await node.userTenant.engine.checkpoint();
   const { backupId } = await control.backup('shop', { dest: place });
   expect(backupId).not.toBe('');
 
   await archiveTo(null);
   await run(node, 'INSERT INTO t VALUES (1)');
-  await node.unit.engine.checkpoint();
+  await node.userTenant.engine.checkpoint();
   await expect(control.backup('shop', { dest: place })).rejects.toMatchObject({
     code: 'OBS_ARCHIVE_NOT_RUNNING',
   });
@@ -79,9 +79,9 @@ test('a backup first repairs an archive that was emptied', async () => {
   const place = join(root, 'archive');
   await archiveTo(`file://${place}?create=true`);
   await run(node, 'CREATE TABLE t (id INTEGER)');
-  const { end } = node.unit.log.state();
-  await node.unit.archive.flushTo(end.lsn, 10_000);
-  const directory = `tenant-${node.unit.record.incarnation}`;
+  const { end } = node.userTenant.log.state();
+  await node.userTenant.archive.flushTo(end.lsn, 10_000);
+  const directory = `tenant-${node.userTenant.record.incarnation}`;
   renameSync(join(place, directory), join(root, 'lost'));
   await control.backup('shop', {});
   const { head, problems } = await control.verifyArchive('shop');
@@ -90,7 +90,7 @@ test('a backup first repairs an archive that was emptied', async () => {
 
 test('the status of a tenant whose archive cannot be opened has a fault and a next step', async () => {
   await archiveTo(`file://${join(root, 'not-mounted')}`);
-  expect(tenantInfo(node.host, node.unit)).toMatchObject({
+  expect(tenantInfo(node.host, node.userTenant)).toMatchObject({
     archive: { state: 'INTERRUPTED', fault: 'unavailable' },
     nextStep: expect.stringContaining('obstandby archive dest shop') as string,
   });
@@ -98,9 +98,9 @@ test('the status of a tenant whose archive cannot be opened has a fault and a ne
 
 test('while nobody is to archive, nothing is behind', async () => {
   await archiveTo(`file://${join(root, 'archive')}?create=true`);
-  const { end } = node.unit.log.state();
-  await node.unit.archive.flushTo(end.lsn, 10_000);
-  const told = () => tenantInfo(node.host, node.unit).archive;
+  const { end } = node.userTenant.log.state();
+  await node.userTenant.archive.flushTo(end.lsn, 10_000);
+  const told = () => tenantInfo(node.host, node.userTenant).archive;
   expect(told()?.archivedLsn).toBeGreaterThanOrEqual(end.lsn);
   await control.noarchivelog('shop');
   expect(told()).toMatchObject({ state: 'STOP', archivedLsn: null });
@@ -111,7 +111,7 @@ test('a backup is refused before its copy while the archive is deferred, whateve
   const location = `${place}?create=true`;
   await archiveTo(location);
   await run(node, 'CREATE TABLE t (id INTEGER)');
-  await node.unit.archive.flushTo(node.unit.log.state().end.lsn, 10_000);
+  await node.userTenant.archive.flushTo(node.userTenant.log.state().end.lsn, 10_000);
   await archiveTo(location, true);
   for (const dest of [location, place])
     await expect(control.backup('shop', { dest })).rejects.toMatchObject({ code: 'OBS_ARCHIVE_STOPPED' });
@@ -130,8 +130,8 @@ test('archiving does not begin to a deferred destination, nor to the next one, u
   await expect(control.archivelog('shop')).rejects.toMatchObject(refusal);
   await control.setLogArchiveDest('shop', destAt('next'));
   await expect(control.archivelog('shop')).rejects.toMatchObject(refusal);
-  expect(node.unit.archive.dest?.enabled).toBe(false);
+  expect(node.userTenant.archive.dest?.enabled).toBe(false);
   await control.setLogArchiveDestState('shop', 'ENABLE');
   await control.archivelog('shop');
-  await node.unit.archive.flushTo(node.unit.log.state().end.lsn, 10_000);
+  await node.userTenant.archive.flushTo(node.userTenant.log.state().end.lsn, 10_000);
 });

@@ -26,7 +26,7 @@ afterEach(async () => {
 async function start(): Promise<{ readonly leader: TenantNode; readonly other: TenantNode }> {
   cluster = await TenantNodes.start();
   const leader = await cluster.writable();
-  const session = leader.unit.engine.openSession({ internal: true });
+  const session = leader.userTenant.engine.openSession({ internal: true });
   await createInitialUsers(session, rootPassword, nodeRandom);
   await session.close();
   await cluster.settled();
@@ -34,27 +34,27 @@ async function start(): Promise<{ readonly leader: TenantNode; readonly other: T
 }
 
 /** The MySQL door of a node. */
-async function openDoor(node: TenantNode): Promise<TestFrontEnd> {
+async function openListener(node: TenantNode): Promise<TestFrontEnd> {
   const services = createStatementServices({ clock: nodeClock, viewTimeoutMs: 5_000, server: () => null });
   closers.push(() => services.close());
   const shop: TenantAccess = {
     id: cluster.record.id,
     name: 'shop',
     get engine() {
-      return node.unit.engine;
+      return node.userTenant.engine;
     },
     info: () => ({ name: 'shop' }) as unknown as TenantInfo,
     writable: () => node.isWritable,
-    admit: () => node.unit.replica.admit(),
+    admit: () => node.userTenant.replica.admit(),
     status: () => noReplica(null),
   };
-  const door = await startTestFrontEnd({
+  const listener = await startTestFrontEnd({
     directory: { find: name => (name === 'shop' ? shop : undefined) },
     services,
   });
-  node.engineClosed = name => door.frontEnd.disconnectTenant(name);
-  closers.push(() => door.stop());
-  return door;
+  node.engineClosed = name => listener.frontEnd.disconnectTenant(name);
+  closers.push(() => listener.stop());
+  return listener;
 }
 
 async function connect({ port }: TestFrontEnd): Promise<Connection> {
@@ -73,7 +73,7 @@ test('a leader that led before writes by the schema of today, and shows it while
   timeout: 60_000,
 }, async () => {
   const { leader, other } = await start();
-  const client = await connect(await openDoor(leader));
+  const client = await connect(await openListener(leader));
   await client.query('CREATE TABLE t (id INTEGER PRIMARY KEY, v INTEGER DEFAULT 1)');
   await client.query('INSERT INTO t (id, v) VALUES (1, DEFAULT)');
   await cluster.leadAt(other);
@@ -92,7 +92,10 @@ test('a leader that led before writes by the schema of today, and shows it while
 
 test('@@read_only follows the leader, and a follower answers what reads no table', async () => {
   const { leader, other } = await start();
-  const [first, second] = [await connect(await openDoor(leader)), await connect(await openDoor(other))];
+  const [first, second] = [
+    await connect(await openListener(leader)),
+    await connect(await openListener(other)),
+  ];
   await first.query('CREATE TABLE t (id INTEGER PRIMARY KEY)');
   await cluster.settled();
   const roleAt = async (client: Connection) => {
@@ -117,43 +120,43 @@ test('clients of a replica that is copied anew are told, and connect again', {
   timeout: 60_000,
 }, async () => {
   const { leader, other } = await start();
-  const door = await openDoor(other);
-  const client = await connect(door);
+  const listener = await openListener(other);
+  const client = await connect(listener);
   const told: unknown[] = [];
   client.on('error', error => told.push(error));
-  const { engine } = other.unit;
+  const { engine } = other.userTenant;
   const damage = new ObError('OBS_TENANT_REDO_CORRUPT', { path: 'a test', detail: 'it is made up' });
   engine.apply = () => Promise.reject(damage);
   await run(leader, 'CREATE TABLE t (id INTEGER PRIMARY KEY)');
   await cluster.settled();
-  expect(other.unit.engine).not.toBe(engine);
+  expect(other.userTenant.engine).not.toBe(engine);
   await cluster.leadAt(other);
   expect(told).toMatchObject([{ code: 1053, message: 'the engine of tenant shop is closed' }]);
-  await (await connect(door)).query('INSERT INTO t VALUES (1)');
+  await (await connect(listener)).query('INSERT INTO t VALUES (1)');
 });
 
 test('a return to the primary zone waits for the open transaction', async () => {
   const { leader, other } = await start();
-  const open = await connect(await openDoor(leader));
+  const open = await connect(await openListener(leader));
   await open.query('CREATE TABLE t (v INTEGER)');
   await open.query('BEGIN');
-  const sessions = vi.spyOn(leader.unit.engine, 'openSession');
-  for (const node of cluster.nodes.values()) node.unit.replica.setPriority(node === other ? 0 : 1);
+  const sessions = vi.spyOn(leader.userTenant.engine, 'openSession');
+  for (const node of cluster.nodes.values()) node.userTenant.replica.setPriority(node === other ? 0 : 1);
   const isDraining = () => sessions.mock.calls.some(([options]) => options?.internal === true);
-  await expect.poll(() => isDraining() || other.unit.replica.leads).toBe(true);
+  await expect.poll(() => isDraining() || other.userTenant.replica.leads).toBe(true);
   await open.query('INSERT INTO t VALUES (1)');
   await open.query('COMMIT');
-  await expect.poll(() => other.unit.replica.leads).toBe(true);
+  await expect.poll(() => other.userTenant.replica.leads).toBe(true);
 });
 
 test('a leader transfer waits for the open transaction, and refuses the write behind it with 4038', async () => {
   const { leader, other } = await start();
-  const door = await openDoor(leader);
-  const [open, late] = [await connect(door), await connect(door)];
+  const listener = await openListener(leader);
+  const [open, late] = [await connect(listener), await connect(listener)];
   await open.query('CREATE TABLE t (v INTEGER)');
   await open.query('BEGIN');
   const host = { clock: leader.host.clock, settings: { drainMs: 60_000 } };
-  const transferred = transferAfterWrites(leader.unit.replica, other.id, host);
+  const transferred = transferAfterWrites(leader.userTenant.replica, other.id, host);
   const refused = late.query('INSERT INTO t VALUES (0)').catch((error: unknown) => error);
   for (let row = 1; row <= 20; row++) await open.query('INSERT INTO t VALUES (1)');
   await open.query('COMMIT');

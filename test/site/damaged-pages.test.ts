@@ -18,7 +18,7 @@ afterEach(() => cluster.close());
 
 const pathsOf = (node: TenantNode) => tenantPaths(node.directory, cluster.record.id);
 const flip = (node: TenantNode) => flipIn(pathsOf(node).databaseFile, 'first-owner');
-const check = (node: TenantNode) => outcomeOf(node.unit.engine.checkPages({ bytesPerSecond: 1e9 }));
+const check = (node: TenantNode) => outcomeOf(node.userTenant.engine.checkPages({ bytesPerSecond: 1e9 }));
 
 async function start(options: NodesOptions = {}): Promise<TenantNode> {
   cluster = await TenantNodes.start(options);
@@ -31,7 +31,7 @@ async function start(options: NodesOptions = {}): Promise<TenantNode> {
 
 async function expectRepaired(damaged: readonly TenantNode[]): Promise<void> {
   await cluster.until('the repair', () =>
-    damaged.every(({ unit: { replica } }) => replica.damagesFound === 1 && replica.damage === null),
+    damaged.every(({ userTenant: { replica } }) => replica.damagesFound === 1 && replica.damage === null),
   );
   await run(await cluster.writable(), 'CREATE TABLE copy AS SELECT * FROM account');
   await cluster.settled();
@@ -46,7 +46,7 @@ test('a replica damaged while it follows is checked when it gets the lead, is re
   const leader = await start();
   const damaged = must(cluster.followersOf(leader)[0], 'a follower');
   flip(damaged);
-  await leader.unit.log.transfer(damaged.id);
+  await leader.userTenant.log.transfer(damaged.id);
   await expectRepaired([damaged]);
   await cluster.leadAt(damaged);
 });
@@ -75,10 +75,10 @@ test('a replica without peers refuses statements and snapshots until the operato
   for (const attempt of [
     () => run(node, 'CREATE TABLE copy AS SELECT * FROM account'),
     () => weakly(node, 'SELECT * FROM account'),
-    () => node.unit.engine.snapshot(),
+    () => node.userTenant.engine.snapshot(),
   ])
     expect(await outcomeOf(attempt())).toBe('OBS_TENANT_PAGE_DAMAGED');
-  const info = tenantInfo(node.host, node.unit);
+  const info = tenantInfo(node.host, node.userTenant);
   const checksums = checksumsPath(pathsOf(node).directory);
   expect(info.writesRefused).toContain('is damaged');
   expect(info.nextStep).toContain('obstandby switchover');
@@ -102,7 +102,7 @@ test('a failover reports that the new primary has a damaged page', { timeout: 60
     flipIn(tenantPaths(sole.directory, there.record.id).databaseFile, 'first-owner');
     expect(await check(sole)).toBe('OBS_TENANT_PAGE_DAMAGED');
     await primary.close();
-    const registry = { get: () => sole.unit } as unknown as TenantRegistry;
+    const registry = { get: () => sole.userTenant } as unknown as TenantRegistry;
     const options = { maxLagMs: null, force: false, verify: false, overrides: ['unapplied'] } as const;
     const outcome = await new TenantHandlers({ host: sole.host, registry }).activateStandby('shop', options);
     expect(outcome.damage).toMatchObject({ code: 'OBS_TENANT_PAGE_DAMAGED' });

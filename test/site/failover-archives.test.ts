@@ -29,7 +29,7 @@ async function archiveTo(site: TenantNodes, directory: string): Promise<void> {
     deferred: false,
   } as const;
   await site.store.setArchiveDest(site.record.id, dest);
-  await (await site.led()).unit.archive.setDest(dest);
+  await (await site.led()).userTenant.archive.setDest(dest);
 }
 
 /** A primary that archives, and a standby that follows it over the network. */
@@ -48,18 +48,18 @@ async function startPair() {
 async function writeAndArchive(site: TenantNodes, sql: string): Promise<void> {
   const primary = await site.writable();
   await run(primary, sql);
-  await primary.unit.archive.flushTo(primary.unit.log.state().end.lsn, 20_000);
+  await primary.userTenant.archive.flushTo(primary.userTenant.log.state().end.lsn, 20_000);
 }
 
 /** The primary dies after a commit that only its archive has. */
 async function loseWithArchivedCommit(primary: TenantNodes, standby: TenantNodes): Promise<void> {
-  await (await standby.led()).unit.pull.stop();
+  await (await standby.led()).userTenant.pull.stop();
   await writeAndArchive(primary, 'INSERT INTO t VALUES (1)');
   await (await primary.led()).close();
 }
 
 const failOver = async (site: TenantNodes, force: boolean) =>
-  (await site.led()).unit.role.command({
+  (await site.led()).userTenant.role.command({
     kind: 'activate',
     operationId: nodeRandom.uuid(),
     maxLagMs: null,
@@ -78,7 +78,7 @@ test('a site that became a standby by switchover reads its own archive', { timeo
   const { here, there, directory } = await startPair();
   await archiveTo(there, directory);
   const operationId = nodeRandom.uuid();
-  await (await there.led()).unit.role.command({ kind: 'switchover', operationId, planOnly: false });
+  await (await there.led()).userTenant.role.command({ kind: 'switchover', operationId, planOnly: false });
   await here.settled(there);
   await loseWithArchivedCommit(there, here);
   await failOver(here, false);
@@ -88,13 +88,13 @@ test('a site that became a standby by switchover reads its own archive', { timeo
 test('a fenced site that is forced takes the archive back from the lost primary', { timeout }, async () => {
   const { here, there, directory } = await startPair();
   await archiveTo(there, directory);
-  await (await there.led()).unit.pull.stop();
-  const { archive } = (await here.led()).unit;
+  await (await there.led()).userTenant.pull.stop();
+  const { archive } = (await here.led()).userTenant;
   await archive.setDest(null);
   await run(await here.writable(), 'INSERT INTO t VALUES (1)');
   await failOver(there, true);
   await writeAndArchive(there, 'CREATE TABLE longer AS SELECT randomblob(100000) AS bytes');
-  const { role } = (await here.led()).unit;
+  const { role } = (await here.led()).userTenant;
   await here.until('the fence', () => (role.view().row.fenced?.suffix ?? null) !== null);
   const fork = must(role.view().row.fenced?.cut, 'fork point');
   await expect(failOver(here, true)).rejects.toMatchObject({ code: 'OBS_ROLE_FENCED' });
@@ -110,21 +110,25 @@ test('a fenced site that is forced takes the archive back from the lost primary'
   const store = await openObjectStore(`file://${directory}`, { ...environment, access: 'read' });
   onTestFinished(() => store.close());
   const archived = await new ArchiveReader({ store, clock: nodeClock }).read(fork, 1);
-  expect(archived?.end).toEqual((await primary.unit.log.read(fork.lsn, 1)).end);
+  expect(archived?.end).toEqual((await primary.userTenant.log.read(fork.lsn, 1)).end);
 });
 
 test('the seal is found at the end of a log that holds a large transaction', { timeout }, async () => {
   const { here } = await startPair();
   const primary = await here.writable();
   await run(primary, 'CREATE TABLE big AS SELECT randomblob(5000000) AS bytes');
-  expect(await finalSeal(primary.unit.log)).toBeNull();
-  await primary.unit.role.command({ kind: 'switchover-to-standby', operationId: 'seal', verify: false });
-  expect(await finalSeal(primary.unit.log)).toMatchObject({ event: 'sealed', operationId: 'seal' });
+  expect(await finalSeal(primary.userTenant.log)).toBeNull();
+  await primary.userTenant.role.command({
+    kind: 'switchover-to-standby',
+    operationId: 'seal',
+    verify: false,
+  });
+  expect(await finalSeal(primary.userTenant.log)).toMatchObject({ event: 'sealed', operationId: 'seal' });
 });
 
 test('an empty mount point is fenced after a restart, once the archive is back', { timeout }, async () => {
   const { here, there, directory } = await startPair();
-  const { pull } = (await there.led()).unit;
+  const { pull } = (await there.led()).userTenant;
   await pull.setSource({ service: null, location: `file://${directory}`, delayMs: 0 });
   const old = await here.led();
   await old.close();
@@ -137,7 +141,7 @@ test('an empty mount point is fenced after a restart, once the archive is back',
   await failOver(there, true);
   await there.restart(await there.writable());
   const primary = await there.writable();
-  const info = () => tenantInfo(primary.host, primary.unit);
+  const info = () => tenantInfo(primary.host, primary.userTenant);
   expect(info()).toMatchObject({
     unfencedArchive: { archive: `file://${directory}` },
     nextStep: expect.stringContaining('is not fenced'),
@@ -146,7 +150,7 @@ test('an empty mount point is fenced after a restart, once the archive is back',
   rmSync(directory, { recursive: true });
   renameSync(`${directory}-away`, directory);
   await there.until('the fence of the archive', () => info().unfencedArchive === undefined);
-  expect(await primary.unit.pull.archiveHead()).toMatchObject({
+  expect(await primary.userTenant.pull.archiveHead()).toMatchObject({
     epoch: 2,
     owner: { siteId: primary.host.siteId },
   });
@@ -161,13 +165,13 @@ test('the archive of an idle primary shows that a standby without contact lacks 
   await archiveTo(here, makeArchivePlace(join(here.root, 'archive')));
   const there = await TenantNodes.start({ site: 'there', count: 1, standbyOf: here });
   sites.push(there);
-  const [primary, { unit }] = [await here.writable(), await there.led()];
+  const [primary, { userTenant }] = [await here.writable(), await there.led()];
   const age = (time: number | null | undefined): number => nodeClock.wall() - (time ?? 0);
-  await here.until('an idle primary', () => age(primary.unit.log.state().end.scn) > 200_000);
+  await here.until('an idle primary', () => age(primary.userTenant.log.state().end.scn) > 200_000);
   await there.settled(here);
-  await unit.pull.stop();
-  const heard = unit.pull.contact().time;
-  const archived = () => tenantInfo(primary.host, primary.unit).archive?.checkpointScn ?? 0;
+  await userTenant.pull.stop();
+  const heard = userTenant.pull.contact().time;
+  const archived = () => tenantInfo(primary.host, primary.userTenant).archive?.checkpointScn ?? 0;
   await here.until('a later watermark', () => archived() > heard && age(heard) > 1_500_000);
   const closedScn = archived();
   await primary.close();

@@ -12,7 +12,7 @@ beforeEach(async () => {
   cluster = await TenantNodes.start({ count: 1, isAlone: true, settings: { engine } });
   node = await cluster.writable();
   await run(node, 'CREATE TABLE t (id INTEGER PRIMARY KEY, v TEXT)');
-  await node.unit.engine.checkpoint();
+  await node.userTenant.engine.checkpoint();
 });
 afterEach(() => cluster.close());
 
@@ -20,7 +20,7 @@ const fileOf = ({ directory }: TenantNode): Buffer =>
   readFileSync(tenantPaths(directory, cluster.record.id).databaseFile);
 
 test('a checkpoint that a reader holds back has told the log how far it may have copied', async () => {
-  const { engine, log } = node.unit;
+  const { engine, log } = node.userTenant;
   const reader = engine.openSession({ weak: true });
   await run(node, "INSERT INTO t VALUES (1, 'one')");
   await reader.begin('read');

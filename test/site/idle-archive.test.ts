@@ -27,10 +27,13 @@ beforeAll(async () => {
     settings: { engine: { keepAliveMs: 20, quiesceAfterMs: 100 } },
   });
   node = await cluster.writable();
-  const registry = { get: () => node.unit } as unknown as TenantRegistry;
+  const registry = { get: () => node.userTenant } as unknown as TenantRegistry;
   control = new TenantHandlers({ host: node.host, registry });
   await control.setLogArchiveDest('shop', `LOCATION=${location}`);
-  await node.unit.archive.setDest({ ...must(node.unit.archive.dest, 'a destination'), enabled: true });
+  await node.userTenant.archive.setDest({
+    ...must(node.userTenant.archive.dest, 'a destination'),
+    enabled: true,
+  });
   await run(node, 'CREATE TABLE t (id INTEGER PRIMARY KEY)');
 });
 
@@ -41,15 +44,18 @@ afterAll(async () => {
 
 /** Resolves with an SCN after the last entry, up to which the archive is complete. */
 async function idle(): Promise<Scn> {
-  const checkpointScn = () => node.unit.archive.status()?.checkpointScn ?? scn(0);
-  await cluster.until('an idle archive', () => checkpointScn() > node.unit.log.state().end.scn);
+  const checkpointScn = () => node.userTenant.archive.status()?.checkpointScn ?? scn(0);
+  await cluster.until('an idle archive', () => checkpointScn() > node.userTenant.log.state().end.scn);
   return checkpointScn();
 }
 
 /** Resolves with the log end of the copy. */
 async function restore(until: Scn) {
   copies += 1;
-  const copy = { id: (node.unit.record.id + copies) as typeof node.unit.record.id, name: `copy${copies}` };
+  const copy = {
+    id: (node.userTenant.record.id + copies) as typeof node.userTenant.record.id,
+    name: `copy${copies}`,
+  };
   const course = { progress: () => {}, signal: new AbortController().signal };
   const host = { ...node.host, cluster: null };
   const { log } = await createFromArchive(host, copy, location, { kind: 'scn', scn: until }, course);
@@ -60,19 +66,19 @@ async function restore(until: Scn) {
 
 test('a time in an idle period is restored, during that period and after it; a later time is refused', async () => {
   const until = await idle();
-  const { end } = node.unit.log.state();
+  const { end } = node.userTenant.log.state();
   expect(await restore(until)).toEqual(end);
   await expect(restore(scn(until + 3_600_000_000))).rejects.toMatchObject({
     code: 'OBS_ARCHIVE_NOT_ENOUGH_LOG',
   });
   await run(node, 'INSERT INTO t VALUES (1)');
-  await node.unit.archive.flushTo(node.unit.log.state().end.lsn, 10_000);
+  await node.userTenant.archive.flushTo(node.userTenant.log.state().end.lsn, 10_000);
   expect(await restore(until)).toEqual(end);
 });
 
 test('an idle tenant is backed up and purged, and can still be restored', async () => {
   const until = await idle();
-  const { end } = node.unit.log.state();
+  const { end } = node.userTenant.log.state();
   const { backupId } = await control.backup('shop', {});
   expect(await control.purgeArchive('shop', { keepMs: 1, planOnly: false })).toMatchObject({
     keptBackup: backupId,
@@ -81,19 +87,19 @@ test('an idle tenant is backed up and purged, and can still be restored', async 
   const { ranges } = await control.listArchive('shop');
   expect(ranges.at(-1)?.toScn).toBeGreaterThanOrEqual(until);
   expect(await restore(until)).toEqual(end);
-  expect(readdirSync(join(root, 'quiet', node.unit.record.incarnation)).length).toBe(1);
+  expect(readdirSync(join(root, 'quiet', node.userTenant.record.incarnation)).length).toBe(1);
 });
 
 test('a claim fences an idle primary, although it writes nothing', async () => {
   await idle();
-  const { end } = node.unit.log.state();
+  const { end } = node.userTenant.log.state();
   const { clock, random } = node.host;
   const store = await openHostStore(node.host, location, 'write');
-  const tenant = { name: 'shop', incarnation: node.unit.record.incarnation, stream: userLogStream };
+  const tenant = { name: 'shop', incarnation: node.userTenant.record.incarnation, stream: userLogStream };
   const fence = new EpochFence({ store, tenant, siteId: 'elsewhere', clock, random });
   await fence.claimEpoch({ epoch: roleEpoch(2), operationId: 'failover', cut: end });
   await store.close();
-  await cluster.until('a former primary', () => node.unit.role.view().row.role !== 'PRIMARY');
+  await cluster.until('a former primary', () => node.userTenant.role.view().row.role !== 'PRIMARY');
   expect(node.isWritable).toBe(false);
-  expect(node.unit.log.state().end).toEqual(end);
+  expect(node.userTenant.log.state().end).toEqual(end);
 });

@@ -229,18 +229,19 @@ test('polls of one server wait for each other, and not for those of another', as
   expect(begun).toBe(3 * leaderPollsMax);
 });
 
-const beginOf = ({ unit }: TenantNode): number => unit.log.state().beginLsn;
-const endOf = ({ unit }: TenantNode): number => unit.log.state().end.lsn;
+const beginOf = ({ userTenant }: TenantNode): number => userTenant.log.state().beginLsn;
+const endOf = ({ userTenant }: TenantNode): number => userTenant.log.state().end.lsn;
 
 test('log that the leader keeps for others is there in every replica', { timeout }, async () => {
   const logDiskBytesMax = 1_048_576;
   const cluster = await start({ settings: { logDiskBytesMax } });
   const leader = await cluster.writable();
-  leader.unit.log.hold('an archive that is behind', lsn(0));
+  leader.userTenant.log.hold('an archive that is behind', lsn(0));
   await run(leader, 'CREATE TABLE t (id INTEGER PRIMARY KEY, v TEXT)');
   // A majority writes before the last of them has its engine.
   await cluster.settled();
-  const checkpoint = () => Promise.all(cluster.running.map(({ unit }) => unit.engine.checkpoint()));
+  const checkpoint = () =>
+    Promise.all(cluster.running.map(({ userTenant }) => userTenant.engine.checkpoint()));
   // Enough for a replica to recycle, and not so much that a leader lets go of what others need.
   for (let id = 1; endOf(leader) < logDiskBytesMax * (recycleAtShare + 0.02); id += 1) {
     await run(leader, `INSERT INTO t VALUES (${id}, '${'x'.repeat(20_000)}')`);
@@ -286,17 +287,19 @@ test('a delayed standby is delayed in all its replicas, over restarts and change
   const leader = await there.led();
   const [follower, other] = there.followersOf(leader);
   await there.restart(must(follower, 'a follower'));
-  await leader.unit.log.transfer(must(other, 'another follower').id);
+  await leader.userTenant.log.transfer(must(other, 'another follower').id);
   await there.until('another leader', () => there.running.some(node => node !== leader && node.leads));
   await there.restart(leader);
   // Everybody was told anew by now.
   await new Promise(resolve => setTimeout(resolve, 2_500));
   expect(await all()).toEqual(['no table', 'no table', 'no table']);
   const led = await there.led();
-  const source = must(led.unit.pull.source, 'a source');
-  await led.unit.pull.setSource({ ...source, delayMs: 0 });
+  const source = must(led.userTenant.pull.source, 'a source');
+  await led.userTenant.pull.setSource({ ...source, delayMs: 0 });
   await there.until('replicas that show all', () =>
-    there.running.every(({ unit }) => unit.replica.hasEngine && unit.engine.state().appliedLsn >= endOf(led)),
+    there.running.every(
+      ({ userTenant }) => userTenant.replica.hasEngine && userTenant.engine.state().appliedLsn >= endOf(led),
+    ),
   );
   expect(await all()).toEqual(['3 rows', '3 rows', '3 rows']);
 });
@@ -307,7 +310,7 @@ test('a failover of a delayed standby takes back what other replicas have shown'
   const [early] = there.followersOf(leader);
   // Its clock is an hour ahead, as it were.
   await there.until('a follower ahead', () => {
-    const { replica } = must(early, 'a follower').unit;
+    const { replica } = must(early, 'a follower').userTenant;
     replica.apply.setDelay(0);
     return replica.hasEngine && replica.engine.state().appliedLsn >= endOf(leader);
   });
@@ -316,9 +319,9 @@ test('a failover of a delayed standby takes back what other replicas have shown'
   const order = { kind: 'activate', operationId: nodeRandom.uuid(), verify: false } as const;
   // The log that the delay holds back counts as lag.
   const maxLagMs = heldBackMs - 1;
-  const bounded = leader.unit.role.command({ ...order, maxLagMs, force: false });
+  const bounded = leader.userTenant.role.command({ ...order, maxLagMs, force: false });
   await expect(bounded).rejects.toMatchObject({ code: 'OBS_ROLE_LAG_EXCEEDED' });
-  await leader.unit.role.command({ ...order, maxLagMs: null, force: false });
+  await leader.userTenant.role.command({ ...order, maxLagMs: null, force: false });
   const writable = await there.writable();
   await run(writable, 'CREATE TABLE t (id INTEGER PRIMARY KEY, v TEXT)');
   await run(writable, "INSERT INTO t VALUES (7, 'new')");

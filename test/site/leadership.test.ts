@@ -30,7 +30,7 @@ test('followers show what the leader committed, and send who needs the newest to
       details: { tenant: 'shop', leader: `${leader.id}:2881`, node: leader.id },
     });
     await expect(run(follower, 'DELETE FROM t')).rejects.toMatchObject({ kind: 'not-leader' });
-    expect(() => follower.unit.lead()).toThrow(/is not led by this server/);
+    expect(() => follower.userTenant.lead()).toThrow(/is not led by this server/);
   }
   expect(new Set(await cluster.digests()).size).toBe(1);
 });
@@ -42,11 +42,11 @@ test('a follower that is handed the leadership takes writes in the sessions it h
   await run(leader, "INSERT INTO t VALUES (1, 'one')");
   await cluster.settled();
   const next = must(cluster.followersOf(leader)[0], 'a follower');
-  const { engine } = next.unit;
+  const { engine } = next.userTenant;
   const session = engine.openSession();
-  const old = leader.unit.engine.openSession();
+  const old = leader.userTenant.engine.openSession();
   await cluster.leadAt(next);
-  expect(next.unit.engine).toBe(engine);
+  expect(next.userTenant.engine).toBe(engine);
   await session.execute({ sql: "INSERT INTO t VALUES (2, 'two')", parameters: [], rowsMax: 1 });
   expect(await rows(next, 'SELECT id FROM t ORDER BY id')).toEqual([[1], [2]]);
   // The one before follows, in the sessions it had.
@@ -71,7 +71,7 @@ test('a leader that is cut off tells its writers that the outcome is unknown, un
   for (const outcome of await Promise.all(cutOff)) expect(['unknown', 'not-leader']).toContain(outcome);
   expect((await Promise.all(cutOff)).filter(kind => kind === 'unknown').length).toBeGreaterThan(0);
   expect(await kindOf(rows(leader, 'SELECT id FROM t'))).toBe('not-leader');
-  await leader.unit.replica.settled();
+  await leader.userTenant.replica.settled();
   expect(await weakly(leader, 'SELECT id, v FROM t')).toEqual([[1, 'kept']]);
   cluster.heal();
   await cluster.settled();
@@ -108,7 +108,7 @@ test('a transaction that is open when its leader is cut off commits nothing', {
   timeout: 60_000,
 }, async () => {
   const leader = await startWithTable();
-  const session = leader.unit.engine.openSession();
+  const session = leader.userTenant.engine.openSession();
   await session.begin('write');
   await session.execute({ sql: "INSERT INTO t VALUES (1, 'open')", parameters: [], rowsMax: 1 });
   cluster.isolate(leader);
@@ -159,7 +159,7 @@ test('leaders come and go under writes: what was acknowledged is there, what was
     } else {
       const to = must(cluster.followersOf(leader)[turn % 2], 'a follower');
       // Refused when it is not caught up, or leads no more.
-      await leader.unit.log.transfer(to.id).catch((error: unknown) => {
+      await leader.userTenant.log.transfer(to.id).catch((error: unknown) => {
         if (!isObError(error)) throw error;
       });
     }
@@ -186,7 +186,7 @@ test('transfers that follow each other at once leave one leader and equal replic
       await new Promise<void>(resolve => setImmediate(resolve));
       continue;
     }
-    await leading.unit.log.transfer(to).catch((error: unknown) => {
+    await leading.userTenant.log.transfer(to).catch((error: unknown) => {
       if (!isObError(error)) throw error;
     });
     await cluster.until('somebody who leads', () => cluster.running.some(node => node.leads));

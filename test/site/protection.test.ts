@@ -18,19 +18,19 @@ async function startSites(count = 1, standby: NodesOptions = {}, primary: NodesO
   await run(await here.writable(), 'CREATE TABLE t (id INTEGER PRIMARY KEY)');
   const there = await TenantNodes.start({ site: 'there', count: 1, standbyOf: here, ...standby });
   onTestFinished(() => there.close());
-  const { host, unit } = await here.writable();
+  const { host, userTenant } = await here.writable();
   await here.until('a standby that pulls', () =>
-    host.followers(unit.record.incarnation).some(each => each.connected),
+    host.followers(userTenant.record.incarnation).some(each => each.connected),
   );
   return { here, there };
 }
 
 async function protect(site: TenantNodes, order: ProtectionOrder) {
-  const { host, unit } = await site.led();
-  return setProtection(host, unit, order);
+  const { host, userTenant } = await site.led();
+  return setProtection(host, userTenant, order);
 }
 
-const leaderOf = (node: TenantNode) => node.unit.lead();
+const leaderOf = (node: TenantNode) => node.userTenant.lead();
 
 /** Resolves, with the statement's promise, once its reply is held for the standby. */
 async function held<Value>(node: TenantNode, statement: Promise<Value>): Promise<{ reply: Promise<Value> }> {
@@ -45,7 +45,7 @@ async function held<Value>(node: TenantNode, statement: Promise<Value>): Promise
 }
 
 async function failOver(site: TenantNodes) {
-  const { role } = (await site.led()).unit;
+  const { role } = (await site.led()).userTenant;
   const order = { operationId: 'failover', maxLagMs: null, force: true, verify: false };
   return (await role.command({ kind: 'activate', ...order })).row;
 }
@@ -59,31 +59,31 @@ test('maximum protection holds commits and strong reads across a leader change, 
     standby: 'there',
   });
   const [first, standby] = [await here.writable(), await there.led()];
-  await standby.unit.pull.stop();
+  await standby.userTenant.pull.stop();
   const write = await held(first, run(first, 'INSERT INTO t VALUES (1)'));
   const [next = first] = here.followersOf(first);
   await here.leadAt(next);
   await expect(write.reply).rejects.toMatchObject({ kind: 'unknown' });
   const read = await held(next, rows(next, 'SELECT id FROM t'));
   expect(await weakly(next, 'SELECT id FROM t')).toEqual([[1]]);
-  await standby.unit.pull.start();
+  await standby.userTenant.pull.start();
   expect(await read.reply).toEqual([[1]]);
 });
 
 test("an unfinished copy under the standby's name confirms no commit", async () => {
   const { here, there } = await startSites();
   await protect(here, { mode: 'maximum-protection', timeoutMs: 30_000 });
-  const [primary, { host, unit }] = [await here.writable(), await there.led()];
-  await unit.pull.stop();
+  const [primary, { host, userTenant }] = [await here.writable(), await there.led()];
+  await userTenant.pull.stop();
   const write = await held(primary, run(primary, 'INSERT INTO t VALUES (1)'));
   // A copy logs in as the standby does, and subscribes from the position of its snapshot.
-  const link = new PeerLink({ host, localTenant: unit.record.name, incarnation: null });
+  const link = new PeerLink({ host, localTenant: userTenant.record.name, incarnation: null });
   const copy = await link.connect(here.route(), 0);
-  const { end, proposalHistory } = primary.unit.log.state();
+  const { end, proposalHistory } = primary.userTenant.log.state();
   await copy.subscribe(end, proposalHistory, { onChunk() {}, onHeartbeat() {}, onEnded() {} }, 0);
   copy.close();
   await held(primary, write.reply);
-  await unit.pull.start();
+  await userTenant.pull.start();
   await write.reply;
 });
 
@@ -91,12 +91,16 @@ test('the mode survives a switchover, and a failover certifies zero loss and res
   const { here, there } = await startSites();
   const mode = 'maximum-protection';
   await protect(here, { mode, timeoutMs: 120_000 });
-  await (await there.led()).unit.role.command({ kind: 'switchover', operationId: 'over', planOnly: false });
+  await (await there.led()).userTenant.role.command({
+    kind: 'switchover',
+    operationId: 'over',
+    planOnly: false,
+  });
   const [primary, standby] = [await there.writable(), await here.led()];
   await run(primary, 'INSERT INTO t VALUES (1)');
   expect(leaderOf(primary).protectionInfo()).toMatchObject({ mode, level: mode, standby: 'here' });
-  await expect.poll(async () => (await standby.unit.local.observe()).lease?.epoch).toBe(2);
-  await standby.unit.pull.stop();
+  await expect.poll(async () => (await standby.userTenant.local.observe()).lease?.epoch).toBe(2);
+  await standby.userTenant.pull.stop();
   await primary.close();
   expect((await failOver(here)).certificate?.protection).toMatchObject({ mode, verdict: 'certified' });
   await run(standby, 'INSERT INTO t VALUES (2)');
@@ -107,7 +111,7 @@ test('the mode is lowered while the standby is away, and its failover names that
   const { here, there } = await startSites();
   await protect(here, { mode: 'maximum-protection', timeoutMs: 1_000 });
   const [primary, standby] = [await here.writable(), await there.led()];
-  await expect.poll(() => standby.unit.role.view().row.protection?.synchronizedIn).toBe(1);
+  await expect.poll(() => standby.userTenant.role.view().row.protection?.synchronizedIn).toBe(1);
   await standby.close();
   const write = await held(primary, run(primary, 'INSERT INTO t VALUES (1)'));
   expect(await protect(here, { mode: 'maximum-performance' })).toMatchObject({
@@ -127,12 +131,12 @@ test('maximum availability degrades, records the interval and resynchronizes', a
   const mode = 'maximum-availability';
   await protect(here, { mode, timeoutMs: 1_000 });
   const [primary, standby] = [await here.writable(), await there.led()];
-  await standby.unit.pull.stop();
+  await standby.userTenant.pull.stop();
   await run(primary, 'INSERT INTO t VALUES (1)');
   const degraded = leaderOf(primary).protectionInfo();
   expect(degraded).toMatchObject({ mode, level: 'resynchronization' });
   expect(degraded.degraded.at(-1)?.to).toBeNull();
-  await standby.unit.pull.start();
+  await standby.userTenant.pull.start();
   await expect.poll(() => leaderOf(primary).protectionInfo().level).toBe(mode);
   expect(leaderOf(primary).protectionInfo().degraded[0]?.to).toBeGreaterThan(0);
 });
@@ -144,11 +148,11 @@ test('a bounded RPO holds commits once the standby is that far behind', async ()
   await protect(here, { mode: 'maximum-performance', maxLagMs: 200 });
   const [primary, standby] = [await here.writable(), await there.led()];
   await run(primary, 'INSERT INTO t VALUES (1)');
-  await standby.unit.pull.stop();
-  const lagMicros = () => primary.unit.log.state().end.scn - standby.unit.log.state().end.scn;
+  await standby.userTenant.pull.stop();
+  const lagMicros = () => primary.userTenant.log.state().end.scn - standby.userTenant.log.state().end.scn;
   await expect.poll(lagMicros).toBeGreaterThan(200_000);
   const write = await held(primary, run(primary, 'INSERT INTO t VALUES (2)'));
-  await standby.unit.pull.start();
+  await standby.userTenant.pull.start();
   await write.reply;
 });
 

@@ -33,7 +33,7 @@ async function startSites(standby: NodesOptions = {}) {
   return { here, there, primary, standby: await there.led(), quiet };
 }
 
-const infoOf = ({ host, unit }: TenantNode) => tenantInfo(host, unit);
+const infoOf = ({ host, userTenant }: TenantNode) => tenantInfo(host, userTenant);
 
 /** Resolves when readers of that node are current as of now. */
 function current(site: TenantNodes, node: TenantNode): Promise<void> {
@@ -42,7 +42,7 @@ function current(site: TenantNodes, node: TenantNode): Promise<void> {
 }
 
 const failover = (node: TenantNode, maxLagMs: number, verify: boolean) =>
-  node.unit.role.command({ kind: 'activate', operationId: 'failover', maxLagMs, force: false, verify });
+  node.userTenant.role.command({ kind: 'activate', operationId: 'failover', maxLagMs, force: false, verify });
 
 test('the SCNs follow the clock through a cascade, and the lag grows once the primary is dead', {
   timeout,
@@ -51,9 +51,9 @@ test('the SCNs follow the clock through a cascade, and the lag grows once the pr
   const beyond = await startSite({ site: 'beyond', standbyOf: there });
   const last = await beyond.led();
   await quiet(2);
-  const { end } = primary.unit.log.state();
+  const { end } = primary.userTenant.log.state();
   await Promise.all([current(here, primary), current(there, standby), current(beyond, last)]);
-  expect(primary.unit.log.state().end).toEqual(end);
+  expect(primary.userTenant.log.state().end).toEqual(end);
   expect(infoOf(primary).followers[0]?.ackedScn).toBeGreaterThan(end.scn);
 
   await run(primary, 'INSERT INTO t VALUES (1)');
@@ -79,7 +79,7 @@ test('a recovery target in a quiet period is reached, and a switchover works at 
 }, async () => {
   const { here, there, primary, standby, quiet } = await startSites();
   await quiet();
-  const handlers = new TenantHandlers({ host: standby.host, registry: { get: () => standby.unit } });
+  const handlers = new TenantHandlers({ host: standby.host, registry: { get: () => standby.userTenant } });
   const until = nodeClock.wall() + 300_000;
   await handlers.recoverStandby('shop', { kind: 'scn', scn: until });
   await there.until('the target', () => infoOf(standby).standby?.syncStatus === 'RESTORE SUSPEND');
@@ -87,7 +87,7 @@ test('a recovery target in a quiet period is reached, and a switchover works at 
   await handlers.recoverStandby('shop', { kind: 'unlimited' });
 
   await quiet();
-  await standby.unit.role.command({ kind: 'switchover', operationId: 'over', planOnly: false });
+  await standby.userTenant.role.command({ kind: 'switchover', operationId: 'over', planOnly: false });
   await run(await there.writable(), 'INSERT INTO t VALUES (1)');
   await here.settled(there);
   await current(here, primary);
@@ -97,14 +97,14 @@ test('a delayed standby lags from the commit that it holds back, and its followe
   timeout,
 }, async () => {
   const { here, there, primary, standby, quiet } = await startSites({ count: 3, delayMs: 3_600_000 });
-  standby.unit.replica.apply.setDelay(0);
+  standby.userTenant.replica.apply.setDelay(0);
   await quiet();
   await there.settled(here);
   const [follower] = there.followersOf(standby);
   const now = nodeClock.wall();
-  await there.until('a current follower', () => follower.unit.replica.scns.probe() >= now);
+  await there.until('a current follower', () => follower.userTenant.replica.scns.probe() >= now);
 
-  standby.unit.replica.apply.setDelay(3_600_000);
+  standby.userTenant.replica.apply.setDelay(3_600_000);
   const before = nodeClock.wall();
   await run(primary, 'INSERT INTO t VALUES (1)');
   const after = nodeClock.wall();
@@ -115,14 +115,14 @@ test('a delayed standby lags from the commit that it holds back, and its followe
   expect(status?.lag.apply.seconds).toBeGreaterThanOrEqual((syncScn - after) / 1e6);
 
   const request = () =>
-    Promise.resolve([[standby.unit.record.id, follower.unit.log.state().end.lsn, syncScn]]);
+    Promise.resolve([[standby.userTenant.record.id, follower.userTenant.log.state().end.lsn, syncScn]]);
   await there.until(
     'a follower with the log',
-    () => follower.unit.log.state().end.lsn === standby.unit.log.state().end.lsn,
+    () => follower.userTenant.log.state().end.lsn === standby.userTenant.log.state().end.lsn,
   );
   await refreshFollowerScns(
     { self: follower.id, cluster: { links: { request } } },
-    { units: [follower.unit] },
+    { userTenants: [follower.userTenant] },
   );
   expect(infoOf(follower).syncScn).toBeGreaterThanOrEqual(syncScn);
 });
@@ -131,28 +131,30 @@ test('an idle protected tenant keeps its level and its lease, and a bounded RPO 
   timeout,
 }, async () => {
   const { primary, standby, quiet } = await startSites();
-  const { host, unit } = primary;
+  const { host, userTenant } = primary;
   await quiet();
-  await setProtection(host, unit, { mode: 'bounded-rpo', maxLagMs: 1_000 });
+  await setProtection(host, userTenant, { mode: 'bounded-rpo', maxLagMs: 1_000 });
   await quiet();
   // The standby confirms nothing from here on.
   const disk = Promise.withResolvers<void>();
   onTestFinished(() => disk.resolve());
-  const write = standby.unit.log.rawWrite.bind(standby.unit.log);
-  vi.spyOn(standby.unit.log, 'rawWrite').mockImplementation(chunk => disk.promise.then(() => write(chunk)));
+  const write = standby.userTenant.log.rawWrite.bind(standby.userTenant.log);
+  vi.spyOn(standby.userTenant.log, 'rawWrite').mockImplementation(chunk =>
+    disk.promise.then(() => write(chunk)),
+  );
   await run(primary, 'INSERT INTO t VALUES (1)');
   disk.resolve();
 
   const mode = 'maximum-availability';
-  await setProtection(host, unit, { mode, timeoutMs: 30_000 });
+  await setProtection(host, userTenant, { mode, timeoutMs: 30_000 });
   await quiet();
   const leaseAt = async () =>
-    nodeClock.now() - ((await standby.unit.local.observe()).lease?.ageMs ?? Number.POSITIVE_INFINITY);
+    nodeClock.now() - ((await standby.userTenant.local.observe()).lease?.ageMs ?? Number.POSITIVE_INFINITY);
   const quietAt = nodeClock.now();
   await expect.poll(leaseAt, { timeout }).toBeGreaterThan(quietAt);
-  expect(unit.lead().protectionInfo()).toMatchObject({ level: mode, degraded: [], problem: null });
+  expect(userTenant.lead().protectionInfo()).toMatchObject({ level: mode, degraded: [], problem: null });
   await run(primary, 'INSERT INTO t VALUES (2)');
-  await standby.unit.replica.apply.idle();
+  await standby.userTenant.replica.apply.idle();
   expect(await weakly(standby, 'SELECT id FROM t')).toEqual([[1], [2]]);
 });
 
@@ -164,7 +166,7 @@ test('a standby of an earlier release gets keep-alives, also behind a cascade', 
   const send = old.channel.send.bind(old.channel);
   old.channel.send = message =>
     send(message.kind === 'subscribe' ? { ...message, canQuiesce: undefined } : message);
-  const { end, proposalHistory } = standby.unit.log.state();
+  const { end, proposalHistory } = standby.userTenant.log.state();
   let lastScn = 0;
   await old.subscribe(end, proposalHistory, {
     onChunk: chunk => (lastScn = chunk.end.scn),
@@ -184,30 +186,30 @@ test('a primary that an operator opens passes the SCN of any standby without a w
   await here.until('a known standby', () => primary.host.followers(here.record.incarnation).length > 0);
   await expect.poll(() => here.store.followers(here.record.id)).toHaveLength(1);
   await standby.close();
-  const { host, unit } = await here.restart(primary);
+  const { host, userTenant } = await here.restart(primary);
   await here.until(
     'the restart check',
-    () => unit.leadership?.role.view().writesRefused?.code === 'OBS_ROLE_FENCE_PENDING',
+    () => userTenant.leadership?.role.view().writesRefused?.code === 'OBS_ROLE_FENCE_PENDING',
   );
   const before = nodeClock.wall();
-  const registry = { get: () => unit, findClosed: () => undefined };
+  const registry = { get: () => userTenant, findClosed: () => undefined };
   await new TenantHandlers({ host, registry }).openTenant('shop');
-  expect(unit.log.state().end.scn).toBeGreaterThanOrEqual(before);
+  expect(userTenant.log.state().end.scn).toBeGreaterThanOrEqual(before);
 });
 
 test('so does an idle primary that was open already, as after standby forget', { timeout }, async () => {
   const { primary, quiet } = await startSites();
   await quiet();
-  const { host, unit } = primary;
+  const { host, userTenant } = primary;
   const before = nodeClock.wall();
-  const registry = { get: () => unit, findClosed: () => undefined };
+  const registry = { get: () => userTenant, findClosed: () => undefined };
   await new TenantHandlers({ host, registry }).openTenant('shop');
-  expect(unit.log.state().end.scn).toBeGreaterThanOrEqual(before);
+  expect(userTenant.log.state().end.scn).toBeGreaterThanOrEqual(before);
 });
 
 test('a leadership that has ended serves no log to a peer that logged in before', { timeout }, async () => {
   const here = await startSite({ site: 'here' });
-  const leader = (await here.writable()).unit.lead();
+  const leader = (await here.writable()).userTenant.lead();
   const source = leader.peerTenant();
   expect(source.refusal()).toBeNull();
   await leader.close();

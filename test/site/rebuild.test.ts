@@ -22,7 +22,7 @@ const small = { logDiskBytesMax: 1_048_576 };
 /** Writes until nobody who runs has the oldest log any more, on disk or in memory. */
 async function outgrow(leader: TenantNode): Promise<number> {
   let count = 0;
-  while (cluster.running.some(({ unit }) => unit.log.state().beginLsn <= tailBytesMax + 65_536)) {
+  while (cluster.running.some(({ userTenant }) => userTenant.log.state().beginLsn <= tailBytesMax + 65_536)) {
     for (let each = 0; each < 4; each += 1) {
       await run(leader, `INSERT INTO t VALUES (${count}, '${'x'.repeat(20_000)}')`).then(
         () => {
@@ -35,7 +35,7 @@ async function outgrow(leader: TenantNode): Promise<number> {
       );
     }
     await cluster.settled();
-    for (const { unit } of cluster.running) await unit.engine.checkpoint();
+    for (const { userTenant } of cluster.running) await userTenant.engine.checkpoint();
   }
   return count;
 }
@@ -57,7 +57,7 @@ test('a replica that has missed too much log is copied anew, follows, and can le
   const back = await cluster.startNode(away.id);
   await run(leader, "INSERT INTO t VALUES (1000000, 'during the copy')");
   await cluster.settled();
-  expect(back.unit.log.state().beginLsn).toBeGreaterThan(0);
+  expect(back.userTenant.log.state().beginLsn).toBeGreaterThan(0);
   expect(await weakly(back, 'SELECT count(*) FROM t')).toEqual([[count + 1]]);
   expect(new Set(await cluster.digests()).size).toBe(1);
   await cluster.leadAt(back);
@@ -71,7 +71,7 @@ test('a copy that a checkpoint went through shows nothing before it has the log 
   const { leader, away } = await startWithTable();
   await away.close();
   await outgrow(leader);
-  const { engine } = leader.unit;
+  const { engine } = leader.userTenant;
   const snapshot = engine.snapshot.bind(engine);
   engine.snapshot = async () => {
     const copy = await snapshot();
@@ -80,7 +80,7 @@ test('a copy that a checkpoint went through shows nothing before it has the log 
     return copy;
   };
   const back = await cluster.startNode(away.id);
-  const { log, replica } = back.unit;
+  const { log, replica } = back.userTenant;
   const finishRebuild = log.finishRebuild.bind(log);
   let isFinished = false;
   log.finishRebuild = async copy => {
@@ -105,11 +105,11 @@ test('a rebuild that its node does not survive is begun anew at its next start',
   await away.close();
   await outgrow(leader);
   const first = await cluster.startNode(away.id);
-  await cluster.until('a rebuild that has begun', () => first.unit.log.state().isImpaired);
+  await cluster.until('a rebuild that has begun', () => first.userTenant.log.state().isImpaired);
   await first.close();
   const back = await cluster.startNode(away.id);
   await cluster.settled();
-  expect(back.unit.log.state().isImpaired).toBe(false);
+  expect(back.userTenant.log.state().isImpaired).toBe(false);
   expect(new Set(await cluster.digests()).size).toBe(1);
 });
 
@@ -121,7 +121,7 @@ test('a rebuild that all nodes stop in is finished without a leader, while the t
   const count = await outgrow(leader);
   cluster.mesh.copiesToLose = Infinity;
   const first = await cluster.startNode(away.id);
-  await cluster.until('a rebuild that has begun', () => first.unit.log.state().isImpaired);
+  await cluster.until('a rebuild that has begun', () => first.userTenant.log.state().isImpaired);
   for (const node of cluster.running) await node.close();
   cluster.mesh.copiesToLose = 0;
   await cluster.startNode(leader.id);
@@ -135,7 +135,7 @@ test('a replica that closes does not wait for the rest of its copy', { timeout: 
   const { leader, away } = await startWithTable();
   await away.close();
   await outgrow(leader);
-  const { engine } = leader.unit;
+  const { engine } = leader.userTenant;
   const snapshot = engine.snapshot.bind(engine);
   const rest = Promise.withResolvers<void>();
   engine.snapshot = async () => {
@@ -149,12 +149,12 @@ test('a replica that closes does not wait for the rest of its copy', { timeout: 
     });
   };
   const first = await cluster.startNode(away.id);
-  await cluster.until('a rebuild that has begun', () => first.unit.log.state().isImpaired);
+  await cluster.until('a rebuild that has begun', () => first.userTenant.log.state().isImpaired);
   await first.close();
   rest.resolve();
   const back = await cluster.startNode(away.id);
   await cluster.settled();
-  expect(back.unit.log.state().isImpaired).toBe(false);
+  expect(back.userTenant.log.state().isImpaired).toBe(false);
   expect(new Set(await cluster.digests()).size).toBe(1);
 });
 
@@ -166,8 +166,8 @@ test('a copy that is lost on its way is asked for again', { timeout: 60_000 }, a
   const back = await cluster.startNode(away.id);
   await cluster.until('copies that were lost', () => cluster.mesh.copiesToLose === 0);
   await cluster.settled();
-  expect(back.unit.log.state().isImpaired).toBe(false);
-  expect(back.unit.replica.problem).toBe(null);
+  expect(back.userTenant.log.state().isImpaired).toBe(false);
+  expect(back.userTenant.replica.problem).toBe(null);
   expect(new Set(await cluster.digests()).size).toBe(1);
 });
 
@@ -182,7 +182,7 @@ test('a rebuild that was begun is finished with another replica when the leader 
   spoil(away);
   cluster.mesh.copiesToLose = 1;
   await run(leader, "INSERT INTO t VALUES (1, 'one')");
-  await cluster.until('a rebuild that has begun', () => away.unit.log.state().isImpaired);
+  await cluster.until('a rebuild that has begun', () => away.userTenant.log.state().isImpaired);
   await leader.close();
   await cluster.until('the copy that was lost', () => cluster.mesh.copiesToLose === 0);
   await run(await cluster.writable(), "INSERT INTO t VALUES (2, 'two')");
@@ -194,7 +194,7 @@ test('a rebuild that was begun is finished with another replica when the leader 
 
 /** From now on nothing of what the log has goes into the engine that is open there now; it fails when it is told to. */
 function spoil(node: TenantNode, when: Promise<void> = Promise.resolve()): void {
-  const { engine } = node.unit;
+  const { engine } = node.userTenant;
   const damage = new ObError('OBS_TENANT_REDO_CORRUPT', { path: 'a test', detail: 'it is made up' });
   engine.apply = () => when.then(() => Promise.reject(damage));
 }
@@ -204,14 +204,14 @@ test('a replica whose engine cannot apply its log is copied anew, also when it f
 }, async () => {
   const { away } = await startWithTable();
   const failure = Promise.withResolvers<void>();
-  const { end } = away.unit.log.state();
+  const { end } = away.userTenant.log.state();
   spoil(away, failure.promise);
   await run(await cluster.writable(), 'CREATE TABLE unapplied (id INTEGER)');
-  await cluster.until('log to apply', () => away.unit.log.state().end.lsn > end.lsn);
+  await cluster.until('log to apply', () => away.userTenant.log.state().end.lsn > end.lsn);
   for (const node of cluster.running) if (node !== away) cluster.mesh.cut(node.id, away.id);
-  await cluster.until('a replica that knows no leader', () => away.unit.log.state().leader === null);
+  await cluster.until('a replica that knows no leader', () => away.userTenant.log.state().leader === null);
   failure.resolve();
-  await cluster.until('a replica that cannot go on', () => away.unit.replica.problem !== null);
+  await cluster.until('a replica that cannot go on', () => away.userTenant.replica.problem !== null);
   cluster.heal();
   await run(await cluster.writable(), "INSERT INTO t VALUES (1, 'one')");
   await cluster.settled();
@@ -225,27 +225,27 @@ test('log from before a copy is archived by a leader that was copied, as long as
   const { leader, away } = await startWithTable();
   const directory = makeArchivePlace(join(cluster.root, 'archive'));
   const terms = { binding: 'Mandatory', pieceSwitchIntervalMs: 86_400_000, lagTargetMs: null } as const;
-  const tellArchive = async ({ unit }: TenantNode, deferred: boolean) => {
+  const tellArchive = async ({ userTenant }: TenantNode, deferred: boolean) => {
     const dest = { ...terms, location: `file://${directory}`, enabled: true, deferred };
     await cluster.store.setArchiveDest(cluster.record.id, dest);
-    const { archive } = must(unit.leadership, 'a leadership');
+    const { archive } = must(userTenant.leadership, 'a leadership');
     await archive.setDest(dest);
     return archive;
   };
   const before = await tellArchive(leader, false);
-  await before.flushTo(leader.unit.log.state().end.lsn, 10_000);
+  await before.flushTo(leader.userTenant.log.state().end.lsn, 10_000);
   await tellArchive(leader, true);
   for (let id = 0; id < 10; id += 1)
     await run(leader, `INSERT INTO t VALUES (${id}, '${'x'.repeat(20_000)}')`);
   await cluster.settled();
-  for (const { unit } of cluster.running) await unit.engine.checkpoint();
+  for (const { userTenant } of cluster.running) await userTenant.engine.checkpoint();
   spoil(away);
   await run(leader, "INSERT INTO t VALUES (100, 'to apply')");
-  await cluster.until('a copy', () => away.unit.log.state().beginLsn > 200_000);
+  await cluster.until('a copy', () => away.userTenant.log.state().beginLsn > 200_000);
   await cluster.settled();
   await cluster.leadAt(away);
   const after = await tellArchive(away, false);
-  await after.flushTo(away.unit.log.state().end.lsn, 10_000);
+  await after.flushTo(away.userTenant.log.state().end.lsn, 10_000);
   expect(after.status()).toMatchObject({ state: 'DOING', round: { roundId: 1 } });
 });
 
@@ -272,7 +272,7 @@ test('a copy for which there is no room ends nothing, leaves nothing behind, and
   spoil(away);
   await run(leader, "INSERT INTO t VALUES (1, 'one')");
   await cluster.until('a copy without room', () => {
-    return away.unit.replica.problem?.code === 'OBS_REPLICA_COPY_NO_ROOM';
+    return away.userTenant.replica.problem?.code === 'OBS_REPLICA_COPY_NO_ROOM';
   });
   expect(existsSync(`${databaseFile}.part`)).toBe(false);
   isFull = false;
@@ -294,7 +294,7 @@ test('a leader of a standby whose engine cannot apply the log hands over, and is
     await there.settled(cluster);
     expect(spoiled.leads).toBe(false);
     expect(await weakly(spoiled, 'SELECT id FROM t')).toEqual([[1]]);
-    expect(spoiled.unit.replica.problem).toBe(null);
+    expect(spoiled.userTenant.replica.problem).toBe(null);
   } finally {
     await there.close();
   }
@@ -304,12 +304,12 @@ test('a replica whose engine fails to lead, though nothing is damaged, leads wit
   timeout: 60_000,
 }, async () => {
   const { leader, away } = await startWithTable();
-  const { engine } = away.unit;
+  const { engine } = away.userTenant;
   const failure = new ObError('OBS_TENANT_APPLY_ORDER', { start: 2, applied: 1 });
   engine.promote = () => Promise.reject(failure);
   await run(leader, "INSERT INTO t VALUES (1, 'one')");
   await cluster.leadAt(away);
-  expect(away.unit.engine).not.toBe(engine);
+  expect(away.userTenant.engine).not.toBe(engine);
   await run(away, "INSERT INTO t VALUES (2, 'two')");
   expect(new Set(await cluster.digests()).size).toBe(1);
 });
@@ -323,7 +323,7 @@ test('a leader whose engine is just being opened anew when its term ends follows
   try {
     await there.settled(cluster);
     const spoiled = await there.led();
-    const { engine, replica } = spoiled.unit;
+    const { engine, replica } = spoiled.userTenant;
     const closing = Promise.withResolvers<void>();
     const close = engine.close.bind(engine);
     engine.close = async () => {
@@ -354,20 +354,20 @@ test('a leader of a standby whose engine was opened anew is copied by other site
   try {
     await there.settled(cluster);
     const sole = await there.led();
-    const { engine, replica } = sole.unit;
-    const leadership = must(sole.unit.leadership, 'a leadership');
+    const { engine, replica } = sole.userTenant;
+    const leadership = must(sole.userTenant.leadership, 'a leadership');
     await (await leadership.peerTenant().openSnapshot()).close();
     engine.apply = () => Promise.reject(new ObError('OBS_LOG_RECYCLED', { from: 0, begin: 1 }));
     await run(primary, "INSERT INTO t VALUES (1, 'one')");
     await there.until('a failure', () => replica.apply.problem !== null);
     await there.until('a closed engine', () => !replica.hasEngine);
-    expect(tenantInfo(sole.host, sole.unit)).toMatchObject({
+    expect(tenantInfo(sole.host, sole.userTenant)).toMatchObject({
       role: 'STANDBY',
       standby: { syncStatus: 'NOT AVAILABLE' },
     });
     await primary.close();
     await there.until('another engine', () => replica.hasEngine && replica.engine !== engine);
-    expect(sole.unit.leadership).toBe(leadership);
+    expect(sole.userTenant.leadership).toBe(leadership);
     await (await leadership.peerTenant().openSnapshot()).close();
     const asked: unknown[] = [];
     const mayChangeRoles = (of: unknown): Promise<boolean> => {
@@ -398,12 +398,12 @@ test('a sole replica whose engine cannot apply its log has a role, and is promot
     const sole = await there.led();
     spoil(sole);
     await run(primary, "INSERT INTO t VALUES (1, 'one')");
-    await there.until('damage', () => sole.unit.replica.problem !== null);
+    await there.until('damage', () => sole.userTenant.replica.problem !== null);
     await primary.close();
     const order = { kind: 'activate', operationId: 'failover', maxLagMs: null, verify: false } as const;
-    const refused = sole.unit.role.command({ ...order, force: false });
+    const refused = sole.userTenant.role.command({ ...order, force: false });
     await expect(refused).rejects.toMatchObject({ code: 'OBS_ROLE_APPLY_STOPPED' });
-    await sole.unit.role.command({ ...order, force: false, overrides: ['unapplied'] });
+    await sole.userTenant.role.command({ ...order, force: false, overrides: ['unapplied'] });
     await run(await there.writable(), "INSERT INTO t VALUES (2, 'two')");
     expect(await weakly(sole, 'SELECT id FROM t')).toEqual([[2]]);
   } finally {
@@ -417,7 +417,7 @@ test('a replica whose checkpoint record is damaged is copied anew; its log was w
   const { leader, away } = await startWithTable();
   await run(leader, "INSERT INTO t VALUES (1, 'one')");
   await cluster.settled();
-  await away.unit.engine.checkpoint();
+  await away.userTenant.engine.checkpoint();
   await away.close();
   const { database } = tenantPaths(away.directory, cluster.record.id);
   const records = readdirSync(database).filter(name => name.startsWith('checkpoint'));

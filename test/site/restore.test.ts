@@ -63,7 +63,7 @@ async function headOfArchive(): Promise<ArchiveHead> {
 }
 
 /** `onBegun` runs when the place where the log has to be read from is known, and nothing of the file has been read. */
-async function backup({ host, unit }: TenantNode, onBegun = (): Promise<unknown> => Promise.resolve()) {
+async function backup({ host, userTenant }: TenantNode, onBegun = (): Promise<unknown> => Promise.resolve()) {
   const { clock, random, siteId } = host;
   const store = await openObjectStore(location, {
     clock,
@@ -72,17 +72,17 @@ async function backup({ host, unit }: TenantNode, onBegun = (): Promise<unknown>
     dataDirectory: null,
     access: 'begin',
   });
-  const snapshot = await unit.engine.snapshot();
+  const snapshot = await userTenant.engine.snapshot();
   try {
     await onBegun();
     return await writeBaseBackup({
       store,
-      tenant: { name: 'shop', incarnation: unit.record.incarnation, stream: userLogStream },
+      tenant: { name: 'shop', incarnation: userTenant.record.incarnation, stream: userLogStream },
       siteId,
       snapshot,
-      log: unit.log,
-      blockBytes: unit.log.blockBytes,
-      archivedTo: position => unit.archive.flushTo(position.lsn, 10_000),
+      log: userTenant.log,
+      blockBytes: userTenant.log.blockBytes,
+      archivedTo: position => userTenant.archive.flushTo(position.lsn, 10_000),
       clock,
       random,
     });
@@ -117,7 +117,7 @@ async function restored(
   const record = await target.store.addTenant({ ...identity, createTime: nodeClock.wall() });
   try {
     await works.copy(record, 7, { kind: 'restore', from: location, untilScn }, progress);
-    const { engine, log } = must(registry.replica(record.id)?.unit, 'a unit');
+    const { engine, log } = must(registry.replica(record.id)?.userTenant, 'a unit');
     await target.until('a copy that shows all', () => engine.state().appliedLsn >= log.state().end.lsn);
     const session = engine.openSession({ weak: true });
     const sql = 'SELECT substr(v, 1, 4) FROM t ORDER BY id';
@@ -142,34 +142,40 @@ async function cancelRecovery({ pull, role }): Promise<void> {
 async function forked(lost: 'while it was taken' | 'before it began'): Promise<() => Promise<void>> {
   const here = await start({ site: 'here' });
   const old = await here.writable();
-  await old.unit.archive.setDest(archived());
+  await old.userTenant.archive.setDest(archived());
   await run(old, 'CREATE TABLE t (id INTEGER PRIMARY KEY, v TEXT)');
   await backup(old);
   for (const id of [1, 2, 3]) await run(old, `INSERT INTO t VALUES (${id}, '${'kept'.repeat(1_000)}')`);
-  await old.unit.engine.checkpoint();
+  await old.userTenant.engine.checkpoint();
   const there = await start({ site: 'there', standbyOf: here });
   await there.settled(here);
-  const { unit } = await there.led();
-  await cancelRecovery(unit);
+  const { userTenant } = await there.led();
+  await cancelRecovery(userTenant);
 
   const lose = async (): Promise<void> => {
     await run(old, `UPDATE t SET v = '${'lost'.repeat(1_000)}' WHERE id = 1`);
-    await old.unit.engine.checkpoint();
+    await old.userTenant.engine.checkpoint();
   };
   if (lost === 'before it began') await lose();
   const { minimum } = await backup(old, lost === 'before it began' ? undefined : lose);
-  expect(minimum.lsn).toBeGreaterThan(unit.log.state().end.lsn);
+  expect(minimum.lsn).toBeGreaterThan(userTenant.log.state().end.lsn);
   await old.close();
 
   return async () => {
-    await unit.archive.setDest(archived());
+    await userTenant.archive.setDest(archived());
     const operationId = nodeRandom.uuid();
-    await unit.role.command({ kind: 'activate', operationId, maxLagMs: null, force: true, verify: false });
+    await userTenant.role.command({
+      kind: 'activate',
+      operationId,
+      maxLagMs: null,
+      force: true,
+      verify: false,
+    });
     const primary = await there.writable();
     await run(primary, 'CREATE TABLE later (v TEXT)');
-    while (unit.log.state().end.lsn <= minimum.lsn)
+    while (userTenant.log.state().end.lsn <= minimum.lsn)
       await run(primary, `INSERT INTO later VALUES ('${'new'.repeat(1_000)}')`);
-    await unit.archive.flushTo(unit.log.state().end.lsn, 10_000);
+    await userTenant.archive.flushTo(userTenant.log.state().end.lsn, 10_000);
   };
 }
 
@@ -192,32 +198,42 @@ test.each(['before', 'after'] as const)(
   async begun => {
     const here = await start({ site: 'here' });
     const old = await here.writable();
-    await old.unit.archive.setDest(archived());
+    await old.userTenant.archive.setDest(archived());
     await run(old, 'CREATE TABLE t (id INTEGER PRIMARY KEY, v TEXT)');
     await backup(old);
     await run(old, `INSERT INTO t VALUES (1, 'kept')`);
     const there = await start({ site: 'there', standbyOf: here });
     await there.settled(here);
-    const { unit } = await there.led();
-    await cancelRecovery(unit);
+    const { userTenant } = await there.led();
+    await cancelRecovery(userTenant);
     await run(old, `UPDATE t SET v = 'lost'`);
-    await old.unit.archive.flushTo(old.unit.log.state().end.lsn, 10_000);
-    expect(old.unit.archive.status()?.archivedLsn).toBeGreaterThan(unit.log.state().end.lsn);
+    await old.userTenant.archive.flushTo(old.userTenant.log.state().end.lsn, 10_000);
+    expect(old.userTenant.archive.status()?.archivedLsn).toBeGreaterThan(userTenant.log.state().end.lsn);
     await old.close();
     const operationId = nodeRandom.uuid();
-    await unit.role.command({ kind: 'activate', operationId, maxLagMs: null, force: true, verify: false });
+    await userTenant.role.command({
+      kind: 'activate',
+      operationId,
+      maxLagMs: null,
+      force: true,
+      verify: false,
+    });
     const primary = await there.writable();
     await run(primary, `INSERT INTO t VALUES (2, 'kept')`);
 
     const again = await start({ site: 'here', standbyOf: there });
     await again.settled(there);
     const standby = await again.led();
-    if (begun === 'before') await standby.unit.archive.setDest(archived());
-    await standby.unit.role.command({ kind: 'switchover', operationId: nodeRandom.uuid(), planOnly: false });
+    if (begun === 'before') await standby.userTenant.archive.setDest(archived());
+    await standby.userTenant.role.command({
+      kind: 'switchover',
+      operationId: nodeRandom.uuid(),
+      planOnly: false,
+    });
     const back = await again.writable();
-    if (begun === 'after') await back.unit.archive.setDest(archived());
+    if (begun === 'after') await back.userTenant.archive.setDest(archived());
     await run(back, `INSERT INTO t VALUES (3, 'kept')`);
-    await back.unit.archive.flushTo(back.unit.log.state().end.lsn, 10_000);
+    await back.userTenant.archive.flushTo(back.userTenant.log.state().end.lsn, 10_000);
     expect(await restored()).toEqual(kept);
   },
 );
@@ -231,7 +247,7 @@ test('a restore ends when a failover cuts off what its backup was taken with', {
 /** An archive with a backup and some log behind it. Returns the paths of the last segments, oldest first. */
 async function withSegments(count: number): Promise<string[]> {
   const leader = await (await start({ site: 'here' })).writable();
-  const { archive, log } = leader.unit;
+  const { archive, log } = leader.userTenant;
   await archive.setDest(archived());
   await run(leader, 'CREATE TABLE t (id INTEGER PRIMARY KEY, v TEXT)');
   await backup(leader);
@@ -274,7 +290,7 @@ test('a restore goes on for as long as log comes, though a read may fail once', 
 test('the last moment before a gap is restored', { timeout }, async () => {
   const here = await start({ site: 'here', isAlone: true, settings: { logDiskBytesMax: 1_048_576 } });
   const leader = await here.writable();
-  const { archive, engine, log } = leader.unit;
+  const { archive, engine, log } = leader.userTenant;
   await archive.setDest(archived());
   await run(leader, 'CREATE TABLE t (id INTEGER PRIMARY KEY, v TEXT)');
   await backup(leader);

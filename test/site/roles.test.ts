@@ -23,7 +23,7 @@ async function start(options: Parameters<typeof TenantNodes.start>[0] = {}): Pro
   return cluster;
 }
 
-const viewOf = (node: TenantNode): RoleView => node.unit.role.view();
+const viewOf = (node: TenantNode): RoleView => node.userTenant.role.view();
 
 /** A primary of three replicas, and a standby of three that has all of it. */
 async function startPair(): Promise<{ readonly here: TenantNodes; readonly there: TenantNodes }> {
@@ -60,14 +60,14 @@ test('a leader that heard the one before it opens at once; after a restart of al
   const leader = await cluster.writable();
   await cluster.settled();
   const follower = must(cluster.followersOf(leader)[0], 'a follower');
-  await cluster.until('a follower that heard it', () => follower.unit.replica.heardLeader !== null);
+  await cluster.until('a follower that heard it', () => follower.userTenant.replica.heardLeader !== null);
   await cluster.leadAt(follower);
   await Promise.all(cluster.running.map(node => node.close()));
   for (const id of cluster.ids) await cluster.startNode(id);
   const led = await cluster.led();
   await cluster.until(
     'a restart check that waits',
-    () => led.unit.leadership?.role.view().writesRefused?.code === 'OBS_ROLE_FENCE_PENDING',
+    () => led.userTenant.leadership?.role.view().writesRefused?.code === 'OBS_ROLE_FENCE_PENDING',
   );
   await expect(run(led, 'CREATE TABLE t (id INTEGER)')).rejects.toMatchObject({
     code: 'OBS_TENANT_WRITES_REFUSED',
@@ -78,16 +78,16 @@ test('a leader that heard the one before it opens at once; after a restart of al
   expect(await weakly(led, 'SELECT 1')).toEqual([[1]]);
   // Who takes over from a leader that still asks has to ask too.
   const next = must(cluster.followersOf(led)[0], 'a follower');
-  await led.unit.log.transfer(next.id);
+  await led.userTenant.log.transfer(next.id);
   await cluster.until('a restart check of the next leader', () => {
-    const { leadership } = next.unit;
+    const { leadership } = next.userTenant;
     return leadership?.role.view().writesRefused?.code === 'OBS_ROLE_FENCE_PENDING';
   });
   expect(next.isWritable).toBe(false);
-  next.unit.role.openAnyway();
+  next.userTenant.role.openAnyway();
   const opened = await cluster.writable();
   await cluster.until('followers that hear of it', () =>
-    cluster.followersOf(opened).every(({ unit }) => unit.replica.heardLeader !== null),
+    cluster.followersOf(opened).every(({ userTenant }) => userTenant.replica.heardLeader !== null),
   );
 });
 
@@ -98,7 +98,7 @@ test('a standby follows its source through changes of leaders on both sites', { 
     const moved = turn % 2 === 0 ? here : there;
     const leader = await moved.led();
     const next = must(moved.followersOf(leader)[turn % 2], 'a follower');
-    await leader.unit.log.transfer(next.id).catch((error: unknown) => {
+    await leader.userTenant.log.transfer(next.id).catch((error: unknown) => {
       if (!isObError(error)) throw error;
     });
     await insert(here, turn + 100);
@@ -124,7 +124,7 @@ test('a switchover goes to the leaders of both sites, and back, and every replic
     planOnly: false,
   });
   const to = await there.led();
-  const { row } = await to.unit.role.command(operation());
+  const { row } = await to.userTenant.role.command(operation());
   expect(row).toMatchObject({ role: 'PRIMARY', epoch: 2, site: 'there' });
   await insert(there, 2);
   await here.settled(there);
@@ -135,7 +135,7 @@ test('a switchover goes to the leaders of both sites, and back, and every replic
   await there.leadAt(must(there.followersOf(leader)[0], 'a follower'));
   await insert(there, 3);
   await here.settled(there);
-  await (await here.led()).unit.role.command(operation());
+  await (await here.led()).userTenant.role.command(operation());
   await insert(here, 4);
   await there.settled(here);
   await expectEqual(here, there);
@@ -151,13 +151,13 @@ test('a primary whose old source has another password by now finds it after a re
   await there.settled(here);
   const switchTo = async (cluster: TenantNodes): Promise<void> => {
     const operationId = nodeRandom.uuid();
-    await (await cluster.led()).unit.role.command({ kind: 'switchover', operationId, planOnly: false });
+    await (await cluster.led()).userTenant.role.command({ kind: 'switchover', operationId, planOnly: false });
   };
   await switchTo(there);
   await insert(there, 1);
   await here.settled(there);
   for (const cluster of [here, there]) cluster.password = 'battery staple';
-  const { pull } = (await here.led()).unit;
+  const { pull } = (await here.led()).userTenant;
   const followAnew = () => pull.setSource({ service: there.route(), location: null, delayMs: 0 });
   const login = async (): Promise<string> =>
     JSON.stringify((await there.store.followers(there.record.id)).map(({ route }) => route.credential));
@@ -186,7 +186,7 @@ test('a restarted primary is known to a standby that does not show the change of
   const login = async (): Promise<string> =>
     JSON.stringify((await here.store.followers(here.record.id)).map(({ route }) => route.credential));
   const before = await login();
-  await (await there.led()).unit.pull.setSource({ service: here.route(), location: null, delayMs: 0 });
+  await (await there.led()).userTenant.pull.setSource({ service: here.route(), location: null, delayMs: 0 });
   await expect.poll(login).not.toBe(before);
   await here.restart(await here.led());
   await insert(here, 1);
@@ -196,9 +196,9 @@ test('a primary without an archive says so after a failover, and so does whoever
   timeout,
 }, async () => {
   const here = await start({ site: 'here', count: 1 });
-  const { unit } = await here.writable();
+  const { userTenant } = await here.writable();
   const location = `file://${makeArchivePlace(join(here.root, 'archive'))}`;
-  await unit.archive.setDest({
+  await userTenant.archive.setDest({
     location,
     binding: 'Optional',
     pieceSwitchIntervalMs: 86_400_000,
@@ -211,7 +211,7 @@ test('a primary without an archive says so after a failover, and so does whoever
   for (const standby of [there, third]) await standby.settled(here);
   const infoOf = async (cluster: TenantNodes) => {
     const leader = await cluster.writable();
-    return tenantInfo(leader.host, leader.unit);
+    return tenantInfo(leader.host, leader.userTenant);
   };
   const unarchived = {
     nextStep: expect.stringMatching(/^Set up archiving at this site/),
@@ -225,13 +225,13 @@ test('a primary without an archive says so after a failover, and so does whoever
     force: true,
     verify: false,
   } as const;
-  await (await there.led()).unit.role.command(activate);
+  await (await there.led()).userTenant.role.command(activate);
   expect(await infoOf(there)).toMatchObject(unarchived);
 
-  await (await third.led()).unit.pull.setSource({ service: there.route(), location: null, delayMs: 0 });
+  await (await third.led()).userTenant.pull.setSource({ service: there.route(), location: null, delayMs: 0 });
   await third.settled(there);
   const operationId = nodeRandom.uuid();
-  await (await third.led()).unit.role.command({ kind: 'switchover', operationId, planOnly: false });
+  await (await third.led()).userTenant.role.command({ kind: 'switchover', operationId, planOnly: false });
   expect(await infoOf(third)).toMatchObject(unarchived);
   await third.restart(await third.led());
   expect(await infoOf(third)).toMatchObject(unarchived);
@@ -255,17 +255,17 @@ test('an old primary that hears of a failover from the archive of both sites fol
       deferred: false,
     } as const;
     await cluster.store.setArchiveDest(cluster.record.id, dest);
-    await (await cluster.led()).unit.archive.setDest(dest);
+    await (await cluster.led()).userTenant.archive.setDest(dest);
   }
   await run(await here.writable(), 'CREATE TABLE t (id INTEGER PRIMARY KEY, v TEXT)');
   await there.settled(here);
   const operationId = nodeRandom.uuid();
-  await (await there.led()).unit.role.command({ kind: 'switchover', operationId, planOnly: false });
+  await (await there.led()).userTenant.role.command({ kind: 'switchover', operationId, planOnly: false });
   await insert(there, 1);
   await here.settled(there);
   const old = await there.led();
   await old.close();
-  const { role } = (await here.led()).unit;
+  const { role } = (await here.led()).userTenant;
   const failover = { kind: 'activate', maxLagMs: null, force: false, verify: false } as const;
   await role.command({ ...failover, operationId: nodeRandom.uuid() });
   await insert(here, 2);
@@ -282,7 +282,7 @@ test('a switchover is refused while the archive that has to take the seal is def
   const here = await start({ count: 1, site: 'here' });
   const primary = await here.writable();
   const archiveTo = (deferred: boolean): Promise<void> =>
-    primary.unit.archive.setDest({
+    primary.userTenant.archive.setDest({
       location: `file://${makeArchivePlace(join(here.root, 'archive'))}`,
       binding: 'Optional',
       pieceSwitchIntervalMs: 86_400_000,
@@ -292,11 +292,11 @@ test('a switchover is refused while the archive that has to take the seal is def
     });
   await archiveTo(false);
   await run(primary, 'CREATE TABLE t (id INTEGER PRIMARY KEY, v TEXT)');
-  await primary.unit.archive.flushTo(primary.unit.log.state().end.lsn, 10_000);
+  await primary.userTenant.archive.flushTo(primary.userTenant.log.state().end.lsn, 10_000);
   const there = await start({ count: 1, site: 'there', standbyOf: here });
   await there.settled(here);
   await archiveTo(true);
-  const { role } = (await there.led()).unit;
+  const { role } = (await there.led()).userTenant;
   const operationId = nodeRandom.uuid();
   await expect(role.command({ kind: 'switchover', operationId, planOnly: false })).rejects.toMatchObject({
     code: 'OBS_ARCHIVE_STOPPED',
@@ -319,7 +319,7 @@ test('a switchover is refused while the archive that has to take the seal takes 
     const endpoint = await media.listen();
     const here = await start({ count: 1, site: 'here' });
     const primary = await here.writable();
-    await primary.unit.archive.setDest({
+    await primary.userTenant.archive.setDest({
       location: `s3://bucket/shop?endpoint=${endpoint}&access_id=test-key&access_key=secret&s3_region=r`,
       binding: 'Optional',
       pieceSwitchIntervalMs: 86_400_000,
@@ -330,11 +330,11 @@ test('a switchover is refused while the archive that has to take the seal takes 
     await run(primary, 'CREATE TABLE t (id INTEGER PRIMARY KEY, v TEXT)');
     const there = await start({ count: 1, site: 'there', standbyOf: here });
     await there.settled(here);
-    await primary.unit.archive.flushTo(primary.unit.log.state().end.lsn, 10_000);
-    const { role } = (await there.led()).unit;
+    await primary.userTenant.archive.flushTo(primary.userTenant.log.state().end.lsn, 10_000);
+    const { role } = (await there.led()).userTenant;
     const operationId = nodeRandom.uuid();
     // Media are tried when they are opened, which they are by now.
-    await primary.unit.role.command({ kind: 'switchover-to-standby', operationId, verify: true });
+    await primary.userTenant.role.command({ kind: 'switchover-to-standby', operationId, verify: true });
     media.faultFor = ({ method }) => (method === 'PUT' ? 'denied' : undefined);
     const refusal = { code: 'OBS_ARCHIVE_DENIED' };
     await expect(role.command({ kind: 'switchover', operationId, planOnly: false })).rejects.toMatchObject(
@@ -343,7 +343,7 @@ test('a switchover is refused while the archive that has to take the seal takes 
     expect(viewOf(primary).row).toMatchObject({ role: 'PRIMARY', switchoverStatus: 'NORMAL' });
     await insert(here, 1);
     await expect
-      .poll(() => primary.unit.archive.status()?.comment, { timeout: 10_000 })
+      .poll(() => primary.userTenant.archive.status()?.comment, { timeout: 10_000 })
       .toMatch(/was denied/);
     await expect(role.command({ kind: 'resume' })).rejects.toMatchObject(refusal);
     await insert(here, 2);
@@ -362,19 +362,21 @@ test('a failover at the primary is refused, and so is a pull: it goes on leading
   const here = await start({ count: 1 });
   const primary = await here.writable();
   await run(primary, 'CREATE TABLE t (id INTEGER PRIMARY KEY, v TEXT)');
-  const { unit } = primary;
+  const { userTenant } = primary;
   const operationId = nodeRandom.uuid();
   const failover = { kind: 'activate', operationId, maxLagMs: null, force: false, verify: false } as const;
   const refusal = { code: 'OBS_ROLE_NOT_STANDBY' };
-  await expect(unit.role.command(failover)).rejects.toMatchObject(refusal);
+  await expect(userTenant.role.command(failover)).rejects.toMatchObject(refusal);
   await insert(here, 1);
   // Had it begun to apply its own log, that would have failed by now.
-  await unit.replica.apply.idle();
-  expect(unit.replica.apply.problem).toBeNull();
-  await expect(must(unit.leadership, 'a leadership').local.startPulling()).rejects.toMatchObject(refusal);
+  await userTenant.replica.apply.idle();
+  expect(userTenant.replica.apply.problem).toBeNull();
+  await expect(must(userTenant.leadership, 'a leadership').local.startPulling()).rejects.toMatchObject(
+    refusal,
+  );
   await insert(here, 2);
-  await unit.replica.apply.idle();
-  expect(unit.replica.apply.problem).toBeNull();
+  await userTenant.replica.apply.idle();
+  expect(userTenant.replica.apply.problem).toBeNull();
   expect(primary.isWritable).toBe(true);
 });
 
@@ -385,13 +387,13 @@ test('a failover of a standby with several replicas opens with what a majority h
   await insert(here, 1);
   await there.settled(here);
   await Promise.all(here.running.map(node => node.close()));
-  const { role } = (await there.led()).unit;
+  const { role } = (await there.led()).userTenant;
   const operationId = nodeRandom.uuid();
   await role.command({ kind: 'activate', operationId, maxLagMs: null, force: true, verify: false });
   await insert(there, 2);
   expect(await rows(await there.writable(), 'SELECT id FROM t ORDER BY id')).toEqual([[1], [2]]);
   expect(new Set(await there.digests()).size).toBe(1);
-  for (const node of there.running) expect(node.unit.log.state().accessMode).toBe('APPEND');
+  for (const node of there.running) expect(node.userTenant.log.state().accessMode).toBe('APPEND');
 });
 
 test('a failover is refused while a primary serves from none of the servers that it had when it was named', {
@@ -426,27 +428,27 @@ test('a failover is refused while a primary serves from none of the servers that
       verify: false,
     }) as const;
   const refusal = { code: 'OBS_ROLE_PRIMARY_ALIVE' };
-  await expect(follower.unit.role.command(failover())).rejects.toMatchObject(refusal);
+  await expect(follower.userTenant.role.command(failover())).rejects.toMatchObject(refusal);
   // A standby that begins again knows it too, and follows on.
   await there.restart(follower);
-  const { host, unit } = await there.led();
-  await expect(unit.role.command(failover())).rejects.toMatchObject(refusal);
+  const { host, userTenant } = await there.led();
+  await expect(userTenant.role.command(failover())).rejects.toMatchObject(refusal);
   await insert(here, 3);
   await there.settled(here);
   // Whoever gives it another password is told where the primary is by now, beside where it was.
-  const service = must(unit.pull.source?.service, 'a source over the network');
+  const service = must(userTenant.pull.source?.service, 'a source over the network');
   const credential = { kind: 'password', user: 'root', password: 'not this one' } as const;
-  await unit.pull.setSource({ service: { ...service, credential }, location: null, delayMs: 0 });
-  await there.until('a refusal', () => unit.pull.status()?.status === 'CHECK USER OR PASSWORD');
+  await userTenant.pull.setSource({ service: { ...service, credential }, location: null, delayMs: 0 });
+  await there.until('a refusal', () => userTenant.pull.status()?.status === 'CHECK USER OR PASSWORD');
   const told = [...service.addresses, ...here.route().addresses].map(addressText).join(';');
-  expect(tenantInfo(host, unit).nextStep).toContain(`--from '${told}' --user root@`);
+  expect(tenantInfo(host, userTenant).nextStep).toContain(`--from '${told}' --user root@`);
 });
 
 test('a role change whose leader is lost is resumed by the next leader', { timeout }, async () => {
   const { here, there } = await startPair();
   await insert(here, 1);
   const leader = await here.led();
-  const sealing = leader.unit.role.command({
+  const sealing = leader.userTenant.role.command({
     kind: 'switchover-to-standby',
     operationId: nodeRandom.uuid(),
     verify: false,
@@ -454,20 +456,20 @@ test('a role change whose leader is lost is resumed by the next leader', { timeo
   here.isolate(leader);
   expect(await kindOf(sealing)).not.toBe('done');
   const next = await here.until('another leader', () =>
-    here.followersOf(leader).some(({ unit }) => unit.leadership !== null),
+    here.followersOf(leader).some(({ userTenant }) => userTenant.leadership !== null),
   );
   expect(next).toBe(undefined);
   here.heal();
   const led = await here.led();
   // Whatever the row says by now, the same command brings it to its end.
-  await led.unit.role.command({
+  await led.userTenant.role.command({
     kind: 'switchover-to-standby',
     operationId: nodeRandom.uuid(),
     verify: false,
   });
   expect(viewOf(led).row).toMatchObject({ role: 'STANDBY', switchoverStatus: 'NORMAL' });
   await there.settled(here);
-  await (await there.led()).unit.role.command({ kind: 'switchover-to-primary', verify: false });
+  await (await there.led()).userTenant.role.command({ kind: 'switchover-to-primary', verify: false });
   await insert(there, 2);
   await here.settled(there);
   await expectEqual(there, here);

@@ -9,7 +9,7 @@ async function startSealed(): Promise<{ readonly here: TenantNodes; readonly the
   const there = await TenantNodes.start({ site: 'there', count: 1, standbyOf: here });
   onTestFinished(() => there.close());
   await there.settled(here);
-  const { role } = (await here.led()).unit;
+  const { role } = (await here.led()).userTenant;
   await role.command({ kind: 'switchover-to-standby', operationId: 'first', verify: false });
   return { here, there };
 }
@@ -18,7 +18,7 @@ test('a sealed primary that has restarted rolls back only when its silent standb
   const { here, there } = await startSealed();
   await (await there.led()).close();
   await here.restart(await here.led());
-  const { role } = (await here.led()).unit;
+  const { role } = (await here.led()).userTenant;
   await expect(role.command({ kind: 'rollback' })).rejects.toMatchObject({
     code: 'OBS_ROLE_SEAL_UNCONFIRMED',
     message: expect.stringContaining('site there'),
@@ -32,12 +32,12 @@ test('a new primary that restarts waits for the old one, which never got to foll
   const { here, there } = await startSealed();
   const [old, next] = [await here.led(), await there.led()];
   let closing = Promise.resolve();
-  await next.unit.role.command({ kind: 'switchover-to-primary', verify: false }, ({ step }) => {
+  await next.userTenant.role.command({ kind: 'switchover-to-primary', verify: false }, ({ step }) => {
     if (step === 'O5') closing = old.close();
   });
   await closing;
   await there.restart(next);
-  const { role } = (await there.led()).unit;
+  const { role } = (await there.led()).userTenant;
   await expect.poll(() => role.view().writesRefused?.message).toContain('site here');
   await there.store.forgetFollower(there.record.id, 'here');
   await run(await there.writable(), 'INSERT INTO t VALUES (1)');
@@ -48,10 +48,14 @@ test('a sealed site whose servers have all restarted has its log up to the seal,
   onTestFinished(() => here.close());
   await run(await here.writable(), 'CREATE TABLE t (id INTEGER PRIMARY KEY)');
   const before = await here.led();
-  await before.unit.role.command({ kind: 'switchover-to-standby', operationId: 'first', verify: false });
+  await before.userTenant.role.command({
+    kind: 'switchover-to-standby',
+    operationId: 'first',
+    verify: false,
+  });
   const others = here.followersOf(before);
   await Promise.all(here.running.map(node => node.close()));
   for (const { id } of others) await here.startNode(id);
-  await (await here.led()).unit.role.command({ kind: 'rollback' });
+  await (await here.led()).userTenant.role.command({ kind: 'rollback' });
   await run(await here.writable(), 'INSERT INTO t VALUES (1)');
 });

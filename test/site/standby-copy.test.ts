@@ -69,7 +69,7 @@ async function expectNothingLeft(): Promise<void> {
 
 test('a copy that nobody disturbs opens', async () => {
   await copy(() => {});
-  expect(registry.replica(record.id)?.unit).toBeDefined();
+  expect(registry.replica(record.id)?.userTenant).toBeDefined();
   expect((await target.store.role(record.id)).role).toBe('STANDBY');
 });
 

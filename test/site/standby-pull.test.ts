@@ -55,21 +55,22 @@ test('a bound before log that is on its way to the disk is refused, and the one 
   const disk = Promise.withResolvers<void>();
   try {
     await there.settled(here);
-    const { unit, host } = await there.led();
-    const write = unit.log.rawWrite.bind(unit.log);
-    vi.spyOn(unit.log, 'rawWrite').mockImplementation(async chunk => {
+    const { userTenant, host } = await there.led();
+    const write = userTenant.log.rawWrite.bind(userTenant.log);
+    vi.spyOn(userTenant.log, 'rawWrite').mockImplementation(async chunk => {
       await disk.promise;
       return write(chunk);
     });
     await run(await here.writable(), 'CREATE TABLE t (id INTEGER)');
-    const isAhead = (): boolean => (unit.pull.status()?.received.lsn ?? 0) > unit.log.state().end.lsn;
+    const isAhead = (): boolean =>
+      (userTenant.pull.status()?.received.lsn ?? 0) > userTenant.log.state().end.lsn;
     await there.until('log that is here and not durable', isAhead);
-    const registry = { get: () => unit } as unknown as TenantRegistry;
-    const until = { kind: 'scn', scn: unit.log.state().end.scn } as const;
+    const registry = { get: () => userTenant } as unknown as TenantRegistry;
+    const until = { kind: 'scn', scn: userTenant.log.state().end.scn } as const;
     await expect(new TenantHandlers({ host, registry }).recoverStandby('shop', until)).rejects.toMatchObject({
       code: 'OBS_STANDBY_UNTIL_PASSED',
     });
-    expect(unit.role.view().row.recoveryUntilScn).toBe(scnUnlimited);
+    expect(userTenant.role.view().row.recoveryUntilScn).toBe(scnUnlimited);
     disk.resolve();
     await there.settled(here);
   } finally {
@@ -86,26 +87,26 @@ test('a switchover that was rolled back leaves a delayed standby delayed', { tim
   const there = await TenantNodes.start({ site: 'there', count: 1, standbyOf: here, delayMs, settings });
   const disk = Promise.withResolvers<void>();
   try {
-    const { unit } = await there.led();
-    const write = unit.log.rawWrite.bind(unit.log);
+    const { userTenant } = await there.led();
+    const write = userTenant.log.rawWrite.bind(userTenant.log);
     // The seal does not become durable here in time; what came before it did, or the switchover would not begin.
-    vi.spyOn(unit.log, 'rawWrite').mockImplementation(async chunk => {
-      if (unit.role.view().row.operation !== null) await disk.promise;
+    vi.spyOn(userTenant.log, 'rawWrite').mockImplementation(async chunk => {
+      if (userTenant.role.view().row.operation !== null) await disk.promise;
       return write(chunk);
     });
     const operationId = nodeRandom.uuid();
     await expect(
-      unit.role.command({ kind: 'switchover', operationId, planOnly: false }),
+      userTenant.role.command({ kind: 'switchover', operationId, planOnly: false }),
     ).rejects.toMatchObject({ code: 'OBS_ROLE_NOT_SYNCED' });
     disk.resolve();
-    await unit.role.command({ kind: 'rollback' });
+    await userTenant.role.command({ kind: 'rollback' });
     const writer = await here.writable();
     await run(writer, 'CREATE TABLE t (id INTEGER)');
-    const { end } = writer.unit.log.state();
-    await there.until('a standby with all of the log', () => unit.log.state().end.lsn >= end.lsn);
-    await unit.replica.apply.idle();
-    expect(unit.engine.state().appliedLsn).toBeLessThan(end.lsn);
-    expect(unit.replica.apply.delayMs).toBe(delayMs);
+    const { end } = writer.userTenant.log.state();
+    await there.until('a standby with all of the log', () => userTenant.log.state().end.lsn >= end.lsn);
+    await userTenant.replica.apply.idle();
+    expect(userTenant.engine.state().appliedLsn).toBeLessThan(end.lsn);
+    expect(userTenant.replica.apply.delayMs).toBe(delayMs);
   } finally {
     disk.resolve();
     await there.close();
@@ -121,23 +122,29 @@ test('a standby that was given another source during a failover follows again wh
   try {
     await there.settled(here);
     const stuck = await there.led();
-    vi.spyOn(stuck.unit.log, 'flashback').mockRejectedValue(new ObError('OBS_LOG_LEASE_LOST'));
+    vi.spyOn(stuck.userTenant.log, 'flashback').mockRejectedValue(new ObError('OBS_LOG_LEASE_LOST'));
     const operationId = nodeRandom.uuid();
     await expect(
-      stuck.unit.role.command({ kind: 'activate', operationId, maxLagMs: null, force: true, verify: false }),
+      stuck.userTenant.role.command({
+        kind: 'activate',
+        operationId,
+        maxLagMs: null,
+        force: true,
+        verify: false,
+      }),
     ).rejects.toMatchObject({ code: 'OBS_LOG_LEASE_LOST' });
     await there.restart(stuck);
-    const { unit, host } = await there.led();
-    expect(unit.role.view().row).toMatchObject({ switchoverStatus: 'FLASHBACK', step: 'F3' });
+    const { userTenant, host } = await there.led();
+    expect(userTenant.role.view().row).toMatchObject({ switchoverStatus: 'FLASHBACK', step: 'F3' });
 
     const [address] = here.route().addresses.map(addressText);
     const source = `SERVICE=${address} USER=root@shop PASSWORD='${here.password}'`;
-    const registry = { get: () => unit } as unknown as TenantRegistry;
+    const registry = { get: () => userTenant } as unknown as TenantRegistry;
     await new TenantHandlers({ host, registry }).setLogRestoreSource('shop', source);
-    await unit.role.command({ kind: 'rollback' });
+    await userTenant.role.command({ kind: 'rollback' });
     await run(await here.writable(), 'CREATE TABLE t (id INTEGER)');
     await there.settled(here);
-    expect(unit.pull.status()?.status).toBe('NORMAL');
+    expect(userTenant.pull.status()?.status).toBe('NORMAL');
   } finally {
     await there.close();
     await here.close();

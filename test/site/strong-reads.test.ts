@@ -42,7 +42,7 @@ const read = async (node: TenantNode) => Number((await rows(node, 'SELECT n FROM
 
 async function restart(cluster: TenantNodes, node: TenantNode): Promise<TenantNode> {
   const started = await cluster.restart(node);
-  await cluster.until('an engine', () => started.unit.replica.hasEngine);
+  await cluster.until('an engine', () => started.userTenant.replica.hasEngine);
   return started;
 }
 
@@ -53,7 +53,11 @@ test('a replica that missed its promotion refuses strong reads and writes, and a
   const leader = await there.led();
   const stale = must(there.followersOf(leader)[0], 'a follower');
   there.isolate(stale);
-  await leader.unit.role.command({ kind: 'switchover', operationId: nodeRandom.uuid(), planOnly: false });
+  await leader.userTenant.role.command({
+    kind: 'switchover',
+    operationId: nodeRandom.uuid(),
+    planOnly: false,
+  });
   await run(await there.writable(), 'UPDATE t SET n = 2');
   const notLeader = { code: 'OBS_TENANT_NOT_LEADER' };
   await expect(read(stale)).rejects.toMatchObject(notLeader);
@@ -91,13 +95,15 @@ test('every replica of a delayed standby answers strong reads from the delayed s
   timeout,
 }, async () => {
   const { there, writer } = await startPair({ delayMs: 3_600_000 });
-  const { end } = writer.unit.log.state();
+  const { end } = writer.userTenant.log.state();
   await there.until('all of the log', () =>
-    there.running.every(({ unit }) => unit.replica.hasEngine && unit.log.state().end.lsn >= end.lsn),
+    there.running.every(
+      ({ userTenant }) => userTenant.replica.hasEngine && userTenant.log.state().end.lsn >= end.lsn,
+    ),
   );
   const tables = (node: TenantNode) => rows(node, "SELECT name FROM sqlite_schema WHERE name = 't'");
   for (const node of there.running) expect(await tables(node)).toEqual([]);
-  const { pull } = (await there.led()).unit;
+  const { pull } = (await there.led()).userTenant;
   await pull.setSource({ ...must(pull.source, 'a source'), delayMs: 0 });
   for (const node of there.running) expect(await tables(node)).toEqual([['t']]);
 });
@@ -109,7 +115,7 @@ test('a follower gets its read index from a leader of the last release', { timeo
   const { links } = must(follower.host.cluster, 'a cluster');
   const request = links.request.bind(links);
   vi.spyOn(links, 'request').mockImplementation(async (to, op, body, options) => {
-    const { end, isActive } = there.node(to).unit.log.state();
+    const { end, isActive } = there.node(to).userTenant.log.state();
     if (op === 'replica.look') return { replicaId: 1, endLsn: end.lsn, isImpaired: false, leads: isActive };
     const { keptFrom, delayMs, serves } = (await request(to, op, body, options)) as Record<string, unknown>;
     return { keptFrom, delayMs, serves };
@@ -134,7 +140,7 @@ test('with its standby down, a primary stays open through leader changes, and na
   vi.spyOn(nodeClock, 'wall').mockImplementation(
     () => (wall() + 2 * heardLeaderMs * 1_000) as ReturnType<typeof wall>,
   );
-  await here.until('a leader that knows it serves', () => first.unit.replica.wasServedRecently);
+  await here.until('a leader that knows it serves', () => first.userTenant.replica.wasServedRecently);
   // A member that has just started has heard from no leader.
   const [second, third] = here.followersOf(first);
   const { id } = must(second, 'a follower');
@@ -149,7 +155,7 @@ test('with its standby down, a primary stays open through leader changes, and na
   await Promise.all(here.running.map(node => node.close()));
   for (const each of here.ids) await here.startNode(each);
   await here.until('a closed primary', () =>
-    here.running.some(({ unit }) => unit.leadership?.isOpening === false),
+    here.running.some(({ userTenant }) => userTenant.leadership?.isOpening === false),
   );
   const closed = await here.led();
   await expect(run(closed, 'INSERT INTO t VALUES (3)')).rejects.toMatchObject({

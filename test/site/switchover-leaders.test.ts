@@ -37,7 +37,7 @@ async function startPair(options: NodesOptions = {}): Promise<Pair> {
 }
 
 const switchTo = (node: TenantNode): Promise<CommandResult> =>
-  node.unit.role.command({ kind: 'switchover', operationId: nodeRandom.uuid(), planOnly: false });
+  node.userTenant.role.command({ kind: 'switchover', operationId: nodeRandom.uuid(), planOnly: false });
 
 /** No step is left, and the old primary gets what the new one writes. */
 async function expectSwitched({ old, heir }: Pair, { row, steps }: CommandResult): Promise<void> {
@@ -46,14 +46,14 @@ async function expectSwitched({ old, heir }: Pair, { row, steps }: CommandResult
   await run(await heir.writable(), 'INSERT INTO t VALUES (2)');
   await old.settled(heir);
   const leader = await old.led();
-  expect(leader.unit.role.view().row).toMatchObject({ role: 'STANDBY', sealed: null, operation: null });
+  expect(leader.userTenant.role.view().row).toMatchObject({ role: 'STANDBY', sealed: null, operation: null });
   expect(await rows(leader, 'SELECT id FROM t ORDER BY id')).toEqual([[1], [2]]);
 }
 
 /** A follower that lacks the newest record yet is refused. */
 async function handOver(site: TenantNodes, leader: TenantNode): Promise<void> {
   const { id } = must(site.followersOf(leader)[0], 'a follower');
-  while (leader.leads && (await kindOf(leader.unit.log.transfer(id))) !== 'done') await nextTurn();
+  while (leader.leads && (await kindOf(leader.userTenant.log.transfer(id))) !== 'done') await nextTurn();
 }
 
 const losses = { 'hands over': handOver, stops: (_: TenantNodes, leader: TenantNode) => leader.close() };
@@ -78,14 +78,14 @@ test.for(
 test('a leadership returns to its primary zone after a switchover, not in it', { timeout }, async () => {
   // The switchover waits for a transaction for longer than a new leader is left in peace.
   const pair = await startPair({ settings: { drainMs: 5_000 } });
-  const session = (await pair.old.writable()).unit.engine.openSession({});
+  const session = (await pair.old.writable()).userTenant.engine.openSession({});
   await session.begin('write');
   await session.execute({ sql: 'INSERT INTO t VALUES (3)', parameters: [], rowsMax: 0 });
   const leader = await pair.heir.led();
   const fitter = must(pair.heir.followersOf(leader)[0], 'a follower');
   pair.heir.reached = point => {
     if (point !== 'role:T1') return;
-    for (const node of pair.heir.running) node.unit.log.setPriority(node === fitter ? 0 : 1);
+    for (const node of pair.heir.running) node.userTenant.log.setPriority(node === fitter ? 0 : 1);
   };
   const result = await switchTo(leader);
   await session.close();

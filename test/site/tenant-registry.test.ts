@@ -66,10 +66,10 @@ test('a tenant of a name that another one had is not the other one', async () =>
   const { directory } = tenantPaths(node.directory, old);
   expect(existsSync(directory)).toBe(false);
   expect(registry.replica(old)).toBe(undefined);
-  const unit = registry.get('twice');
-  expect(unit.record.id).toBe(young);
-  expect(unit.log.state().end.lsn).toBeGreaterThanOrEqual(0);
-  expect(registry.replica(young)?.unit).toBe(unit);
+  const userTenant = registry.get('twice');
+  expect(userTenant.record.id).toBe(young);
+  expect(userTenant.log.state().end.lsn).toBeGreaterThanOrEqual(0);
+  expect(registry.replica(young)?.userTenant).toBe(userTenant);
 });
 
 test('of two that are here at the start the one made last has the name, until it is dropped', async () => {
@@ -82,7 +82,7 @@ test('of two that are here at the start the one made last has the name, until it
   registry = new TenantRegistry(node.host);
   await registry.openAll();
   expect(registry.get('twice').record.id).toBe(young);
-  expect(registry.units).toHaveLength(2);
+  expect(registry.userTenants).toHaveLength(2);
   await registry.drop(young);
   expect(registry.get('twice').record.id).toBe(old);
 });
@@ -104,7 +104,7 @@ test.each([0, 1, 2, 4, 8, 16])(
     const refusal = await order;
     const isBusy = isObError(refusal, 'OBS_SERVER_TENANT_BUSY');
     expect(isBusy || refusal === undefined).toBe(true);
-    expect(registry.units).toHaveLength(1);
+    expect(registry.userTenants).toHaveLength(1);
     expect(registry.replica(old)?.file.replicaId).toBe(isBusy ? old : 7);
   },
 );
@@ -118,12 +118,12 @@ test.each([0, 1, 2, 4, 8, 16])(
     const order = make(old).catch((error: unknown) => error);
     for (let turn = 0; turn < turns; turn++) await new Promise(resolve => setImmediate(resolve));
     await registry.closeAll();
-    expect(registry.units).toEqual([]);
+    expect(registry.userTenants).toEqual([]);
     const refusal = await order;
     expect(refusal === undefined || isObError(refusal, 'OBS_SERVER_CLOSING')).toBe(true);
-    expect(registry.units).toEqual([]);
+    expect(registry.userTenants).toEqual([]);
     await expect(make(young)).rejects.toMatchObject({ code: 'OBS_SERVER_CLOSING' });
-    expect(registry.units).toEqual([]);
+    expect(registry.userTenants).toEqual([]);
   },
 );
 
@@ -151,7 +151,7 @@ test('a copy that ends after all were closed is not opened', async () => {
   await registry.closeAll();
   end();
   expect(await copy).toMatchObject({ code: 'OBS_SERVER_CLOSING' });
-  expect(registry.units).toEqual([]);
+  expect(registry.userTenants).toEqual([]);
   registry = new TenantRegistry(node.host);
   await registry.openAll();
   expect(existsSync(tenantPaths(node.directory, old).directory)).toBe(false);
@@ -214,7 +214,7 @@ test.each(['replica.json', 'log'])(
       list: path => (isBad(path) ? failing('EIO') : disk.list(path)),
     });
     await registry.openAll();
-    expect(registry.units.map(({ record }) => record.id)).toEqual([young]);
+    expect(registry.userTenants.map(({ record }) => record.id)).toEqual([young]);
   },
 );
 
@@ -265,7 +265,9 @@ async function startAgain(
 }
 
 const untilOpen = (id: TenantId): Promise<unknown> =>
-  expect.poll(() => registry.replica(id)?.unit?.leadership?.local.writable, { timeout: 20_000 }).toBe(true);
+  expect
+    .poll(() => registry.replica(id)?.userTenant?.leadership?.local.writable, { timeout: 20_000 })
+    .toBe(true);
 
 test('a tenant whose database another program had open at the start opens when that has ended', async () => {
   await makeAlone();
@@ -342,7 +344,7 @@ test.each(['open', 'drop'])(
       pass(5_000);
       await (order === 'open' ? registry.openAgain('twice') : registry.drop(old));
       expect(registry.closed).toEqual([]);
-      expect(registry.units).toHaveLength(order === 'open' ? 1 : 0);
+      expect(registry.userTenants).toHaveLength(order === 'open' ? 1 : 0);
       expect(existsSync(tenantPaths(apart(), old).directory)).toBe(order === 'open');
     } finally {
       await end();

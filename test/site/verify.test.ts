@@ -38,8 +38,8 @@ async function startPrimary(options: NodesOptions = {}): Promise<TenantNodes> {
 }
 
 async function verify(site: TenantNodes, onRange: () => void = () => {}): Promise<Verification> {
-  const { verifier, unit } = await site.led();
-  return verifier.verify(unit, { bytesPerSecond, rangePages: 16 }, onRange);
+  const { verifier, userTenant } = await site.led();
+  return verifier.verify(userTenant, { bytesPerSecond, rangePages: 16 }, onRange);
 }
 
 function outcomeOf(copy: CopyResult): string {
@@ -60,7 +60,7 @@ const allEqual = (...of: TenantNodes[]) =>
 /** Flips a bit while the node is stopped. Without its checksums, the node cannot notice. */
 async function flipBit(site: TenantNodes, node: TenantNode, page: number, checksums: 'keep' | 'drop') {
   await site.settled();
-  await node.unit.engine.checkpoint();
+  await node.userTenant.engine.checkpoint();
   await node.close();
   const paths = tenantPaths(node.directory, site.record.id);
   const fd = openSync(paths.databaseFile, 'r+');
@@ -94,7 +94,8 @@ test('a cascade is equal from either end while writes and checkpoints go on', { 
   };
   const checkpoint = async () => {
     while (state.isVerifying)
-      for (const { unit } of [...a.running, ...b.running, ...c.running]) await unit.engine.checkpoint();
+      for (const { userTenant } of [...a.running, ...b.running, ...c.running])
+        await userTenant.engine.checkpoint();
   };
   const load = Promise.all([write(), checkpoint()]);
   try {
@@ -156,11 +157,11 @@ test('a delayed standby is compared from its log, and one that stopped pulling i
   const b = await TenantNodes.start({ site: 'b', isAlone: true, standbyOf: a, delayMs: 3_600_000 });
   sites.push(b);
   const [primary, standby] = [await a.led(), await b.led()];
-  const { end } = primary.unit.log.state();
-  await b.until('the log of the primary', () => standby.unit.log.state().end.lsn >= end.lsn);
+  const { end } = primary.userTenant.log.state();
+  await b.until('the log of the primary', () => standby.userTenant.log.state().end.lsn >= end.lsn);
   expect(outcomes(await verify(b))).toEqual(allEqual(a, b));
 
-  await standby.unit.pull.cancelRecovery();
+  await standby.userTenant.pull.cancelRecovery();
   await run(primary, 'DELETE FROM t WHERE id = 1');
   Object.assign(standby.host.settings, { catchUpMs: 100 });
   expect(outcomes(await verify(b))).toEqual({ 'a node-1': 'no-other-copy', 'b node-1': 'behind' });
@@ -173,7 +174,7 @@ test('another site needs the privilege, and can name only known neighbours and b
   const b = await start({ site: 'b', isAlone: true, standbyOf: a });
   const [primary, standby] = [await a.led(), await b.led()];
   const link = new PeerLink({ host: standby.host, localTenant: 'shop', incarnation: b.record.incarnation });
-  const connection = await link.connect(a.route(), standby.unit.role.view().row.epoch);
+  const connection = await link.connect(a.route(), standby.userTenant.role.view().row.epoch);
   const read = (pages: number) => {
     const step = { kind: 'read', run: nodeRandom.uuid(), bytesPerSecond, firstPage: 1, pages };
     return connection.control('verify', { via: [], target: { node: primary.id, step } });

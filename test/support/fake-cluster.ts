@@ -215,7 +215,7 @@ export class FakeServer implements LocalReplicas {
     this.agent = this.#start();
   }
 
-  get picture(): Topology | null {
+  get topology(): Topology | null {
     return this.sender.topology.current;
   }
 
@@ -450,7 +450,8 @@ export class FakeCluster {
       clock: this.clock,
       localLeader: tenant => server.find(tenant)?.state().leader,
       replicaNodes: tenant =>
-        this.root?.facts.replicasOf(tenant).map(({ node }) => node) ?? this.servers.map(({ node }) => node),
+        this.root?.rootState.replicasOf(tenant).map(({ node }) => node) ??
+        this.servers.map(({ node }) => node),
     });
     this.root = await RootService.start({
       clusterId,
@@ -546,10 +547,10 @@ export class FakeCluster {
         if (!(error instanceof ObError) || error.code !== 'OBS_CLUSTER_NO_SUCH_SERVER') throw error;
         server.isMember = false;
       }
-      const { picture } = server;
-      if (picture !== null)
+      const { topology } = server;
+      if (topology !== null)
         for (const replica of server.all())
-          replica.setPriority(replicaPriority(picture, server.node, replica.tenantId) ?? 0);
+          replica.setPriority(replicaPriority(topology, server.node, replica.tenantId) ?? 0);
     }
   }
 

@@ -21,7 +21,7 @@ export async function createTenant(
     arbitration,
   };
   await cluster.run(tenants.createTenant(request));
-  return cluster.rootService.facts.tenant(name).id;
+  return cluster.rootService.rootState.tenant(name).id;
 }
 
 export const alter = (

@@ -101,12 +101,12 @@ class Mesh {
       request: async (to: NodeId, op: string, body: unknown): Promise<unknown> => {
         if (op === protectionProbeOp) return { node: this.#reach(self, to).id };
         if (op === verifyReplicaOp) {
-          const { unit, verifier } = this.#reach(self, to);
-          return verifier.serveReplica(() => unit.replica, body);
+          const { userTenant, verifier } = this.#reach(self, to);
+          return verifier.serveReplica(() => userTenant.replica, body);
         }
-        const { unit } = this.#reach(self, to, op === guideOp);
+        const { userTenant } = this.#reach(self, to, op === guideOp);
         await new Promise<void>(resolve => setImmediate(resolve));
-        return JSON.parse(JSON.stringify(serveGuide(() => unit.replica, body))) as unknown;
+        return JSON.parse(JSON.stringify(serveGuide(() => userTenant.replica, body))) as unknown;
       },
       openStream: async (to: NodeId, _op: string, body: unknown): Promise<ByteStream> => {
         const source = this.#reach(self, to);
@@ -143,8 +143,8 @@ function copyOf(source: TenantNode, reader: NodeId, body: unknown, isCut: () => 
     note: (value: unknown) => push({ kind: 'note', body: JSON.parse(JSON.stringify(value)) as unknown }),
   };
   const find = () => {
-    const { unit } = source;
-    return { engine: unit.engine, log: unit.log, incarnation: unit.record.incarnation };
+    const { userTenant } = source;
+    return { engine: userTenant.engine, log: userTenant.log, incarnation: userTenant.record.incarnation };
   };
   serveCopy(find, nodeClock, body, { nodeId: reader }, sink)
     .catch((error: unknown) => {
@@ -205,7 +205,7 @@ export class TenantNode {
   engineClosed: (tenantName: string) => void = () => {};
   /** where other sites reach it */
   address: NetAddress | null = null;
-  #unit: UserTenant | null = null;
+  #userTenant: UserTenant | null = null;
 
   constructor(cluster: TenantNodes, id: NodeId, directory: string, hostOf: (node: TenantNode) => TenantHost) {
     this.id = id;
@@ -231,10 +231,10 @@ export class TenantNode {
   }
 
   #peerTenant(): PeerTenant {
-    const { leadership, log } = this.unit;
-    if (leadership !== null) return this.verifier.peerTenant(this.unit.replica, leadership);
+    const { leadership, log } = this.userTenant;
+    if (leadership !== null) return this.verifier.peerTenant(this.userTenant.replica, leadership);
     const { leader } = log.state();
-    const at = leader === null ? null : this.host.cluster?.doorsOf(leader)?.peer;
+    const at = leader === null ? null : this.host.cluster?.endpointsOf(leader)?.peer;
     throw new ObError('OBS_PEER_NOT_LEADER', {
       tenant: 'shop',
       address: 'a node',
@@ -242,34 +242,34 @@ export class TenantNode {
     });
   }
 
-  get unit(): UserTenant {
-    return must(this.#unit, 'a replica that is open');
+  get userTenant(): UserTenant {
+    return must(this.#userTenant, 'a replica that is open');
   }
 
-  set unit(unit: UserTenant) {
-    this.#unit = unit;
+  set userTenant(userTenant: UserTenant) {
+    this.#userTenant = userTenant;
   }
 
   get isOpen(): boolean {
-    return this.#unit !== null;
+    return this.#userTenant !== null;
   }
 
   get leads(): boolean {
-    return this.#unit?.log.state().isActive === true;
+    return this.#userTenant?.log.state().isActive === true;
   }
 
   /** The engine takes writes. */
   get isWritable(): boolean {
-    return this.#unit?.leadership?.local.writable === true;
+    return this.#userTenant?.leadership?.local.writable === true;
   }
 
   async close(): Promise<void> {
-    const unit = this.#unit;
-    this.#unit = null;
+    const userTenant = this.#userTenant;
+    this.#userTenant = null;
     this.verifier.close();
     await this.server.stop();
     this.address = null;
-    await unit?.close();
+    await userTenant?.close();
     await this.pool.close();
   }
 }
@@ -360,7 +360,7 @@ export class TenantNodes {
       const initial = { position: logStart, checkpointLsn: lsn(0), proposalHistory: [], blockBytes };
       await (await openReplicaLog(node.host, this.record, userLogStream, { initial, birth })).close();
     }
-    node.unit = await UserTenant.open(node.host, this.record, birth);
+    node.userTenant = await UserTenant.open(node.host, this.record, birth);
     return node;
   }
 
@@ -397,10 +397,10 @@ export class TenantNodes {
     const deadline = nodeClock.now() + waitMs;
     while (!node.isWritable) {
       const leading = this.running.find(each => each.leads && each !== node);
-      await leading?.unit.log.transfer(node.id).catch((error: unknown) => {
+      await leading?.userTenant.log.transfer(node.id).catch((error: unknown) => {
         if (!isObError(error)) throw error;
       });
-      if (nodeClock.now() > deadline) throw new Error(`never led: ${node.id}; ${this.picture()}`);
+      if (nodeClock.now() > deadline) throw new Error(`never led: ${node.id}; ${this.summary()}`);
       await new Promise<void>(resolve => setTimeout(resolve, 20));
     }
   }
@@ -411,16 +411,18 @@ export class TenantNodes {
 
   /** The node where the tenant's log leads and its role is known. */
   async led(): Promise<TenantNode> {
-    const find = () => this.running.find(({ unit }) => unit.leadership !== null);
+    const find = () => this.running.find(({ userTenant }) => userTenant.leadership !== null);
     await this.until('a node that leads', () => find() !== undefined);
     return must(find(), 'a node that leads');
   }
 
   /** Every running replica shows all that its cluster has committed by now, or the other one has. */
   async settled(other: TenantNodes = this): Promise<void> {
-    const { end } = (await other.led()).unit.log.state();
+    const { end } = (await other.led()).userTenant.log.state();
     await this.until('replicas that show everything', () =>
-      this.running.every(({ unit }) => unit.replica.hasEngine && unit.engine.state().appliedLsn >= end.lsn),
+      this.running.every(
+        ({ userTenant }) => userTenant.replica.hasEngine && userTenant.engine.state().appliedLsn >= end.lsn,
+      ),
     );
   }
 
@@ -428,7 +430,7 @@ export class TenantNodes {
   async digests(other: TenantNodes = this): Promise<string[]> {
     await this.settled(other);
     // Keep-alive entries change no page.
-    for (const { unit } of this.running) await unit.engine.checkpoint();
+    for (const { userTenant } of this.running) await userTenant.engine.checkpoint();
     return this.running.map(({ directory }) =>
       createHash('sha256')
         .update(readFileSync(tenantPaths(directory, this.record.id).databaseFile))
@@ -441,18 +443,18 @@ export class TenantNodes {
     while (!holds()) {
       const [fatal] = this.running.flatMap(node => node.fatal);
       if (fatal !== undefined) throw fatal;
-      if (nodeClock.now() > deadline) throw new Error(`never came: ${what}; ${this.picture()}`);
+      if (nodeClock.now() > deadline) throw new Error(`never came: ${what}; ${this.summary()}`);
       await new Promise<void>(resolve => setTimeout(resolve, 5));
     }
   }
 
-  picture(): string {
+  summary(): string {
     return this.running
-      .map(({ id, unit }) => {
-        const { role, leader, end, proposalId, accessMode, isImpaired } = unit.log.state();
-        const { problem } = unit.replica;
-        const engine = unit.replica.hasEngine ? unit.engine.state() : null;
-        const roleRow = unit.leadership?.role.view();
+      .map(({ id, userTenant }) => {
+        const { role, leader, end, proposalId, accessMode, isImpaired } = userTenant.log.state();
+        const { problem } = userTenant.replica;
+        const engine = userTenant.replica.hasEngine ? userTenant.engine.state() : null;
+        const roleRow = userTenant.leadership?.role.view();
         return JSON.stringify({
           id,
           role,
@@ -504,7 +506,7 @@ export class TenantNodes {
         logger: silentLogger,
       }),
       polls: new PollScheduler(nodeClock),
-      doorsOf: (id: NodeId) => {
+      endpointsOf: (id: NodeId) => {
         const address = this.nodes.get(id)?.address ?? null;
         return {
           sql: `${id}:2881`,
@@ -550,7 +552,7 @@ export class TenantNodes {
 
 /** One statement in a session of its own, as a client's session runs it: admitted, then answered. */
 export async function run(node: TenantNode, sql: string, ...parameters: Cell[]): Promise<StatementResult> {
-  await node.unit.replica.admit();
+  await node.userTenant.replica.admit();
   return runIn(node, {}, sql, ...parameters);
 }
 
@@ -571,7 +573,7 @@ async function runIn(
   sql: string,
   ...parameters: Cell[]
 ): Promise<StatementResult> {
-  const session = node.unit.engine.openSession(options);
+  const session = node.userTenant.engine.openSession(options);
   try {
     return await session.execute({ sql, parameters, rowsMax: 100_000 });
   } finally {

@@ -116,7 +116,7 @@ export function addArchive(program: Command): void {
     .addHelpText('after', '\nExample:\n  obstandby archive list orders --config site-a.yaml')
     .action(async (name: string, options: CommonOptions) =>
       runOnServer(options, async ({ api, output }) => {
-        output.nameSites(await api.facts());
+        output.nameSites(await api.about());
         const listing = await api.call('archive-list', { name });
         output.result({ tenant: name, ...listing }, listingText(name, listing));
         return 0;

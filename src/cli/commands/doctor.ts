@@ -38,7 +38,7 @@ export function addDoctor(program: Command): void {
           archives: options.archive ?? [],
           server: {
             async addresses() {
-              const { state, sqlAddress, peerAddress } = await connectTarget({ config: path }).facts();
+              const { state, sqlAddress, peerAddress } = await connectTarget({ config: path }).about();
               return state === 'SERVING' ? [sqlAddress, peerAddress] : [];
             },
             tenants: async () => connectTarget({ config: path }).call('tenant-list', {}),

@@ -31,7 +31,7 @@ export function addEvents(program: Command): void {
           tenant: tenant ?? null,
           limit: Number(options.limit),
         });
-        if (!output.json) output.nameSites(await api.facts());
+        if (!output.json) output.nameSites(await api.about());
         const text =
           events.length === 0 ? 'No events.' : table(['TIME', 'SERVER', 'TENANT', 'EVENT'], events.map(row));
         output.result({ ok: true, events }, text);

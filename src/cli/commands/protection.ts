@@ -40,12 +40,12 @@ export function addProtection(program: Command): void {
     )
     .action(async (name: string, given: ProtectionOrder['mode'] | undefined, options: ProtectionOptions) =>
       runOnServer(options, async ({ api, output }) => {
-        const facts = await api.facts();
-        output.nameSites(facts);
+        const about = await api.about();
+        output.nameSites(about);
         const maxLagMs = options.maxLag === undefined ? undefined : durationMs(options.maxLag);
         const timeoutMs =
           options.standbyTimeout === undefined ? undefined : durationMs(options.standbyTimeout);
-        const standby = options.standby === undefined ? undefined : siteIdOf(facts, options.standby);
+        const standby = options.standby === undefined ? undefined : siteIdOf(about, options.standby);
         const mode = given ?? (maxLagMs === undefined ? undefined : 'bounded-rpo');
         if (mode === undefined && (timeoutMs ?? standby) !== undefined)
           throw new ObError('OBS_CLI_USAGE', { what: '--standby and --standby-timeout need a mode' });

@@ -110,7 +110,7 @@ export function addRoleChanges(program: Command): void {
       ) =>
         runOnServer(options, async ({ api, output }) => {
           const selection = selectionOf(tenant, options);
-          output.nameSites(await api.facts());
+          output.nameSites(await api.about());
           if (selection.kind === 'many') {
             const planOnly = options.plan === true;
             if (options.toStandby !== true && options.toPrimary !== true)
@@ -184,7 +184,7 @@ export function addRoleChanges(program: Command): void {
     .action(async (tenant: string | undefined, options: FailoverFlags) =>
       runOnServer(options, async ({ api, output }) => {
         const selection = selectionOf(tenant, options);
-        output.nameSites(await api.facts());
+        output.nameSites(await api.about());
         if (selection.kind === 'many') {
           if (options.certificate === true)
             throw new ObError('OBS_CLI_USAGE', { what: '--certificate takes a single tenant' });
@@ -224,7 +224,7 @@ export function addRoleChanges(program: Command): void {
     .addHelpText('after', '\nExample:\n  obstandby history orders --config site-b.yaml')
     .action(async (name: string, options: CommonOptions) =>
       runOnServer(options, async ({ api, output }) => {
-        output.nameSites(await api.facts());
+        output.nameSites(await api.about());
         const changes = await api.call('role-history', { name });
         const texts = changes.map(
           ({ startTime, kind, state, steps }) =>
@@ -248,7 +248,7 @@ export function addRoleChanges(program: Command): void {
         runOnServer(options, async ({ api, output }) => {
           const selection = selectionOf(tenant, options);
           const planOnly = options.plan === true;
-          output.nameSites(await api.facts());
+          output.nameSites(await api.about());
           if (selection.kind === 'many')
             return changeRoles({ api, output }, selection, { kind: operation, planOnly });
           if (planOnly) throw new ObError('OBS_CLI_USAGE', { what: '--plan requires --all or a pattern' });

@@ -121,9 +121,9 @@ async function loginOf(
 ): Promise<{ from: string | null; secret: string | null }> {
   if (fromConfig !== undefined) {
     if (credentialFile !== undefined) throw usage('specify only one of --from-config and --credential-file');
-    const own = await api.facts();
+    const own = await api.about();
     const primary = connectTarget({ config: fromConfig });
-    if ((await primary.facts()).siteId === own.siteId) throw usage('--from-config names this site itself');
+    if ((await primary.about()).siteId === own.siteId) throw usage('--from-config names this site itself');
     const issued = await primary.call('standby-credential', { site: own.clusterName });
     return { secret: issued.secret, from: from ?? issued.from };
   }

@@ -87,7 +87,7 @@ async function endpointOf(name: string, options: SqlOptions): Promise<Connection
   }
   const api = connectTarget(options);
   const info = name === 'sys' ? null : await api.call('tenant-show', { name });
-  const address = parseAddress(info?.placement?.leaderSql ?? (await api.facts()).sqlAddress);
+  const address = parseAddress(info?.placement?.leaderSql ?? (await api.about()).sqlAddress);
   const isWildcard = address?.host === '0.0.0.0' || address?.host === '::';
   return {
     ...address,

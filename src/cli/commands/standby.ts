@@ -116,7 +116,7 @@ export function addStandby(program: Command): void {
     )
     .action(async (name: string, options: CommonOptions & { site: string }) =>
       runOnServer(options, async ({ api, output }) => {
-        const site = siteIdOf(await api.facts(), options.site);
+        const site = siteIdOf(await api.about(), options.site);
         await api.call('standby-forget', { name, site });
         output.result(
           { ok: true, tenant: name, site },

@@ -44,7 +44,7 @@ export function addStatus(program: Command): void {
             throw new ObError('OBS_CLI_USAGE', { what: '--watch shows all tenants; leave out the name' });
           return watchStatus(() => connectTarget(options), output);
         }
-        const server = await api.facts();
+        const server = await api.about();
         output.nameSites(server);
         if (server.state === 'WAITING') {
           output.result({ server, tenants: [], nextSteps: [waitingStep] }, waitingText(server));

@@ -106,11 +106,11 @@ async function play(
   const size = options.small ? 'one server each' : `${a.servers.length} servers each`;
   output.note(`Starting two sites of ${size} in ${directory}; transport: ${options.transport}`);
   await Promise.all([a.start(), b.start()]);
-  const facts = await Promise.all(
-    [a, b].flatMap(({ servers }) => servers.slice(0, 1).map(({ api }) => api.facts())),
+  const about = await Promise.all(
+    [a, b].flatMap(({ servers }) => servers.slice(0, 1).map(({ api }) => api.about())),
   );
   output.nameSites({
-    siteNames: Object.fromEntries(facts.map(({ siteId, clusterName }) => [siteId, clusterName])),
+    siteNames: Object.fromEntries(about.map(({ siteId, clusterName }) => [siteId, clusterName])),
   });
   const load = async (): Promise<string> => {
     const created = { name: tenant, rootPassword: password };

@@ -36,7 +36,7 @@ const admission = z.object({
 
 export interface JoinServiceOptions {
   readonly calls: NodeCalls;
-  readonly facts: WaitingServerPorts['facts'];
+  readonly description: WaitingServerPorts['description'];
   readonly directory: WaitingServerPorts['directory'] & { readonly secretKey: Uint8Array };
   readonly disk: Disk;
   /** of `join.json` */
@@ -67,9 +67,9 @@ export class JoinService {
   }
 
   static async open(options: JoinServiceOptions): Promise<JoinService> {
-    const { facts, directory, secret, random } = options;
+    const { description, directory, secret, random } = options;
     const server = await WaitingServer.open({
-      facts,
+      description,
       directory,
       store: joinStore(options.disk, options.path),
       openKey: (sealedKey, clusterId) => {

@@ -18,7 +18,7 @@ import {
 
 export interface WaitingServerPorts {
   /** who it is and where it stands, by its configuration */
-  readonly facts: Pick<
+  readonly description: Pick<
     ServerDescription,
     'nodeId' | 'address' | 'zone' | 'region' | 'clusterName' | 'version' | 'leaseMs'
   >;
@@ -50,7 +50,7 @@ export class WaitingServer {
   }
 
   get address(): string {
-    return this.#ports.facts.address;
+    return this.#ports.description.address;
   }
 
   get state(): JoinState | null {
@@ -63,24 +63,24 @@ export class WaitingServer {
   }
 
   async describe(): Promise<ServerDescription> {
-    const { facts, directory } = this.#ports;
+    const { description, directory } = this.#ports;
     const clusterId = directory.cluster?.clusterId ?? null;
     const contents = clusterId === null ? await directory.contents() : null;
-    return { ...facts, clusterId, contents, join: this.#state };
+    return { ...description, clusterId, contents, join: this.#state };
   }
 
   prepare(plan: JoinPlan): Promise<void> {
     return this.#turns.run(async () => {
       if (this.#isMemberOf(plan.planId)) return;
-      const { facts, directory } = this.#ports;
+      const { description, directory } = this.#ports;
       if (this.#state?.plan.planId === plan.planId) return;
       if (this.#state !== null && !this.#givesWayTo(plan)) throw this.#takesPartInOther();
       const contents = await directory.contents();
       if (contents !== null)
-        throw new ObError('OBS_CLUSTER_SERVER_NOT_EMPTY', { address: facts.address, what: contents });
-      if (!plan.servers.some(server => isSame(server, facts)))
+        throw new ObError('OBS_CLUSTER_SERVER_NOT_EMPTY', { address: description.address, what: contents });
+      if (!plan.servers.some(server => isSame(server, description)))
         throw new ObError('OBS_CLUSTER_SERVER_REFUSED', {
-          address: facts.address,
+          address: description.address,
           why: 'it is not the server named in the bootstrap plan',
         });
       // A plan that cannot be carried out is not prepared.
@@ -104,7 +104,7 @@ export class WaitingServer {
       if (this.#isMemberOf(planId)) return;
       if (this.#state?.plan.planId !== planId) throw this.#takesPartInOther();
       const { servers, sysNodes, sealedKey } = this.#state.plan;
-      const { nodeId } = this.#ports.facts;
+      const { nodeId } = this.#ports.description;
       await this.#join({ clusterId: planId, nodeId, servers, sysNodes, firstSysNodes: sysNodes }, sealedKey);
     });
   }
@@ -125,11 +125,11 @@ export class WaitingServer {
       if (this.#isMemberOf(cluster.clusterId)) return;
       if (this.#state !== null && this.#state.plan.planId !== cluster.clusterId)
         throw this.#takesPartInOther();
-      const { facts, directory } = this.#ports;
+      const { description, directory } = this.#ports;
       const contents = await directory.contents();
       if (contents !== null)
-        throw new ObError('OBS_CLUSTER_SERVER_NOT_EMPTY', { address: facts.address, what: contents });
-      await this.#join({ ...cluster, nodeId: facts.nodeId, firstSysNodes: [] }, sealedKey);
+        throw new ObError('OBS_CLUSTER_SERVER_NOT_EMPTY', { address: description.address, what: contents });
+      await this.#join({ ...cluster, nodeId: description.nodeId, firstSysNodes: [] }, sealedKey);
     });
   }
 
@@ -145,7 +145,7 @@ export class WaitingServer {
     const { cluster } = this.#ports.directory;
     if (cluster === null) return false;
     if (cluster.clusterId === clusterId) return true;
-    const { address } = this.#ports.facts;
+    const { address } = this.#ports.description;
     throw new ObError('OBS_CLUSTER_SERVER_OTHER_CLUSTER', { address, cluster: cluster.clusterId });
   }
 
@@ -156,7 +156,7 @@ export class WaitingServer {
 
   #takesPartInOther(): ObError {
     const servers = this.#state === null ? 'none' : addressesOf(this.#state.plan).join(', ');
-    return new ObError('OBS_CLUSTER_BOOTSTRAP_OTHER', { address: this.#ports.facts.address, servers });
+    return new ObError('OBS_CLUSTER_BOOTSTRAP_OTHER', { address: this.#ports.description.address, servers });
   }
 
   async #save(state: JoinState | null): Promise<void> {

@@ -64,9 +64,9 @@ export class ArbitrationSweep {
 
   /** Looks at once, where something is to be done. */
   look(): void {
-    const { facts, options, stamp } = this.#context;
+    const { rootState, options, stamp } = this.#context;
     if (stamp === this.#idleStamp) return;
-    for (const tenant of facts.tenants) {
+    for (const tenant of rootState.tenants) {
       if (this.#busy.has(tenant.id) || !this.#isDue(tenant)) continue;
       this.#busy.add(tenant.id);
       this.#step(tenant)
@@ -81,41 +81,41 @@ export class ArbitrationSweep {
 
   /** The servers need no way to the arbiters that were replaced, once every log stream counts the one there is. */
   async dropReplaced(): Promise<void> {
-    const { facts, options } = this.#context;
-    const { arbitration, replacedArbiters } = facts;
+    const { rootState, options } = this.#context;
+    const { arbitration, replacedArbiters } = rootState;
     if (arbitration === null || replacedArbiters.length === 0) return;
     const hasMoved = ({ id, status }: StoredTenant): boolean => {
-      const state = facts.arbitrationOf(id);
+      const state = rootState.arbitrationOf(id);
       if (status === 'DROPPING' || state === 'DISABLED') return true;
       return state === 'ENABLED' && this.isSet(id, arbitration.nodeId);
     };
-    if (!facts.tenants.every(hasMoved)) return;
+    if (!rootState.tenants.every(hasMoved)) return;
     await options.arbitration.dropReplaced(arbitration.nodeId);
-    await facts.refreshCluster();
+    await rootState.refreshCluster();
   }
 
   #isDue({ id, status }: StoredTenant): boolean {
-    const { facts, over } = this.#context;
+    const { rootState, over } = this.#context;
     if (over || status !== 'NORMAL') return false;
     // Locality tasks take the arbiter away and leave it to this to set it again.
-    if (facts.runningJob(id) !== undefined) return false;
-    const state = facts.arbitrationOf(id);
+    if (rootState.runningJob(id) !== undefined) return false;
+    const state = rootState.arbitrationOf(id);
     if (state === 'ENABLING' || state === 'DISABLING') return true;
     // `isSet` goes by what the stream's leader answered here: a new root service has asked none yet.
     if (state === 'ENABLED' && this.#seen.get(id) !== this.#wanted(state)) return true;
-    const report = facts.leaderReport(id);
+    const report = rootState.leaderReport(id);
     return report !== undefined && report.arbiter !== this.#wanted(state);
   }
 
   #wanted(state: ArbitrationState): NodeId | null {
     const isWanted = state === 'ENABLING' || state === 'ENABLED';
-    return isWanted ? (this.#context.facts.arbitration?.nodeId ?? null) : null;
+    return isWanted ? (this.#context.rootState.arbitration?.nodeId ?? null) : null;
   }
 
   async #step(tenant: StoredTenant): Promise<void> {
-    const { facts, options, tasks } = this.#context;
+    const { rootState, options, tasks } = this.#context;
     const { id } = tenant;
-    const state = facts.arbitrationOf(id);
+    const state = rootState.arbitrationOf(id);
     const seen = await tasks.lookAtStream(id);
     if (seen === null) return this.#tell(id, 'the log stream has no leader');
     const { look, fence } = seen;
@@ -141,16 +141,16 @@ export class ArbitrationSweep {
   }
 
   async #finish(id: TenantId, state: ArbitrationState): Promise<void> {
-    const { options, facts } = this.#context;
+    const { options, rootState } = this.#context;
     this.#details.delete(id);
     if (state !== 'ENABLING' && state !== 'DISABLING') return;
-    if (state === 'ENABLING' && facts.arbitration === null)
+    if (state === 'ENABLING' && rootState.arbitration === null)
       throw new ObError('OBS_ARBITRATION_NONE', { what: '' });
     const to = state === 'ENABLING' ? 'ENABLED' : 'DISABLED';
-    const service = facts.arbitration?.address ?? '';
+    const service = rootState.arbitration?.address ?? '';
     await options.arbitration.setState(id, [state], to, service, options.clock.wall());
     options.logger.info({ tenant: id, arbitration: to }, 'the arbitration service of a tenant changed');
-    await facts.refreshTenant(id);
+    await rootState.refreshTenant(id);
   }
 
   async #tell(id: TenantId, detail: string): Promise<void> {

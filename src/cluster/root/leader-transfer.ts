@@ -57,10 +57,10 @@ async function ask(
 
 /** The address of the server that says that it leads. */
 async function leaderNow(context: RootContext, tenant: TenantId): Promise<string | null> {
-  const { facts } = context;
-  for (const { node } of facts.replicasOf(tenant))
-    if (facts.isAlive(node) && (await leads(context, node, tenant)))
-      return facts.server(node)?.address ?? node;
+  const { rootState } = context;
+  for (const { node } of rootState.replicasOf(tenant))
+    if (rootState.isAlive(node) && (await leads(context, node, tenant)))
+      return rootState.server(node)?.address ?? node;
   return null;
 }
 

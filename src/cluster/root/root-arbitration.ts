@@ -5,7 +5,7 @@
  * Must never let a tenant rely on an arbiter that was not adopted, or release an arbiter whose vote a log stream may still
  * count.
  */
-import type { ArbitrationFacts } from '../../api/cluster-types.ts';
+import type { ArbitrationRecords } from '../../api/cluster-types.ts';
 import type { ArbitrationState, ParameterName } from '../../api/parameters.ts';
 import type { Progress } from '../../api/tenant-types.ts';
 import { netAddress } from '../../base/address.ts';
@@ -40,15 +40,16 @@ export class RootArbitration {
 
   /** Throws OBS_ARBITRATION_EXISTS, OBS_ARBITRATION_UNREACHABLE, OBS_ARBITRATION_NOT_ARBITER, OBS_ARBITER_OTHER_CLUSTER. */
   async add(address: string, progress: Progress = silent): Promise<void> {
-    const { facts, options } = this.#context;
-    const known = facts.arbitration;
+    const { rootState, options } = this.#context;
+    const known = rootState.arbitration;
     // Without it the root service would end with the first server, and with it what all tenants need to change leaders.
     const isForSys = isArbitrable(this.#fullReplicas(sysTenant.id)) && !this.#isBusy(sysTenant.id);
-    const goesOn = known?.address === address && isForSys && facts.arbitrationOf(sysTenant.id) !== 'ENABLED';
+    const goesOn =
+      known?.address === address && isForSys && rootState.arbitrationOf(sysTenant.id) !== 'ENABLED';
     if (known !== null && !goesOn) throw new ObError('OBS_ARBITRATION_EXISTS', { address: known.address });
     const { nodeId } = await this.#adopt(address, known);
     if (known === null) await options.arbitration.setService(address, nodeId, options.clock.wall());
-    await facts.refresh();
+    await rootState.refresh();
     if (isForSys) await this.#enable(sysTenant, progress);
   }
 
@@ -57,16 +58,16 @@ export class RootArbitration {
    * keep their way to it: a log stream with a degraded replica needs its vote until that replica is back.
    */
   async replace(old: string, address: string, progress: Progress = silent): Promise<string | null> {
-    const { facts, options } = this.#context;
-    const known = facts.arbitration;
+    const { rootState, options } = this.#context;
+    const known = rootState.arbitration;
     const goesOn = known?.address === address && known.previousAddress === old && old !== address;
     const before = goesOn ? known : this.#service(old);
     const { nodeId } = await this.#adopt(address, before);
     if (nodeId !== before.nodeId || address !== before.address)
       await options.arbitration.setService(address, nodeId, options.clock.wall());
-    await facts.refresh();
-    for (const tenant of facts.tenants) {
-      if (facts.arbitrationOf(tenant.id) === 'DISABLED') continue;
+    await rootState.refresh();
+    for (const tenant of rootState.tenants) {
+      if (rootState.arbitrationOf(tenant.id) === 'DISABLED') continue;
       await this.#until(tenant, 'ENABLED', progress, () => this.#context.arbiters.isSet(tenant.id, nodeId));
     }
     await this.#context.arbiters.dropReplaced();
@@ -77,18 +78,18 @@ export class RootArbitration {
 
   /** Resolves with what is left to do, or null. Throws OBS_ARBITRATION_NONE, OBS_ARBITRATION_IN_USE. */
   async remove(address: string, progress: Progress = silent): Promise<string | null> {
-    const { facts, options } = this.#context;
+    const { rootState, options } = this.#context;
     // Before the look: that sees whom it was given to until now, and nobody is given it from now on.
     this.#removals += 1;
     try {
       await this.#mustBeUnused(address, ({ id }) => id !== sysTenant.id);
-      if (facts.arbitrationOf(sysTenant.id) !== 'DISABLED') await this.#disable(sysTenant, progress);
+      if (rootState.arbitrationOf(sysTenant.id) !== 'DISABLED') await this.#disable(sysTenant, progress);
       // That took its time, and another leader of the root service knows nothing of this removal.
       await this.#mustBeUnused(address, () => true);
       // Nothing counts it. Let go first: as long as there is the row, the same command can go on.
       const left = await this.#release(address);
       await options.arbitration.removeService();
-      await facts.refresh();
+      await rootState.refresh();
       return left;
     } finally {
       this.#removals -= 1;
@@ -97,11 +98,11 @@ export class RootArbitration {
 
   /** By none of these tenants, as the rows are now. Throws OBS_ARBITRATION_NONE, OBS_ARBITRATION_IN_USE. */
   async #mustBeUnused(address: string, isAsked: (tenant: StoredTenant) => boolean): Promise<void> {
-    const { facts } = this.#context;
-    await facts.refresh();
+    const { rootState } = this.#context;
+    await rootState.refresh();
     this.#service(address);
-    const users = facts.tenants.filter(
-      tenant => isAsked(tenant) && facts.arbitrationOf(tenant.id) !== 'DISABLED',
+    const users = rootState.tenants.filter(
+      tenant => isAsked(tenant) && rootState.arbitrationOf(tenant.id) !== 'DISABLED',
     );
     if (users.length === 0) return;
     const tenants = users.map(({ name }) => `tenant '${name}'`).join(', ');
@@ -111,7 +112,7 @@ export class RootArbitration {
   /** Throws what `mustBeReady` throws, and OBS_ARBITRATION_PENDING. */
   async enable(tenant: Pick<StoredTenant, 'id' | 'name'>, progress: Progress = silent): Promise<void> {
     await this.mustBeReady(tenant);
-    if (this.#context.facts.arbitrationOf(tenant.id) !== 'ENABLED') await this.#enable(tenant, progress);
+    if (this.#context.rootState.arbitrationOf(tenant.id) !== 'ENABLED') await this.#enable(tenant, progress);
   }
 
   /**
@@ -119,7 +120,7 @@ export class RootArbitration {
    * OBS_ARBITRATION_REPLICA_COUNT, OBS_ARBITRATION_BUSY, OBS_ARBITRATION_UNREACHABLE.
    */
   async mustBeReady(tenant: Pick<StoredTenant, 'id' | 'name'>): Promise<void> {
-    if (this.#context.facts.arbitrationOf(tenant.id) === 'ENABLED') return;
+    if (this.#context.rootState.arbitrationOf(tenant.id) === 'ENABLED') return;
     await this.mustBeAble(tenant.name, this.#fullReplicas(tenant.id));
     if (this.#isBusy(tenant.id)) throw busy(tenant.name, 'a locality change');
   }
@@ -136,12 +137,12 @@ export class RootArbitration {
 
   /** What was noted, of a tenant whose replicas turn back to where it cannot be. */
   async takeBack(tenant: Pick<StoredTenant, 'id' | 'name'>): Promise<void> {
-    if (this.#context.facts.arbitrationOf(tenant.id) !== 'ENABLING') return;
+    if (this.#context.rootState.arbitrationOf(tenant.id) !== 'ENABLING') return;
     await this.#set(tenant, ['ENABLING'], 'DISABLING');
   }
 
   async disable(tenant: Pick<StoredTenant, 'id' | 'name'>, progress: Progress = silent): Promise<void> {
-    if (this.#context.facts.arbitrationOf(tenant.id) === 'DISABLED') return;
+    if (this.#context.rootState.arbitrationOf(tenant.id) === 'DISABLED') return;
     if (this.#isBusy(tenant.id)) throw busy(tenant.name, 'a locality change');
     await this.#disable(tenant, progress);
   }
@@ -163,10 +164,10 @@ export class RootArbitration {
   /** Locality that a tenant with the arbitration service may not have. Throws OBS_ARBITRATION_LOCALITY. */
   mustSuit(tenant: Pick<StoredTenant, 'id' | 'name'>, target: string): void {
     const count = countOf(parseLocality(target), 'F');
-    const { facts } = this.#context;
-    const state = facts.arbitrationOf(tenant.id);
+    const { rootState } = this.#context;
+    const state = rootState.arbitrationOf(tenant.id);
     // The arbiter waits for the task that runs: that may go on, or be turned back.
-    const isUnderWay = facts.jobs.some(
+    const isUnderWay = rootState.jobs.some(
       job =>
         job.tenantId === tenant.id &&
         job.status === 'INPROGRESS' &&
@@ -182,22 +183,22 @@ export class RootArbitration {
 
   /** Throws OBS_PARAMETER_VALUE, OBS_SERVER_NO_SUCH_TENANT. */
   async setParameter(name: ParameterName, value: string, tenant: string | null): Promise<void> {
-    const { facts, options } = this.#context;
+    const { rootState, options } = this.#context;
     const checked = checkedParameter(name, value);
     const isTenants = name === 'arbitration_timeout';
     const ids: readonly number[] =
       tenant !== null && isTenants
-        ? [facts.tenant(tenant).id]
+        ? [rootState.tenant(tenant).id]
         : isTenants
-          ? facts.tenants.map(({ id }) => id)
+          ? rootState.tenants.map(({ id }) => id)
           : [0];
     for (const tenantId of ids) await options.arbitration.setParameter({ tenantId, name, value: checked });
-    await facts.refreshCluster();
+    await rootState.refreshCluster();
   }
 
   /** The lease of the cluster may have become another one. */
   async readopt(): Promise<void> {
-    const service = this.#context.facts.arbitration;
+    const service = this.#context.rootState.arbitration;
     if (service === null) return;
     const described = await this.#ask(service.address, 'arbiter.describe', {});
     if (described.nodeId !== service.nodeId)
@@ -207,21 +208,21 @@ export class RootArbitration {
 
   // --- what is to be told ---
 
-  async tell(problem: ObError | null): Promise<ArbitrationFacts> {
-    const { facts, options, arbiters } = this.#context;
-    await facts.refresh();
-    const service = facts.arbitration;
-    const { policy } = facts.picture.arbitration;
-    const names = new Map(facts.tenants.map(({ id, name }) => [id, name]));
+  async tell(problem: ObError | null): Promise<ArbitrationRecords> {
+    const { rootState, options, arbiters } = this.#context;
+    await rootState.refresh();
+    const service = rootState.arbitration;
+    const { policy } = rootState.topology.arbitration;
+    const names = new Map(rootState.tenants.map(({ id, name }) => [id, name]));
     return {
       service,
       problem: service === null || problem === null ? null : `${problem.message}. ${problem.hint}`,
       policy,
-      tenants: facts.tenants.map(({ id, name }) => ({
+      tenants: rootState.tenants.map(({ id, name }) => ({
         tenantId: id,
         tenant: name,
-        state: facts.arbitrationOf(id),
-        timeoutMs: timeoutMsOf(facts.picture.arbitration, id),
+        state: rootState.arbitrationOf(id),
+        timeoutMs: timeoutMsOf(rootState.topology.arbitration, id),
         detail: arbiters.detailOf(id),
       })),
       tasks: (await options.arbitration.tasks()).map(task => ({
@@ -239,7 +240,7 @@ export class RootArbitration {
 
   /** The tenant is gone, and its id is never used again. An arbiter that is away keeps a KiB that nobody asks for. */
   async forget(tenant: TenantId): Promise<void> {
-    const service = this.#context.facts.arbitration;
+    const service = this.#context.rootState.arbitration;
     if (service === null) return;
     const body = { tenants: [tenant] };
     try {
@@ -252,10 +253,10 @@ export class RootArbitration {
 
   /** @param current log streams count it, or one it replaced: if that was told to forget what it promised, it votes no more */
   async #adopt(address: string, current: ArbitrationService | null): Promise<DescribedArbiter> {
-    const { options, facts } = this.#context;
+    const { options, rootState } = this.#context;
     const { clusterId, leaseMs } = options;
     const described = await this.#ask(address, 'arbiter.describe', {});
-    const counted = [current, ...facts.replacedArbiters].map(arbiter => arbiter?.nodeId);
+    const counted = [current, ...rootState.replacedArbiters].map(arbiter => arbiter?.nodeId);
     if (counted.includes(described.nodeId) && described.clusterId === null)
       throw new ObError('OBS_ARBITRATION_WIPED', { address });
     return this.#ask(address, 'arbiter.adopt', { clusterId, leaseMs });
@@ -318,7 +319,7 @@ export class RootArbitration {
 
   /** Throws OBS_ARBITRATION_NONE. */
   #service(address: string): ArbitrationService {
-    const service = this.#context.facts.arbitration;
+    const service = this.#context.rootState.arbitration;
     if (service?.address === address) return service;
     const what = service === null ? '' : ` at ${address}; it is at ${service.address}`;
     throw new ObError('OBS_ARBITRATION_NONE', { what });
@@ -326,7 +327,7 @@ export class RootArbitration {
 
   /** One that a tenant may begin to count. Throws OBS_ARBITRATION_NONE, also while it is being removed. */
   #lasting(): ArbitrationService {
-    const service = this.#context.facts.arbitration;
+    const service = this.#context.rootState.arbitration;
     if (service !== null && this.#removals === 0) return service;
     const what = service === null ? '' : ` any more: the one at ${service.address} is being removed`;
     throw new ObError('OBS_ARBITRATION_NONE', { what });
@@ -335,12 +336,12 @@ export class RootArbitration {
   // --- tenants ---
 
   #fullReplicas(tenant: TenantId): number {
-    const text = this.#context.facts.stream(tenant)?.locality;
+    const text = this.#context.rootState.stream(tenant)?.locality;
     return text === undefined || text === '' ? 0 : countOf(parseLocality(text), 'F');
   }
 
   #isBusy(tenant: TenantId): boolean {
-    return this.#context.facts.runningJob(tenant) !== undefined;
+    return this.#context.rootState.runningJob(tenant) !== undefined;
   }
 
   async #enable(tenant: Pick<StoredTenant, 'id' | 'name'>, progress: Progress): Promise<void> {
@@ -358,11 +359,11 @@ export class RootArbitration {
     from: readonly ArbitrationState[],
     to: ArbitrationState,
   ): Promise<void> {
-    const { facts, options } = this.#context;
-    const service = to === 'ENABLING' ? this.#lasting() : facts.arbitration;
+    const { rootState, options } = this.#context;
+    const service = to === 'ENABLING' ? this.#lasting() : rootState.arbitration;
     await options.arbitration.setState(id, from, to, service?.address ?? '', options.clock.wall());
     options.reached(`arbitration:${to}`);
-    await facts.refreshTenant(id);
+    await rootState.refreshTenant(id);
   }
 
   async #until(
@@ -371,7 +372,7 @@ export class RootArbitration {
     progress: Progress,
     isDone: () => boolean = () => true,
   ): Promise<void> {
-    const { facts, arbiters } = this.#context;
+    const { rootState, arbiters } = this.#context;
     let told = '';
     const isReached = await this.#context.until(arbitrationWaitMs, () => {
       const detail = arbiters.detailOf(id);
@@ -379,10 +380,10 @@ export class RootArbitration {
         progress({ step: `arbitration of ${name}`, site: '', state: 'running', detail, ms: 0 });
       told = detail;
       arbiters.look();
-      return facts.arbitrationOf(id) === wanted && isDone();
+      return rootState.arbitrationOf(id) === wanted && isDone();
     });
     if (isReached) return;
-    const state = facts.arbitrationOf(id);
+    const state = rootState.arbitrationOf(id);
     const why = told === '' ? 'its log stream has not responded' : told;
     throw new ObError('OBS_ARBITRATION_PENDING', { tenant: name, state, why });
   }

@@ -52,7 +52,7 @@ const rootPollMs = 100;
 export class RootContext {
   readonly options: RootServiceOptions;
   readonly watch: ServerWatch;
-  readonly facts: RootState;
+  readonly rootState: RootState;
   readonly tasks: RootTasks;
   readonly arbiters: ArbitrationSweep;
   #over = false;
@@ -62,7 +62,7 @@ export class RootContext {
       options;
     this.options = options;
     this.watch = new ServerWatch(clock.now());
-    this.facts = new RootState({
+    this.rootState = new RootState({
       clusterId,
       self,
       epoch,
@@ -73,8 +73,17 @@ export class RootContext {
       watch: this.watch,
       clock,
     });
-    const onEnd = (tenant: TenantId): Promise<void> => this.facts.refreshTenant(tenant);
-    this.tasks = new RootTasks({ epoch, store, facts: this.facts, calls, leaders, clock, onEnd, onFatal });
+    const onEnd = (tenant: TenantId): Promise<void> => this.rootState.refreshTenant(tenant);
+    this.tasks = new RootTasks({
+      epoch,
+      store,
+      rootState: this.rootState,
+      calls,
+      leaders,
+      clock,
+      onEnd,
+      onFatal,
+    });
     this.arbiters = new ArbitrationSweep(this);
   }
 
@@ -88,8 +97,12 @@ export class RootContext {
 
   /** Differs from an earlier value if a row, a report or the set of live servers may have changed since. */
   get stamp(): string {
-    const { facts, watch } = this;
-    return [facts.version, watch.version, ...facts.servers.map(({ nodeId }) => facts.isAlive(nodeId))].join();
+    const { rootState, watch } = this;
+    return [
+      rootState.version,
+      watch.version,
+      ...rootState.servers.map(({ nodeId }) => rootState.isAlive(nodeId)),
+    ].join();
   }
 
   end(): void {
@@ -99,7 +112,7 @@ export class RootContext {
 
   /** A server that was not heard yet is neither alive nor dead: resolves when each is one of the two. */
   async untilHeard(): Promise<void> {
-    await this.until(serverSilenceMs, () => this.facts.heardFromAll());
+    await this.until(serverSilenceMs, () => this.rootState.heardFromAll());
   }
 
   /** One of many that are looked after: what fails for it is tried at the next look, and keeps nobody else waiting. */

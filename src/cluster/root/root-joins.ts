@@ -27,8 +27,8 @@ export class RootJoins {
    * OBS_CLUSTER_ZONE_MISMATCH.
    */
   async addServer(address: string, zone: string | null, progress: Progress): Promise<void> {
-    const { facts, options } = this.#context;
-    const known = facts.servers.findLast(entry => entry.address === address);
+    const { rootState, options } = this.#context;
+    const known = rootState.servers.findLast(entry => entry.address === address);
     const server = await this.#describe(address);
     const isMember = server.clusterId === options.clusterId;
     if (known !== undefined && (known.nodeId !== server.nodeId || isMember))
@@ -42,10 +42,10 @@ export class RootJoins {
     if (zone !== null && zone !== server.zone)
       throw new ObError('OBS_CLUSTER_ZONE_MISMATCH', { address, configured: server.zone, zone });
     await options.store.addServer(server, options.clock.wall());
-    await facts.refreshCluster();
+    await rootState.refreshCluster();
     await this.#order(address, 'join.admit', this.#admission());
     progress({ step: 'admit', site: '', state: 'done', detail: `node ${server.nodeId}`, ms: 0 });
-    const isHeard = await this.#context.until(rootOrderMs, () => facts.isAlive(server.nodeId));
+    const isHeard = await this.#context.until(rootOrderMs, () => rootState.isAlive(server.nodeId));
     if (!isHeard) throw new ObError('OBS_CLUSTER_SERVER_UNHEARD', { address, node: server.nodeId });
   }
 
@@ -54,10 +54,10 @@ export class RootJoins {
    * heard yet that it was added, or that the cluster it prepared for was made.
    */
   async probeSilent(): Promise<void> {
-    const { facts, watch, now } = this.#context;
+    const { rootState, watch, now } = this.#context;
     if (now - this.#probedAt < silentServerProbeMs) return;
     this.#probedAt = now;
-    for (const { nodeId, address, status } of facts.servers) {
+    for (const { nodeId, address, status } of rootState.servers) {
       if (status !== 'INACTIVE' || !watch.isSilent(nodeId, now)) continue;
       await this.#context.attempt({ node: nodeId, address }, () => this.#probe(nodeId, address));
     }
@@ -65,7 +65,7 @@ export class RootJoins {
 
   /** Throws why the server there cannot become part of the cluster. */
   async #probe(nodeId: NodeId, address: string): Promise<void> {
-    const { facts, options } = this.#context;
+    const { rootState, options } = this.#context;
     const found = await this.#describe(address).catch((error: unknown) => {
       if (isObError(error)) return null;
       throw error;
@@ -78,7 +78,7 @@ export class RootJoins {
     this.#mustFit(found);
     if (found.nodeId !== nodeId) {
       await options.store.replaceServer(nodeId, found, options.clock.wall());
-      await facts.refreshCluster();
+      await rootState.refreshCluster();
       const names = { old: nodeId, node: found.nodeId, address };
       options.logger.info(names, 'a server restarted without its data and joins as a new node');
     }
@@ -124,14 +124,14 @@ export class RootJoins {
 
   /** What a new server must know to belong to the cluster. */
   #admission(): object {
-    const { facts, options } = this.#context;
-    const servers = facts.servers.map(({ nodeId, address, zone, region }) => ({
+    const { rootState, options } = this.#context;
+    const servers = rootState.servers.map(({ nodeId, address, zone, region }) => ({
       nodeId,
       address,
       zone,
       region,
     }));
-    const sysNodes = facts.replicasOf(sysTenant.id).map(({ node }) => node);
+    const sysNodes = rootState.replicasOf(sysTenant.id).map(({ node }) => node);
     return {
       cluster: { clusterId: options.clusterId, servers, sysNodes },
       sealedKey: options.sealJoinKey(),

@@ -29,42 +29,42 @@ export class RootServers {
 
   /** Its replicas move to other servers of their zones, then it is forgotten. Throws OBS_CLUSTER_SERVER_NEEDED, OBS_CLUSTER_REMOVAL_PENDING. */
   async removeServer(address: string, progress: Progress): Promise<void> {
-    const { facts } = this.#context;
+    const { rootState } = this.#context;
     await this.#context.untilHeard();
     const server = await this.#decisions.run(() => this.#noteRemoval(address));
-    const held = (): string => namesOf(facts.tenantsOn(server.nodeId));
+    const held = (): string => namesOf(rootState.tenantsOn(server.nodeId));
     let told = '';
     const isGone = await this.#context.until(localityWaitMs, () => {
       const detail = `replicas remaining: ${held()}`;
       if (detail !== told) progress({ step: 'move replicas', site: '', state: 'running', detail, ms: 0 });
       told = detail;
-      return facts.server(server.nodeId) === undefined;
+      return rootState.server(server.nodeId) === undefined;
     });
     if (!isGone) throw new ObError('OBS_CLUSTER_REMOVAL_PENDING', { address, tenants: held() });
   }
 
   async #noteRemoval(address: string): Promise<ServerEntry> {
-    const { facts, options } = this.#context;
-    const server = facts.serverAt(address);
-    for (const tenant of facts.tenantsOn(server.nodeId)) this.#mustBeSpared(server, tenant);
+    const { rootState, options } = this.#context;
+    const server = rootState.serverAt(address);
+    for (const tenant of rootState.tenantsOn(server.nodeId)) this.#mustBeSpared(server, tenant);
     await options.store.setServerStatus(server.nodeId, 'DELETING');
-    await facts.refreshCluster();
+    await rootState.refreshCluster();
     return server;
   }
 
   /** Its leaders move away, and none comes; its replicas go on. Throws OBS_CLUSTER_STOPS_ELSEWHERE, OBS_CLUSTER_SERVER_NEEDED, OBS_CLUSTER_NO_LEADER. */
   async stopServer(address: string): Promise<void> {
-    const { facts, watch } = this.#context;
+    const { rootState, watch } = this.#context;
     await this.#context.untilHeard();
     await this.#untilVotersAreTold(address);
     const server = await this.#decisions.run(() => this.#noteStop(address));
     const led = (): readonly StoredTenant[] =>
-      facts.tenants.filter(({ id }) => watch.replicas(server.nodeId).get(id)?.leads === true);
+      rootState.tenants.filter(({ id }) => watch.replicas(server.nodeId).get(id)?.leads === true);
     const askedAt = new Map<TenantId, MonoMs>();
     const stoppedAt = this.#context.now;
     let transfers = 0;
     const isFree = await this.#context.until(stopServerMs, () => {
-      if (!facts.isAlive(server.nodeId)) return true;
+      if (!rootState.isAlive(server.nodeId)) return true;
       const { now } = this.#context;
       const askedLast = ({ id }: StoredTenant): number => askedAt.get(id) ?? now - rootCallMs;
       const due = led().filter(tenant => now - askedLast(tenant) >= rootCallMs);
@@ -84,27 +84,28 @@ export class RootServers {
   }
 
   async #noteStop(address: string): Promise<ServerEntry> {
-    const { facts, options } = this.#context;
-    const server = facts.serverAt(address);
-    const elsewhere = facts.servers.find(
+    const { rootState, options } = this.#context;
+    const server = rootState.serverAt(address);
+    const elsewhere = rootState.servers.find(
       ({ stopTime, zone, status }) => stopTime !== null && zone !== server.zone && status !== 'DELETING',
     );
     if (elsewhere !== undefined) throw new ObError('OBS_CLUSTER_STOPS_ELSEWHERE', { zone: elsewhere.zone });
-    for (const tenant of facts.tenantsOn(server.nodeId)) this.#mustDoWithout(server, tenant);
+    for (const tenant of rootState.tenantsOn(server.nodeId)) this.#mustDoWithout(server, tenant);
     if (server.stopTime === null) await options.store.setServerStopped(server.nodeId, options.clock.wall());
-    await facts.refreshCluster();
+    await rootState.refreshCluster();
     return server;
   }
 
   /** Who votes may have changed since the last reports, and a leader that was elected just now has made none yet. */
   async #untilVotersAreTold(address: string): Promise<void> {
-    const { facts, now: askedAt } = this.#context;
-    const { nodeId } = facts.serverAt(address);
+    const { rootState, now: askedAt } = this.#context;
+    const { nodeId } = rootState.serverAt(address);
     await this.#context.until(
       serverSilenceMs,
       () =>
-        facts.servers.every(server => !facts.isAlive(server.nodeId) || this.#isHeardSince(askedAt, server)) &&
-        facts.tenantsOn(nodeId).every(({ id }) => facts.leaderReport(id) !== undefined),
+        rootState.servers.every(
+          server => !rootState.isAlive(server.nodeId) || this.#isHeardSince(askedAt, server),
+        ) && rootState.tenantsOn(nodeId).every(({ id }) => rootState.leaderReport(id) !== undefined),
     );
   }
 
@@ -114,35 +115,35 @@ export class RootServers {
 
   /** Ends a stop, and a removal that is under way. */
   async startServer(address: string): Promise<void> {
-    const { facts, options } = this.#context;
-    const { nodeId, stopTime, status } = facts.serverAt(address);
+    const { rootState, options } = this.#context;
+    const { nodeId, stopTime, status } = rootState.serverAt(address);
     if (stopTime !== null) await options.store.setServerStopped(nodeId, null);
     if (status === 'DELETING')
-      await options.store.setServerStatus(nodeId, facts.isAlive(nodeId) ? 'ACTIVE' : 'INACTIVE');
-    await facts.refreshCluster();
+      await options.store.setServerStatus(nodeId, rootState.isAlive(nodeId) ? 'ACTIVE' : 'INACTIVE');
+    await rootState.refreshCluster();
   }
 
   /** Resolves when that server leads. Throws OBS_LOCALITY_NO_REPLICA, OBS_LOCALITY_LEADER_NOT_MOVED. */
   async transferLeader(name: string, address: string): Promise<void> {
-    const { facts } = this.#context;
+    const { rootState } = this.#context;
     await this.#context.untilHeard();
-    const tenant = facts.tenant(name);
-    const server = facts.serverAt(address);
+    const tenant = rootState.tenant(name);
+    const server = rootState.serverAt(address);
     const refuse = (why: string): ObError =>
       new ObError('OBS_LOCALITY_NO_REPLICA', { address, tenant: name, why });
-    const row = facts.replicasOf(tenant.id).find(({ node }) => node === server.nodeId);
+    const row = rootState.replicasOf(tenant.id).find(({ node }) => node === server.nodeId);
     if (row === undefined) throw refuse('it has no replica of the tenant');
     if (row.type !== 'F') throw refuse('its replica is READONLY');
     if (server.stopTime !== null) throw refuse('it is stopped');
-    if (!facts.isAlive(server.nodeId)) throw refuse('it is unreachable');
+    if (!rootState.isAlive(server.nodeId)) throw refuse('it is unreachable');
     await transferLeader(this.#context, tenant, server);
   }
 
   /** Hands a leader over to the best other place; the priority of a stopped server does the same, a little later. */
   async #moveLeader({ nodeId }: ServerEntry, { id }: StoredTenant): Promise<void> {
-    const { facts, options } = this.#context;
-    const full = facts.replicasOf(id).filter(({ type, node }) => type === 'F' && node !== nodeId);
-    const [best] = facts
+    const { rootState, options } = this.#context;
+    const full = rootState.replicasOf(id).filter(({ type, node }) => type === 'F' && node !== nodeId);
+    const [best] = rootState
       .seenServers(id)
       .filter(({ node, alive }) => alive && full.some(row => row.node === node))
       .sort((one, other) => one.priority - other.priority);
@@ -158,13 +159,13 @@ export class RootServers {
 
   /** Throws OBS_CLUSTER_SERVER_NEEDED when no other server of its zone could take the replica. */
   #mustBeSpared({ nodeId, address }: ServerEntry, tenant: StoredTenant): void {
-    const { facts } = this.#context;
-    const servers = facts
+    const { rootState } = this.#context;
+    const servers = rootState
       .seenServers(tenant.id)
       .map(server => (server.node === nodeId ? { ...server, keeps: false } : server));
-    const { locality } = facts.stream(tenant.id) ?? { locality: '' };
+    const { locality } = rootState.stream(tenant.id) ?? { locality: '' };
     try {
-      placeReplicas(parseLocality(locality), servers, facts.replicasOf(tenant.id));
+      placeReplicas(parseLocality(locality), servers, rootState.replicasOf(tenant.id));
     } catch (error) {
       if (!isObError(error)) throw error;
       const why = `tenant '${tenant.name}' needs its replica on that server: ${error.message}`;
@@ -177,8 +178,8 @@ export class RootServers {
    * before its replica is made, and has its new type only when the task is over.
    */
   #mustDoWithout({ nodeId, address }: ServerEntry, tenant: StoredTenant): void {
-    const { facts } = this.#context;
-    const report = facts.leaderReport(tenant.id);
+    const { rootState } = this.#context;
+    const report = rootState.leaderReport(tenant.id);
     if (report === undefined)
       throw new ObError('OBS_CLUSTER_NO_LEADER', {
         what: `tenant '${tenant.name}'`,
@@ -189,12 +190,12 @@ export class RootServers {
     if (!full.includes(nodeId)) return;
     // The log of a degraded one lags behind: it can stand in for nobody.
     const others = members.filter(
-      node => node !== nodeId && facts.server(node)?.stopTime === null && facts.isAlive(node),
+      node => node !== nodeId && rootState.server(node)?.stopTime === null && rootState.isAlive(node),
     );
     if (others.length > Math.floor(full.length / 2)) return;
     // With an arbiter the half that is left goes on: what is stopped is degraded. A task may have taken the arbiter away for now.
     const isHalf = others.length === full.length / 2;
-    if (isHalf && arbiter !== null && facts.arbitrationOf(tenant.id) === 'ENABLED') return;
+    if (isHalf && arbiter !== null && rootState.arbitrationOf(tenant.id) === 'ENABLED') return;
     const why = `tenant '${tenant.name}' would have ${others.length} of ${full.length} full replicas left`;
     throw new ObError('OBS_CLUSTER_SERVER_NEEDED', { address, what: 'be stopped', why });
   }

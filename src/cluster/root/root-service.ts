@@ -13,7 +13,7 @@ import {
   type Report,
   type ReportResponse,
   type ServerEntry,
-  type ServerFacts,
+  type ServerDescription,
   type Topology,
 } from '../topology.ts';
 import { LeaseCheck } from './lease-check.ts';
@@ -54,7 +54,7 @@ export class RootService {
   static async start(options: RootServiceOptions): Promise<RootService> {
     const root = new RootService(options);
     await root.#sweeps.makeFirstRows();
-    await root.facts.refresh();
+    await root.rootState.refresh();
     root.#schedule();
     return root;
   }
@@ -65,14 +65,14 @@ export class RootService {
     this.#context.end();
   }
 
-  get facts(): RootState {
-    return this.#context.facts;
+  get rootState(): RootState {
+    return this.#context.rootState;
   }
 
   /** A heartbeat. Throws OBS_CLUSTER_NO_SUCH_SERVER for a server that was removed. */
   async report(report: Report): Promise<ReportResponse> {
     const isTaken = await this.#hear(report, true);
-    return { isTaken, page: this.feed.firstPage(report.revision, this.facts.picture) };
+    return { isTaken, page: this.feed.firstPage(report.revision, this.rootState.topology) };
   }
 
   /** The heartbeat of release 0.1.0. Responds with the whole topology if the server has another one. */
@@ -80,29 +80,29 @@ export class RootService {
     const replicas = { after: null, number: 0, changed: beat.replicas, gone: [], isComplete: true };
     await this.#hear({ ...beat, replicas }, false);
     const { revision } = beat;
-    const { picture } = this.facts;
+    const { topology } = this.rootState;
     const has =
-      revision !== null && !isNewer(picture.revision, revision) && !isNewer(revision, picture.revision);
-    return { picture: has ? null : picture };
+      revision !== null && !isNewer(topology.revision, revision) && !isNewer(revision, topology.revision);
+    return { picture: has ? null : topology };
   }
 
   /** Resolves with whether the replica changes were taken. */
   async #hear(beat: Report, readsPages: boolean): Promise<boolean> {
-    const { watch, facts, options, now } = this.#context;
+    const { watch, rootState, options, now } = this.#context;
     const { server, leaseMs, replicas, events } = beat;
     const { nodeId } = server;
-    const known = facts.server(nodeId);
+    const known = rootState.server(nodeId);
     if (known === undefined) throw new ObError('OBS_CLUSTER_NO_SUCH_SERVER', { address: server.address });
     const hasOtherLease = watch.leaseMs(nodeId) !== leaseMs;
-    const hasOtherRelease = facts.pageReaders.has(nodeId) !== readsPages;
-    const hasOtherFacts = !isReported(known, server);
+    const hasOtherRelease = rootState.pageReaders.has(nodeId) !== readsPages;
+    const hasOtherDescription = !isReported(known, server);
     watch.hear(nodeId, leaseMs, now);
     const isTaken = replicas !== null && watch.report(nodeId, replicas, now);
     this.#leaseCheck.look(beat, now);
     if (events.length > 0) await options.arbitration.addServerEvents(server.address, events);
     if (hasOtherRelease) await options.store.setReadsPages(nodeId, readsPages);
-    if (hasOtherFacts) await options.store.updateServer(server);
-    if (hasOtherLease || hasOtherRelease || hasOtherFacts) await facts.refreshCluster();
+    if (hasOtherDescription) await options.store.updateServer(server);
+    if (hasOtherLease || hasOtherRelease || hasOtherDescription) await rootState.refreshCluster();
     return isTaken;
   }
 
@@ -113,7 +113,7 @@ export class RootService {
 
   /** Resolves when every server has answered or was silent for long enough to be taken for dead. */
   async settled(): Promise<void> {
-    await this.#context.until(serverSilenceMs + rootTickMs, () => this.facts.heardFromAll());
+    await this.#context.until(serverSilenceMs + rootTickMs, () => this.rootState.heardFromAll());
   }
 
   #schedule(): void {
@@ -126,9 +126,9 @@ export class RootService {
   }
 
   async #tick(): Promise<void> {
-    const { facts, tasks, arbiters, options } = this.#context;
+    const { rootState, tasks, arbiters, options } = this.#context;
     for (const work of [
-      () => facts.retryFailedReads(),
+      () => rootState.retryFailedReads(),
       () => this.#sweeps.noteStatuses(),
       () => this.#sweeps.orderReplicas(),
       () => this.#sweeps.moveAway(),
@@ -149,14 +149,14 @@ export class RootService {
         );
       }
     }
-    tasks.run(facts.jobs);
+    tasks.run(rootState.jobs);
     arbiters.look();
   }
 
   /** Now and then: it may have been away when the cluster's lease changed, and whoever looks at it should know what it is. */
   async #readopt(): Promise<void> {
     const { now } = this.#context;
-    if (this.facts.arbitration === null || now < this.#readoptAt) return;
+    if (this.rootState.arbitration === null || now < this.#readoptAt) return;
     this.#readoptAt = monoMs(now + readoptMs);
     try {
       await this.arbitration.readopt();
@@ -173,7 +173,7 @@ export class RootService {
   }
 }
 
-const isReported = (known: ServerEntry, told: ServerFacts): boolean =>
+const isReported = (known: ServerEntry, told: ServerDescription): boolean =>
   known.address === told.address &&
   known.zone === told.zone &&
   known.region === told.region &&

@@ -11,7 +11,7 @@ import type { Clock } from '../../platform/clock.ts';
 import type { StoredTenant } from '../../sys/sys-store.ts';
 import {
   type ArbiterPlace,
-  type ArbitrationPicture,
+  type ArbitrationSettings,
   degradationPolicies,
   noArbitration,
 } from '../arbitration.ts';
@@ -54,7 +54,7 @@ type Part = TenantId | 'cluster' | 'all';
 
 export class RootState {
   readonly #options: RootStateOptions;
-  readonly topology = new TopologyCopy();
+  readonly topologyCopy = new TopologyCopy();
   servers: readonly ServerEntry[] = [];
   /** servers that can read a topology of any size */
   pageReaders: ReadonlySet<NodeId> = new Set();
@@ -161,7 +161,7 @@ export class RootState {
   }
 
   #publish(ids: Iterable<TenantId>): void {
-    const before = this.topology.current;
+    const before = this.topologyCopy.current;
     const tenants: TenantEntry[] = [];
     const removed: TenantId[] = [];
     for (const id of ids) {
@@ -179,11 +179,11 @@ export class RootState {
       JSON.stringify({ ...before, revision: undefined, tenants: undefined }) === JSON.stringify(head);
     if (isSame && tenants.length + removed.length === 0) return;
     const revision = { epoch: this.#options.epoch, number: (before?.revision.number ?? 0) + 1 };
-    this.topology.apply({ ...head, revision }, { tenants, removed });
+    this.topologyCopy.apply({ ...head, revision }, { tenants, removed });
   }
 
-  get picture(): Topology {
-    const { current } = this.topology;
+  get topology(): Topology {
+    const { current } = this.topologyCopy;
     if (current === null)
       throw new ObError('OBS_BUG', { what: 'the topology was requested before the rows were read' });
     return current;
@@ -244,7 +244,7 @@ export class RootState {
   }
 
   named(name: string): StoredTenant | undefined {
-    const entry = this.topology.named(name);
+    const entry = this.topologyCopy.named(name);
     return entry === undefined ? undefined : this.withId(entry.tenantId);
   }
 
@@ -330,7 +330,7 @@ export class RootState {
     return primaryZoneOf(stream?.primaryZone ?? 'RANDOM');
   }
 
-  #arbitrationPicture(): ArbitrationPicture {
+  #arbitrationSettings(): ArbitrationSettings {
     const policy = this.parameters.find(({ name }) => name === 'arbitration_degradation_policy')?.value;
     const timeouts = this.parameters.filter(({ name }) => name === 'arbitration_timeout');
     const { arbitration } = this;
@@ -350,7 +350,7 @@ export class RootState {
     return {
       clusterId,
       root: self,
-      arbitration: this.#arbitrationPicture(),
+      arbitration: this.#arbitrationSettings(),
       servers: this.servers.map(server => {
         const leaseMs = watch.leaseMs(server.nodeId);
         return leaseMs === undefined ? server : { ...server, leaseMs };
@@ -380,9 +380,9 @@ export class RootState {
 const primaryZoneOf = (text: string): PrimaryZone => parsePrimaryZone(text, new Set(text.split(/[;,]/)));
 
 /** The election priority of a tenant's replica at a server; lower is preferred. Undefined if the topology lacks either. */
-export function replicaPriority(picture: Topology, node: NodeId, tenant: TenantId): number | undefined {
-  const server = picture.servers.find(({ nodeId }) => nodeId === node);
-  const entry = tenantEntry(picture, tenant);
+export function replicaPriority(topology: Topology, node: NodeId, tenant: TenantId): number | undefined {
+  const server = topology.servers.find(({ nodeId }) => nodeId === node);
+  const entry = tenantEntry(topology, tenant);
   if (server === undefined || entry === undefined) return undefined;
   const base = server.stopTime === null && server.status !== 'DELETING' ? 0 : stoppedPriority;
   return base + zonePriority(primaryZoneOf(entry.primaryZone), server.zone);

@@ -17,7 +17,7 @@ import {
 import type { Statements, SysRow, SysSession } from '../../sys/sys-session.ts';
 import { rootJobsMax } from '../limits.ts';
 import type { ReplicaType } from '../locality.ts';
-import type { ServerEntry, ServerFacts, ServerStatus } from '../topology.ts';
+import type { ServerEntry, ServerDescription, ServerStatus } from '../topology.ts';
 import type { Choice, ReplicaRow, TaskReplica } from './locality-core.ts';
 
 export interface StreamRow {
@@ -51,7 +51,7 @@ export interface RootJob {
 }
 
 /** What is known of a server before it has reported. */
-export type NewServer = Pick<ServerFacts, 'nodeId' | 'address' | 'zone' | 'region' | 'version'>;
+export type NewServer = Pick<ServerDescription, 'nodeId' | 'address' | 'zone' | 'region' | 'version'>;
 
 const stale = (what: string): ObError => new ObError('OBS_CLUSTER_STALE_ORDER', { what });
 
@@ -114,18 +114,18 @@ export class RootStore {
   }
 
   /** What it says of itself; its address and zone were others when it was a cluster of its own. */
-  async updateServer(facts: ServerFacts): Promise<void> {
+  async updateServer(rootState: ServerDescription): Promise<void> {
     await this.#session.run(
       'UPDATE __obs_server SET address = ?, zone = ?, region = ?, start_time = ?, version = ?, sql_address = ?, peer_address = ?, http_address = ? WHERE node_id = ?',
-      facts.address,
-      facts.zone,
-      facts.region,
-      facts.startTime,
-      facts.version,
-      facts.sqlAddress,
-      facts.peerAddress,
-      facts.httpAddress,
-      facts.nodeId,
+      rootState.address,
+      rootState.zone,
+      rootState.region,
+      rootState.startTime,
+      rootState.version,
+      rootState.sqlAddress,
+      rootState.peerAddress,
+      rootState.httpAddress,
+      rootState.nodeId,
     );
   }
 

@@ -65,9 +65,9 @@ export class RootSweeps {
   }
 
   async noteStatuses(): Promise<void> {
-    const { watch, facts, options, now } = this.#context;
+    const { watch, rootState, options, now } = this.#context;
     let changed = false;
-    for (const { nodeId, status, address } of facts.servers) {
+    for (const { nodeId, status, address } of rootState.servers) {
       const isDown = status === 'ACTIVE' && watch.isSilent(nodeId, now);
       const isBack = status === 'INACTIVE' && watch.isAlive(nodeId, now);
       if (!isDown && !isBack) continue;
@@ -77,17 +77,17 @@ export class RootSweeps {
         options.logger.info({ node: nodeId, address, status: next }, 'server status changed');
       changed = true;
     }
-    if (changed) await facts.refreshCluster();
+    if (changed) await rootState.refreshCluster();
   }
 
   /** Replicas without a number get the one of their row; those whose number is in no row go: they were removed while their server was away. */
   async orderReplicas(): Promise<void> {
-    const { facts, stamp } = this.#context;
+    const { rootState, stamp } = this.#context;
     if (stamp === this.#cleanStamp) return;
     const suspects = this.#strays();
     if (suspects.length === 0) this.#cleanStamp = stamp;
     // A row is written before its replica is made: rows that are read now tell of every replica that was reported before.
-    await Promise.all(suspects.map(({ tenantId }) => facts.refreshTenant(tenantId)));
+    await Promise.all(suspects.map(({ tenantId }) => rootState.refreshTenant(tenantId)));
     for (const stray of suspects.flatMap(suspect => this.#stray(suspect.node, suspect) ?? [])) {
       const { node, tenantId } = stray;
       await this.#context.attempt({ node, tenant: tenantId }, () => this.#orderStray(stray));
@@ -95,13 +95,13 @@ export class RootSweeps {
   }
 
   async #orderStray({ node, tenantId, replicaId, number }: Stray): Promise<void> {
-    const { facts, options } = this.#context;
+    const { rootState, options } = this.#context;
     if (number !== null) {
       const order = { tenantId, replicaId: number };
       await options.calls.request(node, 'replica.number', order, { timeoutMs: rootCallMs });
     } else if (replicaId !== 0 && !this.#mayTakePart(tenantId, node)) {
       options.logger.info({ node, tenant: tenantId, replica: replicaId }, 'removing an obsolete replica');
-      const tenantGone = facts.withId(tenantId) === undefined;
+      const tenantGone = rootState.withId(tenantId) === undefined;
       const order = { tenantId, replicaId, tenantGone };
       await options.calls.request(node, 'replica.drop', order, { timeoutMs: rootOrderMs });
     }
@@ -109,47 +109,51 @@ export class RootSweeps {
 
   /** On living servers. */
   #strays(): readonly Stray[] {
-    const { facts, watch } = this.#context;
-    return facts.servers
-      .filter(({ nodeId }) => facts.isAlive(nodeId))
+    const { rootState, watch } = this.#context;
+    return rootState.servers
+      .filter(({ nodeId }) => rootState.isAlive(nodeId))
       .flatMap(({ nodeId }) =>
         [...watch.replicas(nodeId).values()].flatMap(each => this.#stray(nodeId, each) ?? []),
       );
   }
 
   #stray(node: NodeId, { tenantId, replicaId }: Pick<Stray, 'tenantId' | 'replicaId'>): Stray | null {
-    const own = this.#context.facts.allReplicasOf(tenantId).filter(row => row.node === node && !row.dropping);
+    const own = this.#context.rootState
+      .allReplicasOf(tenantId)
+      .filter(row => row.node === node && !row.dropping);
     if (own.some(row => row.replicaId === replicaId)) return null;
     return { node, tenantId, replicaId, number: replicaId === 0 ? (own.at(0)?.replicaId ?? null) : null };
   }
 
   /** The configuration names it, as the stream's leader reports; or nobody reported, and the tenant exists. */
   #mayTakePart(tenant: TenantId, node: NodeId): boolean {
-    const { facts } = this.#context;
-    if (facts.withId(tenant) === undefined) return false;
-    const report = facts.leaderReport(tenant);
+    const { rootState } = this.#context;
+    if (rootState.withId(tenant) === undefined) return false;
+    const report = rootState.leaderReport(tenant);
     return report === undefined || [...report.members, ...report.learners, ...report.degraded].includes(node);
   }
 
   /** Replicas leave servers that are being removed; a server without any is forgotten. */
   async moveAway(): Promise<void> {
-    const { facts, watch, options } = this.#context;
-    for (const { nodeId, status, address } of facts.servers) {
+    const { rootState, watch, options } = this.#context;
+    for (const { nodeId, status, address } of rootState.servers) {
       if (status !== 'DELETING') continue;
-      const tenants = facts.tenantsOn(nodeId);
+      const tenants = rootState.tenantsOn(nodeId);
       const since = options.clock.wall() - moveCountsMs * 1_000;
-      const moving = facts.jobs.filter(job => job.status === 'INPROGRESS' && job.startTime > since).length;
-      const waiting = tenants.filter(({ id }) => facts.runningJob(id) === undefined);
+      const moving = rootState.jobs.filter(
+        job => job.status === 'INPROGRESS' && job.startTime > since,
+      ).length;
+      const waiting = tenants.filter(({ id }) => rootState.runningJob(id) === undefined);
       for (const { id } of waiting.slice(0, Math.max(0, movesAtOnceMax - moving))) {
         await options.store.moveReplicas(id, options.clock.wall());
-        await facts.refreshTenant(id);
+        await rootState.refreshTenant(id);
       }
       // The server that leads the root service leaves when another one leads it.
       if (tenants.length > 0 || nodeId === options.self) continue;
       await options.store.removeServer(nodeId);
       watch.forget(nodeId);
       options.logger.info({ node: nodeId, address }, 'server removed from the cluster');
-      await facts.refreshCluster();
+      await rootState.refreshCluster();
     }
   }
 }

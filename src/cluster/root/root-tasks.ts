@@ -25,7 +25,7 @@ import type { RootJob, RootStore } from './root-store.ts';
 export interface RootTasksOptions {
   readonly epoch: number;
   readonly store: RootStore;
-  readonly facts: RootState;
+  readonly rootState: RootState;
   readonly calls: NodeCalls;
   readonly leaders: LeaderCalls;
   readonly clock: Clock;
@@ -46,12 +46,12 @@ export class RootTasks {
 
   /** Starts what is stored and does not run; later, as long as it is not known who lives. */
   run(jobs: readonly RootJob[]): void {
-    const { facts } = this.#options;
-    if (!facts.heardFromAll()) return;
+    const { rootState } = this.#options;
+    if (!rootState.heardFromAll()) return;
     for (const job of jobs) {
       if (job.status !== 'INPROGRESS' || this.#drivers.has(job.id) || this.#stopped) continue;
       // One that is half made or half removed goes as a whole.
-      if (facts.withId(job.tenantId)?.status !== 'NORMAL') continue;
+      if (rootState.withId(job.tenantId)?.status !== 'NORMAL') continue;
       this.#drivers.set(job.id, this.#drive(job));
     }
   }
@@ -111,7 +111,7 @@ export class RootTasks {
   }
 
   async #sight(job: RootJob, look: StreamLook | null): Promise<LocalitySight> {
-    const { facts, store } = this.#options;
+    const { rootState, store } = this.#options;
     const rows = await store.replicas([job.tenantId]);
     const nodes = new Set([
       ...rows.map(({ node }) => node),
@@ -121,10 +121,10 @@ export class RootTasks {
     ]);
     const looks = await this.#lookAtReplicas(
       job.tenantId,
-      [...nodes].filter(node => facts.isAlive(node)),
+      [...nodes].filter(node => rootState.isAlive(node)),
     );
     return {
-      servers: facts.seenServers(job.tenantId).map(server => ({
+      servers: rootState.seenServers(job.tenantId).map(server => ({
         ...server,
         // One that answers others but not this question cannot be given orders.
         alive: server.alive && (!nodes.has(server.node) || looks.has(server.node)),
@@ -161,7 +161,7 @@ export class RootTasks {
     action: LocalityAction,
     seen: { readonly look: StreamLook; readonly fence: Revision } | null,
   ): Promise<void> {
-    const { store, calls, clock, facts } = this.#options;
+    const { store, calls, clock, rootState } = this.#options;
     const { tenantId } = job;
     const timeoutMs = rootOrderMs;
     if (this.#stopped)
@@ -173,16 +173,16 @@ export class RootTasks {
         return store.assign(job, action.revision, action.choices, clock.wall());
       case 'finish':
         await store.finish(job, action.revision, clock.wall());
-        return facts.refreshTenant(tenantId);
+        return rootState.refreshTenant(tenantId);
       case 'create': {
-        const tenant = facts.withId(tenantId);
+        const tenant = rootState.withId(tenantId);
         if (tenant === undefined || seen === null)
           throw new ObError('OBS_CLUSTER_STALE_ORDER', { what: 'create a replica' });
         const spec: ReplicaSpec = {
           replicaId: action.replicaId,
           tenant,
           blockBytes: seen.look.blockBytes,
-          priority: facts.seenServers(tenantId).find(({ node }) => node === action.node)?.priority ?? 0,
+          priority: rootState.seenServers(tenantId).find(({ node }) => node === action.node)?.priority ?? 0,
           birth: {
             members: [...seen.look.members],
             learners: [...seen.look.learners, action.node],

@@ -62,14 +62,14 @@ export class RootTenants {
       readonly rootPassword: string;
     },
   ): Promise<void> {
-    const { options, facts } = this.#context;
+    const { options, rootState } = this.#context;
     const { name, incarnation, pageBytes, autoVacuum, rootPassword } = request;
     const createTime = options.clock.wall();
     const id = await this.#make(
       { name, incarnation, createTime, pageBytes },
       request,
       async (record, place) => {
-        const servers = facts.seenServers(record.id);
+        const servers = rootState.seenServers(record.id);
         const locality = reachable(parseLocality(place.locality), servers);
         const chosen = placeReplicas(locality, servers, []);
         const stream = { tenantId: record.id, ...place, locality: localityText(locality) };
@@ -77,7 +77,7 @@ export class RootTenants {
         const row = newPrimaryRow({ tenant: name, incarnation, site: options.clusterId }, createTime);
         await options.tenants.insertRole(record.id, row);
         options.reached(`role:${row.step}`);
-        await facts.refreshTenant(record.id);
+        await rootState.refreshTenant(record.id);
         await Promise.all(replicas.map(replica => this.#createReplica(record, replica, replicas)));
         const call = { findMs: tenantOpenMs, timeoutMs: tenantOpenMs, repeatable: true };
         const body = {
@@ -98,16 +98,16 @@ export class RootTenants {
    * the leader does it by itself, some seconds later.
    */
   async #leadFromBest(tenant: Pick<StoredTenant, 'id' | 'name'>): Promise<void> {
-    const { facts, options } = this.#context;
+    const { rootState, options } = this.#context;
     const { id, name } = tenant;
-    const full = facts.replicasOf(id).filter(({ type }) => type === 'F');
-    const able = facts
+    const full = rootState.replicasOf(id).filter(({ type }) => type === 'F');
+    const able = rootState
       .seenServers(id)
       .filter(({ node, alive }) => alive && full.some(row => row.node === node));
     const first = Math.min(...able.map(({ priority }) => priority));
     const best = able.filter(({ priority }) => priority === first).map(({ node }) => node);
     const leader = options.leaders.leaderOf(id);
-    const to = facts.servers.find(({ nodeId }) => nodeId === best[0]);
+    const to = rootState.servers.find(({ nodeId }) => nodeId === best[0]);
     if (to === undefined || (leader !== null && best.includes(leader))) return;
     await this.#context.attempt({ tenant: name }, () => transferLeader(this.#context, tenant, to));
   }
@@ -121,11 +121,11 @@ export class RootTenants {
     request: CopyRequest,
     progress: Progress,
   ): Promise<void> {
-    const { options, facts } = this.#context;
+    const { options, rootState } = this.#context;
     const createTime = options.clock.wall();
     await this.#make({ name, incarnation, createTime, pageBytes }, place, async (record, whole) => {
-      const chosen = placeReplicas(parseLocality(whole.locality), facts.seenServers(null), []);
-      const [first] = facts
+      const chosen = placeReplicas(parseLocality(whole.locality), rootState.seenServers(null), []);
+      const [first] = rootState
         .seenServers(null)
         .filter(({ node }) =>
           request.kind === 'adopt'
@@ -140,7 +140,7 @@ export class RootTenants {
         primaryZone: whole.primaryZone,
       };
       const [replica] = await options.store.addStream(stream, [{ node: first.node, type: 'F' }]);
-      await facts.refreshTenant(record.id);
+      await rootState.refreshTenant(record.id);
       const body = { record, replicaId: replica?.replicaId ?? 0, sealed: options.seal(request) };
       const onProgress = (report: unknown): void => progress(report as Parameters<Progress>[0]);
       const call = { timeoutMs: routedVerbMs, onProgress };
@@ -154,8 +154,8 @@ export class RootTenants {
     { source, planOnly }: { readonly source: string; readonly planOnly: boolean },
     progress: Progress,
   ): Promise<ReinstateOutcome> {
-    const { facts, options } = this.#context;
-    const tenant = facts.tenant(name);
+    const { rootState, options } = this.#context;
+    const tenant = rootState.tenant(name);
     if (tenant.status !== 'NORMAL' || this.#busy.has(tenant.id))
       throw new ObError('OBS_SERVER_TENANT_BUSY', { tenant: name });
     this.#busy.add(tenant.id);
@@ -190,10 +190,10 @@ export class RootTenants {
     sealed: string,
     progress: Progress,
   ): Promise<ReinstateOutcome> {
-    const { facts, options, tasks } = this.#context;
+    const { rootState, options, tasks } = this.#context;
     await this.#context.untilHeard();
-    const { locality, primaryZone, arbitration } = must(facts.stream(old.id), 'the stream of a tenant');
-    const { zone } = must(facts.server(node), 'the server that leads a tenant');
+    const { locality, primaryZone, arbitration } = must(rootState.stream(old.id), 'the stream of a tenant');
+    const { zone } = must(rootState.server(node), 'the server that leads a tenant');
     const { name, incarnation, createTime, pageBytes } = old;
     const added = await options.tenants.addTenant({
       name: replacementName(old),
@@ -206,7 +206,7 @@ export class RootTenants {
     try {
       const stream = { tenantId: record.id, locality: `FULL{1}@${zone}`, primaryZone };
       const [replica] = await options.store.addStream(stream, [{ node, type: 'F' }]);
-      await facts.refreshTenant(record.id);
+      await rootState.refreshTenant(record.id);
       const body = { tenantId: old.id, record, replicaId: replica?.replicaId ?? 0, sealed };
       const onProgress = (report: unknown): void => progress(report as Parameters<Progress>[0]);
       const call = { timeoutMs: routedVerbMs, onProgress };
@@ -222,16 +222,16 @@ export class RootTenants {
       options.reached('reinstate:swapped');
       // Both at once, so that the name is never without a tenant.
       await Promise.all([
-        facts.refreshTenant(old.id),
-        facts.refreshTenant(record.id),
-        facts.refreshCluster(),
+        rootState.refreshTenant(old.id),
+        rootState.refreshTenant(record.id),
+        rootState.refreshCluster(),
       ]);
       await this.#context.attempt({ tenant: name }, () => this.#erase(old));
-      tasks.run(facts.jobsOf(record.id));
+      tasks.run(rootState.jobsOf(record.id));
       return outcome;
     } finally {
       // The sweep must see the swap before it may look at the replacement.
-      await Promise.all([facts.refreshTenant(old.id), facts.refreshTenant(record.id)]);
+      await Promise.all([rootState.refreshTenant(old.id), rootState.refreshTenant(record.id)]);
       this.#busy.delete(record.id);
     }
   }
@@ -245,15 +245,15 @@ export class RootTenants {
       place: { readonly locality: string; readonly primaryZone: string },
     ) => Promise<Pick<StoredTenant, 'incarnation' | 'pageBytes'>>,
   ): Promise<TenantId> {
-    const { facts, options, tasks } = this.#context;
+    const { rootState, options, tasks } = this.#context;
     await this.#context.untilHeard();
-    facts.mustHaveRoom();
-    const zones = facts.servers.filter(({ status }) => status !== 'DELETING').map(({ zone }) => zone);
+    rootState.mustHaveRoom();
+    const zones = rootState.servers.filter(({ status }) => status !== 'DELETING').map(({ zone }) => zone);
     const locality =
       place.locality === null
         ? localityText(defaultLocality(zones, defaultReplicasMax))
         : this.#checkedLocality(place.locality);
-    const primaryZone = primaryZoneText(parsePrimaryZone(place.primaryZone ?? 'RANDOM', facts.zones()));
+    const primaryZone = primaryZoneText(parsePrimaryZone(place.primaryZone ?? 'RANDOM', rootState.zones()));
     const record = await options.tenants.addTenant(tenant);
     this.#busy.add(record.id);
     try {
@@ -263,8 +263,8 @@ export class RootTenants {
       await options.store.alterLocality(record, locality, options.clock.wall());
       if (place.arbitration === true) await this.#arbitration.note(record);
       await options.tenants.updateTenant(record.id, { ...made, status: 'NORMAL' });
-      await facts.refreshTenant(record.id);
-      tasks.run(facts.jobsOf(record.id));
+      await rootState.refreshTenant(record.id);
+      tasks.run(rootState.jobsOf(record.id));
       return record.id;
     } catch (error) {
       // What is left is removed by whoever leads then; why it could not be made is what is told.
@@ -280,9 +280,9 @@ export class RootTenants {
     { node, replicaId }: TaskReplica,
     all: readonly TaskReplica[],
   ): Promise<void> {
-    const { options, facts } = this.#context;
+    const { options, rootState } = this.#context;
     const of = (type: TaskReplica['type']) => all.filter(each => each.type === type).map(each => each.node);
-    const server = facts.seenServers(tenant.id).find(each => each.node === node);
+    const server = rootState.seenServers(tenant.id).find(each => each.node === node);
     const spec: ReplicaSpec = {
       replicaId,
       tenant,
@@ -295,8 +295,8 @@ export class RootTenants {
 
   /** As its row has it, whether anybody leads it or not. */
   async roleOf(name: string): Promise<TenantRole> {
-    const { facts, options } = this.#context;
-    return (await options.tenants.role(facts.tenant(name).id)).role;
+    const { rootState, options } = this.#context;
+    return (await options.tenants.role(rootState.tenant(name).id)).role;
   }
 
   /** What the tenant's leader says of it. Throws OBS_CLUSTER_NO_LEADER. */
@@ -319,10 +319,10 @@ export class RootTenants {
 
   /** Tenants that another leadership left half made or half removed. */
   async removeHalfMade(): Promise<void> {
-    const { facts } = this.#context;
-    for (const { id } of facts.tenants.filter(({ status }) => status !== 'NORMAL')) {
+    const { rootState } = this.#context;
+    for (const { id } of rootState.tenants.filter(({ status }) => status !== 'NORMAL')) {
       // As it is now: one that was being made may have been finished while the one before it was removed.
-      const tenant = facts.withId(id);
+      const tenant = rootState.withId(id);
       if (tenant === undefined || tenant.status === 'NORMAL' || this.#busy.has(id)) continue;
       await this.#context.attempt({ tenant: tenant.name }, () => this.#erase(tenant));
     }
@@ -333,7 +333,7 @@ export class RootTenants {
    * for one that is being made or removed at this moment.
    */
   async clearName(name: string): Promise<void> {
-    const tenant = this.#context.facts.named(name);
+    const tenant = this.#context.rootState.named(name);
     if (tenant === undefined || tenant.status === 'NORMAL') return;
     if (this.#busy.has(tenant.id)) throw new ObError('OBS_SERVER_TENANT_BUSY', { tenant: name });
     await this.#erase(tenant);
@@ -341,11 +341,11 @@ export class RootTenants {
 
   /** Servers that do not answer remove their replica when they are back: no row will have its number. */
   async #erase(tenant: StoredTenant): Promise<void> {
-    const { facts, options } = this.#context;
+    const { rootState, options } = this.#context;
     const { id: tenantId, incarnation, pageBytes } = tenant;
     await options.tenants.updateTenant(tenantId, { incarnation, pageBytes, status: 'DROPPING' });
-    await facts.refreshTenant(tenantId);
-    const rows = facts.allReplicasOf(tenantId);
+    await rootState.refreshTenant(tenantId);
+    const rows = rootState.allReplicasOf(tenantId);
     const drop = async ({ node, replicaId }: TaskReplica): Promise<void> => {
       const order = { tenantId, replicaId, tenantGone: true };
       try {
@@ -358,7 +358,7 @@ export class RootTenants {
     };
     await Promise.all(rows.map(drop));
     await options.tenants.removeTenant(tenantId);
-    await Promise.all([facts.refreshTenant(tenantId), facts.refreshCluster()]);
+    await Promise.all([rootState.refreshTenant(tenantId), rootState.refreshCluster()]);
     await this.#arbitration.forget(tenantId);
   }
 
@@ -367,8 +367,8 @@ export class RootTenants {
    * long. Throws OBS_SERVER_TENANT_BUSY for one that is being made or removed: who makes it brings it to its own locality.
    */
   async alterTenant(name: string, place: TenantPlace, progress: Progress): Promise<void> {
-    const { facts, options, tasks } = this.#context;
-    const tenant = facts.tenant(name);
+    const { rootState, options, tasks } = this.#context;
+    const tenant = rootState.tenant(name);
     if (tenant.status !== 'NORMAL' || this.#busy.has(tenant.id))
       throw new ObError('OBS_SERVER_TENANT_BUSY', { tenant: name });
     const target = place.locality === null ? null : this.#checkedLocality(place.locality);
@@ -376,19 +376,21 @@ export class RootTenants {
     if (target !== null && place.arbitration === true)
       await this.#arbitration.mustBeAble(name, fullReplicas(target));
     const primaryZone =
-      place.primaryZone === null ? null : primaryZoneText(parsePrimaryZone(place.primaryZone, facts.zones()));
+      place.primaryZone === null
+        ? null
+        : primaryZoneText(parsePrimaryZone(place.primaryZone, rootState.zones()));
     // What was given is possible, as far as it can be known: from here on something changes.
     if (place.arbitration === false) await this.#arbitration.disable(tenant, progress);
     const job =
       target === null ? null : await options.store.alterLocality(tenant, target, options.clock.wall());
     if (job === null && place.arbitration === true) await this.#arbitration.mustBeReady(tenant);
     if (primaryZone !== null) await options.store.setPrimaryZone(tenant.id, primaryZone);
-    await facts.refreshTenant(tenant.id);
+    await rootState.refreshTenant(tenant.id);
     // The change may go on without this command, and what comes behind it then comes as well.
     if (job !== null && place.arbitration === true) await this.#arbitration.note(tenant);
     if (target !== null && !isArbitrable(fullReplicas(target))) await this.#arbitration.takeBack(tenant);
     if (job !== null) {
-      tasks.run(facts.jobsOf(tenant.id));
+      tasks.run(rootState.jobsOf(tenant.id));
       tasks.look(job.id);
       await this.#untilDone(name, job, progress);
     }
@@ -400,12 +402,12 @@ export class RootTenants {
     { id, tenantId, target, previous }: RootJob,
     progress: Progress,
   ): Promise<void> {
-    const { facts } = this.#context;
+    const { rootState } = this.#context;
     let told = '';
     let end: RootJob | undefined;
     const isDone = await this.#context.until(localityWaitMs, async () => {
-      await facts.refreshTenant(tenantId);
-      end = facts.jobsOf(tenantId).find(job => job.id === id);
+      await rootState.refreshTenant(tenantId);
+      end = rootState.jobsOf(tenantId).find(job => job.id === id);
       const { detail = '' } = end ?? {};
       if (detail !== told && detail !== '')
         progress({ step: 'replicas', site: '', state: 'running', detail, ms: 0 });
@@ -421,7 +423,7 @@ export class RootTenants {
   /** Throws OBS_LOCALITY_*; returns the canonical text. */
   #checkedLocality(text: string): string {
     const locality = parseLocality(text);
-    checkZones(locality, this.#context.facts.serversOfZones());
+    checkZones(locality, this.#context.rootState.serversOfZones());
     return localityText(locality);
   }
 }

@@ -13,7 +13,7 @@ import type { Logger } from '../../platform/logger.ts';
 import type { ClientTls, Net, ServerTls } from '../../platform/net.ts';
 import type { Random } from '../../platform/random.ts';
 import { ChannelWatch } from '../../rpc/channel-watch.ts';
-import type { DoorHost } from '../../rpc/node-accept.ts';
+import type { ListenerHost } from '../../rpc/node-accept.ts';
 import { NodeListener } from '../../rpc/node-listener.ts';
 import { ProblemLog } from '../../rpc/problem-log.ts';
 import { ArbiterCluster } from './arbiter-cluster.ts';
@@ -62,7 +62,7 @@ export class ArbiterService {
   readonly #clusters = new Map<string, ArbiterCluster>();
   readonly #watch: ChannelWatch;
   readonly #problems: ProblemLog;
-  readonly #door: NodeListener;
+  readonly #listener: NodeListener;
   #streams = 0;
 
   private constructor(options: ArbiterServiceOptions, journal: ArbiterJournal, self: NodeId) {
@@ -72,7 +72,7 @@ export class ArbiterService {
     this.nodeId = self;
     this.#watch = new ChannelWatch(clock);
     this.#problems = new ProblemLog(clock, logger);
-    this.#door = new NodeListener({
+    this.#listener = new NodeListener({
       net,
       ports: { clock, random, watch: this.#watch, self },
       listen,
@@ -118,11 +118,11 @@ export class ArbiterService {
 
   /** Listens. Rejects with the system's error. */
   start(): Promise<NetAddress> {
-    return this.#door.open();
+    return this.#listener.open();
   }
 
   async stop(): Promise<void> {
-    const closing = this.#door.close();
+    const closing = this.#listener.close();
     this.#watch.closeAll('this arbiter is shutting down');
     for (const cluster of this.#clusters.values()) await cluster.links.stop();
     await closing;
@@ -148,7 +148,7 @@ export class ArbiterService {
     };
   }
 
-  #hostOf({ clusterName }: NodeHello): DoorHost | ObError {
+  #hostOf({ clusterName }: NodeHello): ListenerHost | ObError {
     const cluster = clusterName === undefined ? undefined : this.#clusters.get(clusterName);
     if (cluster !== undefined) return cluster.links.host;
     const address = this.#address() ?? '';
@@ -156,7 +156,7 @@ export class ArbiterService {
   }
 
   #address(): string | null {
-    const { address } = this.#door;
+    const { address } = this.#listener;
     return address === null ? null : `${address.host}:${address.port}`;
   }
 

@@ -47,6 +47,6 @@ export class MemberReleases {
   }
 
   #nameOf(node: NodeId): string {
-    return this.#host.cluster?.doorsOf(node)?.cluster ?? node;
+    return this.#host.cluster?.endpointsOf(node)?.cluster ?? node;
   }
 }

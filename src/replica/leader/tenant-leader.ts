@@ -112,7 +112,7 @@ export class TenantLeader implements Leadership {
     const { log } = replica;
     const [stored] = await term.race(
       Promise.all([
-        store.unitState(record.id),
+        store.startState(record.id),
         log.state().accessMode === 'APPEND' && replica.learnLastServed(),
       ]),
     );

@@ -15,7 +15,7 @@ import { openTenantEngine } from '../../tenant/main/sqlite-engine.ts';
 import { WorkerPool } from '../../tenant/main/worker-pool.ts';
 import type { TenantHost } from '../host.ts';
 import { drillCheckMs, drillResultLengthMax, rejoinReserveBytes, scratchCloseMs } from '../limits.ts';
-import { openUnitLog } from '../replica-log.ts';
+import { openUserLog } from '../replica-log.ts';
 import { abortable } from '../restore-test.ts';
 import { tenantPaths } from '../tenant-paths.ts';
 import { copyCommitted } from '../transfer/database-copy.ts';
@@ -96,7 +96,7 @@ async function drill(
   const { position: end, databasePages } = await copyCommitted(tenant, { path, signal });
   const checkpoint = { position: end, databasePages, pageBytes, incarnation };
   await disk.replaceFile(`${database}/checkpoint`, encodeCheckpointFile(checkpoint));
-  const log = await openUnitLog(host, copy, {
+  const log = await openUserLog(host, copy, {
     position: end,
     checkpointLsn: end.lsn,
     proposalHistory: tenant.log.state().proposalHistory.filter(({ startLsn }) => startLsn <= end.lsn),

@@ -143,7 +143,7 @@ export class Reinstater {
   }
 
   async #led(id: StoredTenant['id']): Promise<UserTenant> {
-    const tenant = this.#registry.replica(id)?.unit;
+    const tenant = this.#registry.replica(id)?.userTenant;
     if (tenant === undefined) throw new ObError('OBS_SERVER_NO_SUCH_TENANT', { tenant: id });
     await tenant.whenLed();
     return tenant;

@@ -13,7 +13,7 @@ import { sleep } from '../../platform/clock.ts';
 import type { StoredTenant } from '../../sys/sys-store.ts';
 import type { TenantHost } from '../host.ts';
 import { transferChunkBytes } from '../limits.ts';
-import { openUnitLog } from '../replica-log.ts';
+import { openUserLog } from '../replica-log.ts';
 import type { CopyCourse } from '../standby-creation.ts';
 import { tenantPaths } from '../tenant-paths.ts';
 
@@ -34,7 +34,7 @@ export async function createFromUpload(
   await using file = await open(upload, 'r+');
   const geometry = await geometryOf(file);
   await disk.makeDirectory(paths.database);
-  const log = await openUnitLog(host, tenant);
+  const log = await openUserLog(host, tenant);
   try {
     const deadline = clock.now() + tenantOpenMs;
     while (!log.holdsLease() && clock.now() < deadline) await sleep(clock, admitPollMs);

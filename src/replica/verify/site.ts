@@ -52,7 +52,7 @@ export class VerifySite {
     const { row } = leader.role.view();
     const address = host.advertise();
     const serverOf = (node: NodeId): string =>
-      (host.cluster === null ? address : host.cluster.doorsOf(node)?.cluster) ?? node;
+      (host.cluster === null ? address : host.cluster.endpointsOf(node)?.cluster) ?? node;
     return {
       site: host.siteId,
       name: host.clusterName,

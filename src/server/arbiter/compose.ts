@@ -18,7 +18,7 @@ import { nodeRandom } from '../../platform/random.ts';
 import type { ArbiterConfig } from './config.ts';
 import { ArbiterHttp } from './http.ts';
 import { watchCertificates } from '../certificate-watch.ts';
-import { readDoorCertificate } from '../certificates.ts';
+import { readListenerCertificate } from '../certificates.ts';
 import { type DirectoryLock, takeLock } from '../directory-lock.ts';
 import { entriesOf, makePrivate } from '../private-directory.ts';
 import { fatalExit } from '../fatal-exit.ts';
@@ -47,7 +47,7 @@ export async function startArbiter(config: ArbiterConfig): Promise<RunningArbite
     name,
     secret: readClusterSecret(secretFile),
   }));
-  const tls = readDoorCertificate('listen', listen);
+  const tls = readListenerCertificate('listen', listen);
   const lock = openDirectory(dataDirectory);
   const closers: (() => Promise<void> | void)[] = [() => lock.close()];
   try {

@@ -72,8 +72,8 @@ function sampleLines(key: ConfigKey): string[] {
   const indent = '  '.repeat(depth);
   const name = key.path.slice(key.path.lastIndexOf('.') + 1);
   if (key.isSection) return ['', `${indent}# ${key.description}`, `${indent}${name}:`];
-  const facts = [key.type, key.reloadable ? 'reloadable' : ''].filter(fact => fact !== 'text' && fact !== '');
-  const comment = `${indent}# ${key.description}${facts.length > 0 ? ` (${facts.join('; ')})` : ''}`;
+  const notes = [key.type, key.reloadable ? 'reloadable' : ''].filter(note => note !== 'text' && note !== '');
+  const comment = `${indent}# ${key.description}${notes.length > 0 ? ` (${notes.join('; ')})` : ''}`;
   const value = key.sample ?? (key.byDefault === undefined ? './data' : JSON.stringify(key.byDefault));
   return [comment, `${indent}${name}: ${value}`];
 }

@@ -30,7 +30,7 @@ export const reloadableSettings = ({ log, role }: ServerConfig) => ({
   probeMs: role.probeMs,
 });
 
-export const unitSettings = (config: ServerConfig): TenantSettings => ({
+export const tenantSettings = (config: ServerConfig): TenantSettings => ({
   ...reloadableSettings(config),
   blockBytes: config.log.blockBytes,
   pageBytes: config.tenant.pageBytes,

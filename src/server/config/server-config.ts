@@ -62,13 +62,13 @@ function relations(config: ServerConfig): string[] {
   if (config.log.diskBytesMax < 4 * config.log.blockBytes) {
     problems.push('log.diskBytesMax: must be at least four times log.blockBytes');
   }
-  const doors = [
+  const listeners = [
     config.sql,
     config.peer,
     config.http,
     ...(config.cluster.secretFile === null ? [] : [config.cluster]),
   ];
-  const ports = doors.map(({ port }) => port).filter(port => port !== 0);
+  const ports = listeners.map(({ port }) => port).filter(port => port !== 0);
   if (new Set(ports).size !== ports.length)
     problems.push('sql.port, peer.port, http.port, cluster.port: must differ');
   if (config.cluster.secretFile !== null && config.cluster.port === 0)

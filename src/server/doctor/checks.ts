@@ -21,7 +21,7 @@ import { nodeRandom } from '../../platform/random.ts';
 import { readCertificates } from '../certificates.ts';
 import type { ServerConfig } from '../config/schema.ts';
 import {
-  type FileFacts,
+  type FileInfo,
   type FsyncProbe,
   failed,
   gradeArchives,
@@ -107,7 +107,7 @@ const statOf = (path: string): Promise<Stats | null> =>
 const nearestExisting = async (path: string): Promise<string> =>
   (await statOf(path)) === null ? nearestExisting(dirname(path)) : path;
 
-async function factsOf(paths: readonly string[]): Promise<FileFacts[]> {
+async function fileInfos(paths: readonly string[]): Promise<FileInfo[]> {
   const found = await Promise.all(paths.map(async path => ({ path, stats: await statOf(path) })));
   return found.flatMap(({ path, stats }) =>
     stats === null ? [] : [{ path, uid: stats.uid, mode: stats.mode }],
@@ -119,14 +119,14 @@ async function checkPermissions(config: ServerConfig): Promise<Verdict | Verdict
   readCertificates(config);
   if (cluster.secretFile !== null) readClusterSecret(cluster.secretFile);
   await access(await nearestExisting(path), constants.W_OK | constants.X_OK);
-  const [directory] = await factsOf([path]);
+  const [directory] = await fileInfos([path]);
   if (directory === undefined) return ok(`${path} can be created`);
   const keys = [sql, peer, cluster, http].flatMap(({ tlsKeyFile }) => tlsKeyFile ?? []);
   return gradePermissions({
     uid: process.geteuid?.() ?? directory.uid,
     directory,
-    entries: await factsOf((await readdir(path)).map(name => join(path, name))),
-    secrets: await factsOf([join(path, 'http.token'), join(path, 'secret.key'), ...new Set(keys)]),
+    entries: await fileInfos((await readdir(path)).map(name => join(path, name))),
+    secrets: await fileInfos([join(path, 'http.token'), join(path, 'secret.key'), ...new Set(keys)]),
   });
 }
 

@@ -74,7 +74,7 @@ export function gradeClock(
     : warning('not synchronized; lag in seconds and restore times may be wrong', fix);
 }
 
-export interface FileFacts {
+export interface FileInfo {
   readonly path: string;
   readonly uid: number;
   readonly mode: number;
@@ -83,10 +83,10 @@ export interface FileFacts {
 export interface Permissions {
   /** who runs the check */
   readonly uid: number;
-  readonly directory: FileFacts;
-  readonly entries: readonly FileFacts[];
+  readonly directory: FileInfo;
+  readonly entries: readonly FileInfo[];
   /** tokens and private keys */
-  readonly secrets: readonly FileFacts[];
+  readonly secrets: readonly FileInfo[];
 }
 
 export function gradePermissions({ uid, directory, entries, secrets }: Permissions): Verdict[] {

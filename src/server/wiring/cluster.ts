@@ -6,7 +6,7 @@ import { z } from 'zod';
 import type { SiteOperations } from '../../api/site-types.ts';
 import { ObError } from '../../base/errors.ts';
 import type { NodeId, TenantId } from '../../base/scalars.ts';
-import type { ArbitrationPicture } from '../../cluster/arbitration.ts';
+import type { ArbitrationSettings } from '../../cluster/arbitration.ts';
 import type { ClusterServer } from '../../cluster/cluster-file.ts';
 import { ClusterNode, type ClusterNodeOptions } from '../../cluster/cluster-node.ts';
 import { sealedJoinKey } from '../../cluster/join/join-service.ts';
@@ -14,7 +14,7 @@ import { ArbitrationStore } from '../../cluster/root/arbitration-store.ts';
 import { RootService } from '../../cluster/root/root-service.ts';
 import { sysRow } from '../../cluster/root/root-state.ts';
 import { RootStore } from '../../cluster/root/root-store.ts';
-import type { ServerFacts } from '../../cluster/topology.ts';
+import type { ServerDescription } from '../../cluster/topology.ts';
 import type { ApiTokens } from '../../ops/api-tokens.ts';
 import type { EventLog } from '../../ops/events/event-log.ts';
 import type { FleetService } from '../../ops/fleet/fleet-service.ts';
@@ -61,7 +61,7 @@ export interface ClusterComponentsOptions {
   readonly proxyKey: string;
   /** what servers that join are handed: the cluster's key, under its secret; null: no server can join */
   readonly joinKey: { readonly secret: string; readonly key: Uint8Array } | null;
-  readonly facts: () => ServerFacts;
+  readonly description: () => ServerDescription;
   /** bytes that are free where the replicas are */
   readonly freeBytes: () => Promise<number>;
   readonly known: {
@@ -69,7 +69,7 @@ export interface ClusterComponentsOptions {
     readonly sysNodes: readonly NodeId[];
     /** when the cluster was made */
     readonly firstSysNodes: readonly NodeId[];
-    readonly arbitration: ArbitrationPicture | null;
+    readonly arbitration: ArbitrationSettings | null;
   };
   readonly onServers: ClusterNodeOptions['onServers'];
   readonly version: string;
@@ -118,7 +118,7 @@ export class ClusterComponents {
     this.jobs = new JobService({
       ...options,
       settings: options.jobs,
-      address: () => options.facts().address,
+      address: () => options.description().address,
       leaders: this.node.leaders,
       operations: this.operations,
     });
@@ -143,10 +143,10 @@ export class ClusterComponents {
     /** the proposal of this leadership */
     readonly epoch: number;
   }): Promise<{ stop(): Promise<void> }> {
-    const { clusterId, self, calls, clock, logger, random, known, facts, joinKey } = this.#options;
+    const { clusterId, self, calls, clock, logger, random, known, description, joinKey } = this.#options;
     const session = new SysSession(parts.engine);
     const store = new RootStore(session);
-    const now = facts();
+    const now = description();
     const servers = known.servers.map(server => ({ ...server, version: now.version }));
     const start = RootService.start({
       clusterId,
@@ -187,7 +187,7 @@ export class ClusterComponents {
     this.node.lead(root);
     const stopJobs = await this.jobs.lead(
       () => new SysSession(parts.engine),
-      () => root.facts.tenants,
+      () => root.rootState.tenants,
     );
     const stopFleets = this.fleets.lead(new SysSession(parts.engine));
     return {

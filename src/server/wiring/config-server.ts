@@ -45,7 +45,7 @@ export function createConfigServer(
       open: (identity, sealed) => openLinkKey(parts.proxyKey, identity, sealed),
     },
     knownServers: directory.cluster?.servers.map(({ nodeId }) => nodeId) ?? [],
-    topology: () => parts.control.node.picture,
+    topology: () => parts.control.node.topology,
     leaderState: tenant => leaderState(parts, tenant),
     progress: tenants => readProgress(parts, tenants),
     sourceOf: tenant => sourceOf(parts, tenant),
@@ -69,15 +69,15 @@ export function withRegistration(
     ...directory,
     find(name) {
       const tenant = directory.find(name);
-      const unit = registry.find(name);
-      if (tenant === undefined || unit === undefined) return tenant;
+      const userTenant = registry.find(name);
+      if (tenant === undefined || userTenant === undefined) return tenant;
       return {
         ...tenant,
         async control(op, body, peer) {
           if (op !== registerOp) return tenant.control(op, body, peer);
-          const isTrusted = await host.mayChangeRoles(unit.engine, peer.user);
-          if (isTrusted) links.receive(unit.record.id, body);
-          return links.message(unit.record.id, isTrusted);
+          const isTrusted = await host.mayChangeRoles(userTenant.engine, peer.user);
+          if (isTrusted) links.receive(userTenant.record.id, body);
+          return links.message(userTenant.record.id, isTrusted);
         },
       };
     },
@@ -93,16 +93,16 @@ function leaderState(
     if (replica?.leads !== true) return null;
     return { role: 'PRIMARY', writable: true, epoch: 1, term: replica.log.state().proposalId, lagMs: 0 };
   }
-  const unit = registry.find(name);
-  const leadership = unit?.record.id === tenantId ? unit.leadership : null;
-  if (unit === undefined || leadership === null) return null;
+  const userTenant = registry.find(name);
+  const leadership = userTenant?.record.id === tenantId ? userTenant.leadership : null;
+  if (userTenant === undefined || leadership === null) return null;
   const { role, epoch } = leadership.role.view().row;
   const lagSeconds = role === 'PRIMARY' ? 0 : (leadership.pull.status()?.lag.apply.seconds ?? null);
   return {
     role,
     epoch,
     writable: leadership.local.writable,
-    term: unit.log.state().proposalId,
+    term: userTenant.log.state().proposalId,
     lagMs: lagSeconds === null ? null : lagSeconds * 1_000,
   };
 }
@@ -112,15 +112,15 @@ const readProgress = (
   tenants: Iterable<number> = registry.ids(),
 ): ReadProgress =>
   [...tenants].flatMap(id => {
-    const replica = registry.replica(id as TenantId)?.unit?.replica;
+    const replica = registry.replica(id as TenantId)?.userTenant?.replica;
     return replica?.hasEngine === true ? [[id, replica.engine.state().readableScn]] : [];
   });
 
 function sourceOf({ host, registry }: TenantComponents, tenant: string): LinkSource | null {
-  const unit = registry.find(tenant);
-  const leadership = unit?.leadership ?? null;
+  const userTenant = registry.find(tenant);
+  const leadership = userTenant?.leadership ?? null;
   const route = leadership?.route ?? null;
-  if (unit === undefined || leadership === null || route === null) return null;
+  if (userTenant === undefined || leadership === null || route === null) return null;
   // Each registration is a login, and nearly every step of a role change would cause one. Its last step still does.
   if (leadership.role.view().row.switchoverStatus !== 'NORMAL') return null;
   return {
@@ -135,7 +135,7 @@ function sourceOf({ host, registry }: TenantComponents, tenant: string): LinkSou
       const link = new PeerLink({
         host,
         localTenant: tenant,
-        incarnation: unit.record.incarnation,
+        incarnation: userTenant.record.incarnation,
       }).unlisted();
       const connection = await link.connect({ ...route, addresses }, roleEpoch(0), registerTimeoutMs);
       try {

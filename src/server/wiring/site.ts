@@ -58,7 +58,7 @@ export class SiteComponents {
     });
     calls.onRequest('site.disconnect', async body => {
       const { user } = parseBody(ofUser, body);
-      for (const { record } of registry.units)
+      for (const { record } of registry.userTenants)
         if (host.followers(record.incarnation).some(each => each.user === user))
           host.forgetFollowers(record.incarnation);
       return {};
@@ -172,7 +172,7 @@ export class SiteComponents {
       checkArchive: async location => (await openHostStore(host, location, 'begin', timing)).close(),
       isSourceSilent: tenant => isSourceSilent(host, tenant),
       disconnect: async user => {
-        const servers: NodeId[] = node.picture?.servers.map(({ nodeId }) => nodeId) ?? [host.self];
+        const servers: NodeId[] = node.topology?.servers.map(({ nodeId }) => nodeId) ?? [host.self];
         await Promise.allSettled(
           servers.map(server =>
             calls.request(server, 'site.disconnect', { user }, { timeoutMs: rootCallMs }),
@@ -228,7 +228,7 @@ async function isSourceSilent(
   { tenantId, name, incarnation }: TenantInfo,
 ): Promise<boolean> {
   try {
-    const route = (await host.store.unitState(tenantId)).restoreSource?.service ?? null;
+    const route = (await host.store.startState(tenantId)).restoreSource?.service ?? null;
     if (route === null) return false;
     const link = new PeerLink({ host, localTenant: name, incarnation }).unlisted();
     (await link.connect(route, roleEpoch(0), host.settings.probeMs)).close();

@@ -10,9 +10,9 @@ import { isObError, ObError } from '../../base/errors.ts';
 import { admitPollMs, admitWaitMs } from '../../base/limits.ts';
 import { sysTenantId, type TenantId, wallMicros } from '../../base/scalars.ts';
 import { TaskLimiter } from '../../base/task-limiter.ts';
-import { type ArbitrationPicture, noArbitration } from '../../cluster/arbitration.ts';
+import { type ArbitrationSettings, noArbitration } from '../../cluster/arbitration.ts';
 import type { ClusterServer } from '../../cluster/cluster-file.ts';
-import type { ServerFacts } from '../../cluster/topology.ts';
+import type { ServerDescription } from '../../cluster/topology.ts';
 import { proxyKeyOf } from '../../mysql/proxy-login.ts';
 import { ApiTokens } from '../../ops/api-tokens.ts';
 import { auditedCall } from '../../ops/events/audit.ts';
@@ -67,7 +67,10 @@ export interface TenantComponentsOptions {
   /** what of the host is the composition root's own affair */
   readonly host: Omit<TenantHost, 'store' | 'cluster' | 'self' | 'siteId' | 'settings' | 'dataDirectory'>;
   /** of this server now */
-  readonly facts: () => Pick<ServerFacts, 'startTime' | 'sqlAddress' | 'peerAddress' | 'httpAddress'>;
+  readonly description: () => Pick<
+    ServerDescription,
+    'startTime' | 'sqlAddress' | 'peerAddress' | 'httpAddress'
+  >;
 }
 
 /** How long one call of the sys store looks for its leader before its caller looks again. */
@@ -169,14 +172,14 @@ export class TenantComponents {
     });
     this.local = new TenantHandlers({ host: this.host, registry: this.registry });
     const address = cluster?.identity.address ?? addressText(config.cluster);
-    this.events = new EventLog({ ...this.host, address, topology: () => this.control.node.picture });
+    this.events = new EventLog({ ...this.host, address, topology: () => this.control.node.topology });
     this.tokens = new ApiTokens({
       ...this.host,
       clusterId: siteId,
       path: join(directory.path, 'tokens.json'),
       calls,
       servers: async () => {
-        const servers = (await this.control.node.freshPicture())?.servers ?? directory.cluster?.servers;
+        const servers = (await this.control.node.freshTopology())?.servers ?? directory.cluster?.servers;
         return servers ?? [{ nodeId: self, address }];
       },
     });
@@ -255,7 +258,7 @@ export class TenantComponents {
     const stopWatching = watchLeaderChanges({
       ...this.host,
       leaders: () => [...takeChanged()].map(id => [id, replicas.find(id)?.state().leader]),
-      topology: () => control.node.picture,
+      topology: () => control.node.topology,
       record: (event, time) => events.record(event, time),
     });
     return () => {
@@ -300,13 +303,13 @@ export class TenantComponents {
       box: this.box,
       proxyKey: this.proxyKey,
       joinKey: cluster === null ? null : { secret: cluster.identity.secret, key: directory.secretKey },
-      facts: () => ({
+      description: () => ({
         nodeId: directory.nodeId,
         address,
         zone: config.zone,
         region: config.region,
         version,
-        ...this.#options.facts(),
+        ...this.#options.description(),
       }),
       freeBytes: () => host.disk.freeBytes(directory.path),
       known: {
@@ -345,7 +348,7 @@ export class TenantComponents {
         logger,
       }),
       polls: new PollScheduler(clock),
-      doorsOf: node => this.control.node.doorsOf(node),
+      endpointsOf: node => this.control.node.endpointsOf(node),
       replicasOf: name => this.control.node.replicasOf(name),
     };
   }
@@ -371,7 +374,7 @@ export class TenantComponents {
 
   #replica(id: TenantId): TenantReplica | undefined {
     if (id === sysTenantId) return this.replicas.sys?.replica;
-    return this.registry.replica(id)?.unit?.replica;
+    return this.registry.replica(id)?.userTenant?.replica;
   }
 
   #serveCopies(links: NodeLinks): () => void {
@@ -393,7 +396,7 @@ export class TenantComponents {
 }
 
 /** The servers, the arbiter if there is one, and those before it that may still have to vote, as the links want them. */
-export function nodesOf(servers: readonly ClusterServer[], arbitration: ArbitrationPicture | null) {
+export function nodesOf(servers: readonly ClusterServer[], arbitration: ArbitrationSettings | null) {
   const { arbiter, replaced } = arbitration ?? noArbitration;
   return [...servers, ...(arbiter === null ? [] : [arbiter]), ...replaced].map(({ nodeId, address }) => ({
     id: nodeId,

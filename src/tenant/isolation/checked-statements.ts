@@ -18,7 +18,7 @@ const passesOverTables =
 const mayHaveQuery = /^(?:SELECT|VALUES|WITH|INSERT|REPLACE|UPDATE|DELETE|CREATE)$/;
 
 /** What the statements of one connection need to know of its database. */
-export class LoopFacts implements LoopSchema {
+export class LoopCatalog implements LoopSchema {
   readonly connection: Connection;
   #views: ReadonlyMap<string, string> | undefined;
   #pageCount: Database.Statement | undefined;
@@ -81,15 +81,15 @@ const noLoops: Loops = { scans: 0, searches: 0 };
 
 /** The cost of one prepared statement. Every `bound` comes from `bindable`. */
 export class StatementCost {
-  readonly #facts: LoopFacts;
+  readonly #catalog: LoopCatalog;
   readonly #sql: string;
   readonly #passesOverTables: boolean;
   readonly #isRead: boolean;
   #loops: Loops | undefined;
   #isRewritten = false;
 
-  constructor(facts: LoopFacts, sql: string, kind: StatementKind) {
-    this.#facts = facts;
+  constructor(catalog: LoopCatalog, sql: string, kind: StatementKind) {
+    this.#catalog = catalog;
     this.#sql = sql;
     this.#isRead = kind === 'read';
     this.#passesOverTables = kind !== 'write' && passesOverTables.test(sql);
@@ -100,7 +100,7 @@ export class StatementCost {
   /** It is recursive, or a product of tables that are not tiny. */
   mayBeUnbounded(bound: readonly unknown[]): boolean {
     const { scans } = this.#loopsOf(bound);
-    return scans > 1 && mayTakeLong(scans, this.#facts.pages);
+    return scans > 1 && mayTakeLong(scans, this.#catalog.pages);
   }
 
   /**
@@ -109,15 +109,15 @@ export class StatementCost {
    */
   beforeRun(bound: readonly unknown[]): Database.Statement | undefined {
     if (this.#isRewritten || !isSupervised()) return undefined;
-    const facts = this.#facts;
-    if (this.#passesOverTables) leaveIfLong(facts.scanMs);
+    const catalog = this.#catalog;
+    if (this.#passesOverTables) leaveIfLong(catalog.scanMs);
     const { scans, searches } = this.#loopsOf(bound);
-    const isProduct = scans + searches > 1 && mayTakeLong(scans + searches, facts.pages);
+    const isProduct = scans + searches > 1 && mayTakeLong(scans + searches, catalog.pages);
     // Checks make a plain scan half as slow again. One that only reads has them just to protect other tenants.
-    const isLongScan = scans > 0 && (!this.#isRead || isSharing()) && facts.scanMs >= longStatementMs;
+    const isLongScan = scans > 0 && (!this.#isRead || isSharing()) && catalog.scanMs >= longStatementMs;
     if (!isProduct && !isLongScan) return undefined;
-    const text = withLoopChecks(this.#sql, facts, { scans, searches });
-    const checked = text === undefined ? undefined : facts.tryPrepare(text);
+    const text = withLoopChecks(this.#sql, catalog, { scans, searches });
+    const checked = text === undefined ? undefined : catalog.tryPrepare(text);
     if (checked === undefined && this.mayBeUnbounded(bound)) leaveIfLong(Number.POSITIVE_INFINITY);
     else this.#isRewritten = true;
     return checked;
@@ -126,10 +126,12 @@ export class StatementCost {
   /** Most statements are judged by their text alone, because a plan costs as much as preparing them again. */
   #loopsOf(bound: readonly unknown[]): Loops {
     if (this.#loops !== undefined) return this.#loops;
-    const [facts, sql] = [this.#facts, this.#sql];
+    const [catalog, sql] = [this.#catalog, this.#sql];
     const needsPlan =
-      mayCombineTables(sql) || facts.mayNameView(sql) || (mayScan(sql) && facts.scanMs >= longStatementMs);
-    this.#loops = needsPlan ? loopsOf(facts.connection, sql, bound) : noLoops;
+      mayCombineTables(sql) ||
+      catalog.mayNameView(sql) ||
+      (mayScan(sql) && catalog.scanMs >= longStatementMs);
+    this.#loops = needsPlan ? loopsOf(catalog.connection, sql, bound) : noLoops;
     return this.#loops;
   }
 }

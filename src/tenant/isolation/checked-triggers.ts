@@ -7,7 +7,7 @@
  */
 import { assert } from '../../base/assert.ts';
 import { isSqliteError } from '../sqlite-errors.ts';
-import type { LoopFacts } from './checked-statements.ts';
+import type { LoopCatalog } from './checked-statements.ts';
 import { withLoopChecks } from './loop-checks.ts';
 
 interface Trigger {
@@ -28,28 +28,28 @@ function mayLoop({ sql }: Trigger): boolean {
 }
 
 export class CheckedTriggers {
-  readonly #facts: LoopFacts;
+  readonly #catalog: LoopCatalog;
   #state: 'unknown' | 'original' | 'checked' = 'unknown';
 
-  constructor(facts: LoopFacts) {
-    this.#facts = facts;
+  constructor(catalog: LoopCatalog) {
+    this.#catalog = catalog;
   }
 
   /** Call outside transactions, before writes. True if it has rolled a transaction back. */
   install(): boolean {
     if (this.#state !== 'unknown') return false;
-    const { connection } = this.#facts;
+    const { connection } = this.#catalog;
     assert(!connection.inTransaction, 'triggers are rewritten in a transaction of their own');
     this.#state = 'original';
     try {
       const all = "SELECT name, tbl_name AS 'table', sql FROM sqlite_schema WHERE type = 'trigger'";
-      this.#facts.forget();
+      this.#catalog.forget();
       const triggers = (connection.prepare(all).all() as Trigger[]).filter(mayLoop).flatMap(trigger => {
-        const sql = withLoopChecks(trigger.sql, this.#facts, assumedLoops);
+        const sql = withLoopChecks(trigger.sql, this.#catalog, assumedLoops);
         return sql === undefined ? [] : { ...trigger, sql };
       });
       if (triggers.length === 0) return false;
-      const compiling = this.#writesTo(triggers).filter(sql => this.#facts.tryPrepare(sql) !== undefined);
+      const compiling = this.#writesTo(triggers).filter(sql => this.#catalog.tryPrepare(sql) !== undefined);
       this.#state = 'checked';
       this.#load(triggers);
       for (const sql of compiling) connection.prepare(sql);
@@ -63,12 +63,12 @@ export class CheckedTriggers {
 
   /** Call before the schema changes: a check may name a column that is gone. */
   remove(): void {
-    if (this.#state === 'checked') this.#facts.connection.pragma('writable_schema = RESET');
+    if (this.#state === 'checked') this.#catalog.connection.pragma('writable_schema = RESET');
     this.#state = 'unknown';
   }
 
   #load(triggers: readonly Trigger[]): void {
-    const { connection } = this.#facts;
+    const { connection } = this.#catalog;
     connection.exec('BEGIN IMMEDIATE');
     try {
       connection.unsafeMode(true);
@@ -88,7 +88,7 @@ export class CheckedTriggers {
 
   /** Statements that together make SQLite compile all of these triggers. */
   #writesTo(triggers: readonly Trigger[]): string[] {
-    const columnsOf = this.#facts.connection.prepare('SELECT name FROM pragma_table_info(?)').pluck(true);
+    const columnsOf = this.#catalog.connection.prepare('SELECT name FROM pragma_table_info(?)').pluck(true);
     return [...new Set(triggers.map(({ table }) => table))].flatMap(table => {
       const updates = (columnsOf.all(table) as string[]).map(column => `${quoted(column)} = NULL`);
       return [

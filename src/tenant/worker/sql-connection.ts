@@ -33,7 +33,7 @@ export class SqlConnection {
   private constructor(connection: Connection) {
     this.connection = connection;
     this.#statements = new StatementCache(connection);
-    this.#triggers = new CheckedTriggers(this.#statements.loopFacts);
+    this.#triggers = new CheckedTriggers(this.#statements.loopCatalog);
     this.#schemaVersion = connection.prepare('PRAGMA schema_version').pluck(true);
   }
 

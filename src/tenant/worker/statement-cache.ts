@@ -14,7 +14,7 @@ import { DeclaredTypes } from './declared-types.ts';
 import type { DoneResult, StatementResult } from '../engine.ts';
 import { functionPrefix, takeExtraChanges, takeWarnings } from '../../builtins/functions/definition.ts';
 import { registerFunctions } from '../../builtins/functions/registry.ts';
-import { LoopFacts, StatementCost } from '../isolation/checked-statements.ts';
+import { LoopCatalog, StatementCost } from '../isolation/checked-statements.ts';
 import {
   engineResultBytesMax,
   fastBytesMax,
@@ -65,9 +65,9 @@ export class PreparedStatement {
     remembered: RememberedId,
     virtualTables: VirtualTables,
     declaredTypes: DeclaredTypes,
-    loopFacts: LoopFacts,
+    loopCatalog: LoopCatalog,
   ) {
-    this.#cost = new StatementCost(loopFacts, sql, kind);
+    this.#cost = new StatementCost(loopCatalog, sql, kind);
     this.sql = sql;
     this.kind = kind;
     this.#declaredTypes = declaredTypes;
@@ -288,7 +288,7 @@ const limitable = /^\s*select\b/i;
 const unlimitable = /\blimit\b|--|\/\*|;/i;
 
 export class StatementCache {
-  readonly loopFacts: LoopFacts;
+  readonly loopCatalog: LoopCatalog;
   readonly #connection: Connection;
   readonly #remembered: RememberedId;
   readonly #virtualTables: VirtualTables;
@@ -302,7 +302,7 @@ export class StatementCache {
   constructor(connection: Connection) {
     this.#connection = connection;
     registerFunctions(connection);
-    this.loopFacts = new LoopFacts(connection);
+    this.loopCatalog = new LoopCatalog(connection);
     this.#remembered = new RememberedId(connection);
     this.#virtualTables = new VirtualTables(connection);
     this.#declaredTypes = new DeclaredTypes(connection);
@@ -326,7 +326,7 @@ export class StatementCache {
       this.#remembered,
       this.#virtualTables,
       this.#declaredTypes,
-      this.loopFacts,
+      this.loopCatalog,
     );
     if (sql.length > statementTextCachedMax) return statement;
     if (this.#seen.delete(sql)) {
@@ -347,7 +347,7 @@ export class StatementCache {
     this.#seen.clear();
     this.#virtualTables.forget();
     this.#declaredTypes.forget();
-    this.loopFacts.forget();
+    this.loopCatalog.forget();
   }
 }
 

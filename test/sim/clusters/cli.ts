@@ -20,7 +20,7 @@ export interface CommandResult {
 export async function runCommand(serving: Serving, words: readonly string[]): Promise<CommandResult> {
   const { clusterName, siteId, siteNames } = serving.parts.host;
   Object.assign(ApiClient.prototype, {
-    facts: () => Promise.resolve({ state: 'SERVING', clusterName, siteId, siteNames: siteNames.all() }),
+    about: () => Promise.resolve({ state: 'SERVING', clusterName, siteId, siteNames: siteNames.all() }),
     call: (name: OperationName, input: unknown, progress?: Progress) => call(serving, name, input, progress),
   });
   Object.assign(process.env, { OBSTANDBY_TOKEN: 'unused', OBSTANDBY_PASSWORD: 'secret' });

@@ -34,14 +34,14 @@ export async function write(server: Server, history: History): Promise<boolean> 
   const id = history.nextId();
   try {
     const result = await execute(serving, 'INSERT INTO list (id) VALUES (?)', id);
-    const unit = must(serving.parts.registry.find(tenant), 'the tenant that committed');
+    const userTenant = must(serving.parts.registry.find(tenant), 'the tenant that committed');
     const position = Number(result.kind === 'done' && result.lastInsertRowid);
     const commit = {
       id,
       position,
       site: site.name,
       epoch: server.openedEpoch,
-      lsn: unit.log.state().end.lsn,
+      lsn: userTenant.log.state().end.lsn,
     };
     history.committed(call, commit, server.name);
     return true;

@@ -16,7 +16,7 @@ import { clusterIdentity } from '../../../src/server/cluster-identity.ts';
 import { nodesOf, TenantComponents } from '../../../src/server/wiring/tenants.ts';
 import { configSchema, type ServerConfig } from '../../../src/server/config/schema.ts';
 import { openDataDirectory } from '../../../src/server/data-directory.ts';
-import { unitSettings } from '../../../src/server/config/live-settings.ts';
+import { tenantSettings } from '../../../src/server/config/live-settings.ts';
 import { peerDirectory, sqlDirectory } from '../../../src/server/tenant-access.ts';
 import type { TenantDirectory } from '../../../src/sql/directory.ts';
 import { SourceServers } from '../../../src/standby/network/source-servers.ts';
@@ -151,8 +151,12 @@ export class Server {
 
   /** It holds the lease and accepts writes. */
   get isWritable(): boolean {
-    const unit = this.serving?.parts.registry.find(tenant);
-    return unit?.leadership?.local.writable === true && unit.replica.hasEngine && unit.engine.leads;
+    const userTenant = this.serving?.parts.registry.find(tenant);
+    return (
+      userTenant?.leadership?.local.writable === true &&
+      userTenant.replica.hasEngine &&
+      userTenant.engine.leads
+    );
   }
 
   /** The role epoch in which its site last opened for writes, as far as this server knows. */
@@ -214,7 +218,7 @@ export class Server {
     const parts = new TenantComponents({
       config,
       directory,
-      settings: unitSettings(config),
+      settings: tenantSettings(config),
       version: '0.0.0',
       cluster,
       host: {
@@ -233,7 +237,12 @@ export class Server {
         engineClosed: () => {},
         reached: point => process.isAlive && this.#surroundings.reached(this, point),
       },
-      facts: () => ({ startTime, sqlAddress: `${name}:${config.sql.port}`, peerAddress, httpAddress: null }),
+      description: () => ({
+        startTime,
+        sqlAddress: `${name}:${config.sql.port}`,
+        peerAddress,
+        httpAddress: null,
+      }),
     });
     const logServer: LogServer = new LogServer({
       ...platform,

@@ -199,7 +199,7 @@ export class ClusterWorld {
     for (const server of this.#servers) server.start();
     await require('formed clusters', () =>
       this.#servers.every(({ serving, site }) => {
-        const known = serving?.parts.control.node.picture?.servers ?? [];
+        const known = serving?.parts.control.node.topology?.servers ?? [];
         return known.filter(({ status }) => status === 'ACTIVE').length === site.servers.length;
       }));
     await run(a, `tenant create ${tenant}`);

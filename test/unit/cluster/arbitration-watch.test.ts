@@ -86,7 +86,7 @@ function begin(servers: readonly NodeId[] = [self, peer]): void {
     replicas,
     clock,
     logger: silentLogger,
-    picture: () => ({
+    settings: () => ({
       ...noArbitration,
       arbiter: { nodeId: arbiter, address: 'z:1' },
       timeouts: [{ tenantId: tenant, timeoutMs: 3_000 }],

@@ -16,7 +16,7 @@ const self = nodeId('self');
 const other = nodeId('other');
 const own = { nodeId: self, address: '10.0.0.1:2885', zone: 'z', region: 'r' };
 const addresses = { sqlAddress: null, peerAddress: null, httpAddress: null };
-const picture: Topology = {
+const topology: Topology = {
   revision: { epoch: 1, number: 1 },
   clusterId: 'c',
   root: other,
@@ -38,7 +38,7 @@ const picture: Topology = {
 
 const noReplicas = { find: () => undefined, all: () => [], ids: () => [], changes: () => () => [] };
 const unchanged = { isTaken: true, page: null };
-const whole = { isTaken: true, page: { base: null, head: picture, tenants: [], removed: [], next: null } };
+const whole = { isTaken: true, page: { base: null, head: topology, tenants: [], removed: [], next: null } };
 
 const nodeOf = (
   clock: ManualClock,
@@ -51,7 +51,7 @@ const nodeOf = (
     replicas: noReplicas as unknown as LocalReplicas,
     clock,
     logger: silentLogger,
-    facts: () => ({ ...own, ...addresses, startTime: 1, version: '1' }),
+    rootState: () => ({ ...own, ...addresses, startTime: 1, version: '1' }),
     leaseMs: 1200,
     freeBytes: () => Promise.resolve(1e12),
     known: { servers: [own], sysNodes: [other], arbitration: null },
@@ -69,7 +69,10 @@ test('a server that comes to lead the root service in the middle of a heartbeat 
     onRequest: () => () => {},
     request: () => new Promise(resolve => asked.push(resolve)),
   } as unknown as NodeCalls;
-  const root = { stop: () => {}, facts: { topology: { current: picture } } } as unknown as RootService;
+  const root = {
+    stop: () => {},
+    rootState: { topologyCopy: { current: topology } },
+  } as unknown as RootService;
   const node = nodeOf(clock, calls);
   const turn = () => new Promise(setImmediate);
   const answer = async (): Promise<void> => {

@@ -8,7 +8,7 @@ import type { TenantRole } from '../../../src/role/row.ts';
 /** Asks for a standby `orders`, if there is none, where a tenant of that name has this role. */
 function createStandby(role: TenantRole): Promise<void> {
   const tenants = { clearName: () => Promise.resolve(), roleOf: () => Promise.resolve(role) };
-  const root = { facts: { named: () => ({ name: 'orders' }) }, tenants } as unknown as RootService;
+  const root = { rootState: { named: () => ({ name: 'orders' }) }, tenants } as unknown as RootService;
   const verbs = new RootHandlers(root, { clock: nodeClock, random: nodeRandom, pageBytes: 4096 });
   return verbs.createStandbyTenant({ name: 'orders', source: 'LOCATION=x', ifNotExists: true }, () => {});
 }
@@ -23,8 +23,8 @@ test('a repeated CREATE TENANT succeeds on the tenant that it created, and on no
     clearName: () => Promise.resolve(),
     createTenant: () => Promise.reject(new Error('exists')),
   };
-  const facts = { named: () => ({ name: 'orders', incarnation: 'first' }) };
-  const verbs = new RootHandlers({ facts, tenants } as unknown as RootService, {
+  const rootState = { named: () => ({ name: 'orders', incarnation: 'first' }) };
+  const verbs = new RootHandlers({ rootState, tenants } as unknown as RootService, {
     clock: nodeClock,
     random: nodeRandom,
     pageBytes: 4096,
@@ -40,7 +40,7 @@ test.each([
   { servers: 'a server is down', takes: false, status: 'INPROGRESS' },
 ])('a restore returns with its locality job in $status when $servers', async ({ takes, status }) => {
   const job = { tenantId: 7, status: 'INPROGRESS', target: 'F@z1, F@z2', detail: '' };
-  const facts = {
+  const rootState = {
     runningJob: () => (job.status === 'INPROGRESS' ? job : undefined),
     tenant: () => ({ id: 7 }),
     seenServers: () => [
@@ -50,7 +50,7 @@ test.each([
     ],
     refreshTenant: () => Promise.resolve(Object.assign(job, { status: 'SUCCESS' })),
   };
-  const root = { facts, tenants: { copyTenant: () => Promise.resolve() } } as unknown as RootService;
+  const root = { rootState, tenants: { copyTenant: () => Promise.resolve() } } as unknown as RootService;
   const handlers = new RootHandlers(root, { clock: nodeClock, random: nodeRandom, pageBytes: 4096 });
   await handlers.restore({ name: 'copy', from: 'file:///archive' }, () => {});
   expect(job.status).toBe(status);

@@ -168,7 +168,7 @@ test('a server with more tenants than one answer holds tells of them all', async
   const operations = new Router({
     node: {
       leaders,
-      freshPicture: () => Promise.resolve(null),
+      freshTopology: () => Promise.resolve(null),
       tenantId: () => Promise.resolve(tenantId(1_400)),
     } as unknown as ClusterNode,
     self: a,

@@ -29,13 +29,13 @@ function planeOver(row: RoleRow): {
     },
   };
   const leadership = { role, local, markOpened: () => Promise.resolve() };
-  const unit = { role, leadership, lead: () => leadership, replica: { leads: true } };
+  const userTenant = { role, leadership, lead: () => leadership, replica: { leads: true } };
   const clock = new ManualClock();
   const host = {
     dataDirectory: '/unused',
     clock: { now: () => clock.now(), after: (_: number, call: () => void) => call() },
   };
-  const registry = { findClosed: () => undefined, get: () => unit };
+  const registry = { findClosed: () => undefined, get: () => userTenant };
   const options = { host: host as unknown as TenantHost, registry: registry as unknown as TenantRegistry };
   return { plane: new TenantHandlers(options), commands };
 }

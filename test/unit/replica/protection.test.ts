@@ -54,7 +54,7 @@ test('a commit that outlives its leadership is not acknowledged unconfirmed', ()
 test('a server is not relied on while it is silent or runs an earlier release', async () => {
   let refusal = new ObError('OBS_NODE_UNREACHABLE', { node: 'n2', address: 'h:1', why: 'it is down' });
   const request = () => (refusal === null ? Promise.resolve({}) : Promise.reject(refusal));
-  const cluster = { links: { request }, replicasOf: () => ['n1', 'n2'], doorsOf: () => null };
+  const cluster = { links: { request }, replicasOf: () => ['n1', 'n2'], endpointsOf: () => null };
   const releases = new MemberReleases({ cluster, self: 'n1' }, 'shop');
   expect(await releases.check()).toContain('n2 does not respond');
   refusal = new ObError('OBS_NODE_BAD_REQUEST', { what: 'unknown operation' });

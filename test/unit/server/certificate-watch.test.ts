@@ -8,7 +8,7 @@ import { wallMicros } from '../../../src/base/scalars.ts';
 import { type Clock, nodeClock } from '../../../src/platform/clock.ts';
 import { type Logger, silentLogger } from '../../../src/platform/logger.ts';
 import { watchCertificates } from '../../../src/server/certificate-watch.ts';
-import { type DoorCertificate, readDoorCertificate } from '../../../src/server/certificates.ts';
+import { type ListenerCertificate, readListenerCertificate } from '../../../src/server/certificates.ts';
 import { makeCertificate } from '../../support/certificate.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import { afterwards, introduce, say, startNode, stopNodes, until } from '../../support/nodes.ts';
@@ -32,9 +32,9 @@ function put(directory: string, { certificate, key }: Pair): void {
   writeFileSync(join(directory, 'ca.crt'), certificate);
 }
 
-const read = (directory: string): DoorCertificate =>
+const read = (directory: string): ListenerCertificate =>
   must(
-    readDoorCertificate('cluster', {
+    readListenerCertificate('cluster', {
       tlsCertFile: join(directory, 'tls.crt'),
       tlsKeyFile: join(directory, 'tls.key'),
       tlsCaFile: join(directory, 'ca.crt'),
@@ -43,7 +43,7 @@ const read = (directory: string): DoorCertificate =>
   );
 
 /** The lines it writes, by level. */
-function watched(door: DoorCertificate, clock: Clock): string[] {
+function watched(door: ListenerCertificate, clock: Clock): string[] {
   const lines: string[] = [];
   const logger: Logger = {
     ...silentLogger,

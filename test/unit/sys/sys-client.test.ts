@@ -89,8 +89,8 @@ test('what is stored through another node is what its tables have, and comes bac
   await store.addEvent(id, event);
   expect(await store.tenants()).toEqual(await tables.tenants());
   expect(await store.role(id)).toEqual(row);
-  expect(await store.unitState(id)).toEqual(await tables.unitState(id));
-  expect((await store.unitState(id)).restoreSource?.service).toEqual(route);
+  expect(await store.startState(id)).toEqual(await tables.startState(id));
+  expect((await store.startState(id)).restoreSource?.service).toEqual(route);
   expect(await store.followers(id)).toEqual([{ site: 'B', address: '127.0.0.1:1', route, former: null }]);
   expect(await store.events(id)).toEqual([event]);
   expect(await store.forgetFollower(id, 'B')).toBe(true);

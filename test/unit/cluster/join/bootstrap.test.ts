@@ -52,7 +52,15 @@ class Server {
     };
     const clusterNow = (): ClusterFile | null => this.cluster;
     this.process = await WaitingServer.open({
-      facts: { nodeId: nodeId(this.node), address, zone, region: 'r', clusterName: 'c', version, leaseMs },
+      description: {
+        nodeId: nodeId(this.node),
+        address,
+        zone,
+        region: 'r',
+        clusterName: 'c',
+        version,
+        leaseMs,
+      },
       directory: {
         get cluster() {
           return clusterNow();
@@ -324,12 +332,12 @@ test('a server that was prepared for other servers waits for those, until their 
   const world = new World(3);
   await world.start();
   const planId = '00000000-0000-4000-8000-0000000000ff';
-  const facts = world.servers
+  const description = world.servers
     .slice(0, 2)
     .map(({ node, address, zone }) => ({ nodeId: nodeId(node), address, zone, region: 'r' }));
   const plan = {
     planId,
-    servers: facts,
+    servers: description,
     sysNodes: [nodeId('node-1')],
     sealedKey: Buffer.from('k').toString('base64'),
   };

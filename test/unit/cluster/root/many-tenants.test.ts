@@ -20,28 +20,28 @@ async function addRows(count: number, zones = ['z1', 'z2'], nameLength = 64): Pr
 }
 
 const expectSameTopology = () => {
-  const expected = JSON.stringify(cluster.rootService.facts.picture.tenants);
-  for (const { picture } of cluster.servers) expect(JSON.stringify(picture?.tenants)).toBe(expected);
+  const expected = JSON.stringify(cluster.rootService.rootState.topology.tenants);
+  for (const { topology } of cluster.servers) expect(JSON.stringify(topology?.tenants)).toBe(expected);
 };
 
 test('a topology of several messages reaches every server, and then only its changes travel', async () => {
   await addRows(2_800, ['z1', 'z2'], 128);
   await cluster.pass(2_000);
-  expect(JSON.stringify(cluster.at(1).picture).length).toBeGreaterThan(1_048_576);
+  expect(JSON.stringify(cluster.at(1).topology).length).toBeGreaterThan(1_048_576);
   expectSameTopology();
 
-  const { facts, tenants } = cluster.rootService;
+  const { rootState, tenants } = cluster.rootService;
   const reads = vi.spyOn(cluster.sys, 'tenants');
   cluster.heartbeatBytes = 0;
   await createTenant(cluster, 'late');
-  await cluster.run(tenants.dropTenant(facts.tenants[7]));
+  await cluster.run(tenants.dropTenant(rootState.tenants[7]));
   await cluster.pass(2_000);
   expectSameTopology();
   expect(cluster.heartbeatBytes).toBeLessThan(20_000);
   expect(reads.mock.calls.every(([ids]) => ids?.length === 1)).toBe(true);
 
   reads.mockClear();
-  const lookups = vi.spyOn(facts, 'arbitrationOf');
+  const lookups = vi.spyOn(rootState, 'arbitrationOf');
   await cluster.pass(5_000);
   expect([reads.mock.calls.length, lookups.mock.calls.length]).toEqual([0, 0]);
 });
@@ -73,15 +73,15 @@ test('a new root service is told all replicas again, and a removal moves a few o
   const names = Array.from({ length: movesAtOnceMax + 3 }, (_, number) => `t${number}`);
   const ids = await Promise.all(names.map(name => createTenant(cluster, name, 'F@z2')));
   await cluster.lead(cluster.at(0));
-  const { facts, joins, servers } = cluster.rootService;
+  const { rootState, joins, servers } = cluster.rootService;
   await cluster.pass(1_000);
-  expect(ids.map(id => facts.leaderReport(id)?.members)).toEqual(ids.map(() => ['node-2']));
+  expect(ids.map(id => rootState.leaderReport(id)?.members)).toEqual(ids.map(() => ['node-2']));
 
   await cluster.run(joins.addServer(cluster.add('z2', false).address, null, () => {}));
   let most = 0;
   const move = cluster.store.moveReplicas.bind(cluster.store);
   cluster.store.moveReplicas = (...all) => {
-    most = Math.max(most, 1 + facts.jobs.filter(({ status }) => status === 'INPROGRESS').length);
+    most = Math.max(most, 1 + rootState.jobs.filter(({ status }) => status === 'INPROGRESS').length);
     return move(...all);
   };
   await cluster.run(servers.removeServer(cluster.at(1).address, () => {}));

@@ -18,14 +18,14 @@ const start = async (zones: readonly string[], sysCount: number): Promise<FakeAr
 };
 const service = (): RootArbitration => cluster.rootService.arbitration;
 const run = <Value>(work: Promise<Value>): Promise<Value> => cluster.run(work);
-const stateOf = (id: number): string => cluster.rootService.facts.arbitrationOf(id as TenantId);
+const stateOf = (id: number): string => cluster.rootService.rootState.arbitrationOf(id as TenantId);
 const arbiterOf = (id: TenantId) => cluster.streams.get(id)?.arbiter;
 
 async function createTenant(name: string, locality: string, arbitration: boolean | null): Promise<TenantId> {
   const request = { name, incarnation: `i-${name}`, pageBytes: 4096, rootPassword: '' };
   const place = { locality, primaryZone: null, arbitration };
   await run(cluster.rootService.tenants.createTenant({ ...request, ...place }));
-  return cluster.rootService.facts.tenant(name).id;
+  return cluster.rootService.rootState.tenant(name).id;
 }
 
 const alter = (
@@ -79,9 +79,9 @@ test('every server is told of it', async () => {
   await run(service().add(arbiter.address));
   await createTenant('shop', 'F@z1, F@z2', true);
   await cluster.pass(2_000);
-  for (const { picture } of cluster.servers) {
-    expect(picture?.arbitration.arbiter).toEqual({ nodeId: arbiter.node, address: arbiter.address });
-    expect(picture?.tenants.find(({ name }) => name === 'shop')?.arbitration).toBe('ENABLED');
+  for (const { topology } of cluster.servers) {
+    expect(topology?.arbitration.arbiter).toEqual({ nodeId: arbiter.node, address: arbiter.address });
+    expect(topology?.tenants.find(({ name }) => name === 'shop')?.arbitration).toBe('ENABLED');
   }
 });
 
@@ -100,7 +100,7 @@ test('what it is not for is refused, and says why', async () => {
   await expect(createTenant('shop', 'F@z1, F@z2, F@z3', true)).rejects.toMatchObject({
     code: 'OBS_ARBITRATION_REPLICA_COUNT',
   });
-  expect(cluster.rootService.facts.tenants.map(({ name }) => name)).toEqual(['sys']);
+  expect(cluster.rootService.rootState.tenants.map(({ name }) => name)).toEqual(['sys']);
   await createTenant('pair', 'F@z1, F@z2', true);
   expect(await failureOf(alter('pair', { locality: 'F@z1, F@z2, F@z3' }))).toMatchObject({
     code: 'OBS_ARBITRATION_LOCALITY',
@@ -152,7 +152,7 @@ test('an arbiter that is away, of another cluster, or no arbiter, is not taken',
   expect(await failureOf(service().add(cluster.at(1).address))).toMatchObject({
     code: 'OBS_ARBITRATION_NOT_ARBITER',
   });
-  expect(cluster.rootService.facts.arbitration).toBeNull();
+  expect(cluster.rootService.rootState.arbitration).toBeNull();
 });
 
 test('a wiped arbiter is told apart, gives no tenant a vote, and is replaced by itself', async () => {
@@ -199,7 +199,7 @@ test('it moves to another address wherever it is used, and the old one is let go
   expect(await run(service().replace(arbiter.address, next.address))).toBeNull();
   expect([arbiterOf(shop), cluster.streams.get(1 as TenantId)?.arbiter]).toEqual([next.node, next.node]);
   expect([arbiter.adoptedBy, next.adoptedBy]).toEqual([null, expect.stringMatching(/^1111/)]);
-  expect(cluster.rootService.facts.arbitration).toMatchObject({
+  expect(cluster.rootService.rootState.arbitration).toMatchObject({
     address: next.address,
     previousAddress: arbiter.address,
   });
@@ -207,7 +207,7 @@ test('it moves to another address wherever it is used, and the old one is let go
   next.isUp = false;
   // It is gone for the cluster; what it keeps itself is said.
   expect(await run(service().remove(next.address))).toMatch(/could not be notified/);
-  expect(cluster.rootService.facts.arbitration).toBeNull();
+  expect(cluster.rootService.rootState.arbitration).toBeNull();
   expect(cluster.streams.get(1 as TenantId)?.arbiter).toBeNull();
 });
 
@@ -273,7 +273,7 @@ test('an arbiter that another leader gave to a tenant during its removal is not 
   goOn();
   expect(await failureOf(removal)).toMatchObject({ code: 'OBS_ARBITRATION_IN_USE' });
   expect(arbiter.adoptedBy).not.toBeNull();
-  expect(cluster.rootService.facts.arbitration).not.toBeNull();
+  expect(cluster.rootService.rootState.arbitration).not.toBeNull();
 });
 
 test('a command that was interrupted goes on when it is given again', async () => {
@@ -283,7 +283,7 @@ test('a command that was interrupted goes on when it is given again', async () =
   const clusterId = '11111111-1111-4111-8111-111111111111';
   arbiter.adoptedBy = clusterId;
   await cluster.arbitration.setService(arbiter.address, arbiter.node, now);
-  await cluster.rootService.facts.refresh();
+  await cluster.rootService.rootState.refresh();
   expect(stateOf(1)).toBe('DISABLED');
   await run(service().add(arbiter.address));
   expect([stateOf(1), arbiterOf(1 as TenantId)]).toEqual(['ENABLED', arbiter.node]);
@@ -293,7 +293,7 @@ test('a command that was interrupted goes on when it is given again', async () =
   const next = cluster.addArbiter('c');
   next.adoptedBy = clusterId;
   await cluster.arbitration.setService(next.address, next.node, now);
-  await cluster.rootService.facts.refresh();
+  await cluster.rootService.rootState.refresh();
   expect(await run(service().replace(arbiter.address, next.address))).toBeNull();
   expect([arbiterOf(shop), arbiterOf(1 as TenantId)]).toEqual([next.node, next.node]);
   expect(arbiter.adoptedBy).toBeNull();
@@ -304,7 +304,7 @@ test('a command that was interrupted goes on when it is given again', async () =
   await run(alter('sys', { arbitration: false }));
   next.adoptedBy = null;
   expect(await run(service().remove(next.address))).toBeNull();
-  expect(cluster.rootService.facts.arbitration).toBeNull();
+  expect(cluster.rootService.rootState.arbitration).toBeNull();
 });
 
 test('what was begun is ended by whoever leads the root service next', async () => {
@@ -340,7 +340,7 @@ test('servers keep their way to a replaced arbiter until no log stream counts it
   stream.degraded = [cluster.at(1).node];
   const [second, third] = [cluster.addArbiter('c'), cluster.addArbiter('c')];
   const told = () => {
-    const { arbitration } = cluster.at(0).picture ?? {};
+    const { arbitration } = cluster.at(0).topology ?? {};
     return [arbitration?.arbiter?.nodeId, ...(arbitration?.replaced ?? []).map(({ nodeId: id }) => id)];
   };
   const pending = { code: 'OBS_ARBITRATION_PENDING', details: { tenant: 'shop' } };
@@ -443,7 +443,7 @@ test('parameters are checked, kept, and told to every server', async () => {
     code: 'OBS_SERVER_NO_SUCH_TENANT',
   });
   await cluster.pass(2_000);
-  expect(cluster.at(1).picture?.arbitration).toMatchObject({
+  expect(cluster.at(1).topology?.arbitration).toMatchObject({
     policy: 'CLUSTER_POLICY',
     timeouts: [{ tenantId: shop, timeoutMs: 2_592_000_000 }],
   });

@@ -37,7 +37,7 @@ test('a server is added, gets replicas, and is removed when they have moved away
   const told: StepReport[] = [];
   await cluster.run(servers.removeServer(cluster.at(2).address, report => told.push(report)));
   expect(cluster.placed(id)).toBe('node-1:F node-2:F node-4:F');
-  expect(cluster.rootService.facts.servers.map(({ nodeId }) => nodeId)).toEqual([
+  expect(cluster.rootService.rootState.servers.map(({ nodeId }) => nodeId)).toEqual([
     'node-1',
     'node-2',
     'node-4',
@@ -54,7 +54,7 @@ test('a server that was added and does not report is not told to be part of the 
   const admit = fresh.handlers.get('join.admit');
   if (admit === undefined) throw new Error('no handler');
   fresh.handlers.set('join.admit', () => Promise.resolve());
-  const { joins, facts } = cluster.rootService;
+  const { joins, rootState } = cluster.rootService;
   expect(await failureOf(cluster, joins.addServer(fresh.address, 'z3', silent))).toMatchObject({
     code: 'OBS_CLUSTER_SERVER_UNHEARD',
     kind: 'unavailable',
@@ -62,7 +62,7 @@ test('a server that was added and does not report is not told to be part of the 
   // It takes part when it reports.
   fresh.handlers.set('join.admit', admit);
   await cluster.pass(6_000);
-  expect(facts.serverAt(fresh.address).status).toBe('ACTIVE');
+  expect(rootState.serverAt(fresh.address).status).toBe('ACTIVE');
 });
 
 test('a stopped server leads nothing, and is not stopped while a tenant needs it', async () => {
@@ -100,24 +100,24 @@ test('a stopped server leads nothing, and is not stopped while a tenant needs it
 test('of servers in two zones that are to be stopped at once, one is', async () => {
   await start(['z1', 'z2', 'z3']);
   await createTenant(cluster, 'shop');
-  const { servers, facts } = cluster.rootService;
+  const { servers, rootState } = cluster.rootService;
   const stops = [0, 1].map(index => servers.stopServer(cluster.at(index).address));
   const [one, two] = await cluster.run(Promise.allSettled(stops));
   expect(one?.status).toBe('fulfilled');
   expect(two).toMatchObject({ status: 'rejected', reason: { code: 'OBS_CLUSTER_STOPS_ELSEWHERE' } });
-  expect(facts.servers.map(({ stopTime }) => stopTime !== null)).toEqual([true, false, false]);
+  expect(rootState.servers.map(({ stopTime }) => stopTime !== null)).toEqual([true, false, false]);
 });
 
 test('of two servers that are to be removed at once, the one that has to take the replicas of the other stays', async () => {
   await start(['z1', 'z2', 'z3', 'z3']);
   const id = await createTenant(cluster, 'shop', 'F@z3');
   expect(cluster.placed(id)).toBe('node-4:F');
-  const { servers, facts } = cluster.rootService;
+  const { servers, rootState } = cluster.rootService;
   const removals = [2, 3].map(index => servers.removeServer(cluster.at(index).address, silent));
   const [one, two] = await cluster.run(Promise.allSettled(removals));
   expect(one?.status).toBe('fulfilled');
   expect(two).toMatchObject({ status: 'rejected', reason: { code: 'OBS_CLUSTER_SERVER_NEEDED' } });
-  expect(facts.servers.map(({ nodeId }) => nodeId)).toEqual(['node-1', 'node-2', 'node-4']);
+  expect(rootState.servers.map(({ nodeId }) => nodeId)).toEqual(['node-1', 'node-2', 'node-4']);
 });
 
 test('a server is not stopped while the replica that would make up for it is still a learner', async () => {
@@ -156,7 +156,7 @@ test('a server is not stopped while nobody says who votes for a tenant of it', a
     code: 'OBS_CLUSTER_NO_LEADER',
     message: expect.stringContaining("tenant 'shop'") as string,
   });
-  expect(cluster.rootService.facts.serverAt(cluster.at(0).address).stopTime).toBeNull();
+  expect(cluster.rootService.rootState.serverAt(cluster.at(0).address).stopTime).toBeNull();
 });
 
 test('a leadership is handed over again when it did not get there', async () => {
@@ -216,14 +216,14 @@ test('a server that comes back without its data takes the place of the one befor
   cluster.at(2).wipe();
   await cluster.pass(15_000);
   expect(cluster.placed(id)).toBe('node-1:F node-2:F node-3-again:F');
-  const { facts } = cluster.rootService;
-  expect(cluster.placed(facts.tenant('sys').id)).toBe('node-1:F node-2:F node-3-again:F');
-  expect(facts.servers.map(({ nodeId, status }) => `${nodeId} ${status}`)).toEqual([
+  const { rootState } = cluster.rootService;
+  expect(cluster.placed(rootState.tenant('sys').id)).toBe('node-1:F node-2:F node-3-again:F');
+  expect(rootState.servers.map(({ nodeId, status }) => `${nodeId} ${status}`)).toEqual([
     'node-1 ACTIVE',
     'node-2 ACTIVE',
     'node-3-again ACTIVE',
   ]);
-  expect(facts.jobs.map(({ kind, status }) => `${kind} ${status}`)).toEqual([
+  expect(rootState.jobs.map(({ kind, status }) => `${kind} ${status}`)).toEqual([
     'MOVE_REPLICAS SUCCESS',
     'MOVE_REPLICAS SUCCESS',
   ]);
@@ -237,7 +237,7 @@ test('a server that cannot come back as it is keeps no other one waiting', async
   used.describe = () => ({ ...describe(), contents: 'tenants of somebody else' });
   cluster.at(4).wipe();
   await cluster.pass(15_000);
-  expect(cluster.rootService.facts.servers.map(({ nodeId, status }) => `${nodeId} ${status}`)).toEqual([
+  expect(cluster.rootService.rootState.servers.map(({ nodeId, status }) => `${nodeId} ${status}`)).toEqual([
     'node-1 ACTIVE',
     'node-2 ACTIVE',
     'node-3 ACTIVE',
@@ -251,34 +251,35 @@ test('a server that is only down keeps its place and is shown as inactive', asyn
   const id = await createTenant(cluster, 'shop');
   cluster.at(1).isUp = false;
   await cluster.pass(6_000);
-  const status = (): (string | undefined)[] => cluster.rootService.facts.servers.map(entry => entry.status);
+  const status = (): (string | undefined)[] =>
+    cluster.rootService.rootState.servers.map(entry => entry.status);
   expect(status()).toEqual(['ACTIVE', 'INACTIVE', 'ACTIVE']);
   expect(cluster.placed(id)).toBe('node-1:F node-2:F node-3:F');
   cluster.at(1).isUp = true;
   await cluster.pass(2_000);
   expect(status()).toEqual(['ACTIVE', 'ACTIVE', 'ACTIVE']);
-  expect(cluster.rootService.facts.jobs).toEqual([]);
+  expect(cluster.rootService.rootState.jobs).toEqual([]);
 });
 
 test('a removal that begins while its server is found to be down goes on', async () => {
   await start(['z1', 'z2', 'z3', 'z4']);
   await cluster.pass(2_000);
   const gone = cluster.at(3);
-  const { facts } = cluster.rootService;
-  expect(facts.server(gone.node)?.status).toBe('ACTIVE');
+  const { rootState } = cluster.rootService;
+  expect(rootState.server(gone.node)?.status).toBe('ACTIVE');
   gone.isUp = false;
   // It is committed, and not read again yet when the next look comes.
   await cluster.store.setServerStatus(gone.node, 'DELETING');
   await cluster.pass(6_000);
-  expect(facts.server(gone.node)).toBeUndefined();
+  expect(rootState.server(gone.node)).toBeUndefined();
 });
 
 test('replicas from before they had numbers get those of their rows', async () => {
   await start(['z1', 'z2', 'z3']);
   await cluster.pass(3_000);
-  const { facts } = cluster.rootService;
-  const sys = facts.tenant('sys').id;
-  const numbers = facts.replicasOf(sys).map(({ replicaId }) => replicaId);
+  const { rootState } = cluster.rootService;
+  const sys = rootState.tenant('sys').id;
+  const numbers = rootState.replicasOf(sys).map(({ replicaId }) => replicaId);
   expect(cluster.servers.map(server => server.find(sys)?.replicaId)).toEqual(numbers);
 });
 
@@ -288,6 +289,6 @@ test('the picture says how servers are configured that were heard', async () => 
   await cluster.pass(2_000);
   cluster.at(1).leaseMs = 1_800;
   await cluster.pass(2_000);
-  const { servers } = cluster.rootService.facts.picture;
+  const { servers } = cluster.rootService.rootState.topology;
   expect(servers.map(({ leaseMs }) => leaseMs).slice(0, 2)).toEqual([1_200, 1_800]);
 });

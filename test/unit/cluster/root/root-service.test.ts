@@ -24,8 +24,8 @@ test('a tenant gets a full replica in each of three zones, and a leader where it
   expect(cluster.streams.get(id)?.leader).toBe('node-3');
   const other = await createTenant(cluster, 'other', 'F@z4, R@z1');
   expect(cluster.placed(other)).toBe('node-1:R node-4:F');
-  const { picture } = cluster.rootService.facts;
-  expect(picture.tenants.map(({ name, locality, primaryZone }) => [name, locality, primaryZone])).toEqual([
+  const { topology } = cluster.rootService.rootState;
+  expect(topology.tenants.map(({ name, locality, primaryZone }) => [name, locality, primaryZone])).toEqual([
     ['sys', 'FULL{1}@z1, FULL{1}@z2, FULL{1}@z3', 'RANDOM'],
     ['shop', 'FULL{1}@z1, FULL{1}@z2, FULL{1}@z3', 'z3;z1,z2'],
     ['other', 'READONLY{1}@z1, FULL{1}@z4', 'RANDOM'],
@@ -38,14 +38,14 @@ test('a tenant is made while a server is down, and gets that replica when it is 
   await cluster.pass(4_000);
   const id = await createTenant(cluster, 'shop');
   expect(cluster.placed(id)).toBe('node-1:F node-2:F');
-  expect(cluster.rootService.facts.stream(id)).toMatchObject({
+  expect(cluster.rootService.rootState.stream(id)).toMatchObject({
     locality: 'FULL{1}@z1, FULL{1}@z2, FULL{1}@z3',
     previousLocality: 'FULL{1}@z1, FULL{1}@z2',
   });
   cluster.at(2).isUp = true;
   await cluster.pass(4_000);
   expect(cluster.placed(id)).toBe('node-1:F node-2:F node-3:F');
-  expect(cluster.rootService.facts.stream(id)).toMatchObject({ previousLocality: null });
+  expect(cluster.rootService.rootState.stream(id)).toMatchObject({ previousLocality: null });
   // Without a majority of its full replicas it is not made.
   cluster.at(2).isUp = false;
   await cluster.pass(4_000);
@@ -105,7 +105,7 @@ test('the first rows are completed by the next leader of the root service when t
   store.addServer = addServer;
   await cluster.lead(cluster.at(1));
   await cluster.pass(2_000);
-  expect(cluster.rootService.facts.servers.map(({ nodeId, status }) => `${nodeId} ${status}`)).toEqual([
+  expect(cluster.rootService.rootState.servers.map(({ nodeId, status }) => `${nodeId} ${status}`)).toEqual([
     'node-1 ACTIVE',
     'node-2 ACTIVE',
     'node-3 ACTIVE',
@@ -142,23 +142,23 @@ test('a change of a tenant that is refused in one part is not made in another', 
   const id = await createTenant(cluster, 'shop', 'F@z1', 'z1');
   cluster.at(3).isUp = false;
   await cluster.pass(4_000);
-  const { facts } = cluster.rootService;
+  const { rootState } = cluster.rootService;
   // There is no arbiter.
   expect(await failureOf(cluster, alter(cluster, 'shop', null, 'z3', true))).toMatchObject({
     code: 'OBS_ARBITRATION_NONE',
   });
-  expect(facts.stream(id)?.primaryZone).toBe('z1');
+  expect(rootState.stream(id)?.primaryZone).toBe('z1');
   const stuck = alter(cluster, 'shop', 'F@z1, F@z4');
   await cluster.pass(2_000);
   expect(await failureOf(cluster, alter(cluster, 'shop', 'F@z2', 'z3'))).toMatchObject({
     code: 'OBS_LOCALITY_BUSY',
   });
-  await facts.refresh();
-  expect(facts.stream(id)?.primaryZone).toBe('z1');
+  await rootState.refresh();
+  expect(rootState.stream(id)?.primaryZone).toBe('z1');
   cluster.at(3).isUp = true;
   await cluster.run(stuck);
   await cluster.run(alter(cluster, 'shop', 'F@z1', 'z4'));
-  expect(facts.stream(id)).toMatchObject({ locality: 'FULL{1}@z1', primaryZone: 'z4' });
+  expect(rootState.stream(id)).toMatchObject({ locality: 'FULL{1}@z1', primaryZone: 'z4' });
 });
 
 test('a new leader of the root service hears its servers before it takes what is on them for gone', async () => {
@@ -195,11 +195,11 @@ test('a server that was not heard yet is not stopped as if it were dead', async 
 test('a task that ends while the leadership is being lost ends nothing else', async () => {
   await start(['z1', 'z2']);
   const id = await createTenant(cluster, 'shop', 'F@z1');
-  const { facts } = cluster.rootService;
-  const refresh = facts.refreshTenant.bind(facts);
+  const { rootState } = cluster.rootService;
+  const refresh = rootState.refreshTenant.bind(rootState);
   let lost = 0;
-  facts.refreshTenant = tenant => {
-    if (facts.jobs.length === 0 || cluster.placed(id) !== 'node-1:F node-2:F') return refresh(tenant);
+  rootState.refreshTenant = tenant => {
+    if (rootState.jobs.length === 0 || cluster.placed(id) !== 'node-1:F node-2:F') return refresh(tenant);
     lost += 1;
     return Promise.reject(new ObError('OBS_TENANT_NOT_LEADER', { tenant: 'sys', leader: 'x', node: 'x' }));
   };
@@ -214,13 +214,13 @@ test('a tenant is dropped everywhere, also where its server was away meanwhile',
   const id = await createTenant(cluster, 'shop');
   cluster.at(2).isUp = false;
   await cluster.pass(4_000);
-  const { tenants, facts } = cluster.rootService;
-  await cluster.run(tenants.dropTenant(facts.tenant('shop')));
+  const { tenants, rootState } = cluster.rootService;
+  await cluster.run(tenants.dropTenant(rootState.tenant('shop')));
   expect(cluster.servers.map(server => server.find(id) !== undefined)).toEqual([false, false, true]);
   cluster.at(2).isUp = true;
   await cluster.pass(4_000);
   expect(cluster.at(2).find(id)).toBeUndefined();
-  expect(await failureOf(cluster, tenants.dropTenant(facts.tenant('sys')))).toMatchObject({
+  expect(await failureOf(cluster, tenants.dropTenant(rootState.tenant('sys')))).toMatchObject({
     code: 'OBS_SERVER_TENANT_NAME',
   });
 });
@@ -228,12 +228,12 @@ test('a tenant is dropped everywhere, also where its server was away meanwhile',
 test('a tenant is dropped though one of its servers lost its directory, and a failure to make one is told as it was', async () => {
   await start(['z1', 'z2', 'z3']);
   const id = await createTenant(cluster, 'shop');
-  const { tenants, facts } = cluster.rootService;
+  const { tenants, rootState } = cluster.rootService;
   const lost = cluster.at(2);
   const other = new ObError('OBS_NODE_OTHER_ID', { address: lost.address, actual: 'x', expected: lost.node });
   lost.handlers.set('replica.drop', () => Promise.reject(other));
-  await cluster.run(tenants.dropTenant(facts.tenant('shop')));
-  expect(facts.tenants.map(({ name }) => name)).not.toContain('shop');
+  await cluster.run(tenants.dropTenant(rootState.tenant('shop')));
+  expect(rootState.tenants.map(({ name }) => name)).not.toContain('shop');
   expect(cluster.servers.map(server => server.find(id) !== undefined)).toEqual([false, false, true]);
   const why = new ObError('OBS_LOG_DISK_FULL', { stream: 'x', why: 'it is made up' });
   cluster.at(1).handlers.set('tenant.finish', () => Promise.reject(why));
@@ -278,11 +278,11 @@ test('a tenant that is finished while one that was half made before is being rem
     await remove(id);
   };
   await sys.addTenant({ name: 'half', incarnation: 'i-half', createTime, pageBytes: 4096 });
-  const { tenants, facts } = cluster.rootService;
-  await facts.refresh();
+  const { tenants, rootState } = cluster.rootService;
+  await rootState.refresh();
   const making = createTenant(cluster, 'shop');
-  while (!facts.tenants.some(({ name }) => name === 'shop')) await cluster.pass(50);
-  expect(facts.tenants.map(({ name, status }) => `${name} ${status}`)).toEqual([
+  while (!rootState.tenants.some(({ name }) => name === 'shop')) await cluster.pass(50);
+  expect(rootState.tenants.map(({ name, status }) => `${name} ${status}`)).toEqual([
     'sys NORMAL',
     expect.stringContaining('half') as string,
     'shop CREATING',
@@ -316,9 +316,9 @@ test('a tenant comes to its locality, with its arbiter, when the root service ch
   cluster.at(3).isUp = true;
   await cluster.lead(cluster.at(1));
   await cluster.pass(8_000);
-  const { id } = cluster.rootService.facts.tenant('shop');
+  const { id } = cluster.rootService.rootState.tenant('shop');
   expect(cluster.placed(id)).toBe('node-1:F node-2:F node-3:F node-4:F');
-  expect(cluster.rootService.facts.arbitrationOf(id)).toBe('ENABLED');
+  expect(cluster.rootService.rootState.arbitrationOf(id)).toBe('ENABLED');
 });
 
 /** Has a tenant copied as by RESTORE, by whichever server is asked; it is there when `isRead` resolves. */
@@ -347,7 +347,7 @@ test('a tenant that is being copied is not altered, and its copy is kept', async
   isRead.resolve();
   await cluster.run(copying);
   await cluster.pass(4_000);
-  expect(cluster.placed(cluster.rootService.facts.tenant('shop').id)).toBe('node-1:F node-2:F node-3:F');
+  expect(cluster.placed(cluster.rootService.rootState.tenant('shop').id)).toBe('node-1:F node-2:F node-3:F');
 });
 
 test('a copied tenant comes to its locality when the root service changes hands once it exists', async () => {
@@ -363,7 +363,7 @@ test('a copied tenant comes to its locality when the root service changes hands 
   sys.updateTenant = update;
   await cluster.lead(cluster.at(1));
   await cluster.pass(8_000);
-  expect(cluster.placed(cluster.rootService.facts.tenant('shop').id)).toBe('node-1:F node-2:F node-3:F');
+  expect(cluster.placed(cluster.rootService.rootState.tenant('shop').id)).toBe('node-1:F node-2:F node-3:F');
 });
 
 test('what a leader said before it died is not believed', async () => {

@@ -63,12 +63,12 @@ test('a server is added once; another node at its address is refused, unless it 
 
 test('what a server reports and what operators set of it is kept', async () => {
   await store.addServer(server('a'), now);
-  const facts = { startTime: 5, version: '2', sqlAddress: 's', peerAddress: 'p', httpAddress: 'h' };
-  await store.updateServer({ ...server('a', 'elsewhere:2885'), ...facts });
+  const rootState = { startTime: 5, version: '2', sqlAddress: 's', peerAddress: 'p', httpAddress: 'h' };
+  await store.updateServer({ ...server('a', 'elsewhere:2885'), ...rootState });
   await store.setServerStatus(a, 'ACTIVE');
   await store.setServerStopped(a, now);
   expect(await store.servers()).toMatchObject([
-    { ...facts, address: 'elsewhere:2885', status: 'ACTIVE', stopTime: 7 },
+    { ...rootState, address: 'elsewhere:2885', status: 'ACTIVE', stopTime: 7 },
   ]);
   await store.removeServer(a);
   expect(await store.servers()).toEqual([]);

@@ -19,7 +19,7 @@ test('a root service that does not begin leaves no session behind', async () => 
     logger: silentLogger,
     joinKey: null,
     sysIncarnation: 'sys',
-    facts: () => ({ nodeId: self, address: '10.0.0.1:2885', zone: 'z', region: 'r', version: '1' }),
+    description: () => ({ nodeId: self, address: '10.0.0.1:2885', zone: 'z', region: 'r', version: '1' }),
     known: { servers: [], sysNodes: [], firstSysNodes: [self], arbitration: null },
     leaseMs: 1_200,
     onFatal: () => {},

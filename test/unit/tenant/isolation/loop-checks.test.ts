@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import Database from 'better-sqlite3';
 import { afterAll, expect, onTestFinished, test, vi } from 'vitest';
-import { LoopFacts } from '../../../../src/tenant/isolation/checked-statements.ts';
+import { LoopCatalog } from '../../../../src/tenant/isolation/checked-statements.ts';
 import {
   beginStatement,
   superviseStatements,
@@ -43,16 +43,16 @@ test.each([
   'DELETE FROM a WHERE EXISTS (SELECT 1 FROM pairs WHERE l = id AND r > l) ORDER BY id LIMIT 2',
   'CREATE TABLE y AS SELECT (SELECT max(id) FROM a), a.v FROM a, a o',
 ])('same outcome: %s', sql => {
-  const outcome = (rewrite: (facts: LoopFacts) => string) => {
+  const outcome = (rewrite: (catalog: LoopCatalog) => string) => {
     const connection = new Database(':memory:').exec(schemaWith(6));
-    const statement = connection.prepare(rewrite(new LoopFacts(connection)));
+    const statement = connection.prepare(rewrite(new LoopCatalog(connection)));
     const result = statement.reader ? statement.raw(true).all() : statement.run().changes;
     const tables = ['a', 'x', 'sqlite_schema'].map(table =>
       connection.prepare(`SELECT * FROM ${table}`).all(),
     );
     return { text: statement.source, result, tables };
   };
-  expect(outcome(facts => withLoopChecks(sql, facts, { scans: 2, searches: 0 }) ?? sql)).toEqual({
+  expect(outcome(catalog => withLoopChecks(sql, catalog, { scans: 2, searches: 0 }) ?? sql)).toEqual({
     ...outcome(() => sql),
     text: expect.stringContaining('__obs_check'),
   });
@@ -146,9 +146,12 @@ test('views that double at each level are expanded only up to a limit, and other
   other.exec(`CREATE TABLE v0 (n); CREATE TABLE t (n); CREATE TABLE u (n); ${views.join('')}
     CREATE TRIGGER wide AFTER INSERT ON t BEGIN SELECT n FROM v40; END;
     CREATE TRIGGER plain AFTER INSERT ON u BEGIN SELECT n FROM v1; END`);
-  const view = LoopFacts.prototype.view;
+  const view = LoopCatalog.prototype.view;
   let lookups = 0;
-  const counted = vi.spyOn(LoopFacts.prototype, 'view').mockImplementation(function (this: LoopFacts, name) {
+  const counted = vi.spyOn(LoopCatalog.prototype, 'view').mockImplementation(function (
+    this: LoopCatalog,
+    name,
+  ) {
     if (++lookups > 2_000) throw new Error('views are expanded without a limit');
     return view.call(this, name);
   });
