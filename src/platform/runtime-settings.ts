@@ -1,4 +1,4 @@
-/** V8 settings that a server overrides. They must affect only speed, and each needs a measured gain in `docs/performance.md`. */
+/** V8 settings that a server overrides. They must affect only speed, and each needs a measured gain in `docs/optimising.md`. */
 import { setFlagsFromString } from 'node:v8';
 
 /** For every thread of this process, from now on. */
