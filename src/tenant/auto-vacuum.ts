@@ -9,7 +9,7 @@ import type { TenantEngine } from './engine.ts';
 /** For internal sessions only; the writer runs it together with a VACUUM. */
 export const autoVacuumSql = 'PRAGMA auto_vacuum = FULL';
 
-/** Resolves when it is committed. May be asked again. */
+/** Resolves when the setting is committed. The call is idempotent. */
 export async function turnOnAutoVacuum(engine: TenantEngine): Promise<void> {
   const session = engine.openSession({ internal: true });
   try {

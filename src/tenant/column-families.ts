@@ -13,7 +13,7 @@ export interface FamilyRow {
   readonly table: string;
   readonly family: string;
   readonly maxVersions: number;
-  /** 0: none */
+  /** 0 means no expiry. */
   readonly ttlSeconds: number;
 }
 
@@ -22,7 +22,7 @@ const tableExists = `EXISTS (SELECT 1 FROM sqlite_schema
 
 const familyTable = "SELECT 1 FROM sqlite_schema WHERE name = '__obs_family'";
 
-/** In a worker. False if no family was ever defined. */
+/** Runs in a worker. Returns false if no family was ever defined. */
 export function mayHaveFamilyTable(connection: Connection): boolean {
   try {
     return connection.prepare(familyTable).get() !== undefined;
@@ -37,7 +37,7 @@ async function rowsOf(session: EngineSession, sql: string, ...parameters: Cell[]
   return result.kind === 'rows' ? result.rows : [];
 }
 
-/** In a write transaction of an internal session. */
+/** Must run in a write transaction of an internal session. */
 export async function defineFamily(session: EngineSession, row: FamilyRow): Promise<void> {
   await rowsOf(
     session,
@@ -63,7 +63,7 @@ export async function defineFamily(session: EngineSession, row: FamilyRow): Prom
     });
 }
 
-/** Of one table, or of all. Needs an internal session. */
+/** Lists the families of one table, or of all tables. Needs an internal session. */
 export async function listFamilies(session: EngineSession, table: string | null): Promise<FamilyRow[]> {
   if ((await rowsOf(session, familyTable)).length === 0) return [];
   const sql = `SELECT * FROM __obs_family WHERE table_name = coalesce(?, table_name) AND ${tableExists} ORDER BY 1, 2`;

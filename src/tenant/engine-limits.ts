@@ -1,43 +1,44 @@
 /** The settings of a tenant's engine. Each has a default, which the server configuration can override. */
 
 export interface EngineLimits {
-  /** how long a write waits for the tenant's writer (MySQL's error 1205 after that) */
+  /** How long a write waits for the tenant's writer before it fails with MySQL error 1205. */
   readonly lockWaitMs: number;
-  /** a transaction idle for longer is rolled back */
+  /** A transaction that is idle for longer is rolled back. */
   readonly idleInTransactionMs: number;
-  /** an idle leader appends a keep-alive this often, so that its SCN follows the clock */
+  /** An idle leader appends a keep-alive this often, so that its SCN follows the clock. */
   readonly keepAliveMs: number;
   /**
    * Keep-alives stop this long after the last other entry; 0: never. The default leaves time for one, whose group records that
    * the last write was durable (L10).
    */
   readonly quiesceAfterMs: number;
-  /** WAL size from which a checkpoint is due */
+  /** A checkpoint is due when the WAL reaches this size. */
   readonly checkpointWalBytes: number;
   /**
-   * checkpoints by size are at least this far apart, while the WAL is below its limit: each stops the writer until
-   * nothing is in flight, and its flush of the file competes with the log's. A start after a crash replays so much of a busy tenant's log
+   * Minimum time between size-triggered checkpoints while the WAL is below its limit. Each one stops the writer until
+   * nothing is in flight, and its flush competes with the log's. Crash recovery replays this much of a busy tenant's
+   * log.
    */
   readonly checkpointSpacingMs: number;
-  /** a checkpoint is due this long after the last one, if anything was written */
+  /** A checkpoint is due this long after the last one, if anything was written. */
   readonly checkpointIntervalMs: number;
-  /** or if the log has grown by so much: even keep-alives are recycled only behind a checkpoint */
+  /** A checkpoint is also due after this much log, because even keep-alives are recycled only after one. */
   readonly checkpointLogBytes: number;
   /**
-   * A WAL of this size is copied into the file between checkpoints, without a flush, and starts over. Nobody needs a WAL on the disk,
-   * but the system writes it out in one go, on Linux twice a minute, and commits wait behind that.
-   * A copy holds the writer, or a standby's apply, for 1 to 2 ms a MiB.
+   * A WAL of this size is copied into the file between checkpoints, without a flush, and restarts. The WAL need not be
+   * durable, but the kernel writes it back in one burst (on Linux twice a minute), which delays commits. A copy blocks
+   * the writer, or a standby's apply, for 1 to 2 ms a MiB.
    */
   readonly copyWalBytes: number;
-  /** such copies are at least this far apart: a load, or a standby that catches up, gains more by copying each page once */
+  /** Minimum time between such copies. A bulk load or a standby that catches up gains from copying each page once. */
   readonly copySpacingMs: number;
-  /** above this size a checkpoint is due at once, and waits for readers */
+  /** Above this WAL size a checkpoint starts at once and waits for readers. */
   readonly walBytesMax: number;
-  /** how long such a checkpoint blocks its worker thread for readers to end */
+  /** How long such a checkpoint blocks its worker thread while it waits for readers. */
   readonly readersWaitMs: number;
-  /** without a statement for this long, page caches and readers are given back: soon, as it is cheap to fill them again */
+  /** Page caches and readers are released after this long without a statement. Refilling them is cheap. */
   readonly restAfterMs: number;
-  /** without a statement or new log for this long, the database is closed until it is needed; 0: never */
+  /** The database is closed after this long without a statement or new log; 0 means never. */
   readonly closeAfterMs: number;
 }
 

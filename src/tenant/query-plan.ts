@@ -11,7 +11,7 @@ const endsWithEquality = /\bwhere\s+[\w."`]+\s*=\s*(?:\?|\d+|'[^']*')\s*$/i;
 
 /** A guess: rows are rarely shorter than a hundredth of a page. */
 const rowsPerPage = 50;
-/** As many rows looked at are some tenths of a second. */
+/** Scanning this many rows takes a few tenths of a second. */
 const shortReadRows = 10_000_000;
 
 const readsTables = (sql: string): boolean => !inserting.test(sql) || selecting.test(sql);
@@ -24,13 +24,13 @@ export const mayScan = (sql: string): boolean => readsTables(sql) && !endsWithEq
 
 /** The loops of a plan, which may multiply each other. */
 export interface Loops {
-  /** over whole tables; infinite for recursion */
+  /** The number of loops over whole tables; infinite for recursion. */
   readonly scans: number;
-  /** over a part of an index */
+  /** The number of loops over part of an index. */
   readonly searches: number;
 }
 
-/** `sql` can be prepared on `connection` and takes `bound`: its plan is the same whatever they are. */
+/** `sql` must be valid on `connection` and accept `bound`, whose values do not affect the plan. */
 export function loopsOf(connection: Connection, sql: string, bound: readonly unknown[]): Loops {
   const plan = connection.prepare(`EXPLAIN QUERY PLAN ${sql}`).all(bound) as readonly {
     readonly detail: string;

@@ -15,11 +15,11 @@ export const rememberingFunction = '__obs_last_insert_id';
 
 export class RememberedId {
   #value: bigint | undefined;
-  /** rows that were there, and had an id made */
+  /** Counts the existing rows that an upsert found and generated an id for. */
   #found = 0;
-  /** rows that were there, and were given their id */
+  /** Counts the existing rows that an upsert found with an explicit id. */
   #given = 0;
-  /** The ids that were generated for them and not used: the first ones, as far as they follow each other, and the last. */
+  /** The generated ids that went unused: the first consecutive range, and the last id. */
   #unused = { from: 0n, to: 0n, last: 0n };
 
   constructor(connection: Connection) {
@@ -48,9 +48,9 @@ export class RememberedId {
     connection.function(rememberingFunction, options, find);
   }
 
-  /** The value to remember of what `run` ran: the last that was given; undefined: none. */
+  /** Calls `run`, and also returns the last value that it supplied, if any. */
   during(run: () => DoneResult): readonly [DoneResult, bigint | undefined] {
-    // one that failed, or returned rows, has left its own
+    // A statement that failed or returned rows may have left a value.
     this.#value = undefined;
     this.#found = 0;
     this.#given = 0;
@@ -60,7 +60,7 @@ export class RememberedId {
     return [result, inserted ? this.#firstInserted(result) : this.#value];
   }
 
-  /** MySQL tells the first generated id that was used, if there is one. Those of one statement follow each other. */
+  /** MySQL reports the first generated id that was used, if any. The ids of one statement are consecutive. */
   #firstInserted({ changes, lastInsertRowid }: DoneResult): bigint {
     const { from, to, last } = this.#unused;
     const inserted = BigInt(lastInsertRowid);

@@ -49,7 +49,7 @@ function lastSequence(writer: SqlConnection, { slot, nonce }: RequestId): number
   }
 }
 
-/** What the client would have been told: the first id that the statement generated. */
+/** Returns the insert id for the client: the first id that the statement generated. */
 function insertIdOf(result: StatementResult, { generatedIds }: RequestId): number | bigint {
   if (result.kind !== 'done') return 0;
   if (result.remembered) return result.lastInsertRowid;

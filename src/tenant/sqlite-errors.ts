@@ -11,14 +11,14 @@ interface SqliteError extends Error {
   readonly code: string;
 }
 
-/** True for an error SQLite itself answered with (of the given primary code, if one is named). */
+/** True for an error from SQLite itself, with the given primary code if there is one. */
 export const isSqliteError = (error: unknown, code?: string): error is SqliteError =>
   error instanceof Error &&
   error.name === 'SqliteError' &&
   typeof (error as { code?: unknown }).code === 'string' &&
   (code === undefined || (error as SqliteError).code.startsWith(code));
 
-/** The error as the client shall see it; anything that is not about the statement comes back unchanged. */
+/** Returns the error for the client. An error that is not about the statement is returned unchanged. */
 export function statementError(error: unknown, sql: string): unknown {
   if (isSqliteError(error)) return fromSqlite(error, sql);
   if (error instanceof RangeError || error instanceof TypeError) return fromBinding(error);
@@ -48,7 +48,7 @@ function fromSqlite(error: SqliteError, sql: string): ObError {
   if (code.startsWith('SQLITE_IOERR') || code.startsWith('SQLITE_CANTOPEN')) {
     return new ObError('OBS_SQL_IO', { message: `${code}: ${message}` }, error);
   }
-  // The pages are sound, and the index can be made anew.
+  // The pages are intact, and the index can be rebuilt.
   if (code === 'SQLITE_CORRUPT_VTAB') return new ObError('OBS_SQL_FULL_TEXT_INDEX', { message }, error);
   if (code.startsWith('SQLITE_CORRUPT') || code === 'SQLITE_NOTADB') {
     return new ObError('OBS_SQL_CORRUPT', { message }, error);
@@ -97,7 +97,7 @@ function fromConstraint(error: SqliteError, sql: string): ObError {
     case 'SQLITE_CONSTRAINT_NOTNULL':
       return new ObError('OBS_SQL_NOT_NULL', { column: about.slice(about.indexOf('.') + 1) }, error);
     case 'SQLITE_CONSTRAINT_FOREIGNKEY':
-      // SQLite does not say which side failed; what the statement does usually tells
+      // SQLite does not say which side failed, but the kind of statement usually implies it.
       return firstWord(sql) === 'DELETE'
         ? new ObError('OBS_SQL_FOREIGN_KEY_PARENT', {}, error)
         : new ObError('OBS_SQL_FOREIGN_KEY', {}, error);

@@ -17,7 +17,7 @@ const passesOverTables =
 
 const mayHaveQuery = /^(?:SELECT|VALUES|WITH|INSERT|REPLACE|UPDATE|DELETE|CREATE)$/;
 
-/** What the statements of one connection need to know of its database. */
+/** The database properties that one connection needs to estimate the cost of its statements. */
 export class LoopCatalog implements LoopSchema {
   readonly connection: Connection;
   #views: ReadonlyMap<string, string> | undefined;
@@ -63,7 +63,7 @@ export class LoopCatalog implements LoopSchema {
     }
   }
 
-  /** The schema has changed. */
+  /** Call after a schema change. */
   forget(): void {
     this.#views = undefined;
   }
@@ -97,7 +97,7 @@ export class StatementCost {
       this.#loops = noLoops;
   }
 
-  /** It is recursive, or a product of tables that are not tiny. */
+  /** True if the statement is recursive, or a product of tables that are not tiny. */
   mayBeUnbounded(bound: readonly unknown[]): boolean {
     const { scans } = this.#loopsOf(bound);
     return scans > 1 && mayTakeLong(scans, this.#catalog.pages);
@@ -113,7 +113,7 @@ export class StatementCost {
     if (this.#passesOverTables) leaveIfLong(catalog.scanMs);
     const { scans, searches } = this.#loopsOf(bound);
     const isProduct = scans + searches > 1 && mayTakeLong(scans + searches, catalog.pages);
-    // Checks make a plain scan half as slow again. One that only reads has them just to protect other tenants.
+    // Checks slow a plain scan by half, so a read-only scan has them only to protect other tenants.
     const isLongScan = scans > 0 && (!this.#isRead || isSharing()) && catalog.scanMs >= longStatementMs;
     if (!isProduct && !isLongScan) return undefined;
     const text = withLoopChecks(this.#sql, catalog, { scans, searches });

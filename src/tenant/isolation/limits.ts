@@ -7,7 +7,7 @@ export const replyDelayMsMax = 1;
 
 /** A statement that has run for this long can be interrupted, and leaves a shared worker. */
 export const longStatementMs = 20;
-/** Inside a transaction it leaves only after this long, because all the other tenants have to move then. */
+/** A statement in a transaction gets this long, because all other tenants must then move instead. */
 export const longTransactionStatementMs = 200;
 /** How often a long statement looks for reads of its tenant, to serve them in between. */
 export const readPollMs = 1;

@@ -3,12 +3,12 @@ import type { TenantHandle } from '../worker-messages.ts';
 import { heavyShare, heavySlowMs, loadWindowMs, slowHalfLifeMs, slowTurnMs } from './limits.ts';
 
 export interface WorkerLoad {
-  /** of the window, that the worker spent on requests */
+  /** The fraction of the window that the worker spent on requests. */
   readonly share: number;
-  /** tenants that had requests */
+  /** The number of tenants that had requests. */
   readonly tenants: number;
   readonly busiest: TenantHandle;
-  /** a tenant that delays the others of its worker, or would */
+  /** A tenant that delays the others on its worker, or would if there were any. */
   readonly heavy: TenantHandle | undefined;
 }
 
@@ -19,7 +19,7 @@ interface Usage {
 
 export class LoadMeter {
   #usage = new Map<TenantHandle, Usage>();
-  /** decaying sums of slow turns */
+  /** Each tenant's decaying sum of slow turns. */
   readonly #slowMs = new Map<TenantHandle, number>();
   #overheadMs = 0;
   #startMs: number;
@@ -49,7 +49,7 @@ export class LoadMeter {
     return nowMs - this.#startMs >= loadWindowMs && this.#usage.size > 0;
   }
 
-  /** Ends the window. `cpuMs`: of the thread, so that time spent waiting for a processor makes no tenant heavy. */
+  /** Ends the window. `cpuMs` is the thread's CPU time, so that waiting for a processor makes no tenant heavy. */
   take(nowMs: number, cpuMs: number): WorkerLoad {
     const windowMs = nowMs - this.#startMs;
     const usages = [...this.#usage].toSorted(([, one], [, other]) => other.ms - one.ms);

@@ -20,7 +20,7 @@ export interface LoopSchema {
 
 interface Token {
   readonly text: string;
-  /** the end of the previous token: a slice from here includes the space and comments in between */
+  /** The end of the previous token. A slice from here includes the space and comments in between. */
   readonly start: number;
   end: number;
 }
@@ -33,9 +33,9 @@ interface Scope {
 
 /** A table of a FROM clause. */
 interface Source {
-  /** one of its columns, qualified */
+  /** The qualified name of one of its columns. */
   readonly column: string;
-  /** `column` is the row id of a `table`; a `query` has checks of its own */
+  /** For a `table`, `column` is the row id. A `query` has checks of its own. */
   readonly kind: 'table' | 'query' | 'other';
 }
 
@@ -43,7 +43,7 @@ interface Source {
 interface Query {
   readonly sources: Source[];
   hasOuterJoin: boolean;
-  /** without a WHERE clause, SQLite runs it on one table without a loop */
+  /** Without a WHERE clause, SQLite runs this query on one table without a loop. */
   hasShortcut: boolean;
   place: 'before-from' | 'from' | 'where';
 }
@@ -66,8 +66,8 @@ const newQuery = (): Query => ({
 class TooManyViews extends Error {}
 
 /**
- * `sql`: a statement, or the CREATE text of a trigger. `loops`: of its plan; they decide how often it is checked. Undefined if its
- * views expand beyond the limits: each level of views can double the text.
+ * Adds checks to a statement or to the CREATE text of a trigger. The `loops` of its plan set their frequency. Returns
+ * undefined if its views expand beyond the limits: each level of views can double the text.
  */
 export function withLoopChecks(sql: string, schema: LoopSchema, loops: Loops): string | undefined {
   let [views, characters] = [0, 0];
@@ -94,14 +94,14 @@ class LoopChecks {
   readonly #sql: string;
   readonly #schema: LoopSchema;
   readonly #loops: Loops;
-  /** views that are being expanded */
+  /** The views that are being expanded. */
   readonly #views: readonly string[];
   readonly #tokens: Token[] = [];
-  /** by the index of an opening parenthesis */
+  /** Maps the index of an opening parenthesis to that of its closing one. */
   readonly #closers = new Map<number, number>();
-  /** in the order of their positions */
+  /** The edits are sorted by position. */
   readonly #edits: { readonly start: number; readonly end: number; readonly text: string }[] = [];
-  /** CREATE TABLE … AS stores the text of a result column as its name */
+  /** CREATE TABLE … AS stores the text of a result column as its name. */
   #keepsResultColumns = false;
 
   constructor(sql: string, schema: LoopSchema, loops: Loops, views: readonly string[]) {
@@ -253,7 +253,7 @@ class LoopChecks {
     return word === '' || afterTable.has(word) || this.#endsWhere(at) ? undefined : at;
   }
 
-  /** Directly after the previous token, so never inside a comment. */
+  /** Inserts directly after the previous token, and so never inside a comment. */
   #insertBefore(at: number, text: string): void {
     this.#edits.push({ start: this.#start(at), end: this.#start(at), text });
   }

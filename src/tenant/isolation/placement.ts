@@ -30,11 +30,11 @@ export interface Movable {
 
 export interface PlacedWorker {
   readonly signals: Pick<WorkerSignals, 'allowLong'>;
-  /** resolves when the thread has loaded its code */
+  /** Resolves when the thread has loaded its code. */
   readonly started: Promise<void>;
-  /** when it got the message that it is working on */
+  /** When the worker received the message that it is working on. */
   readonly busySinceMs: number | undefined;
-  /** requests that wait for it */
+  /** The requests that wait for this worker. */
   readonly outgoing: readonly { readonly tenant: TenantHandle }[];
 }
 
@@ -50,13 +50,13 @@ interface Slot<Worker> {
   readonly worker: Worker;
   readonly tenants: Map<TenantHandle, Movable | undefined>;
   isStarted: boolean;
-  /** undefined: shared */
+  /** Undefined for a shared worker. */
   dedicatedUntilMs: number | undefined;
-  /** of a shared worker: long statements may run on it, because they have nowhere else to go */
+  /** Until this time a shared worker allows long statements, because they have nowhere else to go. */
   toleratesUntilMs: number | undefined;
-  /** tenants that are on their way to it, or that wait for the others to leave */
+  /** Counts the tenants that are moving to this worker, or waiting for the others to leave it. */
   claims: number;
-  /** of a dedicated worker: tenants that could not leave, and how long they must wait for a statement before it restarts */
+  /** The tenants that could not leave a dedicated worker, and their wait before its statement is restarted. */
   stranded: { readonly handles: readonly TenantHandle[]; readonly waitMs: number } | undefined;
   load: { readonly share: number; readonly atMs: number };
 }
@@ -166,7 +166,7 @@ export class Placement<Worker extends PlacedWorker> {
     else await this.#evacuate(slot, tenant);
   }
 
-  /** An empty worker if there is room for one; else heavy tenants share a worker with each other. */
+  /** Returns an empty worker if the limit allows one; otherwise heavy tenants share a worker. */
   #workerForHeavy(home: Slot<Worker> | undefined): Slot<Worker> | undefined {
     const dedicated = [...this.#slots.values()].filter(
       slot => slot !== home && slot.dedicatedUntilMs !== undefined,
@@ -238,7 +238,7 @@ export class Placement<Worker extends PlacedWorker> {
     slot.worker.signals.allowLong(true);
   }
 
-  /** For all of its tenants: two that took the permission from each other would never finish a statement. */
+  /** Applies to all its tenants: two that revoked each other's permission would never finish a statement. */
   #tolerate(slot: Slot<Worker>): void {
     slot.toleratesUntilMs = this.#options.clock.now() + dedicatedMs;
     slot.worker.signals.allowLong(true);
@@ -251,7 +251,7 @@ export class Placement<Worker extends PlacedWorker> {
     slot.worker.signals.allowLong(false);
   }
 
-  /** Of the shared workers. Replaces those that have been dedicated. */
+  /** Returns the least loaded shared worker, after replacing any that became dedicated. */
   #leastLoaded(): Slot<Worker> {
     const { workers } = this.#options;
     if (this.#shared.length < workers && this.#hasRoom) this.#start();

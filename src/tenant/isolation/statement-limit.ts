@@ -9,7 +9,7 @@ import type { Clock, Timer } from '../../platform/clock.ts';
 export interface LongStatement {
   /** Makes it fail with OBS_SQL_INTERRUPTED, unless it finishes first. */
   interrupt(): void;
-  /** how long it may keep its worker */
+  /** How long the statement may occupy its worker. */
   readonly msMax: number | undefined;
 }
 

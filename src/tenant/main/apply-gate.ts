@@ -9,12 +9,12 @@ export class ApplyGate {
   #waiting: (() => void)[] | null = null;
   #passed = lsn(0);
 
-  /** The database may have changes from up to here, and none from behind it. */
+  /** The database may contain changes up to this LSN, but none after it. */
   get passed(): Lsn {
     return this.#passed;
   }
 
-  /** The database is at `end`, by other ways. */
+  /** Resets the position after the database reached `end` without the gate. */
   begin(end: Lsn): void {
     this.#passed = end;
   }
@@ -29,7 +29,7 @@ export class ApplyGate {
     return new Promise<Answer>(resolve => waiting.push(() => resolve(go())));
   }
 
-  /** Returns what opens it again. */
+  /** Returns a function that reopens the gate. */
   shut(): () => void {
     this.#waiting = [];
     return () => {

@@ -17,26 +17,25 @@ import type { WorkerChannel } from './worker-pool.ts';
 
 /** The writer is held and nothing is in flight. */
 export interface Quiet {
-  /** null on a follower, whose worker knows */
+  /** Null on a follower, whose worker knows the position. */
   readonly end: LeaderEnd | null;
-  /** nothing in the database is from behind this */
+  /** The database contains no change after this LSN. */
   readonly lsn: Lsn;
   release(): void;
 }
 
-/** Each attempt stops the writer: while readers hold one back, the next ones are this far apart. */
+/** The retry interval while readers block a checkpoint. Each attempt stops the writer. */
 const heldBackRetryMs = 1_000;
 
-/** How far one attempt goes. */
 interface Attempt {
   readonly waitsForReaders: boolean;
-  /** the copy is made durable, and recorded */
+  /** The attempt makes the copy durable and records it. */
   readonly flushes: boolean;
-  /** the frames are read and verified before they are copied */
+  /** The attempt verifies the frames before it copies them. */
   readonly verifiesWal: boolean;
-  /** how long it waits for the writer; absent: as a client would */
+  /** How long the attempt waits for the writer. Defaults to a client's limit. */
   readonly lockWaitMs?: number;
-  /** runs once the checkpoint is durable; the writer stays held until then */
+  /** Runs once the checkpoint is durable, with the writer still held. */
   readonly whileQuiet?: () => Promise<void>;
 }
 
@@ -47,15 +46,15 @@ export interface CheckpointScheduleOptions {
   readonly channel: WorkerChannel;
   readonly clock: Clock;
   readonly limits: EngineLimits;
-  /** how much of the log the database has */
+  /** Returns the LSN that the database has reached. */
   readonly end: () => Lsn;
   readonly quiesce: (lockWaitMs: number) => Promise<Quiet>;
-  /** The file may get pages from up to there once this resolves. */
+  /** The file may receive pages up to `to` once this resolves. */
   readonly beforeCopy: (to: Lsn) => Promise<void>;
   readonly onStorage: (storage: StorageState) => void;
   /** The file is durable up to here. */
   readonly onCheckpoint: (position: LogPosition) => void;
-  /** A checkpoint that nobody asked for has failed. */
+  /** Called when a background checkpoint fails. */
   readonly onFailure: (error: unknown) => void;
 }
 
@@ -65,14 +64,14 @@ export class CheckpointSchedule {
   #taken = false;
   #running: Promise<LogPosition> | undefined;
   #paused = false;
-  /** when the last attempt began, and the last that was to flush */
+  /** The start times of the last attempt and of the last flushing attempt. */
   #copiedMs: number;
   #checkpointMs: number;
-  /** how much of the log the database had then */
+  /** The LSN of the database at the last flushing attempt. */
   #checkpointEnd = lsn(0);
-  /** something was written that no checkpoint has */
+  /** The database has changes that no checkpoint contains. */
   #dirty = false;
-  /** readers, a cut of the log or another program kept the last one from finishing */
+  /** Readers, a log truncation or another program kept the last attempt from finishing. */
   #heldBack = false;
 
   constructor(options: CheckpointScheduleOptions) {
@@ -91,7 +90,7 @@ export class CheckpointSchedule {
     return this.#taken;
   }
 
-  /** The database was opened: its last checkpoint, and whether recovery has brought it further. */
+  /** Initializes the schedule from the last checkpoint and the position that recovery reached. */
   opened(checkpoint: LogPosition | undefined, recovered: LogPosition): void {
     if (checkpoint !== undefined) this.#position = checkpoint;
     this.#taken = checkpoint !== undefined;
@@ -103,7 +102,7 @@ export class CheckpointSchedule {
   grown(walBytes: number): void {
     this.#dirty = true;
     const { clock, end, limits } = this.#options;
-    // Copies keep the WAL small, not the log that only a checkpoint lets go of.
+    // Copies keep the WAL small, but only a checkpoint releases log.
     const bytes = Math.max(walBytes, end() - this.#checkpointEnd);
     const now = clock.now();
     const spaced = now - this.#checkpointMs >= limits.checkpointSpacingMs;
@@ -117,7 +116,7 @@ export class CheckpointSchedule {
       this.#background({ waitsForReaders: false, flushes: false, verifiesWal: false });
   }
 
-  /** Starts a checkpoint if the last one is long ago, and there are pages to copy, or there is much log to let go of. */
+  /** Starts a checkpoint if the last one is old and there are pages to copy or much log to release. */
   tick(): void {
     const { clock, end, limits } = this.#options;
     if (clock.now() - this.#checkpointMs < limits.checkpointIntervalMs) return;
@@ -126,7 +125,7 @@ export class CheckpointSchedule {
 
   /** Takes a checkpoint now. Throws OBS_TENANT_CHECKPOINT_HELD if readers keep it from finishing. */
   async run(): Promise<LogPosition> {
-    // one that is running may have begun before the caller's last write
+    // A running checkpoint may have begun before the caller's last write.
     await this.#running?.catch(() => undefined);
     const { clock, limits, tenant } = this.#options;
     const deadline = clock.now() + limits.lockWaitMs;
@@ -151,7 +150,7 @@ export class CheckpointSchedule {
   /** Waits for a running checkpoint; none starts before `resume`. */
   async pause(): Promise<void> {
     this.#paused = true;
-    // its failure is told to who asked for it
+    // The caller that started the checkpoint receives its failure.
     await this.#running?.catch(() => undefined);
   }
 
@@ -164,7 +163,7 @@ export class CheckpointSchedule {
     this.#start(attempt).catch((error: unknown) => this.#options.onFailure(error));
   }
 
-  /** Undefined if readers held it back, or it was not to flush. One at a time. */
+  /** Serializes attempts. Returns undefined if readers blocked this one, or if it does not flush. */
   async #start(attempt: Attempt): Promise<LogPosition | undefined> {
     if (this.#paused) {
       throw new ObError('OBS_TENANT_NOT_OPEN', { tenant: this.#options.tenant, state: 'changing its role' });
@@ -177,7 +176,7 @@ export class CheckpointSchedule {
     const running = Promise.resolve(previous).then(() => this.#copy(attempt));
     const settled = running.then(position => position ?? before);
     this.#running = settled;
-    // its failure is thrown to this caller, below
+    // The await below throws the failure to this caller.
     settled.catch(() => undefined);
     try {
       return await running;
@@ -202,7 +201,7 @@ export class CheckpointSchedule {
       try {
         await beforeCopy(to);
       } catch (error) {
-        // The log is being cut: what is left of it is known in a moment.
+        // The log is being truncated, and its new end will be known shortly.
         if (!isObError(error, 'OBS_LOG_BUSY')) throw error;
         this.#heldBack = true;
         return undefined;

@@ -15,7 +15,7 @@ import type { Captured } from './worker-pool.ts';
 
 interface InFlight {
   readonly sequence: number;
-  /** at or before the first byte of its entry */
+  /** This LSN is at or before the first byte of the commit's entry. */
   readonly startLsn: Lsn;
   readonly endLsn: Lsn;
   readonly bytes: number;
@@ -24,33 +24,33 @@ interface InFlight {
 interface Undo {
   readonly keep: number;
   readonly error: ObError;
-  /** undo requests not answered yet */
+  /** The number of outstanding undo requests. */
   pending: number;
 }
 
 export interface CommitPipelineOptions {
   readonly tenant: string;
   readonly log: LogAppender;
-  /** Takes back every local commit after `keep`; the answer goes to `undone`. */
+  /** Undoes every local commit after `keep`. The owner calls `undone` when that has finished. */
   readonly undo: (keep: number) => void;
-  /** The log takes nothing from this engine any more. */
+  /** Called when the log stops accepting entries from this engine. */
   readonly onLost: (cause: ObError) => void;
   readonly hold?: (() => ReplyHold | null) | undefined;
-  /** What an engine that follows shows; undefined while it leads. */
+  /** Returns a follower's applied LSN, or undefined on a leader. */
   readonly appliedEnd?: () => Lsn | undefined;
-  /** More may be sent. */
+  /** Called when the pipeline has capacity for more writes. */
   readonly onRoom: () => void;
-  /** A failure that is no answer of the log: the process must end. */
+  /** Called on an unexpected failure, after which the process must exit. */
   readonly onFatal: (error: unknown) => void;
 }
 
-/** Somebody whose answer depends on a commit. */
+/** A reply that depends on a commit. */
 export interface ReplyWaiter {
-  /** its reply acknowledges nothing and claims nothing current, so it does not wait for a standby */
+  /** The reply acknowledges no write and may be stale, so it does not wait for a standby. */
   readonly mayBeOld?: boolean;
-  /** the commit is kept; with a `refusal`, the client must be told that instead of the answer */
+  /** Called once the log has committed it. A `refusal` is sent to the client instead of the reply. */
   release(refusal?: ObError): void;
-  /** its effects are gone, and why */
+  /** Called if the commit was undone. */
   undone(error: ObError): void;
 }
 
@@ -65,19 +65,19 @@ export class CommitPipeline {
   readonly #options: CommitPipelineOptions;
   readonly #gate = new ReplyGate<ReplyWaiter>(waiter => this.#release(waiter));
   #inFlight: InFlight[] = [];
-  /** captured, waiting for room in the log's window */
+  /** Captured commits that wait for space in the log's window. */
   #backlog: Captured[] = [];
   #bytes = 0;
   #appendedSequence = 0;
   #undo: Undo | undefined;
-  /** why the log takes nothing from this engine any more */
+  /** The reason why the log no longer accepts entries from this engine. */
   #lostBy: ObError | undefined;
   #resume: LogPosition;
   #lastEnd: Lsn;
   #committedEnd: Lsn;
   #quietWaiters: (() => void)[] = [];
 
-  /** `position`: the log's end, which the database has. */
+  /** `position`: the log's end, which the database has reached. */
   constructor(options: CommitPipelineOptions, position: LogPosition) {
     this.#options = options;
     this.#resume = position;
@@ -85,7 +85,7 @@ export class CommitPipeline {
     this.#committedEnd = position.lsn;
   }
 
-  /** False: further writes should wait, or the process would pile up commits that nobody has kept. */
+  /** While this is false, further writes must wait, or unreplicated commits would pile up. */
   get hasRoom(): boolean {
     return (
       this.#backlog.length === 0 &&
@@ -98,12 +98,12 @@ export class CommitPipeline {
     return this.#inFlight.length === 0 && this.#backlog.length === 0 && this.#undo === undefined;
   }
 
-  /** The log was lost, and has not been taken up again. */
+  /** True from the loss of leadership until the next term. */
   get lost(): boolean {
     return this.#lostBy !== undefined;
   }
 
-  /** Newest group boundary behind which the log has nothing but what is in flight, or not of this database. */
+  /** The newest group boundary after which all entries are in flight or do not belong to this database. */
   get resume(): LogPosition {
     return this.#resume;
   }
@@ -122,8 +122,8 @@ export class CommitPipeline {
   }
 
   /**
-   * The log is led by somebody else, or by nobody: it may never be handed another commit of this term, even if it is led
-   * here again. What is in flight is told by the log, which may have committed some of it in this very moment.
+   * Ends the term. No further commit of this term may be appended, even if this replica leads again. The log reports
+   * the outcome of commits in flight, since it may have just committed some of them.
    */
   leadershipEnded(cause: ObError): void {
     this.#end(cause);
@@ -132,14 +132,14 @@ export class CommitPipeline {
 
   /** Takes a commit of the worker, in order. */
   captured(commit: Captured): void {
-    // it ran before the worker heard of the undo, which takes it back as well
+    // This commit ran before the worker received the undo, which removes it too.
     if (this.#undo !== undefined && commit.sequence > this.#undo.keep) return;
     this.#bytes += commit.bytes;
     if (this.#backlog.length > 0) this.#backlog.push(commit);
     else this.#append(commit);
   }
 
-  /** Tells `waiter`, now or later, what becomes of commit `sequence`. */
+  /** Notifies `waiter`, now or later, of the outcome of commit `sequence`. */
   settle(sequence: number, waiter: ReplyWaiter): void {
     const undo = this.#undo;
     if (undo === undefined || sequence <= undo.keep) this.#gate.wait(sequence, waiter);
@@ -153,7 +153,7 @@ export class CommitPipeline {
     if (this.#backlog.length > 0) queueMicrotask(() => this.#retry());
   }
 
-  /** The worker has taken back what `undo` asked for. */
+  /** Call when the worker has completed an `undo`. */
   undone(): void {
     const undo = this.#undo;
     if (undo === undefined) return;
@@ -163,7 +163,7 @@ export class CommitPipeline {
     this.#settled();
   }
 
-  /** Resolves when nothing is in flight: all is committed, or taken back. */
+  /** Resolves when every commit in flight has been committed or undone. */
   whenQuiet(): Promise<void> {
     if (this.quiet) return Promise.resolve();
     return new Promise(resolve => this.#quietWaiters.push(resolve));
@@ -205,7 +205,7 @@ export class CommitPipeline {
     }
   }
 
-  /** There is something whose commit will make room in the window. */
+  /** True if a pending entry will free space in the window when it commits. */
   #logIsBusy(): boolean {
     const { end, maxLsn } = this.#options.log.state();
     return this.#inFlight.length > 0 || end.lsn < maxLsn;
@@ -218,7 +218,7 @@ export class CommitPipeline {
   }
 
   #committed(sequence: number, endLsn: Lsn): void {
-    // no longer in flight: a later one committed first, or it was taken back and its clients were told "unknown"
+    // The commit may have left the list: a later one committed first, or it was undone with an unknown outcome.
     const oldest = this.#inFlight[0];
     if (oldest === undefined || oldest.sequence > sequence) return;
     let kept = 0;
@@ -234,19 +234,19 @@ export class CommitPipeline {
     this.#settled();
   }
 
-  /** Newest commit that the log has taken and that was not taken back; the numbers after it may have gaps. */
+  /** The newest commit that the log accepted and that was not undone. Later numbers may have gaps. */
   get #lastTaken(): number {
     return this.#inFlight.at(-1)?.sequence ?? this.#gate.committed;
   }
 
   #refused(error: ObError): void {
     if (error.kind === 'disk' || error.kind === 'bug') this.#options.onFatal(error);
-    // A lease that lapsed may come back in the same proposal. If it does not, the log says that its leadership ended.
+    // A lapsed lease may return under the same proposal. Otherwise the log reports the end of leadership.
     if (error.kind === 'not-leader' && error.code !== 'OBS_LOG_LEASE_LOST') this.#end(error);
     this.#takeBack(this.#lastTaken, error);
   }
 
-  /** The log will not tell what becomes of the commits in flight. */
+  /** Called when the log will never report the outcome of the commits in flight. */
   #abandoned(cause: unknown): void {
     if (!(cause instanceof ObError)) {
       this.#options.onFatal(cause);

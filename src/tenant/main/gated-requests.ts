@@ -26,7 +26,7 @@ export function ask<Name extends OperationName>(
   );
 }
 
-/** The same for a request that changes nothing: it runs again if it saw commits that were undone. */
+/** Like `ask`, for a read-only request. It runs again if it saw commits that were undone. */
 export async function askAgain<Name extends OperationName>(
   host: RequestHost,
   kind: Name,

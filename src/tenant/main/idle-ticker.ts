@@ -17,9 +17,9 @@ export interface IdleTickerOptions {
   readonly log: LogAppender;
   readonly channel: SuspendableChannel;
   readonly checkpoints: CheckpointSchedule;
-  /** the log takes entries of this engine */
+  /** True while the log accepts entries from this engine. */
   readonly leads: () => boolean;
-  /** no commit is in flight, and no page check is running */
+  /** True if no commit is in flight and no page check is running. */
   readonly maySuspend: () => boolean;
   readonly onFailure: (error: unknown) => void;
 }
@@ -29,14 +29,14 @@ export class IdleTicker {
   #timer: Timer | undefined;
   #isRunning = false;
   #isSuspending = false;
-  /** the appended end at the last tick, or after its keep-alive */
+  /** The appended end at the last tick, or after its keep-alive. */
   #lastEnd: Lsn | undefined;
   #used = false;
-  /** since the last statement */
+  /** The time since the last statement. */
   #idleMs = 0;
-  /** since the log last grew by anything but this ticker's keep-alives */
+  /** The time since the log last grew, not counting this ticker's keep-alives. */
   #quietMs = Number.POSITIVE_INFINITY;
-  /** since the last attempt to close the database was refused */
+  /** The time since the last refused attempt to close the database. */
   #refusedMs = Number.POSITIVE_INFINITY;
   #holds = 0;
 
@@ -98,7 +98,7 @@ export class IdleTicker {
     this.#used = false;
 
     checkpoints.tick();
-    // Otherwise the last one is still on its way, or real entries move the SCN.
+    // Otherwise the last keep-alive is still in flight, or real entries advance the SCN.
     if (this.#wantsKeepAlives && !hasGrown && end.lsn === maxLsn && leads()) this.#keepAlive();
     if (wasIdleMs < limits.restAfterMs && this.#idleMs >= limits.restAfterMs)
       channel.ask('rest', {}).catch(this.#options.onFailure);
@@ -134,7 +134,7 @@ export class IdleTicker {
       log.append({ kind: 'keep-alive', body: [] });
       this.#lastEnd = log.state().maxLsn;
     } catch (error) {
-      // A log that has just been taken away, or is full, says so to the writes as well: nothing is lost with this entry.
+      // Writes also notice a lost leadership or a full log, so dropping this entry hides nothing.
       const isTransient =
         error instanceof ObError && (error.kind === 'not-leader' || error.kind === 'unavailable');
       if (!isTransient) this.#options.onFailure(error);

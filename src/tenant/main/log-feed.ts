@@ -7,20 +7,20 @@ import { applyChunkBytesMax } from '../limits.ts';
 import type { WorkerChannel } from './worker-pool.ts';
 
 export interface RecoveryOptions {
-  /** the tenant's directory; the database is `db/tenant.db` in it */
+  /** The tenant's directory, which contains `db/tenant.db`. */
   readonly directory: string;
-  /** the tenant's name, for messages */
+  /** The tenant's name, for messages. */
   readonly tenant: string;
   readonly incarnation: string;
   readonly log: LogReader;
   readonly logger: Logger;
-  /** A follower whose log may yet be cut, or shown late, replays it to the group that reaches this; default: to the end. */
+  /** Stops replay at the group that reaches this LSN, for a follower whose log may be truncated or is delayed. */
   readonly replayTo?: Lsn;
 }
 
 const logStart: LogPosition = { lsn: lsn(0), scn: scn(0), checksum: 0 };
 
-/** Takes the database over and brings its file to the log's committed end. Returns the checkpoint that it started from. */
+/** Recovers the database file to the log's committed end. Returns the checkpoint that it started from. */
 export async function recoverFile(
   channel: WorkerChannel,
   { directory, incarnation, log, logger, replayTo, tenant }: RecoveryOptions,
@@ -44,8 +44,8 @@ export async function recoverFile(
 }
 
 /**
- * Hands the committed log from `from` on to `take`, chunk by chunk, one read ahead. `to`: until a group reaches it. When it
- * ends, nothing is being taken any more.
+ * Passes the committed log from `from` to `take` in chunks, reading one ahead, until a group reaches `to`. No call of
+ * `take` is still running when it returns.
  */
 export async function feedLog(
   log: LogReader,

@@ -24,7 +24,7 @@ function answerTo({ path, sql, parameters, rowsMax }: LongReadOrder): LongReadAn
     if (!(known instanceof ObError)) throw error;
     return { kind: 'failure', error: errorMessage(known) };
   } finally {
-    // Nothing of the file stays open here: its tenant may be closed, or dropped, at any time.
+    // The file must not stay open, because its tenant may be closed or dropped at any time.
     connection?.close();
   }
 }

@@ -21,7 +21,7 @@ import {
 import type { ErrorMessage } from '../worker-messages.ts';
 
 export interface LongReadOrder {
-  /** the tenant's database file */
+  /** The tenant's database file. */
   readonly path: string;
   readonly sql: string;
   readonly parameters: readonly Cell[];
@@ -34,7 +34,7 @@ export type LongReadAnswer =
 
 export interface LongRead {
   readonly answer: Promise<StatementResult>;
-  /** Ends it, wherever it stands; `answer` rejects with `reason` unless it was there before. */
+  /** Cancels the read. `answer` rejects with `reason` unless it has already settled. */
   cancel(reason: Error): void;
 }
 
@@ -47,7 +47,7 @@ interface Job {
 
 interface Reader {
   readonly child: ChildProcess;
-  /** resolves when the process, and all it had open, is gone */
+  /** Resolves when the process has exited and its files are closed. */
   readonly gone: Promise<void>;
   job: Job | undefined;
   restTimer: Timer | undefined;
@@ -96,7 +96,7 @@ export class LongReads {
   /** Ends all reads of a database; resolves when none of these processes has its file open. */
   async end(path: string, reason: Error): Promise<void> {
     for (const job of this.#jobs) if (job.order.path === path) this.#cancel(job, reason);
-    // Also of a read that was given up before: its process may still have the file open.
+    // This includes the process of a read that was cancelled earlier, which may still have the file open.
     const readers = [...this.#readers].filter(({ job }) => job?.order.path === path);
     await Promise.all(readers.map(({ gone }) => gone));
   }
@@ -114,7 +114,7 @@ export class LongReads {
     job.reader?.child.kill('SIGKILL');
   }
 
-  /** Gives waiting reads to who is free, oldest first. */
+  /** Assigns waiting reads to free processes, oldest first. */
   #assign(): void {
     for (const job of this.#jobs) {
       if (job.reader !== undefined) continue;
@@ -130,7 +130,7 @@ export class LongReads {
         job.reader = reader;
         reader.child.send(job.order);
       } catch (error) {
-        // No room for another process at this moment. One that began without a channel says itself that it is gone.
+        // The system cannot start a process now. One that started without a channel reports its own exit.
         const why = error instanceof Error ? error.message : String(error);
         job.settle(new ObError('OBS_SQL_READ_LOST', { why }, error));
       }

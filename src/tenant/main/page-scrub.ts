@@ -39,7 +39,7 @@ class Pace {
 class ServerScrub {
   readonly pace = new Pace(scrubBytesPerSecond);
   readonly #clock: Clock;
-  /** since when each has waited, the longest first */
+  /** Maps each suspended database to the time it began to wait, oldest first. */
   readonly #suspended = new Map<PageScrub, number>();
   #hasTimer = false;
 
@@ -52,7 +52,7 @@ class ServerScrub {
     if (!this.#hasTimer) this.#takeTurn();
   }
 
-  /** False if it was not waiting. */
+  /** Returns false if the database was not waiting. */
   remove(scrub: PageScrub): boolean {
     return this.#suspended.delete(scrub);
   }
@@ -81,9 +81,9 @@ export interface PageScrubOptions {
 
 export class PageScrub {
   readonly #options: PageScrubOptions;
-  /** ends each running wait */
+  /** Each function ends one running wait. */
   readonly #waits = new Set<() => void>();
-  /** the unthrottled pass that is running */
+  /** The running fast pass, if any. */
   #urgent: Promise<void> | undefined;
   readonly #server: ServerScrub;
   #passes = 0;

@@ -10,10 +10,9 @@ import type { StatementLimit } from '../isolation/statement-limit.ts';
 import type { OperationName, WorkerOperations } from '../worker-messages.ts';
 import type { Settled, Settler } from './worker-pool.ts';
 
-/** What an answer needs of its engine. */
 export interface AnswerHost {
   readonly pipeline: CommitPipeline;
-  /** Why what was read in term `claim` must not be told as current now. */
+  /** Returns an error if data read in term `claim` may no longer be presented as current. */
   outdated(claim: number): ObError | undefined;
 }
 
@@ -28,7 +27,7 @@ export class PendingAnswer<Name extends OperationName>
   readonly limit: StatementLimit | undefined;
   readonly #host: AnswerHost;
   readonly #kind: Name;
-  /** the term it must still be, or undefined for what may be old */
+  /** The term that must still be current, or undefined if the reply may be stale. */
   readonly #claim: number | undefined;
   readonly #taker: AnswerTaker<WorkerOperations[Name]['answer']>;
   #settled: Settled<WorkerOperations[Name]['answer']> | undefined;
@@ -78,7 +77,7 @@ export class PendingAnswer<Name extends OperationName>
   }
 }
 
-/** The answer showed commits that were taken back. */
+/** The reply showed commits that were undone. */
 export class UndoneAnswer extends Error {
   override readonly name = 'UndoneAnswer';
   readonly reason: ObError;
@@ -88,7 +87,7 @@ export class UndoneAnswer extends Error {
   }
 }
 
-/** A statement ran in its transaction, and its answer may not be told. */
+/** A statement ran in its transaction, but its result must not be sent. */
 export class UntoldStep extends Error {
   override readonly name = 'UntoldStep';
   readonly reason: ObError;
@@ -98,7 +97,7 @@ export class UntoldStep extends Error {
   }
 }
 
-/** A statement failed and took its transaction with it. */
+/** A statement failed and rolled back its whole transaction. */
 export class EndedTransaction extends Error {
   override readonly name = 'EndedTransaction';
   readonly reason: ObError;

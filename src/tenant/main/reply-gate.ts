@@ -5,7 +5,7 @@
 import { assert } from '../../base/assert.ts';
 
 interface Waiter {
-  /** the commit it depends on is kept */
+  /** Called when the log has committed the commit that this waiter depends on. */
   release(): void;
 }
 
@@ -15,9 +15,9 @@ interface Dependents<Waiting> {
 }
 
 export class ReplyGate<Waiting extends Waiter> {
-  /** newest sequence known to be committed */
+  /** The newest sequence that is known to be committed. */
   #committed = 0;
-  /** By ascending sequence. Not a Map, which would keep them alive long after (`base/awaited-replies.ts`). */
+  /** Sorted by sequence. A Map would keep the waiters alive for too long (`base/awaited-replies.ts`). */
   readonly #waiting: Dependents<Waiting>[] = [];
 
   readonly #release: (waiter: Waiting) => void;
@@ -30,7 +30,7 @@ export class ReplyGate<Waiting extends Waiter> {
     return this.#committed;
   }
 
-  /** Releases `waiter` at once, or when `sequence` is committed; or `undo` hands it out. */
+  /** Releases `waiter` once `sequence` is committed, unless `undo` removes it first. */
   wait(sequence: number, waiter: Waiting): void {
     if (sequence <= this.#committed) {
       this.#release(waiter);
@@ -51,7 +51,7 @@ export class ReplyGate<Waiting extends Waiter> {
     }
   }
 
-  /** Everything after `sequence` is taken back: who waited for it is handed to `undone`, with the commit's number. */
+  /** Removes the waiters of commits after `sequence`, and passes each to `undone` with its commit's number. */
   undo(sequence: number, undone: (waiter: Waiting, waited: number) => void): void {
     assert(sequence >= this.#committed, 'a committed change is never taken back');
     for (const { sequence: waited, waiters } of this.#waiting.splice(this.#countUpTo(sequence))) {
@@ -59,7 +59,7 @@ export class ReplyGate<Waiting extends Waiter> {
     }
   }
 
-  /** From the newest on: nearly everybody waits for the last commit. */
+  /** Searches from the end, because nearly all replies wait for the last commit. */
   #countUpTo(sequence: number): number {
     return this.#waiting.findLastIndex(dependents => dependents.sequence <= sequence) + 1;
   }

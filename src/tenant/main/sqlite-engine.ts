@@ -40,21 +40,21 @@ export interface TenantEngineOptions extends RecoveryOptions {
   readonly pool: WorkerPool;
   readonly log: LogAppender & LogReader;
   readonly mode: 'leader' | 'follower';
-  /** page size of a database that is made now; an existing one keeps its own */
+  /** The page size for a new database. An existing one keeps its own. */
   readonly pageBytes: number;
   readonly limits?: Partial<EngineLimits>;
   readonly clock: Clock;
   /** The process must end. */
   readonly onFatal: (error: Error) => void;
-  /** A page failed its checksum, or SQLite found the database corrupt while no client asked. */
+  /** Called when a page fails its checksum, or background work finds the database corrupt. */
   readonly onDamage?: (error: ObError) => void;
-  /** The file gets pages from up to `to` when this has resolved (`forbidCutsBelow`). */
+  /** The file may receive pages up to `to` once this resolves (`forbidCutsBelow`). */
   readonly beforeCopy?: (to: Lsn) => Promise<void>;
-  /** The file is durable up to `position`: older log may go (`advanceBase`). */
+  /** The file is durable up to `position`, so older log may be recycled (`advanceBase`). */
   readonly onCheckpoint?: (position: LogPosition) => void;
-  /** What clients are told who need the leader while this engine is not it; default: that the tenant is a standby. */
+  /** The error for clients that need the leader while this engine is not one. The default reports a standby. */
   readonly notLeading?: () => ObError;
-  /** What delays acknowledgements and strong reads beyond the local commit; default: nothing. */
+  /** Delays acknowledgements and strong reads beyond the local commit, if set. */
   readonly replyHold?: () => ReplyHold | null;
 }
 
@@ -88,16 +88,16 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
   readonly #unsubscribe: () => void;
   #mode: EngineMode = 'closed';
   #nextSession = 1;
-  /** follower: behind the last group that readers see */
+  /** On a follower, the end of the last group that readers see. */
   #applied: LogPosition;
   #storage: StorageState;
-  /** why no write may begin, although this is the leader */
+  /** The reason why this leader rejects writes, if it does. */
   #refusal: ObError | undefined;
-  /** the log's leadership has ended since this engine began to take it over */
+  /** Leadership ended while this engine was being promoted. */
   #outrun = false;
-  /** counts the leaderships that ended */
+  /** Counts the terms that have ended. */
   #term = 0;
-  /** undos that the worker was asked for, and that it has made */
+  /** Count the undos requested from the worker and those that it completed. */
   #undosBegun = 0;
   #undosEnded = 0;
   readonly #databasePath: string;
@@ -143,7 +143,7 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
       channel: this.channel,
       clock,
       limits: this.limits,
-      // Asked at every commit: the log's state is dear, and a schedule may be a commit behind.
+      // This runs at every commit. Reading the log's state is expensive, and the schedule may lag by a commit.
       end: () => (this.#mode === 'leader' ? this.pipeline.resume : this.#applied).lsn,
       quiesce: lockWaitMs => this.#quiesce(lockWaitMs),
       onStorage: storage => {
@@ -202,7 +202,7 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
     };
   }
 
-  /** What readers see: of an engine whose log is lost, what was kept when it was. */
+  /** The position that readers see. After a loss of leadership it stays at the last committed position. */
   #visibleEnd(): LogPosition {
     if (this.#mode !== 'leader') return this.#applied;
     return this.pipeline.lost ? this.pipeline.resume : this.#log.state().end;
@@ -227,7 +227,7 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
     try {
       return appliedEnd(await this.#gate.pass(chunk, () => this.#applyNext(chunk)));
     } catch (error) {
-      // The database has nothing of it: a failover may still cut it off.
+      // The database contains none of this chunk, so a failover may still truncate it.
       this.#gate.begin(this.#applied.lsn);
       throw error;
     }
@@ -240,16 +240,16 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
     this.#mustBe('follower');
     await this.#checkpoints.pause();
     try {
-      // entries that came after the last apply are the role's: the database has nothing of them
+      // Entries after the last apply belong to the role manager, and change no page.
       await feedLog(this.#log, this.#applied, chunk => this.#applyNext(chunk));
       this.#storage = await this.channel.ask('promote', {});
     } catch (error) {
-      // It follows on, with as much as it has by now.
+      // The engine remains a follower at its current position.
       this.#gate.begin(this.#applied.lsn);
       this.#checkpoints.resume();
       throw error;
     }
-    // Closed meanwhile, to be opened anew, it leads nothing.
+    // The engine may have been closed in the meantime, to be reopened.
     this.#mustBe('follower');
     this.pipeline.lead(this.#applied);
     this.#refusal = undefined;
@@ -394,7 +394,7 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
 
   term(): number | undefined {
     if (this.#mode === 'leader') return this.#term;
-    // A primary that is not open for writes yet reads what it leads.
+    // A primary's leader serves current reads even before it opens for writes.
     const { role, accessMode } = this.#log.state();
     return role === 'leader' && accessMode === 'APPEND' ? this.#term : undefined;
   }
@@ -408,13 +408,12 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
     this.#sessions.delete(session);
   }
 
-  /** Takes the database over and brings it to the log's committed end. */
   async #recover(mode: 'leader' | 'follower'): Promise<void> {
     const checkpoint = await recoverFile(this.channel, this.#options);
     const { pageBytes } = this.#options;
     const applied = await this.channel.ask('start', { mode, pageBytes });
     this.#checkpoints.opened(checkpoint, applied.position);
-    // A crash can come between a checkpoint and telling it: the log must know what the database holds before it is cut.
+    // A crash may have come before the last checkpoint was reported. The log must know it before any truncation.
     if (checkpoint !== undefined) this.#options.onCheckpoint?.(checkpoint);
     this.#follow(applied);
     this.#gate.begin(applied.position.lsn);
@@ -426,7 +425,7 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
     const applied = await this.channel.ask('apply', { chunk });
     const { walBytes } = this.#storage;
     this.#follow(applied);
-    // Log without redo, as an idle leader's, leaves nothing to copy.
+    // Log without redo, such as an idle leader's, leaves nothing to copy.
     if (applied.storage.walBytes !== walBytes) this.#checkpoints.grown(applied.storage.walBytes);
     return applied;
   }
@@ -445,7 +444,7 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
   #logAdvanced(end: LogPosition): void {
     this.#ticker.wake();
     if (this.#mode !== 'leader' || this.pipeline.lost) return;
-    // another site's log may come in before the role manager demotes this engine: the database does not have that
+    // Another site's log may arrive before the role manager demotes this engine. The database does not contain it.
     const { role, accessMode } = this.#log.state();
     if (role === 'leader' && accessMode === 'APPEND') this.pipeline.advanced(end);
   }
@@ -464,7 +463,7 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
         },
       },
     );
-    // After that: the writer they release goes to the next at once, whose writes must come behind the undo.
+    // The undo goes first: ending a transaction passes the writer on at once, and later writes must follow the undo.
     const notice = new ObError('OBS_TENANT_TRANSACTION_ENDED', { why: 'the log stopped accepting changes' });
     for (const session of this.#sessions) if (session.writes) session.endTransaction(notice, true);
   }
@@ -482,7 +481,7 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
       : this.#notLeader();
   }
 
-  /** For an engine that nobody told where else to send clients. */
+  /** The fallback error when the leader's address is unknown. */
   #notLeader(): ObError {
     const leader = 'an unknown address';
     return new ObError('OBS_TENANT_NOT_LEADER', { tenant: this.tenant, leader, node: null });
@@ -498,7 +497,7 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
       if (!isObError(error, 'OBS_TENANT_LOCK_WAIT')) throw error;
     }
     const notice = new ObError('OBS_TENANT_TRANSACTION_ENDED', { why });
-    // A COMMIT on its way decides by itself; one that is refused leaves its transaction open, to be ended then.
+    // A COMMIT in progress determines its own outcome. A refused one leaves its transaction for the next round.
     for (;;) {
       const writing = [...this.#sessions].filter(session => session.writes);
       if (writing.length === 0) return;
@@ -512,7 +511,7 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
     await this.channel.ask('barrier', {});
   }
 
-  /** Resolves when everything that is in a leader's database is committed in the log, or taken back. */
+  /** Resolves when every commit in a leader's database is committed in the log, or undone. */
   async #catchUp(): Promise<void> {
     const commits = await this.channel.ask('catchUp', {});
     if (commits > 0) {
@@ -525,7 +524,7 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
     await this.pipeline.whenQuiet();
   }
 
-  /** Holds the writer with nothing in flight; a follower has nothing of its own in flight, and is given nothing. */
+  /** Holds a leader's writer until nothing is in flight. On a follower, it pauses apply. */
   async #quiesce(lockWaitMs: number): Promise<Quiet> {
     if (this.#mode === 'follower') return { end: null, lsn: this.#gate.passed, release: this.#gate.shut() };
     const turn = await this.writers.acquire(lockWaitMs);
@@ -540,7 +539,7 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
     }
   }
 
-  /** Any request may have met the corruption. */
+  /** Handles corruption, which any request may find. */
   #corrupt(error: ObError): void {
     if (this.#mode === 'closed' || this.damage !== null) return;
     // The checksums tell whether this replica alone is affected.
@@ -557,7 +556,7 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
     // `#corrupt` has reported it.
     if (isObError(error, 'OBS_TENANT_PAGE_DAMAGED')) return;
     const { onDamage } = this.#options;
-    // No other tenant ends for the contents of this one.
+    // One tenant's corrupt data must not stop the other tenants.
     if (isObError(error, 'OBS_SQL_CORRUPT') && onDamage !== undefined) {
       onDamage(error);
       return;

@@ -32,12 +32,12 @@ interface Waiting {
 
 export class SuspendableChannel implements WorkerChannel {
   readonly #options: SuspendableChannelOptions;
-  /** exactly one of these two is set, apart from the time while it reopens */
+  /** Exactly one of these two is set, except during a reopen. */
   #worker: WorkerChannel | undefined;
   #suspended: SuspendedDatabase | undefined;
-  /** requests that came while the database is closing or reopening; their senders bound them */
+  /** Requests that arrived while the database was closing or reopening. Their senders bound their number. */
   #waiting: Waiting[] | undefined;
-  /** `close` was sent: its worker may be gone, and the file may belong to another engine */
+  /** `close` was sent, so the worker may be gone and the file may belong to another engine. */
   #isClosed = false;
 
   constructor(options: SuspendableChannelOptions) {

@@ -16,11 +16,11 @@ interface Waiter {
   readonly grant: () => void;
   readonly refuse: (error: ObError) => void;
   timer: Timer | undefined;
-  /** granted, refused or cancelled: it only waits to be taken off the list */
+  /** The request was granted, refused or cancelled, and only awaits removal from the list. */
   done: boolean;
 }
 
-/** An exclusive turn, from the request on. */
+/** An exclusive turn, granted or still waiting. */
 export interface WriterTurn {
   /** Ends the turn, or the wait for it. Idempotent. */
   release(): void;
@@ -29,7 +29,7 @@ export interface WriterTurn {
 export class WriterQueue {
   readonly #tenant: string;
   readonly #clock: Clock;
-  /** false: too much is in flight already, shared turns wait */
+  /** Shared turns wait while this returns false, because too many commits are in flight. */
   readonly #hasRoom: () => boolean;
   #waiting: Waiter[] = [];
   #first = 0;
@@ -60,7 +60,7 @@ export class WriterQueue {
     else this.#enqueue({ kind: 'shared', grant, refuse, timer: undefined, done: false }, waitMs);
   }
 
-  /** The same for a turn of one's own; it must be released. */
+  /** Like `shared`, for an exclusive turn, which the caller must release. */
   exclusive(waitMs: number, grant: () => void, refuse: (error: ObError) => void): WriterTurn {
     const waiter: Waiter = { kind: 'exclusive', grant, refuse, timer: undefined, done: false };
     const release = () => {
@@ -87,7 +87,7 @@ export class WriterQueue {
     });
   }
 
-  /** Grants what can be granted. Call when room was made. */
+  /** Grants as many turns as possible. Call when capacity has been freed. */
   pump(): void {
     while (this.#holder === undefined && this.length > 0) {
       const next = must(this.#waiting[this.#first], 'a waiting writer');
@@ -104,7 +104,7 @@ export class WriterQueue {
     }
   }
 
-  /** Refuses all who wait; the holder keeps its turn. */
+  /** Refuses all waiting requests. The holder keeps its turn. */
   refuseWaiting(error: ObError): void {
     const refused = this.#waiting.slice(this.#first).filter(({ done }) => !done);
     this.#waiting = [];

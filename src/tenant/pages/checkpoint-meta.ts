@@ -48,7 +48,7 @@ export class CheckpointMeta {
     this.#fd = this.#openFile();
     if (isDurable) return;
     try {
-      // The other slot is whole meanwhile: it was durable before this one was begun.
+      // The other slot stays intact meanwhile, because it was durable before this one was first written.
       this.#putSlot(this.#fd, stored.record, stored.sequence);
       fs.fdatasyncSync(this.#fd);
     } catch (error) {
@@ -66,7 +66,7 @@ export class CheckpointMeta {
     return this.#sequence === 0;
   }
 
-  /** Durable when it returns. The LSN never goes back. */
+  /** The record is durable when this returns. Its LSN must not decrease. */
   write(record: CheckpointRecord): void {
     this.#mustAdvance(record);
     const sequence = this.#sequence + 1;
@@ -84,8 +84,8 @@ export class CheckpointMeta {
   }
 
   /**
-   * The same with the flush in the thread pool, so that the other tenants of the thread go on. One at a time; `record`
-   * is the old one until it resolves.
+   * Like `write`, but flushes in the thread pool, so that other tenants keep running. Calls must not overlap, and
+   * `record` keeps its old value until this resolves.
    */
   async writeLater(record: CheckpointRecord): Promise<void> {
     const fd = this.#fd;
@@ -126,7 +126,7 @@ export class CheckpointMeta {
     this.#fd = undefined;
   }
 
-  /** The first record: the file appears whole or not at all. */
+  /** Creates the file atomically with its first record. */
   #create(record: CheckpointRecord): void {
     const temporary = `${this.#path}.tmp`;
     const fd = fs.openSync(temporary, 'w', 0o600);

@@ -26,16 +26,16 @@ interface Pin {
   readonly position: LogPosition;
   readonly lsn: Lsn;
   readonly mark: WalMark;
-  /** nothing in the WAL was missing in the file already then */
+  /** The whole WAL was already in the file when it was pinned. */
   readonly copied: boolean;
 }
 
 export type CopyOutcome =
-  /** the file holds everything up to the pin, which is released */
+  /** The file contains everything up to the pin, which is released. */
   | { readonly kind: 'complete' }
-  /** a reader still needs older pages: try again later; the pin stays */
+  /** A reader still needs older pages. The pin stays for a later attempt. */
   | { readonly kind: 'held-back'; readonly copiedFrames: number; readonly wantedFrames: number }
-  /** there were commits after the pin, which was released; nothing was copied */
+  /** Commits followed the pin, which was released. Nothing was copied. */
   | { readonly kind: 'outdated' };
 
 interface CheckpointResult {
@@ -57,7 +57,7 @@ export class Checkpointer {
   #pin: Pin | undefined;
   #copied: Pin | undefined;
   #handedLsn: Lsn;
-  /** how far SQLite counted a WAL as copied when all in it was last known to be committed */
+  /** The frames that SQLite counted as copied when the whole WAL was last known to be committed. */
   #safe = { salt1: 0, frames: 0 };
 
   /**
@@ -94,9 +94,9 @@ export class Checkpointer {
   }
 
   /**
-   * Takes down where the database is now. `lsn`: the log's end after the last captured (or applied) commit. `position`:
-   * what the checkpoint record will say, a committed position not after it. Call while no write transaction is open. An
-   * older pin is replaced.
+   * Records the database's current position, replacing any older pin. `lsn` is the log's end after the last captured or
+   * applied commit. `position` goes into the checkpoint record, and must be committed and not after `lsn`. Call while
+   * no write transaction is open.
    */
   pin(position: LogPosition, lsn: Lsn): void {
     assert(position.lsn <= lsn, 'the record starts redo no later than what was copied');
@@ -118,7 +118,6 @@ export class Checkpointer {
     return backfilled > (salt1 === this.#safe.salt1 ? this.#safe.frames : 0);
   }
 
-  /** Gives the pin up. */
   release(): void {
     this.#pin = undefined;
     if (this.#guard.inTransaction) this.#end.run();
@@ -152,8 +151,8 @@ export class Checkpointer {
   }
 
   /**
-   * Waits up to `waitMs` (blocking the thread) for readers to end, copies everything and empties the WAL: for a WAL
-   * above its limit. Only while all that was ever committed locally is committed by the majority, at `position`.
+   * Copies and empties a WAL that is above its limit, blocking the thread for up to `waitMs` while readers finish. Call
+   * only while the majority has committed every local commit, at `position`.
    */
   copyAll(position: LogPosition, waitMs: number): CopyOutcome {
     this.release();
@@ -189,7 +188,7 @@ export class Checkpointer {
     return copied.position;
   }
 
-  /** The same, with both flushes in the thread pool. */
+  /** Like `makeDurable`, with both flushes in the thread pool. */
   async makeDurableLater(): Promise<LogPosition> {
     const copied = must(this.#copied, 'a copy was completed');
     await this.#files.syncDatabaseLater();

@@ -33,9 +33,9 @@ export class ChecksumFile {
   readonly #loadedLsn: number;
   #lsn: Lsn;
   #databasePages = 0;
-  /** end of the last valid record */
+  /** The end of the last valid record. */
   #bytes = 0;
-  /** the file does not represent `table`, so appending to it would be wrong */
+  /** The file does not match `table`, so appending to it would be wrong. */
   #isOutdated: boolean;
   #writes: Promise<void> = Promise.resolve();
 
@@ -117,7 +117,7 @@ export class ChecksumFile {
     return this.#writes;
   }
 
-  /** One write at a time. A full disk is no failure: it must not stop the checkpoint that would free log space. */
+  /** Serializes writes. A full disk is ignored: it must not stop the checkpoint that would free log space. */
   #write(work: () => Promise<void>): Promise<void> {
     const writing = this.#writes.then(work).catch((error: unknown) => {
       this.#isOutdated = true;

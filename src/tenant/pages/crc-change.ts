@@ -19,7 +19,7 @@ const remainders = Int32Array.from({ length: 256 }, (_, byte) => {
 const withByte = (remainder: number, byte: number): number =>
   (remainder >>> 8) ^ (remainders[(remainder ^ byte) & 0xff] as number);
 
-/** x^(8n) by n, as far as it was needed */
+/** Entry n is x^(8n). The table grows on demand. */
 let powers = Int32Array.of(one);
 
 function growPowers(pageBytes: number): void {

@@ -46,7 +46,7 @@ export class DatabaseFiles {
       const stored = (header[0] as number) * 256 + (header[1] as number);
       return new DatabaseFiles(path, stored === 1 ? 65_536 : stored, { database, wal, shm });
     } catch (error) {
-      // Who has the connections closes them over this: locks lost by these closes are not missed.
+      // The caller closes its connections after this error, so the locks that these closes drop do not matter.
       for (const fd of fds) fs.closeSync(fd);
       throw fileFailed('open', path, error);
     }
@@ -102,7 +102,7 @@ export class DatabaseFiles {
     }
   }
 
-  /** The same in the thread pool, so that the other tenants of the thread go on. */
+  /** Like `syncDatabase`, but in the thread pool, so that the thread's other tenants keep running. */
   syncDatabaseLater(): Promise<void> {
     assert(this.#open, 'the files are open');
     return new Promise((resolve, reject) => {
@@ -126,7 +126,7 @@ export class DatabaseFiles {
     assert(this.#open, 'the files are open');
     try {
       let got = readSync(fd, into, at, length, position);
-      // A read may be cut by a signal or a size limit of the kernel: go on until the end of the file.
+      // A signal or a kernel size limit may shorten a read, so continue to the end of the file.
       while (got < length) {
         const more = readSync(fd, into, at + got, length - got, position + got);
         if (more === 0) break;
@@ -149,7 +149,7 @@ export class DatabaseFiles {
   }
 }
 
-/** The error of a failed file operation; the process must end over it. */
+/** The error for a failed file operation. It is fatal for the process. */
 export const fileFailed = (operation: string, path: string, cause: unknown): ObError =>
   new ObError(
     'OBS_TENANT_FILE_FAILED',

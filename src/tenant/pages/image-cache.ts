@@ -11,9 +11,9 @@ import type { DeltaRanges } from '../../codec/page-delta.ts';
 import { copyBytes, type WordBuffer, wordBuffer } from '../../codec/word-buffer.ts';
 import { imageCacheBytes } from '../limits.ts';
 
-/** Bigger pages are not kept. */
+/** Larger pages are not cached. */
 const slotBytes = 4_096;
-/** Places are in pairs: a page may be in either of its pair, the one used last stays. */
+/** Slots come in pairs. A page may be in either slot of its pair, and the less recently used one is evicted. */
 const pairBits = Math.floor(Math.log2(imageCacheBytes / slotBytes)) - 1;
 const slots = 2 ** (pairBits + 1);
 
@@ -21,24 +21,24 @@ export class ImageCache {
   readonly memory: WordBuffer = wordBuffer(slots * slotBytes);
   readonly #keys = new Float64Array(slots);
   readonly #pages = new Uint32Array(slots);
-  /** of each pair, the place used last */
+  /** The most recently used slot of each pair. */
   readonly #newest = new Uint8Array(slots / 2);
   #lastKey = 0;
 
-  /** A key nobody had before. */
+  /** Returns a key that has never been used. */
   newKey(): number {
     this.#lastKey++;
     assert(Number.isSafeInteger(this.#lastKey), 'keys do not come back');
     return this.#lastKey;
   }
 
-  /** Where in `memory` the image of a page starts; -1 if it is not there. */
+  /** Returns the offset of the page's image in `memory`, or -1 on a miss. */
   find(key: number, pgno: number): number {
     const slot = this.#slotOf(key, pgno);
     return slot < 0 ? -1 : slot * slotBytes;
   }
 
-  /** Keeps `image[at, at + pageBytes)` as the page's. */
+  /** Caches `image[at, at + pageBytes)` as the page's image. */
   put(key: number, pgno: number, image: Uint8Array, at: number, pageBytes: number): void {
     if (pageBytes > slotBytes) return;
     const pair = pairOf(key, pgno);
@@ -50,7 +50,7 @@ export class ImageCache {
     this.memory.bytes.set(image.subarray(at, at + pageBytes), slot * slotBytes);
   }
 
-  /** Makes the image that `find` found at `found` the same as `image[at, …)`, which differs from it in `changes`. */
+  /** Updates the cached image at offset `found` to `image[at, …)`, which differs from it only in `changes`. */
   change(found: number, image: WordBuffer, at: number, changes: DeltaRanges): void {
     const slot = found / slotBytes;
     this.#newest[slot >> 1] = slot & 1;
@@ -62,7 +62,7 @@ export class ImageCache {
     }
   }
 
-  /** The place that holds the page's image, or -1. */
+  /** Returns the slot that holds the page's image, or -1. */
   #slotOf(key: number, pgno: number): number {
     const first = pairOf(key, pgno) * 2;
     if (this.#pages[first] === pgno && this.#keys[first] === key) return first;
@@ -71,6 +71,6 @@ export class ImageCache {
   }
 }
 
-/** A database's pages take the pairs in turn, from where its key says: they push none of their own out while there is room. */
+/** A database's pages map to consecutive pairs from an offset set by its key, so they do not evict each other early. */
 const pairOf = (key: number, pgno: number): number =>
   (pgno + (Math.imul(key, 0x9e_37_79_b1) >>> (32 - pairBits))) & (slots / 2 - 1);

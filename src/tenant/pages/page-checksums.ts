@@ -60,20 +60,20 @@ export class PageChecksums {
   readonly #files: DatabaseFiles;
   readonly #header: WalIndexHeader;
   readonly #stored: ChecksumFile | undefined;
-  /** by page: its checksum in the database file */
+  /** Maps a page to its checksum in the database file. */
   readonly #inFile: PageTable;
-  /** by page: its newest frame that is not copied yet; 0 if SQLite reads it from the file */
+  /** Maps a page to its newest uncopied frame, or to 0 if SQLite reads it from the file. */
   readonly #frameOf = new PageTable();
   // By frame: its page, its checksum, and the `#frameOf` that it replaced.
   readonly #pageAt = new PageTable();
   readonly #checksumAt = new PageTable();
   readonly #replacedAt = new PageTable();
-  /** the last commit */
+  /** The position of the last commit. */
   #mark: WalMark;
   #copiedFrames = 0;
-  /** frames that `changes` has returned */
+  /** The number of frames that `changes` has returned. */
   #reportedFrames = 0;
-  /** pages that another program copied before `changes` returned them */
+  /** The pages that another program copied before `changes` returned them. */
   readonly #unreported = new Set<number>();
   #damage: ObError | undefined;
 
@@ -103,7 +103,7 @@ export class PageChecksums {
     this.#record(frame, pgno, pageChecksum(page));
   }
 
-  /** The same for a page that differs in `ranges` from `previous`, its newest image so far. Cheaper if they are few and short. */
+  /** Like `written`, for a page that differs from its `previous` image in `ranges`. Cheaper for small changes. */
   changed(frame: number, pgno: number, page: Uint8Array, previous: Uint8Array, ranges: DeltaRanges): void {
     const old = this.#newest(pgno);
     // 0 is no checksum, and 1 may stand for 0.
@@ -142,7 +142,7 @@ export class PageChecksums {
     this.#mark = mark;
   }
 
-  /** Takes note of the frames that SQLite has copied into the file, and of a restart of the WAL. Call between commits. */
+  /** Accounts for the frames that SQLite has copied into the file, and for a WAL restart. Call between commits. */
   followCopies(): void {
     const header = this.#header;
     header.read();

@@ -19,12 +19,12 @@ export interface PageImageOwner {
   readBase(pgno: number, into: Uint8Array, at: number): void;
   /** Writes out all slots, which are emptied afterwards. */
   spill(): void;
-  /** The database shrinks to this many pages; the images above are gone already. */
+  /** Called when the database shrinks to this size, after the images above it were dropped. */
   cut(databasePages: number): void;
 }
 
 const firstBytes = 262_144;
-/** Pages that are complete are written out in pieces of this size, while they are still in the processor's cache. */
+/** Complete pages are written in chunks of this size, while they are still in the processor's cache. */
 const sortedSpillBytes = 262_144;
 let memory: WordBuffer | undefined;
 let inUse = false;
@@ -32,18 +32,18 @@ let inUse = false;
 export class PageImages implements RedoVisitor {
   readonly #owner: PageImageOwner;
   readonly #pageBytes: number;
-  /** bytes of a slot before its page: room for a frame header */
+  /** The bytes before the page in each slot, reserved for a frame header. */
   readonly #headroom: number;
   readonly #slotBytes: number;
   readonly #slotsMax: number;
-  /** slot + 1 of a page */
+  /** Maps a page to its slot + 1. */
   readonly #slotOf = new PageTable();
   #pages: number[] = [];
   #slots = 0;
   #memory: WordBuffer;
   #page = 0;
   #pageAt = 0;
-  /** size of the database after the records so far; the owner sets it before the first */
+  /** The size of the database after the records so far. The owner sets it before the first one. */
   databasePages = 0;
 
   constructor(owner: PageImageOwner, layout: { readonly pageBytes: number; readonly headroom: number }) {
@@ -110,7 +110,7 @@ export class PageImages implements RedoVisitor {
     this.databasePages = records.at(-1)?.databasePages ?? before;
   }
 
-  /** The page's image is needed as it is, unchanged. */
+  /** Loads the page's image without changing it. */
   touch(pgno: number): void {
     this.beginPage(pgno);
   }

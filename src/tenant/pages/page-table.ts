@@ -8,7 +8,7 @@ export class PageTable {
   #values = new Int32Array(256);
   #highest = 0;
 
-  /** No page above this one has a number. */
+  /** All pages above this one map to 0. */
   get highest(): number {
     return this.#highest;
   }

@@ -79,7 +79,7 @@ export class RawRedo implements PageImageOwner {
     fs.closeSync(this.#fd);
   }
 
-  /** The page as the file has it; zeroes where the file ends (it may have been cut short by the crash). */
+  /** Reads the page from the file, with zeroes beyond its end, since a crash may have truncated it. */
   readBase(pgno: number, into: Uint8Array, at: number): void {
     let got = 0;
     try {

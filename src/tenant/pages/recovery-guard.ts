@@ -9,8 +9,8 @@ import { lockListingKeepBytes, lockListingKeepMs } from '../limits.ts';
 import { fileFailed } from './database-files.ts';
 
 /**
- * Deletes `-wal`, `-shm` and `-journal`, durably. Only while nobody has the database open: the log is the truth and
- * the database file a cache of it, so nothing is lost with them.
+ * Durably deletes `-wal`, `-shm` and `-journal`. No connection may have the database open. Nothing is lost, because the
+ * database file is only a cache of the log.
  */
 export function dropSideFiles(path: string): void {
   try {
@@ -77,7 +77,7 @@ export function syncDirectory(directory: string): void {
 
 interface FileLock {
   readonly pid: number;
-  /** as /proc/locks prints it: `fd:01` */
+  /** The device in the format of /proc/locks, such as `fd:01`. */
   readonly device: string;
 }
 
@@ -85,9 +85,10 @@ interface FileLock {
 let kept: { readonly text: string; readonly atMs: number } | undefined;
 
 /**
- * Reading the locks blocks every file lock on the machine, for a quarter of a second if 2,000 databases are open. So a long listing
- * is reused for a database that nobody has begun to use since this process started: SQLite's first connection creates or truncates
- * the `-shm`. The exception is a connection in exclusive locking mode that is younger than the listing.
+ * Reading the locks blocks every file lock on the machine, for a quarter of a second if 2,000 databases are open. So a
+ * long listing is reused for a database that no connection has begun to use since this process started: SQLite's first
+ * connection creates or truncates the `-shm`. The exception is a connection in exclusive locking mode that is younger
+ * than the listing.
  */
 function reusableListing(path: string): string | undefined {
   if (kept === undefined || performance.now() - kept.atMs > lockListingKeepMs) return undefined;

@@ -11,9 +11,9 @@ const pageBytesMax = 65_536;
 const frameHeaderBytes = 24;
 
 interface Scratch {
-  /** frames or pages read in one piece */
+  /** Holds the frames or pages of one read. */
   readonly frames: WordBuffer;
-  /** the previous image of one page */
+  /** Holds the previous image of one page. */
   readonly previous: WordBuffer;
   readonly images: ImageCache;
   readonly encoder: RedoEncoder;
@@ -21,7 +21,7 @@ interface Scratch {
 
 let scratch: Scratch | undefined;
 
-/** This thread's buffers, made at first use. */
+/** Returns this thread's buffers, allocating them on first use. */
 export function threadScratch(): Scratch {
   scratch ??= {
     frames: wordBuffer(pageReadBytesMax + pageBytesMax + frameHeaderBytes),

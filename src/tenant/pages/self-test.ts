@@ -29,7 +29,7 @@ const noRoomCodes: ReadonlySet<string> = new Set(['ENOSPC', 'EDQUOT', 'SQLITE_FU
  */
 export function provePages(directory: string): void {
   try {
-    // What a process that was killed in here has left.
+    // Remove what an interrupted self-test left behind.
     for (const name of fs.readdirSync(directory)) {
       if (name.startsWith(scratchPrefix)) fs.rmSync(join(directory, name), { recursive: true, force: true });
     }
@@ -42,7 +42,7 @@ export function provePages(directory: string): void {
       fs.rmSync(scratch, { recursive: true, force: true });
     }
   } catch (error) {
-    // A disk without room says nothing of what this machine can do.
+    // A full disk says nothing about the platform.
     if (noRoomCodes.has((error as { code?: string }).code ?? ''))
       throw fileFailed('the page self-test', directory, error);
     const detail = error instanceof Error ? error.message : String(error);
@@ -104,7 +104,7 @@ class SelfTest {
     expect(order >= 0, `SQLite ${version} is older than ${oldestSqlite.join('.')}`);
   }
 
-  /** A reader with an open snapshot keeps it, and sees what was injected as soon as it ends it. */
+  /** Checks that a reader keeps its snapshot, and sees injected pages as soon as it ends it. */
   #checkInjection(records: DecodedRedo[], take: (sql: string) => void): void {
     const writer = this.#connect('follower.db');
     const files = this.#open('follower.db');
@@ -128,7 +128,7 @@ class SelfTest {
     writer.pragma('wal_checkpoint(TRUNCATE)');
   }
 
-  /** A commit that was taken back is gone for a reader that saw it. */
+  /** Checks that an undone commit disappears for a reader that saw it. */
   #checkRewind(leader: Connection, files: DatabaseFiles, capture: WalCapture): void {
     const reader = this.#connect('leader.db');
     const read = reader.prepare('SELECT b FROM t WHERE a = 1').pluck();

@@ -14,7 +14,7 @@ import type { Checkpointer } from './checkpointer.ts';
 import type { DatabaseFiles } from './database-files.ts';
 
 export class SnapshotSource {
-  /** where the redo of the copy starts */
+  /** The checkpoint at which redo of the copy starts. */
   readonly start: CheckpointRecord;
   readonly #files: DatabaseFiles;
   readonly #checkpointer: Checkpointer;
@@ -22,7 +22,7 @@ export class SnapshotSource {
   #position = 0;
   #minimumLsn: Lsn | undefined;
 
-  /** The database must have been checkpointed once. `pieceBytes`: of one `next`, at most `snapshotPieceBytesMax`. */
+  /** The database must have a checkpoint. `pieceBytes` is the chunk size, at most `snapshotPieceBytesMax`. */
   constructor(
     files: DatabaseFiles,
     checkpointer: Checkpointer,
@@ -35,12 +35,12 @@ export class SnapshotSource {
     this.start = must(meta.record, 'a snapshot starts at a checkpoint');
   }
 
-  /** The next piece starts at this offset of the file. */
+  /** Sets the file offset of the next chunk. */
   seek(position: number): void {
     this.#position = position;
   }
 
-  /** The next piece, with memory of its own; undefined at the end of the file. */
+  /** Returns the next chunk in a buffer of its own, or undefined at the end of the file. */
   next(): { readonly position: number; readonly bytes: Uint8Array<ArrayBuffer> } | undefined {
     if (this.#minimumLsn !== undefined) return undefined;
     const bytes = new Uint8Array(this.#pieceBytes);

@@ -30,24 +30,24 @@ import { frameHeaderBytes, framePosition, readUint32BigEndian, type WalMark } fr
 import { WalIndexHeader } from './wal-index-header.ts';
 
 export interface CapturedCommit {
-  /** the redo body; parts of at most `redoPartBytesMax`, little ones in memory that they share */
+  /** The redo body, in parts of at most `redoPartBytesMax`. Small parts share a buffer. */
   readonly parts: readonly Uint8Array<ArrayBuffer>[];
-  /** length of the redo body */
+  /** The length of the redo body. */
   readonly bytes: number;
   readonly databasePages: number;
-  /** SQLite commits in it; more than one if several ran between two captures */
+  /** The number of SQLite commits since the previous capture. */
   readonly commits: number;
-  /** the database just before, in this generation of the WAL: where an undo of this commit goes back to */
+  /** The position just before this commit in the current WAL generation, to which an undo rewinds. */
   readonly frameStart: WalMark;
   readonly frameEnd: WalMark;
 }
 
-/** Commits of one capture: the last frame of each, and what of it is still in the database at the end. */
+/** One of the SQLite commits of a capture. */
 interface CommitSpan {
   readonly lastFrame: number;
-  /** size of the database at this commit */
+  /** The size of the database at this commit. */
   readonly databasePages: number;
-  /** pages above this are cut by this commit or a later one of the same capture */
+  /** This commit, or a later one of the same capture, truncates the pages above this one. */
   readonly keptPages: number;
 }
 
@@ -57,20 +57,20 @@ const inDatabaseFile = -1;
 export class WalCapture {
   readonly #files: DatabaseFiles;
   readonly #header: WalIndexHeader;
-  /** where the newest logged image of a page is; 0: not logged since the last `reset` */
+  /** Maps a page to the location of its newest logged image, or to 0 if it was not logged since `reset`. */
   readonly #logged = new PageTable();
   readonly #checksums: PageChecksums;
-  /** of the images in the thread's cache that the writer's page cache also holds */
+  /** The key of those images in the thread's cache that the writer's page cache also holds. */
   #imageKey = threadScratch().images.newKey();
-  /** a database of up to this many pages fits in the writer's page cache, so that SQLite evicts nothing */
+  /** A database of up to this many pages fits in the writer's page cache, so that SQLite evicts nothing. */
   #writerCachePages = 0;
   #position: WalMark;
   #change: number;
-  /** no frame of this generation lies behind `#position`, or none did before the writer went on */
+  /** No frame of this generation followed `#position` before the writer's next commit. */
   #endsClean = false;
-  /** captures since the count of commits was compared */
+  /** The number of captures since the commit count was last compared. */
   #uncounted = 0;
-  /** frames of the last commit that was counted: as many are read of the next ones */
+  /** The frame count of the last counted commit. Later captures read that many frames. */
   #frames = 1;
 
   /** Starts after the last commit in the WAL: a new leader. Call between transactions of the writer. */
@@ -104,7 +104,7 @@ export class WalCapture {
     this.#endsClean = false;
   }
 
-  /** After `rewindWal` went back to `mark`: pages it took back are logged whole at their next change. */
+  /** Call after `rewindWal` went back to `mark`. The undone pages are logged whole at their next change. */
   rewound(mark: WalMark): void {
     this.#header.read();
     assert(
@@ -121,8 +121,8 @@ export class WalCapture {
   }
 
   /**
-   * What was committed since the last call, as one record of `transactions` client transactions; undefined if nothing
-   * was. Call after every statement that may have committed, while no transaction of the writer is open.
+   * Returns the commits since the last call as one record of `transactions` client transactions, or undefined if there
+   * were none. Call after every statement that may have committed, while the writer has no open transaction.
    */
   capture(transactions: number): CapturedCommit | undefined {
     const isProven = this.#endsClean && this.#uncounted < uncountedCapturesMax;
@@ -140,18 +140,20 @@ export class WalCapture {
     this.#imageKey = threadScratch().images.newKey();
   }
 
-  /** False: somebody has committed since the last capture. */
+  /** Returns false if there has been a commit since the last capture. */
   hasAll(): boolean {
     this.#header.read();
     return this.#header.change === this.#change;
   }
 
-  /** A commit failed, or is another program's: all its frames may be there, and nobody may ever see them. */
+  /**
+   * Call after a failed commit or another program's. All its frames may be in the WAL without ever becoming visible.
+   */
   commitFailed(): void {
     this.#endsClean = false;
   }
 
-  /** The one commit that the frames prove; undefined: they do not, and nothing was done. */
+  /** Captures one commit from its frames alone. Returns undefined, with nothing changed, if they do not prove it. */
   #captureNext(transactions: number): CapturedCommit | undefined {
     const { frameBytes, pageBytes } = this.#files;
     const { encoder, frames } = threadScratch();
@@ -219,7 +221,7 @@ export class WalCapture {
     return captured;
   }
 
-  /** The record is whole: the next capture begins behind `end`. */
+  /** Completes the record. The next capture begins after `end`. */
   #captured(transactions: number, end: WalMark, commits: number): CapturedCommit {
     const { databasePages } = end;
     const parts = threadScratch().encoder.finish(transactions, databasePages);
@@ -232,7 +234,7 @@ export class WalCapture {
     return { parts, bytes, databasePages, commits, frameStart, frameEnd: end };
   }
 
-  /** Nothing that is there could be taken for a commit that is not. */
+  /** True if no frame after `end` could be mistaken for a commit. */
   #isCleanBehind(end: WalMark): boolean {
     const { bytes } = threadScratch().frames;
     const position = framePosition(end.frame + 1, this.#files.frameBytes);
@@ -240,7 +242,7 @@ export class WalCapture {
     return got < frameHeaderBytes || !this.#isOfGeneration(0);
   }
 
-  /** The frame at `at` of the scratch was written since SQLite started this WAL, as far as was seen. */
+  /** True if the frame at `at` of the scratch buffer has the salts of the last known WAL generation. */
   #isOfGeneration(at: number): boolean {
     const { words } = threadScratch().frames;
     const { salt1, salt2 } = this.#position;
@@ -251,7 +253,7 @@ export class WalCapture {
     return Math.max(1, Math.floor(pageReadBytesMax / this.#files.frameBytes));
   }
 
-  /** Other salts: SQLite restarted the WAL, so all of the old one is in the database file. */
+  /** New salts mean that SQLite restarted the WAL, so all of the old one is in the database file. */
   #followRestart(): void {
     const { salt1, salt2 } = this.#header;
     if (salt1 === this.#position.salt1 && salt2 === this.#position.salt2) return;

@@ -8,7 +8,7 @@
 
 export const walHeaderBytes = 32;
 export const frameHeaderBytes = 24;
-/** checksums over little-endian words */
+/** This magic number selects checksums over little-endian words. */
 export const walMagic = 0x37_7f_06_82;
 export const walVersion = 3_007_000;
 
@@ -17,7 +17,7 @@ export const regionSlots = 8_192;
 export const regionSlotsAt = 16_384;
 const regionFrames = 4_096;
 const firstRegionFrames = 4_062;
-/** bytes of the index header, all of it: two copies, checkpoint info, locks */
+/** The size of the whole index header: two copies, checkpoint info and locks. */
 export const indexHeaderBytes = 136;
 
 /**

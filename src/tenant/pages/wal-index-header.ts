@@ -14,7 +14,7 @@ import { indexHeaderBytes, WalChecksum, type WalMark, walVersion } from './wal-f
 const copyBytes = 48;
 const copyWords = copyBytes / 4;
 
-// word offsets in a copy of the header
+// Word offsets in one copy of the header.
 const versionWord = 0;
 const changeWord = 2;
 const flagsWord = 3;
@@ -25,7 +25,7 @@ const checksum2Word = 7;
 const salt1Word = 8;
 const salt2Word = 9;
 const ownChecksumWord = 10;
-// behind both copies
+// This word comes after both copies.
 const backfilledWord = 24;
 
 /** The header as last read. */
@@ -33,7 +33,7 @@ export class WalIndexHeader {
   readonly #files: DatabaseFiles;
   readonly #memory = wordBuffer(indexHeaderBytes);
   readonly #own = new WalChecksum();
-  /** isInit 1, little-endian checksums, and the page size with 65536 as 1 */
+  /** The expected flags: isInit 1, little-endian checksums, and the page size with 65536 stored as 1. */
   readonly #flags: number;
 
   constructor(files: DatabaseFiles) {
@@ -42,15 +42,15 @@ export class WalIndexHeader {
     this.#flags = 1 | (((pageBytes & 0xff00) | (pageBytes >>> 16)) << 16);
   }
 
-  /** grows by one with every commit */
+  /** SQLite increments this counter at every commit. */
   get change(): number {
     return (this.#memory.words[changeWord] as number) >>> 0;
   }
-  /** last committed frame; 0 for an empty WAL */
+  /** The last committed frame, or 0 for an empty WAL. */
   get maxFrame(): number {
     return (this.#memory.words[maxFrameWord] as number) >>> 0;
   }
-  /** Before the first frame of a new `-shm` SQLite leaves it 0: then it is what the file has. */
+  /** SQLite leaves this 0 until the first frame of a new `-shm`, so the file's size is used until then. */
   get databasePages(): number {
     const pages = (this.#memory.words[databasePagesWord] as number) >>> 0;
     return pages === 0 ? Math.floor(this.#files.databaseBytes() / this.#files.pageBytes) : pages;
@@ -67,7 +67,7 @@ export class WalIndexHeader {
   get salt2(): number {
     return this.#memory.words[salt2Word] as number;
   }
-  /** frames that are in the database file already; may grow at any time */
+  /** The number of frames that are already in the database file. It may grow at any time. */
   get backfilled(): number {
     return (this.#memory.words[backfilledWord] as number) >>> 0;
   }
@@ -87,7 +87,7 @@ export class WalIndexHeader {
       const { bytes } = this.#memory;
       const got = this.#files.readShm(bytes, 0, indexHeaderBytes, 0);
       if (got !== indexHeaderBytes) throw this.#refuse(`it has ${got} bytes`);
-      // Two copies that differ: another connection is between its two writes.
+      // The copies differ while another connection is between its two writes.
       if (this.#copiesEqual()) {
         this.#check();
         return;

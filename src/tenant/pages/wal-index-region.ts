@@ -24,7 +24,7 @@ export class WalIndexRegion {
   readonly #pageNumbers: Uint32Array;
   readonly #slots: Uint16Array;
   #used = 0;
-  /** entries and slots changed since the last write */
+  /** These track the entries and slots that changed since the last write. */
   #writtenUpTo = 0;
   #lowSlot = regionSlots;
   #highSlot = -1;
@@ -51,8 +51,8 @@ export class WalIndexRegion {
   }
 
   /**
-   * Takes over the shared region with its first `used` entries. What a dead writer left behind them is cleared, here
-   * and in the file, before it can come to life. Returns the page number of each entry.
+   * Loads the first `used` entries of the shared region. Any later entries, left by a dead writer, are cleared here and
+   * in the file before they can become visible. Returns the page number of each entry.
    */
   load(files: DatabaseFiles, used: number): Uint32Array {
     assert(used <= framesInRegion(this.#region), 'a region indexes a bounded number of frames');
@@ -117,7 +117,7 @@ export class WalIndexRegion {
     this.#settled();
   }
 
-  /** Clears everything behind the first `used` entries in the shared region: slots first, then page numbers. */
+  /** Clears everything after the first `used` entries in the shared region: slots first, then page numbers. */
   #writeBehind(files: DatabaseFiles, used: number): void {
     const position = this.#region * regionBytes;
     files.writeShm(this.#bytes, regionSlotsAt, regionBytes - regionSlotsAt, position + regionSlotsAt);

@@ -51,16 +51,16 @@ export class WalInjector implements PageImageOwner {
   readonly #header: WalIndexHeader;
   readonly #images: PageImages;
   readonly #pageChecksums: PageChecksums;
-  /** newest frame of each page, those of the running group included; 0: the page is in the database file */
+  /** Maps a page to its newest frame, including the running group's, or to 0 if it is in the database file. */
   readonly #frameOf = new PageTable();
-  /** of the images in the thread's cache that are this database's */
+  /** The key of this database's images in the thread's cache. */
   #imageKey = threadScratch().images.newKey();
   readonly #checksum = new WalChecksum();
-  /** the region of the last visible frame */
+  /** The region of the last visible frame. */
   #region: WalIndexRegion | undefined;
-  /** what this object left in the wal-index; undefined: read everything again */
+  /** The state that the last call left in the wal-index. Undefined forces a reload. */
   #known: (WalMark & { readonly change: number }) | undefined;
-  /** page 1 as the log has it, while a failed `restartLog` left another one in the WAL */
+  /** The logged page 1, kept while a failed `restartLog` has left a temporary one in the WAL. */
   #truePageOne: Uint8Array | undefined;
 
   // The running group: last frame written, its salts, and the page of each frame that is not visible yet.
@@ -136,13 +136,13 @@ export class WalInjector implements PageImageOwner {
     if (this.#truePageOne !== undefined) this.#locked(() => {});
   }
 
-  /** A write of SQLite's own, of page 1 alone. */
+  /** Makes SQLite itself write page 1, and nothing else. */
   #rewriteUserVersion(): void {
     const version = String(this.#connection.pragma('user_version', { simple: true }));
     try {
       this.#connection.pragma(`user_version = ${version}`);
     } catch (error) {
-      // A reader of another process has the lock for a moment: the WAL starts over another time.
+      // A reader in another process holds the lock briefly, so the WAL restart is left for later.
       if (!isBusy(error)) throw error;
     }
   }
@@ -203,7 +203,7 @@ export class WalInjector implements PageImageOwner {
     });
   }
 
-  /** Takes over the shared state, if it is not what the last call left. Under the write lock. */
+  /** Reloads the shared state if it changed since the last call. Requires the write lock. */
   #attach(): void {
     const header = this.#header;
     header.read();
@@ -236,7 +236,7 @@ export class WalInjector implements PageImageOwner {
       const pageNumbers = this.#region.load(this.#files, used);
       for (let index = 0; index < used; index++) {
         const pgno = pageNumbers[index] as number;
-        // Frames of pages that were cut off again are never a base.
+        // The frame of a truncated page is never used as a base.
         if (pgno <= header.databasePages) this.#frameOf.set(pgno, before + index + 1);
       }
     }
@@ -289,7 +289,7 @@ export class WalInjector implements PageImageOwner {
     const first = this.#frame + 1;
     const checksum = this.#checksum;
     const { images: cache } = threadScratch();
-    // A group of many pages would push out what it puts in: then the cache only costs.
+    // A large group would evict its own images, so caching them would only cost time.
     const keep = databasePages !== 0 && this.#hidden.length === 0 && pages.length <= cachedGroupPagesMax;
     if (!keep) this.#imageKey = cache.newKey();
     for (let slot = 0; slot < pages.length; slot++) {

@@ -18,7 +18,7 @@ export class DeclaredTypes {
     return found?.isDeclared === true ? found.type?.replace(/\('.*/s, '') : undefined;
   }
 
-  /** The schema has changed. */
+  /** Call after a schema change. */
   forget(): void {
     this.#tables.clear();
   }

@@ -14,12 +14,12 @@ import { busyTenantsMax, busyWindowCommits } from '../limits.ts';
 import type { SqlConnection } from './sql-connection.ts';
 import { isSqliteError } from '../sqlite-errors.ts';
 
-/** SQLite's WAL_NREADER, without the mark of those who read the database file alone. */
+/** SQLite's WAL_NREADER, less the mark for readers that use only the database file. */
 const readMarks = 4;
 
-/** Tells which tenants of a thread are worth four more connections: those with a large share of its last commits. */
+/** Finds the tenants of a thread that justify four more connections: those with a large share of recent commits. */
 class CommitShares {
-  /** in this window, of who has committed in it or was busy in the last */
+  /** Commit counts in this window, for the tenants that committed in it or were busy in the previous one. */
   readonly #commits = new Map<HeldReadMarks, number>();
   #total = 0;
 
@@ -46,7 +46,7 @@ const threadShares = new CommitShares();
 export class HeldReadMarks {
   readonly #openReader: () => SqlConnection;
   readonly #holders: SqlConnection[] = [];
-  /** so many of them, from the first, are in a transaction */
+  /** The first `#held` holders are in a transaction. */
   #held = 0;
   #isBusy = false;
 
@@ -63,7 +63,7 @@ export class HeldReadMarks {
       this.#held++;
     } catch (error) {
       if (!isSqliteError(error)) throw error;
-      // Out of descriptors or memory: the commit is good all the same. The next window tries again.
+      // The process is out of descriptors or memory. The commit is unaffected, and the next window tries again.
       this.close();
     }
   }
@@ -73,18 +73,18 @@ export class HeldReadMarks {
     this.#isBusy = true;
   }
 
-  /** Gives the marks up; a busy tenant takes them again with its next commits. */
+  /** Releases the marks. A busy tenant takes them again with its next commits. */
   release(): void {
     while (this.#held > 0) this.#holders[--this.#held]?.commit();
   }
 
-  /** One that stays needs a mark of its own, or no checkpoint would get to the commit it sees. None is held for this window. */
+  /** A long reader needs its own mark, or no checkpoint could reach its snapshot. No mark is held for this window. */
   beforeLongReader(): void {
     this.#isBusy = false;
     this.release();
   }
 
-  /** Until the tenant is found busy again. SQLite keeps a descriptor of each connection for the next that is opened. */
+  /** Closes the holders until the tenant is busy again. SQLite keeps their descriptors for later connections. */
   close(): void {
     threadShares.forget(this);
     this.#isBusy = false;

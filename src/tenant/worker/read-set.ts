@@ -23,7 +23,7 @@ import type { GuardedStatement } from './write-batch.ts';
 import type { Statement } from '../worker-messages.ts';
 
 export class ReadSet {
-  /** undefined: there was too much to read again */
+  /** Undefined once the reads are too many to repeat. */
   #reads: GuardedStatement[] | undefined = [];
   #bytes = 0;
   #ms = 0;

@@ -17,17 +17,16 @@ export class SqlConnection {
   readonly #statements: StatementCache;
   readonly #triggers: CheckedTriggers;
   readonly #schemaVersion: Database.Statement;
-  /** prepared at their first use: most connections of an idle tenant never need them */
   #failedCommits = 0;
   #cacheDrops = 0;
   #begin: Database.Statement | undefined;
   #commit: Database.Statement | undefined;
   #cursor: RowCursor | undefined;
-  /** set while a cursor was open, when the binding runs no PRAGMA */
+  /** A cache size that waits for the cursor to close, because the binding runs no PRAGMA until then. */
   #pendingCacheKibibytes: number | undefined;
   #schema = 0;
   #schemaKnown = false;
-  /** `#written` right after the last VACUUM; undefined: there was none, or it may have been taken back */
+  /** `#written` right after the last VACUUM; undefined if there was none, or if it may have been undone. */
   #vacuumedAt: string | undefined;
 
   private constructor(connection: Connection) {
@@ -40,7 +39,7 @@ export class SqlConnection {
   /** The connection that writes, or applies. Creates the database, in WAL mode, if there is none. */
   static openWriter(path: string, pageBytes: number): SqlConnection {
     return SqlConnection.#prepared(new Database(path, { timeout: 0 }), connection => {
-      // has an effect on a database without pages only
+      // This affects only a database without pages.
       connection.pragma(`page_size = ${pageBytes}`);
       const journal = connection.pragma('journal_mode = WAL', { simple: true });
       assert(journal === 'wal', 'a tenant database is in WAL mode');
@@ -59,7 +58,7 @@ export class SqlConnection {
     );
   }
 
-  /** One that cannot serve is closed: it would keep its locks and its files until somebody collects it. */
+  /** Closes the connection if setup fails. Otherwise it would keep its locks and files until garbage collection. */
   static #prepared(connection: Connection, prepare: (connection: Connection) => void): SqlConnection {
     try {
       prepare(connection);
@@ -80,7 +79,7 @@ export class SqlConnection {
     return this.#statements.get(sql, kind);
   }
 
-  /** Of the writer, outside transactions: makes its triggers interruptible until the schema changes. */
+  /** Makes the writer's triggers interruptible until the schema changes. Call outside transactions. */
   checkTriggers(): void {
     if (this.#triggers.install()) this.rolledBack();
   }
@@ -98,12 +97,11 @@ export class SqlConnection {
     if (this.#pendingCacheKibibytes !== undefined) this.cacheKibibytes = this.#pendingCacheKibibytes;
   }
 
-  /** The schema may be another one from here on. */
   schemaMayHaveChanged(): void {
     this.#schemaKnown = false;
   }
 
-  /** A change of the schema may have been taken back: its number may come again with another meaning. */
+  /** Call when a schema change may have been rolled back, because its version number may be reused. */
   forget(): void {
     this.#cacheDrops += 1;
     this.#schemaKnown = false;
@@ -112,8 +110,8 @@ export class SqlConnection {
   }
 
   /**
-   * The same for what was committed. SQLite has read that schema, and compares its number alone: with another schema of the
-   * same number it would write to pages that are something else by now. Outside transactions only.
+   * Like `forget`, after an undo of commits. SQLite compares only the schema's version number, so with a different
+   * schema of the same number it would write to the wrong pages. Call outside transactions.
    */
   forgetCommitted(): void {
     this.forget();
@@ -160,7 +158,7 @@ export class SqlConnection {
     }
   }
 
-  /** Commits that failed, of COMMIT and of statements by themselves, for whatever reason. */
+  /** Counts failed commits, explicit or implicit. */
   get failedCommits(): number {
     return this.#failedCommits;
   }
@@ -184,7 +182,6 @@ export class SqlConnection {
     this.connection.exec(sql);
   }
 
-  /** How much page cache it may take. */
   set cacheKibibytes(kibibytes: number) {
     this.#pendingCacheKibibytes = this.#cursor === undefined ? undefined : kibibytes;
     if (this.#cursor !== undefined) return;
@@ -192,7 +189,7 @@ export class SqlConnection {
     this.connection.pragma(`cache_size = -${kibibytes}`);
   }
 
-  /** Gives page cache and statements back. */
+  /** Releases the page cache and the prepared statements. */
   shrink(): void {
     this.#cacheDrops += 1;
     this.#statements.clear();
@@ -206,13 +203,13 @@ export class SqlConnection {
     this.connection.close();
   }
 
-  /** Another one after each change of rows or schema. */
+  /** Returns a value that changes whenever rows or the schema change. */
   #written(): string {
     const changes = this.connection.prepare('SELECT total_changes()').pluck(true).get() as number;
     return `${changes} ${this.#schemaVersion.get() as number}`;
   }
 
-  /** What was prepared for another schema would tell of its columns. */
+  /** Drops statements prepared for an older schema, because they would report its columns. */
   #followSchema(): void {
     if (this.#schemaKnown) return;
     const schema = this.#schemaVersion.get() as number;

@@ -35,27 +35,27 @@ const insertingWords = new Set(['INSERT', 'REPLACE', 'WITH']);
 export class PreparedStatement {
   readonly sql: string;
   readonly kind: StatementKind;
-  /** changes nothing, by what SQLite says and by what the statement is */
+  /** Both SQLite and the statement's kind say that it changes nothing. */
   readonly readOnly: boolean;
-  /** not where its rows only tell the first id that was used */
+  /** False if the rows serve only to report the first generated id. */
   readonly returnsRows: boolean;
-  /** it may fail when it has written, and SQLite would not take that back by itself */
+  /** The statement may fail after writing, and SQLite would not roll that back. */
   readonly mayFailHalfDone: boolean;
-  /** replaced by one with interrupt checks if it may run long */
+  /** It is replaced by a statement with interrupt checks if it may run long. */
   #statement: Database.Statement;
   readonly #cost: StatementCost;
-  /** the same with limits: the quick way to a small result; undefined when it cannot be had, or was too small */
+  /** A variant with limits, as a fast path for small results. Undefined if unavailable or once a result exceeded it. */
   #limited: Database.Statement | undefined;
   readonly #connection: Connection;
   readonly #inserts: boolean;
-  /** it counts the rows that it replaces or updates twice, as MySQL does */
+  /** The statement counts replaced or updated rows twice, as MySQL does. */
   readonly #counts: boolean;
   readonly #declaredTypes: DeclaredTypes;
-  /** undefined for a statement without LAST_INSERT_ID(value) */
+  /** Undefined for a statement without LAST_INSERT_ID(value). */
   readonly #remembered: RememberedId | undefined;
   #columns: readonly Column[] | undefined;
   #bigIntegers = false;
-  /** of the result that is being read */
+  /** The size limit of the result that is being read. */
   #bytesMax = engineResultBytesMax;
 
   constructor(
@@ -84,7 +84,7 @@ export class PreparedStatement {
       !this.readOnly && (this.returnsRows || (writesRows && virtualTables.mayBeNamedIn(sql)));
   }
 
-  /** Called once the text has come again. */
+  /** Called on the second use of the text. */
   prepareLimited(): void {
     if (!this.readOnly || !this.#statement.reader || !limitable.test(this.sql)) return;
     const text = this.sql.replace(/;\s*$/, '');
@@ -93,12 +93,12 @@ export class PreparedStatement {
     const columns = this.#statement.columns();
     if (columns.length > fastColumnsMax) return;
     const names = columns.map((_, index) => `c${index}`);
-    // One call returns all rows, and nobody can count bytes meanwhile: so no value may be larger than its share.
+    // One call returns all rows without counting bytes, so each value is limited to its share.
     const bytesMax = Math.floor(fastBytesMax / (fastRowsMax + 1) / names.length);
     const isTooLarge = names.map(name => `octet_length(${name}) > ${bytesMax}`).join(' OR ');
     const check = `SELECT * FROM __obs_rows WHERE CASE WHEN ${isTooLarge} THEN ${failing} ELSE 1 END`;
     const limit = `\nLIMIT ${fastRowsMax + 1}`;
-    // With the limit outside SQLite makes one SELECT of both: quicker, but expressions run twice, and no order is promised.
+    // With the limit outside, SQLite flattens the query. That is faster, but expressions run twice and order is lost.
     const isPlain = !/\border\b/i.test(text) && columns.every(({ column }) => column !== null);
     const [inside, outside] = isPlain ? ['', limit] : [limit, ''];
     this.#limited = this.#connection.prepare(
@@ -109,7 +109,7 @@ export class PreparedStatement {
     else this.#limited.raw(true);
   }
 
-  /** By its plan, and by the size of the database now. `bound` comes from `bindable`. */
+  /** Judges by the plan and the current size of the database. `bound` comes from `bindable`. */
   mayRunLong(bound: readonly unknown[]): boolean {
     return this.#cost.mayBeUnbounded(bound);
   }
@@ -129,7 +129,7 @@ export class PreparedStatement {
     if (!this.returnsRows) return [];
     this.#columns ??= this.#statement.columns().map(column => ({
       name: column.name,
-      // a hidden column without a type, as the rank of FTS5, has an empty one
+      // A hidden column without a type, such as the rank of FTS5, reports an empty one.
       declaredType:
         (this.#declaredTypes.of(column.table, column.column) ?? column.type)?.toUpperCase() || null,
       table: column.table,
@@ -145,7 +145,7 @@ export class PreparedStatement {
   run(bound: readonly unknown[], rowsMax: number, bytesMax = engineResultBytesMax): StatementResult {
     const checked = this.#cost.beforeRun(bound);
     if (checked !== undefined) this.#useChecked(checked);
-    // A statement that failed has left its own.
+    // Discard the warnings of an earlier statement that failed.
     takeWarnings();
     this.#bytesMax = this.readOnly ? bytesMax : engineResultBytesMax;
     const result = this.#counts ? this.#runCounting(bound, rowsMax) : this.#run(bound, rowsMax);
@@ -182,7 +182,7 @@ export class PreparedStatement {
     return value === undefined ? result : { ...result, lastInsertRowid: exact(value), remembered: true };
   }
 
-  /** Its rows are there to be counted: the function has kept the first one's id. */
+  /** The returned rows are only counted, since the function has recorded the first one's id. */
   #insertTelling(bound: readonly unknown[]): DoneResult {
     return { kind: 'done', changes: this.#statement.all(bound).length, lastInsertRowid: 0 };
   }
@@ -218,7 +218,7 @@ export class PreparedStatement {
   #collect(bound: readonly unknown[], rowsMax: number): Cell[][] {
     const rows: Cell[][] = [];
     let bytes = 0;
-    // An earlier attempt has left its own.
+    // Discard the warnings of an earlier attempt.
     takeWarnings();
     for (const row of this.#statement.iterate(bound) as Iterable<Cell[]>) {
       if (rows.length >= rowsMax)
@@ -232,14 +232,14 @@ export class PreparedStatement {
     return rows;
   }
 
-  /** The binding rounds row ids above 2^53: those are asked for again. */
+  /** The binding rounds row ids above 2^53, so those are read again. */
   #exactRowid(rowid: number | bigint): number | bigint {
     if (typeof rowid === 'number' && Number.isSafeInteger(rowid)) return rowid;
     const ask = this.#connection.prepare('SELECT last_insert_rowid()').pluck(true).safeIntegers(true);
     return exact(ask.get() as bigint);
   }
 
-  /** `?` markers. SQLite is asked by binding nulls, since the binding does not tell. */
+  /** Counts the `?` markers by binding nulls, since the binding does not report their number. */
   parameterCount(): number {
     const binds = (count: number): 'fits' | 'few' | 'many' => {
       try {
@@ -252,7 +252,7 @@ export class PreparedStatement {
     };
     const guess = this.sql.split('?').length - 1;
     if (binds(guess) === 'fits') return guess;
-    // a question mark in a text or a name was counted: there are fewer
+    // The guess counted a question mark in a string or a name, so search for a smaller count.
     let low = 0;
     let high = guess;
     while (low < high) {
@@ -269,7 +269,7 @@ export class PreparedStatement {
 /** An expression that ends its statement with an error: the integer has no positive counterpart. */
 const failing = 'abs(-9223372036854775807 - 1)';
 
-/** Undefined if it failed, for a value too large or by itself: who reads row by row learns why. */
+/** Returns undefined on any failure, including an oversized value. The row-by-row fallback reports the cause. */
 function allOf(
   statement: Database.Statement,
   bound: readonly unknown[],
@@ -294,9 +294,9 @@ export class StatementCache {
   readonly #virtualTables: VirtualTables;
   readonly #declaredTypes: DeclaredTypes;
   readonly #kept = new Map<string, PreparedStatement>();
-  /** the newest of them */
+  /** The most recently used statement. */
   #last: PreparedStatement | undefined;
-  /** texts seen once */
+  /** The texts that have been seen once. */
   readonly #seen = new Set<string>();
 
   constructor(connection: Connection) {
@@ -314,7 +314,7 @@ export class StatementCache {
     const kept = this.#kept.get(sql);
     if (kept !== undefined) {
       this.#last = kept;
-      // newest last: the order of a Map is the order of use
+      // Reinserting keeps the Map in order of use.
       this.#kept.delete(sql);
       this.#kept.set(sql, kept);
       return kept;

@@ -61,15 +61,15 @@ export interface NumberedCommit {
 
 const logStart: LogPosition = { lsn: lsn(0), scn: scn(0), checksum: 0 };
 
-/** Between `recover` and `start`: nobody reads, redo goes straight into the file. */
+/** The state between `recover` and `start`, when there are no readers and redo goes directly into the file. */
 interface Recovery {
   readonly reader: RedoReader;
   raw: RawRedo | undefined;
-  /** reads beyond the redo, if another program may have copied more into the file */
+  /** Reads beyond the redo, if another program may have copied more into the file. */
   readonly ahead: RedoReader | undefined;
 }
 
-/** From `start` to `close`. */
+/** The state between `start` and `close`. */
 interface Serving {
   readonly files: DatabaseFiles;
   readonly writer: SqlConnection;
@@ -78,9 +78,9 @@ interface Serving {
   readonly checksums: PageChecksums;
   readonly runner: StatementRunner;
   readonly readMarks: HeldReadMarks;
-  /** leader */
+  /** Set on a leader. */
   capture: WalCapture | undefined;
-  /** follower */
+  /** These two are set on a follower. */
   injector: WalInjector | undefined;
   redo: RedoReader | undefined;
 }
@@ -94,20 +94,20 @@ export class TenantCore {
   readonly #checksumFile: ChecksumFile;
   #recovery: Recovery | undefined;
   #serving: Serving | undefined;
-  /** last number given to a commit */
+  /** The last number given to a commit. */
   #lastSequence = 0;
-  /** newest commit that is in the database */
+  /** The newest commit in the database. */
   #visibleSequence = 0;
   #undoMarks = new UndoMarks();
-  /** how far the newest change has come: into the WAL, the file, or a durable checkpoint */
+  /** Where the newest change is: in the WAL, in the file, or in a durable checkpoint. */
   #newest: 'in-wal' | 'copied' | 'durable' = 'durable';
-  /** log that recovery wrote into the file */
+  /** Recovery wrote the log up to this LSN into the file. */
   #recoveredLsn: Lsn = lsn(0);
-  /** what the database had at its last demotion; the redo reader may still be before it */
+  /** The database's LSN at its last demotion. The redo reader may still be before it. */
   #demotedLsn: Lsn = lsn(0);
   #flush: Promise<LogPosition> | undefined;
   #cacheKibibytes = writerCacheKibibytesMin;
-  /** of the writer, that capture knows of */
+  /** The writer's counters as of the last capture. */
   #failedCommits = 0;
   #cacheDrops = -1;
   readonly #snapshots: OpenSnapshots;
@@ -129,7 +129,10 @@ export class TenantCore {
     this.#snapshots = new OpenSnapshots(tenant);
   }
 
-  /** Takes the database over; redo will reach at least `redoTo`. Throws OBS_TENANT_FILE_IN_USE, OBS_TENANT_CHECKPOINT_CORRUPT. */
+  /**
+   * Opens the database exclusively. Redo will reach at least `redoTo`. Throws OBS_TENANT_FILE_IN_USE,
+   * OBS_TENANT_CHECKPOINT_CORRUPT.
+   */
   static recover(directory: string, tenant: string, incarnation: string, redoTo: Lsn = lsn(0)): TenantCore {
     const path = databasePath(directory);
     fs.mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
@@ -183,7 +186,7 @@ export class TenantCore {
     return this.#served().runner;
   }
 
-  /** A statement outside transactions; one that may leave and runs long is left to a reader of another process. */
+  /** Runs a read outside transactions. With `mayLeave`, a long one is left to a separate process. */
   read(statement: Statement, mayLeave: boolean, isNested = false): WorkerOperations['read']['answer'] {
     const { readMarks, runner } = this.#served();
     const answer = runner.read(statement, mayLeave, isNested);
@@ -208,7 +211,7 @@ export class TenantCore {
     if (damage !== undefined) throw damage;
   }
 
-  /** Null ends it. The outcome is made durable then, because the next recovery finds a `-wal` again. */
+  /** A null chunk ends the pass and saves its result, because the next recovery will find a `-wal` again. */
   async lookAhead(chunk: LogChunk | null): Promise<void> {
     const reader = must(this.#recovery?.ahead, 'the file may be ahead of its checksums');
     if (chunk === null) await this.#checksumFile.save();
@@ -229,7 +232,7 @@ export class TenantCore {
     });
   }
 
-  /** Opens the database at the end of the log fed to `redo`. `pageBytes` counts for a database that is made now. */
+  /** Opens the database at the end of the log fed to `redo`. `pageBytes` applies only to a new database. */
   start(mode: 'leader' | 'follower', pageBytes: number): AppliedState {
     const recovery = must(this.#recovery, 'a start ends a recovery');
     recovery.raw?.finish();
@@ -243,13 +246,13 @@ export class TenantCore {
     return this.#applied(recovery.reader);
   }
 
-  /** Opens the connections: of a follower that continues with `reader`, or of a leader. */
+  /** Opens the connections, as a follower that continues with `reader` or, if that is null, as a leader. */
   #serve(reader: RedoReader | null, pageBytes: number): void {
     const opened: { close(): void }[] = [];
     try {
       this.#serving = this.#open(pageBytes, reader, opened);
     } catch (error) {
-      // In the order of `#closeConnections`. The next try is another core's, and may come in this process.
+      // Close in the order of `#closeConnections`, because a new core in this process may try again.
       for (const part of opened) part.close();
       if (isSqliteError(error, 'SQLITE_CORRUPT')) {
         const { table } = this.#checksumFile;
@@ -261,7 +264,7 @@ export class TenantCore {
     }
   }
 
-  /** @param opened gets what was opened, the writer first */
+  /** @param opened receives everything that was opened, the writer first */
   #open(pageBytes: number, reader: RedoReader | null, opened: { close(): void }[]): Serving {
     const writer = SqlConnection.openWriter(this.#path, pageBytes);
     opened.push(writer);
@@ -296,7 +299,7 @@ export class TenantCore {
   }
 
   /**
-   * What the last call committed, numbered. Call after each call that may have committed, before anything else. On a damaged
+   * Captures and numbers the last call's commit. Call directly after each call that may have committed. On a damaged
    * database it rewinds the commit instead, and throws OBS_TENANT_PAGE_DAMAGED.
    */
   capture(transactions: number): NumberedCommit | undefined {
@@ -318,7 +321,7 @@ export class TenantCore {
 
   #captureVerified(capture: WalCapture, transactions: number): CapturedCommit | undefined {
     const { checksums } = this.#served();
-    // Nothing new: a damaged database can still be checkpointed and demoted.
+    // Without new commits, a damaged database can still be checkpointed and demoted.
     if (checksums.damage !== undefined && capture.hasAll()) return undefined;
     try {
       const commit = capture.capture(transactions);
@@ -362,7 +365,7 @@ export class TenantCore {
   promote(): StorageState {
     const serving = this.#served();
     assert(serving.injector !== undefined, 'a follower is promoted');
-    // First: it may fail, and then this goes on as a follower.
+    // This step may fail, so it comes first, while the database is still a follower.
     serving.injector.restorePageOne();
     serving.capture = new WalCapture(serving.files, serving.checksums);
     serving.injector = undefined;
@@ -390,8 +393,8 @@ export class TenantCore {
   }
 
   /**
-   * Takes back every commit after `sequence`, in place. Since only committed frames are ever copied, the WAL cannot have
-   * been copied or started over since the first of them, unless somebody else did it (OBS_TENANT_CAPTURE_LOST).
+   * Undoes every commit after `sequence`, in place. Only committed frames are ever copied, so the WAL cannot have been
+   * copied or restarted since the first of them, except by another program (OBS_TENANT_CAPTURE_LOST).
    */
   undo(sequence: number): void {
     const { capture, runner } = this.#served();
@@ -434,14 +437,14 @@ export class TenantCore {
     const { capture, checkpointer, checksums, injector, readMarks, redo, runner } = this.#served();
     assert(!runner.inWriteTransaction, 'a copy runs outside write transactions');
     const position = given?.position ?? must(redo, 'a follower knows its position').resume;
-    // Another program has just written: the next attempt finds that captured, and committed.
+    // Another program has just written. The next attempt finds that write captured and committed.
     if (capture?.hasAll() === false) return { kind: 'held-back', position, storage: this.storage() };
     readMarks.release();
     checkpointer.pin(position, given?.committedLsn ?? must(redo, 'a follower').position.lsn);
     let { kind } = checkpointer.copy();
     if (kind !== 'complete') {
       checkpointer.release();
-      // only a follower between two records has committed all it shows at a position it can start from
+      // A follower's visible state matches a restart position only between two records.
       const settled = redo === undefined || redo.resume.lsn === redo.position.lsn;
       if (readersWaitMs > 0 && settled) ({ kind } = checkpointer.copyAll(position, readersWaitMs));
     }
@@ -489,7 +492,7 @@ export class TenantCore {
     return slice;
   }
 
-  /** Gives memory back: without it each connection keeps room for twenty pages. */
+  /** Releases memory. Otherwise each connection keeps a buffer of twenty pages. */
   rest(): void {
     this.#serving?.runner.rest();
     this.#serving?.readMarks.close();
@@ -562,7 +565,7 @@ export class TenantCore {
 
   #beginRecovery(mayBeAhead: boolean): void {
     const start = this.#meta.record?.position;
-    // without a record nothing in the file can be relied on: the log makes it anew
+    // Without a checkpoint record the file cannot be trusted, so it is rebuilt from the log.
     if (start === undefined) fs.rmSync(this.#path, { force: true });
     const newReader = () => new RedoReader(this.#path, start ?? logStart);
     this.#recovery = { reader: newReader(), raw: undefined, ahead: mayBeAhead ? newReader() : undefined };

@@ -38,7 +38,7 @@ const unmetered: ReadonlySet<string> = new Set([
   'suspend',
 ]);
 let replies: WorkerReply[] = [];
-/** reads that came during a long statement and have not run yet */
+/** The reads that arrived during a long statement and have not run yet. */
 let overtaking: ReadRequest[] = [];
 let isServing = false;
 let repliedMs = 0;
@@ -50,7 +50,7 @@ function cpuMs(): number {
 
 function reply(message: WorkerReply): void {
   replies.push(message);
-  // an answer that comes by itself, after a flush in the thread pool
+  // A reply outside a message follows a flush in the thread pool, and is sent at once.
   if (!isServing) send(false);
 }
 

@@ -8,15 +8,14 @@ import { undoMarksMax } from '../limits.ts';
 import type { WalMark } from '../pages/wal-format.ts';
 
 export class UndoMarks {
-  /** Two rings, since an object for each commit would cost more: entry n is at n modulo their size. */
+  /** Two rings are cheaper than an object for each commit. Entry n is at n modulo their size. */
   readonly #sequences: number[] = [];
   readonly #marks: WalMark[] = [];
-  /** the oldest entry */
+  /** The entries are those from `#begin` up to, but excluding, `#end`. */
   #begin = 0;
-  /** behind the newest entry */
   #end = 0;
   #last: number;
-  /** newest commit whose mark had to make room */
+  /** The newest commit whose mark was evicted. */
   #dropped = 0;
 
   /** @param last the number of the commit before the first that is added */
@@ -37,7 +36,7 @@ export class UndoMarks {
     this.#last = sequence;
   }
 
-  /** Where the first commit after `sequence` that is still there began; undefined if that is not known any more. */
+  /** Returns where the first remaining commit after `sequence` began, or undefined if its mark was evicted. */
   firstAfter(sequence: number): WalMark | undefined {
     if (this.#dropped > sequence) return undefined;
     const entry = this.#entryAfter(sequence);
@@ -45,12 +44,12 @@ export class UndoMarks {
     return must(this.#marks[entry % undoMarksMax], 'the undo mark of a commit that is there');
   }
 
-  /** Commits after `sequence` were taken back. */
+  /** Removes the marks of the undone commits after `sequence`. */
   cut(sequence: number): void {
     this.#end = this.#entryAfter(sequence);
   }
 
-  /** From the newest on: what is taken back is never much. */
+  /** Searches from the end, because an undo covers few commits. */
   #entryAfter(sequence: number): number {
     let entry = this.#end;
     while (entry > this.#begin && this.#sequenceOf(entry - 1) > sequence) entry -= 1;

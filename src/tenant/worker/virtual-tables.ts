@@ -28,7 +28,7 @@ export class VirtualTables {
     return this.#names.some(name => text.includes(name));
   }
 
-  /** The schema is another one. */
+  /** Call after a schema change. */
   forget(): void {
     this.#names = undefined;
   }
