@@ -51,7 +51,7 @@ const nodeOf = (
     replicas: noReplicas as unknown as LocalReplicas,
     clock,
     logger: silentLogger,
-    rootState: () => ({ ...own, ...addresses, startTime: 1, version: '1' }),
+    description: () => ({ ...own, ...addresses, startTime: 1, version: '1' }),
     leaseMs: 1200,
     freeBytes: () => Promise.resolve(1e12),
     known: { servers: [own], sysNodes: [other], arbitration: null },
