@@ -1,40 +1,33 @@
 /**
  * A failover drill: copies a running standby into a scratch tenant, opens that for writes, checks it and deletes it. The scratch
- * tenant has its own log, worker thread and incarnation, and is registered nowhere, so nothing can follow, archive or list it.
+ * tenant has its own incarnation.
  *
  * Must never change the standby, or stop the server: a disk error only fails the drill.
  */
 import { laterScn } from '../../standby/closed-scn.ts';
 import type { DrillOutcome } from '../../api/rejoin-types.ts';
+import { abortable } from '../../base/abortable.ts';
 import { isObError, isSurvivable, ObError } from '../../base/errors.ts';
 import { routedVerbMs } from '../../base/limits.ts';
 import { encodeCheckpointFile } from '../../codec/checkpoint-record.ts';
-import { sleep } from '../../platform/clock.ts';
 import type { TenantEngine } from '../../tenant/engine.ts';
-import { openTenantEngine } from '../../tenant/main/sqlite-engine.ts';
-import { WorkerPool } from '../../tenant/main/worker-pool.ts';
 import type { TenantHost } from '../host.ts';
-import { drillCheckMs, drillResultLengthMax, rejoinReserveBytes, scratchCloseMs } from '../limits.ts';
+import { drillCheckMs, drillResultLengthMax, rejoinReserveBytes } from '../limits.ts';
 import { openUserLog } from '../replica-log.ts';
-import { abortable } from '../restore-test.ts';
+import { type ScratchTenant, ScratchWork } from '../scratch-work.ts';
 import { tenantPaths } from '../tenant-paths.ts';
 import { copyCommitted } from '../transfer/database-copy.ts';
 import type { UserTenant } from '../user-tenant.ts';
-import { ScratchWork } from './scratch-work.ts';
-
-type Cleanup = () => Promise<void>;
 
 const integrityCheck = 'PRAGMA integrity_check';
 
 export class Drills {
   readonly scratch: ScratchWork;
-  /** called with the result of each drill that ran to its end */
+  /** Called with the result of each drill that ran to its end. */
   onFinished: (tenant: string, outcome: DrillOutcome) => void = () => {};
-  readonly #host: TenantHost;
 
   constructor(host: TenantHost) {
-    this.#host = host;
-    this.scratch = new ScratchWork(host, 'drill');
+    this.scratch = new ScratchWork(host, 'scratch-drill');
   }
 
   /** A check that fails is reported in the result. Throws OBS_DRILL_*. */
@@ -44,20 +37,7 @@ export class Drills {
     if (row.role === 'PRIMARY' || row.fenced !== null)
       throw new ObError('OBS_DRILL_NOT_STANDBY', { tenant: name });
     try {
-      const outcome = await this.scratch.run(async (dataDirectory, closing) => {
-        const failure = new AbortController();
-        const onFatal = (error: unknown): void => failure.abort(error);
-        const host: TenantHost = { ...this.#host, dataDirectory, cluster: null, onFatal };
-        const cleanups: Cleanup[] = [];
-        try {
-          return await drill(host, tenant, checks, AbortSignal.any([closing, failure.signal]), cleanups);
-        } finally {
-          for (const cleanup of cleanups.reverse())
-            await cleanup().catch((error: unknown) =>
-              host.logger.warn({ tenant: name, error: String(error) }, 'failed to clean up after a drill'),
-            );
-        }
-      });
+      const outcome = await this.scratch.runTenant(scratch => drill(scratch, tenant, checks));
       this.onFinished(name, outcome);
       return outcome;
     } catch (error) {
@@ -69,13 +49,11 @@ export class Drills {
 }
 
 async function drill(
-  host: TenantHost,
+  { host, signal, open }: ScratchTenant,
   tenant: UserTenant,
   checks: readonly string[],
-  signal: AbortSignal,
-  cleanups: Cleanup[],
 ): Promise<DrillOutcome> {
-  const { clock, disk, logger, onFatal } = host;
+  const { clock, disk } = host;
   const { id, name } = tenant.record;
   const { pageBytes, databasePages: pages } = tenant.engine.state();
   const neededBytes = pages * pageBytes + rejoinReserveBytes;
@@ -91,7 +69,7 @@ async function drill(
 
   const copy = { id, name: `${name} (drill)`, incarnation: host.random.uuid() };
   const { incarnation } = copy;
-  const { directory, database, databaseFile: path } = tenantPaths(host.dataDirectory, id);
+  const { database, databaseFile: path } = tenantPaths(host.dataDirectory, id);
   await disk.makeDirectory(database);
   const { position: end, databasePages } = await copyCommitted(tenant, { path, signal });
   const checkpoint = { position: end, databasePages, pageBytes, incarnation };
@@ -102,33 +80,14 @@ async function drill(
     proposalHistory: tenant.log.state().proposalHistory.filter(({ startLsn }) => startLsn <= end.lsn),
     blockBytes: tenant.log.blockBytes,
   });
-  cleanups.push(() => log.close());
-  const expectedModeVersion = log.state().modeVersion;
-  await abortable(log.changeMode({ to: 'APPEND', expectedModeVersion, referenceScn: end.scn }), signal);
-  const pool = new WorkerPool({ workers: 1, stuckMs: routedVerbMs, onFatal });
-  cleanups.push(() => pool.close());
-  const options = { pool, directory, tenant: copy.name, incarnation, log, pageBytes, clock, logger, onFatal };
-  const opening = openTenantEngine({ ...options, mode: 'leader' });
-  const close = (): Promise<void> =>
-    opening.then(
-      engine => engine.close(),
-      () => {},
-    );
-  cleanups.push(() => Promise.race([close(), sleep(clock, scratchCloseMs)]));
-  await abortable(opening.then(commitWrite), signal);
+  const { engine, firstValue } = await open({ ...copy, pageBytes, log }, 'leader');
+  await abortable(commitWrite(engine), signal);
   const firstWriteMs = Math.round(clock.now() - started);
 
   const results: DrillOutcome['checks'][number][] = [];
   for (const sql of [integrityCheck, ...checks]) {
-    const limitMs = sql === integrityCheck ? routedVerbMs : drillCheckMs;
-    const { answer } = pool.longReads.start(
-      copy.name,
-      { path, sql, parameters: [], rowsMax: 1_000 },
-      limitMs,
-    );
     try {
-      const result = await abortable(answer, signal);
-      const value = result.kind === 'rows' ? (result.rows[0]?.[0] ?? null) : null;
+      const value = await firstValue(sql, sql === integrityCheck ? routedVerbMs : drillCheckMs);
       const passed = sql === integrityCheck ? value === 'ok' : value !== null && Number(value) !== 0;
       results.push({ sql, passed, result: String(value ?? 'NULL').slice(0, drillResultLengthMax) });
     } catch (error) {

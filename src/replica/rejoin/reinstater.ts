@@ -17,13 +17,13 @@ import type { StoredTenant } from '../../sys/sys-store.ts';
 import type { TenantHost } from '../host.ts';
 import { rejoinReserveBytes } from '../limits.ts';
 import { copyOrderSchema } from '../provisioner.ts';
+import { ScratchWork } from '../scratch-work.ts';
 import { createFromNetwork } from '../standby-creation.ts';
 import { tenantPaths } from '../tenant-paths.ts';
 import type { TenantRegistry } from '../tenant-registry.ts';
 import type { UserTenant } from '../user-tenant.ts';
 import { type Divergence, findDivergence, reportLoss } from './divergence.ts';
 import { type SaveContext, saveDatabase, saveReport } from './saved-state.ts';
-import { ScratchWork } from './scratch-work.ts';
 
 /** In both orders, `sealed` is `{source}`. */
 export const reinstateOrderSchema = z.object({
@@ -57,7 +57,7 @@ export class Reinstater {
   constructor(host: TenantHost, registry: TenantRegistry) {
     this.#host = host;
     this.#registry = registry;
-    this.scratch = new ScratchWork(host, 'reinstate');
+    this.scratch = new ScratchWork(host, 'scratch-reinstate');
   }
 
   /** Decides what the tenant needs. Unless `planOnly`, a tenant that needs no rewind starts to follow. */

@@ -226,7 +226,7 @@ export class TenantComponents {
       priority: 0,
       birth: { members: [...members], learners: [] },
     };
-    await this.local.restoreTests.removeLeftovers();
+    await this.local.restoreTests.scratch.removeLeftovers();
     await this.transfers.staging.clear();
     await this.#rejoin.removeLeftovers();
     await this.host.sourceContacts?.load();
@@ -271,7 +271,11 @@ export class TenantComponents {
     this.#opened.resolve();
     this.site.stop();
     this.control.stop();
-    await Promise.all([this.control.jobs.stop(), this.local.restoreTests.close(), this.#rejoin.close()]);
+    await Promise.all([
+      this.control.jobs.stop(),
+      this.local.restoreTests.scratch.close(),
+      this.#rejoin.close(),
+    ]);
     for (const stop of this.#stops) stop();
     await this.replicas.close();
     await this.transfers.staging.clear();
