@@ -20,9 +20,9 @@ export interface InspectedArchive {
 }
 
 export interface ArchiveSurvey {
-  /** oldest log first, so that one archive can fill the gap before the next */
+  /** Sorted by oldest log first, so that one archive can fill the gap before the next. */
   readonly readable: readonly InspectedArchive[];
-  /** for the journal: the archives that could not be read */
+  /** Journal notes on the archives that could not be read. */
   readonly notes: readonly string[];
 }
 
@@ -67,9 +67,9 @@ export function* inspectArchive(name: string, isExpected: boolean): Procedure<Ch
 }
 
 export interface ArchivedLog {
-  /** the furthest position of this history in any archive, with its closed SCN, whether it could be copied or not */
+  /** The furthest position of this history in any archive, with its closed SCN, even if it could not be copied. */
   readonly end: LogPosition | null;
-  /** for the journal */
+  /** Notes for the journal. */
   readonly notes: readonly string[];
 }
 

@@ -34,11 +34,11 @@ export type RoleCommand =
   | { readonly kind: 'resume' }
   | { readonly kind: 'rollback' }
   | { readonly kind: 'set-recovery-until'; readonly until: Scn | 'cancel' }
-  /** no role change, so it may run beside one */
+  /** This is not a role change, so it may run during one. */
   | { readonly kind: 'protection'; readonly change: ProtectionChange }
   | { readonly kind: 'leave-restore' };
 
-/** The same for commands that ask for the same: all but the id that only names what one of them would begin. */
+/** Returns a name that is equal for equivalent commands. It omits the fresh operation id. */
 export function commandName(command: RoleCommand): string {
   const asked = Object.entries(command).filter(([key]) => key !== 'kind' && key !== 'operationId');
   return [command.kind, ...asked.map(([key, value]) => `${key}=${String(value)}`)].join(' ');
@@ -46,15 +46,15 @@ export function commandName(command: RoleCommand): string {
 
 export interface CommandResult {
   readonly row: RoleRow;
-  /** the operation whose steps these are; null when there was nothing to do */
+  /** The operation that the steps belong to, or null if there was nothing to do. */
   readonly operationId: string | null;
-  /** this site's steps in the order they ran; planned ones for a dry run */
+  /** This site's steps in the order they ran, or the planned steps of a dry run. */
   readonly steps: readonly StepReport[];
 }
 
 /**
- * Runs a command. An error that leaves a role change half done on this site keeps its code, and has in its details where
- * that stands (`stoppedAt`) and whether it can still be undone (`canRollBack`). A refused rollback has changed nothing.
+ * Runs a command. An error that leaves a role change unfinished keeps its code, and its details give the step
+ * (`stoppedAt`) and whether it can be undone (`canRollBack`). A refused rollback has changed nothing.
  */
 export function* runCommand(context: RoleContext, command: RoleCommand): Procedure<CommandResult> {
   try {
@@ -177,8 +177,8 @@ function* rollback(context: RoleContext, row: RoleRow): Procedure<CommandResult>
 }
 
 /**
- * A claim of this site that reached the archive only after its switchover had been rolled back here would keep the sealed
- * primary closed: it is handed over. What the command says then is that the primary has to be rolled back too.
+ * Returns a late claim to the sealed primary. A claim that reached the archive after this site rolled back its
+ * switchover would keep that primary closed. The report says that the primary must be rolled back too.
  */
 function* handLateClaimBack(context: RoleContext, row: RoleRow): Procedure<StepReport | null> {
   if (row.role !== 'STANDBY' || (yield* call('archive', 'configured')) === null) return null;
@@ -194,7 +194,7 @@ function* handLateClaimBack(context: RoleContext, row: RoleRow): Procedure<StepR
   return { step: 'U2', title: roleSteps.U2.title, site: row.site, state: 'failed', detail, ms: 0 };
 }
 
-/** RECOVER STANDBY UNTIL …: for a standby at rest. `cancel` freezes it where it is. */
+/** Implements RECOVER STANDBY UNTIL for a standby with no role change. `cancel` stops it at its current SCN. */
 function* setRecoveryUntil(context: RoleContext, until: Scn | 'cancel'): Procedure<RoleRow> {
   const { end } = yield* call('local', 'observe');
   const target = until === 'cancel' ? end.scn : until;
@@ -211,7 +211,7 @@ function* setRecoveryUntil(context: RoleContext, until: Scn | 'cancel'): Procedu
   return yield* change(context, guard, row => ({ ...row, recoveryUntilScn: target }));
 }
 
-/** A restore is complete: the tenant is a standby that is paused where it was restored to. */
+/** Completes a restore: the tenant becomes a standby that is paused at the restored SCN. */
 function* leaveRestore(context: RoleContext): Procedure<RoleRow> {
   const { end } = yield* call('local', 'observe');
   return yield* change(
@@ -251,7 +251,7 @@ function* run(context: RoleContext, begun: RoleRow): Procedure<CommandResult> {
   try {
     row = yield* runOperation(context, begun);
   } catch (error) {
-    // The switchover itself is done when only the old primary does not follow yet: that is said in its step.
+    // The switchover is complete even if the old primary does not follow yet. Its step reports that.
     if (!(error instanceof ObError) || error.code !== 'OBS_ROLE_INCOMPLETE') throw error;
     row = context.row();
   }

@@ -30,7 +30,7 @@ import { change, claimLost, load, refuseFenced, rowChanged } from './transition.
 
 type Request<Op extends ControlRequest['op']> = Extract<ControlRequest, { op: Op }>;
 
-/** Requests that run a role change here wait for the lane of role changes; the others do not. */
+/** True for requests that run a role change, and so need the lane (the serial queue of role changes). */
 export const needsLane = (request: ControlRequest): boolean =>
   request.op === 'seal' || request.op === 'unseal' || request.op === 'follow';
 
@@ -78,7 +78,7 @@ function* seal(context: RoleContext, request: Request<'seal'>): Procedure<Contro
   const sealed = row.sealed;
   if (sealed?.operationId !== operationId || isUnfinished(row)) throw rowChanged(row);
   yield* confirmSeal(context, sealed, target.site);
-  // Whoever can not claim in the chain that decides is granted the seal, and the claim made for it.
+  // A target that cannot claim in the deciding archive gets a grant, and this site claims on its behalf.
   const needsGrant =
     sealed.arbiter === 'network'
       ? sealed.target?.site !== target.site
@@ -94,7 +94,7 @@ function* grant(context: RoleContext, request: Request<'grant'>): Procedure<Cont
   return { kind: 'sealed', seal: yield* grantTo(context, sealed, request.target) };
 }
 
-/** The seal of that operation, if it was not given up and no failover has gone past it. */
+/** Returns the operation's seal, unless it was cancelled or a failover has superseded it. */
 function* standingSeal(
   context: RoleContext,
   operationId: string,
@@ -107,7 +107,7 @@ function* standingSeal(
   return row.sealed;
 }
 
-/** Gives the right to open to one site, once. Where the archive decides, the chain is told first, in that site's name. */
+/** Grants the right to open to one site, once. If the archive decides, the epoch is first claimed for that site. */
 function* grantTo(
   context: RoleContext,
   sealed: SealRecord,
@@ -136,7 +136,7 @@ function* grantTo(
   return must(row.sealed, 'granted seal');
 }
 
-/** The sealed primary wants to open again. After this reply this site can never open on that seal. */
+/** Handles the sealed primary's request to reopen. After this reply, this site can never open on that seal. */
 function* cancel(context: RoleContext, request: Request<'cancel'>): Procedure<ControlReply> {
   yield* load(context);
   const { operationId, epoch } = request;
@@ -168,7 +168,7 @@ function* unseal(context: RoleContext, request: Request<'unseal'>): Procedure<Co
   const { operationId, site } = request;
   const mine = row.sealed?.operationId === operationId || row.operation?.id === operationId;
   if (!mine || (row.operation?.id === operationId && row.operation.kind === 'bootstrap')) {
-    // Never sealed for it, or open again already: only make sure that it can not be sealed for it later.
+    // This site never sealed for the operation, or has reopened. Only prevent a later seal for it.
     row = yield* change(
       context,
       each => {
@@ -181,18 +181,18 @@ function* unseal(context: RoleContext, request: Request<'unseal'>): Procedure<Co
   }
   if (row.operation === null || row.operation.kind === 'to-standby') {
     const target = row.sealed?.target ?? row.operation?.seal?.target ?? null;
-    // The caller's word counts for the caller alone; a chain or another site may still have the right to open.
+    // The caller cancels only for itself. The archive or another site may still hold the right to open.
     row = yield* beginReopen(context, target !== null && target.site === site);
   }
   row = yield* runOperation(context, row);
   return { kind: 'writable', epoch: row.epoch };
 }
 
-/** The new primary opened on this site's seal (or this site is a plain standby): pull from it. */
+/** Starts pulling from the new primary, if it opened on this site's seal or this site is a plain standby. */
 function* follow(context: RoleContext, request: Request<'follow'>): Procedure<ControlReply> {
   const row = yield* load(context);
   const seen = context.fencing();
-  // The caller's login showed its epoch a moment before: that sign is what this request is about, no newer one.
+  // The caller's login has just reported this same epoch, so only a newer one blocks the request.
   if (row.fenced !== null || (seen !== null && seen.epoch > request.epoch)) refuseFenced(context, row);
   const { epoch, site, address, openings } = request;
   const sign: EpochSign = { epoch, site, address, certainty: 'opened', openings };

@@ -19,16 +19,16 @@ import type {
 } from './row.ts';
 
 export type ControlRequest =
-  /** who are you, and where does your log stand */
+  /** Requests the site's identity, role and log position. */
   | { readonly op: 'describe' }
   /**
-   * a restarted primary of this epoch asks whether anybody was promoted: this site, or one that follows it. `asked` are the
-   * sites that somebody else asks
+   * A restarted primary of `epoch` asks whether this site or a downstream standby was promoted. `asked` lists the sites
+   * that another site already queries.
    */
   | { readonly op: 'vouch'; readonly epoch: RoleEpoch; readonly asked: readonly { readonly site: string }[] }
-  /** that site is about to begin a switchover. `told` are the sites that somebody else tells */
+  /** Announces the target of a switchover that is about to begin. `told` lists the sites that another site notifies. */
   | { readonly op: 'heir-notice'; readonly heir: Heir; readonly told: readonly { readonly site: string }[] }
-  /** first half of a switchover at the primary, for the caller */
+  /** Runs the first half of a switchover at the primary, with the caller as its target. */
   | {
       readonly op: 'seal';
       readonly operationId: string;
@@ -36,15 +36,15 @@ export type ControlRequest =
       readonly target: SiteAddress;
       readonly archiveName: string | null;
     }
-  /** give the right to open on this seal to the caller, and to nobody else any more */
+  /** Requests the exclusive right to open on this seal. */
   | { readonly op: 'grant'; readonly operationId: string; readonly target: SiteAddress }
-  /** does this seal still stand: asked by a site that needs no grant, for the archive decides */
+  /** Checks that this seal is still valid. The caller needs no grant, because the archive decides. */
   | { readonly op: 'confirm'; readonly operationId: string }
-  /** never open on this seal: asked by the site that sealed, before it opens again */
+  /** The sealed site, before it reopens, asks the recipient never to open on this seal. */
   | { readonly op: 'cancel'; readonly operationId: string; readonly epoch: RoleEpoch }
-  /** the caller has cancelled the operation for itself: open again under a new epoch */
+  /** The caller has cancelled the operation, and asks the recipient to reopen under a new epoch. */
   | { readonly op: 'unseal'; readonly operationId: string; readonly site: string }
-  /** the caller has opened: follow it */
+  /** The caller has opened, and asks the recipient to follow it. */
   | {
       readonly op: 'follow';
       readonly operationId: string;
@@ -53,19 +53,19 @@ export type ControlRequest =
       readonly address: string;
       readonly openings: readonly EpochStart[];
     }
-  /** the caller has opened under a newer epoch after a failover: stop */
+  /** The caller has opened under a newer epoch after a failover, so the recipient must stop. */
   | {
       readonly op: 'fence-notice';
       readonly epoch: RoleEpoch;
-      /** the epoch that was failed over from */
+      /** The epoch that the failover ended. */
       readonly oldEpoch: RoleEpoch;
       readonly site: string;
       readonly address: string | null;
       readonly openings: readonly EpochStart[];
-      /** the sites that passed it on, so that it does not go in circles */
+      /** The sites that forwarded the notice. The list prevents cycles. */
       readonly passed: readonly { readonly site: string }[];
     }
-  /** a fenced primary tells what its log holds after the cut */
+  /** A fenced primary reports what its log holds after the fork point. */
   | {
       readonly op: 'report-suffix';
       readonly epoch: RoleEpoch;
@@ -76,7 +76,6 @@ export type ControlRequest =
 
 type ControlOp = ControlRequest['op'];
 
-/** What a site tells about itself. */
 export interface SiteDescription {
   readonly incarnation: string;
   readonly site: string;
@@ -86,26 +85,28 @@ export interface SiteDescription {
   readonly end: LogPosition;
   readonly sealed: SealRecord | null;
   readonly openings: readonly EpochStart[];
-  /** the last epoch this site itself opened under */
+  /** The last epoch that this site itself opened. */
   readonly opened: { readonly epoch: RoleEpoch } | null;
   readonly fencedBy: { readonly epoch: RoleEpoch } | null;
-  /** the role change under way, if it was given up: nothing opens by it, though its rollback may wait for a dead site */
+  /**
+   * The id of a role change that is being rolled back. It cannot open, though the rollback may wait for a dead site.
+   */
   readonly undoing: string | null;
-  /** this site, or the primary that it has heard of */
+  /** This site if it is primary, otherwise the primary that it knows of. */
   readonly primary: KnownPrimary | null;
 }
 
-/** A site that may have been promoted: it did not answer, or is in the middle of it, or is primary of the same epoch. */
+/** A site that may have been promoted: it did not respond, is being promoted, or is primary of the same epoch. */
 export interface SilentSite {
   readonly site: string;
   readonly address: string;
-  /** the site that it followed */
+  /** The site that it followed. */
   readonly knownTo: string;
-  /** the error that the question ended with; null: it did answer */
+  /** The error of the request, or null if the site responded. */
   readonly problem: SiteProblem | null;
 }
 
-/** An error of the catalogue, of this version's or of another one's. */
+/** A catalogued error, possibly from another release. */
 interface SiteProblem {
   readonly code: string;
   readonly message: string;
@@ -118,14 +119,14 @@ export type ControlReply =
       readonly description: SiteDescription;
       readonly silent: readonly SilentSite[];
     }
-  /** `untold`: the sites behind this one that did not take the notice */
+  /** `untold`: the downstream sites that did not accept the notice. */
   | { readonly kind: 'told'; readonly untold: readonly Pick<SilentSite, 'site' | 'address'>[] }
   | { readonly kind: 'sealed'; readonly seal: SealRecord }
   | { readonly kind: 'cancelled' }
   | { readonly kind: 'writable'; readonly epoch: RoleEpoch }
   | { readonly kind: 'following' }
   | { readonly kind: 'fenced'; readonly ownEpoch: RoleEpoch; readonly suffix: LogSuffix | null }
-  /** the caller is not primary any more: this one is, or knows of a newer epoch */
+  /** The caller is no longer primary: this site is, or knows of a newer epoch. */
   | {
       readonly kind: 'superseded';
       readonly epoch: RoleEpoch;
@@ -322,7 +323,7 @@ const readSuffix = (fields: JsonFields): LogSuffix => ({
   end: fields.object('end', readPosition),
 });
 
-/** Reads a seal: also the form in which an archive chain keeps it. */
+/** Reads a seal. An archive chain stores it in the same form. */
 const readSealRecord = (fields: JsonFields): SealRecord => ({
   operationId: fields.text('operationId'),
   epoch: readEpoch(fields),

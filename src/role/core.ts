@@ -37,12 +37,12 @@ export type Outcome<T> =
   | { readonly kind: 'failed'; readonly error: ObError };
 
 export type RoleInput =
-  /** once, first: the site has started */
+  /** The first input, sent once when the site starts. */
   | { readonly kind: 'boot' }
   | { readonly kind: 'command'; readonly token: number; readonly command: RoleCommand }
   | { readonly kind: 'control'; readonly token: number; readonly request: ControlRequest }
   | { readonly kind: 'epoch-seen'; readonly sign: EpochSign }
-  /** an operator answers for it that no other primary exists */
+  /** An operator confirms that no other primary exists. */
   | { readonly kind: 'open-anyway' }
   | { readonly kind: 'done'; readonly effectId: number; readonly outcome: Outcome<unknown> };
 
@@ -54,16 +54,16 @@ export type RoleOutput =
       readonly outcome: Outcome<CommandResult | ControlReply>;
     }
   | { readonly kind: 'progress'; readonly token: number; readonly report: StepReport }
-  /** the row changed, the reason why writes are refused, or the role change that runs */
+  /** The row, the reason for refusing writes or the running role change has changed. */
   | { readonly kind: 'changed' };
 
 export interface RoleView {
   readonly row: RoleRow;
-  /** why the tenant takes no writes although this site holds, or held, the right to them; null when it serves or is a standby */
+  /** Why a current or former primary refuses writes. Null if it accepts them, or is a standby. */
   readonly writesRefused: ObError | null;
-  /** why no other site may copy its log: the primary of a newer epoch may not have all of it; null when they may */
+  /** Why other sites may not copy this log (a newer primary may lack part of it), or null if they may. */
   readonly logRefused: ObError | null;
-  /** the id of the role change that runs at this moment */
+  /** The id of the running role change. */
   readonly running: string | null;
 }
 
@@ -80,7 +80,7 @@ interface Entrant {
   readonly name: string;
   readonly token: number;
   readonly procedure: Procedure<CommandResult | ControlReply>;
-  /** absent for a request of another site, and for this site's own work */
+  /** Absent for a remote site's request and for this site's own work. */
   readonly command?: RoleCommand;
 }
 
@@ -92,31 +92,33 @@ export class RoleCore {
   #now: WallMicros;
   #fencing: EpochSign | null = null;
   #openAnyway = false;
-  /** why the restart check lets nobody write yet; null when it is done, or was not needed */
+  /** Why the restart check blocks writes. Null once it has passed, or if it was not needed. */
   #unconfirmed: ObError | null;
-  /** the epoch that this site started in, until its restart check has passed */
+  /** The epoch that this site started in, until its restart check has passed. */
   #uncheckedEpoch: RoleEpoch | null;
-  /** what a site does by itself and is under way, each at most once */
+  /** The names of the running background tasks. At most one of each runs. */
   readonly #errands = new Set<string>();
-  /** of failovers, not answered yet; each is one of the procedures, and bounded with them */
+  /** The fence notices that await a response. Each is a procedure, so the procedure limit bounds them. */
   readonly #notices = new Set<Notice>();
-  /** the epoch whose primary was looked for last */
+  /** The last epoch whose primary was searched for. */
   #searchedEpoch = 0;
   #lane: Running | null = null;
-  /** the restarted site is finding out what it is */
+  /** The restarted site is still determining its role. */
   #booting = false;
-  /** who asked for the lane meanwhile; they get it afterwards, in this order */
+  /** The role changes that wait for the lane during startup, in arrival order. */
   #queue: Entrant[] = [];
   #nextEffectId = 1;
-  /** the restart check has asked somebody who did not answer */
+  /** The restart check is waiting for a site that did not respond. */
   #silent = false;
-  /** of the commands that wait to finish an interrupted failover; it lasts until the restart check has asked once more */
+  /**
+   * The waiver of the commands that wait to finish an interrupted failover. It lasts one round of the restart check.
+   */
   #waiver: Waiver = noWaiver;
   readonly #waiting = new Map<number, Running>();
   #outputs: RoleOutput[] = [];
   #active: Running | null = null;
   readonly #stepStarts = new Map<StepId, WallMicros>();
-  /** whose steps those are */
+  /** The operation that `#stepStarts` belongs to. */
   #steppedOperation = '';
   readonly #context: RoleContext;
 
@@ -193,7 +195,7 @@ export class RoleCore {
     return {
       row: this.#row,
       writesRefused: this.#writesRefused(),
-      // Whoever does not answer may need this log first: a changed password is in it.
+      // A site that does not respond may need this log first, because it can contain a changed password.
       logRefused: forked ?? (this.#silent ? null : this.#unconfirmed),
       running: this.#lane?.name ?? null,
     };
@@ -209,7 +211,7 @@ export class RoleCore {
     const superseded = this.#superseded();
     if (superseded !== null) return superseded;
     const row = this.#row;
-    // An opening that waits for somebody who does not answer: that is what its operator must know.
+    // If a promotion waits for an unresponsive site, the operator needs to see that cause.
     if (this.#silent && this.#unconfirmed !== null) return this.#unconfirmed;
     if (row.sealed !== null || isUnfinished(row)) {
       if (row.operation?.kind === 'undo' || (row.role === 'STANDBY' && row.opening === null)) return null;
@@ -268,13 +270,13 @@ export class RoleCore {
     else this.#start(request.op, procedure, token);
   }
 
-  /** A notice holds against every row until it is answered: a standby may decide to open meanwhile. */
+  /** A notice applies to each new row until it is answered, because a standby may decide to open meanwhile. */
   *#answerNotice(notice: Notice): Procedure<ControlReply> {
     this.#notices.add(notice);
     try {
       return yield* handleControl(this.#context, notice);
     } catch (error) {
-      // Its sender may never ask again: what has stopped this site in memory must get into the row.
+      // The sender may never retry, so the fence that is in memory must still reach the row.
       if (this.#fencing !== null && error instanceof ObError)
         this.#startErrand('heed-notice', this.#heed(this.#fencing));
       throw error;
@@ -290,8 +292,9 @@ export class RoleCore {
   }
 
   /**
-   * A role change runs alone. The same one asked for again joins it; another one is refused. What a restarted site does by
-   * itself (its restart check, an opening it finishes) is waited for, unless that waits for somebody who does not answer.
+   * Runs one role change at a time. A repeated request joins the running one, and a different one is refused. Requests
+   * wait for a restarted site's own work (its restart check, or a promotion that it finishes), unless that work is
+   * blocked on an unresponsive site.
    */
   #enterLane(entrant: Entrant): void {
     const { name, token, procedure } = entrant;
@@ -316,7 +319,7 @@ export class RoleCore {
     });
   }
 
-  /** Waiting is no help while the restart check holds up an opening: the operator is told its cause. */
+  /** If the restart check blocks a promotion, waiting would not help, so the error gives the check's cause. */
   #laneRefusal(command: RoleCommand | undefined): ObError {
     const { tenant, step } = this.#row;
     const operation = this.#row.operation?.id ?? this.#lane?.name;
@@ -346,14 +349,14 @@ export class RoleCore {
     this.#start('heed-epoch', this.#heed(sign));
   }
 
-  /** In memory, before anything is awaited: from here on no procedure gets past a guard. */
+  /** Fences in memory, before any effect, so that no procedure passes a guard from here on. */
   #stopAtOnce(sign: EpochSign): void {
     if (!mustStop(this.#row, sign)) return;
     if (this.#fencing === null || this.#fencing.epoch < sign.epoch) this.#fencing = sign;
     this.#outputs.push({ kind: 'changed' });
   }
 
-  /** A newer epoch is heeded until the row says so, however long the store takes. */
+  /** Retries until the row records the newer epoch, however long the store is unavailable. */
   *#heed(sign: EpochSign): Procedure<undefined> {
     for (;;) {
       try {
@@ -402,7 +405,7 @@ export class RoleCore {
     return undefined;
   }
 
-  /** The decision was durable before the site stopped: the opening is finished without being asked. */
+  /** Finishes, without a command, a promotion whose decision was durable before the site stopped. */
   *#finishOpening(): Procedure<CommandResult> {
     const context = this.#context;
     const row = yield* this.#loadAtStart();
@@ -420,7 +423,7 @@ export class RoleCore {
     return { row: after, operationId: row.operation?.id ?? null, steps: [] };
   }
 
-  /** A primary serves after a restart once nobody can be primary of a newer epoch. */
+  /** Opens a restarted primary for writes once no site can be primary of a newer epoch. */
   *#serve(): Procedure<undefined> {
     if (!(yield* confirmEpoch(this.#context, refusal => this.#wait(refusal)))) return undefined;
     for (;;) {
@@ -434,7 +437,7 @@ export class RoleCore {
         return undefined;
       } catch (error) {
         if (!(error instanceof ObError) || error.code === 'OBS_ROLE_STOPPED') throw error;
-        // Another program may have the database's lock, or the engine is opened anew: nobody else would ask again.
+        // Another program may hold the database's lock, or the engine may be reopening. Only this loop retries.
         this.#wait(error);
       }
       yield* call('timer', 'sleep', this.#context.settings.fenceRetryMs);
@@ -452,7 +455,7 @@ export class RoleCore {
   #learn(row: RoleRow): void {
     if (row.revision < this.#row.revision) return;
     this.#row = row;
-    // The doubt was about the epoch that it has lost; whatever it is promoted to later has been confirmed on the way.
+    // The refusal concerned the epoch that this site has lost. A later promotion runs its own checks.
     if (!holdsWrites(row)) this.#unconfirmed = null;
     else for (const notice of this.#notices) this.#stopFor(notice);
     this.#outputs.push({ kind: 'changed' });
@@ -488,7 +491,7 @@ export class RoleCore {
         this.#end(running, { kind: 'ok', value: next.value });
         return;
       }
-      // A restart check that waits for a site is no step: it asks for as long as that stays away.
+      // A sleep resets the count, because the restart check retries for as long as a site is unreachable.
       running.effects = next.value.port === 'timer' ? 0 : running.effects + 1;
       assert(!running.lane || running.effects <= roleEffectsMax, 'a role change ends');
       const effectId = this.#nextEffectId;
@@ -524,7 +527,7 @@ export class RoleCore {
     if (archiveToFence(row) !== null && !isUnfinished(row))
       this.#startErrand('fence-archive', this.#fenceArchive());
     if (this.#booting) return;
-    // At every start, for an address may be another by then, and at every new epoch.
+    // The search runs at every new epoch, and at every start because an address may have changed.
     if (row.epoch > this.#searchedEpoch && searches(row)) this.#startErrand('find-primary', this.#search());
     if (lacksLineage(row)) this.#startErrand('recover-lineage', recoverLineage(this.#context));
   }
@@ -532,7 +535,7 @@ export class RoleCore {
   #startErrand(name: string, procedure: Procedure<undefined>): void {
     if (this.#errands.has(name)) return;
     this.#errands.add(name);
-    // Refused while too much is under way: the next procedure that ends begins it.
+    // If too many procedures are running, the task starts when the next one ends.
     if (this.#start(name, procedure) === null) this.#errands.delete(name);
   }
 
@@ -545,7 +548,7 @@ export class RoleCore {
     const newer = yield* fenceArchive(this.#context);
     if (newer === null) return;
     this.#epochSeen(newer);
-    // The errand restarts at once if the row does not record the fence yet.
+    // The task restarts at once if the row does not record the fence yet.
     yield* call('timer', 'sleep', this.#context.settings.fenceRetryMs);
   }
 

@@ -19,9 +19,9 @@ export interface RoleDriverOptions {
   readonly ports: RolePorts;
   readonly settings: RoleSettings;
   readonly clock: RoleClock;
-  /** called when the row, the reason why writes are refused, or the role change that runs is another */
+  /** Called when the row, the reason for refusing writes or the running role change has changed. */
   readonly onChange?: (view: RoleView) => void;
-  /** a port failed with something that is no `ObError`, or an invariant broke: the process has to end */
+  /** Called when a port throws an uncatalogued error or an invariant breaks. The process must exit. */
   readonly onFatal: (error: unknown) => void;
 }
 
@@ -31,7 +31,7 @@ interface Caller {
   readonly progress: ((report: StepReport) => void) | undefined;
 }
 
-/** Effects that only look or wait; the others on the local tenant are queued. */
+/** These effects bypass the queue that serializes the other effects on the local tenant. */
 const unqueued: ReadonlySet<RoleEffect['kind']> = new Set([
   'local.observe',
   'local.refuseWrites',
@@ -47,7 +47,7 @@ export class RoleDriver {
   readonly #callers = new Map<number, Caller>();
   #nextToken = 1;
   #localQueue: Promise<unknown> = Promise.resolve();
-  /** counts refusals, so that an opening that was already running when writes were refused is refused again */
+  /** Counts write refusals, so that one that arrives during a promotion is repeated after it. */
   #refusals = 0;
   #refusal = '';
   #closed = false;
@@ -75,7 +75,7 @@ export class RoleDriver {
     return this.#ask(token => ({ kind: 'command', token, command }), progress) as Promise<CommandResult>;
   }
 
-  /** A request of an authenticated peer; `body` is unchecked JSON, the answer is a `ControlReply`. */
+  /** Handles a request from an authenticated remote site. `body` is unvalidated JSON. */
   async control(op: string, body: unknown): Promise<ControlReply> {
     const request = decodeControlRequest(
       typeof body === 'object' && body !== null && !Array.isArray(body) ? { ...body, op } : { op },
@@ -84,17 +84,17 @@ export class RoleDriver {
     return (await this.#ask(token => ({ kind: 'control', token, request }))) as ControlReply;
   }
 
-  /** Somebody knows of this epoch: a peer's handshake, a role entry of the log, a fenced archiver. */
+  /** Reports an epoch seen in a remote site's handshake, in a role entry of the log, or by a fenced archiver. */
   epochSeen(sign: EpochSign): void {
     this.#step({ kind: 'epoch-seen', sign });
   }
 
-  /** Ends the restart check on an operator's word. */
+  /** Skips the restart check at an operator's request. */
   openAnyway(): void {
     this.#step({ kind: 'open-anyway' });
   }
 
-  /** Forgets what is in progress; its callers are told. The row says what to resume. */
+  /** Abandons running procedures and rejects their callers. The row records what to resume. */
   async close(): Promise<void> {
     this.#closed = true;
     const error = this.#stoppedError();
@@ -142,7 +142,7 @@ export class RoleDriver {
         this.#perform(output.effectId, output.effect);
         return;
       case 'reply': {
-        // Token 0 is the core's own: an opening that a restart finishes.
+        // Token 0 has no caller: it belongs to work that the core started itself.
         const caller = this.#callers.get(output.token);
         this.#callers.delete(output.token);
         if (output.outcome.kind === 'ok') caller?.resolve(output.outcome.value);
@@ -186,7 +186,7 @@ export class RoleDriver {
     >;
     const method = must(port[effect.method], `method of the port ${effect.port}`);
     const result = await method.call(port, ...effect.parameters);
-    // Writes were refused while the engine was being opened: it must not stay open until the fence gets its turn.
+    // Writes were refused during the promotion. The engine must not stay open until the queued fence runs.
     if (effect.kind === 'local.promote' && this.#refusals !== before) {
       await this.#options.ports.local.refuseWrites(this.#refusal);
     }

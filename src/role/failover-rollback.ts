@@ -9,7 +9,7 @@ import { call, type Procedure, type RoleContext } from './procedure.ts';
 import type { RoleOperation, RoleRow } from './row.ts';
 import { begin, current, finish, refuseFenced, rowChanged } from './transition.ts';
 
-/** V1: from here on the failover only goes back. */
+/** Begins V1. From here on the failover can only be rolled back. */
 export function* beginUndoActivate(context: RoleContext, operation: RoleOperation): Procedure<RoleRow> {
   const doubt = context.row().step === 'F4' ? yield* refuseClaimed(context, operation) : null;
   return yield* begin(context, {
@@ -26,8 +26,8 @@ export function* beginUndoActivate(context: RoleContext, operation: RoleOperatio
 }
 
 /**
- * An unusable archive does not prevent the rollback. Should the claim be there after all, the old primary stops
- * when it sees it, and the next failover of this site goes on from that claim.
+ * An unusable archive does not prevent the rollback. If it has the claim after all, the old primary stops when it sees
+ * it, and this site's next failover continues from that claim.
  */
 function* refuseClaimed(context: RoleContext, operation: RoleOperation): Procedure<string | null> {
   const archive = yield* call('archive', 'configured');
@@ -45,13 +45,13 @@ function* refuseClaimed(context: RoleContext, operation: RoleOperation): Procedu
   }
 }
 
-/** A failover that was forced past this site's own seal leaves the switchover as it found it, unless a newer epoch has ended that. */
+/** Restores this site's own seal that a forced failover overrode, unless a newer epoch has ended the switchover. */
 const withSealBack = (row: RoleRow, { seal }: RoleOperation): RoleRow =>
   seal?.epoch === row.epoch
     ? { ...row, sealed: seal, cancelled: row.cancelled.filter(id => id !== seal.operationId) }
     : row;
 
-/** V1: the log takes the source's bytes again, unless the site was fenced. */
+/** V1: the standby resumes pulling from its source, unless the site was fenced. */
 export function* giveUpFailover(context: RoleContext, row: RoleRow): Procedure<RoleRow> {
   const { end } = yield* call('local', 'observe');
   yield* call('local', 'changeMode', 'RAW_WRITE', end.scn);

@@ -39,7 +39,7 @@ import { advance, begin, change, claimLost, current, load, refuseFenced, rowChan
 
 export interface ActivateOrder {
   readonly operationId: string;
-  /** how many milliseconds of the primary may be missing here; null: no bound */
+  /** The most milliseconds of the primary's log that may be lost, or null for no limit. */
   readonly maxLagMs: number | null;
   readonly force: boolean;
   readonly overrides?: readonly FailoverOverride[];
@@ -51,7 +51,7 @@ interface ActivateFinding {
   readonly local: LocalObservation;
   readonly protection: ProtectionVerdict | undefined;
   readonly detail: string;
-  /** of the local log when it was judged */
+  /** The epoch of the local log at the time of the checks. */
   readonly epoch: RoleEpoch;
 }
 
@@ -65,7 +65,7 @@ function refuseNoActivation(context: RoleContext, row: RoleRow, force: boolean):
     throw new ObError('OBS_ROLE_NOT_STANDBY', { tenant: row.tenant, role: row.role });
   }
   if (row.sealed !== null && !force) {
-    // Whoever holds the right to open on this seal may do so at any moment.
+    // The site that holds the right to open on this seal may do so at any moment.
     throw new ObError('OBS_ROLE_OPERATION_UNFINISHED', {
       status: 'sealed',
       operation: row.sealed.operationId,
@@ -85,7 +85,7 @@ function refuseNoActivation(context: RoleContext, row: RoleRow, force: boolean):
   });
 }
 
-/** F1 alone, for a dry run: leaves no trace, and the standby follows on whatever was found. */
+/** Runs only F1, for a dry run. It records nothing, and the standby resumes pulling whatever the result. */
 export function* verifyActivation(context: RoleContext, order: ActivateOrder): Procedure<ActivateFinding> {
   refuseNoActivation(context, context.row(), order.force);
   try {
@@ -118,8 +118,8 @@ function* lostSuccessor(context: RoleContext, { by }: FencedRecord): Procedure<S
 }
 
 /**
- * F1 of a site that may be activated: looks for the primary, takes what that has archived, and stops pulling, so that what
- * is judged is what will be opened. Whoever does not go on to record the failover starts pulling again.
+ * F1: probes for the primary, copies its archived log and stops pulling, so that the log that is checked is the log
+ * that will be opened. A caller that does not record the failover must restart pulling.
  */
 function* checkActivation(context: RoleContext, order: ActivateOrder): Procedure<ActivateFinding> {
   const row = context.row();
@@ -171,10 +171,10 @@ function withArchived(context: RoleContext, contact: SourceContact, end: LogPosi
   return { end: { lsn: end.lsn, scn: end.scn }, time };
 }
 
-/** Another server of this site may have heard the primary last, by a clock of its own. */
+/** The last contact with the primary may have been timed by the clock of another server of this site. */
 const clockSkewMicrosMax = 1_000_000;
 
-/** What is not applied is not there: the log is cut behind what is applied. */
+/** Log that is not applied counts as lost, because the failover truncates after the applied log. */
 function judgeLag(context: RoleContext, order: ActivateOrder, local: LocalObservation): string {
   if (!skips(order, 'unapplied')) refuseUnapplied(local);
   const cutAway =
@@ -189,7 +189,7 @@ function judgeLag(context: RoleContext, order: ActivateOrder, local: LocalObserv
   if (end === null || time === null) return unknown('the primary never reported its log end to this standby');
   if (time - context.now() > clockSkewMicrosMax)
     return unknown('the local clock is earlier than the last contact with the primary');
-  // The primary may have gone on for as long as it has not been heard; what it had then and is not applied comes on top.
+  // The primary may have kept writing since the last contact. Its known but unapplied log adds to that.
   const silentMs = Math.max(0, (context.now() - time) / 1000);
   const isBehind = Math.max(end.lsn, local.end.lsn) > local.appliedLsn;
   const knownScn = end.lsn >= local.end.lsn ? end.scn : local.end.scn;
@@ -202,7 +202,7 @@ function judgeLag(context: RoleContext, order: ActivateOrder, local: LocalObserv
   return `at most ${lagMs} ms of the primary's log is missing${cutAway}`;
 }
 
-/** Log that could not be applied is not what a delay keeps back: nobody decided to lose it. */
+/** Unlike log held back by an apply delay, log that failed to apply is a loss that no operator chose. */
 function refuseUnapplied({ applyProblem, appliedLsn, end }: LocalObservation): void {
   if (applyProblem === null) return;
   throw new ObError('OBS_ROLE_APPLY_STOPPED', { applied: appliedLsn, end: end.lsn, why: applyProblem });
@@ -210,14 +210,14 @@ function refuseUnapplied({ applyProblem, appliedLsn, end }: LocalObservation): v
 
 type KnownEnd = NonNullable<SourceContact['end']>;
 
-/** The history of the primary is known as far as it told, or as its log is here. */
+/** Returns the later of the end that the primary reported and the end of the local log. */
 const laterOf = (told: KnownEnd | null, here: KnownEnd): KnownEnd =>
   told !== null && told.lsn > here.lsn ? told : { lsn: here.lsn, scn: here.scn };
 
-/** F1 and F2's record. Pulling goes on when the failover is refused, or could not be recorded. */
+/** Runs F1 and records F2. Pulling resumes if the failover is refused or could not be recorded. */
 export function* beginActivate(context: RoleContext, order: ActivateOrder): Procedure<RoleRow> {
   const before = yield* load(context);
-  // Before anything is stopped: a primary that is refused has no pull to go on with.
+  // This check comes first, because the handler below must not start pulling on a primary.
   refuseNoActivation(context, before, order.force);
   try {
     return yield* checkAndRecord(context, before, order);
@@ -227,12 +227,12 @@ export function* beginActivate(context: RoleContext, order: ActivateOrder): Proc
   }
 }
 
-/** Whether the failover is in the row, whatever its writer was told. */
+/** Checks whether the row records the failover, even if its write reported an error. */
 function* isRecorded(context: RoleContext, operationId: string): Procedure<boolean> {
   try {
     yield* load(context);
   } catch (error) {
-    // Not known, then: F2 stops the pull by itself, and nothing else would start it.
+    // The row is unknown. Resuming is the safe choice: F2 stops pulling itself, and nothing else would start it.
     if (!isObError(error)) throw error;
   }
   return context.row().operation?.id === operationId;
@@ -271,9 +271,9 @@ function* checkAndRecord(context: RoleContext, before: RoleRow, order: ActivateO
       recoveryUntilScn: local.end.scn,
       sealed: null,
       fenced: null,
-      // The heir of a seal may have opened under the next epoch, and must not win a tie when it returns.
+      // The switchover target may have opened under the next epoch, and must not win a tie when it returns.
       ceded: mayHaveHeir(row) ? roleEpoch(Math.max(row.ceded, row.epoch + 1)) : row.ceded,
-      // A switchover that got stuck, and a seal of our own, are given up; a rollback brings the seal back.
+      // The failover cancels a stuck switchover and this site's own seal. A rollback restores the seal.
       cancelled: cancelledBy(row),
     }),
   });
@@ -334,7 +334,7 @@ function cancelledBy(row: RoleRow): readonly string[] {
   return row.sealed === null ? first : withCancelled({ ...row, cancelled: first }, row.sealed.operationId);
 }
 
-/** F2: no replica takes log any more. */
+/** F2: all replicas stop accepting log. */
 export function* stopTakingLog(context: RoleContext, row: RoleRow): Procedure<RoleRow> {
   yield* call('local', 'stopPulling');
   const { end, accessMode } = yield* call('local', 'observe');
@@ -347,10 +347,10 @@ export function* stopTakingLog(context: RoleContext, row: RoleRow): Procedure<Ro
   return yield* advance(context, row, 'F3', each => ({ ...each, switchoverStatus: 'FLASHBACK' }));
 }
 
-/** F3: what is behind the last whole transaction goes; there the new history starts. */
+/** F3: truncates the log after the last whole transaction, where the new history starts. */
 export function* cutLog(context: RoleContext, row: RoleRow): Procedure<RoleRow> {
   const { operation } = current(row);
-  // Whoever goes on with a failover that another began must have applied what it cuts behind.
+  // A new leader that resumes this failover must apply the received log before it truncates.
   yield* call('local', 'stopPulling');
   const before = yield* call('local', 'observe');
   if (!skips(operation, 'unapplied')) refuseUnapplied(before);
@@ -371,12 +371,12 @@ export function* cutLog(context: RoleContext, row: RoleRow): Procedure<RoleRow> 
 export function* claimAndActivate(context: RoleContext, row: RoleRow): Procedure<RoleRow> {
   const { operation } = current(row);
   const cut = must(operation.cut, 'cut of a failover');
-  // Asked once more now that this site's row says what it is about to do: a primary that returns later waits for the end
-  // of it, one that returned before answers here.
+  // Probe again now that the row records the failover. A primary that returns later waits for its outcome, and one that
+  // has already returned responds here.
   if (!skips(operation, 'primary')) yield* refuseAlive(context);
   const claimed = yield* claimForFailover(context, operation);
   if (claimed.lostTo !== null) {
-    // Somebody else was promoted, or opened again: nothing was claimed here, the standby goes on being one.
+    // Another site was promoted or reopened. This site claimed nothing, and remains a standby.
     const given = yield* advance(context, row, 'V1', each => ({
       ...each,
       operation: { ...operation, kind: 'undo-activate' },
@@ -438,7 +438,7 @@ interface FailoverClaim {
   readonly epoch: RoleEpoch;
   readonly detail: string;
   readonly lostTo: EpochClaim | null;
-  /** the archive in which the claim failed, and why */
+  /** The archive in which the claim failed, and the reason. */
   readonly unfenced: { readonly archive: string; readonly why: string } | null;
 }
 

@@ -17,13 +17,13 @@ import { load } from './transition.ts';
 
 export type Notice = Extract<ControlRequest, { op: 'fence-notice' }>;
 
-/** A site that is fenced itself has no say about the old history any more. */
+/** A site that is itself fenced no longer sends notices about the old history. */
 export const owesNotice = (row: RoleRow): boolean =>
   row.fenced === null && row.unfenced !== null && row.unfenced.address !== null;
 
 /**
- * Whose word the notice is: this site's own while it is primary, else that of the primary it follows, as that one opened it.
- * Null: this standby does not know that one yet, or is in the middle of a role change.
+ * Returns the primary that the notice speaks for: this site while it is primary, otherwise the primary that it follows.
+ * Returns null if a standby does not know its primary yet, or is in a role change.
  */
 function openerOf(context: RoleContext, row: RoleRow): Pick<Notice, 'epoch' | 'site' | 'address'> | null {
   const { epoch, site, openings } = row;
@@ -34,8 +34,8 @@ function openerOf(context: RoleContext, row: RoleRow): Pick<Notice, 'epoch' | 's
 }
 
 /**
- * After a failover: tells until the old history has no primary, also when this site has handed its role on since, for the
- * certificate is here. Returns the sign of one that this site has to yield to.
+ * Repeats the fence notice until the old history has no primary. This continues after a later switchover, because the
+ * loss certificate is stored here. Returns the sign of a primary that this site must yield to.
  */
 export function* notifyOldPrimary(context: RoleContext): Procedure<EpochSign | null> {
   for (;;) {
@@ -57,7 +57,7 @@ export function* notifyOldPrimary(context: RoleContext): Procedure<EpochSign | n
       openings: row.openings,
       passed: [],
     });
-    // A standby hears of a newer primary from its source.
+    // A standby learns of a newer primary from its source.
     if (reply?.kind === 'superseded' && holdsWrites(row) && supersedes(reply, row)) {
       const { epoch, site, address, openings } = reply;
       return { epoch, site, address, openings, certainty: 'opened' };
@@ -78,8 +78,8 @@ export function* notifyOldPrimary(context: RoleContext): Procedure<EpochSign | n
 }
 
 /**
- * Through the site that this one followed where the primary itself is not reached. Null: no answer. A site that has opened
- * again since its failover may have followed one of the new history last, which has nothing to say about the old one.
+ * Sends the notice to the old primary or, failing that, to this site's source. Returns null if neither responds. A site
+ * that has reopened since its failover skips its source, which may belong to the new history.
  */
 function* tell(
   context: RoleContext,
@@ -98,17 +98,20 @@ function* tell(
   return null;
 }
 
-/** Whether the site that was given this one's seal has to be asked before anything is made of the notice. */
+/** True if the notice must first be forwarded to the site that was granted this site's seal. */
 export const asksHeirFirst = (row: RoleRow, notice: Pick<Notice, 'site'>): boolean =>
   row.fenced === null && !holdsWrites(row) && handedTo(row, notice.site) !== null;
 
-/** `noted`: nobody from here on wrote the old history. Throws when a site that may have gone on with it does not answer. */
+/**
+ * Replies `noted` if neither this site nor its successors wrote the old history. Throws if a site that may have
+ * continued it does not respond.
+ */
 export function* answerNotice(context: RoleContext, notice: Notice): Procedure<ControlReply> {
   let row = yield* load(context);
-  // It came back to the one it speaks for, by way of a standby of that one.
+  // The notice has returned to the primary that it speaks for, by way of one of its standbys.
   if (notice.site === row.site && notice.epoch === row.epoch) return { kind: 'noted' };
   if (notice.passed.some(({ site }) => site === row.site)) return { kind: 'noted' };
-  // A sealed primary is nobody's yet: if its heir opened and is the one that stays, it will follow that one.
+  // A sealed primary waits for its switchover target's reply. If that site opened and prevails, this one follows it.
   const heirFirst = asksHeirFirst(row, notice);
   if (!heirFirst) row = yield* heedNotice(context, notice);
   if (holdsWrites(row)) return superseded(context, row);
@@ -128,8 +131,8 @@ export function* answerNotice(context: RoleContext, notice: Notice): Procedure<C
 }
 
 /**
- * A primary of the sender's own epoch that is sealed, and could not yield. Its history may be opened again, here or by its heir: unless
- * it wins the tie the sender has to ask until that is decided.
+ * Replies for a sealed primary of the sender's own epoch that could not yield. Its history may still be opened, here or
+ * by its switchover target, so unless it wins the tie the sender must retry until that is decided.
  */
 function answerTie(context: RoleContext, row: RoleRow, notice: Notice): ControlReply {
   if (row.site > notice.site) return superseded(context, row);
@@ -153,7 +156,10 @@ const superseded = (context: RoleContext, { epoch, site, openings }: RoleRow): C
   openings,
 });
 
-/** Who went on from this site's log, if that is not the sender: its heir, the site that it follows, or has to follow yet. */
+/**
+ * Returns the address of the site, other than the sender, that continued this site's log: its switchover target, its
+ * source, or the primary that it has yet to follow.
+ */
 function* nextOf(context: RoleContext, row: RoleRow, notice: Notice): Procedure<string | null> {
   const heir = handedTo(row, notice.site);
   if (heir !== null || fenceOf(row) !== null) return heir?.address ?? null;
@@ -183,14 +189,14 @@ function ownAnswer(row: RoleRow, notice: Notice, next: string | null): ControlRe
   const { opening } = row;
   const fenced = fenceOf(row);
   if (fenced !== null) return { kind: 'fenced', ownEpoch: fenced.ownEpoch, suffix: fenced.suffix };
-  // The primary of the old epoch, and a standby of the new one by now: its log did not go past the cut.
+  // This may be the old epoch's primary, now a standby of the new one because its log did not pass the fork point.
   const cut = forkPoint(notice.openings, notice.oldEpoch);
-  // An heir that was passed over, and has nothing to count, did not go on from here.
+  // A bypassed switchover target with nothing to report did not continue this log.
   const wentOn = next !== null && next !== row.passedOver?.address;
   if (wentOn || cut === null || opening === null || opening.epoch < notice.oldEpoch) {
     return { kind: 'noted' };
   }
-  // One that was primary only after the failover says nothing about what was lost in it.
+  // A site that became primary only after the failover cannot report that failover's loss.
   const isLater = notice.openings.some(
     ({ epoch, site }) => epoch > notice.oldEpoch && epoch === opening.epoch && site === row.site,
   );

@@ -27,7 +27,7 @@ import {
 import { describePeer, describeSource } from './seal-search.ts';
 import { change, load, rowChanged } from './transition.ts';
 
-/** The site wrote the history of its epoch, so that its log may hold what a newer primary never had. */
+/** True if this site wrote the history of its epoch, so that its log may hold entries that a newer primary lacks. */
 export const wroteHistory = (row: RoleRow): boolean =>
   row.fenced === null &&
   (holdsWrites(row) ||
@@ -35,16 +35,16 @@ export const wroteHistory = (row: RoleRow): boolean =>
     row.operation?.kind === 'to-standby' ||
     row.operation?.kind === 'reopen');
 
-/** Whether a sign obliges this site to stop at once. Asked before anything is loaded or awaited. */
+/** True if the sign obliges this site to stop at once. The core checks this before any effect. */
 export const mustStop = (row: RoleRow, sign: EpochSign): boolean =>
   supersedes(sign, row) && (holdsWrites(row) || (wroteHistory(row) && sign.certainty === 'opened'));
 
-/** Takes note of a newer epoch. A primary stops; a standby remembers the epoch. Resolves with the row after it. */
+/** Handles a newer epoch: a primary stops, and a standby records the epoch. Returns the resulting row. */
 export function* heedEpoch(context: RoleContext, seen: EpochSign): Procedure<RoleRow> {
   if (holdsWrites(context.row()) && supersedes(seen, context.row())) {
     yield* call('local', 'refuseWrites', `epoch ${seen.epoch} of site ${seen.site}`);
   }
-  // Asked for first: what this log held before anything of the newer epoch can have come.
+  // Read the log's end first, before any log of the newer epoch can arrive.
   const { end } = yield* call('local', 'observe');
   const row = yield* load(context);
   if (!supersedes(seen, row) && row.fenced === null) return row;
@@ -57,7 +57,7 @@ export function* heedEpoch(context: RoleContext, seen: EpochSign): Procedure<Rol
   return yield* settleSealed(context, sign);
 }
 
-/** The old primary gave way to what this site's failover claimed, and tells of it: nobody has opened under it yet. */
+/** True if the sign only echoes the claim of this site's own failover, under which no site has opened yet. */
 function* isOwnClaim(context: RoleContext, { epoch, openings }: EpochSign): Procedure<boolean> {
   const { operation, step, site } = context.row();
   if (operation?.kind !== 'activate' || step !== 'F4') return false;
@@ -65,7 +65,7 @@ function* isOwnClaim(context: RoleContext, { epoch, openings }: EpochSign): Proc
   return (yield* call('archive', 'configured')) !== null;
 }
 
-/** Asks the newer primary where its history left ours, when the sign did not say. */
+/** Asks the newer primary for its epoch starts if the sign lacks them. */
 function* completeSign(context: RoleContext, sign: EpochSign): Procedure<EpochSign> {
   if (sign.openings.length > 0) return sign;
   try {
@@ -83,7 +83,7 @@ function* completeSign(context: RoleContext, sign: EpochSign): Procedure<EpochSi
   }
 }
 
-/** Ends this site's history for a newer epoch. Whoever calls it has seen to it that no write is taken. */
+/** Ends this site's history in favour of a newer epoch. The caller must have stopped writes. */
 export function* fence(context: RoleContext, sign: EpochSign): Procedure<RoleRow> {
   const by = yield* openerOf(context, sign);
   yield* change(
@@ -123,7 +123,7 @@ function* openerOf(
   return opener === undefined ? { epoch, site, address } : { epoch, site: opener, address: null };
 }
 
-/** Told with the epoch from the first login on: whoever has only claimed it must know its own claim. */
+/** Every login reports these starts with the epoch, so that a site that has only claimed it recognises its claim. */
 const openingsWith = ({ openings }: RoleRow, sign: EpochSign): readonly EpochStart[] =>
   sign.openings.length === 0 ? openings : learnedOpenings(openings, sign.openings, sign.epoch);
 
@@ -135,7 +135,7 @@ const fencedRecord = (context: RoleContext, row: RoleRow, sign: EpochSign): Omit
   time: context.now(),
 });
 
-/** The rest of fencing; run again at every start of a fenced site, and whenever more is learned about the cut. */
+/** Completes fencing. Runs again at every start of a fenced site, and on new information about the fork point. */
 export function* completeFence(context: RoleContext, sign: EpochSign | null): Procedure<RoleRow> {
   let row = context.row();
   if (row.fenced === null) return row;
@@ -144,14 +144,14 @@ export function* completeFence(context: RoleContext, sign: EpochSign | null): Pr
   yield* call('local', 'changeMode', 'RAW_WRITE', before.end.scn);
   const parted = sign === null ? null : yield* startInOwn(context, row, sign.openings);
   const { suffix: counted, cut: known } = row.fenced;
-  // An epoch that was claimed and never opened leaves nothing behind: the next one may have begun with more of this log.
+  // An epoch that was claimed but never opened has no log, so the next one may have kept more of this log.
   if (counted !== null && (parted === null || known === null || parted.lsn <= known.lsn)) return row;
   const cut = parted ?? known ?? (sign === null ? null : forkFromOwn(row, sign.openings));
   if (cut === null) return row;
   const { end } = yield* call('local', 'observe');
   const suffix: LogSuffix =
     end.lsn <= cut.lsn ? { transactions: 0, end } : yield* call('local', 'countSuffix', cut);
-  // The first newer epoch starts at the cut: what is before it is common history.
+  // The first newer epoch starts at the fork point. The log before it is common history.
   const prefix = end.lsn < cut.lsn || (end.lsn === cut.lsn && end.checksum === cut.checksum);
   if (prefix) yield* followNewer(context, row.fenced.by, sign);
   row = yield* change(
@@ -165,7 +165,7 @@ export function* completeFence(context: RoleContext, sign: EpochSign | null): Pr
         : {
             ...each,
             epoch: sign !== null && sign.epoch > each.epoch ? sign.epoch : each.epoch,
-            // A log that ends at or before the cut holds nothing that the new primary lacks: an ordinary standby.
+            // A log that ends by the fork point has nothing that the new primary lacks, so this is an ordinary standby.
             openings:
               sign === null ? each.openings : learnedOpenings(each.openings, sign.openings, sign.epoch),
             fenced: prefix ? null : { ...each.fenced, cut, suffix },
@@ -176,8 +176,8 @@ export function* completeFence(context: RoleContext, sign: EpochSign | null): Pr
 }
 
 /**
- * An ordinary standby pulls. Who heard of the newer primary from an archive knows its site alone: that has pulled from here,
- * or the source from before this site was primary leads there.
+ * Starts pulling from the newer primary. A sign from an archive names only the site, so its address comes from the list
+ * of downstream standbys. Failing that, this site's earlier source leads to it.
  */
 function* followNewer(context: RoleContext, by: SiteAddress, sign: EpochSign | null): Procedure<void> {
   let address = sign?.address ?? by.address;
@@ -191,8 +191,8 @@ function* followNewer(context: RoleContext, by: SiteAddress, sign: EpochSign | n
 }
 
 /**
- * The last start of an epoch that another site opened on what this one wrote: there the histories parted, whatever either
- * knows of the epochs before.
+ * Returns the last epoch start that another site opened on log that this site wrote. The histories forked there,
+ * whatever either knows about earlier epochs.
  */
 function* startInOwn(
   context: RoleContext,
@@ -208,7 +208,7 @@ function* startInOwn(
   return last;
 }
 
-/** Tells the new primary, so that its certificate becomes exact; it asks by itself too, so a failure may pass. */
+/** Reports the suffix to the new primary, to complete its certificate. Failures are ignored, since it also asks. */
 function* reportSuffix(
   context: RoleContext,
   row: RoleRow,
@@ -217,7 +217,7 @@ function* reportSuffix(
 ): Procedure<void> {
   const by = row.fenced?.by ?? sign;
   const address = by?.address ?? null;
-  // An heir has all of this log, and may have more: its count is the one.
+  // A switchover target has all of this log and possibly more, so only its count is valid.
   if (by === null || address === null || (row.fenced?.heir ?? null) !== null) return;
   try {
     yield* call('peers', 'control', address, {
@@ -232,7 +232,7 @@ function* reportSuffix(
   }
 }
 
-/** A standby remembers the newest epoch; a promotion that was under way on the older history is void. */
+/** Records the newest epoch at a standby, and cancels any promotion in progress on the older history. */
 function* followEpoch(context: RoleContext, sign: EpochSign, end: LogPosition): Procedure<RoleRow> {
   return yield* change(
     context,
@@ -243,7 +243,7 @@ function* followEpoch(context: RoleContext, sign: EpochSign, end: LogPosition): 
       if (row.epoch >= sign.epoch) return row;
       const { operation } = row;
       const cut = forkPoint(sign.openings, row.epoch);
-      // A log that is past that point may have forked there: it has no list until `recoverLineage` has proved one.
+      // A log past that point may have forked there, so its list stays empty until `recoverLineage` verifies one.
       const ahead = cut === null || end.lsn > cut.lsn;
       const openings = ahead ? [] : learnedOpenings(row.openings, sign.openings, sign.epoch);
       const seen = { ...row, openings, epoch: sign.epoch };
@@ -257,7 +257,7 @@ function* followEpoch(context: RoleContext, sign: EpochSign, end: LogPosition): 
   );
 }
 
-/** A sealed primary whose successor opened: its seal has been used, or somebody failed over past it or beside it. */
+/** Handles a newer epoch at a sealed primary: either a site opened on its seal, or a failover bypassed it. */
 function* settleSealed(context: RoleContext, sign: EpochSign): Procedure<RoleRow> {
   const { sealed, opening, epoch } = context.row();
   if (sign.epoch === epoch) {
@@ -274,7 +274,7 @@ function* settleSealed(context: RoleContext, sign: EpochSign): Procedure<RoleRow
   return yield* fence(context, sign);
 }
 
-/** The new primary continues exactly where this site was sealed: an ordinary standby from now on. */
+/** Makes this site an ordinary standby, because the new primary continues exactly at its seal. */
 export function* releaseSeal(context: RoleContext, sign: EpochSign): Procedure<RoleRow> {
   return yield* change(
     context,
@@ -296,14 +296,14 @@ export function* releaseSeal(context: RoleContext, sign: EpochSign): Procedure<R
   );
 }
 
-/** The site that had the right to open on the seal, where a failover of another one began there. */
+/** Returns the site that held the right to open on the seal, if another site's failover opened there instead. */
 function passedOverBy({ sealed, passedOver }: RoleRow, sign: EpochSign): PassedOver | null {
   if (sealed === null || sealed.target === null) return passedOver ?? null;
   const opener = sign.openings.find(({ epoch }) => epoch > sealed.epoch)?.site;
   return opener === sealed.target.site ? null : { ...sealed.target, sealEpoch: sealed.epoch };
 }
 
-/** Who opened on the seal: needed until this site follows it, which may take long. The sign may be another site's word. */
+/** Returns the site that opened on the seal, which is needed until this site follows it. The sign may be relayed. */
 function successorOf({ primary, sealed }: RoleRow, sign: EpochSign): RoleRow['primary'] {
   const site = sign.openings.at(-1)?.site ?? sealed?.target?.site;
   const known = [sign, sealed?.target].find(each => each?.site === site);
@@ -335,8 +335,8 @@ export function* completeCertificate(
 }
 
 /**
- * What a fenced site reports counts for the failover that its history was left in. It may have been stopped by a later epoch
- * than that one's: the site that failed over can have opened again since.
+ * Applies a fenced site's report to the failover that ended its history. The site may have been fenced by a later
+ * epoch, because the site that failed over can have reopened since.
  */
 export function* heedReport(
   context: RoleContext,
@@ -359,7 +359,7 @@ const withSuffix = (certificate: LossCertificate, suffix: LogSuffix | null): Los
         lostScnEnd: suffix.end.scn,
       };
 
-/** The error a write meets while this site is fenced. */
+/** The error for a write while this site is fenced. */
 export const staleEpoch = (row: RoleRow, sign: { epoch: RoleRow['epoch']; site: string }): ObError =>
   new ObError('OBS_ROLE_EPOCH_STALE', {
     tenant: row.tenant,

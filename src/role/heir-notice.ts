@@ -19,7 +19,9 @@ import { change, load } from './transition.ts';
 
 type HeirNotice = Extract<ControlRequest, { op: 'heir-notice' }>;
 
-/** Says that this site means to follow the primary of `sealEpoch`. Resolves with a line for the journal, empty if all heard it. */
+/**
+ * Announces this site as successor to the primary of `sealEpoch`. Returns a journal line, empty if all were notified.
+ */
 export function* announceHeir(
   context: RoleContext,
   source: SiteAddress | null,
@@ -37,15 +39,15 @@ export function* announceHeir(
   return named.length === 0 ? '' : `not notified: ${named.join(', ')}, and any downstream standbys`;
 }
 
-/** Keeps the heir in the row, then hands the notice on to the followers that nobody else tells. */
+/** Stores the switchover target in the row, then forwards the notice to the standbys that no other site notifies. */
 export function* heedHeir(context: RoleContext, notice: HeirNotice): Procedure<ControlReply> {
   const { role, sealed, epoch } = yield* load(context);
-  // This site may not have stored the newest epoch yet; an heir of one further ahead would be asked for ever.
+  // This site may lag by one epoch. A target for an epoch further ahead would be probed indefinitely.
   if (notice.heir.sealEpoch > epoch + 1) {
     const what = `the switchover target is for epoch ${notice.heir.sealEpoch}, but this site is in epoch ${epoch}`;
     throw new ObError('OBS_ROLE_REQUEST_INVALID', { where: 'request', what });
   }
-  // The site that hands its role on has the seal to go by.
+  // The primary that is switching over uses its seal instead.
   if (role !== 'PRIMARY' && sealed === null) {
     yield* change(
       context,
@@ -63,11 +65,11 @@ export function* heedHeir(context: RoleContext, notice: HeirNotice): Procedure<C
   return { kind: 'told', untold: untold.slice(0, roleProbesMax) };
 }
 
-/** The sites that may have become primary unknown to this one: it has heard of no primary since their notice. */
+/** Returns the announced switchover targets that may be primary: no newer primary is known since their notice. */
 export const possibleHeirs = ({ heirs = [], primary, opening }: RoleRow): readonly Heir[] =>
   heirs.filter(({ sealEpoch }) => sealEpoch >= Math.max(primary?.epoch ?? 0, opening?.epoch ?? 0));
 
-/** Several may try for one seal: no notice takes the place of another. */
+/** Several sites may compete for one seal, so a notice never replaces another. */
 function withHeir(row: RoleRow, heir: Heir): readonly Heir[] {
   const known = possibleHeirs(row);
   const isKnown = known.some(
@@ -76,7 +78,7 @@ function withHeir(row: RoleRow, heir: Heir): readonly Heir[] {
   return isKnown ? known : [...known, heir].slice(-roleProbesMax);
 }
 
-/** Resolves with those that did not take the notice: that site, or some behind it. */
+/** Returns the sites that did not accept the notice: this one, or some of its downstream standbys. */
 function* tell(context: RoleContext, site: Follower, notice: HeirNotice): Procedure<readonly Follower[]> {
   try {
     const reply = yield* askLeader(context, site.address, notice);

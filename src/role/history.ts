@@ -5,7 +5,7 @@ import { type JournalEntry, type OperationKind, type StepReport, stepReport } fr
 export interface RoleChange {
   readonly id: string;
   readonly kind: 'switchover' | 'failover' | 'rollback';
-  /** of its last step */
+  /** The state of the last step. */
   readonly state: StepReport['state'];
   readonly startTime: WallMicros;
   readonly steps: readonly StepReport[];

@@ -69,7 +69,7 @@ export class JsonFields {
     });
   }
 
-  /** Nothing may be left over. */
+  /** Rejects any field that has not been read. */
   end(): void {
     const [extra] = this.#unread;
     if (extra !== undefined) throw invalid(this.#where, `unknown field ${extra.slice(0, 40)}`);

@@ -62,7 +62,7 @@ function* tryFence(context: RoleContext, owed: UnfencedArchive): Procedure<Epoch
     );
   } catch (error) {
     if (!isArchiveFailure(error)) throw error;
-    // Messages may differ from one attempt to the next; only a new cause is worth a write.
+    // Messages may differ between attempts, so only a new error code is stored.
     return owed.why.startsWith(error.code) ? null : yield* record(context, owed, briefError(error));
   }
 }

@@ -14,19 +14,19 @@ import type { EpochStart, RoleRow } from './row.ts';
 import { describeSource } from './seal-search.ts';
 import { change, rowChanged } from './transition.ts';
 
-/** The epochs of a source's log, and where that log ended when it told them. */
+/** The epochs of a source's log, and that log's end when it reported them. */
 interface Lineage {
   readonly openings: readonly EpochStart[];
   readonly end: LogPosition;
 }
 
-/** A standby at rest that does not know where its own epoch began. */
+/** True for a standby with no role change that does not know where its epoch began. */
 export const lacksLineage = (row: RoleRow): boolean =>
   searches(row) && !row.openings.some(({ epoch }) => epoch === row.epoch);
 
-/** Goes on, ever more slowly, for as long as the list is missing. */
+/** Retries with backoff for as long as the list is missing. */
 export function* recoverLineage(context: RoleContext): Procedure<undefined> {
-  // Kept until this log has got there: under load a standby is never at its source's newest end.
+  // A reply is kept until the local log reaches its end, since a busy standby always lags behind the newest one.
   let awaited: Lineage | null = null;
   for (let tries = 1; lacksLineage(context.row()); tries += 1) {
     try {
@@ -43,7 +43,7 @@ export function* recoverLineage(context: RoleContext): Procedure<undefined> {
   }
 }
 
-/** Its end was written under the epoch of that row. */
+/** True if the lineage's end was written under the row's epoch. */
 function reachesEpoch({ openings, end }: Lineage, row: RoleRow): boolean {
   const last = openings.at(-1);
   return last?.epoch === row.epoch && end.lsn > last.cut.lsn;
@@ -51,7 +51,7 @@ function reachesEpoch({ openings, end }: Lineage, row: RoleRow): boolean {
 
 function* askLineage(context: RoleContext): Procedure<Lineage | null> {
   const { found } = yield* describeSource(context);
-  // A fenced site lists the epochs of the history that left it behind.
+  // A fenced site lists the epochs of the history that superseded it.
   if (found?.description.fencedBy === null && reachesEpoch(found.description, context.row())) {
     return found.description;
   }

@@ -16,8 +16,9 @@ import type { StepId } from './steps.ts';
 import { advance, current, finish, refuseFenced, rowChanged } from './transition.ts';
 
 /**
- * The row and the log are kept apart, and the log may come back as an older copy: opening it would drop acknowledged commits.
- * Returns its end. By the LSN alone, for whether it passes through `had` can not be told once that is recycled.
+ * Returns the log's end, or throws if it is before `had`. The log is stored apart from the row and may have been
+ * replaced by an older copy, which would lose acknowledged commits. Only the LSN is compared, because the log at `had`
+ * may be recycled.
  */
 export function* refuseShorterLog(context: RoleContext, had: LogPosition): Procedure<LogPosition> {
   const { end } = yield* call('local', 'observe');
@@ -26,7 +27,7 @@ export function* refuseShorterLog(context: RoleContext, had: LogPosition): Proce
   throw new ObError('OBS_ROLE_LOG_SHORTER', { tenant, site, had: had.lsn, end: end.lsn });
 }
 
-/** The durable decision: from here on the operation only goes forward. */
+/** Stores the decision to open. From here on the operation cannot be rolled back. */
 export function* decide(
   context: RoleContext,
   row: RoleRow,
@@ -34,7 +35,7 @@ export function* decide(
     readonly event: OpeningRecord['event'];
     readonly epoch: RoleEpoch;
     readonly cut: OpeningRecord['cut'];
-    /** the steps of this kind of operation: the decision itself, and the opening after it */
+    /** The ids of the decision step and of the following step, for this kind of operation. */
     readonly decided: StepId;
     readonly next: StepId;
     readonly detail: string;
@@ -63,7 +64,7 @@ export function* decide(
         epoch: decision.epoch,
         opening,
         openings: withOpening(
-          // An epoch that began behind the cut was heard of, but its history does not continue here.
+          // An epoch that began after the fork point is known, but is not part of this history.
           ownOpenings(each).filter(({ cut }) => cut.lsn <= opening.cut.lsn),
           { ...opening, site: each.site },
         ),
@@ -104,7 +105,10 @@ export function* openLog(context: RoleContext, row: RoleRow, next: StepId): Proc
   );
 }
 
-/** Opens the engine: role PRIMARY, status NORMAL. A site that died after opening does both again. With `next` the operation goes on after that; else it ends here. */
+/**
+ * Opens the engine and stores role PRIMARY, status NORMAL. A site that crashed after opening repeats both. The
+ * operation continues with `next`, or ends if that is null.
+ */
 export function* enterPrimary(
   context: RoleContext,
   row: RoleRow,
@@ -124,7 +128,7 @@ export function* enterPrimary(
   return next === null ? yield* finish(context, row, build) : yield* advance(context, row, next, build);
 }
 
-/** Rows of a decision that ends somebody else's seal remember that its operation may never be used again. */
+/** Returns a row update that bars the operation of a superseded seal from being used again. */
 export const cancelling =
   (operationId: string) =>
   (row: RoleRow): Partial<RoleRow> => ({ cancelled: withCancelled(row, operationId) });

@@ -86,7 +86,7 @@ export function* runOperation(context: RoleContext, start: RoleRow): Procedure<R
   return row;
 }
 
-/** The step's own error is the one to report; a journal that can not be written is the lesser one. */
+/** A journal failure is reported only as progress, so that it does not hide the step's own error. */
 function* journalFailure(context: RoleContext, failed: ReturnType<typeof journalEntry>): Procedure<void> {
   try {
     yield* call('store', 'writeJournal', [failed]);
@@ -96,7 +96,7 @@ function* journalFailure(context: RoleContext, failed: ReturnType<typeof journal
   }
 }
 
-/** A standby whose promotion stopped before its decision goes on being a standby. */
+/** Resumes pulling at a standby whose promotion stopped before its decision. */
 function* keepPulling(context: RoleContext): Procedure<void> {
   const row = context.row();
   const kind = row.operation?.kind ?? null;

@@ -18,14 +18,14 @@ export interface RoleStore {
   load(): Promise<RoleRow>;
   /**
    * Stores `next` and the journal entries in one transaction if the stored row still has `expected`'s revision, role,
-   * status, epoch and step; resolves when durable and committed. `stored: false` comes with the row that is there.
+   * status, epoch and step. Resolves once that is committed. With `stored: false`, `row` is the stored row.
    */
   compareAndSet(
     expected: RoleRow,
     next: RoleRow,
     journal: readonly JournalEntry[],
   ): Promise<{ readonly stored: boolean; readonly row: RoleRow }>;
-  /** Journal entries outside a change of the row: a step that failed. */
+  /** Writes journal entries without changing the row, as for a failed step. */
   writeJournal(entries: readonly JournalEntry[]): Promise<void>;
   /** The steps of one operation on this site, in the order they were first begun. */
   readJournal(operationId: string): Promise<readonly JournalEntry[]>;
@@ -35,24 +35,24 @@ export interface LocalObservation {
   readonly end: LogPosition;
   readonly accessMode: AccessMode;
   readonly modeVersion: number;
-  /** everything up to here is in the database and visible */
+  /** The log up to this LSN is in the database and visible. */
   readonly appliedLsn: Lsn;
-  /** whole transactions end here: a failover cuts the log after it */
+  /** The end of the last whole transaction, after which a failover truncates the log. */
   readonly replayableScn: Scn;
-  /** the closed SCN of the applied log: no commit up to it is missing */
+  /** The closed SCN of the applied log. No commit up to it is missing. */
   readonly currentScn?: Scn;
-  /** why log that is here is not applied, although it should be; null while all is well */
+  /** Why received log cannot be applied, or null if it can. */
   readonly applyProblem: string | null;
-  /** why this standby gets no log from its source; null while it does */
+  /** Why this standby gets no log from its source, or null if it does. */
   readonly pullProblem: string | null;
   readonly writable: boolean;
   readonly contact: SourceContact;
-  /** the last lease that a synchronous primary granted this standby */
+  /** The last lease that a synchronous primary granted this standby. */
   readonly lease?: HeldLease | null;
 }
 
 export interface LocalTenant {
-  /** The state of this moment: read before anything is awaited. */
+  /** Reads the current state synchronously, before it awaits anything. */
   observe(): Promise<LocalObservation>;
   /** Refuses writes from this moment on, in memory only; nothing is awaited before it takes effect. */
   refuseWrites(why: string): Promise<void>;
@@ -62,7 +62,7 @@ export interface LocalTenant {
   appendRoleEntry(entry: RoleEntry): Promise<LogPosition>;
   /** No effect when the log is in that mode already. */
   changeMode(to: AccessMode, referenceScn: Scn): Promise<void>;
-  /** FLASHBACK mode: cuts the log after the last group whose SCN is at most `to`. */
+  /** Truncates the log after the last group whose SCN is at most `to`. Requires FLASHBACK mode. */
   flashback(to: Scn): Promise<LogPosition>;
   /** Opens the engine for writes. No effect when it is open. */
   promote(): Promise<void>;
@@ -76,11 +76,11 @@ export interface LocalTenant {
   follow(address: string): Promise<void>;
   /** Resolves when log up to `end` is here and applied, rejects with OBS_ROLE_NOT_SYNCED after `waitMs`. */
   caughtUpTo(end: Lsn, waitMs: number): Promise<void>;
-  /** Whether this log passes through that position, checksum included. False where that can not be read any more. */
+  /** True if the log passes through the position, checksum included. False if that part is no longer readable. */
   holds(position: LogPosition): Promise<boolean>;
   /** The seal, if it is the last entry of the log apart from keep-alives. */
   finalSeal(): Promise<RoleEntry | null>;
-  /** Counts what the log holds after `cut`. */
+  /** Counts the transactions in the log after `cut`. */
   countSuffix(cut: LogPosition): Promise<LogSuffix>;
 }
 
@@ -94,9 +94,9 @@ export interface Peers {
   sourceAddresses(): Promise<readonly string[]>;
   /** Every site that pulls from this tenant, or ever did and was not forgotten. */
   followers(): Promise<readonly Follower[]>;
-  /** Counts the restore source among those from now on, durably, before it has pulled. A repeat changes nothing. */
+  /** Durably adds the restore source to `followers`, before it has pulled. The call is idempotent. */
   expectFollower(follower: Follower): Promise<void>;
-  /** One request over an authenticated connection. Rejects with kind `unavailable` when no answer came: it may have been done. */
+  /** Sends one authenticated request. After an error of kind `unavailable` it may still have been executed. */
   control(address: string, request: ControlRequest): Promise<ControlReply>;
 }
 
@@ -104,25 +104,25 @@ export interface Peers {
 export interface EpochClaim {
   readonly epoch: RoleEpoch;
   readonly site: string;
-  /** null for an epoch that began with the chain itself */
+  /** Null for an epoch that began with the chain itself. */
   readonly operationId: string | null;
 }
 
-/** What a chain says of itself. */
+/** The current state of an archive's manifest chain. */
 export interface ChainHead extends EpochClaim {
-  /** where each epoch of the chain began, as far as it tells */
+  /** The start of each epoch, as far as the chain records it. */
   readonly openings: readonly EpochStart[];
-  /** the newest log that can be read there without a gap; null when there is none */
+  /** The newest range of log that can be read without a gap, or null if there is none. */
   readonly log: { readonly begin: Lsn; readonly end: LogPosition } | null;
-  /** of the log's end, if the primary was idle after it */
+  /** The closed SCN of the log's end, if the primary was idle after it. */
   readonly closedScn?: Scn;
 }
 
 /** The chain this site can claim an epoch in: that of its restore source's LOCATION, else of its own archive dest. */
 export interface ArchiveFence {
-  /** Secret-free name of the chain, or null when there is none. Never asks the media. */
+  /** Returns the chain's name without secrets, or null if there is none. Does not access the storage. */
   configured(): Promise<string | null>;
-  /** The newest claim, and what lies there. Rejects with kind `unavailable` when the media does not answer. */
+  /** Reads the newest claim and the chain's state. Rejects with kind `unavailable` if the storage does not respond. */
   head(): Promise<ChainHead>;
   /**
    * Claims an epoch if it is above the head's. `lost` names the head that was there. Claiming again what is the head is
@@ -134,8 +134,8 @@ export interface ArchiveFence {
     mayStartChain?: boolean,
   ): Promise<{ readonly kind: 'claimed' } | { readonly kind: 'lost'; readonly to: EpochClaim }>;
   /**
-   * Rejects when a seal could not be written from here now, although there is a chain: it takes no writes, or not the log of
-   * today. Leaves little for `seal` to archive. Takes some seconds at most.
+   * Rejects if the chain could not accept a seal from this site now: it refuses writes, or the current log. Also
+   * archives the backlog, so that little is left for `seal`. Takes a few seconds at most.
    */
   mustTakeSeal(): Promise<void>;
   /**
@@ -148,7 +148,7 @@ export interface ArchiveFence {
 }
 
 export interface KnownArchive {
-  /** its location, without keys */
+  /** The archive's location, without credentials. */
   readonly name: string;
   /** It is this site's restore source or destination. The site only reads the others. */
   readonly isConfigured: boolean;

@@ -15,8 +15,8 @@ import { call, type Procedure, type RoleContext } from './procedure.ts';
 import { describeSite, describeSource, type FoundSource, type Search } from './seal-search.ts';
 
 /**
- * Neither the source answers, nor the primary that this site has heard of, nor an heir of it. Throws OBS_ROLE_PRIMARY_ALIVE,
- * OBS_ROLE_HEIR_ALIVE or OBS_ROLE_PRIMARY_UNCLEAR.
+ * Throws if the source, the known primary or a switchover target responds: OBS_ROLE_PRIMARY_ALIVE, OBS_ROLE_HEIR_ALIVE
+ * or OBS_ROLE_PRIMARY_UNCLEAR.
  */
 export function* refuseAlive(context: RoleContext): ReturnType<typeof describeSource> {
   const source = yield* listen(context, () => describeSource(context));
@@ -67,7 +67,7 @@ function* findDescribed(
   }
 }
 
-/** A standby at rest that knows another site as the primary of its epoch: the source of a cascaded standby. */
+/** True for a standby with no role change that follows another site's primary, as a cascaded standby's source does. */
 export function isRelay(found: FoundSource | null): boolean {
   if (found === null) return false;
   const { site, role, switchoverStatus, primary, epoch } = found.description;
@@ -117,7 +117,7 @@ export function* refuseUnknownPrimary(
   yield* refuseServing(context, (yield* listen(context, () => describeSite(context, address))).found);
 }
 
-/** An heir that gave its switchover up is a standby as any other, unless it has been primary since or knows of a newer one. */
+/** A target that cancelled its switchover is an ordinary standby, unless it was primary since or knows a newer one. */
 function refuseInheriting(context: RoleContext, { address, description }: FoundSource): void {
   const { site, role, switchoverStatus: status, epoch, opened, fencedBy, undoing, primary } = description;
   const row = context.row();
@@ -129,9 +129,9 @@ function refuseInheriting(context: RoleContext, { address, description }: FoundS
 }
 
 /**
- * Asks until somebody answers for the site, or nobody does. While its servers have no leader one may come at any moment,
- * and serves without asking here if it heard the last one lately: that is waited for. A process that dies while it answers
- * says nothing when it is asked again; one that breaks off each time is alive.
+ * Repeats the search until the site responds or proves unreachable. It waits for a site that is electing a leader,
+ * because a new leader that had recent contact with the last one serves without a restart check. One broken connection
+ * is retried: a dying process is then unreachable, while one that breaks off again is alive.
  */
 function* listen<S extends Search>(context: RoleContext, search: () => Procedure<S>): Procedure<S> {
   const { fenceRetryMs } = context.settings;
@@ -150,7 +150,7 @@ function* listen<S extends Search>(context: RoleContext, search: () => Procedure
 const unclear = (failure: ObError): ObError =>
   new ObError('OBS_ROLE_PRIMARY_UNCLEAR', { why: failure.message, advice: failure.hint }, failure);
 
-/** A site that answers may serve. It does not when it was stopped by an epoch that this site claimed and never opened. */
+/** Throws if the site responded, unless it was stopped by an epoch that this site claimed and never opened. */
 function* refuseServing(context: RoleContext, found: FoundSource | null): Procedure<void> {
   const row = context.row();
   if (found === null || found.description.epoch < row.epoch) return;
@@ -164,7 +164,9 @@ function* refuseServing(context: RoleContext, found: FoundSource | null): Proced
   throw new ObError('OBS_ROLE_PRIMARY_ALIVE', { address: found.address, site, role, epoch });
 }
 
-/** The epoch that a site gave way to. Where its log ended before that began it is a standby already, of the one who claimed. */
+/**
+ * Returns the epoch that a site yielded to. If its log ended before that epoch, it is already the claimer's standby.
+ */
 function stoppedBy(
   { role, switchoverStatus, epoch, openings, fencedBy }: SiteDescription,
   claimer: string,

@@ -15,11 +15,11 @@ import { change, load, rowChanged } from './transition.ts';
 
 const pauseFactorMax = 60;
 
-/** Only a standby at rest looks for its primary. */
+/** Only an unfenced, unsealed standby with no role change searches for its primary. */
 export const searches = (row: RoleRow): boolean =>
   row.role === 'STANDBY' && row.fenced === null && row.sealed === null && !isUnfinished(row);
 
-/** The primary as far as this site knows: itself, the one that fenced it, or the one it heard of. */
+/** Returns the best known primary: this site, the one that fenced it, or the one last reported. */
 export function primaryOf(context: RoleContext, row: RoleRow): KnownPrimary | null {
   if (holdsWrites(row)) return { epoch: row.epoch, site: row.site, address: context.settings.address };
   const { fenced, primary } = row;
@@ -27,15 +27,15 @@ export function primaryOf(context: RoleContext, row: RoleRow): KnownPrimary | nu
   return heard === null || heard.address === null || (primary?.epoch ?? 0) > heard.epoch ? primary : heard;
 }
 
-/** A source that was primary, and the one that is now. */
+/** A source that used to be primary, and the current primary. */
 export interface Succession {
   readonly source: string;
   readonly primary: KnownPrimary & Follower;
 }
 
 /**
- * Asks until the source can say who is primary of the newest epoch. Ends without an answer where there is nobody to ask.
- * Resolves with what there is to follow, if it is another site than before.
+ * Queries the source until it names the primary of the newest epoch. Returns the succession if the primary has changed,
+ * and null if it has not or there is no source to ask.
  */
 export function* findPrimary(context: RoleContext): Procedure<Succession | null> {
   for (let tries = 1; searches(context.row()); tries += 1) {
@@ -60,11 +60,11 @@ export function* findPrimary(context: RoleContext): Procedure<Succession | null>
   return null;
 }
 
-/** The longer, the more often it was in vain. */
+/** Backs off linearly with the number of failed attempts. */
 export const pause = (context: RoleContext, tries: number): Procedure<void> =>
   call('timer', 'sleep', context.settings.fenceRetryMs * Math.min(tries, pauseFactorMax));
 
-/** Resolves when the new primary has answered this site: true. False when there is another one, or this is no standby at rest. */
+/** Returns true once the new primary responds, or false if the epoch or this site's role changes first. */
 export function* reachPrimary(context: RoleContext, { source, primary }: Succession): Procedure<boolean> {
   for (let tries = 1; ; tries += 1) {
     const row = context.row();
@@ -75,7 +75,7 @@ export function* reachPrimary(context: RoleContext, { source, primary }: Success
   }
 }
 
-/** Runs alone, as every role change does: one that stopped the pull must not find it running again. */
+/** Runs in the lane, so that it cannot restart pulling that another role change has stopped. */
 export function* followPrimary(
   context: RoleContext,
   { source, primary }: Succession,
@@ -102,13 +102,13 @@ function* remember(context: RoleContext, told: KnownPrimary, leaving: string | n
   );
 }
 
-/** The primary of the newest epoch, if this site has heard where it is. */
+/** Returns the primary of the newest epoch, if its address is known. */
 export const knownPrimary = ({ epoch, primary, site }: RoleRow): Follower | null =>
   primary === null || primary.epoch < epoch || primary.address === null || primary.site === site
     ? null
     : { site: primary.site, address: primary.address };
 
-/** That primary, where it is none of the sources and answers. */
+/** Probes the known primary, unless it is one of `sources`. */
 export function* describePrimary(context: RoleContext, sources: readonly string[]): Procedure<Search> {
   const address = knownPrimary(context.row())?.address;
   if (address === undefined || sources.includes(address)) return { found: null, failure: null };

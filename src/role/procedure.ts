@@ -45,19 +45,19 @@ export function* call<P extends PortName, M extends Method<P>>(
   return (yield effect) as ResultOf<P, M>;
 }
 
-/** A newer epoch somebody showed us. */
+/** Evidence of a newer epoch, from another site or an archive. */
 export interface EpochSign {
   readonly epoch: RoleRow['epoch'];
   readonly site: string;
   readonly address: string | null;
   /** `opened`: that site decided to open under it. `claimed`: it is only claimed in an archive chain. */
   readonly certainty: 'opened' | 'claimed';
-  /** the epochs of the newer history as far as they were told; empty when not */
+  /** The epoch starts of the newer history, or empty if they were not reported. */
   readonly openings: readonly EpochStart[];
 }
 
 export interface RoleSettings {
-  /** this site's peer address, told to sites that shall follow it; null when it has none */
+  /** This site's peer address, which it gives to sites that must follow it; null if it has none. */
   readonly address: string | null;
   readonly drainMs: number;
   readonly catchUpMs: number;
@@ -65,27 +65,30 @@ export interface RoleSettings {
   readonly restartFencing: 'strict' | 'off';
 }
 
-/** What a procedure may know besides its arguments. The core owns it; procedures of one site share it. */
+/** The state that a procedure can read besides its arguments. The core owns it, and a site's procedures share it. */
 export interface RoleContext {
   readonly settings: RoleSettings;
-  /** time of the step that resumed this procedure */
+  /** The time of the step that resumed this procedure. */
   now(): WallMicros;
-  /** the newest row this site has seen */
+  /** The newest row that this site has seen. */
   row(): RoleRow;
-  /** set from the moment a newer epoch is seen, before the row says so */
+  /** Set as soon as a newer epoch is seen, before the row records it. */
   fencing(): EpochSign | null;
-  /** an operator took the responsibility for opening without the restart check */
+  /** True if an operator chose to open without the restart check. */
   openAnyway(): boolean;
-  /** why the restart check does not let a primary serve yet; null when it is done or was not needed */
+  /** Why the restart check blocks a primary. Null once it has passed, or if it was not needed. */
   unconfirmed(): ObError | null;
-  /** this site was away as a primary, or in a role change, of its present epoch, and has not been told since that nobody was promoted */
+  /**
+   * True if this site restarted in its current epoch as primary or during a role change, and has not yet confirmed that
+   * no other site was promoted.
+   */
   owesRestartCheck(): boolean;
   restartCheckPassed(): void;
   learn(row: RoleRow): void;
   progress(report: StepReport): void;
-  /** when the step of that operation began: now if it begins, else what was said then */
+  /** Returns the step's start time, which it sets to now if `begins`. */
   stepStart(operationId: string, step: JournalEntry['step'], begins: boolean): WallMicros;
 }
 
-/** An error as far as it may be shown and kept: code and text, no cause. */
+/** Formats an error for display and storage: its code and message, without the cause. */
 export const briefError = (error: ObError): string => `${error.code}: ${error.message}`;

@@ -26,16 +26,16 @@ import { holdsWrites, type RoleRow, type SealRecord, supersedes } from './row.ts
 import { describePeer, describeSite, primaryToldBy, refuseOtherTenant, unexpected } from './seal-search.ts';
 import { claimLost, load } from './transition.ts';
 
-/** Who did not answer, or may be primary; or `newer`: there is a newer epoch, and this site has taken note of it. */
+/** The sites that did not respond or may be primary, or `newer` once this site has recorded a newer epoch. */
 type Heard = 'newer' | readonly Doubt[];
 
-/** `isAhead`: it did answer, and has more of this primary's log than the primary itself. */
+/** `isAhead`: the site responded, and has more of this primary's log than the primary itself. */
 type Doubt = SilentSite & { readonly isAhead?: true };
 
 /** The sites that are not waited for: unreachable ones or, if the primary guard is overridden, any that fails to respond. */
 type SiteWaiver = 'none' | 'unreachable' | 'forced';
 
-/** What a repeated failover does not wait for. `archive`: an unreadable one. */
+/** What a repeated failover does not wait for. `archive` waives an unreadable archive. */
 export interface Waiver {
   readonly sites: SiteWaiver;
   readonly archive: boolean;
@@ -48,7 +48,7 @@ type ArchiveDoubt =
   | { readonly kind: 'unreadable'; readonly archive: string; readonly error: ObError }
   | { readonly kind: 'ahead'; readonly error: ObError };
 
-/** Waits until everybody has answered. Returns false when a newer epoch turned up meanwhile. */
+/** Waits until every site has responded. Returns false if a newer epoch is found meanwhile. */
 export function* confirmEpoch(
   context: RoleContext,
   waiting: (refusal: ObError) => void,
@@ -90,8 +90,8 @@ function* awaitAnswers(
 }
 
 /**
- * The primary that this site's failover fenced is no standby, but may have been forced to take over again. It is asked and
- * not waited for: it may have been retired.
+ * Checks whether the primary that this site's failover fenced was forced to take over again. It is not a standby and
+ * may have been retired, so it is probed but not waited for.
  */
 function* wasTakenBack(context: RoleContext): Procedure<boolean> {
   const { replaced = null, certificate, epoch: own } = context.row();
@@ -110,7 +110,7 @@ function isWaived({ problem }: Doubt, waiver: SiteWaiver): boolean {
   return waiver === 'forced' || isSilence(problem) || isLeaderless(problem);
 }
 
-/** The waiver for a listed site: only the primary that this site's failover replaced, and has not heard from since, has one. */
+/** Returns a site's waiver. Only the primary that this site's failover replaced has one, until it responds. */
 function waiverOf({ unfenced, certificate, openings }: RoleRow, site: string): SiteWaiver {
   if (unfenced === null || certificate === null) return 'none';
   // A failover that never reached its source knows the site only as the one that opened the old epoch.
@@ -120,9 +120,9 @@ function waiverOf({ unfenced, certificate, openings }: RoleRow, site: string): S
 }
 
 /**
- * The same for either side of a switchover that a restart interrupted, before it opens or lets the other open. Somebody waits for the
- * answer, so everybody is asked once. Throws OBS_ROLE_SEAL_UNCONFIRMED, or what says that there is a newer epoch.
- * `asker`: the site that wants the seal.
+ * The restart check for either side of an interrupted switchover, before it opens or lets the other side open. A caller
+ * is waiting, so each site is asked only once. Throws OBS_ROLE_SEAL_UNCONFIRMED, or the error for a newer epoch.
+ * `asker`: the site that requests the seal.
  */
 export function* confirmSeal(
   context: RoleContext,
@@ -140,7 +140,7 @@ export function* confirmSeal(
     ...(yield* askArchiveAbout(context, seal)),
     ...sites.map(each => silentText(context, each)),
   ];
-  // Last, for a cancellation can not be given back.
+  // This comes last, because a cancellation cannot be reversed.
   if (silent.length === 0) silent.push(...(yield* revokeLostGrant(context, seal, asker)));
   if (silent.length > 0) {
     throw new ObError('OBS_ROLE_SEAL_UNCONFIRMED', {
@@ -153,8 +153,8 @@ export function* confirmSeal(
 }
 
 /**
- * A row that knows of no grant may be a copy from before one. Its holder shows only that it is in a switchover, so every such
- * follower has to cancel; one that begins later asks this row. Returns those that did not.
+ * A row without a grant may be a copy from before one was given. The grantee shows only that it is in a switchover, so
+ * every such standby must cancel; one that begins later asks this row. Returns those that did not.
  */
 function* revokeLostGrant(
   context: RoleContext,
@@ -170,7 +170,7 @@ function* revokeLostGrant(
     try {
       const told = yield* describePeer(context, address);
       const isHeir = told.switchoverStatus === 'PREPARE SWITCHING TO PRIMARY' && told.undoing === null;
-      // One that has decided since it vouched refuses.
+      // A site that has decided to open since it vouched refuses this.
       if (!isHeir && told.epoch <= epoch) continue;
       const reply = yield* call('peers', 'control', address, { op: 'cancel', operationId, epoch });
       if (reply.kind !== 'cancelled') throw unexpected(address, reply.kind, 'cancelled');
@@ -182,7 +182,7 @@ function* revokeLostGrant(
   return unrevoked;
 }
 
-/** A claim on the seal itself is part of the switchover: the chain settles it when the next one is made. */
+/** A claim on the seal itself is part of the switchover, and the next claim in the chain resolves it. */
 function* askArchiveAbout(context: RoleContext, seal: SealRecord): Procedure<readonly string[]> {
   const archive = yield* call('archive', 'configured');
   if (archive === null) return [];
@@ -197,7 +197,7 @@ function* askArchiveAbout(context: RoleContext, seal: SealRecord): Procedure<rea
   return [];
 }
 
-/** Told first is what an operator must know before giving up on anybody. */
+/** Reports first what an operator must know before giving up on any site. */
 function refusalFor(context: RoleContext, archive: ArchiveDoubt | null, sites: readonly Doubt[]): ObError {
   const { tenant, site: own } = context.row();
   const ahead = sites.filter(({ isAhead }) => isAhead === true).map(each => silentText(context, each));
@@ -225,7 +225,7 @@ function refusalFor(context: RoleContext, archive: ArchiveDoubt | null, sites: r
 export const unconfirmed = (tenant: string, waiting: readonly string[]): ObError =>
   new ObError('OBS_ROLE_FENCE_PENDING', { tenant, waiting: waiting.join('; ') });
 
-/** With the site at which `standby forget` knows it, where that is another one, and with why it did not answer. */
+/** Describes an unresponsive site, with its error and the site at which to run `standby forget` if not this one. */
 function silentText(context: RoleContext, { site, address, knownTo, problem }: SilentSite): string {
   const place = knownTo === context.row().site ? '' : `, which follows site ${knownTo}`;
   return `site ${site} at ${address}${place}${problem === null ? '' : `: ${problem.message}`}`;
@@ -246,8 +246,8 @@ function* askArchive(context: RoleContext): Procedure<'newer' | ArchiveDoubt | n
 }
 
 /**
- * The archive holds only committed log, so under this site's own epoch the local log must pass through its end. Under an
- * earlier epoch it may still hold log that a failover left behind. An end that was recycled here cannot be compared.
+ * The archive holds only committed log, so under this site's own epoch the local log must pass through its end. Under
+ * an earlier epoch it may still hold log that a failover abandoned. An end that was recycled here cannot be compared.
  */
 function* compareWithArchive(
   context: RoleContext,
@@ -264,8 +264,8 @@ function* compareWithArchive(
 }
 
 /**
- * For the restarted primary of `epoch`, which may be another site. `asked`: the sites that somebody else asks already, so that
- * sites that follow each other do not ask for ever.
+ * Queries the downstream standbys for the restarted primary of `epoch`, which may be another site. `asked` lists the
+ * sites that are already being queried, so that sites that follow each other do not loop.
  */
 function* askFollowers(context: RoleContext, epoch: RoleEpoch, asked: readonly string[]): Procedure<Heard> {
   const all = (yield* call('peers', 'followers')).slice(0, roleProbesMax);
@@ -295,9 +295,9 @@ function* askFollower(
     refuseOtherTenant(context, address, reply.description);
     const { epoch, site, opened, role, switchoverStatus } = reply.description;
     const row = context.row();
-    // Two sites that opened under one epoch: the site ids say which of them stops.
+    // If two sites opened under one epoch, their ids decide which one stops.
     const isRival = holdsWrites(row) && opened?.epoch === row.epoch;
-    // This site may have opened while the answer was on its way: its standbys then tell its own epoch.
+    // This site may have opened while the response was in flight, in which case its standbys report its own epoch.
     const newer = isRival || epoch > Math.max(asking, row.epoch);
     if (newer && supersedes({ epoch, site }, row)) {
       const told = { address, description: reply.description };
@@ -309,12 +309,12 @@ function* askFollower(
       };
       const { openings } = opener.description;
       yield* heedEpoch(context, { ...sign, certainty: 'opened', openings });
-      // A site that is fenced already keeps the epoch that did it: then the newer one is named.
+      // A site that is already fenced keeps the epoch that fenced it, so the newer site is reported instead.
       return context.row().epoch >= epoch ? 'newer' : [itself];
     }
-    // In a failover it may decide at any moment, and has looked for this primary already.
+    // A site in a failover has already probed for this primary, and may decide at any moment.
     const promoting = switchoverStatus === 'PREPARE FLASHBACK' || switchoverStatus === 'FLASHBACK';
-    // A standby that had not heard of the last switchover was promoted under the epoch that this opened.
+    // A standby that missed the last switchover may have been promoted under the same epoch.
     const isPrimary = epoch === asking && holdsWrites({ role, switchoverStatus, fenced: null });
     if (promoting || isPrimary) return [itself, ...reply.silent];
     if (!isOfHistory(reply.description, row)) return reply.silent;
@@ -330,22 +330,22 @@ function* askFollower(
 }
 
 /**
- * Whether a follower's log is of the history that this primary writes. A site that a failover left behind can have more log
- * than the new primary, but of the history before: an old primary is fenced then, a standby does not list the epoch among
- * those of its log, and what either has was written before the new primary opened.
+ * True if a standby's log belongs to this primary's history. A site left out of a failover can have more log than the
+ * new primary, but of the earlier history: an old primary is then fenced, a standby does not list the epoch, and the
+ * log of either was written before the new primary opened.
  */
 const isOfHistory = ({ openings, fencedBy }: SiteDescription, row: RoleRow): boolean =>
   holdsWrites(row) &&
   fencedBy === null &&
   openings.some(({ epoch, site }) => epoch === row.epoch && site === row.site);
 
-/** Answers for this site and for those that follow it: what they know is in the description when it is sent. */
+/** Responds for this site and its downstream standbys. The description includes any epoch learned from them. */
 export function* vouch(
   context: RoleContext,
   request: Extract<ControlRequest, { op: 'vouch' }>,
 ): Procedure<ControlReply> {
   const row = yield* load(context);
-  // Whoever is past the asker's epoch says all there is to say.
+  // A primary, or a site past the caller's epoch, settles the question with its own description.
   const isPast = holdsWrites(row) || row.epoch > request.epoch;
   const asked = request.asked.map(({ site }) => site);
   const heard = isPast ? [] : yield* askFollowers(context, request.epoch, asked);

@@ -41,7 +41,7 @@ import {
   rowChanged,
 } from './transition.ts';
 
-/** Begins the rollback that fits where this site stands. `consented`: the target cancelled the operation and says so. */
+/** Begins the rollback that fits this site's current step. */
 export function* beginRollback(context: RoleContext): Procedure<RoleRow> {
   const row = yield* load(context);
   refuseFenced(context, row);
@@ -76,7 +76,7 @@ export function* beginRollback(context: RoleContext): Procedure<RoleRow> {
   }
 }
 
-/** The seal this primary would take back, and whether anybody was ever shown it. */
+/** Returns the seal that this primary would withdraw, and whether it was ever published. */
 function sealToTakeBack(row: RoleRow): { readonly seal: SealRecord; readonly published: boolean } {
   if (row.sealed !== null) return { seal: row.sealed, published: true };
   const { operation } = current(row);
@@ -84,10 +84,10 @@ function sealToTakeBack(row: RoleRow): { readonly seal: SealRecord; readonly pub
   return { seal: must(operation.seal, 'seal under way'), published: false };
 }
 
-/** R1, then the intent. `targetCancelled`: the site the seal was granted to asks for it itself. */
+/** Runs R1 and records the intent. `targetCancelled`: the grantee of the seal requested the rollback itself. */
 export function* beginReopen(context: RoleContext, targetCancelled: boolean): Procedure<RoleRow> {
   const { seal, published } = sealToTakeBack(context.row());
-  // First, for a consent can not be given back.
+  // This check comes first, because consent cannot be reversed.
   const end = yield* refuseShorterLog(context, seal.position);
   if (published && context.owesRestartCheck()) {
     if (!targetCancelled) yield* refuseSilentHeir(context, seal);
@@ -98,14 +98,14 @@ export function* beginReopen(context: RoleContext, targetCancelled: boolean): Pr
     refuseFenced(context, row);
     const now = sealToTakeBack(row);
     const same = now.published === published && now.seal.operationId === seal.operationId;
-    // A grant that was given while the consent was asked for is somebody's right to open.
+    // A grant that was given while consent was being requested lets another site open.
     if (!same || now.seal.target?.site !== seal.target?.site || now.seal.arbiter !== seal.arbiter) {
       throw rowChanged(row);
     }
   };
   const operation: RoleOperation = {
     ...newOperation(seal.operationId, 'reopen', context.now()),
-    // One that was never shown has no end yet: this is what the log must still have when it opens.
+    // An unpublished seal has no position yet. The log must still reach this end when it reopens.
     seal: published ? seal : { ...seal, position: end },
     peer: seal.target,
     consent,
@@ -125,7 +125,7 @@ export function* beginReopen(context: RoleContext, targetCancelled: boolean): Pr
   });
 }
 
-/** Told apart from other silent sites: to forget this one would not help. */
+/** An unreachable switchover target gets its own error, because forgetting that standby would not help. */
 function* refuseSilentHeir(context: RoleContext, seal: SealRecord): Procedure<void> {
   const { target } = seal;
   if (target === null || target.address === null) return;
@@ -167,7 +167,10 @@ function* askConsent(
   }
 }
 
-/** The target opened, or follows who did: this site takes note, and follows too if its log ends at its seal. */
+/**
+ * Records the newer epoch of a target that opened or follows a new primary. This site follows too if its log ends at
+ * its seal.
+ */
 function* learnSuccessor(context: RoleContext, address: string): Procedure<void> {
   try {
     const target = { address, description: yield* describePeer(context, address) };
@@ -197,7 +200,7 @@ function consentText(consent: NonNullable<RoleOperation['consent']>, seal: SealR
   }
 }
 
-/** R2 and R3: the next epoch in the archive chain, if there is one, then the decision. */
+/** R2 and R3: claims the next epoch in the archive chain, if there is one, then stores the decision. */
 export function* claimAndReopen(context: RoleContext, row: RoleRow): Procedure<RoleRow> {
   const { operation } = current(row);
   const seal = must(operation.seal, 'seal to take back');
@@ -220,7 +223,7 @@ export function* claimAndReopen(context: RoleContext, row: RoleRow): Procedure<R
     archive === null
       ? { epoch: roleEpoch(seal.epoch + 1), detail: 'no archive' }
       : yield* claimAgain(context, row, operation, seal, archive);
-  // What was appended up to now, the seal entry included, stays: the new history starts at the end of this log.
+  // The log keeps everything up to its end, including the seal entry. The new history starts there.
   const cut = yield* refuseShorterLog(context, seal.position);
   return yield* decide(context, row, {
     event: 'reopened',
@@ -267,9 +270,9 @@ function* claimAgain(
   } catch (error) {
     if (!isArchiveFailure(error)) throw error;
     if (!free) throw blocksSwitchover(error, row.tenant);
-    // No other site can open on this seal, so an unusable archive does not keep the primary closed.
-    // What was claimed may be there all the same, and so may a claim that the target made before it cancelled. Opening
-    // below either would be taken for the past; the target left both epochs to this site.
+    // No other site can open on this seal, so an unusable archive does not keep the primary closed. This site's claim
+    // may have been stored anyway, and so may one that the target made before it cancelled. An epoch below either would
+    // look stale; the target ceded both to this site.
     if (operation.consent === 'target') epoch = roleEpoch(Math.max(epoch, seal.epoch + 2));
     return { epoch, detail: `the archiver will claim the epoch in ${archive}: ${error.message}` };
   }
@@ -278,8 +281,8 @@ function* claimAgain(
 }
 
 /**
- * The chain is another site's. Where nobody could open on the seal that is a failover, which may know this site by the archive
- * alone and never send a notice: the claim stops it as it stops any primary.
+ * Yields to another site's claim. If no site could open on the seal, the claim is from a failover, which may know this
+ * site only through the archive and never send a notice. It fences this site like any primary.
  */
 function* giveWay(context: RoleContext, row: RoleRow, seal: SealRecord): Procedure<void> {
   if (current(row).operation.consent === 'archive') return yield* sealAgain(context, row, seal);
@@ -290,8 +293,8 @@ function* giveWay(context: RoleContext, row: RoleRow, seal: SealRecord): Procedu
 }
 
 /**
- * The chain says who may open on this seal. It may be a site that cancelled long ago, or one that was never told: this site
- * claims for whom it grants its seal to, and may have died before it wrote down the grant.
+ * Asks the owner of the chain's claim to cancel. It may have cancelled long ago, or never learned of the claim: this
+ * site claims for its grantee, and may have crashed before it recorded the grant.
  */
 function* ownerCancels(context: RoleContext, seal: SealRecord, owner: string): Procedure<boolean> {
   const { operationId, epoch } = seal;
@@ -307,7 +310,7 @@ function* ownerCancels(context: RoleContext, seal: SealRecord, owner: string): P
   return false;
 }
 
-/** The chain gave the epoch to another site: this one goes back to being sealed, for that site's sake. */
+/** Returns to the sealed state, because the chain gave the epoch to another site. */
 function* sealAgain(context: RoleContext, row: RoleRow, seal: SealRecord): Procedure<void> {
   const { operation } = current(row);
   yield* change(
@@ -351,7 +354,7 @@ function* beginUndo(context: RoleContext, operation: RoleOperation): Procedure<R
   });
 }
 
-/** U2: an epoch this site claimed goes to the sealed site, which finds it there when it rolls back. */
+/** U2: returns an epoch that this site claimed to the sealed site, which finds it when it rolls back. */
 export function* handClaimBack(context: RoleContext, row: RoleRow): Procedure<RoleRow> {
   const { operation } = current(row);
   yield* call('local', 'startPulling');
@@ -379,8 +382,8 @@ function* returnClaim(row: RoleRow, operation: RoleOperation, seal: SealRecord):
 }
 
 /**
- * U3: the primary opens again, or at least knows that it must not seal for this operation. Where this site can not bring that
- * about it is out of the switchover all the same, which is all it can do; that the primary may still be sealed is said.
+ * U3: makes the primary reopen, or at least refuse to seal for this operation. If that fails, this site still leaves
+ * the switchover, and the step reports that the primary may remain sealed.
  */
 export function* unsealPrimary(context: RoleContext, row: RoleRow): Procedure<RoleRow> {
   const { operation } = current(row);
@@ -414,7 +417,7 @@ export function* unsealPrimary(context: RoleContext, row: RoleRow): Procedure<Ro
 export const stillSealed = (site: string): string =>
   `also run rollback at site ${site}, which may still be sealed`;
 
-/** Whether a site waits for somebody to end a switchover; one that does not say may. */
+/** True if the site is sealed or in a role change, or does not respond. */
 function* isSealed(context: RoleContext, address: string): Procedure<boolean> {
   try {
     const { sealed, switchoverStatus } = yield* describePeer(context, address);
@@ -425,7 +428,7 @@ function* isSealed(context: RoleContext, address: string): Procedure<boolean> {
   }
 }
 
-/** U4: an ordinary standby again. */
+/** U4: the site becomes an ordinary standby again. */
 export function* stayStandby(context: RoleContext, row: RoleRow): Procedure<RoleRow> {
   return yield* finish(context, row, each => ({ ...each, switchoverStatus: 'NORMAL' }));
 }

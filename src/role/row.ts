@@ -36,28 +36,28 @@ export interface KnownPrimary extends SiteAddress {
   readonly epoch: RoleEpoch;
 }
 
-/** A site that said that it means to go on from the primary of `sealEpoch`, by a switchover. */
+/** A site that announced a switchover from the primary of `sealEpoch` to itself. */
 export interface Heir {
   readonly site: string;
   readonly address: string;
   readonly sealEpoch: RoleEpoch;
 }
 
-/** Who says which site may open after a seal: the sealing site, which grants it once, or the archive chain. */
+/** The authority that decides which site opens after a seal: the sealing site, by one grant, or the archive chain. */
 type SealArbiter = 'network' | 'archive';
 
 /** The exact end of a primary's history, and the right to continue it. */
 export interface SealRecord {
   readonly operationId: string;
-  /** of the history that ends here */
+  /** The epoch of the history that ends at this seal. */
   readonly epoch: RoleEpoch;
-  /** the site that sealed */
+  /** The site that sealed the log. */
   readonly site: string;
   readonly position: LogPosition;
   readonly arbiter: SealArbiter;
-  /** the archive chain the seal is written to, or null when the site does not archive */
+  /** The archive chain that receives the seal, or null if the site does not archive. */
   readonly archiveName: string | null;
-  /** the one site that may open (arbiter 'network'); null while nobody has been granted it */
+  /** The only site that may open (arbiter 'network'), or null before a grant. */
   readonly target: SiteAddress | null;
 }
 
@@ -67,20 +67,20 @@ export interface OpeningRecord {
   readonly epoch: RoleEpoch;
   readonly operationId: string;
   readonly kind: OperationKind;
-  /** where the new history starts */
+  /** The position at which the new history starts. */
   readonly cut: LogPosition;
   readonly time: WallMicros;
-  /** a switchover: the archive of the site that was primary before; null or absent where it had none */
+  /** After a switchover, the previous primary's archive. Null or absent if it had none. */
   readonly archiveBefore?: string | null;
 }
 
-/** Why a site that was primary serves no more. */
+/** Records why a former primary no longer serves. */
 export interface FencedRecord {
   readonly ownEpoch: RoleEpoch;
   readonly by: { readonly epoch: RoleEpoch; readonly site: string; readonly address: string | null };
-  /** where the newer history left this one; null until the newer primary told it */
+  /** The fork point of the newer history, or null until the newer primary reports it. */
   readonly cut: LogPosition | null;
-  /** it had been sealed for that site, which may have gone on from its log */
+  /** The target of this site's seal, which may have continued its log. */
   readonly heir: SiteAddress | null;
   readonly suffix: LogSuffix | null;
   readonly time: WallMicros;
@@ -90,19 +90,19 @@ export interface FencedRecord {
 export const fenceOf = (row: RoleRow): FencedRecord | null =>
   row.fenced ?? (holdsWrites(row) ? null : (row.operation?.fenced ?? null));
 
-/** The epochs of the local log. The row of a fenced site also lists those of the history that left it behind. */
+/** The epochs of the local log. A fenced site's row also lists those of the history that superseded it. */
 export function ownOpenings(row: RoleRow): readonly EpochStart[] {
   const fence = fenceOf(row);
   return fence === null ? row.openings : row.openings.filter(({ epoch }) => epoch <= fence.ownEpoch);
 }
 
-/** The site that was given the right to continue this one's log, if it is another than `asking`. */
+/** Returns the site that was granted the right to continue this log, unless that is `asking`. */
 export function handedTo({ sealed, fenced }: RoleRow, asking: string): SiteAddress | null {
   const heir = fenced === null ? (sealed?.target ?? null) : fenced.heir;
   return heir?.site === asking ? null : heir;
 }
 
-/** An heir of this site whose seal a failover went past. It may have opened all the same: that failover has to hear from it. */
+/** A switchover target that a failover bypassed. It may still have opened, so the failover needs its response. */
 export interface PassedOver extends SiteAddress {
   readonly sealEpoch: RoleEpoch;
 }
@@ -110,7 +110,7 @@ export interface PassedOver extends SiteAddress {
 /** Where the history of an epoch starts: everything before belongs to the epochs before it. */
 export interface EpochStart {
   readonly epoch: RoleEpoch;
-  /** who opened it: two sites that did not hear each other can open under one epoch */
+  /** The site that opened the epoch. Two partitioned sites can open under the same one. */
   readonly site: string;
   readonly cut: LogPosition;
 }
@@ -125,8 +125,8 @@ export function forkPoint(openings: readonly EpochStart[], ownEpoch: RoleEpoch):
 }
 
 /**
- * Where another history left the one that this site wrote since it last opened. Null when what was told of it does not
- * reach back so far.
+ * Returns where another history forked from the one that this site wrote since it last opened, or null if `theirs` does
+ * not reach back that far.
  */
 export function forkFromOwn(row: RoleRow, theirs: readonly EpochStart[]): LogPosition | null {
   const { opening } = row;
@@ -134,7 +134,7 @@ export function forkFromOwn(row: RoleRow, theirs: readonly EpochStart[]): LogPos
   const fork = forkPoint(theirs, opening.epoch);
   const same = theirs.find(({ epoch }) => epoch === opening.epoch) ?? null;
   if (same?.site === row.site) return fork;
-  // Theirs never was in this site's epoch: one of the two left the common history first.
+  // Their history never included this site's epoch, so the fork is where the first of the two diverged.
   if (!theirs.some(({ epoch }) => epoch < opening.epoch)) return null;
   const start = same?.cut ?? fork;
   return start !== null && start.lsn < opening.cut.lsn ? start : opening.cut;
@@ -149,8 +149,8 @@ export function withOpening(openings: readonly EpochStart[], start: EpochStart):
 }
 
 /**
- * What a standby knows of its log's epochs when it learns of `epoch`: its own list and what was told. If neither says where
- * that epoch began, an epoch may be missing, and nothing is known any more.
+ * Merges a standby's epoch starts with the reported ones when it learns of `epoch`. If neither list has that epoch's
+ * start, others may be missing too, so the result is empty.
  */
 export function learnedOpenings(
   known: readonly EpochStart[],
@@ -161,37 +161,37 @@ export function learnedOpenings(
   return all.some(each => each.epoch === epoch) ? all : [];
 }
 
-/** What a log holds after a cut. */
+/** The part of a log after a fork point. */
 export interface LogSuffix {
   readonly transactions: number;
   readonly end: LogPosition;
 }
 
-/** What a failover could not save, said exactly. */
+/** The exact record of what a failover lost. */
 export interface LossCertificate {
   readonly tenant: string;
   readonly incarnation: string;
   readonly oldEpoch: RoleEpoch;
   readonly newEpoch: RoleEpoch;
-  /** everything up to here is kept, nothing after it */
+  /** The failover kept the log up to this position, and nothing after it. */
   readonly cutLsn: LogPosition['lsn'];
   readonly cutScn: Scn;
-  /** how far the old primary is known to have got, and when it was last heard */
+  /** The last known end of the old primary's log, and the time of the last contact. */
   readonly knownEndLsn: LogPosition['lsn'] | null;
   readonly knownEndScn: Scn | null;
   readonly lastContact: WallMicros | null;
-  /** filled when the old primary's log was seen: exact count of transactions after the cut */
+  /** The exact number of transactions after the fork point, set once the old primary's log has been read. */
   readonly lostTransactions: number | null;
   readonly lostLsnEnd: LogPosition['lsn'] | null;
   readonly lostScnEnd: Scn | null;
-  /** present if the tenant was in a synchronous mode */
+  /** Present if the tenant was in a synchronous mode. */
   readonly protection?: ProtectionVerdict;
   readonly forced: boolean;
 }
 
 /** The site that a failover has to notify. */
 interface OldPrimary extends SiteAddress {
-  /** The failover was forced past this site's own seal: what a primary before that one lost is not part of its loss. */
+  /** The failover overrode this site's own seal, so the loss of an earlier primary does not count towards it. */
   readonly isPastOwnSeal?: true;
   /** The certificate says `forced` because of other overrides alone. */
   readonly keptPrimaryGuard?: true;
@@ -199,12 +199,12 @@ interface OldPrimary extends SiteAddress {
 
 /** An archive in which a forced failover could not claim its epoch. */
 export interface UnfencedArchive {
-  /** its location, without keys */
+  /** The archive's location, without credentials. */
   readonly archive: string;
   readonly epoch: RoleEpoch;
   readonly operationId: string;
   readonly cut: LogPosition;
-  /** the last error */
+  /** The last error. */
   readonly why: string;
 }
 
@@ -214,36 +214,36 @@ export interface UnfencedArchive {
  */
 export type FailoverOverride = 'primary' | 'archive' | 'unapplied';
 
-/** The role change under way. `row.step` says where it stands. */
+/** The role change in progress. `row.step` is its current step. */
 export interface RoleOperation {
   readonly id: string;
   readonly kind: OperationKind;
   readonly startTime: WallMicros;
   readonly peer: SiteAddress | null;
-  /** the seal this operation makes, opens on, takes back, or is forced past */
+  /** The seal that this operation creates, opens on, withdraws or overrides. */
   readonly seal: SealRecord | null;
-  /** failover: the position the log was cut at */
+  /** The position at which a failover truncated the log. */
   readonly cut: LogPosition | null;
-  /** failover: draft of the certificate, before the cut is known */
+  /** A failover's data for the certificate, collected before the fork point is known. */
   readonly contact: SourceContact | null;
-  /** failover in a synchronous mode: what its checks could prove */
+  /** What a failover's checks could prove in a synchronous mode. */
   readonly protection?: ProtectionVerdict;
   readonly forced: boolean;
-  /** failover: the guards that are skipped although it is not forced */
+  /** The guards that an unforced failover skips. */
   readonly overrides?: readonly FailoverOverride[];
-  /** failover: no source described itself when it began, other than one that only relays log */
+  /** When the failover began, no source described itself, other than one that only relays log. */
   readonly beganWithoutSource?: true;
-  /** failover forced at a fenced site: the fence, which a rollback puts back */
+  /** The fence that a forced failover overrode. A rollback restores it. */
   readonly fenced?: FencedRecord;
-  /** failover: what to return to when it is given up */
+  /** The value that a failover's rollback restores. */
   readonly previousRecoveryUntilScn: Scn;
-  /** reopen: the first half had been finished, so that a lost claim leaves a sealed standby at rest */
+  /** For a reopen: the first half had finished, so a lost claim leaves a sealed standby with no role change. */
   readonly sealComplete: boolean;
-  /** reopen: why nobody else can open on this seal any more, or that the archive chain has to decide */
+  /** For a reopen: why no other site can open on this seal, or `archive` if the chain must decide. */
   readonly consent: 'unpublished' | 'not-granted' | 'target' | 'archive' | null;
 }
 
-/** What a standby knew of its source when it was last heard. */
+/** What a standby knew about its source at their last contact. */
 export interface SourceContact {
   readonly end: { readonly lsn: LogPosition['lsn']; readonly scn: Scn } | null;
   readonly time: WallMicros | null;
@@ -252,43 +252,43 @@ export interface SourceContact {
 export interface RoleRow {
   readonly tenant: string;
   readonly incarnation: string;
-  /** this site's id */
+  /** This site's id. */
   readonly site: string;
   readonly revision: number;
   readonly role: TenantRole;
   readonly switchoverStatus: SwitchoverStatus;
-  /** the highest role epoch known here; a primary's own */
+  /** The highest role epoch known here. At a primary it is its own. */
   readonly epoch: RoleEpoch;
   readonly operation: RoleOperation | null;
   readonly step: StepId | null;
   readonly sealed: SealRecord | null;
   readonly opening: OpeningRecord | null;
-  /** the epochs of this log, oldest first, bounded: own openings and those seen in the log that is followed */
+  /** The latest epochs of this log, oldest first: those opened here and those seen in the followed log. */
   readonly openings: readonly EpochStart[];
   readonly fenced: FencedRecord | null;
-  /** operations that may never open or seal here, newest last, bounded */
+  /** The latest operations that may never open or seal here, newest last. */
   readonly cancelled: readonly string[];
-  /** epochs up to here are left to a site that this one let open, or open again; a failover goes above them */
+  /** Epochs up to this one are reserved for a site that this one let open or reopen. A failover goes above them. */
   readonly ceded: RoleEpoch;
   readonly recoveryUntilScn: Scn;
   readonly certificate: LossCertificate | null;
-  /** what a repeated command answers with */
+  /** The operation that a repeated command reports. */
   readonly lastOperation: { readonly id: string; readonly kind: OperationKind } | null;
-  /** an old primary that does not know yet that it was superseded */
+  /** An old primary that does not know yet that it was superseded. */
   readonly unfenced: OldPrimary | null;
-  /** that old primary, once it knows; absent in older rows */
+  /** That old primary, once it knows. Older rows lack this field. */
   readonly replaced?: SiteAddress | null;
-  /** absent in older rows */
+  /** Older rows lack this field. */
   readonly unfencedArchive?: UnfencedArchive | null;
-  /** the primary that this standby last heard of; it need not be the site that it follows */
+  /** The last primary reported to this standby. It need not be the standby's source. */
   readonly primary: KnownPrimary | null;
-  /** the source that handed its role on, until this standby has moved to the primary; absent in older rows */
+  /** The source that switched over, until this standby has moved to the new primary. Older rows lack this field. */
   readonly leaving?: string | null;
-  /** absent in older rows */
+  /** Older rows lack this field. */
   readonly passedOver?: PassedOver | null;
-  /** the sites that gave notice of a switchover, bounded; absent until one did */
+  /** The latest announced switchover targets. Absent until the first notice. */
   readonly heirs?: readonly Heir[];
-  /** absent until a protection mode is set */
+  /** Absent until a protection mode is set. */
   readonly protection?: ProtectionRecord;
 }
 
@@ -315,7 +315,7 @@ const blank = {
   lastOperation: null,
 } as const;
 
-/** The row of a tenant that is created as a primary: its first opening (epoch 1) is under way. */
+/** The row of a tenant that is created as a primary. Its first promotion (epoch 1) is in progress. */
 export function newPrimaryRow(identity: TenantIdentity, now: WallMicros): RoleRow {
   const id = `bootstrap-${identity.incarnation}`;
   const empty = { lsn: 0, scn: 0, checksum: 0 } as LogPosition;
@@ -339,7 +339,7 @@ export function newPrimaryRow(identity: TenantIdentity, now: WallMicros): RoleRo
   };
 }
 
-/** The row of a tenant that is created as a standby of a history that is in `epoch`; `openings` as its source tells them. */
+/** The row of a tenant that is created as a standby in `epoch`, with the `openings` that its source reports. */
 export function newStandbyRow(
   identity: TenantIdentity,
   epoch: RoleEpoch,
@@ -381,8 +381,8 @@ export const withCancelled = (row: RoleRow, operationId: string): readonly strin
     : [...row.cancelled, operationId].slice(-roleCancelledMax);
 
 /**
- * What a consent to open again after a seal of `epoch` gives away: the next epoch, and the one after it in case the next was
- * claimed for the operation that is given up.
+ * Returns the highest epoch ceded by consenting to a reopen after a seal of `epoch`: the next epoch, and the one after
+ * it in case the next was claimed for the cancelled operation.
  */
 export const cededAfter = (row: RoleRow, epoch: RoleEpoch): RoleEpoch =>
   roleEpoch(Math.max(row.ceded, epoch + 2));
@@ -396,6 +396,6 @@ export function supersedes(
   row: RoleRow,
 ): boolean {
   if (theirs.epoch !== row.epoch) return theirs.epoch > row.epoch;
-  // A seal that nobody was granted is still its primary's to give up.
+  // A primary can still withdraw a seal that it has not granted.
   return (holdsWrites(row) || row.sealed?.target === null) && theirs.site > row.site;
 }

@@ -13,8 +13,8 @@ import { unexpected } from './seal-search.ts';
 import { askLeader } from './site-request.ts';
 
 /**
- * The chain that this site claims in decides who opens on the seal: it holds the seal, or a claim on it. By its
- * name alone it could be another one: a directory of this machine, or a bucket of another endpoint.
+ * True if this site's archive chain decides who opens on the seal, because it holds the seal or a claim on it. The name
+ * is not enough: it may denote a directory on this machine, or a bucket at another endpoint.
  */
 export function* isJudge(seal: SealRecord, archive: string | null): Procedure<boolean> {
   if (archive === null || seal.arbiter === 'network' || seal.archiveName !== archive) return false;
@@ -23,8 +23,8 @@ export function* isJudge(seal: SealRecord, archive: string | null): Procedure<bo
 }
 
 /**
- * Where the chain decides, the sealed site need not be there. If it is, it may know of a standby that was promoted without
- * that chain: throws its refusal. One that is electing its leader is there, and is waited for as a failover does.
+ * If the archive decides, the sealed site need not be reachable. If it is, it may know of a standby that was promoted
+ * without that archive, and its refusal is thrown. As in a failover, this waits for an election there.
  */
 export function* hearObjection(
   context: RoleContext,
@@ -47,7 +47,7 @@ export function* obtainGrant(
   peer: SiteAddress | null,
 ): Procedure<string> {
   const isGranted = seal.arbiter === 'network' && seal.target?.site === row.site;
-  // A site that has been away may have been given up for dead: it asks whether its grant still stands.
+  // A restarted site may have been presumed dead, so it checks that its grant is still valid.
   if (isGranted && !context.owesRestartCheck()) return `granted by ${seal.site}`;
   const address = peer?.address ?? null;
   if (address === null) throw new ObError('OBS_ROLE_NO_SOURCE', { tenant: row.tenant });

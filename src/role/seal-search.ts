@@ -17,13 +17,13 @@ export interface FoundSource {
   readonly description: SiteDescription;
 }
 
-/** Who was found; or why nobody was, if there was somebody to ask. */
+/** The site that was found, or the failure if there was an address to try. */
 export interface Search {
   readonly found: FoundSource | null;
   readonly failure: ObError | null;
 }
 
-/** Asks each address of the restore source who it is. Where one says anything the site is there, whatever the others do. */
+/** Requests a description from each address of the restore source. Any response proves the site reachable. */
 export function* describeSource(
   context: RoleContext,
 ): Procedure<Search & { readonly addresses: readonly string[] }> {
@@ -41,7 +41,6 @@ export function* describeSource(
   return { found: null, addresses, failure };
 }
 
-/** Asks the site at that address who it is. */
 export function* describeSite(context: RoleContext, address: string): Procedure<Search> {
   try {
     return { found: { address, description: yield* describePeer(context, address) }, failure: null };
@@ -60,8 +59,8 @@ export function* describePeer(context: RoleContext, address: string): Procedure<
 }
 
 /**
- * The primary that a site names, if that one answers; else the site itself. A standby tells the epoch of its primary, which
- * is not its own.
+ * Returns the primary that a site names if it responds, otherwise that site. A standby reports its primary's epoch,
+ * which it did not open itself.
  */
 export function* primaryToldBy(context: RoleContext, found: FoundSource): Procedure<FoundSource> {
   const { primary, epoch, site } = found.description;
@@ -105,7 +104,7 @@ export function* findSeal(
     const seal = yield* call('archive', 'sealed');
     if (seal !== null) {
       refuseForeignSeal(row, seal);
-      // It was read from the chain this site claims in, whatever the other site calls that chain.
+      // The seal came from this site's own chain, whatever the other site calls that chain.
       return { seal: { ...seal, archiveName: archive }, peer: null };
     }
   }
@@ -113,7 +112,7 @@ export function* findSeal(
   throw new ObError('OBS_ROLE_SOURCE_NOT_SEALED', { tenant: row.tenant });
 }
 
-/** The refusal of a source that is not sealed; none when it may be that its seal is in the archive. */
+/** Throws the refusal for an unsealed source, unless the seal may be in the archive. */
 function refuseUnsealed(description: SiteDescription): void {
   if (description.role === 'PRIMARY' && description.switchoverStatus === 'NORMAL') {
     throw new ObError('OBS_ROLE_SOURCE_IS_PRIMARY', { site: description.site });

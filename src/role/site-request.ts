@@ -11,16 +11,16 @@ import type { ControlReply, ControlRequest } from './control-ops.ts';
 import { leaderAwaitedMs } from './limits.ts';
 import { call, type Procedure, type RoleContext } from './procedure.ts';
 
-/** Nobody may take writes meanwhile, and a hand-over is done in milliseconds. Each further pause is twice as long. */
+/** Writes may be blocked meanwhile, and a leader transfer takes milliseconds. Each further pause doubles. */
 const firstPauseMs = 25;
 
-/** What a log answers in the last moments of a leadership. */
+/** The errors that a log returns while its leadership is ending. */
 const lastWords: readonly string[] = ['OBS_LOG_BUSY', 'OBS_LOG_OUTCOME_UNKNOWN', 'OBS_LOG_CHANGE_UNKNOWN'];
 
 const isLeaderChange = (error: ObError): boolean =>
   isLeaderless(error) || error.kind === 'not-leader' || lastWords.includes(error.code);
 
-/** Resolves with the reply of whoever leads that site. Throws its refusal, or why nobody answered in `leaderAwaitedMs`. */
+/** Returns the reply of the site's leader. Throws its refusal, or the cause if none responds in `leaderAwaitedMs`. */
 export function* askLeader(
   context: RoleContext,
   address: string,
@@ -36,7 +36,7 @@ export function* askLeader(
       if (isSilence(error)) throw firstAnswer ?? error;
       firstAnswer ??= error;
       if (waitedMs >= leaderAwaitedMs) throw error;
-      // Once: a request that takes too long breaks off as well.
+      // This is retried only once, because a request that takes too long also breaks off.
       if (mayBreakOff && error.code === 'OBS_PEER_BROKE_OFF') mayBreakOff = false;
       else if (!isLeaderChange(error)) throw error;
     }

@@ -9,15 +9,15 @@ export type StepId = keyof typeof roleSteps;
 
 /** What `rollback` does to an operation that stopped at this step. */
 type StepRollback =
-  /** the site opens again under a new epoch */
+  /** The site reopens under a new epoch. */
   | 'reopen'
-  /** the operation is cancelled for good, here and at its peer */
+  /** The operation is cancelled permanently, at both sites. */
   | 'undo'
-  /** the log goes back to RAW_WRITE and the standby pulls on */
+  /** The log returns to RAW_WRITE and the standby resumes pulling. */
   | 'undo-activate'
-  /** the decision is durable: only forward */
+  /** The decision is durable, so the operation must be completed. */
   | 'refused'
-  /** already a rollback: it is continued */
+  /** The operation is already a rollback, and is resumed. */
   | 'continue';
 
 interface StepRow {
@@ -86,7 +86,7 @@ export type StepState = 'planned' | 'running' | 'done' | 'failed';
 /** One step as a command prints it. */
 export interface StepReport {
   readonly step: string;
-  /** what the step does; absent where `step` says it already */
+  /** What the step does. Absent if `step` is already descriptive. */
   readonly title?: string;
   readonly site: string;
   readonly state: StepState;
@@ -127,19 +127,19 @@ export const plannedSteps = (kind: OperationKind, site: string): StepReport[] =>
   }));
 
 export type OperationKind =
-  /** first opening of a new tenant */
+  /** The first promotion of a new tenant. */
   | 'bootstrap'
-  /** first half of a switchover, on the primary */
+  /** The first half of a switchover, on the primary. */
   | 'to-standby'
-  /** second half, on the standby, of a switchover whose first half was run by hand */
+  /** The second half, on the standby, of a switchover whose first half was run by hand. */
   | 'to-primary'
-  /** both halves, driven from the standby */
+  /** Both halves, driven from the standby. */
   | 'switchover'
-  /** failover */
+  /** A failover. */
   | 'activate'
-  /** rollback of a sealed primary: it opens again under a new epoch */
+  /** The rollback of a sealed primary, which reopens under a new epoch. */
   | 'reopen'
-  /** rollback of the second half, on the standby */
+  /** The rollback of the second half, on the standby. */
   | 'undo'
-  /** rollback of a failover that has not claimed its epoch */
+  /** The rollback of a failover that has not claimed its epoch. */
   | 'undo-activate';

@@ -29,10 +29,10 @@ import {
   refuseUnfinished,
 } from './transition.ts';
 
-/** A pull that failed tries again within 5 s, whatever the reason: one that still fails after this does not go on by itself. */
+/** A failed pull retries within 5 s, so one that still fails after this long will not recover by itself. */
 const pullAwaitedMs = 8_000;
 
-/** Refuses what can not become primary. */
+/** Throws unless this site is a standby that can become primary. */
 function refuseNoStandby(context: RoleContext, row: RoleRow): void {
   refuseFenced(context, row);
   refuseUnfinished(row);
@@ -87,8 +87,8 @@ function* beginOnSeal(
 }
 
 /**
- * O2: the other standbys hear of it only now that the row says so. On a seal this site may need nobody's word any more, and a
- * failover that found it at rest would take it for an heir that gave up.
+ * O2: notifies the other standbys, but only after the row records the switchover. With a seal this site may need no
+ * further permission, and a failover that found it idle would assume that it had cancelled.
  */
 export function* tellStandbys(context: RoleContext, row: RoleRow): Procedure<RoleRow> {
   const { operation } = current(row);
@@ -100,10 +100,10 @@ export function* tellStandbys(context: RoleContext, row: RoleRow): Procedure<Rol
 
 export interface SwitchoverPlan {
   readonly peer: SiteAddress;
-  /** the seal the primary made already, by hand or in an earlier try */
+  /** The primary's existing seal, from a manual first half or an earlier attempt. */
   readonly seal: SealRecord | null;
   readonly finding: string;
-  /** how far the source had got */
+  /** The end of the source's log. */
   readonly end: LogPosition;
 }
 
@@ -135,7 +135,7 @@ export function* checkSwitchover(context: RoleContext): Procedure<SwitchoverPlan
   return { peer, seal, finding, end };
 }
 
-/** A standby that can not follow would leave the primary sealed and nobody to open. One that connects again is waited for. */
+/** A standby that cannot follow would leave the primary sealed with no successor. This waits for a reconnect. */
 function* refuseNotFollowing(context: RoleContext, source: string, end: LogPosition): Procedure<void> {
   const { fenceRetryMs } = context.settings;
   for (let leftMs = pullAwaitedMs; ; leftMs -= fenceRetryMs) {
@@ -148,7 +148,7 @@ function* refuseNotFollowing(context: RoleContext, source: string, end: LogPosit
   yield* refuseForked(context, source, end);
 }
 
-/** An archive may go on giving log of a history that is not the primary's. */
+/** An archive may keep supplying log of a history other than the primary's. */
 function* refuseForked(context: RoleContext, source: string, end: LogPosition): Procedure<void> {
   const here = (yield* call('local', 'observe')).end;
   if (here.lsn < end.lsn || (yield* call('local', 'holds', end))) return;
@@ -156,26 +156,26 @@ function* refuseForked(context: RoleContext, source: string, end: LogPosition): 
   throw new ObError('OBS_ROLE_NOT_FOLLOWING', { source, why });
 }
 
-/** Gets here what the primary has by now, while that one still serves: what is left for O3 is short. */
+/** Catches up while the primary still serves, so that little is left for O3. */
 function* catchUpBefore(context: RoleContext, { peer, end }: SwitchoverPlan): Procedure<void> {
   try {
     yield* call('local', 'startPulling');
     yield* call('local', 'caughtUpTo', end.lsn, context.settings.catchUpMs);
     yield* refuseForked(context, peer.address ?? peer.site, end);
   } catch (error) {
-    // Catching up has let go of a delay: what pulls on has it again.
+    // Catching up lifted any apply delay. Restarting the pull restores it.
     yield* call('local', 'startPulling');
     throw error;
   }
 }
 
-/** Begins the one command: the intent, with its operation id, is durable here before the primary hears of it. */
+/** Begins a full switchover. The intent and its operation id are durable here before the primary receives them. */
 export function* beginSwitchover(context: RoleContext, operationId: string): Procedure<RoleRow> {
   yield* load(context);
   const plan = yield* checkSwitchover(context);
   if (plan.seal !== null) return yield* beginOnSeal(context, plan.seal, plan.peer, 'switchover');
   yield* catchUpBefore(context, plan);
-  // While the primary still serves: a standby that does not answer makes the command longer, not the gap in writes.
+  // Notify while the primary still serves, so that an unresponsive standby does not lengthen the write outage.
   const untold = yield* announceHeir(context, plan.peer, context.row().epoch);
   return yield* begin(context, {
     operation: { ...newOperation(operationId, 'switchover', context.now()), peer: plan.peer },
@@ -189,7 +189,7 @@ export function* beginSwitchover(context: RoleContext, operationId: string): Pro
   });
 }
 
-/** T1: the primary runs its half; asked again it answers with the same seal. */
+/** T1: the primary runs its half. A repeated request returns the same seal. */
 export function* sealPrimary(context: RoleContext, row: RoleRow): Procedure<RoleRow> {
   const { operation } = current(row);
   const peer = must(operation.peer, 'peer of a switchover');
@@ -243,7 +243,8 @@ export function* claimAndDecide(context: RoleContext, row: RoleRow): Procedure<R
   if (archiveDecides) yield* hearObjection(context, seal, peer);
   else details.push(yield* obtainGrant(context, row, seal, peer));
   yield* confirmSeal(context, seal);
-  // It knows the other standbys, and may be promoted itself: a restart here has to ask it, whether it follows yet or not.
+  // The old primary knows the other standbys and may be promoted, so a restart check must ask it even before it
+  // follows.
   if (peer !== null && peer.address !== null) {
     yield* call('peers', 'expectFollower', { site: peer.site, address: peer.address });
   }
@@ -263,7 +264,7 @@ export function* claimAndDecide(context: RoleContext, row: RoleRow): Procedure<R
   });
 }
 
-/** O8: the old primary follows. The switchover is done without it; what is left is said and can be resumed. */
+/** O8: makes the old primary follow. The switchover is complete even if this fails, and the step can be resumed. */
 export function* repointOldPrimary(context: RoleContext, row: RoleRow): Procedure<RoleRow> {
   const { operation } = current(row);
   const address = operation.peer?.address ?? null;

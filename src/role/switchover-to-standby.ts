@@ -24,7 +24,7 @@ import {
 
 export interface SealOrder {
   readonly operationId: string;
-  /** who asks; null when an operator runs this half by hand */
+  /** The requesting site, or null if an operator runs this half by hand. */
   readonly target: SiteAddress | null;
 }
 
@@ -44,21 +44,21 @@ export function* checkSealable(context: RoleContext, order: SealOrder | null): P
   if (accessMode !== 'APPEND') {
     throw new ObError('OBS_ROLE_NOT_PRIMARY', { tenant: row.tenant, role: `in ${accessMode}` });
   }
-  // Without it the seal cannot be written down, and the tenant would be closed by then.
+  // An unusable archive could not store the seal, and by then the tenant would be closed.
   if ((yield* call('archive', 'configured')) !== null) {
     yield* call('archive', 'head');
-    // A chain that can be read may still take nothing: one that is deferred, on a full disk, or of another history.
+    // A readable chain may still refuse writes: it may be deferred, on a full disk, or of another history.
     yield* call('archive', 'mustTakeSeal');
   }
   return `epoch ${row.epoch}, log at LSN ${end.lsn}`;
 }
 
-/** Begins the half; from here on it is run by its steps. */
+/** Records the start of the first half, which its steps then carry out. */
 export function* beginSeal(context: RoleContext, order: SealOrder): Procedure<RoleRow> {
   yield* load(context);
   const found = yield* checkSealable(context, order);
   const archive = yield* call('archive', 'configured');
-  // The seal is written there, and any standby that reads the chain can find it, whoever asked for it.
+  // The seal is written to the archive, where any standby can find it, whichever site requested it.
   const chainDecides = archive !== null;
   const operation: RoleOperation = {
     ...newOperation(order.operationId, 'to-standby', context.now()),
@@ -67,7 +67,7 @@ export function* beginSeal(context: RoleContext, order: SealOrder): Procedure<Ro
       operationId: order.operationId,
       epoch: context.row().epoch,
       site: context.row().site,
-      // Where it ends is known when the log has left APPEND (S4).
+      // This is a placeholder until the log has left APPEND (S4).
       position: must(context.row().opening, 'opening of a primary').cut,
       arbiter: chainDecides ? 'archive' : 'network',
       archiveName: archive,
@@ -154,18 +154,18 @@ export function* archiveSeal(context: RoleContext, row: RoleRow): Procedure<Role
   }
   let detail = `seal written to ${seal.archiveName}`;
   try {
-    // Whoever finds it there may open on it.
+    // Any site that finds the seal in the archive may open on it.
     yield* confirmSeal(context, seal);
     yield* call('archive', 'seal', seal);
   } catch (error) {
-    // The chain went on without this site: what it holds is decided, and this site can not open again through it.
+    // Another site has claimed the chain, so its contents are final and this site cannot reopen through it.
     if (!isObError(error) || error.kind !== 'fenced') throw error;
     detail = `${seal.archiveName} belongs to a newer epoch`;
   }
   return yield* advance(context, row, 'S6', each => each, detail);
 }
 
-/** S6: a standby that remembers its seal until it follows the new primary. */
+/** S6: the site becomes a standby, and keeps its seal until it follows the new primary. */
 export function* enterStandby(context: RoleContext, row: RoleRow): Procedure<RoleRow> {
   return yield* finish(context, row, each => ({ ...each, role: 'STANDBY', switchoverStatus: 'NORMAL' }));
 }

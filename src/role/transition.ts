@@ -15,7 +15,6 @@ import { type JournalEntry, type OperationKind, type StepId, type StepState, ste
 type Change = (row: RoleRow) => RoleRow;
 type Guard = (row: RoleRow) => void;
 
-/** Loads the stored row. */
 export function* load(context: RoleContext): Procedure<RoleRow> {
   const row = yield* call('store', 'load');
   context.learn(row);
@@ -41,7 +40,7 @@ export function* change(
   throw rowChanged(row);
 }
 
-/** The operation is still the one under way on this site, at that step, neither cancelled nor fenced. */
+/** Checks that the operation is still in progress at that step, and is neither cancelled nor fenced. */
 const stillAt =
   (context: RoleContext, operationId: string, step: StepId): Guard =>
   row => {
@@ -53,8 +52,8 @@ const stillAt =
   };
 
 /**
- * Ends the step under way and begins `next` in one compare-and-set, which itself may be a step (`passed`). A step that ends
- * as `failed` leaves something to do elsewhere, which `detail` says, and the command ends as incomplete.
+ * Ends the current step and begins `next` in one compare-and-set, which may itself be a step (`passed`). A step that
+ * ends as `failed` leaves work for another site, described in `detail`, and the command ends as incomplete.
  */
 export function* advance(
   context: RoleContext,
@@ -98,7 +97,7 @@ export function* finish(context: RoleContext, row: RoleRow, build: Change, detai
   return after;
 }
 
-/** Begins an operation: `checked` are the steps that were done without leaving a trace so far. */
+/** Begins an operation. `checked` lists the steps that have already run without being recorded. */
 export function* begin(
   context: RoleContext,
   plan: {
@@ -137,13 +136,13 @@ export const journalEntry = (
   return { operationId: operation.id, kind: operation.kind, site, step, state, detail, startTime, endTime };
 };
 
-/** The operation and step under way. */
+/** Returns the current operation and step. */
 export function current(row: RoleRow): { readonly operation: RoleOperation; readonly step: StepId } {
   if (row.operation === null || row.step === null) throw rowChanged(row);
   return { operation: row.operation, step: row.step };
 }
 
-/** Refuses to go on when a newer epoch is known, from the row or from a sign that is still being written into it. */
+/** Throws if a newer epoch is known, from the row or from a sign that is not stored yet. */
 export function refuseFenced(context: RoleContext, row: RoleRow): void {
   if (row.fenced !== null) {
     throw new ObError('OBS_ROLE_FENCED', {
@@ -164,7 +163,7 @@ export function refuseFenced(context: RoleContext, row: RoleRow): void {
   }
 }
 
-/** A restarted primary that has not been confirmed may have a successor: its history must not be handed on. */
+/** An unconfirmed restarted primary may have a successor, so it must not switch over. */
 export function refuseUnconfirmed(context: RoleContext): void {
   const refusal = context.unconfirmed();
   if (refusal !== null) throw refusal;

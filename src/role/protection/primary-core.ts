@@ -27,7 +27,7 @@ export interface Position {
 
 export interface LeaseGrant {
   readonly ms: number;
-  /** commits up to here may have been acknowledged already */
+  /** Commits up to this LSN may have been acknowledged already. */
   readonly floorLsn: number;
 }
 
@@ -43,16 +43,16 @@ export class PrimaryCore {
   /** This leader stored the record, so a late write of an earlier leader cannot replace it. */
   #ownVersion: number | null = null;
   #progress: Progress;
-  /** the log's end when replies began to wait for this standby */
+  /** The log's end when replies began to wait for this standby. */
   #waitsSince: number;
-  /** everything up to here was released */
+  /** All replies up to this LSN were released. */
   #releasedLsn = 0;
   #leaseEnd: number;
-  /** serial numbers of the last reply to any standby, and of the last one with a lease */
+  /** The serial numbers of the last reply to any standby, and of the last one with a lease. */
   #serial = 0;
   #grantSerial = 0;
   #isDegrading = false;
-  /** while degraded: the position that the standby must reach next, and since when it has kept up */
+  /** While degraded, the position that the standby must reach next and the time since which it has kept up. */
   #trial: { readonly lsn: Lsn; readonly at: MonoMs; readonly since: MonoMs } | null = null;
 
   constructor(row: RoleRow, end: Position, now: MonoMs) {
@@ -68,7 +68,7 @@ export class PrimaryCore {
     return this.#record;
   }
 
-  /** No reply waits. */
+  /** True if replies need not wait. */
   get isOpen(): boolean {
     return !this.#waits && this.#record.mode !== 'bounded-rpo';
   }
@@ -81,7 +81,7 @@ export class PrimaryCore {
     return hasAll && !isDegraded(this.#record) ? mode : 'resynchronization';
   }
 
-  /** The role row is another. */
+  /** Call when the role row has changed. */
   observe(row: RoleRow, end: Position, now: MonoMs): void {
     const before = this.#record;
     const waited = this.#waits;
@@ -120,14 +120,14 @@ export class PrimaryCore {
       this.#progress = { acked: position, heardAt };
   }
 
-  /** Whether a reply that shows the log up to `position`, and has waited so long, leaves now. */
+  /** Releases a reply that shows the log up to `position` if it has waited long enough, and returns whether it did. */
   release(position: Position, waitedMs: number): boolean {
     if (waitedMs < this.delayMs(position)) return false;
     this.#releasedLsn = Math.max(this.#releasedLsn, position.lsn);
     return true;
   }
 
-  /** How long that reply must wait in all: infinite until the standby has more. */
+  /** Returns the total delay of such a reply, which is infinite until the standby confirms more log. */
   delayMs(position: Position): number {
     if (this.isOpen || position.lsn <= this.#releasedLsn) return 0;
     const { lease, standby, maxLagMs } = this.#record;
@@ -141,7 +141,7 @@ export class PrimaryCore {
     return share > 1 ? Number.POSITIVE_INFINITY : Math.max(0, 2 * share - 1) * slowdownMsMax;
   }
 
-  /** `standby` has taken this leader's reply `serial`. If that came after the last grant, it has given up its lease. */
+  /** `standby` has received this leader's reply `serial`. If that came after the last grant, it gave up its lease. */
   confirmed(standby: StandbyId, serial: number): void {
     if (isSameStandby(standby, this.#record.lease?.standby ?? null) && serial > this.#grantSerial)
       this.#leaseEnd = 0;
@@ -176,7 +176,7 @@ export class PrimaryCore {
     if (mode === 'maximum-availability' && this.#isAtRest) {
       if (isDegraded(record))
         return this.#keepsUp(end, now) ? { ...next, degraded: endDegrade(record, wall) } : null;
-      // Final, for the record may be stored although its write seems to fail.
+      // This decision is final, because the record may be stored even if its write seems to fail.
       if (Math.max(waitedMs, now - this.#progress.heardAt) >= timeoutMs) this.#isDegrading = true;
     }
     const isLeaseOver = lease === null || now >= this.#leaseEnd;

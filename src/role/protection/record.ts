@@ -17,7 +17,7 @@ export type ProtectionMode =
   | 'maximum-protection'
   | 'bounded-rpo';
 
-/** What is in force: a mode, or a transition. */
+/** The level in force, which is a mode or a transition. */
 export type ProtectionLevel = ProtectionMode | 'resynchronization' | 'pre-maximum-performance';
 
 /** A standby tenant: its site, and its name there. */
@@ -28,28 +28,28 @@ export interface StandbyId {
 
 export interface ProtectionSetting {
   readonly mode: ProtectionMode;
-  /** set for `bounded-rpo` only */
+  /** Set for `bounded-rpo` only. */
   readonly maxLagMs: number | null;
-  /** the length of the standby's lease, and how long maximum availability waits before it degrades */
+  /** The length of the standby's lease, and how long maximum availability waits before it degrades. */
   readonly timeoutMs: number;
-  /** the standby that commits wait for */
+  /** The standby that commits wait for. */
   readonly standby: StandbyId | null;
 }
 
 export interface DegradedInterval {
   readonly from: WallMicros;
-  /** null while it lasts */
+  /** Null while the interval lasts. */
   readonly to: WallMicros | null;
 }
 
 export interface ProtectionRecord extends ProtectionSetting {
-  /** grows by one with every change */
+  /** Every change increments the version. */
   readonly version: number;
-  /** the row's epoch when the setting was last set or copied */
+  /** The row's epoch when the setting was last set or copied. */
   readonly epoch?: RoleEpoch;
   /** Stored before a lease is granted and cleared after it has ended, so that the next leader honours it. */
   readonly lease: { readonly standby: StandbyId; readonly ms: number } | null;
-  /** the latest intervals in which maximum availability did not wait for the standby, oldest first */
+  /** The latest intervals in which maximum availability did not wait for the standby, oldest first. */
   readonly degraded: readonly DegradedInterval[];
   /** At a standby: the epoch in which it last had every commit of a primary that waits for it in maximum protection. */
   readonly synchronizedIn?: RoleEpoch | null;
@@ -110,11 +110,11 @@ export const beforeFailover = ({ protection }: RoleRow): Pick<RoleRow, 'protecti
   protection === undefined ? {} : { protection: { ...protection, synchronizedIn: null } };
 
 export type ProtectionChange =
-  /** an operator's, at the primary */
+  /** An operator changes the setting at the primary. */
   | { readonly kind: 'set'; readonly setting: ProtectionSetting }
-  /** a standby's copy of its source's setting */
+  /** A standby copies its source's setting. */
   | { readonly kind: 'copy'; readonly setting: ProtectionSetting; readonly synchronizedIn?: RoleEpoch | null }
-  /** a transition that the primary's core decided on the record before this one */
+  /** The primary's core decided on a transition from the previous record. */
   | { readonly kind: 'transition'; readonly record: ProtectionRecord };
 
 /** What a standby must store before it confirms its source's reply; null if the row has that already. */
@@ -161,7 +161,10 @@ export function* changeProtection(context: RoleContext, asked: ProtectionChange)
   });
 }
 
-/** Before a seal: the next primary would not honour this one's lease. A standby that is there returns it at once. */
+/**
+ * Waits for the lease to end before a seal, since the next primary would not honour it. A reachable standby returns it
+ * at once.
+ */
 export function* awaitLeaseEnd(context: RoleContext): Procedure<void> {
   for (let waitedMs = 0; ; waitedMs += leaseEndPollMs) {
     const row = context.row();

@@ -13,17 +13,17 @@ import { isSynchronous, type ProtectionMode, protectionOf } from './record.ts';
 export interface HeldLease extends LeaseGrant {
   readonly mode: ProtectionMode;
   readonly epoch: RoleEpoch;
-  /** counted from the request, which preceded the grant */
+  /** The age counts from the request, which preceded the grant. */
   readonly ageMs: number;
 }
 
 export interface ProtectionVerdict {
   readonly mode: ProtectionMode;
-  /** about the commits that were acknowledged before `asOf`; `conditional`: none is lost, unless `why` */
+  /** Covers the commits acknowledged before `asOf`. `conditional` means that none is lost unless `why` happened. */
   readonly verdict: 'certified' | 'conditional' | 'uncertified';
   readonly why: string;
   readonly asOf: WallMicros;
-  /** the verdict holds if the failover keeps the log up to here */
+  /** The verdict holds if the failover keeps the log up to this SCN. */
   readonly keptScn: Scn;
 }
 
@@ -49,7 +49,7 @@ export function judgeProtection(
     asOf: now,
     keptScn: local.replayableScn,
   });
-  // A restart or a leader change ends the lease. The primary goes on waiting, unless an operator stops that.
+  // A restart or a leader change ends the lease. The primary keeps waiting unless an operator intervenes.
   if (lease === null && protectionOf(row).synchronizedIn === row.epoch)
     return local.appliedLsn < local.end.lsn
       ? judged('uncertified', discarded)
@@ -72,6 +72,6 @@ export function judgeProtection(
     : judged('uncertified', `the primary may have degraded in ${silence}`);
 }
 
-/** The verdict once the log is cut. */
+/** Returns the verdict after the log has been truncated at `cutScn`. */
 export const verdictAtCut = (judged: ProtectionVerdict, cutScn: Scn): ProtectionVerdict =>
   cutScn >= judged.keptScn ? judged : { ...judged, verdict: 'uncertified', why: discarded };
