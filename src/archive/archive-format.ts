@@ -8,6 +8,7 @@ import { isObError, ObError } from '../base/errors.ts';
 import { type LogStreamId, logStreamId } from '../base/scalars.ts';
 import type { ObjectStore } from '../platform/object-store.ts';
 import { keyPart, keyPartText, TenantLayout, tenantPointerKey, tenantsPrefix } from './layout.ts';
+import { listAll } from './store/listing.ts';
 
 /** Version 2 is an encrypted archive. Plain archives stay at version 1, which every release reads. */
 const plainVersion = 1;
@@ -135,7 +136,7 @@ export async function findTenant(store: ObjectStore, wanted: WantedTenant): Prom
 async function listTenants(
   store: ObjectStore,
 ): Promise<readonly { readonly name: string; readonly incarnation: string }[]> {
-  const keys = await store.list(tenantsPrefix);
+  const keys = await listAll(store, tenantsPrefix);
   return keys.flatMap(key => {
     const [name, incarnation, ...more] = key.slice(tenantsPrefix.length).split('/');
     if (name === undefined || incarnation === undefined || more.length > 0) return [];

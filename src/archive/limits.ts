@@ -110,6 +110,8 @@ export const deadWriterMs = 600_000;
 // --- listing ---
 /** Default number of keys in one store listing. */
 export const listedKeysMaxDefault = 1_000;
+/** A listing fails after this many consecutive pages without a new key. */
+export const emptyListPagesMax = 1_000;
 
 // --- notification and polling ---
 /** Minimum interval between commit notifications to an archiver. */

@@ -17,7 +17,8 @@ import type { ArchivedTenant } from './archive-format.ts';
 import { backupIds, chooseBackup, listBaseBackups, readBackupFile } from './backup/base-backup.ts';
 import { ownerOf } from './chain/chain-core.ts';
 import { TenantLayout } from './layout.ts';
-import { listedKeysMaxDefault, manifestRaceMax } from './limits.ts';
+import { listAll } from './store/listing.ts';
+import { manifestRaceMax } from './limits.ts';
 import { ManifestChain } from './chain/manifest-chain.ts';
 import { ArchiveReader } from './restore-reader.ts';
 
@@ -113,7 +114,7 @@ async function abandonedPieces(
     if (id >= layout.backupId(base.start.scn, '')) break;
     if (complete.some(({ backupId }) => backupId === id)) continue;
     // The record sorts last and goes first, if the backup has been completed since it was listed.
-    keys.push(...(await store.list(`${layout.backups}${id}/`, { max: listedKeysMaxDefault })).toReversed());
+    keys.push(...(await listAll(store, `${layout.backups}${id}/`)).toReversed());
   }
   return keys;
 }

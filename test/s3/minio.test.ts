@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { PutBucketVersioningCommand, S3Client } from '@aws-sdk/client-s3';
+import { CreateBucketCommand, PutObjectLockConfigurationCommand, S3Client } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { openObjectStore } from '../../src/archive/store/open.ts';
 import { isOnPath, type Minio, startMinio } from '../../src/lab/minio.ts';
@@ -56,13 +56,17 @@ describe.runIf(runs)('on MinIO', () => {
     await (await opened()).close();
   });
 
-  test('an encrypted archive in a versioned bucket is restored with its key, and purged', async () => {
+  test('an encrypted archive in a versioned bucket with Object Lock is restored with its key, and purged', async () => {
     const plain = minio.location('versioned/orders');
-    await (await open(plain)).close();
     const { endpoint, credentials } = minio;
     const client = new S3Client({ endpoint, credentials, region: 'us-east-1', forcePathStyle: true });
+    await client.send(new CreateBucketCommand({ Bucket: 'versioned', ObjectLockEnabledForBucket: true }));
+    const Rule = { DefaultRetention: { Mode: 'COMPLIANCE', Days: 1 } } as const;
     await client.send(
-      new PutBucketVersioningCommand({ Bucket: 'versioned', VersioningConfiguration: { Status: 'Enabled' } }),
+      new PutObjectLockConfigurationCommand({
+        Bucket: 'versioned',
+        ObjectLockConfiguration: { ObjectLockEnabled: 'Enabled', Rule },
+      }),
     );
     client.destroy();
     writeFileSync(join(directory, 'key'), 'ab'.repeat(32));

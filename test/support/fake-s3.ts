@@ -2,6 +2,7 @@
  * A small S3 server in this process, with faults on demand: the eight calls the archive uses, path-style, signatures
  * not checked beyond the key id. The same conformance suite runs over it and over a real store, so that it cannot drift.
  */
+import { hash } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -36,6 +37,11 @@ export interface FakeBehaviour {
   /** a GET's body arrives in 20 parts, this far apart */
   readonly dripMs?: number;
   readonly refusesConditions?: boolean;
+  /** a PUT needs the right Content-MD5, as with a default Object Lock retention */
+  readonly locked?: boolean;
+  /** each key is listed on a page of its own, after this many empty pages */
+  readonly emptyPages?: number;
+  readonly omitsTokens?: boolean;
 }
 
 export interface FakeRequest {
@@ -162,6 +168,8 @@ export class FakeS3 {
       this.#behaviour.versioned === true ? { 'x-amz-version-id': `v${this.requests.length}` } : {};
     switch (method) {
       case 'PUT': {
+        if (this.#behaviour.locked === true && request.headers['content-md5'] !== hash('md5', body, 'base64'))
+          return error(400, 'InvalidRequest');
         const conditional = request.headers['if-none-match'] === '*';
         if (conditional && this.#behaviour.refusesConditions === true) return error(501, 'NotImplemented');
         const honoured = this.#behaviour.ignoresConditions !== true;
@@ -189,14 +197,17 @@ export class FakeS3 {
       return xml(200, `<VersioningConfiguration>${status}</VersioningConfiguration>`);
     }
     const prefix = query.get('prefix') ?? '';
-    const after = query.get('start-after') ?? '';
-    const max = Number(query.get('max-keys') ?? '1000');
+    const { emptyPages, omitsTokens } = this.#behaviour;
+    const token = query.get('continuation-token') ?? `0 ${query.get('start-after') ?? ''}`;
+    const [skipped = '', after = ''] = token.split(' ');
+    const max = Number(emptyPages === undefined ? (query.get('max-keys') ?? 1_000) : +skipped >= emptyPages);
     const keys = [...this.objects.keys()]
       .filter(name => name.startsWith(`${bucket}/`))
       .map(name => name.slice(bucket.length + 1))
       .filter(key => key.startsWith(prefix) && key > after)
       .sort();
-    return { status: 200, body: listing(keys.slice(0, max), keys.length > max) };
+    const next = max === 0 ? `${+skipped + 1} ${after}` : `0 ${keys[max - 1]}`;
+    return { status: 200, body: listing(keys.slice(0, max), keys.length > max, omitsTokens ? '' : next) };
   }
 }
 
@@ -215,9 +226,10 @@ const xml = (status: number, text: string): Answer => ({
 const error = (status: number, code: string): Answer =>
   xml(status, `<Error><Code>${code}</Code><Message>${code}</Message></Error>`);
 
-const listing = (keys: readonly string[], isTruncated: boolean): Uint8Array => {
+const listing = (keys: readonly string[], isTruncated: boolean, next = ''): Uint8Array => {
   const contents = keys.map(key => `<Contents><Key>${key}</Key><Size>1</Size></Contents>`).join('');
-  const text = `<ListBucketResult><IsTruncated>${isTruncated}</IsTruncated>${contents}</ListBucketResult>`;
+  const token = isTruncated && next !== '' ? `<NextContinuationToken>${next}</NextContinuationToken>` : '';
+  const text = `<ListBucketResult><IsTruncated>${isTruncated}</IsTruncated>${token}${contents}</ListBucketResult>`;
   return must(xml(200, text).body, 'a listing');
 };
 

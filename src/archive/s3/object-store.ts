@@ -20,14 +20,14 @@ import type { MonoMs } from '../../base/scalars.ts';
 import { sleep } from '../../platform/clock.ts';
 import type { ObjectStore } from '../../platform/object-store.ts';
 import { tenantsPrefix } from '../layout.ts';
-import { listedKeysMaxDefault, storeObjectBytesMax, uploadSliceBytes } from '../limits.ts';
+import { emptyListPagesMax, listedKeysMaxDefault, storeObjectBytesMax, uploadSliceBytes } from '../limits.ts';
 import { checkKey, sameBytes } from '../store/object-key.ts';
 import { sha256InThread } from '../segment-file.ts';
 import { retryDelayMs, type StoreSurroundings } from '../store/deadline.ts';
 import { printStoreLocation, type StoreAccess } from '../store/location.ts';
 import { S3Connection, type S3Location } from './connection.ts';
 import { type S3Failure, s3Failure } from './failure.ts';
-import { Transfer } from './transfer.ts';
+import { contentMd5, Transfer } from './transfer.ts';
 
 export interface S3StoreOptions extends StoreSurroundings {
   readonly location: S3Location;
@@ -132,26 +132,33 @@ export class S3ObjectStore implements ObjectStore {
   async list(prefix: string, options: { after?: string; max?: number } = {}): Promise<string[]> {
     const max = options.max ?? listedKeysMaxDefault;
     const keys: string[] = [];
-    let after = options.after ?? '';
-    while (keys.length < max) {
+    let token: string | undefined;
+    // A truncated page may be short or empty, for example where the bucket has many delete markers.
+    for (let emptyPages = 0; keys.length < max; ) {
+      const after = keys.at(-1) ?? options.after ?? '';
+      const command = new ListObjectsV2Command({
+        Bucket: this.#bucket,
+        Prefix: this.#prefix + prefix,
+        MaxKeys: Math.min(1_000, max - keys.length),
+        ContinuationToken: token,
+        StartAfter: token === undefined && after !== '' ? this.#prefix + after : undefined,
+      });
       const page = await this.#retrying(`LIST ${prefix}`, transfer =>
-        this.#connection.client.send(
-          new ListObjectsV2Command({
-            Bucket: this.#bucket,
-            Prefix: this.#prefix + prefix,
-            MaxKeys: Math.min(1_000, max - keys.length),
-            ...(after === '' ? {} : { StartAfter: this.#prefix + after }),
-          }),
-          transfer.options,
-        ),
+        this.#connection.client.send(command, transfer.options),
       );
-      const found = (page.Contents ?? []).map(({ Key = '' }) => Key.slice(this.#prefix.length));
+      const found = (page.Contents ?? [])
+        .map(({ Key = '' }) => Key.slice(this.#prefix.length))
+        .filter(key => key > after);
       keys.push(...found);
-      const last = found.at(-1);
-      if (last === undefined || page.IsTruncated !== true) break;
-      after = last;
+      if (page.IsTruncated !== true) break;
+      token = page.NextContinuationToken || undefined;
+      emptyPages = found.length > 0 ? 0 : emptyPages + 1;
+      if (emptyPages > (token === undefined ? 0 : emptyListPagesMax)) {
+        const why = `LIST ${prefix}: the store reports more keys, but does not return them`;
+        throw new ObError('OBS_ARCHIVE_UNAVAILABLE', { dest: this.name, why });
+      }
     }
-    return keys;
+    return keys.slice(0, max);
   }
 
   close(): Promise<void> {
@@ -180,19 +187,14 @@ export class S3ObjectStore implements ObjectStore {
         return undefined;
       }
       // AWS hides that an object is missing from credentials that may not list the whole bucket.
-      if (failure.cause === 'permission' && (await this.#isUnlisted(key, transfer))) return undefined;
+      if (failure.cause === 'permission' && (await this.#isUnlisted(key))) return undefined;
       throw error;
     }
   }
 
-  #isUnlisted(key: string, transfer: Transfer): Promise<boolean> {
-    const command = new ListObjectsV2Command({
-      Bucket: this.#bucket,
-      Prefix: this.#prefix + key,
-      MaxKeys: 1,
-    });
-    return this.#connection.client.send(command, transfer.options).then(
-      ({ Contents }) => Contents?.[0]?.Key !== this.#prefix + key,
+  #isUnlisted(key: string): Promise<boolean> {
+    return this.list(key, { max: 1 }).then(
+      ([first]) => first !== key,
       () => false,
     );
   }
@@ -203,6 +205,8 @@ export class S3ObjectStore implements ObjectStore {
       Key: this.#prefix + key,
       Body: bytes,
       ContentLength: bytes.length,
+      // A bucket with Object Lock requires a checksum, and this is the only kind that every store accepts.
+      ContentMD5: await contentMd5(bytes),
       ...(ifAbsent ? { IfNoneMatch: '*' } : {}),
     });
     if (bytes.length > uploadSliceBytes) {

@@ -1,7 +1,19 @@
 /** Moves request and response bodies, and aborts a request when nothing has moved for too long. */
+import { createHash } from 'node:crypto';
 import { Readable } from 'node:stream';
+import { setImmediate } from 'node:timers/promises';
 import type { Clock, Timer } from '../../platform/clock.ts';
 import { socketBufferBytes, uploadBytesPerSecondMin, uploadSliceBytes } from '../limits.ts';
+
+/** Yields to the event loop between slices, because Node has no MD5 on the thread pool. */
+export async function contentMd5(bytes: Uint8Array): Promise<string> {
+  const hash = createHash('md5');
+  for (let at = 0; at < bytes.length; at += uploadSliceBytes) {
+    if (at > 0) await setImmediate();
+    hash.update(bytes.subarray(at, at + uploadSliceBytes));
+  }
+  return hash.digest('base64');
+}
 
 export class Transfer {
   readonly #clock: Clock;

@@ -11,3 +11,9 @@ export async function* listPages(store: ObjectStore, prefix: string): AsyncGener
     after = page.at(-1) ?? '';
   }
 }
+
+export async function listAll(store: ObjectStore, prefix: string): Promise<string[]> {
+  const keys: string[] = [];
+  for await (const page of listPages(store, prefix)) keys.push(...page);
+  return keys;
+}

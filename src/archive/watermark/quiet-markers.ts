@@ -2,6 +2,7 @@
 import type { RoleEpoch } from '../../base/scalars.ts';
 import type { ObjectStore } from '../../platform/object-store.ts';
 import { parseMarkerKey, TenantLayout, WriterLayout } from '../layout.ts';
+import { listAll } from '../store/listing.ts';
 import { markersReadMax } from '../limits.ts';
 import type { QuietEvidence } from './core.ts';
 import { decodeMarker, decodeWatermark, encodeMarker, type QuietMarker, type Watermark } from './format.ts';
@@ -64,6 +65,6 @@ export class QuietMarkers {
   }
 
   #keys(): Promise<string[]> {
-    return this.#store.list(this.#layout.markers);
+    return listAll(this.#store, this.#layout.markers);
   }
 }

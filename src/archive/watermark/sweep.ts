@@ -6,14 +6,12 @@ import type { WallMicros } from '../../base/scalars.ts';
 import type { ObjectStore } from '../../platform/object-store.ts';
 import { markersPrefix, parseMarkerKey, watermarksPrefix, writerOfKey } from '../layout.ts';
 import { deadWriterMs } from '../limits.ts';
-import { listPages } from '../store/listing.ts';
+import { listAll, listPages } from '../store/listing.ts';
 import { readWatermark } from './quiet-markers.ts';
 
 /** A live writer that is taken for dead loses nothing: it has no ticket, and stores its objects again for the next. */
 export async function sweepWatermarks(store: ObjectStore, self: string, now: WallMicros): Promise<void> {
-  const keys: string[] = [];
-  for await (const page of listPages(store, watermarksPrefix)) keys.push(...page);
-  const dead = Map.groupBy(keys, writerOfKey);
+  const dead = Map.groupBy(await listAll(store, watermarksPrefix), writerOfKey);
   dead.delete(self);
   for (const writer of dead.keys()) {
     const watermark = /^[\w-]+$/.test(writer) ? await readWatermark(store, writer) : undefined;

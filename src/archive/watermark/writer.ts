@@ -29,7 +29,7 @@ import {
   watermarkRoundMs,
   watermarkSweepMs,
 } from '../limits.ts';
-import { listPages } from '../store/listing.ts';
+import { listAll } from '../store/listing.ts';
 import { pipelined } from '../store/pipeline.ts';
 import { followsClock, TicketBook } from './core.ts';
 import { encodeWatermark, type Ticket } from './format.ts';
@@ -205,8 +205,7 @@ export class WatermarkWriter {
 
   async #readOwnObjects(): Promise<void> {
     const { store } = this.#options;
-    const keys: string[] = [];
-    for await (const page of listPages(store, this.#layout.prefix)) keys.push(...page);
+    const keys = await listAll(store, this.#layout.prefix);
     for (const key of keys) this.#expel(this.#layout.ticketOfNotice(key) ?? -1, false);
     const anchor = this.#layout.anchor(this.#anchor);
     if (this.#anchor > 0 && !keys.includes(anchor) && (await store.getRange(anchor, 0, 1)) === undefined) {

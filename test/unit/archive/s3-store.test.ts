@@ -1,5 +1,8 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { ensureFormat, findTenant } from '../../../src/archive/archive-format.ts';
 import { openObjectStore } from '../../../src/archive/store/open.ts';
+import { tenantPointerKey } from '../../../src/archive/layout.ts';
+import { logStreamId } from '../../../src/base/scalars.ts';
 import { nodeClock } from '../../../src/platform/clock.ts';
 import type { ObjectStore } from '../../../src/platform/object-store.ts';
 import { nodeRandom } from '../../../src/platform/random.ts';
@@ -206,4 +209,52 @@ test('a missing bucket is refused unless it may be created', async () => {
   const { endpoint } = await start();
   await expect(open(endpoint)).rejects.toMatchObject({ code: 'OBS_ARCHIVE_NO_DESTINATION' });
   await (await open(endpoint, '&create=true')).close();
+});
+
+describe('a truncated listing', () => {
+  const keys = ['a/1', 'a/2', 'a/3'];
+  async function filled(behaviour: FakeBehaviour): Promise<{ server: FakeS3; store: ObjectStore }> {
+    const { server, endpoint } = await start(behaviour);
+    const store = await open(endpoint, '&create=true');
+    for (const key of keys) await store.put(key, new Uint8Array(1));
+    return { server, store };
+  }
+
+  test.each([{ emptyPages: 3 }, { emptyPages: 0, omitsTokens: true }])(
+    'continues with %o',
+    async behaviour => {
+      const { server, store } = await filled(behaviour);
+      expect(await store.list('a/')).toEqual(keys);
+      expect(await store.list('a/', { after: 'a/1', max: 1 })).toEqual(['a/2']);
+      server.faultFor = ({ key }) => (key === '' ? undefined : 'denied');
+      await expect(store.get('a/1')).rejects.toMatchObject({ code: 'OBS_ARCHIVE_DENIED' });
+    },
+  );
+
+  test.each([{ emptyPages: Infinity }, { emptyPages: 1, omitsTokens: true }])(
+    'fails with %o',
+    async behaviour => {
+      const { store } = await filled(behaviour);
+      await expect(store.list('a/')).rejects.toThrow('the store reports more keys');
+    },
+    60_000,
+  );
+
+  test('does not hide a tenant that sorts after a thousand others', async () => {
+    const { server, store } = await filled({});
+    for (let index = 0; index < 1_000; index += 1)
+      server.objects.set(`bucket/prefix/${tenantPointerKey(`a${index}`, `i${index}`)}`, new Uint8Array(1));
+    const tenant = { name: 'last', incarnation: 'z', stream: logStreamId(1) };
+    await ensureFormat(store, tenant);
+    expect(await findTenant(store, { name: 'last' })).toEqual(tenant);
+  });
+});
+
+test('a bucket with Object Lock accepts objects of every size', async () => {
+  const store = await open((await start({ locked: true, versioned: true })).endpoint, '&create=true');
+  for (const size of [0, 1, 600_000]) {
+    const bytes = Uint8Array.from({ length: size }, (_, index) => index % 251);
+    expect(await store.putIfAbsent(`key${size}`, bytes)).toBe('created');
+    await store.put(`key${size}`, bytes);
+  }
 });
