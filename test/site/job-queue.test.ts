@@ -1,5 +1,12 @@
 /** The conformance suite of the job queue, for both back ends, and the failures of Redis. */
+import { once } from 'node:events';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { Redis } from 'ioredis';
 import { afterEach, describe, expect, test } from 'vitest';
+import { freePort } from '../../src/lab/free-port.ts';
 import { BullQueue } from '../../src/ops/jobs/bullmq.ts';
 import { EmbeddedQueue } from '../../src/ops/jobs/embedded.ts';
 import type { JobQueue, RunHandler } from '../../src/ops/jobs/queue.ts';
@@ -57,6 +64,29 @@ async function startRedis(...options: string[]): Promise<RedisServer> {
   const redis = await RedisServer.make();
   await redis.start(...options);
   return redis;
+}
+
+function adminOf({ url }: RedisServer): (command: string) => Promise<unknown> {
+  const client = new Redis(url, { retryStrategy: null }).on('error', () => {});
+  atEnd(async () => client.disconnect());
+  return command => client.call(...(command.split(' ') as [string]));
+}
+
+async function startShard(slots: string) {
+  const directory = mkdtempSync(join(tmpdir(), 'obs-redis-'));
+  atEnd(async () => rmSync(directory, { recursive: true }));
+  const busPort = await freePort();
+  const redis = await startRedis(
+    '--dir',
+    directory,
+    '--cluster-enabled',
+    'yes',
+    '--cluster-port',
+    `${busPort}`,
+  );
+  const admin = adminOf(redis);
+  await admin(`cluster addslotsrange ${slots}`);
+  return { url: redis.url, address: `127.0.0.1 ${redis.port} ${busPort}`, admin };
 }
 
 describe.each([
@@ -127,6 +157,71 @@ describe.skipIf(!hasRedis)('Redis', () => {
     }
     await redis.kill();
     await queue.close();
+  });
+
+  test('works in cluster mode with one shard', async () => {
+    const { handler, deliver } = workers();
+    const queue = bullQueue((await startShard('0 16383')).url, handler);
+    await deliver(queue, 1);
+    await expect.poll(() => queue.problem).toBeNull();
+  });
+
+  test('names cluster mode if another shard has the keys', async () => {
+    const [small, large] = await Promise.all([startShard('0 0'), startShard('1 16383')]);
+    await small.admin(`cluster meet ${large.address}`);
+    const queue = bullQueue(small.url, workers().handler);
+    await expect.poll(() => queue.problem?.code).toBe('OBS_JOB_REDIS_CLUSTER');
+  });
+
+  test.each([
+    ['acl setuser default -bzpopmin', 'acl setuser default +@all', 'refused'],
+    ['acl setuser default -@scripting', 'acl setuser default +@all', 'refused'],
+    ['acl setuser default -xadd', 'acl setuser default +@all', 'refused'],
+    ['config set maxmemory 1', 'config set maxmemory 0', 'out of memory'],
+    ['config set min-replicas-to-write 1', 'config set min-replicas-to-write 0', 'NOREPLICAS'],
+  ])('after %s, the problem stays until it is repaired', async (fault, repair, cause) => {
+    const redis = await startRedis();
+    const admin = adminOf(redis);
+    await admin(fault);
+    const { handler, deliver } = workers();
+    const queue = bullQueue(redis.url, handler);
+    await expect.poll(() => queue.problem?.message).toContain(cause);
+    logged.length = 0;
+    const problems = new Set<unknown>();
+    await expect.poll(() => problems.add(queue.problem).size).toBeGreaterThan(2);
+    expect(logged.join()).not.toContain('usable again');
+    await admin(repair);
+    await expect.poll(() => queue.problem).toBeNull();
+    await deliver(queue, 1);
+  });
+
+  test.each(['bzpopmin', 'maxmemory_policy'])('replaces a silent connection that carried %s', async word => {
+    const redis = await startRedis();
+    const marked = new Set<Socket>();
+    let swallowsNext = false;
+    const relay = createServer({ allowHalfOpen: true }, client => {
+      client.on('error', () => {});
+      atEnd(async () => void client.destroy());
+      // The first attempt to reconnect gets no answer either.
+      if (swallowsNext) return void (swallowsNext = false);
+      const server = connect(redis.port, '127.0.0.1').on('error', () => {});
+      for (const [from, to] of [
+        [client, server],
+        [server, client],
+      ] as const)
+        from.pipe(to).on('data', (bytes: Buffer) => bytes.includes(word) && marked.add(client).add(server));
+    }).listen(0, '127.0.0.1');
+    atEnd(async () => void relay.close());
+    await once(relay, 'listening');
+    const { handler, deliver } = workers();
+    const { port } = relay.address() as AddressInfo;
+    const queue = bullQueue(redis.url.replace(`:${redis.port}`, `:${port}`), handler);
+    await expect.poll(() => marked.size).toBe(2);
+    for (const socket of marked) socket.unpipe();
+    swallowsNext = true;
+    await expect.poll(() => queue.problem?.message).toContain('no response');
+    await expect.poll(() => queue.problem).toBeNull();
+    await deliver(queue, 1);
   });
 
   test('a wrong or missing password is reported without the password', async () => {

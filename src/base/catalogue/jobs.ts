@@ -41,12 +41,17 @@ export const jobErrors = {
   OBS_JOB_REDIS_UNAVAILABLE: {
     kind: 'unavailable',
     message: 'Redis at {address} is unavailable: {why}',
-    hint: 'Start Redis, or remove jobs.redisUrl to use the embedded queue. No schedule is lost.',
+    hint: 'Start or repair Redis, or remove jobs.redisUrl to use the embedded queue. No schedule is lost.',
   },
   OBS_JOB_REDIS_DENIED: {
     kind: 'invalid',
     message: 'Redis at {address} refused the login or a command',
     hint: 'Correct the user and password in jobs.redisUrl and restart the server, or correct the ACL in Redis.',
+  },
+  OBS_JOB_REDIS_CLUSTER: {
+    kind: 'invalid',
+    message: "Redis at {address} is in cluster mode and does not serve the queue's keys",
+    hint: 'Set jobs.redisUrl to the primary of a cluster with one shard, without a database number, or to a Redis without cluster mode.',
   },
   OBS_JOB_REDIS_EVICTS: {
     kind: 'invalid',

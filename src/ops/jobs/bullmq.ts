@@ -2,14 +2,18 @@
  * The queue over Redis: every server of the site is a worker. Redis holds only run ids. This module is loaded only if
  * `jobs.redisUrl` is set.
  *
+ * Any failure closes all connections, and the next attempt opens new ones. The problem is reported until a job has travelled
+ * through Redis to this server's worker, because a Redis that answers may still refuse the queue's commands.
+ *
  * Must never log or report the URL or an error object of the Redis client: both can contain the password.
  */
+import { addAbortListener, once } from 'node:events';
 import { Queue, Worker } from 'bullmq';
 import { Redis } from 'ioredis';
 import { isObError, ObError } from '../../base/errors.ts';
-import type { Clock, Timer } from '../../platform/clock.ts';
+import type { Clock } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/logger.ts';
-import { redisCallMs, redisCheckMs, redisLockMs } from './limits.ts';
+import { redisBlockSeconds, redisCallMs, redisCheckMs, redisLockMs } from './limits.ts';
 import type { JobQueue, RunHandler } from './queue.ts';
 
 export interface BullQueueOptions {
@@ -23,45 +27,35 @@ export interface BullQueueOptions {
   readonly lockMs?: number;
 }
 
-interface Connected {
-  readonly queue: Queue<{ runId: number }>;
-  readonly worker: Worker<{ runId: number }>;
-  readonly workerRedis: Redis;
+interface RunJob {
+  readonly runId: number;
 }
 
-const ignore = (): void => {};
+/** No run has this id, so a worker of an earlier release finds nothing to do for it. */
+const probeRunId = 0;
+
+const causes: Readonly<Record<string, string>> = {
+  READONLY: 'it is a read-only replica (READONLY)',
+  OOM: 'it is out of memory (OOM)',
+  CLUSTERDOWN: 'it is in cluster mode, and the cluster is down (CLUSTERDOWN)',
+};
 
 export class BullQueue implements JobQueue {
   readonly backend = 'bullmq';
   readonly #options: BullQueueOptions;
   readonly #address: string;
-  readonly #redis: Redis;
-  /** Created after the first successful check, because BullMQ does not recover from an error while it initialises. */
-  #connected: Connected | null = null;
+  readonly #closing = new AbortController();
+  readonly #running: Promise<void>;
+  /** Aborted with the first failure of the current connections. */
+  #attempt = new AbortController();
+  #queue: Queue<RunJob> | null = null;
+  #worker: Worker<RunJob> | null = null;
   #problem: ObError | null = null;
-  #connectionError: unknown = null;
-  #timer: Timer | null = null;
-  #isClosed = false;
 
   constructor(options: BullQueueOptions) {
     this.#options = options;
     this.#address = new URL(options.url).host;
-    this.#redis = new Redis(options.url, {
-      enableOfflineQueue: false,
-      maxRetriesPerRequest: 0,
-      commandTimeout: redisCallMs,
-      connectTimeout: redisCallMs,
-      retryStrategy: () => redisCheckMs,
-    });
-    this.#redis.on('error', (error: unknown) => {
-      this.#connectionError = error;
-      this.#report(error);
-    });
-    this.#redis.on('ready', () => {
-      this.#connectionError = null;
-      void this.#check();
-    });
-    this.#checkLater();
+    this.#running = this.#run();
   }
 
   get problem(): ObError | null {
@@ -69,103 +63,124 @@ export class BullQueue implements JobQueue {
   }
 
   async offer(runId: number): Promise<void> {
-    if (this.#problem !== null || this.#isClosed) return;
-    try {
-      const options = { jobId: `run-${runId}`, removeOnComplete: true, removeOnFail: true };
-      await this.#connected?.queue.add('run', { runId }, options);
-    } catch (error) {
-      this.#report(error);
-    }
+    const attempt = this.#attempt;
+    await this.#add(`run-${runId}`, runId).catch((error: unknown) => attempt.abort(error));
   }
 
-  async close(): Promise<void> {
-    this.#isClosed = true;
-    this.#timer?.cancel();
-    await this.#disconnect();
-    this.#redis.disconnect();
+  close(): Promise<void> {
+    this.#closing.abort();
+    this.#attempt.abort();
+    return this.#running;
   }
 
-  #checkLater(): void {
-    this.#timer = this.#options.clock.after(redisCheckMs, () => {
-      void this.#check().then(() => {
-        if (!this.#isClosed) this.#checkLater();
+  async #add(jobId: string, runId: number): Promise<void> {
+    await this.#queue?.add('run', { runId }, { jobId, removeOnComplete: true, removeOnFail: true });
+  }
+
+  async #run(): Promise<void> {
+    while (!this.#closing.signal.aborted) {
+      const attempt = new AbortController();
+      this.#attempt = attempt;
+      // The worker's blocking connection is a duplicate of this one, with the same timeouts.
+      const redis = new Redis(this.#options.url, {
+        lazyConnect: true,
+        enableReadyCheck: false,
+        maxRetriesPerRequest: null,
+        commandTimeout: redisCallMs,
+        connectTimeout: redisCallMs,
+        disconnectTimeout: 0,
+        retryStrategy: null,
       });
-    });
-  }
-
-  async #check(): Promise<void> {
-    try {
-      const policy = /^maxmemory_policy:(\S+)/m.exec(await this.#redis.info('memory'))?.[1] ?? 'noeviction';
-      if (policy !== 'noeviction')
-        throw new ObError('OBS_JOB_REDIS_EVICTS', { address: this.#address, policy });
-      if (this.#isClosed) return;
-      this.#connected ??= this.#connect();
-      // A write, so that a read-only or full Redis is reported too.
-      await this.#redis.set(`${this.#prefix}:alive`, '1', 'PX', redisCallMs);
-      if (this.#problem !== null)
-        this.#options.logger.info({ address: this.#address }, 'Redis is usable again');
-      this.#problem = null;
-    } catch (error) {
-      this.#report(this.#connectionError ?? error);
+      redis.on('error', (error: unknown) => attempt.abort(error));
+      this.#serve(redis, attempt).catch((error: unknown) => attempt.abort(error));
+      await once(attempt.signal, 'abort');
+      if (!this.#closing.signal.aborted) this.#report(attempt.signal.reason);
+      // Not awaited: BullMQ may wait for a Redis that is down.
+      void Promise.allSettled([this.#worker?.close(true), this.#queue?.close()]);
+      this.#worker = null;
+      this.#queue = null;
+      redis.disconnect();
+      await this.#pause(this.#closing.signal);
     }
   }
 
-  get #prefix(): string {
-    return `obstandby:${this.#options.siteId}`;
-  }
+  /** Ends only by throwing. */
+  async #serve(redis: Redis, attempt: AbortController): Promise<never> {
+    const { siteId, concurrency, handler, clock, logger, lockMs = redisLockMs } = this.#options;
+    const { signal } = attempt;
+    await redis.connect();
+    // In cluster mode a script may use the keys of one slot only, which the braces select.
+    const isCluster = /^cluster_enabled:1/m.test(await redis.info('cluster'));
+    const prefix = isCluster ? `obstandby:{${siteId}}` : `obstandby:${siteId}`;
+    await this.#check(redis, prefix);
+    signal.throwIfAborted();
 
-  #connect(): Connected {
-    const { url, concurrency, handler, lockMs = redisLockMs } = this.#options;
-    const shared = { prefix: this.#prefix, skipVersionCheck: true };
-    const workerRedis = new Redis(url, { maxRetriesPerRequest: null, retryStrategy: () => redisCheckMs });
-    const queue = new Queue<{ runId: number }>('jobs', { ...shared, connection: this.#redis });
-    const worker = new Worker<{ runId: number }>('jobs', job => handler(job.data.runId), {
+    let hasDelivered = false;
+    const deliver = async ({ data: { runId } }: { readonly data: RunJob }): Promise<void> => {
+      hasDelivered = true;
+      if (runId !== probeRunId) await handler(runId);
+    };
+    const fail = (error: Error): void => {
+      if (!isLostJob(error)) attempt.abort(error);
+    };
+    const shared = { prefix, connection: redis, skipVersionCheck: true };
+    this.#queue = new Queue<RunJob>('jobs', shared).on('error', fail);
+    this.#worker = new Worker<RunJob>('jobs', deliver, {
       ...shared,
-      connection: workerRedis,
       concurrency,
       lockDuration: lockMs,
       stalledInterval: lockMs,
+      drainDelay: redisBlockSeconds,
       runRetryDelay: redisCheckMs,
-    });
-    // The first connection meets the same errors and reports them.
-    workerRedis.on('error', ignore);
-    queue.on('error', ignore);
-    worker.on('error', ignore);
-    const connected = { queue, worker, workerRedis };
-    Promise.all([queue.waitUntilReady(), worker.waitUntilReady()]).catch(() => {
-      if (this.#connected === connected) void this.#disconnect();
-    });
-    return connected;
+    }).on('error', fail);
+
+    for (const probeId = `probe-${clock.wall()}`; ; ) {
+      if (!hasDelivered) await this.#add(probeId, probeRunId);
+      await this.#pause(signal);
+      await this.#check(redis, prefix);
+      signal.throwIfAborted();
+      if (!hasDelivered || this.#problem === null) continue;
+      logger.info({ address: this.#address }, 'Redis is usable again');
+      this.#problem = null;
+    }
   }
 
-  async #disconnect(): Promise<void> {
-    const connected = this.#connected;
-    if (connected === null) return;
-    this.#connected = null;
-    const closing = Promise.allSettled([connected.worker.close(true), connected.queue.close()]);
-    // BullMQ may wait for a Redis that is down.
-    const late = Promise.withResolvers<void>();
-    const timer = this.#options.clock.after(redisCheckMs, late.resolve);
-    await Promise.race([closing, late.promise]);
+  async #check(redis: Redis, prefix: string): Promise<void> {
+    const policy = /^maxmemory_policy:(\S+)/m.exec(await redis.info('memory'))?.[1] ?? 'noeviction';
+    if (policy !== 'noeviction')
+      throw new ObError('OBS_JOB_REDIS_EVICTS', { address: this.#address, policy });
+    // A write, so that a read-only or full Redis is reported while no job is due.
+    await redis.set(`${prefix}:alive`, '1', 'PX', redisCallMs);
+  }
+
+  async #pause(signal: AbortSignal): Promise<void> {
+    if (signal.aborted) return;
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const timer = this.#options.clock.after(redisCheckMs, resolve);
+    using _listener = addAbortListener(signal, () => resolve());
+    await promise;
     timer.cancel();
-    connected.workerRedis.disconnect();
   }
 
   #report(error: unknown): void {
-    if (this.#isClosed) return;
-    const problem = isObError(error) ? error : this.#catalogued(error);
+    const problem = isObError(error) ? error : catalogued(this.#address, error);
     if (problem.code !== this.#problem?.code)
       this.#options.logger.warn({ code: problem.code, error: problem.message }, 'jobs are delayed');
     this.#problem = problem;
   }
+}
 
-  /** Uses only the error's code: a reply may quote the command, and so the password. */
-  #catalogued(error: unknown): ObError {
-    const address = this.#address;
-    const { code, message = '' } = error as { readonly code?: string; readonly message?: string };
-    const why = code ?? /^[A-Z]{3,}\b/.exec(message)?.[0] ?? 'no response';
-    return ['WRONGPASS', 'NOAUTH', 'NOPERM'].includes(why)
-      ? new ObError('OBS_JOB_REDIS_DENIED', { address })
-      : new ObError('OBS_JOB_REDIS_UNAVAILABLE', { address, why });
-  }
+/** BullMQ's own errors about a job or a lock that is gone. The scheduler offers such a run again. */
+const isLostJob = (error: Error & { readonly code?: unknown }): boolean =>
+  typeof error.code === 'number' || error.message.startsWith('could not renew lock');
+
+/** Copies only the error's code: a reply may quote the command, and so the password. */
+function catalogued(address: string, error: unknown): ObError {
+  const { code, message = '' } = error as { readonly code?: string; readonly message?: string };
+  if (/^(WRONGPASS|NOAUTH|NOPERM|ERR ACL|ERR The user executing)/.test(message))
+    return new ObError('OBS_JOB_REDIS_DENIED', { address });
+  if (/^(MOVED|ASK|CROSSSLOT)\b|in cluster mode/.test(message))
+    return new ObError('OBS_JOB_REDIS_CLUSTER', { address });
+  const why = code ?? /^[A-Z]{3,}\b/.exec(message)?.[0] ?? 'no response';
+  return new ObError('OBS_JOB_REDIS_UNAVAILABLE', { address, why: causes[why] ?? why });
 }

@@ -41,6 +41,8 @@ export const workerCallMs = 10_000;
 /** Timeout of one Redis request, and the interval between reconnections and between checks of the eviction policy. */
 export const redisCallMs = 5_000;
 export const redisCheckMs = 1_000;
+/** How long a worker's request waits for a job. It must end well within `redisCallMs`. */
+export const redisBlockSeconds = 2;
 /** A worker's lock on a run. Another worker takes over the run within twice this time after the first one died. */
 export const redisLockMs = 10_000;
 
