@@ -1,6 +1,7 @@
 /** `npm test` runs the `quick:` projects and `npm run test:long` the `long:` ones. The directory of a test file decides which. */
 import { join } from 'node:path';
 import { defineConfig } from 'vitest/config';
+import { shardTags } from './test/support/shards.ts';
 
 /** Generous: a slow machine must not fail a test, only a hang. */
 const timeouts = { testTimeout: 300_000, hookTimeout: 120_000, expect: { poll: { timeout: 60_000 } } };
@@ -13,6 +14,10 @@ const cached = {
   env: { NODE_COMPILE_CACHE: join(import.meta.dirname, 'node_modules/.cache/obstandby-test') },
 };
 const servers = { ...cached, globalSetup: ['test/support/compile-cache.ts'] };
+const bundledServers = {
+  globalSetup: ['test/support/bundle.ts'],
+  setupFiles: ['test/support/use-bundle.ts'],
+};
 
 export const projects = [
   { name: 'quick:sim', include: ['test/sim/*.test.ts'], ...simulation },
@@ -20,14 +25,21 @@ export const projects = [
   { name: 'quick:unit', include: ['test/{unit,house}/**/*.test.ts'], testTimeout: 120_000, ...cached },
   { name: 'long:sim', include: ['test/sim/long/*.test.ts'], ...simulation },
   { name: 'long:site', include: ['test/site/**/*.test.ts'], testTimeout: 120_000, ...cached },
-  { name: 'long:real', include: ['test/{process,mysql,crash}/**/*.test.ts'], ...servers },
+  { name: 'long:crash', include: ['test/crash/**/*.test.ts'], ...cached },
+  {
+    name: 'long:real',
+    include: ['test/{process,mysql}/**/*.test.ts', 'test/s3/minio*.test.ts'],
+    ...bundledServers,
+  },
   // Ceph listens on fixed ports, and is heavy enough to starve another test's servers.
-  { name: 'long:s3', include: ['test/s3/**/*.test.ts'], fileParallelism: false, ...servers },
+  { name: 'long:ceph', include: ['test/s3/!(minio*).test.ts'], fileParallelism: false, ...servers },
 ];
 
 export default defineConfig({
   test: {
     maxWorkers: '100%',
-    projects: projects.map(project => ({ test: { pool: 'forks', ...timeouts, ...project } })),
+    projects: projects.map(project => ({
+      test: { pool: 'forks', tags: shardTags, ...timeouts, ...project },
+    })),
   },
 });

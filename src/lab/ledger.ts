@@ -30,7 +30,7 @@ export interface SiteService {
 }
 
 const pageRows = 100_000;
-const retryMs = 5;
+const pollMs = 5;
 const connectTimeoutMs = 1000;
 /** Longest a client waits for an answer before it asks elsewhere. */
 const answerTimeoutMs = 5000;
@@ -44,6 +44,7 @@ export class Ledger {
   readonly #credentials: { readonly user: string; readonly password: string };
   readonly #acknowledgedAtMs: number[] = [];
   readonly #services = new Map<string, SiteService>();
+  readonly #retryMs: number;
   #next = 1;
   #running = false;
   #writers: Promise<void>[] = [];
@@ -52,7 +53,9 @@ export class Ledger {
   #resumed: Promise<void> = Promise.resolve();
   #waiting = 0;
 
-  constructor(sites: readonly LedgerSite[], credentials: { user: string; password: string }) {
+  /** A writer waits `retryMs` before it tries the next server, which limits the precision of `gapSince`. */
+  constructor(sites: readonly LedgerSite[], credentials: { user: string; password: string }, retryMs = 5) {
+    this.#retryMs = retryMs;
     this.#sites = sites;
     this.#credentials = credentials;
   }
@@ -83,7 +86,7 @@ export class Ledger {
     this.#resumed = new Promise(resolve => {
       this.#resume = resolve;
     });
-    while (this.#waiting < this.#writers.length) await sleep(retryMs);
+    while (this.#waiting < this.#writers.length) await sleep(pollMs);
   }
 
   resume(): void {
@@ -118,7 +121,7 @@ export class Ledger {
     while (![...this.#services.values()].some(({ lastSentMs }) => lastSentMs > calledMs)) {
       if (performance.now() > calledMs + timeoutMs)
         throw new Error(`no commit was acknowledged within ${timeoutMs} ms`);
-      await sleep(retryMs);
+      await sleep(pollMs);
     }
   }
 
@@ -176,7 +179,7 @@ export class Ledger {
         connection ??= await this.#connect(to?.sqlPort ?? 0);
       } catch {
         site += 1;
-        await sleep(retryMs);
+        await sleep(this.#retryMs);
         continue;
       }
       const sentMs = performance.now();
@@ -190,7 +193,7 @@ export class Ledger {
         if (leader !== -1 && leader !== site % this.#sites.length) site = leader;
         else {
           site += 1;
-          await sleep(retryMs);
+          await sleep(this.#retryMs);
         }
       }
     }
@@ -236,7 +239,7 @@ export class Ledger {
       } finally {
         connection?.destroy();
       }
-      await sleep(retryMs);
+      await sleep(pollMs);
     }
   }
 

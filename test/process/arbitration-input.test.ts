@@ -107,6 +107,7 @@ test('it tells operators what it does, for its token alone', async () => {
 });
 
 test('commands: three full replicas, a second arbiter, one in use, one that is away, one of another cluster', {
+  tags: 'shard3',
   timeout: 300_000,
 }, async () => {
   const directory = temporaryDirectory();

@@ -72,6 +72,7 @@ test('2F1A: the follower is killed and comes back, then the leader; what is left
 });
 
 test('2F1A: a follower that hangs is degraded as one that is dead, and is told so when it goes on', {
+  tags: 'shard1',
   timeout,
 }, async () => {
   await withCluster({ shape: '2F1A' }, async found => {
@@ -87,6 +88,7 @@ test('2F1A: a follower that hangs is degraded as one that is dead, and is told s
 });
 
 test('2F1A: the replicas lose each other and not the arbiter: one of them goes on, and the other comes back', {
+  tags: 'shard2',
   timeout,
 }, async () => {
   await withCluster({ shape: '2F1A' }, async found => {
@@ -104,6 +106,7 @@ test('2F1A: the replicas lose each other and not the arbiter: one of them goes o
 });
 
 test('2F1A: a server that is stopped for maintenance is degraded, and counts again when it is started', {
+  tags: 'shard3',
   timeout,
 }, async () => {
   await withCluster({ shape: '2F1A' }, async found => {
@@ -122,6 +125,7 @@ test('2F1A: a server that is stopped for maintenance is degraded, and counts aga
 });
 
 test('2F1A: a server does not come back from its maintenance: the long timeout can be taken back without it', {
+  tags: 'shard4',
   timeout,
 }, async () => {
   await withCluster({ shape: '2F1A' }, async found => {
@@ -166,6 +170,7 @@ test('2F1A: a server does not come back from its maintenance: the long timeout c
 });
 
 test('2F1A: the arbiter may die and come back with its promises; without it the cluster goes on', {
+  tags: 'shard4',
   timeout,
 }, async () => {
   await withCluster({ shape: '2F1A' }, async found => {
@@ -191,6 +196,7 @@ test('2F1A: the arbiter may die and come back with its promises; without it the 
 });
 
 test('2F1A: an arbiter that lost its directory counts for nothing until it is put in its own place', {
+  tags: 'shard1',
   timeout,
 }, async () => {
   await withCluster({ shape: '2F1A' }, async found => {
@@ -219,6 +225,7 @@ test('2F1A: an arbiter that lost its directory counts for nothing until it is pu
 });
 
 test('2F1A: the arbiter is replaced while a replica is degraded: the old one votes until that is back', {
+  tags: 'shard3',
   timeout,
 }, async () => {
   await withCluster({ shape: '2F1A' }, async found => {
@@ -268,6 +275,7 @@ test('2F1A: the arbiter is replaced while a replica is degraded: the old one vot
 });
 
 test('4F1A: one of four dies and nothing is degraded; a data centre of two dies and the other goes on', {
+  tags: 'shard2',
   timeout,
 }, async () => {
   await withCluster({ shape: '4F1A' }, async found => {
@@ -296,7 +304,7 @@ test('4F1A: one of four dies and nothing is degraded; a data centre of two dies 
   });
 });
 
-test('2F1A: statements show it, and turn it on and off', { timeout }, async () => {
+test('2F1A: statements show it, and turn it on and off', { tags: 'shard4', timeout }, async () => {
   await withCluster({ shape: '2F1A' }, async found => {
     const { cluster } = found;
     const { arbiter } = arbitratedOf(found);

@@ -16,6 +16,7 @@ const soonMs = 60_000;
 afterEach(endAll);
 
 test('servers and their arbiter speak TLS with each other; without it nobody reaches the arbiter', {
+  tags: 'shard1',
   timeout,
 }, async () => {
   const directory = temporaryDirectory();
@@ -59,6 +60,7 @@ test('servers and their arbiter speak TLS with each other; without it nobody rea
 });
 
 test('under CLUSTER_POLICY the side that has the root service goes on, whoever led before', {
+  tags: 'shard2',
   timeout,
 }, async () => {
   await withCluster({ shape: '2F1A' }, async found => {

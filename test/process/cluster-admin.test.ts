@@ -1,4 +1,5 @@
 /** A cluster as operators run it, by SQL and by the command line, asked of any of its servers. */
+// @module-tag shard2
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

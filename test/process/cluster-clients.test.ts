@@ -39,7 +39,7 @@ const mysql = async (server: LocalSite, text: string): Promise<string> => {
 
 test.skipIf(!isPresent('mysql command line', ['mysql']))(
   'the mysql command line at a follower is told where the leader is, and may read what is a little old',
-  { timeout },
+  { tags: 'shard4', timeout },
   async () => {
     await withCluster({}, async found => {
       const { cluster } = found;
@@ -69,6 +69,7 @@ test.skipIf(!isPresent('mysql command line', ['mysql']))(
 );
 
 test('two operators who move the leader to two servers at once leave one leader, and nothing is lost', {
+  tags: 'shard1',
   timeout,
 }, async () => {
   await withCluster({}, async found => {
@@ -100,7 +101,7 @@ test('two operators who move the leader to two servers at once leave one leader,
   });
 });
 
-test('servers whose clocks are an hour apart agree all the same', { timeout }, async () => {
+test('servers whose clocks are an hour apart agree all the same', { tags: 'shard2', timeout }, async () => {
   await withCluster(
     {
       prepare: servers => {
@@ -171,10 +172,11 @@ const shiftedClock = (...offsetsMs: number[]): string => {
   const code = `const now = Date.now, offsets = [${offsetsMs.join()}];
     Date.now = () => now() + offsets[0];
     process.on('SIGUSR2', () => offsets.shift())`;
-  return `--import=data:text/javascript,${encodeURIComponent(code)}`;
+  return `${process.env['NODE_OPTIONS'] ?? ''} --import=data:text/javascript,${encodeURIComponent(code)}`;
 };
 
 test('a cluster that is a standby follows one that is a primary, whichever of their servers is killed, and they change roles', {
+  tags: 'shard3',
   timeout,
 }, async () => {
   const directory = mkdtempSync(join(tmpdir(), 'obstandby-clusters-'));
@@ -232,6 +234,7 @@ const standbyIsWhole = async (cluster: LocalCluster): Promise<void> => {
 };
 
 test('a connection to the leader outlives a leader moved away: it is told who leads now', {
+  tags: 'shard4',
   timeout,
 }, async () => {
   await withCluster({}, async found => {

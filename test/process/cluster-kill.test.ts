@@ -33,6 +33,7 @@ test('servers killed whatever they are, each at a random moment, lose nothing', 
 });
 
 test('without a majority nothing is acknowledged, and clients are told; with it again the cluster goes on', {
+  tags: 'shard4',
   timeout,
 }, async () => {
   await withCluster({}, async found => {
@@ -62,7 +63,7 @@ test('without a majority nothing is acknowledged, and clients are told; with it 
   });
 });
 
-test('a whole cluster killed at once comes back with everything', { timeout }, async () => {
+test('a whole cluster killed at once comes back with everything', { tags: 'shard2', timeout }, async () => {
   await withCluster({}, async found => {
     const { cluster, ledger } = found;
     await ledger.nextAcknowledgement(soonMs);

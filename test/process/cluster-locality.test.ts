@@ -19,7 +19,7 @@ const localities = [
 /** Every server has a replica in the end. */
 const last = 'F@zone1, F@zone2, F@zone3, R@zone4';
 
-test('replicas and leaders move under load, and nothing is lost', { timeout }, async () => {
+test('replicas and leaders move under load, and nothing is lost', { tags: 'shard1', timeout }, async () => {
   await withCluster({ servers: 4 }, async found => {
     const { cluster, ledger } = found;
     for (const locality of [...localities, last]) {
@@ -35,7 +35,7 @@ test('replicas and leaders move under load, and nothing is lost', { timeout }, a
   });
 });
 
-test('replicas move while servers are killed in the middle of it', { timeout }, async () => {
+test('replicas move while servers are killed in the middle of it', { tags: 'shard4', timeout }, async () => {
   await withCluster({ servers: 4 }, async found => {
     const { cluster, ledger } = found;
     for (const [round, locality] of [...localities, last].entries()) {

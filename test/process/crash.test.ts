@@ -2,11 +2,13 @@
  * SIGKILL of real servers at random moments under load. What was acknowledged is there, what was refused is not, and
  * both sites hold the same database, page by page.
  */
+// @module-tag sharded
 import { afterEach, expect, test } from 'vitest';
 import type { LocalSite } from '../../src/lab/local-site.ts';
+import { shareOf } from '../support/shards.ts';
 import { expectEqualDatabases, infoOf, startTwoSites, type TwoSites, until } from '../support/two-sites.ts';
 
-const kills = Number(process.env['OBSTANDBY_TEST_KILLS'] ?? 30);
+const kills = Number(process.env['OBSTANDBY_TEST_KILLS'] ?? shareOf(30));
 const writers = 8;
 let sites: TwoSites | undefined;
 

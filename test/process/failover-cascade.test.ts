@@ -40,6 +40,7 @@ const signal = (site: LocalSite, name: 'SIGSTOP' | 'SIGCONT'): void => {
 };
 
 test('a failover at a site that slept through the last switchover ends with one primary, and an exact certificate', {
+  tags: 'shard1',
   timeout,
 }, async () => {
   await withThreeSites(async ({ a, b, c }) => {
@@ -83,6 +84,7 @@ test('a failover at a site that slept through the last switchover ends with one 
 });
 
 test('after a switchover the third site follows the new primary, and is not promoted beside it', {
+  tags: 'shard2',
   timeout,
 }, async () => {
   await withThreeSites(async ({ a, b, c }) => {
@@ -114,6 +116,7 @@ test('after a switchover the third site follows the new primary, and is not prom
 });
 
 test('a third site is not promoted beside the heir of a primary that died in the switchover', {
+  tags: 'shard3',
   timeout,
 }, async () => {
   await withThreeSites(async ({ a, b, c }) => {
@@ -136,6 +139,7 @@ test('a third site is not promoted beside the heir of a primary that died in the
 });
 
 test('a standby of a standby that has lost the primary lags as much, and is not promoted as if it did not', {
+  tags: 'shard4',
   timeout,
 }, async () => {
   await withThreeSites(async ({ a, b, c }) => {

@@ -15,6 +15,7 @@ import {
   restart,
   stepsToKillAt,
 } from '../support/role-kill.ts';
+import { inShards } from '../support/shards.ts';
 import {
   expectEqualDatabases,
   infoOf,
@@ -81,6 +82,7 @@ const ballastAt = async (site: LocalSite): Promise<number> =>
   Number((await query(site, 'SELECT count(*) AS n FROM ballast'))[0]?.['n']);
 
 test.concurrent('failover is refused while the primary answers, and the standby follows on', {
+  tags: 'shard1',
   timeout,
 }, async () => {
   await withTwoSites({}, async sites => {
@@ -95,6 +97,7 @@ test.concurrent('failover is refused while the primary answers, and the standby 
 });
 
 test.concurrent('failover is refused when more may be missing than allowed, and done when the bound allows it', {
+  tags: 'shard2',
   timeout,
 }, async () => {
   await withTwoSites({}, async sites => {
@@ -176,6 +179,7 @@ test.concurrent('a killed primary with commits that its stopped standby never ha
 });
 
 test.concurrent('a restarted primary with an archive waits for a standby that was promoted without it', {
+  tags: 'shard3',
   timeout,
 }, async () => {
   await withTwoSites({}, async sites => {
@@ -212,6 +216,7 @@ test.concurrent('a restarted primary with an archive waits for a standby that wa
 });
 
 test.concurrent('after a change of the password, a restarted primary says how its standby learns the new one', {
+  tags: 'shard1',
   timeout,
 }, async () => {
   await withTwoSites({}, async ({ a, b, sourceTo }) => {
@@ -252,6 +257,7 @@ test.concurrent('after a change of the password, a restarted primary says how it
 });
 
 test.concurrent('a primary that comes back as a standby takes the role back, archives again, and hands it on', {
+  tags: 'shard2',
   timeout,
 }, async () => {
   await withTwoSites({}, async sites => {
@@ -289,6 +295,7 @@ test.concurrent('a primary that comes back as a standby takes the role back, arc
 });
 
 test.concurrent('a primary that was stopped during a forced failover is fenced when it goes on', {
+  tags: 'shard3',
   timeout,
 }, async () => {
   await withTwoSites({}, async sites => {
@@ -310,9 +317,9 @@ test.concurrent('a primary that was stopped during a forced failover is fenced w
   });
 });
 
-test.concurrent.each(stepsToKillAt('activate'))(
+test.concurrent.each(inShards('failover finished', stepsToKillAt('activate')))(
   'a failover killed at step %s is finished by the same command',
-  { timeout },
+  { tags: 'sharded', timeout },
   async step => {
     await withTwoSites(
       { environmentOf: name => (name === 'site-b' ? killVariables(step) : {}) },
@@ -335,9 +342,14 @@ test.concurrent.each(stepsToKillAt('activate'))(
   },
 );
 
-test.concurrent.each(stepsToKillAt('activate').filter(step => !isDecided(step)))(
+test.concurrent.each(
+  inShards(
+    'failover given up',
+    stepsToKillAt('activate').filter(step => !isDecided(step)),
+  ),
+)(
   'a failover killed at step %s is given up when the primary comes back, also when that is killed too',
-  { timeout },
+  { tags: 'sharded', timeout },
   async step => {
     await withTwoSites(
       { environmentOf: name => (name === 'site-b' ? killVariables(step) : {}) },

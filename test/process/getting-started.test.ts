@@ -67,7 +67,9 @@ describe.skipIf(!isPresent('the examples of the manual', ['bash', 'mysql']))('th
     expect(outputOf('switchover')).toContain('from rome\nfrom oslo\n');
   });
 
-  test('the tour writes to one address, without retries, through a leader kill, a switchover and a failover', async () => {
+  test('the tour writes to one address, without retries, through a leader kill, a switchover and a failover', {
+    tags: 'shard1',
+  }, async () => {
     const { ports, failures, outputOf } = await run('docs/getting-started.md');
     // A status command exits with 4 while work is in progress. The only other failure is the strong read at a follower.
     expect(failures.filter(line => !/^4 obstandby (cluster )?status /.test(line))).toEqual([

@@ -2,6 +2,7 @@
  * What clients see through a real proxy while a cluster of three and a single server exchange roles, change leaders and fail.
  * The tests share the sites and run in order.
  */
+// @module-tag sharded
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { appendFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -16,10 +17,13 @@ import type { LocalSite } from '../../src/lab/local-site.ts';
 import { runProgram } from '../support/command.ts';
 import { ProxyLoad } from '../support/proxy-load.ts';
 import { isPresent } from '../support/requirement.ts';
+import { shareOf } from '../support/shards.ts';
 import { anotherLeader, othersThan } from '../support/test-cluster.ts';
 import { credentials, password, tenant, until } from '../support/two-sites.ts';
 
-const rounds = 20;
+const rounds = shareOf(20);
+/** An even number, so that the cluster is the primary afterwards. */
+const switchovers = rounds + (rounds % 2);
 const program = join(import.meta.dirname, '../../bin/obstandby.js');
 /** Long while no error is allowed, so that a busy machine causes no election. */
 const palf = { leaseMs: 2_000, renewMs: 150 };
@@ -127,13 +131,13 @@ describe.skipIf(!isPresent('clients of the proxy', ['sysbench']))(
     beforeAll(start, 300_000);
     afterAll(stop);
 
-    test('see no error in 20 switchovers', async () => {
+    test(`see no error in ${switchovers} switchovers`, async () => {
       const switchOver = (round: number) =>
         (round % 2 === 0 ? oslo : rome).call('switchover', { name: tenant });
-      await expectNoErrors(await underLoad('switchover', rounds, switchOver));
+      await expectNoErrors(await underLoad('switchover', switchovers, switchOver));
     });
 
-    test('see no error in 20 leader transfers', async () => {
+    test(`see no error in ${rounds} leader transfers`, async () => {
       const transfer = async (round: number): Promise<void> => {
         const next = must(othersThan(rome, await rome.leaderOf(tenant))[round % 2], 'a follower');
         await rome.call('tenant-transfer-leader', { name: tenant, server: rome.addressOf(next) });
@@ -151,7 +155,7 @@ describe.skipIf(!isPresent('clients of the proxy', ['sysbench']))(
       await expectNoErrors(load);
     });
 
-    test('lose only work in flight in 20 leader kills and with a frozen leader', async () => {
+    test(`lose only work in flight in ${rounds} leader kills and with a frozen leader`, async () => {
       palf.leaseMs = 800;
       const before = leadersSoFar();
       const load = await underLoad('kill', rounds + 1, async (round, running) => {

@@ -2,6 +2,7 @@
  * `reinstate` on a disk that is full, and with a crash before any change of the disk. Each trial starts from a copy of the same
  * diverged site. OBS_REINSTATE_SEED selects the crash points, and OBS_REINSTATE_STRIDE=1 tries all of them.
  */
+// @module-tag shard2
 import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -112,47 +112,51 @@ test('a standby is drilled; after its failover, the old primary and a third stan
     }
   }));
 
-test('a cluster whose old log is gone is reinstated by its job, and keeps three replicas', () =>
-  withTwoSites({ withoutStandby: true }, async ({ a, directory, sourceTo }) => {
-    const cluster = await LocalCluster.make('cluster', directory);
-    try {
-      await query(a, 'CREATE TABLE item (id INT PRIMARY KEY, v TEXT)');
-      await a.api.call('tenant-checkpoint', { name });
-      await cluster.start();
-      // A copy starts its log at a checkpoint, so it cannot rebuild the state at the fork point.
-      await cluster.call('standby-create', { name, source: sourceTo(a) });
-      await cluster.call('switchover', { name });
-      await a.stop();
-      await query(await cluster.leaderOf(name), "INSERT INTO item VALUES (1, 'lost')");
-      await Promise.all(cluster.servers.map(server => server.kill()));
-      await a.start();
-      await a.api.call('failover', { name, force: true });
-      await query(a, "INSERT INTO item VALUES (2, 'new'), (3, 'new')");
-      await a.api.call('tenant-checkpoint', { name });
-      await cluster.start();
-      await until(
-        'the cluster is fenced',
-        () => cluster.call('tenant-show', { name }),
-        info => info.fenced === true,
-      );
-      await cluster.call('job-run', { kind: 'reinstate', tenant });
-      await until(
-        'the cluster follows with all its replicas',
-        () => cluster.call('tenant-show', { name }),
-        info => info.standby?.syncStatus === 'NORMAL' && info.placement?.previousLocality === null,
-        90_000,
-      );
-      await until(
-        'three replicas are equal to the primary',
-        () => a.api.call('verify', { name }),
-        ({ copies }) => copies.length === 4 && copies.every(({ state }) => state === 'equal'),
-      );
-      const reports = globSync(`${directory}/cluster-*/data/diverged/*.sql`);
-      expect(reports).toHaveLength(1);
-      expect(readFileSync(must(reports[0], 'a report'), 'utf8')).toContain(
-        "-- INSERT INTO `item` (`id`, `v`) VALUES (1, 'lost');",
-      );
-    } finally {
-      await Promise.all(cluster.servers.map(server => server.kill()));
-    }
-  }));
+test(
+  'a cluster whose old log is gone is reinstated by its job, and keeps three replicas',
+  { tags: 'shard4' },
+  () =>
+    withTwoSites({ withoutStandby: true }, async ({ a, directory, sourceTo }) => {
+      const cluster = await LocalCluster.make('cluster', directory);
+      try {
+        await query(a, 'CREATE TABLE item (id INT PRIMARY KEY, v TEXT)');
+        await a.api.call('tenant-checkpoint', { name });
+        await cluster.start();
+        // A copy starts its log at a checkpoint, so it cannot rebuild the state at the fork point.
+        await cluster.call('standby-create', { name, source: sourceTo(a) });
+        await cluster.call('switchover', { name });
+        await a.stop();
+        await query(await cluster.leaderOf(name), "INSERT INTO item VALUES (1, 'lost')");
+        await Promise.all(cluster.servers.map(server => server.kill()));
+        await a.start();
+        await a.api.call('failover', { name, force: true });
+        await query(a, "INSERT INTO item VALUES (2, 'new'), (3, 'new')");
+        await a.api.call('tenant-checkpoint', { name });
+        await cluster.start();
+        await until(
+          'the cluster is fenced',
+          () => cluster.call('tenant-show', { name }),
+          info => info.fenced === true,
+        );
+        await cluster.call('job-run', { kind: 'reinstate', tenant });
+        await until(
+          'the cluster follows with all its replicas',
+          () => cluster.call('tenant-show', { name }),
+          info => info.standby?.syncStatus === 'NORMAL' && info.placement?.previousLocality === null,
+          90_000,
+        );
+        await until(
+          'three replicas are equal to the primary',
+          () => a.api.call('verify', { name }),
+          ({ copies }) => copies.length === 4 && copies.every(({ state }) => state === 'equal'),
+        );
+        const reports = globSync(`${directory}/cluster-*/data/diverged/*.sql`);
+        expect(reports).toHaveLength(1);
+        expect(readFileSync(must(reports[0], 'a report'), 'utf8')).toContain(
+          "-- INSERT INTO `item` (`id`, `v`) VALUES (1, 'lost');",
+        );
+      } finally {
+        await Promise.all(cluster.servers.map(server => server.kill()));
+      }
+    }),
+);

@@ -2,6 +2,7 @@
  * A switchover over TCP, killed at every step of it that a site can stand at, on the site that runs the step, then resumed
  * or rolled back; and rollbacks killed in turn. The steps come from the code.
  */
+// @module-tag sharded
 import { expect, test, vi } from 'vitest';
 import type { LocalSite } from '../../src/lab/local-site.ts';
 import { resumableSteps } from '../../src/role/operation.ts';
@@ -17,6 +18,7 @@ import {
   stepsToKillAt,
   switchover,
 } from '../support/role-kill.ts';
+import { inShards } from '../support/shards.ts';
 import { isWritable, tenant, withTwoSites } from '../support/two-sites.ts';
 
 // A case waits more than it works: two at once use what a small machine has.
@@ -57,7 +59,7 @@ test('no row stands at the steps that are not killed at: they are checks, or par
   );
 });
 
-test.concurrent.each(cases)(
+test.concurrent.each(inShards('switchover', cases))(
   'switchover with $site killed at step $step, then $end',
   { timeout },
   async ({ site, step, end }) => {
@@ -88,7 +90,7 @@ test.concurrent.each(cases)(
   },
 );
 
-test.concurrent.each(stepsToKillAt('undo'))(
+test.concurrent.each(inShards('undo', stepsToKillAt('undo')))(
   'a rollback killed at step %s of the standby is continued by the same command',
   { timeout },
   async step => {
@@ -113,7 +115,7 @@ test.concurrent.each(stepsToKillAt('undo'))(
   },
 );
 
-test.concurrent.each(stepsToKillAt('reopen'))(
+test.concurrent.each(inShards('reopen', stepsToKillAt('reopen')))(
   'a rollback killed at step %s of the primary that opens again is continued by the same command',
   { timeout },
   async step => {
@@ -137,7 +139,7 @@ test.concurrent.each(stepsToKillAt('reopen'))(
   },
 );
 
-test.concurrent.each(stepsToKillAt('bootstrap'))(
+test.concurrent.each(inShards('bootstrap', stepsToKillAt('bootstrap')))(
   'a tenant whose creation was killed at step %s is created by the same command',
   { timeout },
   async step => {

@@ -2,6 +2,7 @@
  * Busy tenants behind the proxy through a whole disaster: an interrupted switchover of the site, the loss of the primary site,
  * a failover, its return, and a switchover back. One cycle runs; OBS_SITE_MINUTES repeats it for that long.
  */
+// @module-tag shard4
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

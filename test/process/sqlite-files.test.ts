@@ -52,7 +52,9 @@ test.each([
   expect(await exported(site, name)).toEqual(contentOf(source.name));
 });
 
-test('a cluster adopts a file, which survives a switchover and comes out of the archive at any time', async () => {
+test('a cluster adopts a file, which survives a switchover and comes out of the archive at any time', {
+  tags: 'shard2',
+}, async () => {
   const cluster = await LocalCluster.make('cluster', directory, { servers: 3 });
   atEnd(() => cluster.kill());
   await cluster.start();

@@ -8,9 +8,11 @@ import { join } from 'node:path';
 import type { TestProject } from 'vitest/node';
 import { LocalSite } from '../../src/lab/local-site.ts';
 
-export default async function fillCompileCache(project: TestProject): Promise<void> {
+export default (project: TestProject): Promise<void> => fillCompileCache(project.config.env);
+
+export async function fillCompileCache(environment: NodeJS.ProcessEnv): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), 'obstandby-warm-up-'));
-  const site = new LocalSite('warm-up', directory, { ...process.env, ...project.config.env });
+  const site = new LocalSite('warm-up', directory, { ...process.env, ...environment });
   try {
     await site.start();
   } finally {

@@ -22,3 +22,15 @@ export function inShards<Case>(name: string, cases: readonly Case[], shards = se
   const first = crc32(name);
   return cases.filter((_, index) => shards.includes(((first + index) % allShards.length) + 1));
 }
+
+/** The part of `count` repetitions that falls to the selected shards. */
+export const shareOf = (count: number): number => inShards('', Array.from({ length: count })).length;
+
+/** A test tagged `shard2` is skipped unless shard 2 is selected. One tagged `sharded` takes its cases from the functions above. */
+export const shardTags = [
+  { name: 'sharded' },
+  ...allShards.map(shard => ({
+    name: `shard${shard}`,
+    ...(selectedShards().includes(shard) ? {} : { skip: true }),
+  })),
+];

@@ -16,7 +16,7 @@ import type { LocalSite } from '../../src/lab/local-site.ts';
 import { RegisterClients } from './history/register-clients.ts';
 import { endAll } from './lone-site.ts';
 import { NodeRelays } from './node-relays.ts';
-import { credentials, password, tenant, until } from './two-sites.ts';
+import { credentials, password, retryMs, tenant, until } from './two-sites.ts';
 
 const probeTimeoutMs = 5000;
 const shownLines = 25;
@@ -57,7 +57,7 @@ export async function withCluster(
   const arbitrated =
     shape === undefined ? null : await ArbitratedCluster.make('rome', directory, shape, made);
   const cluster = arbitrated?.cluster ?? (await LocalCluster.make('rome', directory, made));
-  const ledger = new Ledger(cluster.servers, credentials);
+  const ledger = new Ledger(cluster.servers, credentials, retryMs);
   const registers = new RegisterClients(cluster.servers, credentials);
   try {
     options.prepare?.(cluster.servers);

@@ -14,6 +14,8 @@ import type { TenantInfo } from '../../src/api/tenant-types.ts';
 export const tenant = 'orders';
 export const password = 'test-password';
 export const credentials = { user: `root@${tenant}`, password };
+/** Writers that reconnect faster take the CPU from the server that they are waiting for. */
+export const retryMs = 40;
 const settleMs = 30_000;
 const probeTimeoutMs = 5000;
 
@@ -63,7 +65,7 @@ export async function startTwoSites(options: TwoSitesOptions = {}): Promise<TwoS
   try {
     await Promise.all([a.start(), b.start()]);
     await a.api.call('tenant-create', { name: tenant, rootPassword: password });
-    const ledger = new Ledger([a, b], credentials);
+    const ledger = new Ledger([a, b], credentials, retryMs);
     await ledger.prepare(a.sqlPort);
     if (archive !== null) {
       await archiveTo(a, `${archive}${archive.includes('?') ? '&' : '?'}create=true`);

@@ -1,0 +1,28 @@
+/** A vitest reporter that records each test file's time and counts, and each failure, for the summary of `.ci/run`. */
+import { appendFileSync } from 'node:fs';
+import { join } from 'node:path';
+
+const append = (file, text) => appendFileSync(join(process.env.OBSTANDBY_CI_RESULTS, file), `${text}\n`);
+
+function recordFailure(place, errors) {
+  const text = errors.map(error => error.stack || error.message).join('\n');
+  append('failures', `FAILED ${place}\n${text.slice(0, 1_500)}`);
+}
+
+export default class Reporter {
+  onTestRunEnd(modules, unhandledErrors) {
+    for (const module of modules) {
+      const path = module.relativeModuleId;
+      const failed = [...module.children.allTests('failed')];
+      for (const test of failed) recordFailure(`${path}: ${test.fullName}`, test.result().errors);
+      // A file can fail outside its tests, in an import or a hook. That counts as one failure.
+      const errors = [module, ...module.children.allSuites()].flatMap(suite => suite.errors());
+      if (errors.length > 0) recordFailure(path, errors);
+      const { collectDuration, duration } = module.diagnostic();
+      const seconds = ((collectDuration + duration) / 1_000).toFixed(1);
+      const passed = [...module.children.allTests('passed')].length;
+      append('files', `${seconds} ${passed} ${failed.length + Math.sign(errors.length)} ${path}`);
+    }
+    if (unhandledErrors.length > 0) recordFailure('outside any test', unhandledErrors);
+  }
+}
