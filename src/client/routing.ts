@@ -160,14 +160,14 @@ export function decideRouting(
     if (reason !== null) blocked.set(member.key, reason);
   }
   // A primary that another site has replaced has a history of its own, however recent its SCN is.
-  const isReplaced = ({ member, report }: (typeof reports)[number]): boolean =>
+  const isOutdated = ({ member, report }: (typeof reports)[number]): boolean =>
     epochs.get(member.copy) !== newest ||
     (report.primary && winner !== undefined && member.copy !== winner.member.copy);
   return {
     primary: winner === undefined ? null : (leaders.get(winner.member.copy) ?? null),
     leaders,
     readers: reports
-      .filter(each => each !== winner && !blocked.has(each.member.key) && !isReplaced(each))
+      .filter(each => each !== winner && !blocked.has(each.member.key) && !isOutdated(each))
       .map(({ member }) => member),
     blocked,
     lagMs,
@@ -188,6 +188,10 @@ function blockReason(
   if (observation.stalledMs > settings.probeTimeoutMs) return 'hung';
   return (lagMs ?? Number.POSITIVE_INFINITY) > settings.readLagMsMax ? 'lagging' : null;
 }
+
+/** The server accepts writes although a failover has replaced its site. Whatever it commits is lost. */
+export const isReplacedPrimary = ({ epochs }: Routing, observation: Observation | undefined): boolean =>
+  typeof observation === 'object' && observation.writable && observation.epoch < Math.max(...epochs.values());
 
 export const leaderFor = ({ primary, leaders }: Routing, { copy }: Target): Leader | null =>
   copy === null ? primary : (leaders.get(copy) ?? null);

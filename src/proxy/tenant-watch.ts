@@ -8,6 +8,7 @@ import type { MonoMs } from '../base/scalars.ts';
 import {
   type BlockReason,
   decideRouting,
+  isReplacedPrimary,
   leaderFor,
   type Member,
   membersOf,
@@ -72,8 +73,8 @@ export class TenantWatch {
   readonly #options: WatchOptions;
   readonly #listeners = new Map<string, { readonly member: Member; readonly listener: ProbeListener }>();
   readonly #observations = new Map<string, Observation>();
-  /** the role epoch of each member whose last report was that it accepts writes; it outlasts a failed probe */
-  readonly #writableIn = new Map<string, number>();
+  /** each member's last report, which outlasts a failed probe */
+  readonly #reports = new Map<string, Observation>();
   readonly #hints = new Map<string, string>();
   readonly #waiters = new Map<WatchingSession, Waiter>();
   readonly #blockedSince = new Map<string, { readonly now: MonoMs; readonly wallMs: number }>();
@@ -153,10 +154,8 @@ export class TenantWatch {
     this.#decide();
   }
 
-  /** The server still accepts writes, although a failover has replaced its site. Whatever it commits is lost. */
   isReplaced({ key }: Member): boolean {
-    const epoch = this.#writableIn.get(key);
-    return epoch !== undefined && epoch < Math.max(...this.routing.epochs.values());
+    return isReplacedPrimary(this.routing, this.#reports.get(key));
   }
 
   /** For how long the server has not responded to probes; undefined if it does. */
@@ -184,7 +183,7 @@ export class TenantWatch {
         probes.delete(this.#serverOf(member));
       this.#listeners.delete(key);
       this.#observations.delete(key);
-      this.#writableIn.delete(key);
+      this.#reports.delete(key);
     }
     for (const member of members) {
       if (this.#listeners.has(member.key)) continue;
@@ -204,8 +203,7 @@ export class TenantWatch {
       // The name may belong to another tenant by now.
       const identity = observation.identity === this.identity ? this.identity : null;
       this.#observations.set(member.key, { ...observation, identity });
-      if (observation.writable) this.#writableIn.set(member.key, observation.epoch);
-      else this.#writableIn.delete(member.key);
+      this.#reports.set(member.key, observation);
       if (observation.leader !== null) this.#hint(member, observation.leader);
     }
     const before = this.#leaderKeys();

@@ -12,6 +12,7 @@ import {
   chooseReader,
   decideRouting,
   findTarget,
+  isReplacedPrimary,
   type Member,
   membersOf,
   type Observation,
@@ -174,12 +175,8 @@ export class DirectRouter implements Router {
       if ([...observations.values()].includes('hung')) for (const each of this.endpoints) each.hurry();
       return;
     }
-    const newest = Math.max(...routing.epochs.values());
-    for (const [key, observation] of observations) {
-      // A primary that a failover has replaced loses whatever it commits.
-      const isReplaced =
-        typeof observation === 'object' && observation.writable && observation.epoch < newest;
-      if (observation === 'hung' || isReplaced) this.#endpoints.get(key)?.disconnect();
-    }
+    for (const [key, observation] of observations)
+      if (observation === 'hung' || isReplacedPrimary(routing, observation))
+        this.#endpoints.get(key)?.disconnect();
   }
 }
