@@ -20,6 +20,13 @@ export interface Classification {
   /** a SELECT from tables that takes no lock and does not depend on the server that runs it */
   readonly isPlainSelect: boolean;
   readonly hasWeakHint: boolean;
+  readonly kill?: Kill;
+}
+
+/** KILL or KILL QUERY */
+export interface Kill {
+  readonly connectionId: number;
+  readonly isQuery: boolean;
 }
 
 /** Longer texts are not examined. */
@@ -32,13 +39,14 @@ export const ofKind = (kind: CommandKind): Classification => ({
 });
 
 /** MySQL runs the content of comments that begin with `!` or `M!`, so those are not skipped. */
-function firstWord(text: string): string {
+function statementStart(text: string): number {
   const skipped = /[\s(]+|\/\*(?!M?!)[^]*?\*\/|(?:--(?=\s)|#)[^\n]*/y;
   let at = 0;
   while (skipped.test(text)) at = skipped.lastIndex;
-  return /^[a-z]+\b/i.exec(text.slice(at, at + 16))?.[0].toLowerCase() ?? '';
+  return at;
 }
 
+const killStatement = /^kill\s+(?:(query)\s+|connection\s+)?(\d+)[\s;]*$/i;
 const secondStatement = /;\s*\S/;
 const changes = /\b(?:insert|update|delete|replace)\b/i;
 const needsLeader = /@@|\b(?:update|share|into|strong)\b/i;
@@ -49,7 +57,11 @@ const weakHint = /^[^'"`]*?\bread_consistency\s*\(\s*weak\s*\)/i;
 export function classify(text: string, mayBeSeveral = true): Classification {
   if (text.length > classifiedBytesMax || (mayBeSeveral && secondStatement.test(text)))
     return ofKind('other');
-  const word = firstWord(text);
+  const at = statementStart(text);
+  const word = /^[a-z]+\b/i.exec(text.slice(at, at + 16))?.[0].toLowerCase() ?? '';
+  const kill = word === 'kill' ? killStatement.exec(text.slice(at)) : null;
+  if (kill !== null)
+    return { ...ofKind('other'), kill: { connectionId: Number(kill[2]), isQuery: kill[1] !== undefined } };
   if (word !== 'select' && (word !== 'with' || changes.test(text))) return ofKind(kindOf(word, text));
   const isPlainSelect = /\bfrom\b/i.test(text) && !needsLeader.test(text);
   return { kind: 'read', isPlainSelect, hasWeakHint: text.includes('/*+') && weakHint.test(text) };

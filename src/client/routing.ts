@@ -12,6 +12,9 @@ import type { ReplicaReport } from '../mysql/proxy-frames.ts';
 /** One tenant at one site: a primary or one of its standbys. */
 const copyOf = ({ site, name }: TenantRoute): string => `${site}/${name}`;
 
+export const copiesOf = ({ tenants }: RouteTable, identity: string): Set<string> =>
+  new Set(tenants.filter(route => route.identity === identity).map(copyOf));
+
 export interface Target {
   readonly identity: string;
   /** the copy that the login pins; null: whichever is primary */
@@ -104,6 +107,7 @@ export interface Leader {
   readonly member: Member;
   /** false while a primary refuses writes; a standby has a definite answer to them */
   readonly answersWrites: boolean;
+  readonly isStandby: boolean;
 }
 
 export interface Routing {
@@ -148,7 +152,11 @@ export function decideRouting(
   const winner = winners.length === 1 ? winners[0] : undefined;
   const leaders = new Map<string, Leader>();
   for (const [copy, { member, report }] of claims)
-    leaders.set(copy, { member, answersWrites: report.writable || !report.primary });
+    leaders.set(copy, {
+      member,
+      answersWrites: report.writable || !report.primary,
+      isStandby: !report.primary,
+    });
 
   const head = winner?.report.scn ?? wallMicros;
   const lagMs = new Map(
@@ -192,6 +200,12 @@ function blockReason(
 /** The server accepts writes although a failover has replaced its site. Whatever it commits is lost. */
 export const isReplacedPrimary = ({ epochs }: Routing, observation: Observation | undefined): boolean =>
   typeof observation === 'object' && observation.writable && observation.epoch < Math.max(...epochs.values());
+
+/** A standby's leader, if every known copy of the tenant is led as a standby. A switchover passes through this state. */
+export function onlyStandby({ epochs, leaders }: Routing): Member | undefined {
+  const standbys = [...leaders.values()].filter(({ isStandby }) => isStandby);
+  return standbys.length === epochs.size ? standbys[0]?.member : undefined;
+}
 
 export const leaderFor = ({ primary, leaders }: Routing, { copy }: Target): Leader | null =>
   copy === null ? primary : (leaders.get(copy) ?? null);

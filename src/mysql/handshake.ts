@@ -111,6 +111,8 @@ export interface ChangeUserPacket {
   readonly scramble: Buffer;
   readonly schema: string | null;
   readonly plugin: string | null;
+  /** undefined: the connection keeps its character set */
+  readonly collation: number | undefined;
 }
 
 /** COM_CHANGE_USER, its command byte included. */
@@ -119,9 +121,9 @@ export function decodeChangeUser(payload: Buffer, capabilities: number): ChangeU
   const user = reader.nulTerminated('user');
   const scramble = reader.bytes(reader.u8('scramble length'), 'scramble');
   const schema = reader.nulTerminated('database', true);
-  if (reader.remaining >= 2) reader.u16('character set');
+  const collation = (reader.remaining >= 2 && reader.u16('character set')) || undefined;
   const plugin = decodePlugin(reader, capabilities);
-  return { user, scramble, schema: schema === '' ? null : schema, plugin };
+  return { user, scramble, schema: schema === '' ? null : schema, plugin, collation };
 }
 
 function decodeScramble(reader: ByteReader, capabilities: number): Buffer {

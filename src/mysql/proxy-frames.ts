@@ -4,8 +4,8 @@
  *
  *     u32 note length, u32 body length, u8 flags, u8 next sequence number, f64 SCN, counters, note, body
  *
- * The body is what the client receives. The note is the session's state, if it changed. Counters and state are opaque to the
- * proxy, which hands them to the session's next server. In a refusal the note is a `Refusal`, and a body that is not empty is
+ * The body is what the client receives. The note is the session's state, if it changed. The proxy hands counters and state
+ * to the session's next server unparsed. In a refusal the note is a `Refusal`, and a body that is not empty is
  * the command to send in place of the refused one.
  */
 import { z } from 'zod';
@@ -159,6 +159,9 @@ export class FrameReader {
 }
 
 export const noBytes: Buffer = Buffer.alloc(0);
+
+/** The session holds named locks. The state is JSON, whose strings have their quotes escaped, so no value can match. */
+export const holdsLocks = (state: Buffer): boolean => state.includes('"holdsLocks":true');
 
 export const refusalSchema = z.object({
   why: z.string(),

@@ -104,7 +104,8 @@ const beginLogin = (
     .begin()
     .u32(capabilities | loginCapabilities)
     .u32(0)
-    .u8(collation)
+    // COM_CHANGE_USER has two bytes for it. Collations beyond one byte are UTF-8.
+    .u8(collation > 0xff ? charset.utf8mb4 : collation)
     .zeros(23);
 
 export function encodeSslRequest(writer: PacketWriter): void {

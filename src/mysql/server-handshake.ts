@@ -48,7 +48,7 @@ export interface LoginAttempt {
   readonly fromProxy: boolean;
   /** of both sides */
   readonly capabilities: number;
-  /** absent from COM_CHANGE_USER, which keeps that of the connection */
+  /** COM_CHANGE_USER may omit it, and then keeps that of the connection */
   readonly collation?: number | undefined;
 }
 
@@ -153,7 +153,8 @@ export class ServerHandshake {
     if ((capabilities & capability.pluginAuth) === 0)
       throw badHandshake('the client cannot switch authentication methods');
     const plugin = authenticationPlugins.find(known => known === change.plugin) ?? this.#options.plugin;
-    return this.#switchTo(plugin, { name: change.user, schema: change.schema, capabilities });
+    const { user: name, schema, collation } = change;
+    return this.#switchTo(plugin, { name, schema, capabilities, collation });
   }
 
   /** The password was right. Sends what the client's method expects before the OK packet. */

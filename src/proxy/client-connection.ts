@@ -9,10 +9,10 @@ import type { Target } from '../client/routing.ts';
 import { encodeError } from '../mysql/answers.ts';
 import { ByteReader } from '../mysql/byte-reader.ts';
 import { decodeChangeUser, parseLoginName } from '../mysql/handshake.ts';
+import { killQueryOf } from '../mysql/kill-command.ts';
 import { loginBytesMax, loginTimeoutMs, longDataBytesMax } from '../mysql/limits.ts';
 import { PacketChannel } from '../mysql/packet-channel.ts';
 import type { Packet } from '../mysql/packet-reader.ts';
-import { frameFlag } from '../mysql/proxy-frames.ts';
 import { encodeResultSet } from '../mysql/result-set.ts';
 import {
   accessDenied,
@@ -20,8 +20,14 @@ import {
   type LoginAttempt,
   ServerHandshake,
 } from '../mysql/server-handshake.ts';
-import { capability, command, packetPartBytes, status } from '../mysql/wire-constants.ts';
-import { errorNumberOf, RoutedSession, type SessionOptions, type SessionSnapshot } from './routed-session.ts';
+import { capability, command, packetPartBytes } from '../mysql/wire-constants.ts';
+import {
+  droppedReason,
+  errorNumberOf,
+  RoutedSession,
+  type SessionOptions,
+  type SessionSnapshot,
+} from './routed-session.ts';
 import { type Shown, type ShownRows, shownBy } from './show-proxy.ts';
 import type { TenantWatch } from './tenant-watch.ts';
 import { quitReason } from './traffic-recorder.ts';
@@ -146,7 +152,12 @@ export class ClientConnection {
       const attempt = await begin(handshake).finally(() => timer.cancel());
       const session = attempt === undefined ? undefined : await this.#enter(attempt);
       if (attempt === undefined || session === undefined) return false;
-      const { failed, packet } = await session.open(attempt.schema);
+      const { failed, packet } = await session.open(attempt.schema).catch((error: unknown) => {
+        // The route was stale, so this is a login to an unknown tenant.
+        throw isObError(error, 'OBS_PROXY_TENANT_DROPPED')
+          ? accessDenied(attempt, this.#channel.remoteAddress)
+          : error;
+      });
       if (failed) this.#endReason ??= `the login failed with error ${errorNumberOf(packet)}`;
       else await handshake.confirm(attempt);
       packet[3] = handshake.nextSequence;
@@ -176,7 +187,7 @@ export class ClientConnection {
       challenge: Buffer.from(attempt.challenge.bytes).toString('base64'),
       scramble: attempt.scramble.toString('base64'),
     };
-    this.#collation ??= attempt.collation;
+    this.#collation = attempt.collation ?? this.#collation;
     const login = {
       user,
       tenant,
@@ -219,6 +230,10 @@ export class ClientConnection {
         const response = this.#encodeError(error, session.sequence);
         session.error = errorNumberOf(response);
         await this.#channel.send(response);
+        if (isObError(error, 'OBS_PROXY_TENANT_DROPPED')) {
+          this.#endReason ??= droppedReason;
+          return;
+        }
       }
       const isFailedPrepare = kind === command.statementPrepare && session.error !== null;
       if (kind === command.query || kind === command.statementExecute || isFailedPrepare)
@@ -232,6 +247,8 @@ export class ClientConnection {
     switch (payload[0]) {
       case command.query:
         return this.#query(session, payload);
+      case command.processKill:
+        return this.#query(session, killQueryOf(payload));
       case command.statementExecute:
       case command.statementReset:
         return this.#useStatement(session, payload);
@@ -280,11 +297,10 @@ export class ClientConnection {
       this.#hasSetOption || (session.login.capabilities & capability.multiStatements) !== 0;
     if (shown === undefined)
       return session.run({ bytes: this.#framed(payload), classification: classify(text, mayBeSeveral) });
-    const autocommit = (session.flags & frameFlag.autocommit) === 0 ? 0 : status.autocommit;
     encodeResultSet(writer.start(session.sequence), this.#host.show(shown, session), 'text', {
       capabilities: session.login.capabilities,
       schema: '',
-      status: autocommit | (session.inTransaction ? status.inTransaction : 0),
+      status: session.statusFlags,
       warnings: 0,
     });
     return this.#channel.send(writer.take());

@@ -4,13 +4,15 @@
 export const probeGapMs = 20;
 /** Probe timeouts after which the connection to a hung server is replaced: the network may have dropped it. */
 export const hungReconnectTimeouts = 5;
-/** How long a login to an unknown tenant waits for the route table to name it, and the polling interval. */
+/** How long the route table may lack a tenant or its primary before a client is told so, and the polling interval. */
 export const unknownTenantWaitMs = 1_000;
 export const unknownTenantPollMs = 100;
 /** How long a tenant's servers are still probed after its last session has ended. */
 export const watchLingerMs = 60_000;
 /** How long a session reads from the leader after it could not log in to a replica. */
 export const replicaRetryMs = 1_000;
+/** The least time between two logins of an idle session at one leader, so that a failure cannot repeat itself. */
+export const attachRetryMs = 1_000;
 /** Probe intervals for which two sites must both accept writes. Reports of one switchover can overlap for one interval. */
 export const twoPrimariesIntervals = 3;
 /** Connection ids of proxied sessions are random in this range, above those that a server counts up. */

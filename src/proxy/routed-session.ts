@@ -6,17 +6,26 @@
  */
 import { catalogue } from '../base/catalogue.ts';
 import { ObError } from '../base/errors.ts';
-import { type Classification, type Interruption, recoveryOf } from '../client/retry-rules.ts';
-import { chooseReader, leaderFor, type Routing, type Target } from '../client/routing.ts';
+import { type Classification, type Interruption, type Kill, recoveryOf } from '../client/retry-rules.ts';
+import { chooseReader, leaderFor, type Member, type Routing, type Target } from '../client/routing.ts';
+import { encodeError, encodeOk } from '../mysql/answers.ts';
 import { loginTimeoutMs } from '../mysql/limits.ts';
 import type { PacketChannel } from '../mysql/packet-channel.ts';
-import { countersBytes, type Frame, frameFlag, noBytes, proxyCommand } from '../mysql/proxy-frames.ts';
+import {
+  countersBytes,
+  type Frame,
+  frameFlag,
+  holdsLocks,
+  noBytes,
+  proxyCommand,
+} from '../mysql/proxy-frames.ts';
 import type { ClientClaim } from '../mysql/proxy-login.ts';
-import { command } from '../mysql/wire-constants.ts';
+import { command, status } from '../mysql/wire-constants.ts';
 import type { Random } from '../platform/random.ts';
-import { replicaRetryMs } from './limits.ts';
+import { killAt, mayBeElsewhere } from './kill.ts';
+import { attachRetryMs, connectionIdMin, replicaRetryMs } from './limits.ts';
 import { type ProxiedStatement, ProxiedStatements, type StatementsSnapshot } from './prepared-statements.ts';
-import { type LinkOwner, type Outcome, ServerLink } from './server-link.ts';
+import { isSuccess, type LinkOwner, type Outcome, ServerLink } from './server-link.ts';
 import type { Hold, TenantWatch, WatchingSession, WatchOptions } from './tenant-watch.ts';
 import type { RecordedSession, TrafficRecorder } from './traffic-recorder.ts';
 
@@ -62,6 +71,9 @@ const idleTimeoutNumber = catalogue.OBS_SQL_IDLE_TIMEOUT.mysql.number;
 export const errorNumberOf = (packet: Buffer): number =>
   packet.length >= 7 && packet[4] === 0xff ? packet.readUInt16LE(5) : unknownErrorNumber;
 
+/** No replica reaches this SCN. It stands for that of a write that may have committed, until the leader has answered a read. */
+const unknownScn = Number.POSITIVE_INFINITY;
+export const droppedReason = 'the tenant was dropped';
 const transactionFlags = frameFlag.bound | frameFlag.inTransaction;
 
 export class RoutedSession implements LinkOwner, WatchingSession, RecordedSession {
@@ -82,14 +94,24 @@ export class RoutedSession implements LinkOwner, WatchingSession, RecordedSessio
   #replica: ServerLink | undefined;
   /** has the current counters */
   #last: ServerLink | undefined;
-  /** is logging in: its response is not for the client */
-  #opening: ServerLink | undefined;
+  /** are logging in: their responses are not for the client */
+  readonly #opening = new Set<ServerLink>();
+  /** a command is on its way to the leader, or runs there */
+  #usesLeader = false;
+  /** the last login at a leader that no command asked for */
+  #attached: { readonly key: string; readonly at: number } | undefined;
+  #attaching: Promise<void> | undefined;
+  /** collects the response in place of the client */
+  #withheld: Buffer[] | undefined;
   /** the beginning of the last response, until its command ends */
   #response = noBytes;
   #state = noBytes;
+  #holdsLocks = false;
   readonly #counters = Buffer.alloc(countersBytes);
   /** a replica must have reached this SCN to show the session's own writes */
   #writtenScn = 0;
+  /** of the last response */
+  #reportedScn = 0;
   /** `splitReads` at the login: only then does the leader report the SCN of each write */
   #splitsReads: boolean;
   #statementBytesMax = 0;
@@ -117,6 +139,12 @@ export class RoutedSession implements LinkOwner, WatchingSession, RecordedSessio
     return (this.flags & frameFlag.inTransaction) !== 0;
   }
 
+  /** for a response that the proxy writes itself */
+  get statusFlags(): number {
+    const autocommit = (this.flags & frameFlag.autocommit) === 0 ? 0 : status.autocommit;
+    return autocommit | (this.inTransaction ? status.inTransaction : 0);
+  }
+
   get canMove(): boolean {
     return (this.flags & transactionFlags) === 0;
   }
@@ -135,10 +163,10 @@ export class RoutedSession implements LinkOwner, WatchingSession, RecordedSessio
     };
   }
 
-  /** Takes the place of `open`. The next command logs in to the leader, as after a leader change. */
+  /** Takes the place of `open`. The session then logs in to the leader, as after a leader change. */
   restore(snapshot: SessionSnapshot): void {
     this.flags = snapshot.flags;
-    if (snapshot.state.length > 0) this.#state = Buffer.from(new Uint8Array(snapshot.state).buffer);
+    if (snapshot.state.length > 0) this.#keepState(snapshot.state);
     this.#counters.set(snapshot.counters);
     this.#writtenScn = snapshot.writtenScn;
     this.#splitsReads = snapshot.splitsReads;
@@ -146,6 +174,7 @@ export class RoutedSession implements LinkOwner, WatchingSession, RecordedSessio
     this.#statementBytesMax = snapshot.statementBytesMax;
     this.#client.payloadBytesMax = snapshot.statementBytesMax;
     this.statements.restore(snapshot.statements);
+    void this.watch.attach([this]);
   }
 
   textOf(payload: Buffer): Uint8Array {
@@ -166,9 +195,84 @@ export class RoutedSession implements LinkOwner, WatchingSession, RecordedSessio
 
   /** Runs a command and forwards its response. Throws what the client must be told instead. */
   async run(request: Command, onSuccess?: (link: ServerLink, response: Buffer) => void): Promise<void> {
-    const { kind } = request.classification;
+    const { kind, kill, isPlainSelect } = request.classification;
     this.#mayWrite = kind !== 'read' && kind !== 'protocol';
     if (this.#isForReplica(request) && (await this.#readOnReplica(request))) return;
+    let hasSucceeded = false;
+    this.#usesLeader = true;
+    try {
+      if (this.#attaching !== undefined) await this.#attaching;
+      // The ids of direct connections differ from server to server.
+      if (kill !== undefined && kill.connectionId >= connectionIdMin) await this.#kill(request, kill);
+      else await this.#runOnLeader(request, onSuccess);
+      hasSucceeded = this.error === null;
+    } finally {
+      this.#usesLeader = false;
+      if (this.#mayWrite && !hasSucceeded) this.#writtenScn = unknownScn;
+    }
+    if (this.#writtenScn === unknownScn && hasSucceeded && isPlainSelect && !this.inTransaction)
+      this.#writtenScn = this.#reportedScn;
+  }
+
+  /** A session between commands follows the leader too. There SHOW PROCESSLIST lists it, and KILL and its idle limit end it. */
+  async attach(): Promise<void> {
+    const hold = this.#newHold();
+    const member = this.watch.leaderNow(hold);
+    if (member === undefined || hold.isLogin || this.#usesLeader || this.#client.closed) return;
+    const at = this.#options.clock.now();
+    const isRepeat = member.key === this.#attached?.key && at < this.#attached.at + attachRetryMs;
+    if (isRepeat || this.#usableLeader(hold) !== undefined) return;
+    this.#attached = { key: member.key, at };
+    this.#attaching = this.#openLeader(member, null).then(({ link }) => {
+      this.#attaching = undefined;
+      if (link.isClosed) return;
+      this.#sendState(link, 0);
+      if (this.#last?.isClosed !== false) this.#last = link;
+    });
+    await this.#attaching;
+  }
+
+  /** A command that waits for a leader gets the same error from the watch. */
+  endIfDropped(): void {
+    const { target, tenant } = this.login;
+    if (!this.#client.idle || !this.watch.isDropped(target)) return;
+    const { writer } = this.#options;
+    encodeError(writer.start(0), new ObError('OBS_PROXY_TENANT_DROPPED', { tenant }));
+    this.endReason = droppedReason;
+    this.#client.end(writer.take());
+  }
+
+  /** Holds the leader's response back while other servers may have the session. */
+  async #kill(request: Command, kill: Kill): Promise<void> {
+    const { sequence } = this;
+    const { writer } = this.#options;
+    const withheld: Buffer[] = [];
+    this.#withheld = withheld;
+    await this.#runOnLeader(request).finally(() => {
+      this.#withheld = undefined;
+    });
+    const response = Buffer.concat(withheld);
+    const { members, routing } = this.watch;
+    const others = members.filter(({ key }) => routing.lagMs.has(key) && key !== this.#leader?.member.key);
+    const logIn = (link: ServerLink): Promise<Outcome> => this.#logIn(link, 'replica', null);
+    if (!mayBeElsewhere(this.error, response) || !(await killAt(this.#options, others, logIn, kill)))
+      return this.#client.send(response);
+    this.error = null;
+    encodeOk(writer.start(sequence), {
+      changes: 0,
+      lastInsertId: 0,
+      info: '',
+      status: this.statusFlags,
+      warnings: 0,
+    });
+    return this.#client.send(writer.take());
+  }
+
+  async #runOnLeader(
+    request: Command,
+    onSuccess?: (link: ServerLink, response: Buffer) => void,
+  ): Promise<void> {
+    const { kind } = request.classification;
     if (this.#mayWrite && (this.flags & frameFlag.bound) !== 0) this.#leaveReplacedPrimary();
     const hold = this.#newHold();
     let { bytes } = request;
@@ -181,7 +285,7 @@ export class RoutedSession implements LinkOwner, WatchingSession, RecordedSessio
       const outcome = await this.#exchange(link, request, bytes, 0);
       const response = this.#takeResponse();
       if (outcome.kind === 'answered') {
-        if ((outcome.flags & frameFlag.failed) === 0) onSuccess?.(link, response);
+        if (isSuccess(outcome)) onSuccess?.(link, response);
         else this.error = errorNumberOf(response);
         return;
       }
@@ -242,18 +346,18 @@ export class RoutedSession implements LinkOwner, WatchingSession, RecordedSessio
 
   frame(link: ServerLink, frame: Frame, body: Buffer): void {
     this.#response = body;
-    if ((frame.flags & frameFlag.ended) !== 0) return this.#endWith(body);
-    const isLogin = link === this.#opening;
+    if ((frame.flags & frameFlag.ended) !== 0)
+      return this.#endsSession(link, body) ? this.#endWith(body) : link.refuseAsIdle();
+    const isLogin = this.#opening.has(link);
     if (isLogin && this.#state !== noBytes) return;
     this.flags = frame.flags;
     this.#counters.set(frame.counters);
     if (frame.note.length > 0) {
-      // A view would keep the whole received chunk in memory.
-      this.#state = Buffer.allocUnsafeSlow(frame.note.length);
-      this.#state.set(frame.note);
+      this.#keepState(frame.note);
       link.state = this.#state;
     }
     this.#last = link;
+    this.#reportedScn = frame.scn;
     if (this.#mayWrite || isLogin) this.#writtenScn = Math.max(this.#writtenScn, frame.scn);
     if (isLogin) return;
     this.sequence = frame.nextSequence;
@@ -261,27 +365,47 @@ export class RoutedSession implements LinkOwner, WatchingSession, RecordedSessio
   }
 
   body(link: ServerLink, bytes: Buffer): void {
+    if (this.#withheld !== undefined) return void this.#withheld.push(Buffer.from(bytes));
     const drained = this.#client.send(bytes);
     if (drained !== undefined) link.pauseUntil(drained);
   }
 
   closed(link: ServerLink, last: Buffer | null): void {
-    // The idle limit of a link says nothing about a client that has used the other one.
-    if (last !== null && (link === this.#last || errorNumberOf(last) !== idleTimeoutNumber)) {
+    if (last !== null && this.#endsSession(link, last)) {
       this.endReason = `the server ended the session with error ${errorNumberOf(last)}`;
       this.#client.end(last);
       return;
     }
-    if (link !== this.#leader) return;
+    if (link !== this.#leader || this.#opening.has(link)) return;
+    if (last !== null) return void this.watch.attach([this]);
     this.watch.suspect(link.member, null);
     if ((this.flags & frameFlag.bound) === 0) return;
     this.flags &= ~transactionFlags;
     this.#isTransactionLost = true;
   }
 
+  /** The idle limit of a link says nothing about a client that has used the other one. */
+  #endsSession(link: ServerLink, error: Buffer): boolean {
+    return link === this.#last || errorNumberOf(error) !== idleTimeoutNumber;
+  }
+
   #newHold(): Hold {
     const { target, tenant } = this.login;
-    return { target, tenant, deadline: undefined, needsWrites: false, why: undefined };
+    return {
+      target,
+      tenant,
+      isLogin: this.#state === noBytes,
+      deadline: undefined,
+      needsWrites: false,
+      why: undefined,
+    };
+  }
+
+  #keepState(state: Uint8Array): void {
+    // A view would keep the whole received chunk in memory.
+    this.#state = Buffer.allocUnsafeSlow(state.length);
+    this.#state.set(state);
+    this.#holdsLocks = holdsLocks(this.#state);
   }
 
   #takeResponse(): Buffer {
@@ -323,33 +447,49 @@ export class RoutedSession implements LinkOwner, WatchingSession, RecordedSessio
       if (this.#client.closed) break;
       const previous = this.#leader;
       if (previous?.isClosed === false && previous.member.key === member.key) return previous;
-      const link = new ServerLink(member, this);
-      this.#leader = link;
-      previous?.close('the session moved');
-      const outcome = await this.#logIn(link, this.login.target.copy === null ? 'primary' : 'site', schema);
-      if (outcome.kind !== 'answered') this.#failed(link, outcome, hold);
-      else if ((outcome.flags & frameFlag.failed) !== 0) break;
-      else {
-        if (previous !== undefined) this.#options.counters.moves++;
-        return link;
-      }
+      const { link, outcome } = await this.#openLeader(member, schema);
+      if (outcome.kind === 'answered') return isSuccess(outcome) ? link : undefined;
+      this.#failed(link, outcome, hold);
     }
     return undefined;
   }
 
+  async #openLeader(member: Member, schema: string | null): Promise<{ link: ServerLink; outcome: Outcome }> {
+    const previous = this.#leader;
+    const link = new ServerLink(member, this);
+    this.#leader = link;
+    previous?.close('the session moved');
+    // KILL finds only one connection of a session at each server. A running read keeps its link.
+    if (this.#replica?.member.key === member.key && (this.#usesLeader || this.#client.idle))
+      this.#replica.close('the replica has become the leader');
+    const outcome = await this.#logIn(link, this.login.target.copy === null ? 'primary' : 'site', schema);
+    if (previous !== undefined && isSuccess(outcome)) this.#options.counters.moves++;
+    return { link, outcome };
+  }
+
+  /** Closes the link unless the login succeeds. */
   async #logIn(link: ServerLink, purpose: ClientClaim['purpose'], schema: string | null): Promise<Outcome> {
     const { user, capabilities, collation, client } = this.login;
     const wantsScn = this.#splitsReads && purpose !== 'replica';
     const login = { name: `${user}@${link.member.tenant}`, schema, capabilities, collation };
     const timer = this.#options.clock.after(loginTimeoutMs, () => link.close('the login timed out'));
-    this.#opening = link;
+    this.#opening.add(link);
     const outcome = await link.open(this.#options, login, { ...client, purpose, wantsScn });
-    this.#opening = undefined;
+    if (!isSuccess(outcome)) link.close('the login failed');
+    this.#opening.delete(link);
     timer.cancel();
     return outcome;
   }
 
   #exchange(link: ServerLink, request: Command, bytes: Buffer, scnMin: number): Promise<Outcome> {
+    this.#sendState(link, scnMin);
+    if (request.statement !== undefined)
+      this.statements.sendAhead(link, request.statement, request.binds === true, this.#options.writer);
+    return link.exchange(bytes);
+  }
+
+  /** Sends what the server lacks of the session. */
+  #sendState(link: ServerLink, scnMin: number): void {
     const { writer } = this.#options;
     const lacksState = link.state !== this.#state;
     if (lacksState || link !== this.#last || scnMin !== link.scnMin) {
@@ -363,9 +503,6 @@ export class RoutedSession implements LinkOwner, WatchingSession, RecordedSessio
       link.state = this.#state;
       link.scnMin = scnMin;
     }
-    if (request.statement !== undefined)
-      this.statements.sendAhead(link, request.statement, request.binds === true, writer);
-    return link.exchange(bytes);
   }
 
   #failed(link: ServerLink, outcome: Exclude<Outcome, { kind: 'answered' }>, hold: Hold): void {
@@ -402,7 +539,9 @@ export class RoutedSession implements LinkOwner, WatchingSession, RecordedSessio
     if (statement !== undefined && statement.longData?.length !== 0) return false;
     const isSplit =
       this.#splitsReads && this.#options.settings.splitReads && (this.flags & frameFlag.autocommit) !== 0;
-    return isSplit || this.#isWeak(classification);
+    if (!this.#isWeak(classification) && (!isSplit || this.#writtenScn === unknownScn)) return false;
+    // Only the leader can tell that a lock is lost, and has what its previous holder wrote.
+    return !this.#holdsLocks;
   }
 
   #isWeak({ hasWeakHint }: Classification): boolean {
@@ -438,9 +577,7 @@ export class RoutedSession implements LinkOwner, WatchingSession, RecordedSessio
     if (member === null) return undefined;
     const link = new ServerLink(member, this);
     this.#replica = link;
-    const outcome = await this.#logIn(link, 'replica', null);
-    if (outcome.kind === 'answered' && (outcome.flags & frameFlag.failed) === 0) return link;
-    link.close('the login failed');
+    if (isSuccess(await this.#logIn(link, 'replica', null))) return link;
     this.#replicaRetryAt = clock.now() + replicaRetryMs;
     return undefined;
   }

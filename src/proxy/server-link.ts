@@ -12,7 +12,14 @@ import { ByteReader } from '../mysql/byte-reader.ts';
 import { loginBytesMax } from '../mysql/limits.ts';
 import { PacketReader } from '../mysql/packet-reader.ts';
 import type { PacketWriter } from '../mysql/packet-writer.ts';
-import { type Frame, FrameReader, type FrameSink, frameFlag, refusalSchema } from '../mysql/proxy-frames.ts';
+import {
+  type Frame,
+  FrameReader,
+  type FrameSink,
+  frameFlag,
+  noBytes,
+  refusalSchema,
+} from '../mysql/proxy-frames.ts';
 import {
   type ClientClaim,
   decodeGreeting,
@@ -58,6 +65,9 @@ export type Outcome =
       readonly isInBody: boolean;
       readonly isPartial: boolean;
     };
+
+export const isSuccess = (outcome: Outcome): boolean =>
+  outcome.kind === 'answered' && (outcome.flags & frameFlag.failed) === 0;
 
 export class ServerLink implements FrameSink {
   readonly member: Member;
@@ -158,6 +168,18 @@ export class ServerLink implements FrameSink {
     this.#socket?.destroy();
     if (this.#settle === undefined) this.#owner.closed(this, last);
     else this.#finish({ kind: 'closed', why, isInBody: this.#frames.isInBody, isPartial: this.#isPartial });
+  }
+
+  /** The server had closed the connection as idle before the running command arrived. */
+  refuseAsIdle(): void {
+    this.#finish({
+      kind: 'refused',
+      why: 'the connection was idle',
+      leader: null,
+      wasBound: false,
+      rest: noBytes,
+    });
+    this.close('the connection was idle');
   }
 
   frame(frame: Frame, body: Buffer): void {

@@ -7,17 +7,19 @@ import { ObError } from '../base/errors.ts';
 import type { MonoMs } from '../base/scalars.ts';
 import {
   type BlockReason,
+  copiesOf,
   decideRouting,
   isReplacedPrimary,
   leaderFor,
   type Member,
   membersOf,
   type Observation,
+  onlyStandby,
   type Routing,
   type Target,
 } from '../client/routing.ts';
 import type { Timer } from '../platform/clock.ts';
-import { twoPrimariesIntervals } from './limits.ts';
+import { twoPrimariesIntervals, unknownTenantWaitMs } from './limits.ts';
 import { type ProbeListener, type ProbeOptions, ServerProbe } from './server-probe.ts';
 import type { ProxyCounters } from './settings.ts';
 
@@ -31,6 +33,10 @@ export interface WatchOptions extends ProbeOptions {
 export interface WatchingSession {
   /** A server is hung, or a leader changed: the session may have to give up a connection. */
   checkLinks(): void;
+  /** Logs in at the leader if the session has no connection there. Never rejects. */
+  attach(): Promise<void>;
+  /** A copy of the tenant has left the route table. */
+  endIfDropped(): void;
 }
 
 /** A statement or a login on its way to a leader. */
@@ -38,6 +44,7 @@ export interface Hold {
   readonly target: Target;
   /** as the client named it */
   readonly tenant: string;
+  readonly isLogin: boolean;
   /** set when the request first has to wait or be sent again */
   deadline: number | undefined;
   /** a leader that refuses writes has refused it */
@@ -78,6 +85,12 @@ export class TenantWatch {
   readonly #hints = new Map<string, string>();
   readonly #waiters = new Map<WatchingSession, Waiter>();
   readonly #blockedSince = new Map<string, { readonly now: MonoMs; readonly wallMs: number }>();
+  /** sessions that may have no connection at the leader */
+  readonly #detached = new Set<WatchingSession>();
+  #isAttaching = false;
+  /** the copies in the route table, and those that have left it only just now */
+  #copies = new Set<string>();
+  #copiesTimer: Timer | undefined;
   #conflictSince: MonoMs | undefined;
   #lastFailure: string | undefined;
 
@@ -102,9 +115,31 @@ export class TenantWatch {
     this.#setMembers(members);
     this.#hurry();
     this.#decide();
+    const listed = copiesOf(this.#options.routes.table(), this.identity);
+    for (const copy of listed) this.#copies.add(copy);
+    if (this.#copies.size === listed.size) return;
+    this.#copiesTimer ??= this.#options.clock.after(unknownTenantWaitMs, () => this.#forgetCopies());
+  }
+
+  /** The tenant is gone. A new one of the same name has another identity. */
+  isDropped({ copy }: Target): boolean {
+    return copy === null ? this.#copies.size === 0 : !this.#copies.has(copy);
+  }
+
+  /** Attaches sessions one at a time, so that idle ones do not delay those that have work for a new leader. */
+  async attach(sessions: Iterable<WatchingSession>): Promise<void> {
+    for (const session of sessions) this.#detached.add(session);
+    if (this.#isAttaching) return;
+    this.#isAttaching = true;
+    for (const session of this.#detached) {
+      this.#detached.delete(session);
+      await session.attach();
+    }
+    this.#isAttaching = false;
   }
 
   stop(): void {
+    this.#copiesTimer?.cancel();
     this.#setMembers([]);
   }
 
@@ -114,9 +149,10 @@ export class TenantWatch {
     return leader === null || (needsWrites && !leader.answersWrites) ? undefined : leader.member;
   }
 
-  /** Waits for a leader. Throws OBS_PROXY_NO_LEADER, OBS_PROXY_QUEUE_FULL. */
+  /** Waits for a leader. Throws OBS_PROXY_NO_LEADER, OBS_PROXY_STANDBY_ONLY, OBS_PROXY_TENANT_DROPPED, OBS_PROXY_QUEUE_FULL. */
   async leader(session: WatchingSession, hold: Hold): Promise<Member> {
     const { clock, counters, routes, settings } = this.#options;
+    if (this.isDropped(hold.target)) throw dropped(hold);
     const began = clock.now();
     hold.deadline ??= began + settings.holdMs;
     if (began > hold.deadline) throw this.#timedOut(hold);
@@ -130,10 +166,16 @@ export class TenantWatch {
     const { promise, resolve: settle } = Promise.withResolvers<Member | ObError>();
     this.#waiters.set(session, { hold, settle });
     const timer = clock.after(hold.deadline - began, () => this.#release(session, this.#timedOut(hold)));
+    // One copy cannot be in a switchover, and a client's connect timeout would hide an error after `holdMs`.
+    const loginTimer = clock.after(unknownTenantWaitMs, () => {
+      const error = hold.isLogin && this.#copies.size === 1 ? this.#standbyOnly(hold) : undefined;
+      if (error !== undefined) this.#release(session, error);
+    });
     this.#hurry();
     routes.refresh();
     const result = await promise;
     timer.cancel();
+    loginTimer.cancel();
     counters.holdSeconds += (clock.now() - began) / 1_000;
     if (result instanceof ObError) throw result;
     return result;
@@ -142,6 +184,7 @@ export class TenantWatch {
   /** The session has ended. What it was waiting with is never sent. */
   leave(session: WatchingSession): void {
     this.sessions.delete(session);
+    this.#detached.delete(session);
     this.#release(session, new ObError('OBS_SQL_INTERRUPTED'));
   }
 
@@ -172,6 +215,14 @@ export class TenantWatch {
       const sinceMs = this.#blockedSince.get(key)?.wallMs ?? 0;
       return [{ cluster, zone, address, tenant: isWhole ? null : tenant, reason, sinceMs }];
     });
+  }
+
+  #forgetCopies(): void {
+    this.#copiesTimer = undefined;
+    this.#copies = copiesOf(this.#options.routes.table(), this.identity);
+    for (const [session, { hold }] of this.#waiters)
+      if (this.isDropped(hold.target)) this.#release(session, dropped(hold));
+    for (const session of this.sessions) session.endIfDropped();
   }
 
   #setMembers(members: readonly Member[]): void {
@@ -208,8 +259,9 @@ export class TenantWatch {
     }
     const before = this.#leaderKeys();
     this.#decide();
-    if (observation === 'hung' || this.#leaderKeys() !== before)
-      for (const session of this.sessions) session.checkLinks();
+    const hasChanged = this.#leaderKeys() !== before;
+    if (observation === 'hung' || hasChanged) for (const session of this.sessions) session.checkLinks();
+    if (hasChanged) void this.attach(this.sessions);
     if (this.#waiters.size > 0) this.#options.probes.get(this.#serverOf(member))?.hurry();
   }
 
@@ -261,11 +313,25 @@ export class TenantWatch {
     this.#waiters.delete(session);
   }
 
-  #timedOut({ tenant, why }: Hold): ObError {
+  #standbyOnly({ target, tenant }: Hold): ObError | undefined {
+    const standby = target.copy === null ? onlyStandby(this.routing) : undefined;
+    return (
+      standby &&
+      new ObError('OBS_PROXY_STANDBY_ONLY', { tenant, standby: standby.tenant, cluster: standby.cluster })
+    );
+  }
+
+  #timedOut(hold: Hold): ObError {
     const { counters, settings } = this.#options;
+    const { tenant, why } = hold;
     counters.holdTimeouts++;
     const failure = [...this.#observations.values()].some(each => typeof each === 'string');
     const cause = why ?? (failure ? this.#lastFailure : undefined) ?? 'no server leads its primary';
-    return new ObError('OBS_PROXY_NO_LEADER', { tenant, ms: settings.holdMs, why: cause });
+    return (
+      this.#standbyOnly(hold) ??
+      new ObError('OBS_PROXY_NO_LEADER', { tenant, ms: settings.holdMs, why: cause })
+    );
   }
 }
+
+const dropped = ({ tenant }: Hold): ObError => new ObError('OBS_PROXY_TENANT_DROPPED', { tenant });

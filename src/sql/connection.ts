@@ -9,6 +9,7 @@ import type { MonoMs } from '../base/scalars.ts';
 import { encodeEarlyError, encodeError, encodeOk } from '../mysql/answers.ts';
 import { characterSetName } from '../mysql/character-sets.ts';
 import { decodeChangeUser } from '../mysql/handshake.ts';
+import { killQueryOf } from '../mysql/kill-command.ts';
 import { loginBytesMax, loginTimeoutMs, sessionStateBytesMax } from '../mysql/limits.ts';
 import { PacketChannel } from '../mysql/packet-channel.ts';
 import type { Packet } from '../mysql/packet-reader.ts';
@@ -37,6 +38,8 @@ export interface ConnectionHost extends SessionHost {
   admit(connection: Connection, tenant: TenantAccess): void;
   /** A proxy has proven who it is. */
   trust(connection: Connection): void;
+  /** Makes this the connection of a proxy's session, and returns the one that it replaces. */
+  replace(sessionKey: string, connection: Connection): Connection | undefined;
   leave(tenant: TenantAccess): void;
   closed(connection: Connection): void;
   statistics(): string;
@@ -48,6 +51,7 @@ export class Connection {
   readonly id: number;
   readonly #host: ConnectionHost;
   readonly #channel: PacketChannel;
+  readonly #finished = Promise.withResolvers<void>();
   #session: Session | undefined;
   #commands: ConnectionCommands | undefined;
   /** set when the other end is a proxy */
@@ -80,7 +84,13 @@ export class Connection {
       this.#fail(error);
     } finally {
       this.#channel.end();
+      this.#finished.resolve();
     }
+  }
+
+  /** Resolves when the connection has closed and its last statement has ended. */
+  get finished(): Promise<void> {
+    return this.#finished.promise;
   }
 
   /** As SHOW PROCESSLIST shows it; undefined before login. */
@@ -195,7 +205,16 @@ export class Connection {
       await serveProbes(this.#channel, this.#proxy, claim, login.directory, clock);
       return false;
     }
-    await this.#enter(await authenticateProxied(login, this.#channel, attempt, claim), attempt, 0, claim);
+    const loggedIn = await authenticateProxied(login, this.#channel, attempt, claim);
+    const isLeaderLink = claim.purpose !== 'replica' && !this.#channel.closed;
+    const previous = isLeaderLink ? this.#host.replace(claim.challenge, this) : undefined;
+    if (previous !== undefined) {
+      // The proxy gave it up, perhaps during a write. That write must not commit after the client has read back.
+      previous.destroy();
+      previous.#leave();
+      await previous.finished;
+    }
+    await this.#enter(loggedIn, attempt, 0, claim);
     return true;
   }
 
@@ -213,7 +232,7 @@ export class Connection {
     const session = new Session(this.#host, { ...loggedIn, connectionId: this.id, ...proxied });
     this.#session = session;
     await session.useTenantDefaults();
-    this.#collation ??= attempt.collation;
+    this.#collation = attempt.collation ?? this.#collation;
     if (attempt.schema !== null) await session.connectTo(attempt.schema);
     session.settings.useLoginCharacterSet(characterSetName(this.#collation));
     if (claim === undefined) this.#channel.payloadBytesMax = this.#host.limits.statementBytesMax;
@@ -250,6 +269,8 @@ export class Connection {
       try {
         if (code === command.changeUser && this.#proxy === undefined) {
           if (!(await this.#changeUser(packet))) return;
+        } else if (code === command.processKill) {
+          await this.#commands?.serve({ ...packet, payload: killQueryOf(packet.payload) });
         } else {
           this.#command = code === command.query ? 'Query' : 'Execute';
           await (this.#proxy ?? this.#commands)?.serve(packet);

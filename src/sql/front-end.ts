@@ -71,6 +71,8 @@ export class MysqlFrontEnd implements ConnectionHost {
   readonly #connections = new Map<number, Connection>();
   /** never logged in yet, oldest first */
   readonly #strangers = new Set<Connection>();
+  /** the newest connection of each proxied session that uses this server as its leader */
+  readonly #leaderLinks = new Map<string, Connection>();
   readonly #connectionsOfTenant = new Map<string, number>();
   readonly #startedAt: MonoMs;
   #server: Server | undefined;
@@ -188,6 +190,15 @@ export class MysqlFrontEnd implements ConnectionHost {
 
   trust(connection: Connection): void {
     this.#strangers.delete(connection);
+  }
+
+  replace(sessionKey: string, connection: Connection): Connection | undefined {
+    const previous = this.#leaderLinks.get(sessionKey);
+    this.#leaderLinks.set(sessionKey, connection);
+    void connection.finished.then(() => {
+      if (this.#leaderLinks.get(sessionKey) === connection) this.#leaderLinks.delete(sessionKey);
+    });
+    return previous;
   }
 
   leave(tenant: TenantAccess): void {

@@ -27,6 +27,19 @@ export const proxyErrors = {
     hint: 'The statement had no effect. Check obstandby status, then try again.',
     mysql: { number: 4038, sqlState: 'HY000' },
   },
+  OBS_PROXY_STANDBY_ONLY: {
+    kind: 'unavailable',
+    message:
+      'the proxy knows only a standby of tenant {tenant}. To read it, log in as user@{standby}#{cluster}',
+    hint: "The statement had no effect. To write, add the primary's site to the proxy, or promote the standby with obstandby failover.",
+    mysql: { number: 4038, sqlState: 'HY000' },
+  },
+  OBS_PROXY_TENANT_DROPPED: {
+    kind: 'unavailable',
+    message: "tenant '{tenant}' was dropped, or its site was removed from the proxy. Connect again",
+    hint: 'The statement had no effect, and the connection is closed. A new tenant of the same name needs a new login.',
+    mysql: { number: 1053, sqlState: '08S01' },
+  },
   OBS_PROXY_QUEUE_FULL: {
     kind: 'unavailable',
     message: 'tenant {tenant} has no leader, and {max} requests are already waiting in the proxy',

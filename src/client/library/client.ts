@@ -135,6 +135,8 @@ export class Client {
   ): Promise<Outcome> {
     const dispatcher = this.#dispatcher;
     const lagMs = wholeNumber('maxLagMs', options.maxLagMs ?? 5_000, 0, timeoutMsMax);
+    if (options.readYourWrites !== false && dispatcher.hasWriteInDoubt)
+      return dispatcher.run(call, permit, statement);
     const scn = options.readYourWrites === false ? 0 : await this.#writtenScn(call, permit);
     const sql = `/*+ READ_CONSISTENCY(WEAK) */ ${statement.sql}${readBoundClause}`;
     const lease = await dispatcher.lease(call, lagMs);

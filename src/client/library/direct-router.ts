@@ -16,6 +16,7 @@ import {
   type Member,
   membersOf,
   type Observation,
+  onlyStandby,
   type Routing,
   type RoutingSettings,
   type Target,
@@ -73,6 +74,12 @@ export class DirectRouter implements Router {
 
   get endpoints(): readonly Endpoint[] {
     return [...this.#endpoints.values()];
+  }
+
+  get absence(): string | undefined {
+    if (findTarget(this.#watcher.table(), this.#settings.tenant, null) === 'unknown') return 'no site has it';
+    const standby = this.#routing && onlyStandby(this.#routing);
+    return standby && `only its standby at ${standby.address} is known; add the primary's site, or fail over`;
   }
 
   choose(need: Need): Endpoint | undefined {

@@ -9,7 +9,7 @@ import { isObError, ObError } from '../../base/errors.ts';
 import { Call } from './call.ts';
 import type { Endpoint } from './endpoint.ts';
 import { type DriverError, type Failure, failureOf, serverCodeOf } from './failure-core.ts';
-import { timeoutMsMax, waitingCallsMax } from './limits.ts';
+import { lateCommitMs, timeoutMsMax, waitingCallsMax } from './limits.ts';
 import type { Link, Outcome, Value } from './link.ts';
 import { type CallOptions, type Settings, wholeNumber } from './options.ts';
 import type { Need, Router } from './router.ts';
@@ -56,6 +56,7 @@ export class Dispatcher {
   readonly #permits: Permit[];
   readonly #waiting = new Set<(permit: Permit) => void>();
   readonly #calls = new Set<Call>();
+  #inDoubtUntil = 0;
   #closing: Promise<void> | undefined;
   #onIdle: (() => void) | undefined;
 
@@ -63,6 +64,11 @@ export class Dispatcher {
     this.#settings = settings;
     this.#router = router;
     this.#permits = Array.from({ length: settings.poolSize }, () => ({ slot: undefined, sequence: 0 }));
+  }
+
+  /** A write of unknown outcome may still commit, so no SCN is known to cover it. */
+  get hasWriteInDoubt(): boolean {
+    return performance.now() < this.#inDoubtUntil;
   }
 
   /** Runs `work` under a deadline, once a permit is free. */
@@ -114,18 +120,22 @@ export class Dispatcher {
 
   /** Runs one statement outside a transaction, until it has an outcome. */
   async run(call: Call, permit: Permit, statement: Statement): Promise<Outcome> {
-    const { sql, values, kind } = statement;
+    const { values, kind } = statement;
+    const mayCommit = kind === 'write' || kind === 'other';
+    // A proxy that splits reads knows the writes of one connection only, and calls share several.
+    const needsHint = this.#settings.proxies.length > 0 && statement.isPlainSelect && !statement.hasWeakHint;
+    const sql = needsHint ? `/*+ READ_CONSISTENCY(STRONG) */ ${statement.sql}` : statement.sql;
     for (;;) {
       if (kind === 'write' && permit.slot === undefined) await this.allocateSlot(call, permit);
       const lease = await this.lease(call, kind === 'read' ? 'read' : 'write');
       const id = kind === 'write' ? this.nextId(permit) : undefined;
       try {
         return await (id === undefined
-          ? this.send(call, lease, sql, values)
-          : this.send(call, lease, sql + requestIdClause, [...values, id]));
+          ? this.send(call, lease, sql, values, mayCommit)
+          : this.send(call, lease, sql + requestIdClause, [...values, id], mayCommit));
       } catch (error) {
         if (!(error instanceof Interruption)) throw error;
-        if (error.failure === 'lost' && (kind === 'write' || kind === 'other')) {
+        if (error.failure === 'lost' && mayCommit) {
           const outcome = await this.resolve(call, id, error);
           if (outcome !== undefined && /\breturning\b/i.test(sql)) throw new ObError('OBS_CLIENT_ROWS_LOST');
           if (outcome !== undefined) return outcome;
@@ -158,8 +168,10 @@ export class Dispatcher {
    * invalidates the id. The question outlasts the call's deadline and signal. Throws OBS_CLIENT_OUTCOME_UNKNOWN.
    */
   async resolve(call: Call, id: string | undefined, lost: Interruption): Promise<Outcome | undefined> {
-    const unknown = (why: string, cause: unknown) =>
-      new ObError('OBS_CLIENT_OUTCOME_UNKNOWN', { why }, cause);
+    const unknown = (why: string, cause: unknown): ObError => {
+      this.#inDoubtUntil = performance.now() + lateCommitMs;
+      return new ObError('OBS_CLIENT_OUTCOME_UNKNOWN', { why }, cause);
+    };
     if (id === undefined) throw unknown(lost.message, lost.cause);
     const remainingMs = call.ended === undefined ? call.deadline - performance.now() : 0;
     const question = new Call(Math.min(timeoutMsMax, remainingMs + this.#settings.resolveMs));
@@ -205,6 +217,7 @@ export class Dispatcher {
     { endpoint, link }: Lease,
     sql: string,
     values: readonly Value[] = [],
+    mayCommit = false,
   ): Promise<Outcome> {
     call.throwIfEnded();
     if (link.isClosed)
@@ -213,7 +226,7 @@ export class Dispatcher {
       return await call.wait(link.run(sql, values));
     } catch (thrown) {
       const error = thrown as DriverError;
-      const failure = failureOf(error, sql.endsWith(requestIdClause));
+      const failure = failureOf(error, mayCommit);
       if (failure === 'rejected') throw sqlError(error);
       if (failure !== 'busy') {
         link.close();
@@ -235,8 +248,9 @@ export class Dispatcher {
   #awaitRoute(call: Call): Promise<void> {
     this.#router.refresh();
     const failed = this.#router.endpoints.find(({ error }) => error !== undefined);
-    const why = failed === undefined ? '' : ` (${failed.address}: ${failed.error?.message})`;
-    return call.backOff(`no server is available for tenant ${this.#settings.tenant}${why}`);
+    const why =
+      this.#router.absence ?? (failed === undefined ? '' : `${failed.address}: ${failed.error?.message}`);
+    return call.backOff(`no server is available for tenant ${this.#settings.tenant}${why && ` (${why})`}`);
   }
 
   async #waitForPermit(call: Call): Promise<Permit> {

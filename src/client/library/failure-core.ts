@@ -41,13 +41,13 @@ export function serverCodeOf({ errno, message }: DriverError): ErrorCode | undef
   return code !== undefined && Object.hasOwn(catalogue, code) ? (code as ErrorCode) : undefined;
 }
 
-/** `hasId`: it is a write whose outcome can be asked for. */
-export function failureOf(error: DriverError, hasId = false): Failure {
+/** `mayCommit`: the statement is a write outside a transaction, or the COMMIT of one that has written. */
+export function failureOf(error: DriverError, mayCommit = false): Failure {
   const { errno, sqlState } = error;
   // Only a server's response has a SQLSTATE.
   if (sqlState === undefined) return 'lost';
   if (errno === unknown.number) return sqlState === transactionEnded.sqlState ? 'busy' : 'lost';
-  if (hasId && inconclusive.has(errno)) return 'lost';
+  if (mayCommit && inconclusive.has(errno)) return 'lost';
   if (busy.has(errno)) return 'busy';
   if (refused.has(errno)) return 'refused';
   const code = serverCodeOf(error);

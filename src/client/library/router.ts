@@ -7,6 +7,8 @@ export type Need = 'read' | 'write' | number;
 
 export interface Router {
   readonly endpoints: readonly Endpoint[];
+  /** Set if the tenant has no primary to wait for. */
+  readonly absence?: string | undefined;
   /** Undefined: none is known now. */
   choose(need: Need): Endpoint | undefined;
   /** An endpoint was suspected, or none could be chosen. */

@@ -10,6 +10,7 @@ export interface Statement {
   readonly kind: 'read' | 'repeatable' | 'write' | 'other';
   /** a replica may serve it */
   readonly isPlainSelect?: boolean;
+  readonly hasWeakHint?: boolean;
 }
 
 const scalarTypes = new Set(['string', 'number', 'bigint', 'boolean']);
@@ -29,12 +30,15 @@ export function statementOf(text: string, given: readonly Value[]): Statement {
   // A clause may be appended.
   const sql = trimmed.endsWith(';') ? trimmed.slice(0, -1) : trimmed;
   const isWhole = sql.length <= classifiedBytesMax;
-  const { kind, isPlainSelect } = classify(isWhole ? sql : sql.slice(0, classifiedBytesMax), false);
+  const { kind, isPlainSelect, hasWeakHint } = classify(
+    isWhole ? sql : sql.slice(0, classifiedBytesMax),
+    false,
+  );
   if (kind === 'session' || kind === 'rollback')
     throw invalidArgument(
       'calls share connections: use transaction() for transactions, and sessionSql for SET',
     );
   if (kind === 'change' || ((kind === 'other' || !isWhole) && /^\s*with\b/i.test(sql)))
     return { sql, values, kind: 'write' };
-  return kind === 'read' ? { sql, values, kind, isPlainSelect } : { sql, values, kind: 'other' };
+  return kind === 'read' ? { sql, values, kind, isPlainSelect, hasWeakHint } : { sql, values, kind: 'other' };
 }

@@ -98,7 +98,8 @@ class Attempt {
   async commit(permit: Permit): Promise<void> {
     const id = this.#hasWritten ? this.#dispatcher.nextId(permit) : undefined;
     try {
-      await (id === undefined ? this.#send('COMMIT') : this.#send(`COMMIT${requestIdClause}`, [id]));
+      const [sql, values] = id === undefined ? ['COMMIT', []] : [`COMMIT${requestIdClause}`, [id]];
+      await this.#dispatcher.send(this.#call, this.#lease, sql, values, this.#hasWritten);
     } catch (error) {
       const mayHaveCommitted = error instanceof Interruption && error.failure === 'lost' && this.#hasWritten;
       if (!mayHaveCommitted || (await this.#dispatcher.resolve(this.#call, id, error)) === undefined)
