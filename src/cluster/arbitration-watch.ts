@@ -14,8 +14,9 @@ import { serverEventsReportMax, serverEventsWaitingMax } from '../base/limits.ts
 import type { LogState } from '../base/log-access.ts';
 import type { MonoMs, NodeId, TenantId } from '../base/scalars.ts';
 import type { Verdict } from '../palf/inputs.ts';
-import type { Clock, Timer } from '../platform/clock.ts';
+import type { Clock } from '../platform/clock.ts';
 import type { Logger } from '../platform/logger.ts';
+import { Periodic } from '../platform/periodic.ts';
 import type { LocalReplica, LocalReplicas } from '../replica/local-replicas.ts';
 import { nodeShape, parseBody, tenantShape } from '../rpc/node-body.ts';
 import type { NodeCalls } from '../rpc/node-calls.ts';
@@ -68,11 +69,12 @@ export class ArbitrationWatch {
   readonly #arbitrated = new Set<TenantId>();
   #events: ServerEvent[] = [];
   #arbiterAnsweredAt: MonoMs | null = null;
-  #timer: Timer | null = null;
+  readonly #probes: Periodic;
   #lookedAt: MonoMs;
 
   constructor(options: ArbitrationWatchOptions) {
     this.#options = options;
+    this.#probes = new Periodic(options.clock, arbitrationProbeMs, () => this.#look());
     this.#lookedAt = options.clock.now();
     this.#takeChanged = options.replicas.changes();
     const { calls } = options;
@@ -84,12 +86,11 @@ export class ArbitrationWatch {
   }
 
   start(): void {
-    this.#schedule();
+    this.#probes.start();
   }
 
   stop(): void {
-    this.#timer?.cancel();
-    this.#timer = null;
+    this.#probes.stop();
     for (const stop of this.#stops) stop();
   }
 
@@ -108,14 +109,6 @@ export class ArbitrationWatch {
   forgetEvents(taken: readonly ServerEvent[]): void {
     const known = new Set(taken.map(keyOf));
     this.#events = this.#events.filter(event => !known.has(keyOf(event)));
-  }
-
-  #schedule(): void {
-    const { clock } = this.#options;
-    this.#timer = clock.after(arbitrationProbeMs, () => {
-      this.#look();
-      this.#schedule();
-    });
   }
 
   #look(): void {

@@ -17,9 +17,10 @@ import { rootCallMs } from '../base/limits.ts';
 import type { NodeId } from '../base/scalars.ts';
 import { SerialQueue } from '../base/serial-queue.ts';
 import { parseJson } from '../codec/json-bytes.ts';
-import type { Clock, Timer } from '../platform/clock.ts';
+import type { Clock } from '../platform/clock.ts';
 import type { Disk } from '../platform/disk.ts';
 import type { Logger } from '../platform/logger.ts';
+import { Periodic } from '../platform/periodic.ts';
 import type { Random } from '../platform/random.ts';
 import type { NodeCalls } from '../rpc/node-calls.ts';
 import type { SysStore } from '../sys/sys-store.ts';
@@ -61,11 +62,12 @@ export class ApiTokens {
   #saved = '[]';
   #readsStarted = 0;
   #readApplied = 0;
-  #timer: Timer | null = null;
+  readonly #polls: Periodic;
   #stopServing: (() => void) | null = null;
 
   constructor(options: ApiTokensOptions) {
     this.#options = options;
+    this.#polls = new Periodic(options.clock, tokenPollMs, () => this.#poll());
   }
 
   /** Loads this server's copy and starts to keep it current. */
@@ -77,13 +79,13 @@ export class ApiTokens {
     if (data?.clusterId === clusterId) this.#tokens = data.tokens;
     this.#saved = JSON.stringify(this.#tokens);
     this.#stopServing = calls.onRequest('node.refreshTokens', () => this.#refresh());
-    void this.#poll();
+    this.#polls.start({ runNow: true });
   }
 
   async stop(): Promise<void> {
     this.#stopServing?.();
     this.#stopServing = null;
-    this.#timer?.cancel();
+    this.#polls.stop();
     await this.#saves.settled;
   }
 
@@ -127,13 +129,11 @@ export class ApiTokens {
   }
 
   async #poll(): Promise<void> {
-    const { clock, onFatal } = this.#options;
     try {
       await this.#refresh();
     } catch (error) {
-      if (isFatal(error) && this.#stopServing !== null) onFatal(error);
+      if (isFatal(error) && this.#stopServing !== null) this.#options.onFatal(error);
     }
-    if (this.#stopServing !== null) this.#timer = clock.after(tokenPollMs, () => void this.#poll());
   }
 
   async #refresh(): Promise<void> {

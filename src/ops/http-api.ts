@@ -17,9 +17,10 @@ import { isOperationName, operations, runOperation, type ServerOperations } from
 import { AssertionError } from '../base/assert.ts';
 import type { ErrorCode } from '../base/catalogue.ts';
 import { ObError } from '../base/errors.ts';
-import type { Clock, Timer } from '../platform/clock.ts';
+import type { Clock } from '../platform/clock.ts';
 import type { Logger } from '../platform/logger.ts';
 import type { ServerTls } from '../platform/net.ts';
+import { Periodic } from '../platform/periodic.ts';
 import type { ApiTokens } from './api-tokens.ts';
 import type { ConfigServer } from './config-server/config-server.ts';
 import { addConfigServerRoutes } from './config-server/http-routes.ts';
@@ -189,14 +190,7 @@ export class HttpApi {
       const send = (line: object): void => {
         if (!lines.destroyed) lines.write(`${JSON.stringify(line, jsonValue)}\n`);
       };
-      let alive: Timer;
-      const stayAlive = (): void => {
-        alive = this.#options.clock.after(apiAliveMs, () => {
-          send({ kind: 'alive' });
-          stayAlive();
-        });
-      };
-      stayAlive();
+      const alive = new Periodic(this.#options.clock, apiAliveMs, () => send({ kind: 'alive' })).start();
       const caller = {
         via: kind === 'session' ? 'dashboard' : 'token',
         name: token.name,
@@ -209,7 +203,7 @@ export class HttpApi {
           (error: unknown) => send({ kind: 'error', error: this.#describe(error) }),
         )
         .finally(() => {
-          alive.cancel();
+          alive.stop();
           lines.end();
         });
       return reply.type('application/x-ndjson').send(lines);

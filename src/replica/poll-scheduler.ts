@@ -4,7 +4,8 @@
  */
 import type { NodeId } from '../base/scalars.ts';
 import { TaskLimiter } from '../base/task-limiter.ts';
-import type { Clock, Timer } from '../platform/clock.ts';
+import type { Clock } from '../platform/clock.ts';
+import { Periodic } from '../platform/periodic.ts';
 import { leaderPollsMax, leaderSweepMs } from './limits.ts';
 
 interface Swept {
@@ -12,13 +13,12 @@ interface Swept {
 }
 
 export class PollScheduler {
-  readonly #clock: Clock;
   readonly #lines = new Map<NodeId, TaskLimiter>();
   readonly #leaders = new Set<Swept>();
-  #timer: Timer | null = null;
+  readonly #sweeps: Periodic;
 
   constructor(clock: Clock) {
-    this.#clock = clock;
+    this.#sweeps = new Periodic(clock, leaderSweepMs, () => this.#sweep());
   }
 
   /** Runs `poll` when there is room for another request to that server. */
@@ -31,7 +31,7 @@ export class PollScheduler {
   /** Calls `sweep` every `leaderSweepMs`, until `remove`. */
   add(leader: Swept): void {
     this.#leaders.add(leader);
-    if (this.#timer === null) this.#timer = this.#clock.after(leaderSweepMs, () => this.#sweep());
+    this.#sweeps.start();
   }
 
   remove(leader: Swept): void {
@@ -40,6 +40,6 @@ export class PollScheduler {
 
   #sweep(): void {
     for (const leader of this.#leaders) leader.sweep();
-    this.#timer = this.#leaders.size === 0 ? null : this.#clock.after(leaderSweepMs, () => this.#sweep());
+    if (this.#leaders.size === 0) this.#sweeps.stop();
   }
 }

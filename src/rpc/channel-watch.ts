@@ -4,7 +4,8 @@
  */
 import { ObError } from '../base/errors.ts';
 import type { MonoMs } from '../base/scalars.ts';
-import type { Clock, Timer } from '../platform/clock.ts';
+import type { Clock } from '../platform/clock.ts';
+import { Periodic } from '../platform/periodic.ts';
 import { nodePingMs, nodeSilenceMs } from './limits.ts';
 import type { NodeChannel } from './node-channel.ts';
 
@@ -12,11 +13,12 @@ export class ChannelWatch {
   readonly #clock: Clock;
   /** how long each has been silent */
   readonly #silentMs = new Map<NodeChannel, number>();
-  #timer: Timer | null = null;
+  readonly #checks: Periodic;
   #lookedAt: MonoMs;
 
   constructor(clock: Clock) {
     this.#clock = clock;
+    this.#checks = new Periodic(clock, nodePingMs, () => this.#look());
     this.#lookedAt = clock.now();
   }
 
@@ -28,28 +30,17 @@ export class ChannelWatch {
 
   /** Looks after the channel until it ends. */
   add(channel: NodeChannel): void {
+    if (this.#silentMs.size === 0) this.#lookedAt = this.#clock.now();
     this.#silentMs.set(channel, 0);
-    if (this.#timer === null) {
-      this.#lookedAt = this.#clock.now();
-      this.#schedule();
-    }
+    this.#checks.start();
   }
 
   closeAll(why: string): void {
-    this.#timer?.cancel();
-    this.#timer = null;
+    this.#checks.stop();
     const channels = [...this.#silentMs.keys()];
     this.#silentMs.clear();
     for (const channel of channels)
       channel.close(new ObError('OBS_NODE_CLOSED', { node: channel.remoteAddress, why }));
-  }
-
-  #schedule(): void {
-    this.#timer = this.#clock.after(nodePingMs, () => {
-      this.#timer = null;
-      this.#look();
-      if (this.#silentMs.size > 0) this.#schedule();
-    });
   }
 
   #look(): void {
@@ -72,5 +63,6 @@ export class ChannelWatch {
         channel.send({ kind: 'ping' });
       }
     }
+    if (this.#silentMs.size === 0) this.#checks.stop();
   }
 }

@@ -5,16 +5,17 @@
 import { ObError } from '../base/errors.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { Logger } from '../platform/logger.ts';
+import { Periodic } from '../platform/periodic.ts';
 
-const lookMs = 5_000;
-/** A time service that slews the clock moves it by far less between two looks. */
+const checkMs = 5_000;
+/** A time service that slews the clock moves it by far less between two checks. */
 const jumpMsMin = 1_000;
 
 /** Returns the function that stops watching. */
 export function watchClock(logger: Logger, clock: Clock): () => void {
   const offsetMs = (): number => clock.wall() / 1_000 - clock.now();
   let lastMs = offsetMs();
-  const look = (): void => {
+  const checks = new Periodic(clock, checkMs, () => {
     const jumpMs = offsetMs() - lastMs;
     lastMs += jumpMs;
     if (Math.abs(jumpMs) >= jumpMsMin) {
@@ -24,8 +25,6 @@ export function watchClock(logger: Logger, clock: Clock): () => void {
       });
       logger.error({ code, hint }, message);
     }
-    next = clock.after(lookMs, look);
-  };
-  let next = clock.after(lookMs, look);
-  return () => next.cancel();
+  }).start();
+  return () => checks.stop();
 }

@@ -10,6 +10,7 @@ import { Socket } from 'node:net';
 import type { Writable } from 'node:stream';
 import type { Clock } from '../platform/clock.ts';
 import type { Logger } from '../platform/logger.ts';
+import { Periodic } from '../platform/periodic.ts';
 
 const relayScript = 'while IFS= read -r line; do systemd-notify "$line" </dev/null; done';
 const pingsPerTimeout = 4;
@@ -35,14 +36,8 @@ export class SystemdNotifier {
     this.#isReady = true;
     this.#send('READY=1');
     const timeoutMs = watchdogMs(this.#environment);
-    if (timeoutMs !== null) this.#ping(timeoutMs / pingsPerTimeout);
-  }
-
-  #ping(intervalMs: number): void {
-    this.#clock.after(intervalMs, () => {
-      this.#send('WATCHDOG=1');
-      this.#ping(intervalMs);
-    });
+    if (timeoutMs !== null)
+      new Periodic(this.#clock, timeoutMs / pingsPerTimeout, () => this.#send('WATCHDOG=1')).start();
   }
 
   #send(message: string): void {

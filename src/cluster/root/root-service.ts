@@ -5,7 +5,7 @@
  */
 import { isSurvivable, ObError } from '../../base/errors.ts';
 import { type MonoMs, monoMs, type NodeId } from '../../base/scalars.ts';
-import type { Timer } from '../../platform/clock.ts';
+import { Periodic } from '../../platform/periodic.ts';
 import { readoptMs, rootTickMs, serverSilenceMs } from '../limits.ts';
 import {
   type Heartbeat,
@@ -35,7 +35,7 @@ export class RootService {
   readonly #context: RootContext;
   readonly #sweeps: RootSweeps;
   readonly #leaseCheck: LeaseCheck;
-  #timer: Timer | null = null;
+  readonly #ticks: Periodic;
   #arbiterProblem: ObError | null = null;
   /** when the arbiter was told last whose it is */
   #readoptAt: MonoMs = monoMs(0);
@@ -48,6 +48,7 @@ export class RootService {
     this.tenants = new RootTenants(this.#context, this.arbitration);
     this.#sweeps = new RootSweeps(this.#context);
     this.#leaseCheck = new LeaseCheck(options.leaseMs, options.logger);
+    this.#ticks = new Periodic(options.clock, rootTickMs, () => this.#tick(), options.onFatal);
   }
 
   /** Makes the first rows where there are none, and begins. */
@@ -55,13 +56,13 @@ export class RootService {
     const root = new RootService(options);
     await root.#sweeps.makeFirstRows();
     await root.rootState.refresh();
-    root.#schedule();
+    root.#ticks.start();
     return root;
   }
 
   /** What is under way ends by itself: its rows are another leader's now, and what it may still order is refused. */
   stop(): void {
-    this.#timer?.cancel();
+    this.#ticks.stop();
     this.#context.end();
   }
 
@@ -114,15 +115,6 @@ export class RootService {
   /** Resolves when every server has answered or was silent for long enough to be taken for dead. */
   async settled(): Promise<void> {
     await this.#context.until(serverSilenceMs + rootTickMs, () => this.rootState.heardFromAll());
-  }
-
-  #schedule(): void {
-    const { clock, onFatal } = this.#context.options;
-    this.#timer = clock.after(rootTickMs, () => {
-      this.#tick().then(() => {
-        if (!this.#context.over) this.#schedule();
-      }, onFatal);
-    });
   }
 
   async #tick(): Promise<void> {

@@ -4,7 +4,8 @@
  */
 import type { NodeId, TenantId } from '../../base/scalars.ts';
 import type { Topology } from '../../cluster/topology.ts';
-import type { Clock, Timer } from '../../platform/clock.ts';
+import type { Clock } from '../../platform/clock.ts';
+import { Periodic } from '../../platform/periodic.ts';
 import type { NewEvent } from './event-log.ts';
 import { leaderBatchMs, leaderEventsMax, leaderPollMs, leaderQuietMs } from './limits.ts';
 
@@ -31,8 +32,7 @@ export function watchLeaderChanges(options: LeaderChangesOptions): () => void {
   const known = new Map<TenantId, NodeId | null>();
   /** by the previous leader */
   const batches = new Map<NodeId, Batch>();
-  let timer: Timer;
-  const poll = (): void => {
+  const polls = new Periodic(clock, leaderPollMs, () => {
     const now = clock.now();
     for (const [tenant, leader] of options.leaders()) {
       const previous = known.get(tenant) ?? null;
@@ -49,11 +49,9 @@ export function watchLeaderChanges(options: LeaderChangesOptions): () => void {
       batches.delete(previous);
       report(options, previous, batch);
     }
-    timer = clock.after(leaderPollMs, poll);
-  };
-  poll();
+  }).start({ runNow: true });
   return () => {
-    timer.cancel();
+    polls.stop();
     for (const [previous, batch] of batches) report(options, previous, batch);
   };
 }

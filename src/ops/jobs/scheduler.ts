@@ -15,8 +15,9 @@ import {
 import { isSurvivable, ObError } from '../../base/errors.ts';
 import { sysTenantId, type WallMicros } from '../../base/scalars.ts';
 import { SerialQueue } from '../../base/serial-queue.ts';
-import { type Clock, sleep, type Timer } from '../../platform/clock.ts';
+import { type Clock, sleep } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/logger.ts';
+import { Periodic } from '../../platform/periodic.ts';
 import type { StoredTenant } from '../../sys/sys-store.ts';
 import { cachedCalendars } from './calendar.ts';
 import type { JobStore } from './job-store.ts';
@@ -47,18 +48,18 @@ export class Scheduler {
   #archived: ReadonlySet<number> = new Set();
   /** when each dispatched run is offered next */
   #offerTimes = new Map<number, number>();
-  #timer: Timer | null = null;
+  readonly #ticks: Periodic;
   #loggedCode: string | null = null;
   #isStopped = false;
 
   constructor(options: SchedulerOptions) {
     this.#options = options;
-    this.#tickLater();
+    this.#ticks = new Periodic(options.clock, schedulerTickMs, () => this.#step(), options.onFatal).start();
   }
 
   async stop(): Promise<void> {
     this.#isStopped = true;
-    this.#timer?.cancel();
+    this.#ticks.stop();
     await this.#options.store.close();
   }
 
@@ -148,14 +149,6 @@ export class Scheduler {
     const id = name === null ? siteId : this.#tenants.find(tenant => tenant.name === name)?.id;
     if (id === undefined) throw new ObError('OBS_SERVER_NO_SUCH_TENANT', { tenant: name });
     return id;
-  }
-
-  #tickLater(): void {
-    this.#timer = this.#options.clock.after(schedulerTickMs, () => {
-      this.#step().then(() => {
-        if (!this.#isStopped) this.#tickLater();
-      }, this.#options.onFatal);
-    });
   }
 
   async #step(): Promise<void> {
