@@ -11,6 +11,11 @@ tests:
       - { series: 'obstandby_server_info{job="obstandby-site-a", site="a", instance="a1"}', values: '1+0x90' }
       - { series: 'up{job="obstandby-arbiter", instance="x"}', values: '1+0x90' }
       - { series: 'obstandby_arbiter_uptime_seconds{job="obstandby-arbiter", instance="x"}', values: '0+60x90' }
+      - { series: 'up{job="obstandby-proxy", instance="p"}', values: '1+0x90' }
+      - { series: 'obstandby_proxy_workers{job="obstandby-proxy", instance="p"}', values: '2+0x90' }
+      - { series: 'obstandby_standby_apply_lag_seconds{job="obstandby-site-b", site="b", instance="b1", tenant="delayed"}', values: '3601+0x90' }
+      - { series: 'obstandby_standby_flush_lag_seconds{job="obstandby-site-b", site="b", instance="b1", tenant="delayed"}', values: '0+0x90' }
+      - { series: 'obstandby_standby_apply_delay_seconds{job="obstandby-site-b", site="b", instance="b1", tenant="delayed"}', values: '3600+0x90' }
       - { series: 'up{job="other", instance="y"}', values: '0+0x90' }
       - { series: 'obstandby_disk_free_bytes{job="obstandby-site-a", site="a", instance="a1"}', values: '50e9-1e6x90' }
       - { series: 'obstandby_commit_duration_seconds_bucket{job="obstandby-site-a", site="a", instance="a1", le="0.01"}', values: '0+100x90' }
@@ -218,3 +223,18 @@ tests:
           - { labels: '{alertname="ObstandbyJobsFailed"}', value: 1 }
           - { labels: '{alertname="ObstandbyJobsOverdue"}', value: 1 }
           - { labels: '{alertname="ObstandbyBackupOld"}', value: 1 }
+
+  - name: a proxy has no worker, and a delayed standby falls behind its delay
+    interval: 1m
+    input_series:
+      - { series: 'up{job="obstandby-proxy", instance="p"}', values: '1+0x90' }
+      - { series: 'obstandby_proxy_workers{job="obstandby-proxy", instance="p"}', values: '0+0x90' }
+      - { series: 'obstandby_standby_apply_lag_seconds{site="b", tenant="t"}', values: '4000+0x90' }
+      - { series: 'obstandby_standby_flush_lag_seconds{site="b", tenant="t"}', values: '0+0x90' }
+      - { series: 'obstandby_standby_apply_delay_seconds{site="b", tenant="t"}', values: '3600+0x90' }
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 12m
+        exp_samples:
+          - { labels: '{alertname="ObstandbyNotServing"}', value: 1 }
+          - { labels: '{alertname="ObstandbyStandbyApplyLag"}', value: 1 }

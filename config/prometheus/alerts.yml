@@ -1,4 +1,4 @@
-# Alerts for obstandby. See docs/metrics.md. After a change, run: promtool test rules alerts.test.yml
+# Alerts for obstandby. See docs/metrics.md. After a change, run: promtool test rules *.test.yml
 groups:
   - name: obstandby-servers
     rules:
@@ -13,12 +13,12 @@ groups:
       - alert: ObstandbyNotServing
         expr: |
           up{job=~"obstandby.*"} == 1
-          unless on (job, instance) (obstandby_server_info or obstandby_arbiter_uptime_seconds)
+          unless on (job, instance) (obstandby_server_info or obstandby_arbiter_uptime_seconds or obstandby_proxy_workers > 0)
         for: 10m
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} runs but does not serve"
-          description: "It is waiting to join a cluster. Run obstandby cluster bootstrap or add-server."
+          description: "A server is waiting for obstandby cluster bootstrap or add-server. A proxy has no worker; read its log."
 
       - alert: ObstandbyDiskLow
         expr: obstandby_disk_free_bytes < 2 * 1024 ^ 3
@@ -149,7 +149,11 @@ groups:
           description: "Run obstandby status {{ $labels.tenant }} at that site for the next step."
 
       - alert: ObstandbyStandbyApplyLag
-        expr: max by (site, tenant) (obstandby_standby_apply_lag_seconds - obstandby_standby_flush_lag_seconds) > 300
+        expr: |
+          max by (site, tenant) (
+            obstandby_standby_apply_lag_seconds - obstandby_standby_flush_lag_seconds
+            - (obstandby_standby_apply_delay_seconds or 0 * obstandby_standby_flush_lag_seconds)
+          ) > 300
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -183,7 +187,13 @@ groups:
           description: "Run obstandby jobs list at that site."
 
       - alert: ObstandbyBackupOld
-        expr: time() - max by (tenant) (obstandby_last_backup_timestamp_seconds) > 8 * 86400 unless on (tenant) obstandby_last_backup_current == 1
+        # The timestamp is 0 until the first backup; the 8 days then count from the start of archiving.
+        expr: |
+          (
+            time() - (max by (tenant) (obstandby_last_backup_timestamp_seconds) != 0) > 8 * 86400
+            or (max by (tenant) (obstandby_last_backup_timestamp_seconds) == 0 and on (tenant) obstandby_last_backup_timestamp_seconds offset 8d)
+          )
+          unless on (tenant) obstandby_last_backup_current == 1
         for: 1h
         labels: { severity: warning }
         annotations:

@@ -76,6 +76,8 @@ export interface TenantInfo {
     readonly source: string | null;
     /** the id of the source's site, once it has been reached */
     readonly sourceSite?: string | undefined;
+    /** The configured apply delay. Absent if the leader runs a release before 0.3.0. */
+    readonly applyDelayMs?: number;
     readonly transport: 'network' | 'archive' | null;
     readonly syncStatus: SyncStatus;
     readonly comment: string;

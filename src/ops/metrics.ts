@@ -118,6 +118,11 @@ const tenantGauges: readonly TenantGauge[] = [
     value: info => lagSeconds(info, 'apply'),
   },
   {
+    name: 'obstandby_standby_apply_delay_seconds',
+    help: 'The configured apply delay; 0 if there is none.',
+    value: info => (isStandby(info) ? (info.standby?.applyDelayMs ?? 0) / 1_000 : undefined),
+  },
+  {
     name: 'obstandby_standby_transport_lag_bytes',
     help: 'Bytes of log not yet received by the standby.',
     value: info => info.standby?.lag.transport.bytes ?? undefined,

@@ -89,6 +89,7 @@ function leaderInfo(host: TenantHost, userTenant: UserTenant, leadership: Tenant
         ? {
             source: pull.source === null ? null : sourceText(pull.source),
             sourceSite: host.siteNames.siteAt(pull.source?.service?.addresses ?? []),
+            applyDelayMs: pull.source?.delayMs ?? 0,
             transport: status?.transport ?? null,
             syncStatus: pull.source === null ? 'NOT AVAILABLE' : (status?.status ?? 'NOT AVAILABLE'),
             comment:

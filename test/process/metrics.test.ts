@@ -1,7 +1,7 @@
 /** A real Prometheus runs the shipped configuration against two real sites; the dashboard, the alerts and the manual must match. */
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
+import { copyFileSync, globSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { parse, stringify } from 'yaml';
@@ -79,7 +79,9 @@ describe.runIf(isPresent('the metrics test', ['prometheus', 'promtool']))('with 
 
   test('the alerts pass their test cases', () => {
     expect(
-      execFileSync('promtool', ['test', 'rules', 'config/prometheus/alerts.test.yml'], { encoding: 'utf8' }),
+      execFileSync('promtool', ['test', 'rules', ...globSync('config/prometheus/*.test.yml')], {
+        encoding: 'utf8',
+      }),
     ).toContain('SUCCESS');
   });
 
