@@ -1,7 +1,7 @@
 /** `proxy init` and `proxy run` as an operator uses them, on two real sites. The proxy is given only site a. The tests run in order. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { appendFileSync, chmodSync, existsSync, readFileSync, statSync } from 'node:fs';
+import { appendFileSync, chmodSync, existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { createConnection } from 'mysql2/promise';
@@ -78,6 +78,18 @@ test('an init that fails leaves no file and no token, and a file with secrets is
   expect((await obstandby('proxy', 'run', '--check', '--config', file)).error.message).toContain('chmod o=');
   chmodSync(file, 0o600);
 });
+
+test.runIf(process.getuid?.() === 0)(
+  "a file that root writes is readable by the service's group",
+  async () => {
+    const out = join(sites.directory, 'service.yaml');
+    writeFileSync(join(sites.directory, 'getent'), '#!/bin/sh\necho "$2:x:4321:"\n', { mode: 0o755 });
+    const env = { ...process.env, PATH: `${sites.directory}:${process.env.PATH}` };
+    await runProgram(['proxy', 'init', '--out', out, '--site', sites.a.configFile], env);
+    expect(statSync(out)).toMatchObject({ uid: 0, gid: 4321, mode: 0o100640 });
+    expect(await obstandby('proxy', 'run', '--check', '--config', out)).toMatchObject({ code: 0 });
+  },
+);
 
 test('a killed worker and a frozen one are replaced, and connections made meanwhile succeed', async () => {
   appendFileSync(file, 'workers: 1\nholdMs: 120000\nprobeTimeoutMs: 60000\n');

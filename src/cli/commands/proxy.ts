@@ -1,6 +1,7 @@
 /** `obstandby proxy`: writes a proxy's configuration, and runs the proxy in the foreground. `proxy-fleet.ts` has the rest. */
+import { spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
-import { existsSync, rmSync, writeFileSync } from 'node:fs';
+import { chmodSync, chownSync, existsSync, rmSync, writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { type Command, InvalidArgumentError } from 'commander';
 import { fleetJoinPath, joinResponseSchema } from '../../api/fleet-protocol.ts';
@@ -215,9 +216,19 @@ async function init(options: InitOptions, output: Output): Promise<undefined> {
   );
 }
 
+/** The shipped systemd unit runs as `obstandby`, which could not read a private file of root. */
+function shareWithService(path: string): void {
+  if (process.getuid?.() !== 0) return;
+  const { status, stdout } = spawnSync('getent', ['group', 'obstandby'], { encoding: 'utf8' });
+  if (status !== 0) return;
+  chownSync(path, 0, Number(stdout.split(':')[2]));
+  chmodSync(path, 0o640);
+}
+
 function create(path: string, text: string, flag: 'w' | 'wx'): void {
   try {
     writeFileSync(path, text, { flag, mode: 0o600 });
+    if (flag === 'wx') shareWithService(path);
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     throw usage(
