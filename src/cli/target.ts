@@ -3,7 +3,6 @@
  * The token comes from a file or the environment, never from an argument, because other users can read arguments.
  * A server's certificate is always verified.
  */
-import { X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { getCACertificates, setDefaultCACertificates } from 'node:tls';
@@ -11,6 +10,7 @@ import { z } from 'zod';
 import { ObError } from '../base/errors.ts';
 import { decodeTextFile } from '../base/text-file.ts';
 import { ApiClient } from '../client/api-client.ts';
+import { readAuthorities } from '../server/authorities.ts';
 import { readConfig } from '../server/config/server-config.ts';
 
 export interface TargetOptions {
@@ -21,27 +21,24 @@ export interface TargetOptions {
   readonly caFile?: string | undefined;
 }
 
-/** A server of an earlier release announces only its address. */
+/** A server of release 0.1.0 announces only its address. */
 const runningServer = z.object({
   httpAddress: z.string(),
   httpUrl: z.string().optional(),
   httpCaFile: z.string().optional(),
 });
 
-/** Throws OBS_CLI_NO_SERVER, OBS_CLI_NOT_RUNNING, OBS_CLI_USAGE, OBS_CONFIG_*. */
-export function connectTarget(options: TargetOptions): ApiClient {
-  const caFile = options.caFile ?? process.env['OBSTANDBY_CA_FILE'];
+/** `hasOtherTls`: the command also makes a TLS connection of its own. Throws OBS_CLI_NO_SERVER, OBS_CLI_NOT_RUNNING, OBS_CLI_USAGE, OBS_CONFIG_*. */
+export function connectTarget(options: TargetOptions, hasOtherTls = false): ApiClient {
+  const caFile = caFileOf(options);
   const givenToken = options.tokenFile === undefined ? undefined : readToken(options.tokenFile);
   const { url, token, httpCaFile } =
     options.server === undefined
       ? localServer(options, givenToken)
       : remoteServer(options.server, givenToken ?? process.env['OBSTANDBY_TOKEN'], caFile !== undefined);
   if (!/^[ -~]+$/.test(token.trim())) throw usage('a token must be one line of ASCII text');
-  if (!/^https:/i.test(url)) {
-    if (options.caFile !== undefined) throw usage(`--ca-file was given, but ${url} does not use TLS`);
-  } else if (caFile !== undefined) setDefaultCACertificates(readAuthorities(caFile));
-  else if (httpCaFile !== undefined)
-    setDefaultCACertificates([...getCACertificates(), ...readAuthorities(httpCaFile)]);
+  if (hasOtherTls || /^https:/i.test(url)) trustAuthorities(options, httpCaFile);
+  else if (options.caFile !== undefined) throw usage(`--ca-file was given, but ${url} does not use TLS`);
   return new ApiClient({ url, token: token.trim() });
 }
 
@@ -89,15 +86,17 @@ function readToken(path: string): string {
   }
 }
 
-function readAuthorities(path: string): string[] {
-  const problem = `cannot read PEM certificates from ${path}`;
+const caFileOf = (options: TargetOptions): string | undefined =>
+  options.caFile ?? process.env['OBSTANDBY_CA_FILE'];
+
+/** The user's CA file replaces the default certificates; a local server's file is added to them. */
+export function trustAuthorities(options: TargetOptions, serverCaFile?: string): void {
+  const given = caFileOf(options);
+  const path = given ?? serverCaFile;
+  if (path === undefined) return;
   try {
-    const blocks = readFileSync(path, 'utf8').match(
-      /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g,
-    );
-    if (blocks !== null) return blocks.map(block => new X509Certificate(block).toString());
+    setDefaultCACertificates([...(given === undefined ? getCACertificates() : []), ...readAuthorities(path)]);
   } catch (error) {
-    throw usage(problem, error);
+    throw usage(`cannot read PEM certificates from ${path}`, error);
   }
-  throw usage(problem);
 }

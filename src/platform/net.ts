@@ -23,9 +23,13 @@ export interface ClientTls {
   readonly authorities?: string;
   /** for servers that want to know who connects: those that have authorities themselves */
   readonly own?: { readonly certificate: string; readonly key: string };
-  /** the name the certificate must carry; the host connected to if absent */
+  /** The name to verify, if it is not the host. */
   readonly serverName?: string;
 }
+
+/** Options of `tls.connect` that verify `host` and send it as the server name, which must not be an IP address. */
+export const tlsNames = (host: string): { readonly host: string; readonly servername?: string } =>
+  isIP(host) === 0 ? { host, servername: host } : { host };
 
 export interface Connection {
   /** the other end as `host:port` */
@@ -151,15 +155,13 @@ const isOfSystem = ({ code = '' }: NodeJS.ErrnoException): boolean =>
 function connect(address: NetAddress, options: { timeoutMs: number; tls?: ClientTls }): Promise<Connection> {
   return new Promise((resolve, reject) => {
     const { tls } = options;
-    const serverName = tls?.serverName ?? address.host;
     const socket: Socket =
       tls === undefined
         ? connectTcp({ host: address.host, port: address.port })
         : connectTls({
-            host: address.host,
+            ...tlsNames(address.host),
             port: address.port,
             minVersion: 'TLSv1.3',
-            ...(isIP(serverName) === 0 ? { servername: serverName } : {}),
             ...(tls.authorities === undefined ? {} : { ca: tls.authorities }),
             ...(tls.own === undefined ? {} : { cert: tls.own.certificate, key: tls.own.key }),
           });

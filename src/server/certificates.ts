@@ -11,13 +11,23 @@ import { invalidConfig } from './config/file.ts';
 import type { ServerConfig } from './config/schema.ts';
 
 export interface Certificates {
-  /** null: no TLS at that door */
+  /** Null means that the listener has no TLS. */
   readonly sql: ListenerCertificate | null;
   /** between sites */
   readonly peer: ListenerCertificate | null;
   /** between the servers of the cluster */
   readonly cluster: ListenerCertificate | null;
   readonly http: ListenerCertificate | null;
+}
+
+/** TLS files that `watchCertificates` reloads. */
+export interface Renewable {
+  /** The name of the files in log records. */
+  readonly listener: string;
+  readonly paths: readonly string[];
+  readonly validity?: { readonly from: Date; readonly to: Date };
+  /** Loads the files if they have changed and are usable together. */
+  renew(): { readonly renewed: boolean; readonly problems: readonly string[] };
 }
 
 type CertificateFiles = Readonly<
@@ -43,7 +53,7 @@ export function readCertificates({
   return certificates;
 }
 
-/** The same of an arbiter's one door. */
+/** Reads the files of one listener. Throws OBS_CONFIG_INVALID. */
 export function readListenerCertificate(
   listener: string,
   files: CertificateFiles,
@@ -54,11 +64,8 @@ export function readListenerCertificate(
   return certificate;
 }
 
-/**
- * Both ends of a door; towards other servers each shows its certificate where authorities are asked about it. The two objects stay:
- * whoever holds one finds the renewed texts in it at the next connection.
- */
-export class ListenerCertificate {
+/** The TLS settings of a listener and of the outgoing connections of the same kind. A renewal updates both objects in place. */
+export class ListenerCertificate implements Renewable {
   readonly listener: string;
   readonly server: ServerTls;
   readonly client: ClientTls;
@@ -84,7 +91,6 @@ export class ListenerCertificate {
     return { from: validFromDate, to: validToDate };
   }
 
-  /** Takes what the files say now, if all of it can be used together. `renewed` is false when nothing is taken. */
   renew(): { readonly renewed: boolean; readonly problems: readonly string[] } {
     const problems: string[] = [];
     const texts = readTexts(this.listener, this.#files, problems);
@@ -135,12 +141,12 @@ function readTexts(listener: string, files: CertificateFiles, problems: string[]
 }
 
 function tryTexts(listener: string, { certificate, key, authorities }: Texts, problems: string[]): void {
-  // The library's words may quote the file; the key stays unsaid.
+  // OpenSSL's message is left out, because it may quote the key.
   if (!isUsable(() => createSecureContext({ cert: certificate, key })))
     problems.push(
       `${listener}.tlsCertFile, ${listener}.tlsKeyFile: not a PEM certificate and its matching private key`,
     );
-  // A context takes authorities that are none, and then trusts nobody.
+  // A context accepts a file without certificates, and then rejects every peer.
   if (authorities !== undefined && !isUsable(() => new X509Certificate(authorities)))
     problems.push(`${listener}.tlsCaFile: contains no PEM certificate`);
 }

@@ -1,4 +1,4 @@
-/** A self-signed X.509 certificate for 127.0.0.1 (RFC 5280), encoded here because Node can sign one but not build one. */
+/** A self-signed X.509 certificate for 127.0.0.1 or a host name (RFC 5280), encoded here because Node can sign one but not build one. */
 import { generateKeyPairSync, randomBytes, sign, X509Certificate } from 'node:crypto';
 
 const dayMs = 86_400_000;
@@ -27,10 +27,15 @@ const ecdsaWithSha256 = sequence(objectId('2a8648ce3d040302'));
 const commonName = sequence(set(sequence(objectId('550403'), utf8('127.0.0.1'))));
 const version3 = element(0xa0, integer(2));
 const isAuthority = sequence(objectId('551d13'), yes, octets(sequence(yes)));
-const loopbackAltName = sequence(
-  objectId('551d11'),
-  octets(sequence(element(0x87, Buffer.of(127, 0, 0, 1)))),
-);
+const altName = (host: string) =>
+  sequence(
+    objectId('551d11'),
+    octets(
+      sequence(
+        host === '127.0.0.1' ? element(0x87, Buffer.of(127, 0, 0, 1)) : element(0x82, Buffer.from(host)),
+      ),
+    ),
+  );
 
 /** All these certificates have the same name, so a verifier that trusts several tells them apart by key identifier. */
 const keyIdentifiers = (id: Buffer) => [
@@ -38,7 +43,7 @@ const keyIdentifiers = (id: Buffer) => [
   sequence(objectId('551d23'), octets(sequence(element(0x80, id)))),
 ];
 
-export function makeCertificate({ expired = false } = {}): {
+export function makeCertificate({ expired = false, host = '127.0.0.1' } = {}): {
   readonly certificate: string;
   readonly key: string;
 } {
@@ -52,7 +57,7 @@ export function makeCertificate({ expired = false } = {}): {
     sequence(utcTime(now - dayMs), utcTime(expired ? now - 1_000 : now + 2 * dayMs)),
     commonName,
     publicKey.export({ type: 'spki', format: 'der' }),
-    element(0xa3, sequence(isAuthority, loopbackAltName, ...keyIdentifiers(randomBytes(20)))),
+    element(0xa3, sequence(isAuthority, altName(host), ...keyIdentifiers(randomBytes(20)))),
   );
   const der = sequence(signed, ecdsaWithSha256, bits(sign('sha256', signed, privateKey)));
   return {

@@ -1,15 +1,16 @@
 /** `obstandby sql`: a small SQL shell, so that the first steps need no MySQL client. */
 import { createInterface } from 'node:readline';
 import type { Command } from 'commander';
-import type { Connection, ConnectionOptions } from 'mysql2/promise';
-import { parseAddress } from '../../base/address.ts';
+import type { Connection } from 'mysql2/promise';
+import { isWildcardHost, type NetAddress, netAddress, parseAddress } from '../../base/address.ts';
 import { ObError } from '../../base/errors.ts';
 import { firstToken, splitScript } from '../../base/sqlite-script.ts';
+import { openMysqlSocket } from '../../client/mysql-socket.ts';
 import { type CommonOptions, passwordFrom, withTarget } from '../command.ts';
 import { exitCodes } from '../exit-codes.ts';
 import { runLocal } from '../local.ts';
 import { type Output, table } from '../output.ts';
-import { connectTarget } from '../target.ts';
+import { connectTarget, trustAuthorities } from '../target.ts';
 
 interface SqlOptions extends CommonOptions {
   readonly execute?: string;
@@ -78,21 +79,25 @@ async function shell(
 }
 
 /** The given address, or the tenant's leader. The connection uses TLS if the API does, or with `--tls`. */
-async function endpointOf(name: string, options: SqlOptions): Promise<ConnectionOptions> {
-  const tls = { ssl: { verifyIdentity: true } };
+async function endpointOf(
+  name: string,
+  options: SqlOptions,
+): Promise<NetAddress & { readonly tls: boolean }> {
   if (options.address !== undefined) {
     const address = parseAddress(options.address);
     if (address === undefined) throw new ObError('OBS_CLI_USAGE', { what: '--address must be host:port' });
-    return { ...address, ...(options.tls === true ? tls : {}) };
+    const tls = options.tls === true;
+    if (tls) trustAuthorities(options);
+    return { ...address, tls };
   }
-  const api = connectTarget(options);
+  const api = connectTarget(options, options.tls === true);
   const info = name === 'sys' ? null : await api.call('tenant-show', { name });
-  const address = parseAddress(info?.placement?.leaderSql ?? (await api.about()).sqlAddress);
-  const isWildcard = address?.host === '0.0.0.0' || address?.host === '::';
+  const { host, port } = netAddress(info?.placement?.leaderSql ?? (await api.about()).sqlAddress);
+  const apiHost = new URL(api.url).hostname.replace(/^\[|\]$/g, '');
   return {
-    ...address,
-    ...(isWildcard ? { host: new URL(api.url).hostname } : {}),
-    ...((options.tls ?? api.url.startsWith('https:')) ? tls : {}),
+    host: isWildcardHost(host) ? apiHost : host,
+    port,
+    tls: options.tls ?? api.url.startsWith('https:'),
   };
 }
 
@@ -110,10 +115,12 @@ export function addSql(program: Command): void {
     .action(async (name: string, options: SqlOptions) =>
       runLocal(options, async output => {
         const { createConnection } = await import('mysql2/promise');
+        const { tls, ...address } = await endpointOf(name, options);
+        const password = passwordFrom(options) ?? '';
         const connection = await createConnection({
-          ...(await endpointOf(name, options)),
+          ...openMysqlSocket(address, tls ? {} : undefined),
           user: `${options.user}@${name}`,
-          password: passwordFrom(options) ?? '',
+          password,
           dateStrings: true,
           jsonStrings: true,
           supportBigNumbers: true,

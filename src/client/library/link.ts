@@ -1,7 +1,8 @@
 /** One mysql2 connection. Values always travel as parameters of prepared statements, so nothing depends on escaping. */
-import { connect, type Socket } from 'node:net';
+import type { Socket } from 'node:net';
 import mysql from 'mysql2';
 import type { NetAddress } from '../../base/address.ts';
+import { openMysqlSocket } from '../mysql-socket.ts';
 import { preparedStatementsMax } from './limits.ts';
 import type { Settings } from './options.ts';
 
@@ -29,11 +30,10 @@ export class Link {
     const { password, ssl } = settings;
     this.#onClose = onClose;
     // mysql2 would only half-close its own socket, which a hung server never completes.
-    this.#socket = connect({ ...address, noDelay: true, keepAlive: true });
+    const socket = openMysqlSocket(address, ssl);
+    this.#socket = socket.stream;
     this.#connection = mysql.createConnection({
-      ...address,
-      ...(ssl === undefined ? {} : { ssl }),
-      stream: this.#socket,
+      ...socket,
       user: login,
       password,
       connectTimeout: 0,

@@ -10,7 +10,7 @@ interface CommonOptions {
   /** Without `@tenant`. Default: `root`. */
   readonly user?: string;
   readonly password: string;
-  /** TLS for SQL connections, as in mysql2. */
+  /** TLS for SQL connections, as in mysql2, except that `verifyIdentity` defaults to true. Read for each new connection. */
   readonly ssl?: SslOptions;
   /** How many calls run at once; the others wait. Default: 10. */
   readonly poolSize?: number;

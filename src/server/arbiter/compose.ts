@@ -147,7 +147,7 @@ function untilSignal(logger: Logger, closers: (() => Promise<void> | void)[]): P
     };
     process.once('SIGTERM', stop);
     process.once('SIGINT', stop);
-    process.on('SIGHUP', () => logger.info({}, 'SIGHUP ignored; configuration changes require a restart'));
+    process.on('SIGHUP', () => logger.info({}, 'reloading TLS files; other changes require a restart'));
   });
 }
 

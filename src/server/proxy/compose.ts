@@ -2,20 +2,21 @@
 import { once } from 'node:events';
 import { type AddressInfo, createServer, type Server } from 'node:net';
 import { hostname } from 'node:os';
-import { setDefaultCACertificates } from 'node:tls';
 import { z } from 'zod';
 import { type ProxyReport, proxyReportPath, reportEntriesMax } from '../../api/route-protocol.ts';
 import { addressText, isLocalHost, type NetAddress, netAddress } from '../../base/address.ts';
 import { askConfigServer } from '../../client/route-request.ts';
 import { nodeClock as clock, sleep } from '../../platform/clock.ts';
 import { nodeLogger } from '../../platform/logger.ts';
+import { trustOnly } from '../authorities.ts';
+import { watchCertificates } from '../certificate-watch.ts';
+import { type Renewable, readListenerCertificate } from '../certificates.ts';
 import { invalidConfig, readSource } from '../config/file.ts';
 import { listening } from '../listening.ts';
 import type { ProxyConfig } from './config.ts';
 import { createProxyHttp } from './monitoring.ts';
 import { ProxyRuntime } from './runtime.ts';
 import { FleetSync, type ManagedProxy } from './sync.ts';
-import { readProxyTls } from './tls.ts';
 import { SystemdNotifier } from '../systemd.ts';
 
 /** Connections that wait for a worker. Further ones are closed. */
@@ -28,13 +29,18 @@ export interface ProxyAddresses {
   readonly httpAddress: string;
 }
 
-/** Checks the files that the configuration names, and returns the metrics token. Throws OBS_CONFIG_*. */
-export function loadProxyFiles(config: ProxyConfig): string | null {
-  const { authorities } = readProxyTls(config);
-  if (authorities !== null) setDefaultCACertificates([...authorities]);
-  const token = config.http.tokenFile === null ? null : readSource(config.http.tokenFile).trim();
-  if (token === '') throw invalidConfig(['http.tokenFile: the file is empty']);
-  return token;
+interface ProxyFiles {
+  readonly metricsToken: string | null;
+  readonly authorities: Renewable | undefined;
+}
+
+/** Checks the files that the configuration names. Each worker reads the TLS files again. Throws OBS_CONFIG_*. */
+export function loadProxyFiles({ sql, servers, http }: ProxyConfig): ProxyFiles {
+  readListenerCertificate('sql', sql);
+  const authorities = servers.tlsCaFile === null ? undefined : trustOnly(servers.tlsCaFile);
+  const metricsToken = http.tokenFile === null ? null : readSource(http.tokenFile).trim();
+  if (metricsToken === '') throw invalidConfig(['http.tokenFile: the file is empty']);
+  return { metricsToken, authorities };
 }
 
 /** Runs until SIGTERM or SIGINT, or until it is deleted from its fleet. Throws OBS_CONFIG_*, OBS_SERVER_CANNOT_LISTEN. */
@@ -42,13 +48,15 @@ export async function runProxy(
   config: ProxyConfig,
   onReady: (addresses: ProxyAddresses) => void,
 ): Promise<void> {
-  const metricsToken = loadProxyFiles(config);
+  const { metricsToken, authorities } = loadProxyFiles(config);
   const logger = nodeLogger(config.logLevel);
   const signalled = Promise.race(['SIGTERM', 'SIGINT'].map(signal => once(process, signal)));
-  process.on('SIGHUP', () => logger.info({}, 'SIGHUP ignored; configuration changes require a restart'));
+  process.on('SIGHUP', () => logger.info({}, 'reloading TLS files; other changes require a restart'));
   const runtime = new ProxyRuntime(config, logger);
   await runtime.start();
   const { supervisor } = runtime;
+  const stopWatching = watchCertificates([], logger, clock, authorities);
+  process.on('SIGHUP', () => runtime.reloadWorkers());
   const deleted = Promise.withResolvers<void>();
   let sync: FleetSync | undefined;
 
@@ -83,6 +91,7 @@ export async function runProxy(
     http.closeAllConnections();
     sync?.stop();
     await runtime.stop();
+    await stopWatching();
   }
 }
 

@@ -22,6 +22,8 @@ export interface WorkerUpdate {
   readonly start?: { readonly config: ProxyConfig; readonly version: string };
   /** in the first update, and when the fleet changes them; they override `config` */
   readonly live?: { readonly parameters: ProxyParameters; readonly sites: readonly SiteKey[] };
+  /** The supervisor has received SIGHUP. */
+  readonly reload?: true;
   readonly routes: TableDelta;
 }
 

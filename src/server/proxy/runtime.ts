@@ -121,6 +121,10 @@ export class ProxyRuntime {
     await this.#saves.settled;
   }
 
+  reloadWorkers(): void {
+    this.#broadcast(this.#table, { reload: true });
+  }
+
   state(): ProxyState {
     const { workers, restarts, reports } = this.supervisor;
     const configServers = this.#watcher.configServers();
@@ -193,7 +197,7 @@ export class ProxyRuntime {
     });
   }
 
-  #broadcast(table: RouteTable, more: Pick<WorkerUpdate, 'live'> = {}): void {
+  #broadcast(table: RouteTable, more: Omit<WorkerUpdate, 'routes'> = {}): void {
     this.supervisor.broadcast({ routes: tableDelta(this.#table, table), ...more });
     this.#table = table;
   }

@@ -11,10 +11,11 @@ import type { ProxySettings } from '../../proxy/settings.ts';
 import type { FromWorker, ToWorker } from '../../proxy/supervisor.ts';
 import { tickMs } from '../../proxy/supervisor-core.ts';
 import { type ProxyWorker, startProxyWorker } from '../../proxy/worker.ts';
+import { trustOnly } from '../authorities.ts';
+import { readListenerCertificate } from '../certificates.ts';
 import { openLinkKey } from '../link-keys.ts';
 import type { ProxyConfig } from './config.ts';
 import { applyDelta, type SiteKey, type WorkerReport, type WorkerUpdate } from './messages.ts';
-import { readProxyTls } from './tls.ts';
 
 const heartbeatsPerReport = 5;
 /** How long after its drain time a worker exits in any case. */
@@ -74,7 +75,8 @@ export function runProxyWorker(): void {
       else worker?.resume(socket, message.snapshot as ConnectionSnapshot);
       return;
     }
-    const { start, live, routes: delta } = message.update;
+    const { start, live, reload, routes: delta } = message.update;
+    if (reload) process.emit('SIGHUP');
     if (live !== undefined) {
       // Parsing supplies the parameters that an older supervisor does not know.
       Object.assign(settings, proxyParametersSchema.parse(live.parameters));
@@ -97,10 +99,12 @@ function startWorker(
   routes: RouteSource,
 ): ProxyWorker {
   const logger = nodeLogger(config.logLevel).child({ pid: process.pid });
-  const { certificate, authorities } = readProxyTls(config);
-  if (certificate !== null)
+  const certificate = readListenerCertificate('sql', config.sql);
+  const { tls, tlsCaFile } = config.servers;
+  const authorities = tls && tlsCaFile !== null ? trustOnly(tlsCaFile) : undefined;
+  if (certificate !== null || tls)
     void import('../certificate-watch.ts').then(({ watchCertificates }) =>
-      watchCertificates([certificate], logger, nodeClock),
+      watchCertificates([certificate], logger, nodeClock, authorities),
     );
   const worker = startProxyWorker({
     routes,
@@ -108,11 +112,7 @@ function startWorker(
     siteKeys,
     // The certificate is renewed in place.
     clientTls: certificate && Object.assign(certificate.server, { required: config.sql.tlsRequired }),
-    serverTls: config.servers.tls
-      ? authorities === null
-        ? {}
-        : { authorities: authorities.join('') }
-      : null,
+    serverTls: tls ? {} : null,
     version,
     clock: nodeClock,
     random: nodeRandom,

@@ -2,11 +2,13 @@
 import { mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync, unlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, expect, test } from 'vitest';
+import { getCACertificates, setDefaultCACertificates } from 'node:tls';
+import { afterEach, expect, test, vi } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { wallMicros } from '../../../src/base/scalars.ts';
 import { type Clock, nodeClock } from '../../../src/platform/clock.ts';
 import { type Logger, silentLogger } from '../../../src/platform/logger.ts';
+import { extraAuthorities, trustOnly } from '../../../src/server/authorities.ts';
 import { watchCertificates } from '../../../src/server/certificate-watch.ts';
 import { type ListenerCertificate, readListenerCertificate } from '../../../src/server/certificates.ts';
 import { makeCertificate } from '../../support/certificate.ts';
@@ -50,7 +52,7 @@ function watched(door: ListenerCertificate, clock: Clock): string[] {
     info: (_, message) => lines.push(`info: ${message}`),
     warn: (_, message) => lines.push(`warn: ${message}`),
   };
-  afterwards(watchCertificates([door], logger, clock));
+  afterwards(watchCertificates([door], logger, clock, null));
   return lines;
 }
 
@@ -149,4 +151,39 @@ test('a certificate that expires soon is told once a day', () => {
   clock.advance(2.5 * dayMs);
   expect(lines).toHaveLength(3);
   expect(lines[0]).toMatch(/^warn: the cluster certificate is valid only until 20/);
+});
+
+test('SIGHUP reloads the files at once', () => {
+  const [old, renewed] = [makeCertificate(), makeCertificate()];
+  const directory = temporaryDirectory();
+  put(directory, old);
+  const tls = read(directory);
+  watched(tls, new ManualClock());
+  put(directory, renewed);
+  process.emit('SIGHUP');
+  expect(tls.server).toMatchObject(renewed);
+});
+
+test.each([
+  ['a CA file', false],
+  ['NODE_EXTRA_CA_CERTS', true],
+])('the default CA certificates follow %s, unless it is invalid', (_, isExtra) => {
+  const before = getCACertificates();
+  afterwards(() => setDefaultCACertificates(before));
+  const [old, first, second] = [makeCertificate(), makeCertificate(), makeCertificate()];
+  const path = join(temporaryDirectory(), 'ca.pem');
+  writeFileSync(path, old.certificate);
+  vi.stubEnv('NODE_EXTRA_CA_CERTS', path);
+  afterwards(() => void vi.unstubAllEnvs());
+  const authorities = isExtra ? extraAuthorities() : trustOnly(path);
+  afterwards(watchCertificates([], silentLogger, new ManualClock(), authorities));
+  const trustedAfter = (text: string): boolean[] => {
+    writeFileSync(path, text);
+    process.emit('SIGHUP');
+    return [old, first, second].map(({ certificate }) => getCACertificates().includes(certificate));
+  };
+  expect(trustedAfter(first.certificate)).toEqual([false, true, false]);
+  expect(trustedAfter('half written')).toEqual([false, true, false]);
+  expect(trustedAfter(second.certificate)).toEqual([false, false, true]);
+  expect(getCACertificates().length > 1).toBe(isExtra);
 });
