@@ -25,25 +25,25 @@ export type ApplyChunk = (
 
 export interface AppliedPosition {
   readonly lsn: Lsn;
-  /** of the last applied entry; once the next entry is known, the SCN just before that */
+  /** The SCN of the last applied entry or, once the next entry is known, the SCN just before that. */
   readonly scn: Scn;
 }
 
 export interface ApplyLoopOptions {
   readonly log: LogReader & LogTailReader;
   readonly apply: ApplyChunk;
-  /** what the engine holds already: a group boundary */
+  /** The group boundary that the engine has already reached. */
   readonly applied: AppliedPosition;
   readonly delayMs: number;
   readonly clock: Clock;
   readonly onApplied: (position: AppliedPosition) => void;
-  /** nothing that was handed over is left, and nothing is being read */
+  /** Called when no apply or read is in progress. */
   readonly onRest: () => void;
-  /** the loop has stopped, and nothing that was handed over is left */
+  /** Called after a failure has stopped the loop and the applies in flight have ended. */
   readonly onFailed: (error: unknown) => void;
 }
 
-/** A delayed standby applies log at most this often. Between two looks it waits at most the maximum: the clock may be set. */
+/** A delayed standby applies log at most this often. The maximum wait covers a change of the wall clock. */
 const delayCheckMs = 1_000;
 const delayCheckMsMax = 60_000;
 
@@ -51,20 +51,20 @@ export class ApplyLoop {
   readonly #options: ApplyLoopOptions;
   readonly #unsubscribe: () => void;
   #delayMs: number;
-  /** end of what was handed over */
+  /** The end of the log that was passed to the engine. */
   #handed: Lsn;
-  /** when more may be handed over, however little it is */
+  /** The time at which the next batch is due, however small it is. */
   #gatheredAt = monoMs(0);
   #gather: Timer | null = null;
   #applied: AppliedPosition;
   #running = 0;
-  /** the next group was too young when it was looked at */
+  /** The next group was younger than the delay at the last check. */
   #isKeptBack = false;
-  /** the start and the SCN of the group that the delay held back last */
+  /** The start and the SCN of the last group that the delay held back. */
   #heldBack: AppliedPosition | null = null;
   #reading = false;
   #closed = false;
-  /** why it stopped by itself, until that is told */
+  /** The error that stopped the loop, until it is reported. */
   #failure: { readonly error: unknown } | null = null;
   #timer: Timer | null = null;
   #idle: (() => void)[] = [];
@@ -83,12 +83,12 @@ export class ApplyLoop {
     return this.#applied;
   }
 
-  /** End of what was handed to the engine, be it applied or not. */
+  /** The end of the log that was passed to the engine, whether applied yet or not. */
   get handed(): Lsn {
     return this.#handed;
   }
 
-  /** All that may be applied now is. */
+  /** True if all log that may be applied now has been applied. */
   get isAtRest(): boolean {
     if (this.#running > 0 || this.#reading) return false;
     return this.#isKeptBack || this.#options.log.state().end.lsn <= this.#handed;
@@ -108,13 +108,13 @@ export class ApplyLoop {
     this.#pump();
   }
 
-  /** A role change needs everything now: 0 lets go of what was kept back. */
+  /** A delay of 0 releases the log that was held back, as a role change requires. */
   setDelay(delayMs: number): void {
     this.#delayMs = delayMs;
     this.#pump();
   }
 
-  /** Hands nothing more over; resolves when what was handed over is applied or has failed. */
+  /** Stops the loop. Resolves when the batches in flight have been applied or have failed. */
   async close(): Promise<void> {
     this.#closed = true;
     this.#failure = null;
@@ -124,7 +124,7 @@ export class ApplyLoop {
     if (this.#running > 0 || this.#reading) await new Promise<void>(resolve => this.#idle.push(resolve));
   }
 
-  /** Comes with every group: a little more of what is being gathered is left to the timer, without a look at the log. */
+  /** Runs for every group. While a small batch is being gathered, it leaves the work to the timer. */
   #onCommitted(end: Lsn): void {
     if (this.#gather === null || end - this.#handed >= applyBytes) this.#pump();
   }
@@ -134,7 +134,7 @@ export class ApplyLoop {
       this.#handAll();
     } catch (error) {
       this.#fail(error);
-      // Whoever began it has to hear of it after that.
+      // The failure is reported later, after the caller has returned.
       queueMicrotask(() => this.#settled());
     }
   }
@@ -153,7 +153,7 @@ export class ApplyLoop {
     }
   }
 
-  /** Whether more may come soon that is applied together with what is there. It is looked at again when that time is over. */
+  /** True while the current batch may still grow. A timer resumes the loop when that time is over. */
   #isGathering(): boolean {
     const { clock } = this.#options;
     const waitMs = this.#gatheredAt - clock.now();
@@ -179,7 +179,7 @@ export class ApplyLoop {
     }
   }
 
-  /** False when nothing of it may be applied yet. */
+  /** Returns false if none of the chunk may be applied yet. */
   #hand(read: LogChunk): boolean {
     if (this.#applied.lsn === read.start.lsn)
       this.#applied = { lsn: read.start.lsn, scn: laterScn(this.#applied.scn, closedBefore(read)) };
@@ -194,7 +194,7 @@ export class ApplyLoop {
     this.#options.apply(chunk).then(
       ({ readableScn }) => {
         this.#running -= 1;
-        // The engine answers in order; the end of the chunk is what readers see now.
+        // The engine replies in order, so readers now see the log up to the chunk's end.
         this.#applied = { lsn: chunk.end.lsn, scn: readableScn };
         if (!this.#closed) this.#options.onApplied(this.#applied);
         this.#pump();

@@ -1,6 +1,6 @@
 /**
- * An archive restore source as the puller sees it: reads log from a position, and reports where the archive ends. While the
- * primary is idle, its watermark tells until when that end held, and when to read again.
+ * An archive restore source as the puller sees it: reads log from a position, and reports where the archive ends. While
+ * the primary is idle, its watermark shows how long that end stayed current, and when to read again.
  */
 import type { ArchiveHead } from '../archive/chain/archive-head.ts';
 import { markerLookMsMax, markerLookMsMin } from '../archive/limits.ts';
@@ -18,16 +18,16 @@ import type { ArchivedLog, ArchiveSource } from './puller.ts';
 
 export interface StandbyArchiveSourceOptions {
   readonly reader: ArchiveReader;
-  /** what `reader` reads; closed with the source */
+  /** The store that `reader` reads. It is closed with the source. */
   readonly store: Pick<ObjectStore, 'name' | 'close'>;
-  /** without it the source cannot be watched */
+  /** Without a watcher the source must be polled. */
   readonly watcher?: WatermarkWatcher;
   readonly clock: Clock;
 }
 
 type MarkedEnd = ClosedEnd & { readonly epoch: RoleEpoch };
 
-/** The chain's head costs a request: while there is much to read it is asked for at most this often. */
+/** Reading the chain's head costs a request, so during a long catch-up it is refreshed at most this often. */
 const headAgeMsMax = 1_000;
 
 export class StandbyArchiveSource implements ArchiveSource {
@@ -35,7 +35,7 @@ export class StandbyArchiveSource implements ArchiveSource {
   readonly #options: StandbyArchiveSourceOptions;
   #head: { readonly is: ArchiveHead; readonly at: MonoMs } | null = null;
   #closedEnd: MarkedEnd | null = null;
-  /** found open by the last read */
+  /** The watermark ticket that the last read found open. */
   #ticket: Ticket | null = null;
   #unwatch: (() => void) | null = null;
   #lookAt = 0;

@@ -12,9 +12,9 @@ import { decodeChunk, type Group, isProblem, samePosition } from '../codec/clog.
 export type CutChunk =
   | {
       readonly kind: 'chunk';
-      /** as far as it is wanted; may have no bytes */
+      /** The wanted part of the chunk, which may be empty. */
       readonly chunk: LogChunk;
-      /** the bound lies before the next group: nothing more is wanted */
+      /** The next group is past the SCN limit, so no more log is wanted. */
       readonly reachedUntil: boolean;
     }
   | {
@@ -46,7 +46,7 @@ export function cutChunk(chunk: LogChunk, end: LogPosition, until: Scn): CutChun
   return { kind: 'chunk', chunk: cutAt(chunk, groups, until), reachedUntil: true };
 }
 
-/** A source that was asked for a boundary of this log and has a group across it has another history. */
+/** True if a group of the source spans `at`. Since `at` is a local group boundary, the histories then differ. */
 function holdsInsideGroup(chunk: LogChunk, at: Lsn): boolean {
   if (at <= chunk.start.lsn || at >= chunk.end.lsn) return false;
   const groups = decodeChunk(chunk);
@@ -66,7 +66,7 @@ export function cutAt(chunk: LogChunk, groups: readonly Group[], until: Scn): Lo
   return { start: chunk.start, end, bytes: chunk.bytes.subarray(0, end.lsn - chunk.start.lsn) };
 }
 
-/** Chunks that follow each other, as one. */
+/** Concatenates consecutive chunks. */
 export function joinChunks(chunks: readonly LogChunk[]): LogChunk {
   const first = must(chunks[0], 'a chunk to join');
   const last = must(chunks.at(-1), 'a chunk to join');

@@ -19,7 +19,7 @@ export interface ClosedEnd {
 
 export const laterScn = (one: Scn, other: Scn): Scn => (one > other ? one : other);
 
-/** A log end as it is told to a standby: with its closed SCN, if one is known. */
+/** Returns a log end as it is reported to a standby: with its closed SCN, if one is known. */
 export const withClosed = (end: LogPosition, closed: Scn | undefined): LogPosition =>
   closed === undefined || closed <= end.scn ? end : { ...end, scn: closed };
 

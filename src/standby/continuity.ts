@@ -7,7 +7,7 @@ import { ObError } from '../base/errors.ts';
 import type { LogPosition, LogReader, ProposalEra } from '../base/log-access.ts';
 import { type Lsn, lsn } from '../base/scalars.ts';
 
-/** The era a byte was written in, or undefined when the history does not reach back that far. */
+/** Returns the era in which a byte was written, or undefined if the history does not reach back that far. */
 function eraAt(history: readonly ProposalEra[], at: number): ProposalEra | undefined {
   let found: ProposalEra | undefined;
   for (const era of history) {
@@ -17,10 +17,7 @@ function eraAt(history: readonly ProposalEra[], at: number): ProposalEra | undef
   return found;
 }
 
-/**
- * The first byte below `end` that the two histories claim for different eras, or undefined if they agree as far as both
- * remember.
- */
+/** Returns the first LSN below `end` at which the two histories name different eras, if their overlap has one. */
 export function firstEraConflict(
   mine: readonly ProposalEra[],
   theirs: readonly ProposalEra[],
@@ -30,7 +27,7 @@ export function firstEraConflict(
   const theirFirst = theirs[0];
   if (myFirst === undefined || theirFirst === undefined) return undefined;
   const known = Math.max(myFirst.startLsn, theirFirst.startLsn);
-  // Eras only change at their starts: looking at those and at where both begin to remember is looking everywhere.
+  // Eras change only at their starts, so it is enough to compare those and the start of the overlap.
   const places = [known, ...[...mine, ...theirs].map(era => Number(era.startLsn))]
     .filter(place => place >= known && place < end)
     .sort((a, b) => a - b);

@@ -29,9 +29,9 @@ export interface CopiedCheckpoint extends LogPosition {
 /** Where an empty log begins. */
 interface InitialLog {
   readonly position: LogPosition;
-  /** the copied file holds changes up to here: the log takes no entries of its own before it has come so far */
+  /** The copied file holds changes up to this LSN. The log accepts no local entries until it has reached it. */
   readonly checkpointLsn: Lsn;
-  /** the source's eras: without them a later primary could use a proposal id again */
+  /** The source's eras. Without them a later primary could reuse a proposal id. */
   readonly proposalHistory: readonly ProposalEra[];
   readonly blockBytes: number;
 }
@@ -39,21 +39,21 @@ interface InitialLog {
 type StandbyLog = LogRawWriter & LogReader & LogTailReader;
 
 export interface CreateStandbyOptions {
-  /** logged in at the source; stays open */
+  /** An authenticated connection to the source. It stays open. */
   readonly connection: PeerConnection;
   readonly sources: PullSources;
   readonly disk: Disk;
-  /** of the SQLite file to be made; its directory exists */
+  /** The path of the SQLite file to create. Its directory must exist. */
   readonly databasePath: string;
-  /** a similar database file: only the pages that differ from it are fetched */
+  /** A similar database file. Only the pages that differ from it are fetched. */
   readonly basePath?: string | undefined;
-  /** makes the record durable beside the database file */
+  /** Makes the record durable beside the database file. */
   readonly writeCheckpoint: (checkpoint: CopiedCheckpoint) => Promise<void>;
-  /** creates the log stream in RAW_WRITE; the caller owns it */
+  /** Creates the log stream in RAW_WRITE mode. The caller owns it. */
   readonly openLog: (initial: InitialLog) => Promise<StandbyLog>;
-  /** the longest that pulling the log up to the copy's end may take */
+  /** The time limit for pulling the log up to the copy's end. */
   readonly pullTimeoutMs: number;
-  /** nobody wants it any more: it ends soon, with an error */
+  /** Aborting makes the creation fail soon. */
   readonly signal: AbortSignal;
   readonly clock: Clock;
   readonly random: Random;
@@ -66,10 +66,10 @@ export interface CreatedStandby {
   readonly source: PeerDescription;
   readonly log: StandbyLog;
   readonly start: LogPosition;
-  /** log up to here is in `log`; the engine must replay it before anybody reads */
+  /** `log` reaches this LSN. The engine must replay that far before it serves reads. */
   readonly minimumLsn: Lsn;
   readonly fileBytes: number;
-  /** page hashes sent, and pages and log received */
+  /** The total size of the page hashes sent, and of the pages and log received. */
   readonly transferredBytes: number;
 }
 

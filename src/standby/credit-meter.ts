@@ -4,14 +4,14 @@
  */
 import { type MonoMs, monoMs } from '../base/scalars.ts';
 
-/** How often credit is given back under a limit. */
+/** The interval at which credit is returned under a bandwidth limit. */
 const shareMs = 50;
 
 export class CreditMeter {
   readonly #bytesPerMs: number;
-  /** taken in and not given back yet */
+  /** The bytes that were received and whose credit has not been returned. */
   #owedBytes = 0;
-  /** may be given back now; at most one share is saved up */
+  /** The credit that may be returned now. At most one interval's worth carries over. */
   #allowedBytes = 0;
   #filledAt: MonoMs = monoMs(0);
 
@@ -25,7 +25,7 @@ export class CreditMeter {
     return this.#bytesPerMs > 0 && this.#owedBytes > 0;
   }
 
-  /** A new subscription starts with its credit told. */
+  /** Call for a new subscription, which starts with its full credit. */
   reset(now: MonoMs): void {
     this.#owedBytes = 0;
     this.#allowedBytes = 0;
@@ -36,7 +36,7 @@ export class CreditMeter {
     this.#owedBytes += bytes;
   }
 
-  /** What may be given back now; it is given. */
+  /** Deducts and returns the credit that may be sent to the source now. */
   take(now: MonoMs): number {
     if (this.#bytesPerMs === 0) {
       const all = this.#owedBytes;
@@ -54,7 +54,7 @@ export class CreditMeter {
     return given;
   }
 
-  /** When more can be given, if anything is owed. */
+  /** Returns the time at which more credit is due, if any is owed. */
   dueAt(now: MonoMs): number[] {
     return this.throttling ? [Math.max(now, this.#filledAt + shareMs)] : [];
   }

@@ -10,13 +10,13 @@ import type { Clock } from '../platform/clock.ts';
 import type { Logger } from '../platform/logger.ts';
 import { type AppliedPosition, type ApplyChunk, ApplyLoop } from './apply-loop.ts';
 
-/** What a pull needs to know of it. */
+/** The part of the apply state that the puller uses. */
 export interface LocalApply {
-  /** visible to readers here */
+  /** The position that local readers see. */
   readonly applied: AppliedPosition;
-  /** why it ended by itself; null while all is well */
+  /** The error that stopped applying, or null. */
   readonly problem: unknown;
-  /** how old log must be to be applied; 0 lets go of what was kept back */
+  /** Sets the minimum age of log to apply. 0 releases the log that was held back. */
   setDelay(delayMs: number): void;
   /** Returns the unsubscribe function. */
   onApplied(listener: () => void): () => void;
@@ -25,13 +25,13 @@ export interface LocalApply {
 export interface FollowerApplyOptions {
   readonly log: LogReader & LogTailReader;
   readonly apply: ApplyChunk;
-  /** what the engine has: a group boundary. Throws OBS_TENANT_NOT_OPEN while it is opened anew */
+  /** Returns the engine's position, a group boundary. Throws OBS_TENANT_NOT_OPEN while the engine reopens. */
   readonly applied: () => AppliedPosition;
-  /** default 0; infinite: nothing until somebody says how old log must be */
+  /** Defaults to 0. An infinite delay applies nothing until `setDelay` is called. */
   readonly delayMs?: number;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** it ended by itself, and the process need not end over it */
+  /** Called when a non-fatal error stops applying. */
   readonly onFailed?: (error: unknown) => void;
   readonly onFatal: (error: unknown) => void;
 }
@@ -39,13 +39,13 @@ export interface FollowerApplyOptions {
 export class FollowerApply implements LocalApply {
   readonly #options: FollowerApplyOptions;
   readonly #listeners = new Set<() => void>();
-  /** who waits for something to change */
+  /** The callers of `idle` that wait for a change. */
   #idlers: (() => void)[] = [];
   #loop: ApplyLoop | null = null;
   #last: AppliedPosition = { lsn: lsn(0), scn: scn(0) };
   #problem: unknown = null;
   #delayMs: number;
-  /** stopped with everything applied that the delay allowed, as a failover does to fix its fork point */
+  /** Applying was stopped after all log that the delay allowed, as a failover does to fix its fork point. */
   #isFrozen = false;
 
   constructor(options: FollowerApplyOptions) {
@@ -53,7 +53,7 @@ export class FollowerApply implements LocalApply {
     this.#delayMs = options.delayMs ?? 0;
   }
 
-  /** What the engine had last, while it is opened anew: whoever asks tells others of it, and must not fail over it. */
+  /** Returns the last known position while the engine reopens, because status reporting must not fail. */
   get applied(): AppliedPosition {
     if (this.#loop !== null) return this.#loop.applied;
     try {
@@ -64,7 +64,7 @@ export class FollowerApply implements LocalApply {
     return this.#last;
   }
 
-  /** End of what the engine was given, be it visible yet or not. */
+  /** The end of the log that was passed to the engine, whether visible yet or not. */
   get reached(): Lsn {
     return this.#loop?.handed ?? this.applied.lsn;
   }
@@ -88,7 +88,7 @@ export class FollowerApply implements LocalApply {
     return () => this.#listeners.delete(listener);
   }
 
-  /** Resolves when all that the log has and is old enough is applied, or will not be: it ended. */
+  /** Resolves when all log that is old enough has been applied, or applying has stopped. */
   async idle(): Promise<void> {
     while (this.#loop !== null && !this.#loop.isAtRest)
       await new Promise<void>(resolve => this.#idlers.push(resolve));
@@ -104,7 +104,7 @@ export class FollowerApply implements LocalApply {
     this.#loop?.hurry();
   }
 
-  /** No effect while it runs. */
+  /** Does nothing if applying is already running. */
   start(): void {
     if (this.#loop !== null) return;
     const { log, apply, applied, clock } = this.#options;
@@ -125,7 +125,7 @@ export class FollowerApply implements LocalApply {
     });
   }
 
-  /** Stops a delayed standby where it is. If it was at rest, it goes on answering strong reads from there. */
+  /** Stops a delayed standby at its current position. If it had caught up, it keeps serving strong reads from there. */
   async freeze(): Promise<void> {
     const isAtRest = this.#loop?.isAtRest ?? this.#isFrozen;
     const stopping = this.stop();
@@ -152,7 +152,7 @@ export class FollowerApply implements LocalApply {
       onFatal(error);
       return;
     }
-    // Begun again, it starts from what the engine has by then.
+    // A restart continues from the engine's position at that time.
     this.#last = this.applied;
     this.#loop = null;
     this.#problem = error;

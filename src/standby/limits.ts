@@ -39,7 +39,7 @@ export const siteAddressAskMs = 5_000;
 /** Nodes tried in one attempt to reach a tenant's leader at a site, including redirects. */
 export const leaderHopsMax = 32;
 
-/** A source that has not been heard for this long is silent. A standby as a source may itself be one heartbeat behind. */
+/** A source counts as unreachable after this long without a message. A relaying standby may lag by one heartbeat. */
 export const sourceSilenceMicros = 3 * peerHeartbeatMs * 1_000;
 
 // --- idle tenants ---

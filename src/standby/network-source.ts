@@ -18,9 +18,9 @@ import type { NetworkSource } from './puller.ts';
 import { joinAddresses, parseSiteAddress } from './site-address.ts';
 
 export interface NetworkSourceOptions extends Omit<LeaderConnectOptions, 'knownEpoch'> {
-  /** the nodes of the site, as it told them before; default none */
+  /** The nodes that the site reported earlier, if any. */
   readonly told?: readonly NetAddress[];
-  /** called whenever the site has told its nodes, and where the primary archives to */
+  /** Called whenever the site reports its nodes and the primary's archive location. */
   readonly onTold?: (nodes: readonly NetAddress[], archive: string | null) => void;
   readonly onConnected?: ((connection: PeerConnection) => void) | undefined;
 }
@@ -29,7 +29,7 @@ export class PeerNetworkSource implements NetworkSource {
   readonly name: string;
   readonly addresses: number;
   readonly #options: NetworkSourceOptions;
-  /** the nodes of the site, as its leader last told them */
+  /** The nodes of the site, as its leader last reported them. */
   #told: readonly NetAddress[];
 
   constructor(options: NetworkSourceOptions) {
@@ -74,7 +74,7 @@ export class PeerNetworkSource implements NetworkSource {
     try {
       this.#learn(await connection.describe());
     } catch (error) {
-      // What it told before is as good as ever.
+      // The previous description stays valid.
       if (!isObError(error)) throw error;
     }
   }

@@ -10,7 +10,7 @@ import type { SyncStatus } from './sync-status.ts';
 export interface PullProblem {
   readonly code: ErrorCode;
   readonly message: string;
-  /** OBS_LOG_RECYCLED: the oldest log the source still has */
+  /** For OBS_LOG_RECYCLED, the oldest LSN that the source still has. */
   readonly begin: Lsn | null;
 }
 
@@ -35,7 +35,7 @@ function beginOf(error: ObError): Lsn | null {
     : null;
 }
 
-/** The state a problem is shown as. */
+/** Maps an error to the sync status that is shown for it. */
 export function statusOf(problem: PullProblem): SyncStatus {
   switch (problem.code) {
     case 'OBS_LOG_RECYCLED':
@@ -59,7 +59,7 @@ export function statusOf(problem: PullProblem): SyncStatus {
     case 'OBS_ARCHIVE_FORMAT_NEWER':
       return 'STANDBY NEED UPGRADE';
     case 'OBS_PEER_NO_SUCH_TENANT':
-    // Made again under the same name: nothing of what this standby has is there.
+    // The tenant was recreated under the same name, and shares no data with this standby.
     case 'OBS_PEER_INCARNATION':
       return 'PRIMARY TENANT DROPPED';
     case 'OBS_PEER_NOT_READY':
@@ -79,7 +79,7 @@ export function statusOf(problem: PullProblem): SyncStatus {
   }
 }
 
-/** Trying again at once cannot help: somebody has to change something first. */
+/** True if an immediate retry cannot help, because an operator must change something first. */
 export function needsSomebody(problem: PullProblem): boolean {
   switch (statusOf(problem)) {
     case 'CHECK NETWORK':

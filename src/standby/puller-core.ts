@@ -36,11 +36,11 @@ import type {
 import { RetryPause, retryFirstMs } from './retry-pause.ts';
 import { type SourceEnd, sourceEndArchived, sourceEndTold } from './sync-status.ts';
 
-/** Between attempts that cannot succeed before somebody changes something. */
+/** The retry interval for errors that need an operator. */
 export const retryHopelessMs = 5_000;
-/** The network may be away this long before the archive is read instead. */
+/** The network may be down this long before the archive is read instead. */
 export const networkPatienceMs = 2_000;
-/** Between looks at an archive whose end was reached. */
+/** The polling interval for an archive whose end has been reached. */
 const archivePollMs = 1_000;
 
 type Network =
@@ -48,12 +48,12 @@ type Network =
   | { readonly kind: 'connecting' | 'connected' | 'subscribing' | 'streaming'; readonly link: LinkId };
 
 type Archive =
-  /** `retryAt` is infinite while the archive is watched */
+  /** `retryAt` is infinite while the archive is watched. */
   { readonly kind: 'idle'; readonly retryAt: MonoMs } | { readonly kind: 'reading'; readonly read: number };
 
 interface Arrived {
   readonly chunk: LogChunk;
-  /** where its credit goes, or null for the archive's */
+  /** The link that gets the chunk's credit, or null for a chunk from the archive. */
   readonly link: LinkId | null;
 }
 
@@ -71,7 +71,7 @@ export class PullerCore {
   #sourceEnd: SourceEnd | null;
   readonly #closed = new ClosedEnds();
 
-  /** end of what has arrived and passed its checks */
+  /** The end of the log that has arrived and passed its checks. */
   #received: LogPosition = start;
   #flushed: LogPosition = start;
   #queue: Arrived[] = [];
@@ -83,11 +83,11 @@ export class PullerCore {
   #network: Network = { kind: 'idle', retryAt: epochStart };
   #networkProblem: PullProblem | null = null;
   #networkFailures = 0;
-  /** nothing was subscribed to since: a link was lost, or is not there yet */
+  /** The time since which there has been no subscription, after a lost link or before the first. */
   #networkDownSince: MonoMs | null = null;
   #address = 0;
   #nextLink = 1;
-  /** the source's log begins after what is needed here */
+  /** The start of the source's log, if that is after the position needed here. */
   #gapUntil: Lsn | null = null;
 
   #archive: Archive = { kind: 'idle', retryAt: epochStart };
@@ -215,7 +215,7 @@ export class PullerCore {
         return;
       case 'still-quiet':
         if (!this.#isLink(input.link, 'streaming')) return;
-        // No effect: storing this would cost a write for every idle tenant.
+        // This emits no effect, because storing the end would cost a write for every idle tenant.
         this.#sourceEnd = sourceEndTold(this.#sourceEnd, input.sourceEnd, input, this.#knownEpoch);
         this.#sourceClosed(input.sourceEnd, now);
         return;
@@ -231,7 +231,8 @@ export class PullerCore {
       case 'archive-chunk':
         if (!this.#isRead(input.read)) return;
         if (input.epoch < this.#knownEpoch) {
-          // Where the newer epoch left this archive's history is not known: log beyond that place must not come here.
+          // The point where the newer epoch forked from this archive is unknown, and log beyond it must not be
+          // accepted.
           this.#archiveFailed(this.#stale(input.epoch), now);
           return;
         }
@@ -295,7 +296,7 @@ export class PullerCore {
     }
     if (input.log.end.lsn >= this.#received.lsn) this.#told(input.log.end, input);
     if (this.#received.lsn < input.log.beginLsn) {
-      // The source then knows from where on its archive is needed here.
+      // The ack shows the source from which LSN this standby needs its archive.
       this.#effects.push({ kind: 'ack', link: input.link, creditBytes: 0 });
       this.#linkLost(
         {
@@ -340,7 +341,7 @@ export class PullerCore {
     };
   }
 
-  /** Log came: checks that it continues this log, cuts it at recovery-until, queues it. */
+  /** Checks that a received chunk continues the local log, truncates it at recovery-until, and queues it. */
   #arrived(chunk: LogChunk, link: LinkId | null, now: MonoMs): void {
     const cut = cutChunk(chunk, this.#received, this.#until);
     if (cut.kind === 'problem') {
@@ -361,14 +362,14 @@ export class PullerCore {
       this.#noteClosed(closedBefore({ start: cut.chunk.end, end: chunk.end, bytes: rest }));
       this.#reachUntil(now);
     }
-    // The archive has brought this log to where the network can go on: try it at once.
+    // The archive has closed the gap, so the network is retried at once.
     if (this.#gapUntil !== null && this.#received.lsn >= this.#gapUntil) {
       this.#gapUntil = null;
       if (this.#network.kind === 'idle') this.#network = { kind: 'idle', retryAt: now };
     }
   }
 
-  /** A source that continues this log has told its end. Recovery-until is reached without an entry if the log is closed past it. */
+  /** Handles the end reported by a source that continues this log. A closed SCN past recovery-until also reaches it. */
   #sourceClosed(end: ClosedEnd, now: MonoMs): void {
     if (end.lsn !== this.#received.lsn) return;
     // An idle source sends no further log whose write would clear the problem.
@@ -406,7 +407,7 @@ export class PullerCore {
     this.#effects.push({ kind: 'ack', link, creditBytes: this.#credit.take(now) });
   }
 
-  /** Does what the state asks for: one place decides, whatever came. */
+  /** Derives the effects from the current state. All inputs end here. */
   #plan(now: MonoMs): void {
     if (this.#running && !this.#canceled && !this.#untilReached && now >= this.#writeRetryAt) {
       this.#planNetwork(now);
@@ -425,7 +426,7 @@ export class PullerCore {
       this.#network = { kind: 'connecting', link };
       this.#effects.push({ kind: 'connect', link, address: this.#address, epoch: this.#knownEpoch });
     }
-    // A host without power refuses nothing: it takes long until an attempt has failed.
+    // A powered-off host refuses nothing, so an attempt takes long to fail and counts as downtime from its start.
     if (this.#network.kind === 'connecting') this.#networkDownSince ??= now;
     // A subscription starts from this log's durable end, so what came from the archive is written first.
     const quiet = this.#queue.length === 0 && this.#writing === null && this.#archive.kind === 'idle';
@@ -452,7 +453,7 @@ export class PullerCore {
   #archiveWanted(now: MonoMs): boolean {
     if (!this.#sources.archive) return false;
     if (this.#sources.addresses === 0) return true;
-    // The source that counts says that this log is not its: another copy of it is not asked for a second opinion.
+    // The network source is authoritative. If it reports divergence, the archive is not tried instead.
     if (this.#networkProblem?.code === 'OBS_STANDBY_DIVERGED') return false;
     switch (this.#network.kind) {
       case 'connected':
@@ -520,13 +521,13 @@ export class PullerCore {
     this.#network = { kind: 'idle', retryAt };
   }
 
-  /** What a read under way will bring is ignored. */
+  /** The result of a read in progress is ignored. */
   #leaveArchive(): void {
     this.#archive = { kind: 'idle', retryAt: epochStart };
     this.#archiveServes = false;
   }
 
-  /** A write that was under way when it was stopped goes on, and may end after it was begun again. */
+  /** A write that was in progress at a stop continues, and may finish after the restart. */
   #endBehindWrite(end: LogPosition): LogPosition {
     const written = this.#writing?.at(-1)?.chunk.end ?? end;
     return written.lsn > end.lsn ? written : end;
@@ -618,7 +619,7 @@ export class PullerCore {
     if (this.#archiveServes) {
       const problem = this.#networkProblem;
       if (problem === null) return { status: 'NORMAL', comment: bounded, transport: 'archive' };
-      // What a tenant that is gone has left in its archive makes this no copy of one that is there.
+      // A dropped primary is still reported, even while its archive can be read.
       const isGone = statusOf(problem) === 'PRIMARY TENANT DROPPED';
       return {
         status: isGone ? 'PRIMARY TENANT DROPPED' : 'NORMAL',

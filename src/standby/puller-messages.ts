@@ -10,14 +10,14 @@ import type { SourceEnd, SyncStatus } from './sync-status.ts';
 export type LinkId = number;
 
 export interface PullSourcesShape {
-  /** addresses of the network source; 0 for none */
+  /** The number of addresses of the network source, or 0 if there is none. */
   readonly addresses: number;
   readonly archive: boolean;
 }
 
 /**
- * `staleMicros`: for how long the primary may have gone on beyond the told end; 0 from the primary itself. The SCN of a told
- * end is its closed SCN.
+ * `staleMicros`: how long the primary may have continued beyond the reported end; 0 from the primary itself. The SCN of
+ * a reported end is its closed SCN.
  */
 export type PullerInput =
   | { readonly kind: 'start'; readonly end: LogPosition }
@@ -31,7 +31,7 @@ export type PullerInput =
       readonly kind: 'connected';
       readonly link: LinkId;
       readonly epoch: RoleEpoch;
-      /** null while the source's log is not open */
+      /** Null while the source's log is not open. */
       readonly log: { readonly beginLsn: Lsn; readonly end: LogPosition } | null;
       readonly staleMicros: number;
       readonly wall: WallMicros;
@@ -68,7 +68,7 @@ export type PullerInput =
       readonly epoch: RoleEpoch;
       readonly wall: WallMicros;
     }
-  /** the shared link has confirmed the last heartbeat of a quiet subscription again; `wall` is when it was asked */
+  /** The shared link has confirmed a quiet subscription's last heartbeat again. `wall` is the time of its ping. */
   | {
       readonly kind: 'still-quiet';
       readonly link: LinkId;
@@ -76,7 +76,7 @@ export type PullerInput =
       readonly staleMicros: number;
       readonly wall: WallMicros;
     }
-  /** `isWatched`: `archive-changed` will come, so the archive need not be polled */
+  /** `isWatched`: `archive-changed` will follow, so the archive need not be polled. */
   | {
       readonly kind: 'archive-end';
       readonly read: number;
@@ -84,7 +84,7 @@ export type PullerInput =
       readonly isWatched?: boolean;
     }
   | { readonly kind: 'archive-changed' }
-  /** the archive states where the primary's log ended, and as of when */
+  /** The archive states where the primary's log ended, and as of when. */
   | {
       readonly kind: 'archive-closed';
       readonly end: ClosedEnd;
@@ -93,7 +93,7 @@ export type PullerInput =
     }
   | { readonly kind: 'archive-failed'; readonly read: number; readonly problem: PullProblem }
   | { readonly kind: 'written'; readonly end: LogPosition }
-  /** `end` is where the log stands after the failure */
+  /** `end` is the log's end after the failure. */
   | { readonly kind: 'write-failed'; readonly end: LogPosition; readonly problem: PullProblem }
   | { readonly kind: 'wake' };
 
@@ -110,9 +110,9 @@ export type PullerEffect =
     }
   | { readonly kind: 'write'; readonly chunk: LogChunk }
   | { readonly kind: 'source-end'; readonly end: SourceEnd }
-  /** a source is at a role epoch not known here before */
+  /** A source reported a role epoch that was not known here. */
   | { readonly kind: 'epoch'; readonly epoch: RoleEpoch }
-  /** replaces the wake asked for before; null for none */
+  /** Replaces the previous wake-up time. Null cancels it. */
   | { readonly kind: 'wake-at'; readonly at: MonoMs | null };
 
 export interface PullerOptions {
@@ -120,17 +120,17 @@ export interface PullerOptions {
   readonly recoveryUntil: Scn;
   readonly knownEpoch: RoleEpoch;
   readonly sourceEnd: SourceEnd | null;
-  /** 0 for no limit */
+  /** 0 means no limit. */
   readonly bandwidthBytesPerSecond: number;
-  /** decides the jitter of waiting times; any whole number */
+  /** Any integer. It seeds the jitter of retry delays. */
   readonly jitterSeed: number;
 }
 
 export interface PullerView {
   readonly status: SyncStatus;
-  /** why, for people */
+  /** A readable explanation of the status. */
   readonly comment: string;
-  /** the error behind it, where one keeps the log from coming */
+  /** The error that blocks log transport, if any. */
   readonly problem?: ErrorCode;
   readonly transport: 'network' | 'archive' | null;
   readonly received: LogPosition;
@@ -138,6 +138,6 @@ export interface PullerView {
   readonly recoveryUntil: Scn;
   readonly sourceEnd: SourceEnd | null;
   readonly knownEpoch: RoleEpoch;
-  /** the log at the source's last told end is all here */
+  /** The local log has reached the source's last reported end. */
   readonly synchronised: boolean;
 }

@@ -22,10 +22,10 @@ import { lagBehind, type SourceEnd, type StandbyLag, type SyncStatus } from './s
 
 /** A source reached over the network. */
 export interface NetworkSource {
-  /** for people; holds no secret */
+  /** A display name without secrets. */
   readonly name: string;
   readonly addresses: number;
-  /** Connects to the address of that number and logs in, telling the highest role epoch known here. */
+  /** Connects to the address with that index and logs in, reporting the highest role epoch known here. */
   connect(address: number, knownEpoch: RoleEpoch): Promise<PeerConnection>;
 }
 
@@ -46,8 +46,8 @@ export interface ArchiveSource {
   /** The archive's newest statement of where the primary's log ended, and as of when. The same object until it changes. */
   closedEnd?(): (ClosedEnd & { readonly epoch: RoleEpoch }) | null;
   /**
-   * Calls `onChange` when reading from `from` may have another result than before. Returns the cancel function, or null if
-   * the archive must be polled.
+   * Calls `onChange` when a read at `from` may have a new result. Returns a cancel function, or null if the archive
+   * must be polled.
    */
   watch?(from: LogPosition, onChange: () => void): (() => void) | null;
   close(): Promise<void>;
@@ -60,41 +60,41 @@ export interface PullSources {
 
 export interface StandbyPullerOptions {
   readonly log: LogRawWriter & LogReader & LogTailReader;
-  /** null pulls without applying (a standby that is being created) */
+  /** Null pulls without applying, for a standby that is being created. */
   readonly apply: LocalApply | null;
   readonly sources: PullSources;
   readonly recoveryUntil: Scn;
   readonly knownEpoch: RoleEpoch;
-  /** the last one stored by `onSourceEnd`, or null */
+  /** The last end stored by `onSourceEnd`, or null. */
   readonly sourceEnd: SourceEnd | null;
-  /** 0 for no limit */
+  /** 0 means no limit. */
   readonly bandwidthBytesPerSecond: number;
   readonly clock: Clock;
   readonly random: { fraction(): number };
   readonly logger: Logger;
-  /** What to store for a loss certificate: at most once a second, and when the source is lost. */
+  /** Stores the end for a loss certificate. Called at most once a second, and when the source is lost. */
   readonly onSourceEnd: (end: SourceEnd) => void;
-  /** A source told of a role epoch above `knownEpoch`. */
+  /** Called when a source reports a role epoch above `knownEpoch`. */
   readonly onEpoch: (epoch: RoleEpoch) => void;
-  /** The sync status is another. */
+  /** Called when the sync status changes. */
   readonly onStatus?: (() => void) | undefined;
-  /** The process must end: a failed disk or a broken invariant. */
+  /** Called on a disk failure or a broken invariant. The process must exit. */
   readonly onFatal: (error: unknown) => void;
 }
 
 export interface StandbyStatus {
   readonly status: SyncStatus;
   readonly comment: string;
-  /** the error behind it, where one keeps the log from coming */
+  /** The error that blocks log transport, if any. */
   readonly problem?: ErrorCode;
   readonly transport: 'network' | 'archive' | null;
   readonly lag: StandbyLag;
   readonly sourceEnd: SourceEnd | null;
-  /** has arrived here and continues what is durable */
+  /** The end of the received log, which continues the durable log. */
   readonly received: LogPosition;
-  /** durable here */
+  /** The end of the durable log. */
   readonly sync: LogPosition;
-  /** visible to readers here */
+  /** The position that local readers see. */
   readonly applied: AppliedPosition;
   readonly recoveryUntilScn: Scn;
   readonly knownEpoch: RoleEpoch;
@@ -124,7 +124,7 @@ export class StandbyPuller {
   #shown: SyncStatus | null = null;
   #storedEndAt: number | null = null;
   #unwatchArchive: (() => void) | null = null;
-  /** the archive's statement that the core got last */
+  /** The archive's closed end that was last passed to the core. */
   #archiveClosed: ClosedEnd | null = null;
 
   constructor(options: StandbyPullerOptions) {
@@ -183,7 +183,7 @@ export class StandbyPuller {
     }
   }
 
-  /** RECOVER STANDBY UNTIL: goes on, up to `scn`. Throws OBS_STANDBY_UNTIL_PASSED when later log is here already. */
+  /** RECOVER STANDBY UNTIL: pulls up to `scn`. Throws OBS_STANDBY_UNTIL_PASSED if later log has already arrived. */
   recoverUntil(scn: Scn): void {
     this.#refresh();
     const { received } = this.#core.view();
@@ -194,7 +194,7 @@ export class StandbyPuller {
     this.#archiveClosed = null;
   }
 
-  /** RECOVER STANDBY CANCEL: stops where it is. Resolves with the SCN it stands at. */
+  /** RECOVER STANDBY CANCEL: stops pulling, and resolves with the SCN reached. */
   async cancelRecovery(): Promise<Scn> {
     this.#refresh();
     this.#step({ kind: 'cancel' });
@@ -202,7 +202,7 @@ export class StandbyPuller {
     return this.#core.view().flushed.scn;
   }
 
-  /** A switchover needs everything applied: lets go of a delay; it comes back when the standby is told to pull again. */
+  /** Lifts the apply delay, since a switchover needs everything applied. It returns when pulling is restarted. */
   dropDelay(): void {
     this.#options.apply?.setDelay(0);
   }
@@ -283,7 +283,7 @@ export class StandbyPuller {
       const why = problem instanceof Error ? problem.message : 'unknown failure';
       return { status: 'NOT AVAILABLE', comment: `log apply stopped: ${why}` };
     }
-    // A write waits for room and does not fail, and the source is heard all the while.
+    // A stuck write waits for space instead of failing, and the source stays connected, so the core cannot see it.
     if (isStuck) {
       return {
         status: 'STANDBY LOG DISK IS FULL',
@@ -453,7 +453,7 @@ export class StandbyPuller {
     this.#step({ kind: 'link-lost', link, problem: pullProblem(error) });
   }
 
-  /** Reads take turns: when this one's comes, the archive may be no source any more, and closed. */
+  /** Reads are serialized. By this one's turn, the archive may have been replaced and closed. */
   async #readArchive(
     archive: ArchiveSource,
     { read, from, bytesMax }: Extract<PullerEffect, { kind: 'read-archive' }>,
@@ -494,7 +494,7 @@ export class StandbyPuller {
     }
   }
 
-  /** Hands a fatal error on; true if it was one. */
+  /** Reports a fatal error, and returns whether it was one. */
   #isFatal(error: unknown): boolean {
     const fatal = isFatal(error);
     if (fatal) this.#options.onFatal(error);

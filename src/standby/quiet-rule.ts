@@ -14,9 +14,9 @@ import {
   sourceSilenceMicros,
 } from './limits.ts';
 
-/** A source tenant, as each beat asks it. The calls must be cheap. */
+/** The state of a source tenant that each beat reads. The calls must be cheap. */
 export interface QuietSource {
-  /** changes with anything that a standby must be told */
+  /** The revision changes whenever a standby must be notified of something. */
   revision(): number;
   closedScn(): Scn;
   staleMicros(): number;
@@ -25,7 +25,7 @@ export interface QuietSource {
 /** What a subscription promised when it went quiet. */
 export interface QuietPromise {
   readonly revision: number;
-  /** the source is itself a standby */
+  /** The source is itself a standby. */
   readonly isRelayed: boolean;
 }
 

@@ -22,7 +22,7 @@ interface ServiceSource {
 
 export interface RestoreSource {
   readonly service: ServiceSource | null;
-  /** URI of an archive destination */
+  /** The URI of an archive destination. */
   readonly location: string | null;
   readonly delayMs: number;
 }
@@ -31,8 +31,8 @@ type Key = 'SERVICE' | 'USER' | 'PASSWORD' | 'LOCATION' | 'DELAY';
 const keys: readonly Key[] = ['SERVICE', 'USER', 'PASSWORD', 'LOCATION', 'DELAY'];
 
 /**
- * Reads the text. Null for a blank one: no source. Throws OBS_STANDBY_SOURCE_INVALID, which lists everything that is
- * wrong and repeats no value of PASSWORD.
+ * Parses the text, and returns null if it is blank. Throws OBS_STANDBY_SOURCE_INVALID, which lists every mistake and
+ * never repeats the password.
  */
 export function parseRestoreSource(text: string): RestoreSource | null {
   if (text.length > restoreSourceLengthMax) {
@@ -64,14 +64,14 @@ export function parseRestoreSource(text: string): RestoreSource | null {
   return { service, location, delayMs };
 }
 
-/** Whether a text that can be read says anything of the delay. */
+/** True if a valid text sets DELAY. */
 export const namesDelay = (text: string): boolean => readKeyValues(text, keys, []).has('DELAY');
 
 /** The text with secrets: for storage under encryption only. `parseRestoreSource` reads it back. */
 export const restoreSourceSecretText = (source: RestoreSource | null): string =>
   print(source, 'with secrets');
 
-/** The text for people: the password is `******`, the location has no keys. */
+/** The display text, with the password shown as `******` and the location without credentials. */
 export const restoreSourceText = (source: RestoreSource | null): string => print(source, 'without secrets');
 
 function print(source: RestoreSource | null, secrets: 'with secrets' | 'without secrets'): string {

@@ -13,12 +13,12 @@ export class RetryPause {
     this.#state = seed >>> 0;
   }
 
-  /** Milliseconds after that many failures in a row. */
+  /** Returns the delay in milliseconds after that many consecutive failures. */
   after(failures: number): number {
     return this.spread(backoffMs(failures - 1, retryFirstMs, retryMaxMs));
   }
 
-  /** Between three quarters and five quarters of it. */
+  /** Adds jitter of up to a quarter in either direction. */
   spread(ms: number): number {
     this.#state = (Math.imul(this.#state, 1_664_525) + 1_013_904_223) >>> 0;
     return ms * (0.75 + (this.#state / 0x1_0000_0000) * 0.5);

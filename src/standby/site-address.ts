@@ -5,7 +5,7 @@
 import { addressText, isLocalHost, type NetAddress, parseAddress } from '../base/address.ts';
 import { siteAddressesMax, siteAddressLengthMax } from '../base/limits.ts';
 
-/** As many of the nodes as the bounds allow; null when there is none. */
+/** Formats as many nodes as the limits allow. Returns null if there are none. */
 export function siteAddressText(addresses: readonly NetAddress[]): string | null {
   let text = '';
   for (const address of addresses.slice(0, siteAddressesMax)) {
@@ -16,7 +16,7 @@ export function siteAddressText(addresses: readonly NetAddress[]): string | null
   return text === '' ? null : text;
 }
 
-/** Undefined for a text that is no list of addresses. */
+/** Returns undefined if the text is not a list of addresses. */
 export function parseSiteAddress(text: string): readonly NetAddress[] | undefined {
   if (text.length > siteAddressLengthMax) return undefined;
   const addresses = text.split(';').map(part => parseAddress(part.trim()));
@@ -25,21 +25,18 @@ export function parseSiteAddress(text: string): readonly NetAddress[] | undefine
   return known.length === addresses.length ? known : undefined;
 }
 
-/**
- * The first address of a site that leads whoever uses it to their own machine: of loopback, or of a door that listens
- * everywhere. Another machine that kept it would ask itself for that site, or follow itself.
- */
+/** Returns the first loopback or wildcard address of a site. Another machine that used it would connect to itself. */
 export const ownMachineAddress = (text: string | null): string | undefined =>
   parseSiteAddress(text ?? '')
     ?.filter(({ host }) => isLocalHost(host))
     .map(addressText)[0];
 
-/** One node in common makes it the same site: its list grows and shrinks with its cluster. */
+/** One common node is enough, because a site's list grows and shrinks with its cluster. */
 export function isSameSite(one: readonly NetAddress[], other: readonly NetAddress[]): boolean {
   return one.some(address => isAmong(address, other));
 }
 
-/** Those of both, each once, in that order. */
+/** Concatenates the lists without duplicates. */
 export function joinAddresses(
   first: readonly NetAddress[],
   then: readonly NetAddress[],

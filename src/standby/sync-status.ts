@@ -26,13 +26,13 @@ export type SyncStatus =
   | 'STANDBY IN THROTTLING'
   | 'NOT AVAILABLE';
 
-/** Both null where nothing is known of the source. */
+/** Both values are null if nothing is known about the source. */
 interface LagPair {
   readonly bytes: number | null;
   readonly seconds: number | null;
 }
 
-/** `datumTime` is when the source was last heard, on this site's wall clock; null before the first time. */
+/** `datumTime` is the last contact with the source, on this site's wall clock, or null before the first. */
 export interface StandbyLag {
   readonly transport: LagPair;
   readonly flush: LagPair;
@@ -40,7 +40,7 @@ export interface StandbyLag {
   readonly datumTime: WallMicros | null;
 }
 
-/** The last end a source told with its closed SCN, and when this site heard it (its own wall clock). Kept for the loss certificate. */
+/** The source's last reported end with its closed SCN, and its local arrival time. The loss certificate uses it. */
 export interface SourceEnd {
   readonly lsn: Lsn;
   readonly scn: Scn;
@@ -49,8 +49,8 @@ export interface SourceEnd {
 }
 
 /**
- * The source's end after it has told `end` at `wall`. A source that is a standby still responds when it has long lost the
- * primary, which was last heard `staleMicros` ago. What was known of the primary's end in this epoch stays known.
+ * Returns the source's end after it reported one at `wall`. A relaying standby still responds long after it lost the
+ * primary, with which its last contact was `staleMicros` ago. A later end already known in this epoch is kept.
  */
 export function sourceEndTold(
   known: SourceEnd | null,
@@ -62,7 +62,7 @@ export function sourceEndTold(
   if (staleMicros === 0 || known === null || known.epoch < epoch)
     return { lsn, scn, wall: wallMicros(heard), epoch };
   if (lsn < known.lsn) return known;
-  // The same statement again corrects one that was delayed on its way. A longer delay would have ended the connection.
+  // A repeated report corrects the time of a delayed one. A longer delay would have closed the connection.
   const delayMs = lsn === known.lsn && scn === known.scn ? (known.wall - heard) / 1_000 : 0;
   const wasDelayed = delayMs > heartbeatJitterMs && delayMs <= peerSilenceMs;
   const time = wallMicros(wasDelayed ? heard : Math.max(heard, Math.min(known.wall, wall)));
@@ -70,9 +70,9 @@ export function sourceEndTold(
 }
 
 /**
- * The source's end after an archive has shown `end` at `wall`. An archive may have less than is known, and responds when the
- * primary is long dead: the primary was heard at the SCN of that end. Its clock may be ahead of this one, so only an end
- * that was not known before moves that time.
+ * Returns the source's end after an archive showed one at `wall`. An archive may lag, and still responds when the
+ * primary is long dead, so the last contact is the SCN of that end. The primary's clock may be ahead of this one, so
+ * only a new end advances that time.
  */
 export function sourceEndArchived(
   known: SourceEnd | null,
@@ -84,7 +84,7 @@ export function sourceEndArchived(
   return { lsn, scn, wall: wallMicros(Math.max(known?.wall ?? 0, Math.min(scn, wall))), epoch };
 }
 
-/** Each with its closed SCN, so that the first commit after a quiet period does not make that period look like lag. */
+/** Each position has its closed SCN, so that the first commit after a quiet period does not make it look like lag. */
 export interface StagePositions {
   readonly received: Pick<LogPosition, 'lsn' | 'scn'>;
   readonly flushed: Pick<LogPosition, 'lsn' | 'scn'>;
@@ -95,8 +95,8 @@ const unknown: LagPair = { bytes: null, seconds: null };
 export const unknownLag: StandbyLag = { transport: unknown, flush: unknown, apply: unknown, datumTime: null };
 
 /**
- * Log beyond what was told last came from a primary as well: from this site, while it was one. Other log has the time of the
- * primary's clock, which may be ahead of this one: it does not tell when the primary was heard.
+ * Log beyond the last reported end counts as contact: this site wrote it while it was primary. Other log does not,
+ * because it carries the time of the primary's clock, which may be ahead of this one.
  */
 function primaryHeard(source: SourceEnd, flushed: StagePositions['flushed'], now: WallMicros): WallMicros {
   if (flushed.lsn <= source.lsn) return source.wall;
@@ -104,8 +104,8 @@ function primaryHeard(source: SourceEnd, flushed: StagePositions['flushed'], now
 }
 
 /**
- * For how long the primary may have gone on beyond the end of this log, as a standby tells its own standbys. Of a source that
- * was never heard the log is the only word.
+ * Returns how long the primary may have continued beyond this log's end, which a standby reports downstream. Without
+ * any contact with the source, the log's own SCN is used.
  */
 export function staleSince(
   source: SourceEnd | null,

@@ -12,9 +12,9 @@ import { snapshotHoldMs } from '../limits.ts';
 import type { AckPositions } from './peer-connection.ts';
 import type { FollowerView, PeerIdentity } from './peer-tenant.ts';
 
-/** The connection that speaks for a follower. */
+/** A downstream standby's current connection. */
 export interface FollowerSession {
-  /** It speaks for the follower no longer: ends the connection, telling why. */
+  /** Closes the connection and sends the reason. */
   dismiss(why: string): void;
   /** A quiet follower sends no acknowledgements: reports the last beat in their place. */
   refresh(): void;
@@ -37,10 +37,12 @@ export class FollowerRegistry {
   readonly #clock: Clock;
   readonly #holdBytesMax: () => number;
   readonly #followers = new Map<string, Follower>();
-  /** the watch over the growth of the log that is kept */
+  /** The listener that watches the growth of the retained log. */
   #watch: { readonly log: LogReader; readonly end: () => void } | null = null;
 
-  /** @param holdBytesMax the most log kept for anybody: less than the log disk, or a standby could stop its primary */
+  /**
+   * @param holdBytesMax the retention limit; it must be below the log disk's size, or a standby could stop its primary
+   */
   constructor(clock: Clock, holdBytesMax: () => number) {
     this.#clock = clock;
     this.#holdBytesMax = holdBytesMax;
@@ -62,7 +64,7 @@ export class FollowerRegistry {
     }));
   }
 
-  /** Keeps log from `from` on for a standby that is being created, until it subscribes or does not for long. */
+  /** Retains log from `from` for a standby that is being created, until it subscribes or times out. */
   holdForSnapshot(peer: PeerIdentity, log: LogReader, from: Lsn): LogHold {
     const follower = this.#enter(peer);
     this.#keep(follower, log, from);
@@ -91,14 +93,14 @@ export class FollowerRegistry {
   acked(peer: PeerIdentity, session: FollowerSession, positions: AckPositions, endLsn: Lsn): void {
     const follower = this.#followers.get(keyOf(peer));
     if (follower === undefined || follower.session !== session) return;
-    // A follower cannot have more than there is; what it says only decides what is kept for it.
+    // Impossible positions are ignored. A standby's report decides only how much log is retained for it.
     if (positions.flushedLsn > endLsn || positions.flushedLsn < follower.ackedLsn) return;
     this.#note(follower, positions);
     follower.hold?.advance(positions.flushedLsn);
     follower.heldFrom = positions.flushedLsn;
   }
 
-  /** Raises the follower's SCNs to a closed SCN. `heard`: when it was last known to be there. */
+  /** Raises the standby's SCNs to a closed SCN. `heard`: when it was last known to be reachable. */
   closedAt(peer: PeerIdentity, session: FollowerSession, end: ClosedEnd, heard?: WallMicros): void {
     const follower = this.#followers.get(keyOf(peer));
     if (follower === undefined || follower.session !== session) return;
@@ -107,7 +109,7 @@ export class FollowerRegistry {
     follower.ackedTime = heard ?? follower.ackedTime;
   }
 
-  /** It does not subscribe, for the log that it lacks is gone here: it is left to an archive until it can. */
+  /** Records a standby that needs recycled log. It reads an archive until it can subscribe. */
   leftBehind(peer: PeerIdentity, positions: AckPositions, endLsn: Lsn): void {
     if (positions.flushedLsn > endLsn) return;
     const follower = this.#enter(peer);
@@ -122,12 +124,12 @@ export class FollowerRegistry {
     follower.release = this.#clock.after(followerHoldMs, () => this.#drop(follower));
   }
 
-  /** Less log may be kept than before: it goes now, for a log that has become full does not grow. */
+  /** Applies a lowered retention limit at once, because a full log does not grow to trigger the check. */
   holdLess(): void {
     if (this.#watch !== null) this.#dropFarBehind(this.#watch.log.state().end.lsn);
   }
 
-  /** Releases everything and cuts who is connected; the tenant is being closed. */
+  /** Releases all log and disconnects all standbys when the tenant closes. */
   close(): void {
     const followers = [...this.#followers.values()];
     this.#followers.clear();
@@ -177,7 +179,7 @@ export class FollowerRegistry {
       if (entry[1].session !== null) continue;
       if (oldest === undefined || (entry[1].ackedTime ?? 0) < (oldest[1].ackedTime ?? 0)) oldest = entry;
     }
-    // All are connected: the first to have come makes room.
+    // If all are connected, the one that registered first is evicted.
     oldest ??= this.#followers.entries().next().value;
     if (oldest === undefined) return;
     this.#drop(oldest[1]);

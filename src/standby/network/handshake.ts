@@ -29,18 +29,18 @@ export const peerVersionMax = 2;
 
 const saltBytesMax = 64;
 
-/** What logs a peer in: a password, or the keys that a server learned from a peer's login. */
+/** A login credential: a password, or the keys that a server learned from a remote site's login. */
 export type PeerCredential =
   | { readonly kind: 'password'; readonly user: string; readonly password: string }
   | ({ readonly kind: 'keys'; readonly user: string } & ScramKeys);
 
-/** Keys of the frames after a login, one a direction. */
+/** The frame keys after a login, one for each direction. */
 export interface ChannelKeys {
   readonly fromClient: Uint8Array;
   readonly fromServer: Uint8Array;
 }
 
-/** The version both sides speak, or the error that neither does. */
+/** Returns the highest version that both sides support, or an error if there is none. */
 export function agreeVersion(hello: Pick<Hello, 'versionMin' | 'versionMax'>): number | ObError {
   const version = Math.min(hello.versionMax, peerVersionMax);
   if (version >= Math.max(hello.versionMin, peerVersionMin)) return version;
@@ -51,8 +51,8 @@ export function agreeVersion(hello: Pick<Hello, 'versionMin' | 'versionMax'>): n
 }
 
 /**
- * The error for a peer that could not be asked or followed at the address it tells. Each end looks at the other's before
- * anything rests on it: roles change, and a restarted primary asks whoever followed it.
+ * Returns an error if the remote site advertises an address that this machine cannot use. Both ends check this at
+ * login, because roles change and a restarted primary queries its former standbys.
  */
 export function addressRefusal(
   peer: { readonly site: string; readonly address: string | null },
@@ -62,7 +62,7 @@ export function addressRefusal(
   return told === undefined ? undefined : new ObError('OBS_PEER_ADDRESS_LOCAL', { site: peer.site, told });
 }
 
-/** Checks a challenge before anything is computed for it: a server must not choose weak or endless work. */
+/** Validates a challenge before any key is derived, so that a server cannot demand weak or endless work. */
 export function challengeProblem(hello: Hello, challenge: Challenge): string | undefined {
   const salt = Buffer.from(challenge.salt, 'base64');
   if (challenge.version < hello.versionMin || challenge.version > hello.versionMax)
@@ -119,7 +119,7 @@ export function acceptProof(
   };
 }
 
-/** A verifier that no password fits, the same each time for the same name: unknown users look like known ones. */
+/** Returns a verifier that no password matches. It is stable for each name, so unknown users look like known ones. */
 export function decoyVerifier(
   secret: Uint8Array,
   tenant: string,

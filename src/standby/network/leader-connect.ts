@@ -13,15 +13,15 @@ import { connectPeer, type PeerConnectOptions } from './log-client.ts';
 import type { PeerConnection } from './peer-connection.ts';
 
 export interface LeaderConnectOptions extends Omit<PeerConnectOptions, 'address'> {
-  /** tried in this order */
+  /** The addresses are tried in this order. */
   readonly addresses: readonly NetAddress[];
-  /** runs a login when its turn has come; the wait does not count towards the time limit */
+  /** Queues a login. The wait does not count towards the time limit. */
   readonly inTurn?:
     | ((address: NetAddress, login: () => Promise<PeerConnection>) => Promise<PeerConnection>)
     | undefined;
 }
 
-/** Throws what `connectPeer` throws: of the node that told most, when none leads. OBS_PEER_NOT_LEADER if none does yet. */
+/** If no node leads, throws the most informative error of `connectPeer`: OBS_PEER_NOT_LEADER during an election. */
 export async function connectLeader(options: LeaderConnectOptions): Promise<PeerConnection> {
   const { addresses, clock, inTurn, timeoutMs = peerHandshakeTimeoutMs, ...login } = options;
   let deadline = clock.now() + timeoutMs;
@@ -32,7 +32,7 @@ export async function connectLeader(options: LeaderConnectOptions): Promise<Peer
     const address = must(waiting.shift(), 'an address to try');
     if (isAmong(address, asked)) continue;
     asked.push(address);
-    // A node that swallows what it gets must leave time for the others.
+    // An unresponsive node must leave time for the others.
     const leftMs = Math.floor((deadline - clock.now()) / (waiting.length + 1));
     if (leftMs <= 0) break;
     const queuedAt = clock.now();
@@ -55,7 +55,7 @@ export async function connectLeader(options: LeaderConnectOptions): Promise<Peer
 const mayLeadElsewhere = (error: ObError): boolean =>
   error.kind === 'not-leader' || error.kind === 'unavailable' || error.kind === 'unknown';
 
-/** Where a node that does not lead says that its leader is. */
+/** Returns the leader's address from a node's redirect. */
 function leaderHint(error: ObError): readonly NetAddress[] {
   const { leader } = error.details;
   if (error.code !== 'OBS_PEER_NOT_LEADER' || typeof leader !== 'string') return [];

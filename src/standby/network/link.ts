@@ -1,10 +1,10 @@
 /**
- * A link: a connection between two servers that carries the sessions of many tenants, each as a numbered stream. This file
- * has what both ends share.
+ * A link: a connection between two servers that carries the sessions of many tenants, each as a numbered stream. This
+ * file has what both ends share.
  *
- * A link has no login. Its frames are authenticated with keys from an ephemeral key exchange, and its id is derived from the
- * same secret. A session that has logged in names that id when it moves here, which proves to both ends that nobody stands
- * between them (channel binding). Each tenant's messages are thus as authentic as on its own connection.
+ * A link has no login. Its frames are authenticated with keys from an ephemeral key exchange, and its id is derived
+ * from the same secret. An authenticated session names that id when it moves here, which proves to both ends that there
+ * is no man in the middle (channel binding). Each tenant's messages are thus as authentic as on its own connection.
  */
 import { createECDH } from 'node:crypto';
 import { ObError } from '../../base/errors.ts';
@@ -77,7 +77,7 @@ export class LinkStream {
 
 export abstract class Link {
   readonly id: string;
-  /** false for a link that one busy tenant has to itself */
+  /** False for a link that is dedicated to one busy tenant. */
   readonly isShared: boolean;
   protected readonly channel: PeerChannel;
   protected readonly clock: Clock;
@@ -110,12 +110,12 @@ export abstract class Link {
     return stream;
   }
 
-  /** Forgets a stream without telling the other end. */
+  /** Forgets a stream without notifying the other end. */
   release(stream: LinkStream): void {
     this.streams.delete(stream.id);
   }
 
-  /** For the owner of the channel: a message came. */
+  /** The channel's owner calls this for each message. */
   message(message: PeerMessage): void {
     if (message.kind === 'carried') {
       const stream = this.streams.get(message.stream);
@@ -132,7 +132,7 @@ export abstract class Link {
     }
   }
 
-  /** For the owner of the channel: it ended. */
+  /** The channel's owner calls this when it closes. */
   closed(error: ObError): void {
     this.#timer.cancel();
     const streams = [...this.streams.values()];

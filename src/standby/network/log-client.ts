@@ -31,28 +31,28 @@ export interface PeerConnectOptions {
   readonly random: Random;
   readonly address: NetAddress;
   readonly tls?: ClientTls;
-  /** who this side is */
+  /** The identity of this side. */
   readonly cluster: string;
   readonly site: string;
-  /** where this site's own peer port is reached, as host:port, or null */
+  /** This site's peer address as host:port, or null. */
   readonly advertise: string | null;
   readonly localTenant: string;
-  /** the tenant there */
+  /** The tenant's name at the remote site. */
   readonly tenant: string;
   readonly credential: PeerCredential;
-  /** refuses a tenant of another incarnation; null accepts any (a standby that is being created) */
+  /** The expected incarnation. Null accepts any, for a standby that is being created. */
   readonly incarnation: string | null;
-  /** highest role epoch known here; a primary with a lower one is fenced by being told */
+  /** The highest role epoch known here. Sending it fences a primary with a lower one. */
   readonly knownEpoch: RoleEpoch;
   readonly timeoutMs?: number;
-  /** told who answered, once it has proved itself */
+  /** Called with the server's identity once it is authenticated. */
   readonly onPeer?: (peer: { readonly site: string; readonly cluster: string }) => void;
 }
 
 /** Deriving keys is slow by design, and a role change logs in many times with the same password. */
 const derivedKeys = new WeakMap<PeerCredential, ScramKeys>();
 
-/** Messages of a login in the order they come, one waited for at a time. */
+/** Buffers the messages of a login for a single reader. */
 class LoginInbox {
   #arrived: { message: PeerMessage; payload: Uint8Array }[] = [];
   #failure: ObError | null = null;
@@ -68,7 +68,7 @@ class LoginInbox {
     this.#wake?.();
   }
 
-  /** Gives what came after the login, and the end if it came, to the connection. */
+  /** Passes the messages that followed the login, and any close, to the connection. */
   handOver(connection: PeerConnection): void {
     for (const { message } of this.#arrived.splice(0)) connection.channel.received(null, message);
     if (this.#failure !== null) connection.channel.lost(null, this.#failure);
@@ -88,9 +88,9 @@ class LoginInbox {
 }
 
 /**
- * Throws OBS_PEER_UNREACHABLE, OBS_PEER_TIMEOUT or OBS_PEER_CLOSED where nobody has answered; else OBS_PEER_TLS,
- * OBS_PEER_BROKE_OFF, OBS_PEER_ACCESS_DENIED, OBS_PEER_NO_SUCH_TENANT, OBS_PEER_VERSION, OBS_PEER_INCARNATION,
- * OBS_PEER_ADDRESS_LOCAL, OBS_PEER_PROTOCOL, and what a server refuses with.
+ * Throws OBS_PEER_UNREACHABLE, OBS_PEER_TIMEOUT or OBS_PEER_CLOSED if there was no response. Otherwise throws
+ * OBS_PEER_TLS, OBS_PEER_BROKE_OFF, OBS_PEER_ACCESS_DENIED, OBS_PEER_NO_SUCH_TENANT, OBS_PEER_VERSION,
+ * OBS_PEER_INCARNATION, OBS_PEER_ADDRESS_LOCAL, OBS_PEER_PROTOCOL or the server's refusal.
  */
 export async function connectPeer(options: PeerConnectOptions): Promise<PeerConnection> {
   const { net, clock, address, tls, timeoutMs = peerHandshakeTimeoutMs } = options;
@@ -184,7 +184,7 @@ async function login(
           );
     derivedKeys.set(credential, keys);
   } else {
-    // The user's password was changed since these keys were learned: they prove nothing any more.
+    // Keys that do not fit were learned before a password change, and are no longer valid.
     if (!keysFitChallenge(credential, challenge)) throw denied();
     keys = credential;
   }

@@ -44,19 +44,21 @@ export interface LogServerOptions {
   readonly tls?: ServerTls;
   readonly cluster: string;
   readonly site: string;
-  /** where other sites reach this one, as host:port, or null */
+  /** Returns this site's peer address as host:port, or null. */
   readonly advertise: () => string | null;
   readonly directory: PeerDirectory;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
-  /** log kept for a follower that lags; well below what the log disk of a tenant holds. Tell `holdLess` when it falls. */
+  /**
+   * The log retained for a lagging standby, well below the size of a tenant's log disk. Call `holdLess` if it falls.
+   */
   readonly followerHoldBytesMax?: () => number;
-  /** a broken invariant or a failed disk came up while serving a peer: the process must end */
+  /** Called on a broken invariant or a disk failure while serving a remote site. The process must exit. */
   readonly onFatal: (error: unknown) => void;
 }
 
-/** How far a login has come. */
+/** The state of a login. */
 type Login =
   | { readonly kind: 'hello' }
   | { readonly kind: 'verifying' }
@@ -75,11 +77,11 @@ export class LogServer {
   readonly #options: LogServerOptions;
   readonly #decoySecret: Uint8Array;
   readonly #channels = new Set<PeerChannel>();
-  /** by incarnation: a tenant dropped and made again has other followers */
+  /** Keyed by incarnation, because a tenant that is dropped and recreated has different standbys. */
   readonly #followers = new Map<string, FollowerRegistry>();
   readonly #links = new Map<string, ServedLink>();
   #listener: Listener | null = null;
-  /** not logged in yet, oldest first */
+  /** The unauthenticated connections, oldest first. */
   readonly #strangers = new Set<PeerChannel>();
   #snapshots = 0;
 
@@ -93,7 +95,7 @@ export class LogServer {
     const { net, address, tls } = this.#options;
     const listener = await net.listen(
       address,
-      // Those beyond the limit are told of it.
+      // The extra capacity lets connections beyond the limit receive an error.
       { connectionsMax: peerConnectionsMax + peerHandshakesMax, ...(tls === undefined ? {} : { tls }) },
       connection => this.#accept(connection),
     );
@@ -101,7 +103,7 @@ export class LogServer {
     return listener.address;
   }
 
-  /** Stops listening and cuts every peer. */
+  /** Stops listening and closes every connection. */
   async stop(): Promise<void> {
     const closing = this.#listener?.close();
     this.#listener = null;
@@ -122,13 +124,13 @@ export class LogServer {
     return this.#followers.get(incarnation)?.view() ?? [];
   }
 
-  /** The tenant is closed or dropped: cuts its followers and lets go of the log kept for them. */
+  /** Disconnects the standbys of a closed or dropped tenant, and releases the log retained for them. */
   forget(incarnation: string): void {
     this.#followers.get(incarnation)?.close();
     this.#followers.delete(incarnation);
   }
 
-  /** `followerHoldBytesMax` may have fallen: lets go of the log beyond it. */
+  /** Releases the log beyond `followerHoldBytesMax`. Call when that limit may have fallen. */
   holdLess(): void {
     for (const followers of this.#followers.values()) followers.holdLess();
   }
@@ -186,7 +188,7 @@ export class LogServer {
           this.#links.delete(login.link.id);
           login.link.closed(error);
         } else {
-          // Every search for a leader is refused by the other servers.
+          // Non-leaders refuse a login during every search for the leader, so that is logged at debug level.
           const level = isLeaderless(error) ? 'debug' : 'info';
           const context = { remote: channel.remoteAddress, code: error.code, error: error.message };
           logger[level](context, 'peer login failed');
@@ -236,7 +238,7 @@ export class LogServer {
     return { kind: 'link', link };
   }
 
-  /** A login takes milliseconds: under a flood the one that has waited longest goes, and peers that log in get through. */
+  /** A login takes milliseconds, so under a flood evicting the oldest one lets legitimate sites through. */
   #makeRoom(): void {
     if (this.#strangers.size < peerHandshakesMax) return;
     const [oldest] = this.#strangers;
@@ -262,7 +264,7 @@ export class LogServer {
   async #hello(channel: PeerChannel, hello: Hello, payload: Uint8Array): Promise<Login> {
     const version = agreeVersion(hello);
     if (version instanceof ObError) throw version;
-    // That a tenant is not here is told: a standby whose source was dropped must be able to say so.
+    // A missing tenant is reported before login, so that a standby can tell that its source was dropped.
     if (this.#options.directory.find(hello.tenant) === undefined) {
       throw new ObError('OBS_PEER_NO_SUCH_TENANT', { tenant: hello.tenant, address: 'this site' });
     }
@@ -336,7 +338,7 @@ export class LogServer {
       );
       tenant.epochSeen(hello.knownEpoch, peer);
     }
-    // Its epoch counts all the same: whoever may have been promoted is heard.
+    // The refused site's epoch still counts, because it may have been promoted.
     if (refusal !== undefined) throw refusal;
     channel.send({ kind: 'described', id: 0, peer: described });
     const isKnown = tenant.peerSeen(peer, { kind: 'keys', user: hello.user, ...accepted.keys });

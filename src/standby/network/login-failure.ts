@@ -24,7 +24,7 @@ interface Attempt {
   readonly tls?: ClientTls;
 }
 
-/** Of a connection that was made. `hasSpoken`: a byte came over it. */
+/** Classifies a failure after the connection was established. `hasSpoken`: at least one byte arrived. */
 export async function notLoggedIn(
   { net, clock, address, tls }: Attempt,
   error: ObError,
@@ -41,7 +41,7 @@ export async function notLoggedIn(
   return new ObError('OBS_PEER_TLS', { address: shown(address), why }, error);
 }
 
-/** A server that checks certificates closes without a word when it does not accept one. */
+/** A server that rejects a client certificate closes the connection without an error message. */
 function ownCertificate(tls: ClientTls | undefined, clock: Clock): string {
   if (tls?.own === undefined) return '';
   const { validToDate } = new X509Certificate(tls.own.certificate);
@@ -49,7 +49,7 @@ function ownCertificate(tls: ClientTls | undefined, clock: Clock): string {
   return `; the certificate of this server, which ${verb} ${validToDate.toISOString()}, may have been rejected`;
 }
 
-/** A server that wants TLS closes without a word when somebody speaks without. */
+/** A server that requires TLS closes a plain connection without an error message. */
 async function speaksTls(net: Net, address: NetAddress, timeoutMs: number): Promise<boolean> {
   try {
     const connection = await net.connect(address, { timeoutMs, tls: {} });

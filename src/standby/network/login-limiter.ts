@@ -12,7 +12,7 @@ import { checkLoginsMax } from '../limits.ts';
 interface Line {
   running: number;
   responses: number;
-  /** at most a few for each tenant */
+  /** Each tenant adds at most a few entries. */
   readonly waiting: (() => void)[];
 }
 

@@ -18,22 +18,22 @@ import type { Connection } from '../../platform/net.ts';
 import type { ChannelKeys } from './handshake.ts';
 
 export interface PeerChannelEvents {
-  /** `payload` is what `message` was decoded from, without the MAC */
+  /** `payload` is the encoded form of `message`, without the MAC. */
   onMessage(message: PeerMessage, payload: Uint8Array): void;
-  /** Once, whatever ended it. */
+  /** Called once, whatever closed the channel. */
   onClosed(error: ObError): void;
 }
 
 export class PeerChannel {
-  /** lowers the limit of every frame type, for a link that nobody has authenticated yet */
+  /** Lowers the limit of every frame type, for a link that is not authenticated yet. */
   frameBytesMax = Number.POSITIVE_INFINITY;
   readonly #connection: Connection;
   readonly #frames: SealedFrames;
   readonly #events: PeerChannelEvents;
   #open = true;
-  /** a welcome came: the frame after it carries a MAC, so nothing is read until the keys are set */
+  /** Reading is paused after a welcome until the keys are set, because the next frame carries a MAC. */
   #held = false;
-  /** counts bytes that came, so that an owner's timer can see silence */
+  /** Counts the received bytes, so that the owner's timer can detect silence. */
   #receivedBytes = 0;
 
   constructor(connection: Connection, events: PeerChannelEvents) {
@@ -104,7 +104,7 @@ export class PeerChannel {
     return payload[0] ?? new Uint8Array();
   }
 
-  /** Tells the other end why, then closes after the message was sent. */
+  /** Sends the error to the other end, then closes. */
   refuse(error: ObError, id = 0): void {
     this.send(errorMessage(id, error));
     this.end(error);
@@ -138,7 +138,7 @@ export class PeerChannel {
     this.#events.onMessage(message, payload);
   }
 
-  /** Told to the other end: whoever is cut without a word takes this site for gone. */
+  /** The error is sent, because a site that is disconnected without one assumes that this site is down. */
   #broken(what: string): void {
     this.refuse(new ObError('OBS_PEER_PROTOCOL', { address: this.#connection.remoteAddress, what }));
   }

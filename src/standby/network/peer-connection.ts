@@ -29,9 +29,9 @@ interface Waiting {
 }
 
 export class PeerConnection {
-  /** what the server said of the tenant at login */
+  /** The server's description of the tenant at login. */
   readonly peer: PeerDescription;
-  /** for the owner of the login's connection, which passes on its messages and its end */
+  /** The owner of the login's connection forwards its messages and its close to this channel. */
   readonly channel: SessionChannel;
   readonly #clock: Clock;
   readonly #waiting = new Map<number, Waiting>();
@@ -40,7 +40,7 @@ export class PeerConnection {
   #links: ServerLinks | null = null;
   #onQuietChange: ((peer: PeerDescription | null) => void) | null = null;
   #keepsAwake = false;
-  /** the source has accepted the subscription, and knows `keep-awake` */
+  /** The source has accepted the subscription, and supports `keep-awake`. */
   #canQuiesce = false;
   #snapshot: { readonly id: number; readonly download: SnapshotDownload } | null = null;
   #closed: ObError | null = null;
@@ -79,7 +79,7 @@ export class PeerConnection {
     this.#stream?.refresh();
   }
 
-  /** Asks for keep-alive entries, or no longer. A source of an earlier release always has them. */
+  /** Turns keep-alive entries on or off. A source of an earlier release always writes them. */
   keepAwake(isOn: boolean): void {
     if (isOn !== this.#keepsAwake && this.#canQuiesce) this.channel.send({ kind: 'keep-awake', isOn });
     this.#keepsAwake = isOn;
@@ -137,7 +137,7 @@ export class PeerConnection {
     }
   }
 
-  /** Tells what is durable and visible here, and lets the source send `creditBytes` more. */
+  /** Reports the durable and visible positions, and lets the source send `creditBytes` more. */
   ack(positions: AckPositions, creditBytes: number): void {
     this.channel.send({ kind: 'ack', ...positions, creditBytes });
   }
@@ -246,7 +246,7 @@ export class PeerConnection {
 
   #answered(id: number, message: PeerMessage): void {
     const waiting = this.#waiting.get(id);
-    // An answer nobody waits for any more came after its time limit.
+    // The response arrived after its timeout.
     if (waiting === undefined) return;
     this.#waiting.delete(id);
     waiting.timer?.cancel();
@@ -275,7 +275,7 @@ export class PeerConnection {
     stream?.end(error);
   }
 
-  /** A source that says nothing for long is gone, whatever TCP believes. */
+  /** Closes the connection after a long silence, even if TCP still considers it open. */
   #watchSilence(heardBytes: number, heardAt: number): void {
     this.#clock.after(peerSilenceMs / 4, () => {
       if (this.#closed !== null || this.#stream === null || this.channel.link !== null) return;
@@ -306,7 +306,7 @@ export class PeerConnection {
   }
 }
 
-/** The error a peer told of. Its failed disk and its bugs are its own: here they are only a peer that cannot do it. */
+/** Converts a remote error. A remote disk failure or bug becomes OBS_PEER_FAILED, so that it is not fatal here. */
 export function peerError(message: PeerMessageOf<'error'>): ObError {
   const error = reviveError(message);
   if (error.kind !== 'disk' && error.kind !== 'bug') return error;

@@ -10,13 +10,13 @@ import type { ScramVerifier } from '../../codec/scram.ts';
 import type { QuietSource } from '../quiet-rule.ts';
 import type { PeerCredential } from './handshake.ts';
 
-/** A peer that has proven its user's password. */
+/** An authenticated remote site. */
 export interface PeerIdentity {
   readonly cluster: string;
   readonly site: string;
-  /** where its own peer port is reached, as host:port, or null */
+  /** Its peer address as host:port, or null. */
   readonly address: string | null;
-  /** its own name for the tenant */
+  /** Its own name for the tenant. */
   readonly localTenant: string;
   readonly tenant: string;
   readonly user: string;
@@ -50,29 +50,31 @@ export type PeerTenantState = Pick<
 
 export interface PeerTenant {
   readonly name: string;
-  /** the same on every site of this tenant, for ever */
+  /** The incarnation is the same at every site of this tenant, and never changes. */
   readonly incarnation: string;
-  /** null while the tenant is being created or recovered */
+  /** Null while the tenant is being created or recovered. */
   readonly log: (LogReader & LogTailReader) | null;
   state(): PeerTenantState;
-  /** why nobody may copy the log or the database: a newer primary may not have all of it, or its leader has changed; else null */
+  /**
+   * Returns an error if the log and database may not be copied: a newer primary may lack part, or the leader changed.
+   */
   refusal(): ObError | null;
-  /** without it, subscriptions never go quiet */
+  /** Without this, subscriptions never go quiet. */
   readonly quiet?: QuietSource;
   /** A standby needs keep-alive entries until the returned function is called. */
   keepAwake?(): () => void;
   openSnapshot(): Promise<SnapshotSource>;
-  /** A request of the role manager at the peer's site. `body` is unchecked JSON; so is the answer. */
+  /** Handles a request from the remote role manager. `body` and the response are unvalidated JSON. */
   control(op: string, body: unknown, peer: PeerIdentity): Promise<unknown>;
-  /** The peer subscribes to this log, and has it durably up to there. */
+  /** Reports that a subscriber has this log durably up to `position`. */
   acked?(peer: PeerIdentity, position: { readonly lsn: Lsn; readonly scn: Scn }): void;
-  /** The log had no entry after that LSN up to that SCN. This is no sign of life from the peer. */
+  /** Reports that the log had no entry after that LSN up to that SCN. It does not show that the standby is alive. */
   closedAt?(peer: PeerIdentity, position: { readonly lsn: Lsn; readonly scn: Scn }): void;
-  /** The peer knows of a role epoch above this tenant's: another site has been opened. */
+  /** Reports that the remote site knows a higher role epoch, so another site has been promoted. */
   epochSeen(epoch: RoleEpoch, peer: PeerIdentity): void;
   /**
-   * The peer logged in; with the keys this site can log in there (the users are the same, the database is physical). Rejects
-   * when it may not follow: nobody would ask it whether it was promoted.
+   * Records a login. The keys let this site log in there, because physical replication gives both the same users.
+   * Rejects if the site may not follow, since no restart check would ask it whether it was promoted.
    */
   peerSeen(peer: PeerIdentity, credential: Extract<PeerCredential, { kind: 'keys' }>): Promise<void>;
 }
@@ -81,25 +83,25 @@ export interface PeerDirectory {
   /** Throws OBS_PEER_NOT_READY for a tenant that is here and not open. */
   find(tenant: string): PeerTenant | undefined;
   /**
-   * The verifier of a user that may replicate, or undefined for one that is missing, locked or may not. `loopback` says
-   * that the peer is on this machine (users with an empty password are for such only).
+   * Returns a user's verifier, or undefined if the user is missing, locked or may not replicate. `loopback`: the client
+   * is on this machine, which a user with an empty password requires.
    */
   verifier(tenant: string, user: string, loopback: boolean): Promise<ScramVerifier | undefined>;
 }
 
-/** A standby that pulls, or lately pulled, from a tenant here; or would, if the log it lacks were not gone here. */
+/** A standby that pulls or recently pulled from a local tenant, or that needs log which was recycled here. */
 export interface FollowerView {
   readonly site: string;
   readonly localTenant: string;
   readonly address: string | null;
   readonly user: string;
   readonly connected: boolean;
-  /** durable at the follower */
+  /** The position that is durable at the standby. */
   readonly ackedLsn: Lsn;
   readonly ackedScn: Scn;
-  /** visible to the follower's readers */
+  /** The position that is visible to the standby's readers. */
   readonly appliedLsn: Lsn;
   readonly appliedScn: Scn;
-  /** when it last said so, on this site's wall clock */
+  /** The time of its last report, on this site's wall clock. */
   readonly ackedTime: WallMicros | null;
 }

@@ -16,31 +16,31 @@ import { isIdle, statementFor } from '../quiet-rule.ts';
 import type { SessionChannel } from './session-channel.ts';
 import type { HeardBeat, SourceLink } from './source-link.ts';
 
-/** Where a source stands, and for how long the primary may have gone on without its knowing. */
+/** A source's log end, and how long the primary may have continued without the source's knowledge. */
 export interface SourceDatum {
-  /** with its closed SCN */
+  /** The SCN of this position is the closed SCN. */
   readonly end: LogPosition;
   readonly staleMicros: number;
-  /** known from heartbeats; null with chunks */
+  /** Heartbeats carry the epoch; it is null with chunks. */
   readonly epoch: RoleEpoch | null;
 }
 
 export interface SubscriptionEvents {
   onChunk(chunk: LogChunk, datum: SourceDatum): void;
   onHeartbeat(datum: SourceDatum): void;
-  /** That was the last heartbeat for now. */
+  /** Called after the last heartbeat before a quiet period. */
   onQuiet?(): void;
   /** A beat has confirmed the last heartbeat as of `wall`. Called on `refresh`, and before the quiet period ends. */
   onBeat?(end: ClosedEnd, staleMicros: number, wall: WallMicros): void;
-  /** Once: the stream ended, by the source's refusal, silence, or the connection's end. */
+  /** Called once, when the source refuses or times out, or the connection closes. */
   onEnded(error: ObError): void;
 }
 
 /** The links to one server of the source's site. */
 export interface ServerLinks {
-  /** sessions that have a connection of their own; each adds and removes itself */
+  /** The sessions that have a connection of their own. Each adds and removes itself. */
   readonly separate: Set<object>;
-  /** no further session should keep a connection of its own */
+  /** True if no further session should keep a connection of its own. */
   readonly isCrowded: boolean;
   open(isShared: boolean): Promise<SourceLink>;
   readonly onFatal: (error: unknown) => void;
@@ -49,7 +49,7 @@ export interface ServerLinks {
 interface Quiet {
   readonly end: ClosedEnd;
   readonly isRelayed: boolean;
-  /** the last beat that was reported, or that came too early to cover this subscription */
+  /** The last beat that was reported, or that came too early to cover this subscription. */
   seen: HeardBeat | null;
 }
 
@@ -58,14 +58,14 @@ export class PullStream {
   readonly #events: SubscriptionEvents;
   readonly #channel: SessionChannel;
   readonly #clock: Clock;
-  /** null while the session cannot move: the source runs an earlier release, or has not accepted yet */
+  /** Null while the session cannot move: the source runs an earlier release, or has not accepted yet. */
   #links: ServerLinks | null = null;
   #shared: SourceLink | null = null;
   #received: LogPosition;
   #quiet: Quiet | null = null;
-  /** log that came on the shared link since the last quiet period */
+  /** The log bytes received on the shared link since the last quiet period. */
   #sharedBytes = 0;
-  /** infinite during a move */
+  /** The earliest time of the next move. It is infinite during a move. */
   #moveAt = 0;
 
   constructor(

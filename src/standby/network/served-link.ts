@@ -22,9 +22,9 @@ export interface ServedLinkOptions {
   readonly clock: Clock;
   readonly id: string;
   readonly isShared: boolean;
-  /** the addresses of this site, which standbys must be told when they change */
+  /** Returns this site's addresses. Standbys must be notified when they change. */
   readonly advertise: () => string | null;
-  /** a session that has logged in has moved here */
+  /** Called when an authenticated session moves to this link. */
   readonly onTrusted: () => void;
 }
 

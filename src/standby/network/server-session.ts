@@ -31,7 +31,7 @@ export interface ServerSessionOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly describe: () => PeerDescription;
-  /** takes one of the server's places for snapshots; throws OBS_PEER_BUSY */
+  /** Reserves one of the server's snapshot slots, or throws OBS_PEER_BUSY. */
   readonly enterSnapshot: () => () => void;
   readonly onFatal: (error: unknown) => void;
 }
@@ -108,7 +108,7 @@ export class ServerSession implements FollowerSession {
     this.#subscription?.refresh();
   }
 
-  /** It may not follow. What else it asks is answered: it may be the one who tells of a newer epoch. */
+  /** Forbids replication. Other requests are still served, because this site may report a newer epoch. */
   refuse(error: unknown): void {
     this.#refusal = { error };
     if (this.#subscription !== null)
@@ -145,7 +145,7 @@ export class ServerSession implements FollowerSession {
     }
   }
 
-  /** Runs a request within the bound; what it throws is its answer. */
+  /** Runs a request within the concurrency limit. An error that it throws becomes its response. */
   #request(id: number, run: () => Promise<void>): void {
     const { channel, logger, peer } = this.#options;
     if (this.#requests >= peerRequestsMax) {
@@ -276,7 +276,7 @@ export class ServerSession implements FollowerSession {
     }
   }
 
-  /** The log to stream, or the reason why not. One stream a connection. */
+  /** Returns the log to stream, or throws the reason why it cannot. A connection has one stream. */
   #beginStream(): LogReader & LogTailReader {
     const { tenant } = this.#options;
     if (this.#starting || this.#subscription !== null) {
@@ -294,7 +294,7 @@ export class ServerSession implements FollowerSession {
     return tenant.log;
   }
 
-  /** A follower answers every heartbeat; one that says nothing is gone, whatever TCP believes. */
+  /** A standby answers every heartbeat, so a silent one is disconnected even if TCP still considers it open. */
   #watchSilence(): void {
     const { channel, clock } = this.#options;
     this.#watch = clock.after(peerSilenceMs / 2, () => {

@@ -2,8 +2,9 @@
  * The messages of one authenticated session. They begin on the connection of its login, and can move to a link and from
  * there to another, without a new login.
  *
- * `move` is the client's last message on the old way, and `moved` is the server's. The client holds back what it sends, and
- * what arrives on the new way, until `moved` has come. Must never lose or reorder a message.
+ * `move` is the client's last message on the old path, and `moved` is the server's. The client buffers what it sends,
+ * and what arrives on the new path, until `moved` arrives.
+ * Must never lose or reorder a message.
  */
 import { ObError } from '../../base/errors.ts';
 import type { PeerMessage } from '../../codec/peer-message.ts';
@@ -14,7 +15,7 @@ import type { SourceLink } from './source-link.ts';
 
 export interface SessionEvents {
   onMessage(message: PeerMessage): void;
-  /** Once, whatever ended it. */
+  /** Called once, whatever ended the session. */
   onClosed(error: ObError): void;
 }
 
@@ -23,12 +24,12 @@ interface Move {
   readonly unsent: PeerMessage[];
   readonly early: PeerMessage[];
   earlyBytes: number;
-  /** the source has closed the session on the new way; that counts after the messages before it */
+  /** The source closed the session on the new path. This takes effect after the earlier messages. */
   closed: ObError | null;
   readonly done: (isMoved: boolean) => void;
 }
 
-/** What a held message counts for, besides its log. */
+/** The size charged for a buffered message, besides its log. */
 const messageBytes = 256;
 
 export class SessionChannel implements StreamOwner {

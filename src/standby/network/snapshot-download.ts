@@ -11,13 +11,13 @@ import type { Clock } from '../../platform/clock.ts';
 import { peerSnapshotStillMs } from '../limits.ts';
 
 export interface SnapshotPiece {
-  /** byte offset in the database file */
+  /** The byte offset in the database file. */
   readonly position: number;
   readonly bytes: Uint8Array;
 }
 
 export interface SnapshotEnd {
-  /** the copy is consistent once log up to here was applied to it */
+  /** The copy is consistent once the log up to this LSN has been applied to it. */
   readonly minimumLsn: Lsn;
   readonly fileBytes: number;
 }
@@ -32,7 +32,7 @@ export class SnapshotDownload {
   #failure: ObError | null = null;
   #wake: (() => void) | null = null;
 
-  /** `onStill`: nothing came for too long; what it does ends in `fail`. */
+  /** `onStill` is called when the download stalls, and must lead to a call of `fail`. */
   constructor(giveCredit: (bytes: number) => void, clock: Clock, onStill: () => void) {
     this.#giveCredit = giveCredit;
     this.#clock = clock;
@@ -53,7 +53,7 @@ export class SnapshotDownload {
     return must(this.#begin, 'a snapshot that has begun').pageBytes;
   }
 
-  /** The next piece, or undefined at the end. One caller at a time. Throws what ended the connection. */
+  /** Returns the next chunk, or undefined at the end. Calls must not overlap. Throws if the connection ended. */
   async next(): Promise<SnapshotPiece | undefined> {
     for (;;) {
       const piece = this.#pieces.shift();
@@ -72,14 +72,14 @@ export class SnapshotDownload {
     }
   }
 
-  /** After `next` gave undefined. */
+  /** Call after `next` has returned undefined. */
   finish(): SnapshotEnd {
     const { minimumLsn, fileBytes } = must(this.#end, 'the end of a snapshot');
-    // A source that changed nothing since its last start may tell a place before its checkpoint, where the copy begins.
+    // A source that has not written since it started may report an LSN before its checkpoint, where the copy begins.
     return { minimumLsn: lsn(Math.max(minimumLsn, this.start.lsn)), fileBytes };
   }
 
-  /** For the connection. */
+  /** The connection calls this method and the following ones. */
   begin(message: PeerMessageOf<'snapshot-begin'>): void {
     this.#begin = message;
   }

@@ -42,7 +42,7 @@ export class SnapshotSender {
     this.#wake?.();
   }
 
-  /** Resolves when everything was handed to the connection, or it is closed. Rejects when the copy cannot be made. */
+  /** Resolves when everything was passed to the connection, or it closed. Rejects if the snapshot fails. */
   async run(
     tenant: PeerTenant,
     log: LogReader,
@@ -73,7 +73,7 @@ export class SnapshotSender {
         }
         for (const { position, bytes } of known.missing(piece, source.pageBytes)) {
           this.#creditBytes -= bytes.length;
-          // An empty piece is sent too: it reports progress.
+          // An empty chunk is sent too, because it reports progress.
           for (let offset = 0; offset === 0 || offset < bytes.length; offset += peerChunkBytes) {
             this.#channel.send({
               kind: 'snapshot-piece',
@@ -102,7 +102,7 @@ export class SnapshotSender {
     return !this.#closed && this.#channel.open;
   }
 
-  /** It may have lost its machine, or its disk: the log that is held for it is worth more to the others. */
+  /** Disconnects a stalled standby, which may have lost its machine or disk, to release the log retained for it. */
   #endStill(): void {
     const why = `the standby read no snapshot data for ${peerSnapshotStillMs / 1_000} s`;
     this.#channel.close(new ObError('OBS_PEER_CLOSED', { address: this.#channel.remoteAddress, why }));

@@ -15,7 +15,7 @@ import { notConnected, shown } from './login-failure.ts';
 import { PeerChannel } from './peer-channel.ts';
 
 export interface HeardBeat extends LinkBeat {
-  /** when its ping was sent */
+  /** The time at which its ping was sent. */
   readonly wall: WallMicros;
 }
 
@@ -94,7 +94,7 @@ export class SourceLink extends Link {
       this.#pingedAt = this.clock.wall();
       this.send({ kind: 'link-ping' });
     } else {
-      // The beat may be queued behind log, and the source must not take this end for gone.
+      // The beat may be queued behind log, and the source must not assume that this end is down.
       this.send({ kind: 'link-alive' });
     }
   }

@@ -63,7 +63,7 @@ class SourceServer implements ServerLinks {
   readonly #urgent = new Set<Waiter>();
   readonly #waiting = new Set<Waiter>();
   #logins = 0;
-  /** when the logins so far would have begun, had each waited for its gap */
+  /** The time by which all logins so far would have begun, had each waited for its gap. */
   #pacedUntil = 0;
   #timer: Timer | null = null;
   #responses = 0;
@@ -103,7 +103,7 @@ class SourceServer implements ServerLinks {
       return value;
     } catch (error) {
       if (!isObError(error) || !isSilence(error)) this.#responded();
-      // One tenant may hang while its server is well.
+      // One tenant may hang while its server is healthy.
       else if (responses === this.#responses && this.#shared?.open !== true) this.#fellSilent(error);
       throw error;
     } finally {

@@ -1,12 +1,13 @@
 /**
- * The source's side of a pull: streams groups to one downstream standby as they commit, within the credit that it granted.
+ * The source's side of a pull: streams groups to one downstream standby as they commit, within the credit that it
+ * granted.
  *
  * Newly committed log is written to the socket inside the commit listener, before any client reply that waits for it. A
- * process that dies right after a reply has therefore most likely handed the bytes to the kernel. Only committed bytes are
- * ever sent (S1).
+ * process that dies right after a reply has therefore most likely handed the bytes to the kernel. Only committed bytes
+ * are ever sent (S1).
  *
- * On a shared link, the subscription of an idle tenant goes quiet: it has no timer, and the link's beats speak for it. It
- * wakes with a heartbeat as soon as they no longer could (S8).
+ * On a shared link, the subscription of an idle tenant goes quiet: it has no timer, and the link's beats replace its
+ * heartbeats. It wakes with a heartbeat as soon as they can no longer cover it (S8).
  */
 import { ObError } from '../../base/errors.ts';
 import { peerCreditBytesMax } from '../../base/limits.ts';
@@ -28,19 +29,19 @@ export interface SubscriptionOptions {
   readonly from: LogPosition;
   readonly creditBytes: number;
   readonly state: () => Pick<PeerTenantState, 'roleEpoch' | 'staleMicros' | 'closedScn'>;
-  /** asked before anything is sent: a site that was left behind by a failover stops at once */
+  /** Checked before each send, so that a site that a failover has superseded stops at once. */
   readonly refusal: () => ObError | null;
-  /** what going quiet needs */
+  /** Without this, the subscription never goes quiet. */
   readonly quiet?: { readonly source: QuietSource; readonly describe: () => PeerDescription } | undefined;
   /** A copy that has the log up to that LSN is current up to that SCN. `heard`: when the standby asked for that beat. */
   readonly onClosed?: (end: ClosedEnd, heard?: WallMicros) => void;
-  /** the log could not be read any more, or lost what was sent; called once */
+  /** Called once, if the log can no longer be read or has lost what was sent. */
   readonly onFailed: (error: unknown) => void;
 }
 
 interface Quiet extends QuietPromise {
   readonly source: QuietSource;
-  /** as of the last beat, and whether `onClosed` has been told */
+  /** The closed SCN as of the last beat, and whether it has been passed to `onClosed`. */
   closedScn: Scn;
   isReported: boolean;
 }
@@ -49,7 +50,7 @@ export class Subscription implements QuietSubscription {
   readonly #options: SubscriptionOptions;
   readonly #unsubscribe: () => void;
   #next: Lsn;
-  /** durable at the standby */
+  /** The LSN that is durable at the standby. */
   #acked: Lsn;
   #link: ServedLink | null = null;
   #quiet: Quiet | null = null;
@@ -120,10 +121,10 @@ export class Subscription implements QuietSubscription {
     this.#heartbeat?.cancel();
   }
 
-  /** Called by the log and by the connection, neither of which is there for what a read throws. */
+  /** Catches read errors, because its callers (the log and the connection) cannot handle them. */
   #pump(): void {
     try {
-      // Also without credit: no later beat may cover a log that has grown.
+      // This applies even without credit, because no later beat may cover a log that has grown.
       if (this.#quiet !== null && this.#options.log.state().end.lsn !== this.#next) this.wake();
       this.#sendCommitted();
     } catch (error) {
@@ -136,7 +137,7 @@ export class Subscription implements QuietSubscription {
     while (!this.#closed && !this.#reading && this.#creditBytes > 0) {
       const end = log.state().end;
       if (end.lsn < this.#next) {
-        // The source's log was cut (flashback): the follower has more than there is now.
+        // A flashback truncated the source's log, so the standby is ahead of it.
         this.#fail(new ObError('OBS_STANDBY_AHEAD', { source: 'the source', lsn: this.#next, end: end.lsn }));
         return;
       }
@@ -177,7 +178,7 @@ export class Subscription implements QuietSubscription {
   #send(chunk: LogChunk): void {
     const { log, channel, state } = this.#options;
     const { roleEpoch, staleMicros, closedScn } = state();
-    // Chunks do not tell the epoch, and a busy tenant is never idle: it comes before what is written under it.
+    // Chunks carry no epoch and a busy tenant skips heartbeats, so a new epoch is sent before the log written under it.
     if (roleEpoch !== this.#toldEpoch) this.#sendHeartbeat();
     this.#next = chunk.end.lsn;
     this.#creditBytes -= chunk.bytes.length;
