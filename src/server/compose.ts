@@ -11,6 +11,7 @@ import { Registry } from 'prom-client';
 import type { Caller } from '../api/event-types.ts';
 import type { ServerOperations } from '../api/operations.ts';
 import { addressText, parseAddress } from '../base/address.ts';
+import { must } from '../base/assert.ts';
 import { readHistory, writeHistory } from '../ops/dashboard/history-file.ts';
 import { Monitor } from '../ops/dashboard/monitor.ts';
 import { audited } from '../ops/events/audit.ts';
@@ -21,7 +22,7 @@ import { addServerMetrics } from '../ops/metrics-server.ts';
 import { servingRole } from '../ops/probes.ts';
 import { nodeClock } from '../platform/clock.ts';
 import { nodeDisk } from '../platform/disk.ts';
-import { type Logger, nodeLogger, type ProcessLogger } from '../platform/logger.ts';
+import { nodeLogger, type ProcessLogger } from '../platform/logger.ts';
 import { nodeNet } from '../platform/net.ts';
 import { nodeRandom } from '../platform/random.ts';
 import { tuneRuntime } from '../platform/runtime-settings.ts';
@@ -48,10 +49,10 @@ import { nodesOf, TenantComponents } from './wiring/tenants.ts';
 import type { ServerConfig } from './config/schema.ts';
 import { watchConfig } from './config/watch.ts';
 import { type DataDirectory, openDataDirectory } from './data-directory.ts';
-import { exitNow, fatalExit } from './fatal-exit.ts';
+import { fatalExit } from './fatal-exit.ts';
 import { httpAnnouncement, httpListener } from './http-listener.ts';
 import { Instruments } from './instruments.ts';
-import { type JoinedCluster, joinCluster } from './join-cluster.ts';
+import { joinCluster } from './join-cluster.ts';
 import { listening } from './listening.ts';
 import {
   frontEndLimitsOf,
@@ -59,6 +60,7 @@ import {
   reloadableSettings,
   tenantSettings,
 } from './config/live-settings.ts';
+import { Shutdown } from './shutdown.ts';
 import { directoryOwner, SysPasswordWatch } from './sys-password.ts';
 import { SystemdNotifier } from './systemd.ts';
 import { peerDirectory, sqlDirectory } from './tenant-access.ts';
@@ -71,59 +73,66 @@ export interface ServerAddresses {
 
 export interface RunningServer {
   readonly addresses: ServerAddresses;
-  /** resolves with the exit code when the server has stopped */
+  /** Resolves with the exit code when the server has stopped. */
   readonly ended: Promise<number>;
   stop(): Promise<void>;
 }
 
 export interface StartOptions {
   readonly config: ServerConfig;
-  /** watched for changes of reloadable keys */
+  /** The server watches this file for changes of reloadable keys. */
   readonly configPath: string;
-  /** it waits to become part of a cluster: the API door alone is open */
+  /** Called when the server starts to wait for a cluster. Only the HTTP API is open then. */
   readonly onWaiting?: (addresses: { readonly httpAddress: string }) => void;
 }
 
 const viewTimeoutMs = 10_000;
-const stopMs = 15_000;
 
-/** Things to undo, newest first. */
-class Closers {
-  readonly #closers: { readonly what: string; readonly close: () => Promise<void> | void }[] = [];
-  readonly #logger: Logger;
+/** Every step of the start shares this. */
+interface Context {
+  readonly config: ServerConfig;
+  readonly certificates: Certificates;
+  readonly directory: DataDirectory;
+  readonly version: string;
+  readonly startedAt: number;
+  readonly logger: ProcessLogger;
+  readonly shutdown: Shutdown;
+  readonly onFatal: (error: unknown) => void;
+  readonly metrics: Registry;
+  readonly instruments: Instruments;
+  /** Tenants open before some listeners do, so each listener is entered here once it exists. */
+  readonly listeners: { peer?: LogServer; sql?: MysqlFrontEnd };
+  readonly addresses: Record<keyof ServerAddresses, string | null>;
+}
 
-  constructor(logger: Logger) {
-    this.#logger = logger;
-  }
+interface Cluster {
+  readonly identity: ClusterIdentity;
+  readonly links: NodeLinks;
+}
 
-  add(what: string, close: () => Promise<void> | void): void {
-    this.#closers.push({ what, close });
-  }
+interface Http {
+  readonly api: HttpApi;
+  readonly httpAddress: string;
+}
 
-  async closeAll(): Promise<void> {
-    for (let next = this.#closers.pop(); next !== undefined; next = this.#closers.pop()) {
-      try {
-        await next.close();
-      } catch (error) {
-        // Closing goes on: everything acknowledged is durable already.
-        this.#logger.warn({ what: next.what, error: String(error) }, 'failed to close a component');
-      }
-    }
-  }
+interface Tenants {
+  readonly parts: TenantComponents;
+  readonly configServer: ReturnType<typeof createConfigServer>;
+  readonly operationsFor: (caller: Caller) => ServerOperations;
 }
 
 /**
- * Starts a server; null when it was told to end while it waited to become part of a cluster. Throws OBS_SERVER_*,
+ * Starts a server. Returns null if it was stopped while it waited to join a cluster. Throws OBS_SERVER_*,
  * OBS_LOG_*, OBS_TENANT_*, OBS_CLUSTER_*; nothing is left running then.
  */
 export async function startServer(options: StartOptions): Promise<RunningServer | null> {
-  // Whatever is made from here on, SQLite's files included, is for this user alone.
+  // Every file that the process creates, including SQLite's, is private to this user.
   process.umask(0o077);
   // SIGHUP reloads the configuration of a running server. It must not end one that is starting or stopping.
   process.on('SIGHUP', () => {});
   tuneRuntime();
   const logger = nodeLogger(options.config.logLevel);
-  const closers = new Closers(logger);
+  const shutdown = new Shutdown(logger);
   const systemd = new SystemdNotifier(process.env, logger, nodeClock);
   // A waiting server counts as started: only an operator can bootstrap it, perhaps days later.
   const onWaiting: StartOptions['onWaiting'] = addresses => {
@@ -131,11 +140,11 @@ export async function startServer(options: StartOptions): Promise<RunningServer 
     options.onWaiting?.(addresses);
   };
   try {
-    const server = await start({ ...options, onWaiting }, logger, closers);
+    const server = await start({ ...options, onWaiting }, logger, shutdown);
     if (server !== null) systemd.ready(`Serving SQL on ${server.addresses.sqlAddress}`);
     return server;
   } catch (error) {
-    await closers.closeAll();
+    await shutdown.closeAll();
     throw error;
   }
 }
@@ -143,65 +152,156 @@ export async function startServer(options: StartOptions): Promise<RunningServer 
 async function start(
   options: StartOptions,
   logger: ProcessLogger,
-  closers: Closers,
+  shutdown: Shutdown,
 ): Promise<RunningServer | null> {
-  const { config, configPath } = options;
+  const context = await openContext(options.config, logger, shutdown);
+  const { config, directory } = context;
+  const cluster = await openLinks(context);
+  const joined = cluster === null ? null : await join(context, cluster, options.onWaiting);
+  if (cluster !== null && joined === null) {
+    await shutdown.begin();
+    return null;
+  }
+  const tenants = createTenants(context, cluster);
+  const { parts, configServer } = tenants;
+  // This listener is bound first, because tenants send its address to the sites that they contact.
+  const peerAddress = await listenForSites(context, tenants, cluster);
+  await openTenants(context, tenants);
+  const { sqlAddress, sysPassword } = await listenForSql(context, tenants, cluster);
+  const backend = await createHttpBackend(context, tenants, sysPassword);
+  const { api, httpAddress } = joined?.http ?? (await listenForHttp(context, backend));
+  context.addresses.httpAddress = httpAddress;
+  const addresses: ServerAddresses = { sqlAddress, peerAddress, httpAddress };
+  await parts.control.node.report();
+  configServer.publisher.sampleTopology();
+  api.serve(backend);
+  await directory.announce({ ...addresses, ...httpAnnouncement(config.http, httpAddress) });
+  shutdown.add(
+    'configuration watch',
+    watchConfig(options.configPath, config, logger, next => {
+      context.listeners.sql?.changeLimits(reloadableLimits(next));
+      Object.assign(parts.host.settings, reloadableSettings(next));
+      context.listeners.peer?.holdLess();
+      logger.setLevel(next.logLevel);
+    }),
+  );
+  logger.info(
+    { ...addresses, site: directory.siteId, tenants: parts.registry.userTenants.length },
+    'server is ready',
+  );
+  void sysPassword.warn(logger);
+  return { addresses, ended: shutdown.ended, stop: () => shutdown.begin() };
+}
+
+async function openContext(
+  config: ServerConfig,
+  logger: ProcessLogger,
+  shutdown: Shutdown,
+): Promise<Context> {
   const startedAt = nodeClock.now();
   const { version } = readPackage();
   const certificates = readCertificates(config);
   const directory = await openDataDirectory(config.dataDirectory, nodeDisk, nodeRandom, Date.now());
-  closers.add('data directory', () => directory.release());
+  shutdown.add('data directory', () => directory.release());
   const { sql, peer, cluster, http } = certificates;
-  closers.add('certificate watch', watchCertificates([sql, peer, cluster, http], logger, nodeClock));
-  closers.add('clock watch', watchClock(logger, nodeClock));
+  shutdown.add('certificate watch', watchCertificates([sql, peer, cluster, http], logger, nodeClock));
+  shutdown.add('clock watch', watchClock(logger, nodeClock));
   const onFatal = fatalExit(logger, directory.path, 'fatal error; the server is exiting');
-  const stop = stopOnce(logger, closers);
-  // What capture and apply rely on holds for this machine's file system and this SQLite, or nothing is opened.
+  shutdown.watchSignals();
+  // No tenant opens unless redo capture and replay work with this file system and this SQLite.
   provePages(config.dataDirectory);
+  const metrics = new Registry();
+  return {
+    config,
+    certificates,
+    directory,
+    version,
+    startedAt,
+    logger,
+    shutdown,
+    onFatal,
+    metrics,
+    instruments: new Instruments(metrics, nodeClock),
+    listeners: {},
+    addresses: { sqlAddress: null, peerAddress: null, httpAddress: null },
+  };
+}
 
-  const links = await openLinks(config, directory, certificates, logger, onFatal, closers);
-  const joined =
-    links === null
-      ? null
-      : await join({ ...options, certificates }, directory, links, logger, version, stop, onFatal);
-  if (links !== null && joined === null) {
-    await stop.begin();
-    return null;
-  }
-  if (joined !== null) {
-    closers.add('join listener', () => joined.listener.stop());
-    if (joined.api !== null) closers.add('API listener', () => joined.api?.stop());
-    const { servers = [], arbitration = null } = directory.cluster ?? {};
-    links?.links.setNodes(nodesOf(servers, arbitration));
-  }
+/** Listens for the other servers of the cluster. Returns null for a standalone server. */
+async function openLinks(context: Context): Promise<Cluster | null> {
+  const { config, directory, certificates, logger, onFatal, shutdown } = context;
+  const identity = clusterIdentity(config, directory);
+  if (identity === null) return null;
+  const { host, port } = config.cluster;
+  const links = new NodeLinks({
+    net: nodeNet,
+    clock: nodeClock,
+    random: nodeRandom,
+    logger,
+    self: directory.nodeId,
+    listen: { host, port },
+    advertise: () => identity.address,
+    cluster: () => directory.cluster?.clusterId ?? null,
+    secret: identity.secret,
+    clusterName: config.clusterName,
+    ...(certificates.cluster === null ? {} : { tls: certificates.cluster }),
+    onFatal,
+  });
+  await listening('cluster servers', { host, port }, () => links.start());
+  shutdown.add('links', () => links.stop());
+  return { identity, links };
+}
 
+/** Returns null if the server is stopped before it belongs to a cluster. A server that had to wait has its HTTP API open. */
+async function join(
+  context: Context,
+  { identity, links }: Cluster,
+  onWaiting: StartOptions['onWaiting'],
+): Promise<{ readonly http: Http | null } | null> {
+  const { directory, shutdown } = context;
+  let httpAddress = '';
+  const joined = await joinCluster({
+    ...context,
+    identity,
+    calls: links,
+    disk: nodeDisk,
+    random: nodeRandom,
+    onWaiting: addresses => {
+      ({ httpAddress } = addresses);
+      onWaiting?.(addresses);
+    },
+    stopped: shutdown.begun,
+  });
+  if (joined === null) return null;
+  const { listener, api } = joined;
+  shutdown.add('join listener', () => listener.stop());
+  if (api !== null) shutdown.add('API listener', () => api.stop());
+  links.setNodes(nodesOf(directory.cluster?.servers ?? [], directory.cluster?.arbitration ?? null));
+  return { http: api === null ? null : { api, httpAddress } };
+}
+
+function createTenants(context: Context, cluster: Cluster | null): Tenants {
+  const { config, directory, version, logger, onFatal, instruments, listeners, addresses } = context;
+  const { peer } = context.certificates;
   const pool = new WorkerPool({
     workers: config.tenant.workerThreads,
     extraWorkers: config.tenant.dedicatedThreadsMax,
     stuckMs: config.tenant.stuckMs,
     onFatal,
   });
-  closers.add('worker threads', () => pool.close());
-
-  let logServer: LogServer | null = null;
-  let sqlListener: MysqlFrontEnd | null = null;
-  let sqlAddress: string | null = null;
-  let peerAddress: string | null = null;
-  let httpAddress: string | null = null;
-  const settings = tenantSettings(config);
+  context.shutdown.add('worker threads', () => pool.close());
   const siteNames = new SiteNames();
   siteNames.learn(directory.siteId, config.clusterName);
-  const metrics = new Registry();
-  const instruments = new Instruments(metrics, nodeClock);
+  const peerAddress = (): string | null => config.peer.advertise ?? addresses.peerAddress;
   const parts: TenantComponents = new TenantComponents({
     config,
     directory,
-    settings,
+    settings: tenantSettings(config),
     version,
-    cluster: links,
+    cluster,
     host: {
       clusterName: config.clusterName,
-      advertise: () => siteAddress(parts, config.peer.advertise ?? peerAddress),
+      advertise: () => siteAddress(parts, peerAddress()),
       clock: nodeClock,
       disk: instruments.disk(nodeDisk),
       observer: instruments,
@@ -219,31 +319,46 @@ async function start(
         onFatal,
       }),
       variables: process.env,
-      followers: incarnation => logServer?.followers(incarnation) ?? [],
-      forgetFollowers: incarnation => logServer?.forget(incarnation),
+      followers: incarnation => listeners.peer?.followers(incarnation) ?? [],
+      forgetFollowers: incarnation => listeners.peer?.forget(incarnation),
       mayChangeRoles: async (engine, user) => {
         if (await parts.site.isPaired(user)) return true;
         const found = await readUser(engine, user);
         return found !== undefined && holds(found.privileges, 'SUPER');
       },
       routeChanged: tenant => configServer.publisher.changed(tenant),
-      engineClosed: name => sqlListener?.disconnectTenant(name),
+      engineClosed: name => listeners.sql?.disconnectTenant(name),
       reached: killPoint(process.env['OBSTANDBY_KILL_AT']),
       onFatal,
     },
-    description: () => ({
-      startTime: Math.floor((performance.timeOrigin + startedAt) * 1000),
-      sqlAddress,
-      peerAddress: config.peer.advertise ?? peerAddress,
-      httpAddress,
-    }),
+    description: () => ({ startTime: startTimeOf(context), ...addresses, peerAddress: peerAddress() }),
   });
-  const { host, registry } = parts;
-  const { operations } = parts.control;
-  const configServer = createConfigServer(parts, directory, links?.links ?? null, config);
+  const configServer = createConfigServer(parts, directory, cluster?.links ?? null, config);
+  const operationsFor = (caller: Caller): ServerOperations =>
+    audited(parts.control.operations, caller, { logger, record: event => parts.events.record(event) });
+  return { parts, configServer, operationsFor };
+}
 
-  // The peer door is bound first: tenants tell its address to the sites they ask.
-  logServer = new LogServer({
+async function openTenants({ shutdown, logger }: Context, { parts, configServer }: Tenants): Promise<void> {
+  shutdown.add('tenants', () => parts.close());
+  shutdown.add('archives', () => flushArchives(parts.registry.userTenants, logger));
+  shutdown.add('config server', () => configServer.stop());
+  await parts.open();
+  configServer.start();
+  shutdown.add('API tokens', () => parts.tokens.stop());
+  await parts.tokens.start();
+  shutdown.add('events', parts.startEvents());
+}
+
+async function listenForSites(
+  context: Context,
+  { parts, configServer }: Tenants,
+  cluster: Cluster | null,
+): Promise<string> {
+  const { config, directory, logger, onFatal } = context;
+  const { peer } = context.certificates;
+  const { host } = parts;
+  const peers = new LogServer({
     net: nodeNet,
     address: { host: config.peer.host, port: config.peer.port },
     ...(peer === null ? {} : { tls: peer.server }),
@@ -251,38 +366,37 @@ async function start(
     site: directory.siteId,
     advertise: () => host.advertise(),
     directory: parts.site.withPairedSites(withRegistration(peerDirectory(parts), parts, configServer)),
-    // Half of the disk: a follower that is further behind reads the archive, and never stops the primary.
-    followerHoldBytesMax: () => Math.floor(settings.logDiskBytesMax / 2),
+    // A standby that is further behind reads the archive, so it never stops the primary.
+    followerHoldBytesMax: () => Math.floor(host.settings.logDiskBytesMax / 2),
     clock: nodeClock,
     random: nodeRandom,
     logger,
     onFatal,
   });
-  const peers = logServer;
+  context.listeners.peer = peers;
   const bound = await listening('remote sites', config.peer, () => peers.start());
-  peerAddress = addressText({ host: reachable(bound.host, links), port: bound.port });
-  closers.add('remote site listener', () => peers.stop());
+  context.addresses.peerAddress = addressText({ host: reachable(bound.host, cluster), port: bound.port });
+  context.shutdown.add('remote site listener', () => peers.stop());
+  return context.addresses.peerAddress;
+}
 
-  closers.add('tenants', () => parts.close());
-  closers.add('archives', () => flushArchives(registry.userTenants, logger));
-  closers.add('config server', () => configServer.stop());
-  await parts.open();
-  configServer.start();
-  closers.add('API tokens', () => parts.tokens.stop());
-  await parts.tokens.start();
-  closers.add('events', parts.startEvents());
-  const operationsFor = (caller: Caller): ServerOperations =>
-    audited(operations, caller, { logger, record: event => parts.events.record(event) });
-
+async function listenForSql(
+  context: Context,
+  { parts, operationsFor }: Tenants,
+  cluster: Cluster | null,
+): Promise<{ readonly sqlAddress: string; readonly sysPassword: SysPasswordWatch }> {
+  const { config, directory, version, logger, shutdown, onFatal, instruments } = context;
+  const { sql } = context.certificates;
+  const { operations } = parts.control;
   const services = createStatementServices({
     clock: nodeClock,
     viewTimeoutMs,
-    server: () => serverRow(config.zone, sqlAddress ?? '', peerAddress ?? '', version, startedAt),
+    server: () => serverRow(context),
   });
-  closers.add('views', () => services.close());
+  shutdown.add('views', () => services.close());
   const tenants = sqlDirectory(parts);
   const sysPassword = new SysPasswordWatch(tenants, nodeClock, onFatal);
-  closers.add('sys password watch', () => sysPassword.stop());
+  shutdown.add('sys password watch', () => sysPassword.stop());
   const frontEnd = new MysqlFrontEnd({
     address: { host: config.sql.host, port: config.sql.port },
     ...(sql === null ? {} : { tls: sql.server }),
@@ -301,11 +415,23 @@ async function start(
     version,
     onFatal,
   });
-  sqlListener = frontEnd;
+  context.listeners.sql = frontEnd;
   const sqlPort = (await listening('SQL', config.sql, () => frontEnd.start())).port;
-  sqlAddress = addressText({ host: reachable(config.sql.host, links), port: sqlPort });
-  closers.add('SQL listener', () => frontEnd.stop());
+  context.addresses.sqlAddress = addressText({ host: reachable(config.sql.host, cluster), port: sqlPort });
+  shutdown.add('SQL listener', () => frontEnd.stop());
+  return { sqlAddress: context.addresses.sqlAddress, sysPassword };
+}
 
+async function createHttpBackend(
+  context: Context,
+  { parts, configServer, operationsFor }: Tenants,
+  sysPassword: SysPasswordWatch,
+): Promise<HttpApiBackend> {
+  const { config, directory, version, startedAt, logger, metrics, addresses } = context;
+  const { host, registry } = parts;
+  const { siteNames } = host;
+  const { operations } = parts.control;
+  const frontEnd = must(context.listeners.sql, 'the SQL listener');
   const historyPath = joinPath(directory.path, 'lag-history');
   const monitor = new Monitor({
     proxies: () => configServer.proxies.list(),
@@ -318,7 +444,7 @@ async function start(
     clock: nodeClock,
     logger,
   });
-  closers.add('monitor', () => monitor.close());
+  context.shutdown.add('monitor', () => monitor.close());
 
   addJobMetrics(metrics, parts.control.jobs);
   addServerMetrics(metrics, {
@@ -328,7 +454,7 @@ async function start(
     clock: nodeClock,
   });
 
-  const backend: HttpApiBackend = {
+  return {
     monitor,
     configServer,
     transfers: parts.transfers,
@@ -355,113 +481,27 @@ async function start(
       uptimeSeconds: (nodeClock.now() - startedAt) / 1000,
     }),
   };
-  const api =
-    joined?.api ??
-    new HttpApi({
-      ...httpListener(config.http, certificates),
-      token: directory.httpToken,
-      backend,
-      clock: nodeClock,
-      logger,
-      onFatal,
-    });
-  if (joined !== null && joined.api !== null) httpAddress = joined.httpAddress;
-  else {
-    httpAddress = addressText({ host: config.http.host, port: await api.start() });
-    closers.add('API listener', () => api.stop());
-  }
-  const addresses: ServerAddresses = { sqlAddress, peerAddress, httpAddress };
-  await parts.control.node.report();
-  configServer.publisher.sampleTopology();
-  api.serve(backend);
-  await directory.announce({ ...addresses, ...httpAnnouncement(config.http, httpAddress) });
-  closers.add(
-    'configuration watch',
-    watchConfig(configPath, config, logger, next => {
-      frontEnd.changeLimits(reloadableLimits(next));
-      Object.assign(settings, reloadableSettings(next));
-      peers.holdLess();
-      logger.setLevel(next.logLevel);
-    }),
-  );
-  logger.info(
-    { ...addresses, site: directory.siteId, tenants: registry.userTenants.length },
-    'server is ready',
-  );
-  void sysPassword.warn(logger);
-  return { addresses, ended: stop.ended, stop: () => stop.begin() };
 }
 
-interface Links {
-  readonly identity: ClusterIdentity;
-  readonly links: NodeLinks;
-}
-
-/** The door for the other servers of the cluster; null for a server of its own. */
-async function openLinks(
-  config: ServerConfig,
-  directory: DataDirectory,
-  certificates: Certificates,
-  logger: Logger,
-  onFatal: (error: unknown) => void,
-  closers: Closers,
-): Promise<Links | null> {
-  const identity = clusterIdentity(config, directory);
-  if (identity === null) return null;
-  const { host, port } = config.cluster;
-  const links = new NodeLinks({
-    net: nodeNet,
+async function listenForHttp(context: Context, backend: HttpApiBackend): Promise<Http> {
+  const { config, certificates, directory, logger, onFatal } = context;
+  const listener = httpListener(config.http, certificates);
+  const api = new HttpApi({
+    ...listener,
+    token: directory.httpToken,
+    backend,
     clock: nodeClock,
-    random: nodeRandom,
     logger,
-    self: directory.nodeId,
-    listen: { host, port },
-    advertise: () => identity.address,
-    cluster: () => directory.cluster?.clusterId ?? null,
-    secret: identity.secret,
-    clusterName: config.clusterName,
-    ...(certificates.cluster === null ? {} : { tls: certificates.cluster }),
     onFatal,
   });
-  await listening('cluster servers', { host, port }, () => links.start());
-  closers.add('links', () => links.stop());
-  return { identity, links };
-}
-
-/** Null when the process is told to end before the server belongs to a cluster. */
-async function join(
-  { config, certificates, onWaiting }: StartOptions & { readonly certificates: Certificates },
-  directory: DataDirectory,
-  { identity, links }: Links,
-  logger: Logger,
-  version: string,
-  stop: Stop,
-  onFatal: (error: unknown) => void,
-): Promise<(JoinedCluster & { readonly httpAddress: string }) | null> {
-  let httpAddress = '';
-  const joined = await joinCluster({
-    config,
-    certificates,
-    directory,
-    identity,
-    calls: links,
-    disk: nodeDisk,
-    random: nodeRandom,
-    logger,
-    version,
-    onWaiting: addresses => {
-      ({ httpAddress } = addresses);
-      onWaiting?.(addresses);
-    },
-    stopped: stop.begun,
-    onFatal,
-  });
-  return joined === null ? null : { ...joined, httpAddress };
+  const httpAddress = addressText({ host: config.http.host, port: await api.start() });
+  context.shutdown.add('API listener', () => api.stop());
+  return { api, httpAddress };
 }
 
 /**
- * Every node of the cluster that other sites can connect to, this one if nobody has told of more. A node that listens on
- * loopback only is told of where all do: sites on this machine reach it.
+ * Lists the servers that other sites can connect to, or only this one while the topology is unknown. Loopback addresses are
+ * listed only if there are no others.
  */
 function siteAddress(parts: TenantComponents, own: string | null): string | null {
   const others = parts.control.node.topology?.servers ?? [];
@@ -472,49 +512,14 @@ function siteAddress(parts: TenantComponents, own: string | null): string | null
   return addresses.length === 0 ? own : siteAddressText(elsewhere.length === 0 ? addresses : elsewhere);
 }
 
-/** A door that listens everywhere is told by the name that the other servers know. */
-function reachable(host: string, cluster: Links | null): string {
+/** A listener on all interfaces is advertised under the host name that the other servers know. */
+function reachable(host: string, cluster: Cluster | null): string {
   const isEverywhere = host === '0.0.0.0' || host === '::';
   const known = isEverywhere ? parseAddress(cluster?.identity.address ?? '') : undefined;
   return known?.host ?? host;
 }
 
-interface Stop {
-  /** resolves when the process is told to end */
-  readonly begun: Promise<void>;
-  readonly ended: Promise<number>;
-  begin(): Promise<void>;
-}
-
-/** Closes everything once, at a signal or when told to. */
-function stopOnce(logger: ProcessLogger, closers: Closers): Stop {
-  let stopping: Promise<void> | null = null;
-  const { promise: ended, resolve: end } = Promise.withResolvers<number>();
-  const { promise: begun, resolve: told } = Promise.withResolvers<void>();
-  const begin = (): Promise<void> => {
-    stopping ??= (async () => {
-      told();
-      const late = setTimeout(() => {
-        logger.lastWords({}, 'shutdown timed out; the next start will recover from the log');
-        exitNow();
-      }, stopMs);
-      await closers.closeAll();
-      // The process ends by itself now, unless a call to a disk keeps it.
-      late.unref();
-      end(0);
-    })();
-    return stopping;
-  };
-  for (const signal of ['SIGTERM', 'SIGINT'] as const) {
-    process.once(signal, () => {
-      logger.info({ signal }, 'stopping');
-      void begin();
-    });
-  }
-  return { begun, ended, begin };
-}
-
-/** A test stops the process at a named point, as a crash would; nothing else is done there. */
+/** Lets a test kill the process at a named point, as a crash would. */
 function killPoint(wanted: string | undefined): (point: string) => void {
   if (wanted === undefined) return () => {};
   return point => {
@@ -528,20 +533,19 @@ function readPackage(): { version: string } {
   };
 }
 
-function serverRow(
-  zone: string,
-  sqlAddress: string,
-  peerAddress: string,
-  version: string,
-  startedAt: number,
-): ServerRow {
+const startTimeOf = ({ startedAt }: Context): number =>
+  Math.floor((performance.timeOrigin + startedAt) * 1000);
+
+function serverRow(context: Context): ServerRow {
+  const sqlAddress = context.addresses.sqlAddress ?? '';
+  const peerAddress = context.addresses.peerAddress ?? '';
   const split = sqlAddress.lastIndexOf(':');
   return {
     ip: sqlAddress.slice(0, split),
     sqlPort: Number(sqlAddress.slice(split + 1)),
     rpcPort: Number(peerAddress.slice(peerAddress.lastIndexOf(':') + 1)),
-    zone,
-    version,
-    startTime: Math.floor((performance.timeOrigin + startedAt) * 1000),
+    zone: context.config.zone,
+    version: context.version,
+    startTime: startTimeOf(context),
   };
 }

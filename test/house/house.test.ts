@@ -25,7 +25,6 @@ const longFiles: Readonly<Record<string, string>> = {
   'src/logstream/log-stream.ts': 'implements the whole log port',
   'src/archive/archiver/core.ts': 'one state machine',
   'src/standby/puller-core.ts': 'one state machine',
-  'src/replica/tenant-replica.ts': 'the life cycles of log and engine depend on each other',
   'src/sql/session.ts': 'statement execution and transaction state depend on each other',
 };
 

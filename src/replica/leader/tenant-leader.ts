@@ -7,272 +7,68 @@
  */
 
 import type { ProtectionInfo } from '../../api/protection-types.ts';
-import { publicLocation } from '../../archive/store/location.ts';
 import { addressText } from '../../base/address.ts';
-import { isObError, ObError } from '../../base/errors.ts';
-import { controlTextLengthMax } from '../../base/limits.ts';
-import { type RoleEpoch, type Scn, scn } from '../../base/scalars.ts';
+import { must } from '../../base/assert.ts';
+import { ObError } from '../../base/errors.ts';
+import { type Scn, scn } from '../../base/scalars.ts';
 import type { RoleView } from '../../role/core.ts';
-import { RoleDriver } from '../../role/driver.ts';
-import { wroteHistory } from '../../role/fence.ts';
-import { protectionOf } from '../../role/protection/record.ts';
-import { holdsWrites, isUnfinished, ownOpenings, type RoleRow } from '../../role/row.ts';
+import { holdsWrites } from '../../role/row.ts';
 import type { PeerTenant } from '../../standby/network/peer-tenant.ts';
 import { joinAddresses, parseSiteAddress } from '../../standby/site-address.ts';
 import type { PeerRoute } from '../../sys/peer-route.ts';
-import type { StoredTenant } from '../../sys/sys-store.ts';
-import type { TenantHost } from '../host.ts';
-import type { Leadership, LeaderTerm } from '../leader-term.ts';
-import { userLogStream } from '../replica-log.ts';
-import type { TenantReplica } from '../tenant-replica.ts';
+import type { TenantStartState } from '../../sys/sys-store.ts';
+import type { Leadership } from '../leader-term.ts';
 import { KeepAwake } from './keep-awake.ts';
-import { SiteArchives } from './known-archives.ts';
-import { MemberReleases } from './member-releases.ts';
-import { archiveBefore, isConfirming, isUnanswered } from './next-step.ts';
-import { addressesOf, PeerLink, routesTo } from './peer-link.ts';
+import { LeaderServices, type TenantLeaderOptions } from './leader-services.ts';
+import { isConfirming, isUnanswered } from './next-step.ts';
+import { peerAdapter } from './peer-adapter.ts';
 import { PrimaryProtection } from './primary-protection.ts';
-import { type ProtectionParts, protectionInfo } from './protection-info.ts';
-import { protectionOp } from './protection-messages.ts';
-import { RetryTimer } from './retry-queue.ts';
-import { RolePeers } from './role-peers.ts';
-import { RoleTarget } from './role-target.ts';
-import { SharedProbe } from './shared-probe.ts';
-import { StandbyConnections } from './standby-connections.ts';
-import { StandbyProtection } from './standby-protection.ts';
-import { StandbyPull } from './standby-pull.ts';
-import { openingsOf, TenantArchive } from './tenant-archive.ts';
-
-/** What any site that may replicate can ask or tell; the rest changes roles. */
-const openOps: ReadonlySet<string> = new Set([
-  'describe',
-  'vouch',
-  'confirm',
-  'fence-notice',
-  'report-suffix',
-]);
+import { protectionInfo } from './protection-info.ts';
 
 const olderCopyCodes: ReadonlySet<string> = new Set(['OBS_ROLE_DATA_OLDER', 'OBS_ROLE_ARCHIVE_NEWER']);
 
-interface Parts extends ProtectionParts {
-  readonly pull: StandbyPull;
-  readonly archive: TenantArchive;
-  readonly local: RoleTarget;
-  readonly sharedProbe: SharedProbe;
-  readonly retries: RetryTimer;
-}
-
-export interface TenantLeaderOptions {
-  readonly host: TenantHost;
-  readonly record: StoredTenant;
-  readonly replica: TenantReplica;
-  readonly term: LeaderTerm;
-}
-
-export class TenantLeader implements Leadership {
-  readonly role: RoleDriver;
-  readonly pull: StandbyPull;
-  readonly archive: TenantArchive;
-  readonly local: RoleTarget;
-  readonly protection: PrimaryProtection;
-  readonly standbyProtection: StandbyProtection;
-  readonly releases: MemberReleases;
-  readonly sharedProbe: SharedProbe;
-  readonly retries: RetryTimer;
+export class TenantLeader extends LeaderServices implements Leadership {
+  readonly keepAwake: KeepAwake;
+  isClosed = false;
   readonly #options: TenantLeaderOptions;
+  #protection: PrimaryProtection | null = null;
   #peerTenant: PeerTenant | null = null;
-  /** as of the last `follow`; the role manager's view is too costly to build for every idle tenant */
+  /** `follow` caches this, because the role manager's view is too costly to build for every idle tenant. */
   #stance: 'serving' | 'closed' | 'standby' = 'closed';
-  readonly #keepAwake: KeepAwake;
-  /** counts the changes of what standbys are told, and what the last look found */
   #revision = 0;
   #described: { readonly dest: unknown; readonly source: unknown; readonly archive: unknown } | null = null;
   #isStaying = false;
   #loggedRefusal: string | null = null;
-  #closed = false;
 
-  private constructor(options: TenantLeaderOptions, parts: Parts) {
+  private constructor(options: TenantLeaderOptions, stored: TenantStartState) {
+    super(options, stored);
     this.#options = options;
-    this.role = parts.role;
-    this.pull = parts.pull;
-    this.archive = parts.archive;
-    this.local = parts.local;
-    this.protection = parts.protection;
-    this.standbyProtection = parts.standbyProtection;
-    this.releases = parts.releases;
-    this.sharedProbe = parts.sharedProbe;
-    this.retries = parts.retries;
-    this.#keepAwake = new KeepAwake(options.replica, parts.pull);
+    this.keepAwake = new KeepAwake(options.replica, this.pull);
   }
 
-  /** Loads the tenant's row and boots its role. Throws what the store throws, and OBS_ROLE_STOPPED with the term. */
+  /** Loads the tenant's row and starts its role manager. Throws what the store throws, or OBS_ROLE_STOPPED if the term ends. */
   static async begin(options: TenantLeaderOptions): Promise<TenantLeader> {
     const { host, record, replica, term } = options;
-    const { name, incarnation } = record;
-    const { store, settings } = host;
     const { log } = replica;
     const [stored] = await term.race(
       Promise.all([
-        store.startState(record.id),
+        host.store.startState(record.id),
         log.state().accessMode === 'APPEND' && replica.learnLastServed(),
       ]),
     );
-    const link = new PeerLink({ host, localTenant: name, incarnation });
-    let row: RoleRow | null = null;
-    const knownEpoch = (): RoleEpoch => row?.epoch ?? stored.epoch;
-    const followers = () => term.race(store.followers(record.id));
-    const routesToSite = async (address: string): Promise<readonly PeerRoute[]> => {
-      const known = await followers();
-      const routes = [...known.map(({ route }) => route), ...known.flatMap(({ former }) => former ?? [])];
-      const source = pull.source?.service ?? null;
-      return routesTo(address, source === null ? routes : [source, ...routes]);
-    };
+    const leader = new TenantLeader(options, stored);
+    await leader.startRole(view => leader.follow(view));
+    const { role, releases } = leader;
+    // The role manager reads its row again before it promotes the engine, so no commit can miss this hold.
+    leader.#protection = new PrimaryProtection({ host, log, releases, role });
+    replica.replyHold = leader.#protection;
+    leader.archive.awaitServe();
+    leader.follow(role.view());
+    return leader;
+  }
 
-    // A source over the network is asked by the role manager itself; an archive tells its epochs here.
-    const tellEpoch = async (epoch: RoleEpoch): Promise<void> => {
-      const head =
-        (pull.source?.service ?? null) === null ? await pull.archiveHead().catch(() => null) : null;
-      role.epochSeen({
-        epoch,
-        site: head?.owner?.siteId ?? '',
-        address: null,
-        certainty: 'opened',
-        openings: head === null ? [] : openingsOf(head),
-      });
-    };
-
-    const releases = new MemberReleases(host, name);
-    const started = Promise.withResolvers<RoleDriver>();
-    const standbyProtection: StandbyProtection = new StandbyProtection({
-      host,
-      log,
-      releases,
-      role: () => started.promise,
-      delayMs: () => pull.delayMs,
-    });
-    const pull = new StandbyPull({
-      host,
-      tenant: name,
-      contactKey: `${record.id} ${record.createTime}`,
-      incarnation,
-      log,
-      apply: replica.apply,
-      link,
-      source: stored.restoreSource,
-      sourceEnd: stored.sourceEnd,
-      recoveryUntil: () => (row ?? stored).recoveryUntilScn,
-      knownEpoch,
-      storeSource: source => term.race(store.setRestoreSource(record.id, source)),
-      storeSourceEnd: end => term.race(store.setSourceEnd(record.id, end)),
-      routesTo: routesToSite,
-      onStatus: () => host.routeChanged?.(record.id),
-      onEpoch: epoch => void tellEpoch(epoch),
-      isProtecting: () => row !== null && protectionOf(row).mode !== 'maximum-performance',
-      onConnected: connection => standbyProtection.follow(connection),
-    });
-    const archive = new TenantArchive({
-      host,
-      tenant: { name, incarnation, stream: userLogStream },
-      log,
-      dest: stored.archiveDest,
-      // Once primary, a site keeps its old source, but the chain that it archives to judges from there on.
-      sourceLocation: () => (row !== null && isOfOwnHistory(row) ? null : (pull.source?.location ?? null)),
-      openings: () => ownOpenings(role.view().row),
-      onFenced: (claim, openings) =>
-        role.epochSeen({
-          epoch: claim.epoch,
-          site: claim.site,
-          address: null,
-          certainty: 'claimed',
-          openings,
-        }),
-    });
-    const local = new RoleTarget({
-      replica,
-      term,
-      pull,
-      lease: () => standbyProtection.lease(pull.status()?.knownEpoch ?? 0),
-    });
-    const sharedProbe = new SharedProbe(host.clock, () => pull.contact().time);
-    const retries = new RetryTimer(host.clock, host.roleRetries);
-    let leadership: TenantLeader | null = null;
-    const roles = store.roleStore(record.id, step => host.reached(`role:${step}`));
-    const role = await RoleDriver.start({
-      ports: {
-        store: {
-          load: () => term.race(roles.load()),
-          compareAndSet: (...change) => term.race(roles.compareAndSet(...change)),
-          writeJournal: entries => term.race(roles.writeJournal(entries)),
-          readJournal: operationId => term.race(roles.readJournal(operationId)),
-        },
-        local,
-        peers: new RolePeers({
-          link,
-          checkLogins: host.checkLogins,
-          source: () => pull.source?.service ?? null,
-          sourceNodes: () => pull.sourceNodes,
-          followers,
-          storeFollower: follower => term.race(store.rememberFollower(record.id, follower)),
-          routesTo: routesToSite,
-          knownEpoch,
-          foundSilent: address => sharedProbe.foundSilent(address),
-          onFenceNoticed: () => host.roleRetries?.startNext(),
-          connectMs: () => settings.probeMs,
-          requestMs: () => settings.drainMs + settings.catchUpMs,
-        }),
-        archive,
-        archives: new SiteArchives({
-          host,
-          tenant: { name, incarnation, stream: userLogStream },
-          term,
-          log,
-          apply: replica.apply,
-          pull,
-          archive,
-          row: (): RoleRow => role.view().row,
-        }),
-        timer: retries,
-      },
-      settings: {
-        get address() {
-          return host.advertise();
-        },
-        get drainMs() {
-          return settings.drainMs;
-        },
-        get catchUpMs() {
-          return settings.catchUpMs;
-        },
-        fenceRetryMs: 1000,
-        /** The leader before this one has made the check: it served a moment ago. */
-        get restartFencing() {
-          return replica.wasServedRecently ? 'off' : settings.restartFencing;
-        },
-      },
-      clock: host.clock,
-      onChange: view => {
-        row = view.row;
-        leadership?.follow(view);
-      },
-      onFatal: host.onFatal,
-    });
-    started.resolve(role);
-    // The role manager has yet to read its row again, so the engine does not lead.
-    const protection = new PrimaryProtection({ host, log, releases, role });
-    replica.replyHold = protection;
-    leadership = new TenantLeader(options, {
-      protection,
-      standbyProtection,
-      releases,
-      role,
-      pull,
-      archive,
-      local,
-      sharedProbe,
-      retries,
-    });
-    archive.awaitServe();
-    leadership.follow(role.view());
-    return leadership;
+  get protection(): PrimaryProtection {
+    return must(this.#protection, 'the protection of a leader that has started');
   }
 
   get delayMs(): number {
@@ -320,14 +116,15 @@ export class TenantLeader implements Leadership {
     return this.#stance === 'serving' ? log.closedScn() : scn(0);
   }
 
-  /** For how long the primary may have gone on beyond the end of the log here. */
-  #staleMicros(): number {
+  /** Returns how long the primary may have been committing beyond the end of the local log. */
+  staleMicros(): number {
     if (this.#stance === 'standby') return this.pull.staleMicros();
     const { host, replica } = this.#options;
     return replica.log.holdsLease() ? 0 : Math.max(1, host.clock.wall() - replica.log.closedScn());
   }
 
-  #quietRevision(): number {
+  /** The revision grows whenever the description that quiet standbys hold may have changed. */
+  quietRevision(): number {
     const { dest } = this.archive;
     const { source, reportedArchive: archive } = this.pull;
     const before = this.#described;
@@ -340,7 +137,7 @@ export class TenantLeader implements Leadership {
 
   /**
    * Appends an entry after an operator has opened the tenant past its restart check. Its SCN passes that of any standby, which
-   * is how later checks, and `reinstate`, tell this primary from an older copy that nobody has opened.
+   * is how later checks, and `reinstate`, tell this primary from an older copy that was never opened.
    */
   async markOpened(): Promise<void> {
     const { log } = this.#options.replica;
@@ -354,22 +151,22 @@ export class TenantLeader implements Leadership {
 
   /** Keeps the log and the archiver in step with the role. */
   follow(view: RoleView): void {
-    if (this.#closed) return;
+    if (this.isClosed || this.#protection === null) return;
     const { row, writesRefused, running } = view;
     if (row.role !== 'PRIMARY') this.#stance = 'standby';
     else this.#stance = writesRefused === null ? 'serving' : 'closed';
     this.#revision += 1;
-    this.#keepAwake.refresh();
+    this.keepAwake.refresh();
     this.protection.observe(row);
     this.#options.host.routeChanged?.(this.#options.record.id);
     this.#stay(running !== null);
     this.retries.setPaced(running === null);
     this.#logRefusal(isUnanswered(view) ? writesRefused : null);
-    // A primary that does not serve yet shows what it has.
+    // A primary applies its log without delay, even before it serves.
     if (row.role === 'PRIMARY') this.#options.replica.apply.setDelay(0);
     const { opening, switchoverStatus } = row;
     const serves = row.role === 'PRIMARY' && writesRefused === null;
-    // On its way to standby the archiver goes on until the seal is in the chain, also when the site restarts meanwhile.
+    // During a switchover the archiver runs until the seal is archived, even across a restart.
     const seals =
       switchoverStatus === 'PREPARE SWITCHING TO STANDBY' || switchoverStatus === 'SWITCHING TO STANDBY';
     const writes = opening !== null && row.fenced === null && (serves || seals);
@@ -385,7 +182,7 @@ export class TenantLeader implements Leadership {
     this.archive.serve(archived).catch(this.#options.host.onFatal);
   }
 
-  /** Once per cause: the restart check repeats every second. */
+  /** Logs each cause once, because the restart check repeats every second. */
   #logRefusal(refusal: ObError | null): void {
     const message = refusal?.message ?? null;
     if (message === this.#loggedRefusal) return;
@@ -398,117 +195,19 @@ export class TenantLeader implements Leadership {
       );
   }
 
-  /** A role change ends with the leadership that runs it, and may leave nobody who takes writes. */
+  /** Asks the log to keep its leader during a role change, whose interruption could leave no writable site. */
   #stay(isAsked: boolean): void {
     if (isAsked === this.#isStaying) return;
     this.#isStaying = isAsked;
     this.#options.replica.log.inform({ kind: 'stay', isAsked });
   }
 
-  /** What this tenant shows to peers of other sites. */
   peerTenant(): PeerTenant {
-    this.#peerTenant ??= this.#makePeerTenant();
+    this.#peerTenant ??= peerAdapter(this, this.#options);
     return this.#peerTenant;
   }
 
-  #makePeerTenant(): PeerTenant {
-    const { host, record, replica } = this.#options;
-    const { role } = this;
-    const { log } = replica;
-    const { pageBytes } = replica.engine.state();
-    const archivedTo = (): string | null => this.#archivedTo();
-    const connections = new StandbyConnections(this.protection);
-    return {
-      name: record.name,
-      incarnation: record.incarnation,
-      log,
-      state: () => {
-        const { row } = role.view();
-        return {
-          role: row.role,
-          switchoverStatus: row.switchoverStatus,
-          roleEpoch: row.epoch,
-          staleMicros: this.#staleMicros(),
-          closedScn: this.closedScn(),
-          pageBytes,
-          blockBytes: log.blockBytes,
-          sealed:
-            row.sealed === null
-              ? null
-              : { ...row.sealed.position, epoch: row.sealed.epoch, operationId: row.sealed.operationId },
-          // Asked at a login and every few seconds; the rest goes out with every chunk.
-          get archive() {
-            return archivedTo()?.slice(0, controlTextLengthMax) ?? null;
-          },
-        };
-      },
-      // A peer that logged in before this leadership ended must look for the next leader.
-      refusal: () =>
-        this.#closed
-          ? new ObError('OBS_PEER_NOT_READY', { tenant: record.name, why: 'its leader is changing' })
-          : role.view().logRefused,
-      quiet: {
-        revision: () => this.#quietRevision(),
-        closedScn: () => this.closedScn(),
-        staleMicros: () => this.#staleMicros(),
-      },
-      keepAwake: () => this.#keepAwake.hold(),
-      // The engine may be opened anew while this leadership lasts.
-      openSnapshot: async () => replica.engine.snapshot(),
-      acked: (peer, position) => connections.acked(peer, position),
-      closedAt: (peer, position) => connections.closedAt(peer, position),
-      control: async (op, body, peer) => {
-        if (op === protectionOp) return connections.poll(peer, body);
-        // A notice is handed on with the credential that the standby pulls with; giving one is part of a switchover.
-        const isHandedOn = op === 'heir-notice' && !wroteHistory(role.view().row);
-        if (!openOps.has(op) && !isHandedOn && !(await host.mayChangeRoles(replica.engine, peer.user))) {
-          throw new ObError('OBS_PEER_NOT_PRIVILEGED', { user: peer.user, tenant: record.name, op });
-        }
-        return role.control(op, body);
-      },
-      epochSeen: (epoch, peer) =>
-        role.epochSeen({
-          epoch,
-          site: peer.site,
-          address: peer.address,
-          certainty: 'opened',
-          openings: [],
-        }),
-      peerSeen: async (peer, credential) => {
-        this.sharedProbe.noteLogin();
-        this.retries.hurry();
-        host.siteNames.learn(peer.site, peer.cluster);
-        if (peer.address === null) return;
-        const { address, site, localTenant } = peer;
-        const route = { addresses: addressesOf(address), tenant: localTenant, credential };
-        try {
-          await host.store.rememberFollower(record.id, { address, site, route });
-        } catch (error) {
-          if (!isObError(error)) {
-            host.onFatal(error);
-            return;
-          }
-          // Stored at its next login; until then a restart of this primary would not know to ask that site.
-          host.logger.warn(
-            { tenant: record.name, site, code: error.code },
-            'failed to record a downstream standby',
-          );
-          if (error.code === 'OBS_SERVER_FOLLOWERS_FULL') throw error;
-        }
-      },
-    };
-  }
-
-  /** The archive of the primary's log; where nobody archives since a role change, the last one. */
-  #archivedTo(): string | null {
-    const { row } = this.role.view();
-    const { dest } = this.archive;
-    if (!isOfOwnHistory(row)) return this.pull.archive;
-    if (dest === null) return archiveBefore(row, this.pull.archive);
-    return dest.enabled ? publicLocation(dest.location) : null;
-  }
-
-  /** Where this tenant's source is, for people: as it was named, then as its site told. */
+  /** Returns the configured addresses of the source, followed by those that its site reported. */
   get sourceAddresses(): readonly string[] {
     const named = this.pull.source?.service?.addresses ?? [];
     return joinAddresses(named, parseSiteAddress(this.pull.sourceNodes ?? '') ?? []).map(addressText);
@@ -518,12 +217,11 @@ export class TenantLeader implements Leadership {
     return this.pull.source?.service ?? null;
   }
 
-  /** Stops everything of this leadership, in reverse order of beginning. */
   async close(): Promise<void> {
-    if (this.#closed) return;
-    this.#closed = true;
+    if (this.isClosed) return;
+    this.isClosed = true;
     const { host, record } = this.#options;
-    // They look for the next leader at once.
+    // Disconnected standbys look for the next leader at once.
     host.forgetFollowers(record.incarnation);
     host.routeChanged?.(record.id);
     this.#stay(false);
@@ -536,13 +234,6 @@ export class TenantLeader implements Leadership {
   }
 }
 
-/** It writes this history, or did and has not handed it on yet. */
-const isOfOwnHistory = (row: RoleRow): boolean =>
-  row.sealed !== null ||
-  (isUnfinished(row)
-    ? row.operation?.kind === 'to-standby' || row.operation?.kind === 'reopen'
-    : row.role === 'PRIMARY');
-
-/** A role error without its own way of saying that writes are refused. */
+/** Drops the prefix that the enclosing error would repeat. */
 const causeOf = ({ code, message }: ObError): string =>
   `${code}: ${message.replace(/^tenant \S+ does not accept writes( yet)?: /, '')}`;

@@ -1,0 +1,212 @@
+/** Creates the leader-only services of a user tenant for one term, and connects them to each other and to the sys tenant. */
+import { must } from '../../base/assert.ts';
+import type { RoleEpoch } from '../../base/scalars.ts';
+import type { RoleView } from '../../role/core.ts';
+import { RoleDriver } from '../../role/driver.ts';
+import type { RoleStore } from '../../role/ports.ts';
+import type { RoleSettings } from '../../role/procedure.ts';
+import { protectionOf } from '../../role/protection/record.ts';
+import { isUnfinished, ownOpenings, type RoleRow } from '../../role/row.ts';
+import type { PeerRoute } from '../../sys/peer-route.ts';
+import type { KnownFollower, StoredTenant, TenantStartState } from '../../sys/sys-store.ts';
+import type { TenantHost } from '../host.ts';
+import type { LeaderTerm } from '../leader-term.ts';
+import { userLogStream } from '../replica-log.ts';
+import type { TenantReplica } from '../tenant-replica.ts';
+import { SiteArchives } from './known-archives.ts';
+import { MemberReleases } from './member-releases.ts';
+import { PeerLink, routesTo } from './peer-link.ts';
+import { RetryTimer } from './retry-queue.ts';
+import { RolePeers } from './role-peers.ts';
+import { RoleTarget } from './role-target.ts';
+import { SharedProbe } from './shared-probe.ts';
+import { StandbyProtection } from './standby-protection.ts';
+import { StandbyPull } from './standby-pull.ts';
+import { openingsOf, TenantArchive } from './tenant-archive.ts';
+
+export interface TenantLeaderOptions {
+  readonly host: TenantHost;
+  readonly record: StoredTenant;
+  readonly replica: TenantReplica;
+  readonly term: LeaderTerm;
+}
+
+export class LeaderServices {
+  readonly releases: MemberReleases;
+  readonly standbyProtection: StandbyProtection;
+  readonly pull: StandbyPull;
+  readonly archive: TenantArchive;
+  readonly local: RoleTarget;
+  readonly sharedProbe: SharedProbe;
+  readonly retries: RetryTimer;
+  readonly #options: TenantLeaderOptions;
+  readonly #stored: TenantStartState;
+  readonly #link: PeerLink;
+  readonly #started = Promise.withResolvers<RoleDriver>();
+  #role: RoleDriver | null = null;
+  #row: RoleRow | null = null;
+
+  constructor(options: TenantLeaderOptions, stored: TenantStartState) {
+    const { host, record, replica, term } = options;
+    const { name, incarnation } = record;
+    this.#options = options;
+    this.#stored = stored;
+    this.#link = new PeerLink({ host, localTenant: name, incarnation });
+    this.releases = new MemberReleases(host, name);
+    this.standbyProtection = new StandbyProtection({
+      host,
+      log: replica.log,
+      releases: this.releases,
+      role: () => this.#started.promise,
+      delayMs: () => this.pull.delayMs,
+    });
+    const pull = this.#createPull();
+    this.pull = pull;
+    this.archive = new TenantArchive({
+      host,
+      tenant: { name, incarnation, stream: userLogStream },
+      log: replica.log,
+      dest: stored.archiveDest,
+      // A primary keeps its old source, but only its own archive decides about its history.
+      sourceLocation: () =>
+        this.#row !== null && isOfOwnHistory(this.#row) ? null : (pull.source?.location ?? null),
+      openings: () => ownOpenings(this.role.view().row),
+      onFenced: ({ epoch, site }, openings) =>
+        this.role.epochSeen({ epoch, site, address: null, certainty: 'claimed', openings }),
+    });
+    const lease = () => this.standbyProtection.lease(pull.status()?.knownEpoch ?? 0);
+    this.local = new RoleTarget({ replica, term, pull, lease });
+    this.sharedProbe = new SharedProbe(host.clock, () => pull.contact().time);
+    this.retries = new RetryTimer(host.clock, host.roleRetries);
+  }
+
+  get role(): RoleDriver {
+    return must(this.#role, 'a role manager that has started');
+  }
+
+  async startRole(onChange: (view: RoleView) => void): Promise<void> {
+    const { host, record, replica, term } = this.#options;
+    const { pull, archive, local, retries: timer } = this;
+    const roles = host.store.roleStore(record.id, step => host.reached(`role:${step}`));
+    const store: RoleStore = {
+      load: () => term.race(roles.load()),
+      compareAndSet: (...change) => term.race(roles.compareAndSet(...change)),
+      writeJournal: entries => term.race(roles.writeJournal(entries)),
+      readJournal: operationId => term.race(roles.readJournal(operationId)),
+    };
+    const archives = new SiteArchives({
+      host,
+      tenant: { name: record.name, incarnation: record.incarnation, stream: userLogStream },
+      term,
+      log: replica.log,
+      apply: replica.apply,
+      pull,
+      archive,
+      row: () => this.role.view().row,
+    });
+    this.#role = await RoleDriver.start({
+      ports: { store, local, peers: this.#createPeers(), archive, archives, timer },
+      settings: roleSettings(host, replica),
+      clock: host.clock,
+      onChange: view => {
+        this.#row = view.row;
+        onChange(view);
+      },
+      onFatal: host.onFatal,
+    });
+    this.#started.resolve(this.#role);
+  }
+
+  #createPull(): StandbyPull {
+    const { host, record, replica, term } = this.#options;
+    return new StandbyPull({
+      host,
+      tenant: record.name,
+      contactKey: `${record.id} ${record.createTime}`,
+      incarnation: record.incarnation,
+      log: replica.log,
+      apply: replica.apply,
+      link: this.#link,
+      source: this.#stored.restoreSource,
+      sourceEnd: this.#stored.sourceEnd,
+      recoveryUntil: () => (this.#row ?? this.#stored).recoveryUntilScn,
+      knownEpoch: () => (this.#row ?? this.#stored).epoch,
+      storeSource: source => term.race(host.store.setRestoreSource(record.id, source)),
+      storeSourceEnd: end => term.race(host.store.setSourceEnd(record.id, end)),
+      routesTo: address => this.#routesTo(address),
+      onStatus: () => host.routeChanged?.(record.id),
+      onEpoch: epoch => void this.#reportEpoch(epoch),
+      isProtecting: () => this.#row !== null && protectionOf(this.#row).mode !== 'maximum-performance',
+      onConnected: connection => this.standbyProtection.follow(connection),
+    });
+  }
+
+  #createPeers(): RolePeers {
+    const { host, record, term } = this.#options;
+    return new RolePeers({
+      link: this.#link,
+      checkLogins: host.checkLogins,
+      source: () => this.pull.source?.service ?? null,
+      sourceNodes: () => this.pull.sourceNodes,
+      followers: () => this.#followers(),
+      storeFollower: follower => term.race(host.store.rememberFollower(record.id, follower)),
+      routesTo: address => this.#routesTo(address),
+      knownEpoch: () => (this.#row ?? this.#stored).epoch,
+      foundSilent: address => this.sharedProbe.foundSilent(address),
+      onFenceNoticed: () => host.roleRetries?.startNext(),
+      connectMs: () => host.settings.probeMs,
+      requestMs: () => host.settings.drainMs + host.settings.catchUpMs,
+    });
+  }
+
+  #followers(): Promise<readonly KnownFollower[]> {
+    const { host, record, term } = this.#options;
+    return term.race(host.store.followers(record.id));
+  }
+
+  async #routesTo(address: string): Promise<readonly PeerRoute[]> {
+    const known = await this.#followers();
+    const routes = [...known.map(({ route }) => route), ...known.flatMap(({ former }) => former ?? [])];
+    const source = this.pull.source?.service ?? null;
+    return routesTo(address, source === null ? routes : [source, ...routes]);
+  }
+
+  /** The role manager asks a network source for its history by itself. An archive's history is read here. */
+  async #reportEpoch(epoch: RoleEpoch): Promise<void> {
+    const { pull } = this;
+    const head = (pull.source?.service ?? null) === null ? await pull.archiveHead().catch(() => null) : null;
+    const openings = head === null ? [] : openingsOf(head);
+    this.role.epochSeen({
+      epoch,
+      site: head?.owner?.siteId ?? '',
+      address: null,
+      certainty: 'opened',
+      openings,
+    });
+  }
+}
+
+/** The getters follow a reload of the configuration. */
+const roleSettings = (host: TenantHost, replica: TenantReplica): RoleSettings => ({
+  get address() {
+    return host.advertise();
+  },
+  get drainMs() {
+    return host.settings.drainMs;
+  },
+  get catchUpMs() {
+    return host.settings.catchUpMs;
+  },
+  fenceRetryMs: 1000,
+  /** A leader that served a moment ago had passed the restart check. */
+  get restartFencing() {
+    return replica.wasServedRecently ? 'off' : host.settings.restartFencing;
+  },
+});
+
+/** Returns whether this site writes the tenant's history, or wrote it and has not handed it over yet. */
+export const isOfOwnHistory = (row: RoleRow): boolean =>
+  row.sealed !== null ||
+  (isUnfinished(row)
+    ? row.operation?.kind === 'to-standby' || row.operation?.kind === 'reopen'
+    : row.role === 'PRIMARY');

@@ -1,0 +1,124 @@
+/** Presents a tenant's leader to the log server, through which remote sites pull log and send role change requests. */
+import { publicLocation } from '../../archive/store/location.ts';
+import { isObError, ObError } from '../../base/errors.ts';
+import { controlTextLengthMax } from '../../base/limits.ts';
+import { wroteHistory } from '../../role/fence.ts';
+import type { PeerIdentity, PeerTenant } from '../../standby/network/peer-tenant.ts';
+import type { PeerRoute } from '../../sys/peer-route.ts';
+import { isOfOwnHistory, type TenantLeaderOptions } from './leader-services.ts';
+import { archiveBefore } from './next-step.ts';
+import { addressesOf } from './peer-link.ts';
+import { protectionOp } from './protection-messages.ts';
+import { StandbyConnections } from './standby-connections.ts';
+import type { TenantLeader } from './tenant-leader.ts';
+
+/** Any user who may replicate can send these requests. The others change roles, and need that privilege. */
+const openOps: ReadonlySet<string> = new Set([
+  'describe',
+  'vouch',
+  'confirm',
+  'fence-notice',
+  'report-suffix',
+]);
+
+export function peerAdapter(leader: TenantLeader, options: TenantLeaderOptions): PeerTenant {
+  const { host, record, replica } = options;
+  const { role } = leader;
+  const { log } = replica;
+  const { pageBytes } = replica.engine.state();
+  const connections = new StandbyConnections(leader.protection);
+  return {
+    name: record.name,
+    incarnation: record.incarnation,
+    log,
+    state: () => {
+      const { row } = role.view();
+      return {
+        role: row.role,
+        switchoverStatus: row.switchoverStatus,
+        roleEpoch: row.epoch,
+        staleMicros: leader.staleMicros(),
+        closedScn: leader.closedScn(),
+        pageBytes,
+        blockBytes: log.blockBytes,
+        sealed:
+          row.sealed === null
+            ? null
+            : { ...row.sealed.position, epoch: row.sealed.epoch, operationId: row.sealed.operationId },
+        // This field is lazy because only a login or a description reads it. Every chunk reads the others.
+        get archive() {
+          return archivedTo(leader)?.slice(0, controlTextLengthMax) ?? null;
+        },
+      };
+    },
+    // A peer that logged in before this leadership ended must look for the next leader.
+    refusal: () =>
+      leader.isClosed
+        ? new ObError('OBS_PEER_NOT_READY', { tenant: record.name, why: 'its leader is changing' })
+        : role.view().logRefused,
+    quiet: {
+      revision: () => leader.quietRevision(),
+      closedScn: () => leader.closedScn(),
+      staleMicros: () => leader.staleMicros(),
+    },
+    keepAwake: () => leader.keepAwake.hold(),
+    // The engine may be reopened while this leadership lasts.
+    openSnapshot: async () => replica.engine.snapshot(),
+    acked: (peer, position) => connections.acked(peer, position),
+    closedAt: (peer, position) => connections.closedAt(peer, position),
+    control: async (op, body, peer) => {
+      if (op === protectionOp) return connections.poll(peer, body);
+      // A standby forwards the notice with the credential that it pulls with. Only a switchover may originate one.
+      const isForwarded = op === 'heir-notice' && !wroteHistory(role.view().row);
+      if (!openOps.has(op) && !isForwarded && !(await host.mayChangeRoles(replica.engine, peer.user))) {
+        throw new ObError('OBS_PEER_NOT_PRIVILEGED', { user: peer.user, tenant: record.name, op });
+      }
+      return role.control(op, body);
+    },
+    epochSeen: (epoch, peer) =>
+      role.epochSeen({
+        epoch,
+        site: peer.site,
+        address: peer.address,
+        certainty: 'opened',
+        openings: [],
+      }),
+    peerSeen: (peer, credential) => rememberPeer(leader, options, peer, credential),
+  };
+}
+
+async function rememberPeer(
+  leader: TenantLeader,
+  { host, record }: TenantLeaderOptions,
+  peer: PeerIdentity,
+  credential: PeerRoute['credential'],
+): Promise<void> {
+  leader.sharedProbe.noteLogin();
+  leader.retries.hurry();
+  host.siteNames.learn(peer.site, peer.cluster);
+  if (peer.address === null) return;
+  const { address, site, localTenant } = peer;
+  const route = { addresses: addressesOf(address), tenant: localTenant, credential };
+  try {
+    await host.store.rememberFollower(record.id, { address, site, route });
+  } catch (error) {
+    if (!isObError(error)) {
+      host.onFatal(error);
+      return;
+    }
+    // The next login stores the site. Until then, this primary's restart check does not ask it.
+    host.logger.warn(
+      { tenant: record.name, site, code: error.code },
+      'failed to record a downstream standby',
+    );
+    if (error.code === 'OBS_SERVER_FOLLOWERS_FULL') throw error;
+  }
+}
+
+/** Returns the archive of the primary's log, or the previous primary's archive if none was set since a role change. */
+function archivedTo({ role, pull, archive: { dest } }: TenantLeader): string | null {
+  const { row } = role.view();
+  if (!isOfOwnHistory(row)) return pull.archive;
+  if (dest === null) return archiveBefore(row, pull.archive);
+  return dest.enabled ? publicLocation(dest.location) : null;
+}
