@@ -14,7 +14,7 @@ import { untilReadable } from './initial-replay.ts';
 import { storedSource } from './leader/restore-source-text.ts';
 import type { ReplicaSpec } from './local-replicas.ts';
 import type { CopyRequest, Provisioner } from './provisioner.ts';
-import { mustNotBeFull } from './restore-space.ts';
+import { mustNotBeFull, whileSpaceLasts } from './restore-space.ts';
 import { type CopyBound, createFromArchive, createFromNetwork } from './standby-creation.ts';
 import type { TenantRegistry } from './tenant-registry.ts';
 import { createFromUpload } from './transfer/adoption.ts';
@@ -73,15 +73,13 @@ export class LocalProvisioner implements Provisioner {
     if (request.kind === 'adopt') return this.#adopt(spec, record, request, progress);
     const plan = await planOf(request, host);
     let ends = { copiedEnd: lsn(0), sourceEnd: lsn(0) };
-    const userTenant = await registry.adopt(spec, async signal => {
+    const userTenant = await registry.adopt(spec, async dropped => {
       const service = plan.source?.service ?? null;
-      const files =
+      const files = await whileSpaceLasts(host, record.name, dropped, signal =>
         service !== null
-          ? await createFromNetwork(host, record, service, { progress, signal })
-          : await createFromArchive(host, record, locationOf(plan, record.name), plan.bound, {
-              progress,
-              signal,
-            });
+          ? createFromNetwork(host, record, service, { progress, signal })
+          : createFromArchive(host, record, locationOf(plan, record.name), plan.bound, { progress, signal }),
+      );
       ends = { copiedEnd: files.log.state().end.lsn, sourceEnd: files.sourceEnd ?? lsn(0) };
       await files.log.close();
       const { incarnation, pageBytes, epoch, openings } = files;
@@ -116,9 +114,11 @@ export class LocalProvisioner implements Provisioner {
   ): Promise<Pick<StoredTenant, 'incarnation' | 'pageBytes'>> {
     const { host, registry, staging } = this.#options;
     const { name, incarnation, createTime } = record;
-    const userTenant = await registry.adopt(spec, async signal => {
+    const userTenant = await registry.adopt(spec, async dropped => {
       const pageBytes = await staging.consume(id, path =>
-        createFromUpload(host, record, path, { progress, signal }),
+        whileSpaceLasts(host, name, dropped, signal =>
+          createFromUpload(host, record, path, { progress, signal }),
+        ),
       );
       await host.store.insertRole(
         record.id,

@@ -76,7 +76,11 @@ export class UserTenant {
     const { name } = this.record;
     if (this.replica.leads)
       throw this.replica.problem ?? new ObError('OBS_SERVER_TENANT_BUSY', { tenant: name });
-    throw leadsElsewhere(this.#host, name, this.log.state().leader);
+    const { leader, noRoom } = this.log.state();
+    const error = leadsElsewhere(this.#host, name, leader);
+    const cause = this.replica.problem?.message ?? noRoom;
+    if (leader !== null || cause === null) throw error;
+    throw new ObError(error.code, { ...error.details, cause });
   }
 
   /** A client or an operator wants the tenant: its takeover and its retries do not wait behind others. */

@@ -47,7 +47,7 @@ export class LeaderCalls {
     for (const tenant of this.#known.keys()) if (!tenants.has(tenant)) this.#known.delete(tenant);
   }
 
-  /** Throws what the leader threw; OBS_CLUSTER_NO_LEADER when none was found in time. */
+  /** Throws what the leader threw, also if retries did not get past it; OBS_CLUSTER_NO_LEADER when none was found in time. */
   async ask(
     tenant: TenantId,
     what: string,
@@ -57,8 +57,8 @@ export class LeaderCalls {
   ): Promise<unknown> {
     const { calls, clock } = this.#options;
     let deadline = clock.now() + options.findMs;
-    let why = 'this server knows of no server with a replica';
     for (;;) {
+      const errors: ObError[] = [];
       for (const node of this.#candidates(tenant)) {
         let next: NodeId | null = node;
         // A server that does not lead names the one that does; two that name each other are not believed for ever.
@@ -73,12 +73,11 @@ export class LeaderCalls {
           this.#known.delete(tenant);
           // It may have led, and worked at it, for longer than a leader is looked for.
           if (isLedElsewhere(answer.error)) deadline += clock.now() - askedAt;
-          why = answer.error.message;
+          errors.push(answer.error);
           next = answer.leader === asked ? null : answer.leader;
         }
       }
-      if (clock.now() + leaderCallPauseMs >= deadline)
-        throw new ObError('OBS_CLUSTER_NO_LEADER', { what, why });
+      if (clock.now() + leaderCallPauseMs >= deadline) throw finalError(what, errors);
       await sleep(clock, leaderCallPauseMs);
     }
   }
@@ -105,6 +104,8 @@ export class LeaderCalls {
       // Under the address of one that is gone another server may be by now, this one too: nothing was asked of it.
       if (isOtherServer(error)) return { kind: 'elsewhere', error, leader: null };
       if (error.kind !== 'unavailable' || !error.code.startsWith('OBS_NODE_')) throw error;
+      // The handler ran and failed, perhaps halfway.
+      if (error.code === 'OBS_NODE_FAILED' && error.details['node'] === node && !repeatable) throw error;
       if (!mayHaveBeenDone(error) || repeatable) return { kind: 'elsewhere', error, leader: null };
       throw new ObError('OBS_CLUSTER_OUTCOME_UNKNOWN', { node, what: op }, error);
     }
@@ -115,6 +116,17 @@ export class LeaderCalls {
     const nodes = this.#options.replicaNodes(tenant);
     return first === undefined ? nodes : [first, ...nodes.filter(node => node !== first)];
   }
+}
+
+/** The most specific cause among the responses of the last round. */
+function finalError(what: string, errors: readonly ObError[]): ObError {
+  // A leader that was reached, and failed at the request, is not a missing leader.
+  const failure = errors.find(({ code }) => code === 'OBS_NODE_FAILED');
+  if (failure !== undefined) return failure;
+  const telling = errors.find(({ details }) => typeof details['cause'] === 'string') ?? errors.at(-1);
+  const why =
+    telling?.details['cause'] ?? telling?.message ?? 'this server knows of no server with a replica';
+  return new ObError('OBS_CLUSTER_NO_LEADER', { what, why });
 }
 
 /** Not every error of that kind: a standby refuses writes wherever its log leads, and another site has leaders of its own. */

@@ -103,3 +103,12 @@ test('a copy whose tenant was removed without a word to this server leaves nothi
   await removed;
   await expectNothingLeft();
 });
+
+test.each([
+  ['runs low', { freeBytes: () => Promise.resolve(1_000) }],
+  ['refuses a write', { open: () => Promise.reject(Object.assign(new Error('full'), { code: 'ENOSPC' })) }],
+])('a copy to a disk that %s fails with that cause', async (_, faults) => {
+  const host = { ...node.host, disk: { ...node.host.disk, ...faults } };
+  works = new LocalProvisioner({ host, registry, createUsers: () => Promise.resolve() });
+  await expect(copy(() => {})).rejects.toMatchObject({ code: 'OBS_RESTORE_NO_SPACE' });
+});

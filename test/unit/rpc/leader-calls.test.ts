@@ -101,3 +101,22 @@ test('what the leader throws is what the caller gets, also when it is a standby'
   const standby = new ObError('OBS_TENANT_READ_ONLY', { tenant: 'shop' });
   await expect(calls({ a: [standby] }).ask()).rejects.toBe(standby);
 });
+
+test('a request that failed at the leader is reported as that, and repeated only if it may be', async () => {
+  const failed = new ObError('OBS_NODE_FAILED', { node: a, why: 'ENOSPC: no space left on device' });
+  const script = () => ({ a: [failed], b: [notLeader(b, null)], c: [notLeader(c, null)] });
+  const once = calls(script());
+  await expect(once.ask()).rejects.toBe(failed);
+  expect(once.asked).toEqual(['a']);
+  await expect(calls(script()).ask({ repeatable: true })).rejects.toBe(failed);
+  expect(await calls({ a: [failed], b: ['done'] }).ask({ repeatable: true })).toBe('done');
+});
+
+test('a replica that knows why it cannot lead gives the cause of the missing leader', async () => {
+  const cause = 'the file system has no free space';
+  const full = new ObError('OBS_TENANT_NOT_LEADER', { tenant: 'shop', leader: '', node: null, cause });
+  await expect(calls({ a: [full], b: [notLeader(b, null)] }).ask()).rejects.toMatchObject({
+    code: 'OBS_CLUSTER_NO_LEADER',
+    message: `could not reach a leader of tenant 'shop': ${cause}`,
+  });
+});
