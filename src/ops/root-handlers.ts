@@ -153,6 +153,8 @@ export class RootHandlers implements Omit<RootOperations, keyof FleetOperations>
         if (!isObError(error, 'OBS_CLUSTER_NO_LEADER')) throw error;
         throw new ObError('OBS_SERVER_TENANT_STANDBYS_UNKNOWN', { tenant: name, why: error.message });
       });
+      if (info.protection?.isAwaited === true)
+        throw new ObError('OBS_PROTECTION_STANDBY_IN_USE', { tenant: name, what: 'be dropped' });
       const connected = info.followers.filter(follower => follower.connected);
       if (info.role === 'PRIMARY' && connected.length > 0)
         throw new ObError('OBS_SERVER_TENANT_HAS_STANDBYS', { tenant: name, count: connected.length });

@@ -27,6 +27,7 @@ import { type Lsn, type Scn, scnUnlimited, type TenantId } from '../base/scalars
 import { sleep } from '../platform/clock.ts';
 import type { TenantHost } from '../replica/host.ts';
 import { openHostStore } from '../replica/host-store.ts';
+import { mustKeepConfirming, mustNotBeAwaited } from '../replica/leader/awaited-standby.ts';
 import { storedSource } from '../replica/leader/restore-source-text.ts';
 import { refuseDeferred } from '../replica/leader/tenant-archive.ts';
 import { expireTenantCells } from '../replica/cell-expiry.ts';
@@ -110,9 +111,7 @@ export class TenantHandlers implements LocalOperations {
   async setLogRestoreSource(name: string, source: string): Promise<void> {
     const userTenant = this.#registry.get(name);
     const stored = await storedSource(source, this.#host, userTenant.pull.source);
-    const cannotConfirm = stored !== null && (stored.service === null || stored.delayMs > 0);
-    if (cannotConfirm && userTenant.lead().standbyProtection.report?.isChosen === true)
-      throw new ObError('OBS_PROTECTION_STANDBY_IN_USE', { tenant: name });
+    await mustKeepConfirming(this.#host, userTenant, stored);
     await userTenant.pull.setSource(stored);
     const { row } = userTenant.role.view();
     // During a role change the role manager says when to pull: a failover has set a bound that its rollback takes back.
@@ -121,6 +120,7 @@ export class TenantHandlers implements LocalOperations {
 
   async recoverStandby(name: string, until: Parameters<LocalOperations['recoverStandby']>[1]): Promise<void> {
     const userTenant = this.#registry.get(name);
+    if (until.kind !== 'unlimited') mustNotBeAwaited(userTenant, 'stop at a recovery target');
     if (until.kind === 'cancel') {
       await userTenant.pull.cancelRecovery();
       await userTenant.role.command({ kind: 'set-recovery-until', until: 'cancel' });

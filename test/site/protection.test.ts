@@ -1,6 +1,8 @@
 /** The protection modes with real logs, engines, logins and role managers. */
 import { expect, onTestFinished, test } from 'vitest';
 import type { ProtectionOrder } from '../../src/api/protection-types.ts';
+import { addressText } from '../../src/base/address.ts';
+import { TenantHandlers } from '../../src/ops/tenant-handlers.ts';
 import { setProtection } from '../../src/ops/tenant-protection.ts';
 import { PeerLink } from '../../src/replica/leader/peer-link.ts';
 import {
@@ -165,4 +167,37 @@ test('a delayed standby is refused, and so is setting the mode at a standby', as
   await expect(protect(there, { mode: 'maximum-performance' })).rejects.toMatchObject({
     code: 'OBS_PROTECTION_NOT_PRIMARY',
   });
+});
+
+test('no command pauses, delays or detaches the standby that commits wait for', async () => {
+  const { here, there } = await startSites();
+  const third = await TenantNodes.start({ site: 'third', count: 1, standbyOf: here });
+  onTestFinished(() => third.close());
+  await third.led();
+  await protect(here, { mode: 'maximum-protection', standby: 'there' });
+  const { host, userTenant } = await there.led();
+  const standby = new TenantHandlers({ host, registry: { get: () => userTenant } });
+  const service = (site: TenantNodes, password = here.password) =>
+    `SERVICE=${site.route().addresses.map(addressText).join(';')} USER=root@shop PASSWORD="${password}"`;
+  expect(userTenant.lead().protectionInfo().isAwaited).toBe(true);
+
+  for (const [command, what] of [
+    [() => standby.recoverStandby('shop', { kind: 'cancel' }), 'recovery target'],
+    [() => standby.recoverStandby('shop', { kind: 'scn', scn: host.clock.wall() + 1e6 }), 'recovery target'],
+    [() => standby.setLogRestoreSource('shop', ''), 'without a source'],
+    [() => standby.setLogRestoreSource('shop', `${service(here)} DELAY=1m`), 'delay'],
+    [() => standby.setLogRestoreSource('shop', service(here, 'wrong')), 'source that fails'],
+    [() => standby.setLogRestoreSource('shop', service(third)), 'follow site'],
+  ] as const)
+    await expect(command()).rejects.toMatchObject({
+      code: 'OBS_PROTECTION_STANDBY_IN_USE',
+      message: expect.stringContaining(what),
+    });
+  await standby.setLogRestoreSource('shop', service(here));
+  await standby.recoverStandby('shop', { kind: 'unlimited' });
+  await run(await here.writable(), 'INSERT INTO t VALUES (1)');
+
+  await protect(here, { mode: 'maximum-performance' });
+  await expect.poll(() => userTenant.lead().protectionInfo().isAwaited).toBeUndefined();
+  await standby.recoverStandby('shop', { kind: 'cancel' });
 });

@@ -35,8 +35,7 @@ export const protectionErrors = {
   },
   OBS_PROTECTION_STANDBY_IN_USE: {
     kind: 'invalid',
-    message:
-      "the primary's commits wait for standby {tenant}, so it cannot have a delay or read only an archive",
+    message: "the primary's commits wait for standby {tenant}, so it cannot {what}",
     hint: 'First run obstandby protection {tenant} maximum-performance at the primary.',
   },
   OBS_PROTECTION_LEASE_HELD: {

@@ -183,7 +183,10 @@ export function addTenant(program: Command): void {
   withTarget(tenant.command('drop'))
     .argument('<name>')
     .option('--if-exists', 'succeed if the tenant does not exist')
-    .option('--force', 'drop without confirmation, even if the tenant is primary or has standbys')
+    .option(
+      '--force',
+      'drop without confirmation, even if the tenant is primary, has standbys or is a synchronous standby',
+    )
     .description('Delete a tenant and its data from every server of this cluster')
     .addHelpText('after', '\nExample:\n  obstandby tenant drop orders --force --config site-a.yaml')
     .action(async (name: string, options: CommonOptions & { force?: boolean; ifExists?: boolean }) =>
@@ -192,6 +195,12 @@ export function addTenant(program: Command): void {
           const info = (await api.call('tenant-list', {})).find(each => each.name === name);
           const why = info === undefined ? null : lastCopy(info);
           if (why !== null) await confirmDrop(name, why);
+        } else if (
+          (await api.call('tenant-show', { name }).catch(() => null))?.protection?.isAwaited === true
+        ) {
+          output.note(
+            `Warning: the primary's commits wait for this standby. To release them, run obstandby protection ${name} maximum-performance at the primary.`,
+          );
         }
         await api.call('tenant-drop', {
           name,

@@ -26,7 +26,9 @@ export function protectionInfo(parts: ProtectionParts, followers: readonly Follo
   if (!holdsWrites(row)) {
     const { report } = parts.standbyProtection;
     if (report === null) return { ...info, level: 'resynchronization' };
-    return { ...info, level: report.isChosen ? report.level : 'maximum-performance' };
+    return report.isChosen
+      ? { ...info, level: report.level, isAwaited: true }
+      : { ...info, level: 'maximum-performance' };
   }
   const standby = record.standby?.site ?? null;
   const isConnected = followers.some(({ site, connected }) => site === standby && connected);

@@ -50,6 +50,11 @@ export class StandbyProtection {
     return this.#connection?.open === true ? (this.#last?.reply ?? null) : null;
   }
 
+  /** The site whose commits wait for this standby, or null. */
+  get awaitedBy(): string | null {
+    return this.report?.isChosen === true ? (this.#connection?.peer.site ?? null) : null;
+  }
+
   /** Polls on the pull's new connection until it ends. */
   follow(connection: PeerConnection): void {
     this.#connection = connection;

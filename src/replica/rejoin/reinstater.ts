@@ -15,6 +15,7 @@ import { newStandbyRow } from '../../role/row.ts';
 import { tenantShape } from '../../rpc/node-body.ts';
 import type { StoredTenant } from '../../sys/sys-store.ts';
 import type { TenantHost } from '../host.ts';
+import { mustKeepConfirming } from '../leader/awaited-standby.ts';
 import { rejoinReserveBytes } from '../limits.ts';
 import { copyOrderSchema } from '../provisioner.ts';
 import { ScratchWork } from '../scratch-work.ts';
@@ -66,6 +67,7 @@ export class Reinstater {
     const { plan, source } = await findDivergence(this.#host, tenant, sourceText);
     if (plan.action === 'rewind') await this.#mustHaveSpace(tenant, plan);
     if (plan.action === 'follow' && !order.planOnly) {
+      await mustKeepConfirming(this.#host, tenant, source);
       await tenant.pull.setSource(source);
       await tenant.pull.start();
     }
