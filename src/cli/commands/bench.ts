@@ -1,7 +1,5 @@
 /** `obstandby bench <name>`: runs one benchmark. Progress goes to standard error, and the report is one line of JSON. */
-import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import type { Command } from 'commander';
 import { ObError } from '../../base/errors.ts';
 import { exitCodes } from '../exit-codes.ts';
@@ -79,22 +77,17 @@ export function addBench(program: Command): void {
           throw new ObError('OBS_CLI_USAGE', {
             what: `--tenants must be a positive integer, not '${options.tenants}'`,
           });
-        const directory = mkdtempSync(join(options.directory ?? tmpdir(), 'obstandby-bench-'));
-        try {
-          const report = await runBench(bench, {
-            note: text => console.error(text),
-            rounds,
-            directory,
-            small: options.small === true,
-            long,
-            minutes,
-            tenants,
-          });
-          console.log(JSON.stringify(report));
-          return report.ok ? exitCodes.done : exitCodes.failed;
-        } finally {
-          rmSync(directory, { recursive: true, force: true });
-        }
+        const report = await runBench(bench, {
+          note: text => console.error(text),
+          rounds,
+          directory: options.directory ?? tmpdir(),
+          small: options.small === true,
+          long,
+          minutes,
+          tenants,
+        });
+        console.log(JSON.stringify(report));
+        return report.ok ? exitCodes.done : exitCodes.failed;
       }),
     );
 }

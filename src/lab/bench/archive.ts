@@ -1,10 +1,10 @@
 /** Archiving a backlog of incompressible log: to a directory against `cp` and `sync`, to MinIO against the SDK's parallel PUTs. */
 import { randomBytes } from 'node:crypto';
-import { mkdtemp, rm } from 'node:fs/promises';
+import { mkdtemp } from 'node:fs/promises';
 import { join } from 'node:path';
 import { segmentsInFlightMax, segmentTargetBytes } from '../../archive/limits.ts';
 import { isOnPath, type Minio, startMinio } from '../minio.ts';
-import { type Bench, type BenchContext, median } from './bench.ts';
+import { type Bench, type BenchContext, keepOnlyLogs, median } from './bench.ts';
 import { benchTenant } from './primary-site.ts';
 import {
   archiveLog,
@@ -67,7 +67,7 @@ async function runRound(parent: string, sizeMiB: number, hasMinio: boolean): Pro
     };
   } finally {
     await Promise.all([site.stop(), minio?.stop()]);
-    await rm(directory, { recursive: true, force: true });
+    keepOnlyLogs(directory);
   }
 }
 

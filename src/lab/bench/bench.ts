@@ -2,6 +2,8 @@
  * The benchmark framework. Figures are medians of interleaved rounds, and each ratio compares with a baseline measured in
  * the same run on the same machine. The report is one line of JSON: `{bench, figures, goals, ok, machine}`.
  */
+import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
 import { type Machine, measureMachine } from './machine.ts';
 
 interface Goal {
@@ -20,7 +22,7 @@ export interface BenchContext {
   readonly rounds: number;
   /** take more and longer samples; otherwise the benchmark must finish within 3 minutes */
   readonly long: boolean;
-  /** a directory on the disk to be measured, removed afterwards */
+  /** a directory on the disk to be measured */
   readonly directory: string;
   /** the smaller variant, where the benchmark has one */
   readonly small: boolean;
@@ -49,7 +51,32 @@ export interface BenchReport {
   readonly machine: Machine;
 }
 
+/** Works in a new directory below `context.directory`. After an error or a missed goal, only the logs stay there. */
 export async function runBench(bench: Bench, context: BenchContext): Promise<BenchReport> {
+  const directory = mkdtempSync(join(context.directory, 'obstandby-bench-'));
+  let report: BenchReport | undefined;
+  try {
+    report = await measureBench(bench, { ...context, directory });
+    return report;
+  } finally {
+    if (report?.ok !== true && keepOnlyLogs(directory))
+      context.note(`The benchmark failed. Its logs are in ${directory}`);
+    else rmSync(directory, { recursive: true, force: true });
+  }
+}
+
+/** Deletes the data, which can take gigabytes. Returns whether any log remains. */
+export function keepOnlyLogs(directory: string): boolean {
+  let hasLog = false;
+  for (const entry of readdirSync(directory, { withFileTypes: true })) {
+    const path = join(directory, entry.name);
+    if (entry.isDirectory() ? keepOnlyLogs(path) : path.endsWith('.log')) hasLog = true;
+    else rmSync(path, { recursive: true, force: true });
+  }
+  return hasLog;
+}
+
+async function measureBench(bench: Bench, context: BenchContext): Promise<BenchReport> {
   const machine = await measureMachine(context.directory);
   const measured = await bench.run(context);
   const figures = Object.fromEntries(Object.entries(measured).map(([name, value]) => [name, rounded(value)]));

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import Database from 'better-sqlite3';
 import { assert } from '../../base/assert.ts';
 import { isOnPath } from '../minio.ts';
-import { type Bench, type BenchContext, median } from './bench.ts';
+import { type Bench, type BenchContext, keepOnlyLogs, median } from './bench.ts';
 import { benchTenant } from './primary-site.ts';
 import {
   archiveLog,
@@ -75,7 +75,7 @@ async function restore(parent: string, from: string, sizeMiB: number): ReturnTyp
     });
   } finally {
     await site.stop();
-    await rm(directory, { recursive: true, force: true });
+    keepOnlyLogs(directory);
   }
 }
 
