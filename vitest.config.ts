@@ -1,4 +1,5 @@
 /** `npm test` runs the `quick:` projects and `npm run test:long` the `long:` ones. The directory of a test file decides which. */
+import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { defineConfig } from 'vitest/config';
 import { shardTags } from './test/support/shards.ts';
@@ -19,10 +20,21 @@ const bundledServers = {
   setupFiles: ['test/support/use-bundle.ts'],
 };
 
+/**
+ * Loading the sources takes longer than most unit tests do. A synchronous test that uses neither `vi` nor `process` leaves no
+ * timer, socket or mock behind, so such files share a process.
+ */
+const unitTests = 'test/{unit,house}/**/*.test.ts';
+const synchronous = globSync(unitTests, { cwd: import.meta.dirname }).filter(
+  path => !/\b(async|await|Promise|vi|process)\b/.test(readFileSync(join(import.meta.dirname, path), 'utf8')),
+);
+const unit = { testTimeout: 120_000, ...cached };
+
 export const projects = [
   { name: 'quick:sim', include: ['test/sim/*.test.ts'], ...simulation },
   { name: 'quick:smoke', include: ['test/{smoke,compat}/**/*.test.ts'], ...servers },
-  { name: 'quick:unit', include: ['test/{unit,house}/**/*.test.ts'], testTimeout: 120_000, ...cached },
+  { name: 'quick:unit', include: [unitTests], exclude: synchronous, ...unit },
+  { name: 'quick:sync', include: synchronous, isolate: false, ...unit },
   { name: 'long:sim', include: ['test/sim/long/*.test.ts'], ...simulation },
   { name: 'long:site', include: ['test/site/**/*.test.ts'], testTimeout: 120_000, ...cached },
   { name: 'long:crash', include: ['test/crash/**/*.test.ts'], ...cached },

@@ -5,9 +5,14 @@ import { projects } from '../../vitest.config.ts';
 import { groupSeedsMax, keptSeedsOf, longSeeds, quickSeeds, seedCounts, type Swarm } from '../sim/seeds.ts';
 import { filesBelow, readSource } from './source-tree.ts';
 
+const lists = (patterns: string[], path: string): boolean =>
+  patterns.some(pattern => (pattern.includes('*') ? matchesGlob(path, pattern) : pattern === path));
+
 test('each test file belongs to exactly one project', () => {
   const misplaced = filesBelow('test', '.test.ts').filter(
-    path => projects.filter(({ include }) => include.some(glob => matchesGlob(path, glob))).length !== 1,
+    path =>
+      projects.filter(({ include, exclude = [] }) => lists(include, path) && !lists(exclude, path)).length !==
+      1,
   );
   expect(misplaced).toEqual([]);
 });

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { inShards, selectedShards } from '../../support/shards.ts';
+import { inShards, selectedShards } from '../support/shards.ts';
 
 describe('shards', () => {
   it.each([1, 3, 4, 30])('deals %i cases out evenly, each to one shard', count => {
