@@ -32,10 +32,10 @@ export interface ArbitrationWatchOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly settings: () => ArbitrationSettings;
-  /** servers of the cluster that are not stopped, as far as is known here */
+  /** Returns the servers that are known to be stopped. */
   readonly stopped: () => ReadonlySet<NodeId>;
   readonly servers: () => readonly NodeId[];
-  /** the disk here has no room for more log */
+  /** True if the local disk has no space for more log. */
   readonly isFull: () => boolean;
   readonly isRootReachable: () => boolean;
   readonly onFatal: (error: unknown) => void;
@@ -43,19 +43,19 @@ export interface ArbitrationWatchOptions {
 
 const healthSchema = z.object({
   isFull: z.boolean(),
-  /** replicas here that take log as they should */
+  /** The local replicas that accept log normally. */
   working: z.array(tenantShape).transform(ids => new Set(ids)),
 });
 type Health = Readonly<z.output<typeof healthSchema>>;
 
 const hearsSchema = z.object({ nodes: z.array(nodeShape) });
 
-/** What is known of one server. */
+/** The probe state of one server. */
 interface Probed {
   health: Health | null;
   verdict: 'alive' | 'dead' | 'unknown';
   isAsked: boolean;
-  /** since when it has not answered; null: it answers */
+  /** The time since which it has not responded, or null if it responds. */
   silentSince: MonoMs | null;
 }
 
@@ -65,7 +65,7 @@ export class ArbitrationWatch {
   readonly #degraded = new Map<TenantId, readonly NodeId[]>();
   readonly #stops: (() => void)[];
   readonly #takeChanged: () => Iterable<TenantId>;
-  /** the replicas whose stream has an arbiter */
+  /** The tenants whose stream has an arbiter. */
   readonly #arbitrated = new Set<TenantId>();
   #events: ServerEvent[] = [];
   #arbiterAnsweredAt: MonoMs | null = null;
@@ -100,12 +100,12 @@ export class ArbitrationWatch {
     return at !== null && this.#options.clock.now() - at < 2 * probeSilenceMs;
   }
 
-  /** What the root service has not taken yet, as many as one report may have. */
+  /** The events that the root service has not received yet, up to the limit of one report. */
   get events(): ServerEvent[] {
     return this.#events.slice(0, serverEventsReportMax);
   }
 
-  /** The root service has them. */
+  /** Drops the events that the root service has received. */
   forgetEvents(taken: readonly ServerEvent[]): void {
     const known = new Set(taken.map(keyOf));
     this.#events = this.#events.filter(event => !known.has(keyOf(event)));
@@ -114,7 +114,7 @@ export class ArbitrationWatch {
   #look(): void {
     const { clock, replicas, settings, isRootReachable } = this.#options;
     const now = clock.now();
-    // A process that stood still has heard nobody meanwhile, whoever spoke.
+    // A stalled process could not receive responses, so the stall does not count as silence.
     if (now - this.#lookedAt > 2 * arbitrationProbeMs)
       for (const probed of this.#probed.values()) if (probed.silentSince !== null) probed.silentSince = now;
     this.#lookedAt = now;
@@ -140,7 +140,7 @@ export class ArbitrationWatch {
       replica.inform({ kind: 'root-service', reachable });
       for (const node of [...config.members, ...config.degraded]) {
         if (node === this.#options.self) continue;
-        // Streams hear of it when the probe is over: an old word told again would count as a new one.
+        // Streams get the verdict when the probe ends, because a repeated old verdict would count as a new one.
         wanted.add(node);
       }
     }
@@ -211,7 +211,7 @@ export class ArbitrationWatch {
     }
   }
 
-  /** Whether the arbiter or any third server answers: else it is this server that may be cut off. */
+  /** True if the arbiter or a third server responds. Otherwise this server may be the isolated one. */
   async #isAnybodyThere(silent: NodeId): Promise<boolean> {
     const { self, servers, settings } = this.#options;
     const { arbiter } = settings();
@@ -241,7 +241,7 @@ export class ArbitrationWatch {
     );
   }
 
-  // --- what others ask of this server ---
+  // --- requests from other servers ---
 
   #health(): z.input<typeof healthSchema> {
     const { replicas, isFull } = this.#options;
@@ -257,9 +257,9 @@ export class ArbitrationWatch {
   // --- history ---
 
   /**
-   * Each change of the degraded replicas, named by the version of the record that made it: everybody who sees it tells the
-   * same, so that a leader that dies takes no history with it. One that comes back does not tell that it was degraded: the record it
-   * learns that from may be a later one.
+   * Records each change of the degraded replicas, keyed by the version of its config record. Every replica reports the
+   * same event, so the history survives the leader's death. A returning replica does not report its own degrade,
+   * because it may learn of it from a later record.
    */
   #noteChanges(tenant: TenantId, { degraded, version }: LogState['config'], isLeader: boolean): void {
     const before = this.#degraded.get(tenant);
@@ -292,6 +292,6 @@ export class ArbitrationWatch {
 
 const keyOf = ({ boot, number }: ServerEvent): string => `${boot} ${number}`;
 
-/** The machine is there and nobody listens: the process is gone. */
+/** A refused connection shows that the machine is up and the process is gone. */
 const isRefused = ({ code, details }: ObError): boolean =>
   code === 'OBS_NODE_UNREACHABLE' && String(details['why']).includes('ECONNREFUSED');

@@ -17,13 +17,13 @@ export const degradationPolicies = ['LS_POLICY', 'CLUSTER_POLICY'] as const;
 const arbiterPlaceSchema = z.object({ nodeId: nodeShape, address: addressShape });
 export type ArbiterPlace = Readonly<z.output<typeof arbiterPlaceSchema>>;
 
-/** What every server is told, and keeps for when nobody can tell it. */
+/** The settings that every server receives, and stores for when the root service is unreachable. */
 export const arbitrationSettingsSchema = z.object({
   arbiter: arbiterPlaceSchema.nullable(),
-  /** those it took the place of, as long as a log stream may need their vote */
+  /** The replaced arbiters whose vote a log stream may still need. */
   replaced: z.array(arbiterPlaceSchema).default([]),
   policy: z.enum(degradationPolicies),
-  /** of tenants that have a time of their own */
+  /** The tenants that have their own timeout. */
   timeouts: z.array(z.object({ tenantId: z.int(), timeoutMs: z.int() })),
 });
 export type ArbitrationSettings = Readonly<z.output<typeof arbitrationSettingsSchema>>;
@@ -36,8 +36,8 @@ export const noArbitration: ArbitrationSettings = {
 };
 
 /**
- * How long a tenant waits for a replica. The root service's own waits no longer than by default: while it waits for a server that is
- * gone for good nobody can tell it, or any other tenant, to wait no more.
+ * Returns how long a tenant waits before it degrades a replica. The sys tenant waits at most the default: while it
+ * waits for a lost server, no tenant's timeout can be lowered.
  */
 export function timeoutMsOf({ timeouts }: ArbitrationSettings, tenant: number): number {
   const { arbitrationTimeoutMs: byDefault } = palfSettingsDefault;
@@ -47,7 +47,7 @@ export function timeoutMsOf({ timeouts }: ArbitrationSettings, tenant: number): 
 
 export const isArbitrable = (fullReplicas: number): boolean => arbitratedReplicas.includes(fullReplicas);
 
-/** An arbiter that answers says so of itself. */
+/** An arbiter's description of itself. */
 export const arbiterDescriptionSchema = z.object({
   format: z.literal('obstandby-arbiter'),
   nodeId: nodeShape,

@@ -15,7 +15,7 @@ const formatVersion = 1;
 
 export const clusterServerSchema = z.object({
   nodeId: nodeShape,
-  /** where the other servers reach it: host:port */
+  /** The host:port at which the other servers reach it. */
   address: addressShape,
   zone: z.string().min(1).max(64),
   region: z.string().min(1).max(64),
@@ -39,14 +39,14 @@ const versionSchema = z.object({ format: z.literal('obstandby-cluster'), version
 
 export interface ClusterFile {
   readonly clusterId: string;
-  /** this server */
+  /** This server's id. */
   readonly nodeId: NodeId;
   readonly servers: readonly ClusterServer[];
-  /** where the sys tenant has replicas, as far as is known */
+  /** The last known locations of the sys tenant's replicas. */
   readonly sysNodes: readonly NodeId[];
-  /** where it had them when the cluster was made; empty on a server that was added later: it makes none by itself */
+  /** Their locations at bootstrap. Empty on a server that was added later, which creates no sys replica by itself. */
   readonly firstSysNodes: readonly NodeId[];
-  /** the arbiter and its terms, as far as is known; absent: none was ever told */
+  /** The last known arbitration settings, if any were received. */
   readonly arbitration?: ArbitrationSettings | null;
 }
 

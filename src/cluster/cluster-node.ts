@@ -33,7 +33,7 @@ import {
 } from './topology.ts';
 import { type TopologyCopy, tenantChanges, tenantEntry } from './topology-copy.ts';
 
-/** Before a server that is stopped. */
+/** A server with a full disk still ranks before a stopped one. */
 const fullDiskPriority = unfitPriority;
 
 export interface ClusterNodeOptions {
@@ -42,18 +42,18 @@ export interface ClusterNodeOptions {
   readonly replicas: LocalReplicas;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** of this server now */
+  /** Returns this server's current description. */
   readonly description: () => ServerDescription;
   readonly leaseMs: number;
-  /** bytes that are free where the replicas are */
+  /** Returns the free space on the replicas' disk. */
   readonly freeBytes: () => Promise<number>;
-  /** from before anybody has told more */
+  /** The stored cluster state, used until the first topology arrives. */
   readonly known: {
     readonly servers: readonly ClusterServer[];
     readonly sysNodes: readonly NodeId[];
     readonly arbitration: ArbitrationSettings | null;
   };
-  /** the other servers, and the arbiter, are these from now on */
+  /** Called with the current servers and arbitration settings. */
   readonly onServers: (
     servers: readonly ClusterServer[],
     sysNodes: readonly NodeId[],
@@ -70,31 +70,31 @@ export class ClusterNode {
   readonly #stops: (() => void)[];
   readonly #sender: HeartbeatSender;
   readonly #takeChanged: () => Iterable<TenantId>;
-  /** replicas that changed since their priorities were set */
+  /** The replicas that changed since their priorities were set. */
   readonly #unplaced = new Set<TenantId>();
-  /** what the priorities were set by */
+  /** The inputs from which the priorities were last computed. */
   #placedBy: { readonly tenants: readonly TenantEntry[]; readonly server: string } = {
     tenants: [],
     server: '',
   };
-  /** the topology that `#news` was last taken from */
+  /** The topology that `#news` was last taken from. */
   #taken: Topology | null = null;
   #root: RootService | null = null;
   #timer: Timer | null = null;
   #problem: string | null = 'no response from the root service yet';
-  /** the timer has fired, and its heartbeat is not answered yet */
+  /** A scheduled heartbeat is awaiting its response. */
   #isBeating = false;
-  /** another one is wanted as soon as that ends */
+  /** Another heartbeat must follow the current one at once. */
   #isHurried = false;
   #stopped = false;
-  /** what was told last of the other servers, until it is remembered */
+  /** The latest server list, until it has been saved. */
   #news: {
     readonly servers: readonly ClusterServer[];
     readonly sysNodes: readonly NodeId[];
     readonly arbitration: ArbitrationSettings;
   } | null = null;
   #isForgetful = false;
-  /** its disk is nearly full: writes would fail here that another server can take */
+  /** The disk is nearly full, so writes could fail here that another server can accept. */
   #isFull = false;
 
   constructor(options: ClusterNodeOptions) {
@@ -142,7 +142,7 @@ export class ClusterNode {
     for (const stop of this.#stops) stop();
   }
 
-  /** The sys tenant leads here: this root service is the cluster's. Null: it leads here no more. */
+  /** Sets the root service when this server begins to lead the sys tenant, and null when it stops. */
   lead(root: RootService | null): void {
     this.#root?.stop();
     this.#root = root;
@@ -153,7 +153,7 @@ export class ClusterNode {
     return this.#root !== null;
   }
 
-  /** Throws OBS_CLUSTER_NOT_LEADER with where it is led, as far as is known here. */
+  /** Throws OBS_CLUSTER_NOT_LEADER, with the known leader, if the root service runs elsewhere. */
   root(): RootService {
     if (this.#root !== null) return this.#root;
     const leader = this.leaders.leaderOf(sysTenant.id);
@@ -165,7 +165,7 @@ export class ClusterNode {
     });
   }
 
-  /** The newest picture there is here; null before the first. */
+  /** The newest topology on this server, or null before the first arrives. */
   get topology(): Topology | null {
     return this.#topologyCopy.current;
   }
@@ -178,7 +178,7 @@ export class ClusterNode {
     return this.#topologyCopy.named(name);
   }
 
-  /** The arbiter and its terms, as far as is known here: as they were when nobody can tell. */
+  /** The last known arbitration settings. */
   get arbitration(): ArbitrationSettings {
     return this.topology?.arbitration ?? this.#options.known.arbitration ?? noArbitration;
   }
@@ -188,12 +188,12 @@ export class ClusterNode {
     return new Set(stopped.map(({ nodeId }) => nodeId));
   }
 
-  /** Why the picture may be old, or null. */
+  /** Why the topology may be stale, or null. */
   get problem(): string | null {
     return this.#root === null ? this.#problem : null;
   }
 
-  /** The picture as the root service has it now; what is known here when it cannot be asked. */
+  /** Returns the root service's current topology, or the local copy if it is unreachable. */
   async freshTopology(): Promise<Topology | null> {
     if (this.#root !== null) return this.#root.rootState.topology;
     await this.#beat();
@@ -224,7 +224,7 @@ export class ClusterNode {
       : { sql: server.sqlAddress, peer: server.peerAddress, cluster: server.address };
   }
 
-  /** Those that may lead first. */
+  /** Lists the tenant's servers, those with full replicas first. */
   replicasOf(tenantName: string): readonly NodeId[] {
     const tenant = this.tenantNamed(tenantName);
     return tenant === undefined ? [] : this.#nodesOf(tenant.tenantId);
@@ -237,7 +237,7 @@ export class ClusterNode {
       .sort((one, other) => (one.type < other.type ? -1 : 1))
       .map(({ node }) => node);
     if (tenant !== sysTenant.id) return nodes;
-    // Whoever is asked for the root service knows where it is, or knows somebody who does.
+    // Any server can name the root service's leader, or a server that knows it.
     const others = (this.topology?.servers ?? known.servers).map(({ nodeId }) => nodeId);
     return [...new Set([...nodes, ...known.sysNodes, ...others])];
   }
@@ -254,7 +254,7 @@ export class ClusterNode {
     });
   }
 
-  /** The next one at once, or as the one under way ends: there is one row of them. */
+  /** Sends the next heartbeat at once, or directly after the one in progress. */
   #hurry(): void {
     if (this.#stopped) return;
     if (this.#isBeating) {
@@ -296,7 +296,7 @@ export class ClusterNode {
     this.#taken = topology;
     if (tenantChanges(before?.tenants ?? [], topology.tenants).removed.length > 0)
       this.leaders.keepOnly(new Set(topology.tenants.map(({ tenantId }) => tenantId)));
-    // Of two servers at one address the newer one is there.
+    // If two servers share an address, only the newer one is there.
     const servers = topology.servers
       .filter(({ address, id }) =>
         topology.servers.every(other => other.address !== address || other.id <= id),
@@ -307,7 +307,7 @@ export class ClusterNode {
     this.#news = { servers, sysNodes, arbitration: topology.arbitration };
   }
 
-  /** A disk without room takes it later: it only helps the next start to find the others. */
+  /** Saves the server list. A full disk only postpones this, since the list just helps the next start. */
   async #remember(): Promise<void> {
     const news = this.#news;
     if (news === null) return;
@@ -325,9 +325,9 @@ export class ClusterNode {
 
   async #lookAtDisk(): Promise<void> {
     const before = this.#isFull;
-    // A disk that does not say is not what this looks for.
+    // A failure to read the free space is not treated as a full disk.
     const free = await this.#options.freeBytes().catch(() => Number.POSITIVE_INFINITY);
-    // Each log knows its own share only, and a database that finds the disk full has nothing to give up.
+    // Each log knows only its own quota, and a database on a full disk cannot free space itself.
     if (free < logDiskRoomBytes) for (const replica of this.#options.replicas.all()) replica.recycle();
     this.#isFull = free < leaderDiskRoomBytes * (before ? 2 : 1);
     if (this.#isFull === before) return;

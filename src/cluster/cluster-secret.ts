@@ -37,7 +37,7 @@ export function readClusterSecret(path: string): string {
   return secret;
 }
 
-/** Seals what one server hands to another when it joins: the key of the sys tenant's credentials. */
+/** Returns the cipher for the key of the sys tenant's credentials, which is sent to a joining server. */
 export function joinBox(secret: string, clusterId: string, random: Random): SecretBox {
   const key = hkdfSync('sha256', secret, clusterId, 'obstandby join', 32);
   return new SecretBox(new Uint8Array(key), random);

@@ -27,11 +27,11 @@ const legacyResponse = z.object({ picture: topologySchema.nullable() });
 export class HeartbeatSender {
   readonly topology = new TopologyCopy();
   readonly #replicas: LocalReplicas;
-  /** what the root service has of each replica, as JSON */
+  /** The last report of each replica that the root service received, as JSON. */
   readonly #reported = new Map<TenantId, string>();
-  /** replicas that may differ from that */
+  /** The replicas that may have changed since that report. */
   readonly #unsure = new Set<TenantId>();
-  /** of the last report that the root service took; null if it needs all replicas */
+  /** The number of the last report that the root service accepted, or null if it needs all replicas. */
   #acknowledged: number | null = null;
   #number = 0;
   #isReporting = false;

@@ -20,7 +20,7 @@ export interface LocalityItem {
 /** At most one item per zone and type, by zone, F before R: equal localities are equal texts. */
 export type Locality = readonly LocalityItem[];
 
-/** Groups of zones, most wanted first; empty: no zone is preferred. */
+/** Groups of zones, most preferred first. Empty if no zone is preferred. */
 export type PrimaryZone = readonly (readonly string[])[];
 
 const typeNames: Readonly<Record<string, ReplicaType>> = { F: 'F', FULL: 'F', R: 'R', READONLY: 'R' };
@@ -83,15 +83,15 @@ export const localityText = (locality: Locality): string =>
 export const countOf = (locality: Locality, type: ReplicaType): number =>
   locality.filter(item => item.type === type).reduce((sum, { count }) => sum + count, 0);
 
-/** The same with one replica less. */
+/** Returns the locality with one replica fewer. */
 export const localityWithout = (locality: Locality, type: ReplicaType, zone: string): Locality =>
   locality
     .map(item => (item.type === type && item.zone === zone ? { ...item, count: item.count - 1 } : item))
     .filter(({ count }) => count > 0);
 
 /**
- * Whether the cluster's zones can hold it. `serversOf`: how many servers of each zone may hold a replica. Throws OBS_LOCALITY_ZONE,
- * OBS_LOCALITY_TOO_FEW_SERVERS.
+ * Checks that the cluster's zones can hold the locality. `serversOf`: each zone's number of eligible servers. Throws
+ * OBS_LOCALITY_ZONE, OBS_LOCALITY_TOO_FEW_SERVERS.
  */
 export function checkZones(locality: Locality, serversOf: ReadonlyMap<string, number>): void {
   for (const { zone } of locality) {
@@ -104,8 +104,8 @@ export function checkZones(locality: Locality, serversOf: ReadonlyMap<string, nu
 }
 
 /**
- * One F in every zone, then further ones, until there are `max`: what a tenant gets that asks for nothing. `zones`: of each server that may hold
- * one.
+ * The locality of a tenant that specifies none: one F in every zone, then further ones, up to `max`. `zones` has the
+ * zone of each eligible server.
  */
 export function defaultLocality(zones: readonly string[], max: number): Locality {
   const names = [...new Set(zones)].sort();
@@ -119,7 +119,7 @@ export function defaultLocality(zones: readonly string[], max: number): Locality
   return [...counts].map(([zone, count]) => ({ type: 'F', count, zone }));
 }
 
-/** Throws OBS_PRIMARY_ZONE_INVALID; `zones`: those of the cluster. */
+/** `zones` are the cluster's zones. Throws OBS_PRIMARY_ZONE_INVALID. */
 export function parsePrimaryZone(text: string, zones: ReadonlySet<string>): PrimaryZone {
   const wrong = (why: string): ObError => new ObError('OBS_PRIMARY_ZONE_INVALID', { why });
   if (text.length > localityLengthMax) throw wrong(`it is longer than ${localityLengthMax} characters`);
@@ -139,7 +139,7 @@ export function parsePrimaryZone(text: string, zones: ReadonlySet<string>): Prim
 export const primaryZoneText = (primaryZone: PrimaryZone): string =>
   primaryZone.length === 0 ? 'RANDOM' : primaryZone.map(group => group.join(',')).join(';');
 
-/** What an election compares: lower is better, zones that are not named come last. */
+/** Returns a zone's election priority. Lower is better, and unlisted zones come last. */
 export function zonePriority(primaryZone: PrimaryZone, zone: string): number {
   const group = primaryZone.findIndex(zones => zones.includes(zone));
   return group < 0 ? primaryZone.length : group;

@@ -14,9 +14,9 @@ import { isNewer, type Revision, revisionSchema } from './topology.ts';
 
 const ofTenant = z.object({ tenantId: tenantShape });
 const numberOrder = z.object({ tenantId: tenantShape, replicaId: z.int() });
-/** `tenantGone`: all of the tenant goes, its leader too */
+/** `tenantGone`: the whole tenant is being dropped, including its leader. */
 const dropOrder = numberOrder.extend({ tenantGone: z.boolean().default(false) });
-/** `fence`: of the look at the stream that an order was decided upon */
+/** `fence` identifies the observation of the stream on which a command is based. */
 const lookOrder = z.object({ tenantId: tenantShape, fence: revisionSchema });
 const changeOrder = lookOrder.extend({
   change: z.discriminatedUnion('kind', [
@@ -30,7 +30,7 @@ const changeOrder = lookOrder.extend({
 });
 const transferOrder = z.object({ tenantId: tenantShape, to: nodeShape });
 
-/** What the leader of a stream says of it. */
+/** A stream's state as its leader reports it. */
 export const streamLookSchema = z.object({
   leader: nodeShape,
   version: versionShape,
@@ -62,7 +62,7 @@ export class NodeAgent {
   readonly #options: NodeAgentOptions;
   readonly #fences = new Map<TenantId, Revision>();
   readonly #stops: (() => void)[];
-  /** makes and removals of one tenant, one after another */
+  /** Serializes the creation and removal of each tenant's replica. */
   readonly #turns = new Map<TenantId, SerialQueue>();
 
   constructor(options: NodeAgentOptions) {
@@ -100,7 +100,7 @@ export class NodeAgent {
     const { tenantId: id, replicaId, tenantGone } = parseBody(dropOrder, body);
     const { replicas } = this.#options;
     await this.#alone(id, async () => {
-      // One that is still being copied is no replica yet, and would be one later.
+      // A copy in progress is cancelled too, or it would become a replica later.
       await replicas.endCopy(id, replicaId);
       const known = replicas.find(id);
       if (known?.replicaId !== replicaId) return;
@@ -126,7 +126,7 @@ export class NodeAgent {
     return { replicaId: replica.replicaId, endLsn: end.lsn, isImpaired, leads: isActive };
   }
 
-  /** From here on no order that was decided upon an older look changes the stream. */
+  /** Also acts as a fence: commands based on an older observation can no longer change the stream. */
   #lookAtStream(body: unknown): StreamLook {
     const { tenantId: id, fence } = parseBody(lookOrder, body);
     const replica = this.#leading(id);
@@ -150,7 +150,7 @@ export class NodeAgent {
     const { tenantId: id, fence, change, version } = parseBody(changeOrder, body);
     const replica = this.#leading(id);
     const known = this.#fences.get(id);
-    // A leader that was never looked at under this fence has not shut out what was ordered before.
+    // A leader that was never observed under this fence has not excluded earlier commands.
     if (known === undefined || isNewer(known, fence) || isNewer(fence, known))
       throw stale(`change the members of tenant ${id}`);
     const { config } = replica.state();
@@ -198,7 +198,7 @@ export class NodeAgent {
     try {
       await mine;
     } finally {
-      // Nobody came behind it.
+      // No other task was queued after this one.
       if (turns.settled === last) this.#turns.delete(id);
     }
   }

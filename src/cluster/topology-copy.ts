@@ -8,7 +8,7 @@ import type { TenantEntry, Topology } from './topology.ts';
 export type TopologyHead = Omit<Topology, 'tenants'>;
 
 export interface TenantChanges {
-  /** new or changed entries */
+  /** The new or changed entries. */
   readonly tenants: readonly TenantEntry[];
   readonly removed: readonly TenantId[];
 }

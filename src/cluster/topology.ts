@@ -15,10 +15,10 @@ const serverStatuses = ['ACTIVE', 'INACTIVE', 'DELETING'] as const;
 export type ServerStatus = (typeof serverStatuses)[number];
 
 const serverEntrySchema = clusterServerSchema.extend({
-  /** counts the servers that ever belonged to the cluster */
+  /** A sequence number among all servers that ever belonged to the cluster. */
   id: z.int(),
   status: z.enum(serverStatuses),
-  /** microseconds since 1970, or null: not stopped */
+  /** Microseconds since 1970, or null if the server is not stopped. */
   stopTime: z.int().nullable(),
   createTime: z.int(),
   startTime: z.int().nullable(),
@@ -26,7 +26,7 @@ const serverEntrySchema = clusterServerSchema.extend({
   sqlAddress: addressShape.nullable(),
   peerAddress: addressShape.nullable(),
   httpAddress: addressShape.nullable(),
-  /** how it was configured when it reported last; absent: it did not, to this leader of the root service */
+  /** The lease setting in its last heartbeat. Absent if this root service leader has received none. */
   leaseMs: z.int().optional(),
 });
 export type ServerEntry = Readonly<z.output<typeof serverEntrySchema>>;
@@ -50,18 +50,18 @@ const tenantEntrySchema = z.object({
 });
 export type TenantEntry = Readonly<z.output<typeof tenantEntrySchema>>;
 
-/** Orders pictures: by the leadership of the root service that made it, then by number. */
+/** Orders topologies by the term of the root service that built them, then by number. */
 export const revisionSchema = z.object({ epoch: z.int(), number: z.int() });
 export type Revision = Readonly<z.output<typeof revisionSchema>>;
 
 export const topologySchema = z.object({
   revision: revisionSchema,
   clusterId: z.string(),
-  /** the server that leads the root service */
+  /** The server that leads the root service. */
   root: nodeShape,
   arbitration: arbitrationSettingsSchema.default(noArbitration as z.output<typeof arbitrationSettingsSchema>),
   servers: z.array(serverEntrySchema),
-  /** ordered by id */
+  /** The tenants are ordered by id. */
   tenants: z.array(tenantEntrySchema),
 });
 export type Topology = Readonly<z.output<typeof topologySchema>>;
@@ -69,7 +69,7 @@ export type Topology = Readonly<z.output<typeof topologySchema>>;
 export const isNewer = (one: Revision, other: Revision): boolean =>
   one.epoch !== other.epoch ? one.epoch > other.epoch : one.number > other.number;
 
-/** What a server says of itself when it reports to the root service. */
+/** A server's description of itself in its heartbeat. */
 const serverDescriptionSchema = clusterServerSchema.extend({
   version: z.string().max(64),
   startTime: z.int(),
@@ -82,7 +82,7 @@ export type ServerDescription = Readonly<z.output<typeof serverDescriptionSchema
 /** A replica as its server reports it. */
 const replicaReportSchema = z.object({
   tenantId: tenantShape,
-  /** 0: from before replicas had numbers */
+  /** 0 for a replica that predates replica ids. */
   replicaId: z.int(),
   leads: z.boolean(),
   members: z.array(nodeShape),
@@ -93,10 +93,10 @@ const replicaReportSchema = z.object({
 export type ReplicaReport = Readonly<z.output<typeof replicaReportSchema>>;
 
 const serverEventSchema = z.object({
-  /** what it came of; with the number it is told once, by however many and however often it is reported */
+  /** The event's origin. With `number` it identifies the event, however many servers report it and however often. */
   boot: z.string().min(1).max(64),
   number: z.int(),
-  /** microseconds since 1970 */
+  /** Microseconds since 1970. */
   time: z.int(),
   tenantId: tenantShape,
   module: z.string().max(64),
@@ -111,20 +111,20 @@ export const heartbeatSchema = z.object({
   server: serverDescriptionSchema,
   leaseMs: z.int().optional(),
   replicas: z.array(replicaReportSchema),
-  /** of the picture it has */
+  /** The revision of the server's topology. */
   revision: revisionSchema.nullable(),
-  /** that the root service has not taken yet, oldest first */
+  /** The events that the root service has not received yet, oldest first. */
   events: z.array(serverEventSchema).max(serverEventsReportMax).default([]),
 });
 export type Heartbeat = Readonly<z.output<typeof heartbeatSchema>>;
 
 const replicaChangesSchema = z.object({
-  /** the `number` of the report that this one continues; null if it starts from no replicas */
+  /** The `number` of the report that this one continues, or null if it starts from no replicas. */
   after: z.int().nullable(),
   number: z.int(),
   changed: z.array(replicaReportSchema),
   gone: z.array(tenantShape),
-  /** false if more changes follow at once */
+  /** False if more changes follow at once. */
   isComplete: z.boolean(),
 });
 export type ReplicaChanges = Readonly<z.output<typeof replicaChangesSchema>>;
@@ -134,12 +134,12 @@ export const reportSchema = heartbeatSchema.extend({ replicas: replicaChangesSch
 export type Report = Readonly<z.output<typeof reportSchema>>;
 
 export const topologyPageSchema = z.object({
-  /** the topology that the tenants differ from; null for an empty one */
+  /** The topology that the changes are relative to, or null for an empty one. */
   base: revisionSchema.nullable(),
   head: topologySchema.omit({ tenants: true }),
   tenants: z.array(tenantEntrySchema).readonly(),
   removed: z.array(tenantShape).readonly(),
-  /** the `after` of the next page; null for the last */
+  /** The `after` of the next page, or null on the last page. */
   next: z.int().nullable(),
 });
 export type TopologyPage = Readonly<z.output<typeof topologyPageSchema>>;

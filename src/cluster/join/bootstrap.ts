@@ -24,13 +24,13 @@ import type { WaitingServer } from './waiting-server.ts';
 type JoinOp = 'join.describe' | 'join.prepare' | 'join.commit' | 'join.abandon' | 'join.admit';
 
 export interface BootstrapOptions {
-  /** this server; it takes part */
+  /** This server, which takes part in the bootstrap. */
   readonly self: WaitingServer;
   readonly addresses: readonly string[];
-  /** Asks another server. Errors of kind `unavailable` mean that it could not be asked, or its answer was lost. */
+  /** Sends a request to another server. After an error of kind `unavailable` it may still have been executed. */
   readonly ask: (address: string, op: JoinOp, body: unknown) => Promise<unknown>;
   readonly newPlanId: () => string;
-  /** seals this server's key for the plan */
+  /** Encrypts this server's key for the plan. */
   readonly sealKey: (planId: string) => string;
   readonly progress: (report: StepReport) => void;
 }
@@ -38,7 +38,7 @@ export interface BootstrapOptions {
 export interface BootstrapOutcome {
   readonly clusterId: string;
   readonly servers: readonly string[];
-  /** decided, but not reached: they become members when they are there again */
+  /** The servers that were not reached after the decision. They become members when they return. */
   readonly missing: readonly string[];
 }
 
@@ -56,7 +56,7 @@ export async function bootstrapCluster(options: BootstrapOptions): Promise<Boots
   const clusters = new Set(found.flatMap(({ clusterId }) => (clusterId === null ? [] : [clusterId])));
   const decided = decidedPlan(joins, clusters, addresses);
   for (const answer of described) {
-    // Once it was decided, a server that cannot be asked does not hold up the others.
+    // After the decision, an unreachable server does not block the others.
     if (isObError(answer) && (decided === null || answer.kind !== 'unavailable')) throw answer;
     if (!isObError(answer)) check(answer, decided, addresses);
   }
@@ -89,7 +89,7 @@ function checkList(given: readonly string[], self: string): readonly string[] {
   return addresses;
 }
 
-/** A plan of this server's own for another list gives way, if nobody can have decided on it. */
+/** Abandons this server's plan for a different server list, if no server can have decided on it. */
 async function abandonOther(options: BootstrapOptions, addresses: readonly string[]): Promise<void> {
   const { self, ask } = options;
   const { state } = self;
@@ -97,7 +97,7 @@ async function abandonOther(options: BootstrapOptions, addresses: readonly strin
   await self.abandon(state.plan.planId);
   for (const address of addressesOf(state.plan)) {
     if (address === self.address) continue;
-    // Whoever is not reached refuses to take part in anything else until its directory is emptied.
+    // A server that misses this refuses other plans until its directory is emptied.
     await ask(address, 'join.abandon', { planId: state.plan.planId }).catch(() => {});
   }
 }
@@ -127,7 +127,7 @@ async function askFor(
   }
 }
 
-/** The plan that a server has decided on, or of whose cluster one is a member already. */
+/** Returns the plan that a server has decided on, or whose cluster a server has already joined. */
 function decidedPlan(
   joins: readonly JoinState[],
   clusters: ReadonlySet<string>,

@@ -12,13 +12,13 @@ export const joinPlanSchema = z.object({
   planId: z.uuid(),
   servers: z.array(clusterServerSchema).min(1).max(256),
   sysNodes: z.array(nodeShape).min(1),
-  /** the key of the sys tenant's credentials, sealed under the cluster secret */
+  /** The key of the sys tenant's credentials, encrypted with the cluster secret. */
   sealedKey: z.base64().max(512),
 });
 
 export type JoinPlan = Readonly<z.output<typeof joinPlanSchema>>;
 
-/** `prepared`: waits for the decision. `committing`: this server has decided and brings it to the others. */
+/** `prepared`: this server awaits the decision. `committing`: it has decided, and is notifying the others. */
 export const joinStateSchema = z.object({
   plan: joinPlanSchema,
   phase: z.enum(['prepared', 'committing']),
@@ -30,9 +30,9 @@ export const serverDescriptionSchema = clusterServerSchema.extend({
   clusterName: z.string().max(64),
   version: z.string().max(64),
   leaseMs: z.number(),
-  /** of the cluster it belongs to */
+  /** The cluster that the server belongs to, if any. */
   clusterId: z.uuid().nullable(),
-  /** what it holds of its own, or null */
+  /** A description of the data that the server already holds, or null. */
   contents: z.string().max(256).nullable(),
   join: joinStateSchema.nullable(),
 });
@@ -45,8 +45,8 @@ export const sameAddresses = (one: readonly string[], other: readonly string[]):
 export const addressesOf = (plan: JoinPlan): string[] => plan.servers.map(({ address }) => address);
 
 /**
- * Where the sys tenant's full replicas go: one in each zone, then second ones, as the servers are listed; an odd number where there are more than
- * two servers, so that each of them adds to what may be lost.
+ * Places the sys tenant's full replicas: one in each zone, then second ones, in the order of the list. With more than
+ * two servers their number is odd, so that each replica adds to the fault tolerance.
  */
 export function chooseSysNodes(servers: readonly ClusterServer[]): readonly NodeId[] {
   const zones = new Set(servers.map(({ zone }) => zone)).size;

@@ -39,7 +39,7 @@ export interface JoinServiceOptions {
   readonly description: WaitingServerPorts['description'];
   readonly directory: WaitingServerPorts['directory'] & { readonly secretKey: Uint8Array };
   readonly disk: Disk;
-  /** of `join.json` */
+  /** The path of `join.json`. */
   readonly path: string;
   readonly secret: string;
   readonly random: Random;
@@ -98,7 +98,7 @@ export class JoinService {
   }
 }
 
-/** A cluster's key as servers hand it to those that join. */
+/** Encrypts a cluster's key for a joining server. */
 export function sealedJoinKey(secret: string, clusterId: string, key: Uint8Array, random: Random): string {
   const sealed = joinBox(secret, clusterId, random).seal(Buffer.from(key).toString('hex'), 'join');
   return Buffer.from(sealed).toString('base64');

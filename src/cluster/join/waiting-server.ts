@@ -17,7 +17,7 @@ import {
 } from './join-plan.ts';
 
 export interface WaitingServerPorts {
-  /** who it is and where it stands, by its configuration */
+  /** The server's identity and location, from its configuration. */
   readonly description: Pick<
     ServerDescription,
     'nodeId' | 'address' | 'zone' | 'region' | 'clusterName' | 'version' | 'leaseMs'
@@ -27,9 +27,9 @@ export interface WaitingServerPorts {
     contents(): Promise<string | null>;
     join(cluster: ClusterFile, secretKey: Uint8Array): Promise<void>;
   };
-  /** what was prepared, durable when it resolves */
+  /** Stores the prepared plan. It is durable when `save` resolves. */
   readonly store: { load(): Promise<JoinState | null>; save(state: JoinState | null): Promise<void> };
-  /** opens the key that a plan brings; `clusterId` is what it was sealed for. Throws when the secret is another one. */
+  /** Decrypts a plan's key, which was encrypted for `clusterId`. Throws if the cluster secret differs. */
   openKey(sealedKey: string, clusterId: string): Uint8Array;
 }
 
@@ -37,7 +37,7 @@ export class WaitingServer {
   readonly #ports: WaitingServerPorts;
   readonly #joined = Promise.withResolvers<ClusterFile>();
   #state: JoinState | null;
-  /** one change at a time */
+  /** Serializes changes. */
   readonly #turns = new SerialQueue();
 
   private constructor(ports: WaitingServerPorts, state: JoinState | null) {
@@ -89,7 +89,7 @@ export class WaitingServer {
     });
   }
 
-  /** The decision, at the server that makes it: from here on the plan is carried out. */
+  /** Records the decision at the deciding server. From here on the plan cannot be abandoned. */
   decide(planId: string): Promise<void> {
     return this.#turns.run(async () => {
       if (this.#isMemberOf(planId)) return;
@@ -98,7 +98,7 @@ export class WaitingServer {
     });
   }
 
-  /** The plan was decided: this server is a member now. */
+  /** Makes this server a member, after the plan was decided. */
   commit(planId: string): Promise<void> {
     return this.#turns.run(async () => {
       if (this.#isMemberOf(planId)) return;
@@ -109,7 +109,7 @@ export class WaitingServer {
     });
   }
 
-  /** The plan will not be carried out. */
+  /** Discards a plan that will not be carried out. */
   abandon(planId: string): Promise<void> {
     return this.#turns.run(async () => {
       if (this.#state?.plan.planId !== planId) return;
@@ -119,7 +119,7 @@ export class WaitingServer {
     });
   }
 
-  /** Added to a cluster that runs; `sealedKey` is its own. */
+  /** Joins a running cluster. `sealedKey` is that cluster's encrypted key. */
   admit(cluster: Omit<ClusterFile, 'nodeId' | 'firstSysNodes'>, sealedKey: string): Promise<void> {
     return this.#turns.run(async () => {
       if (this.#isMemberOf(cluster.clusterId)) return;

@@ -37,7 +37,7 @@ export interface ArbitrationTask {
 }
 
 export interface StoredParameter {
-  /** 0: the cluster's */
+  /** 0 for a cluster-wide parameter. */
   readonly tenantId: number;
   readonly name: ParameterName;
   readonly value: string;
@@ -68,7 +68,7 @@ export class ArbitrationStore {
         };
   }
 
-  /** A cluster has one: an older one becomes the previous one, and is kept among the replaced ones. */
+  /** Sets the cluster's only arbiter. An earlier one is recorded as the previous one, and as replaced. */
   async setService(address: string, node: NodeId, now: WallMicros): Promise<void> {
     await this.#session.transaction(async ({ run }) => {
       await run(
@@ -83,7 +83,7 @@ export class ArbitrationStore {
         now,
         now,
       );
-      // It moved, or came back; and whoever was at its address before is not there any more.
+      // An arbiter that moved or returned is no longer a replaced one, and any earlier one at its address is gone.
       await run('DELETE FROM __obs_arbiter_replaced WHERE node_id = ? OR address = ?', node, address);
     });
   }
@@ -95,13 +95,13 @@ export class ArbitrationStore {
     });
   }
 
-  /** Arbiters that log streams may still count, though another one has their place. */
+  /** Returns the replaced arbiters whose vote a log stream may still count. */
   async replaced(): Promise<ArbiterPlace[]> {
     const rows = await this.#session.query('SELECT * FROM __obs_arbiter_replaced ORDER BY node_id');
     return rows.map(row => ({ nodeId: nodeId(String(row['node_id'])), address: String(row['address']) }));
   }
 
-  /** All log streams were seen to count `node`: nothing is dropped if that was replaced since. */
+  /** Call once all log streams use `node`. Nothing is dropped if `node` has been replaced since. */
   async dropReplaced(node: NodeId): Promise<void> {
     await this.#session.run(
       'DELETE FROM __obs_arbiter_replaced WHERE EXISTS (SELECT 1 FROM __obs_arbitration WHERE node_id = ?)',
@@ -109,9 +109,7 @@ export class ArbitrationStore {
     );
   }
 
-  /**
-   * The tenant's state becomes `to` if it is one of `from`; begins or ends its task with it. False: it was another one.
-   */
+  /** Changes the tenant's state from one of `from` to `to`, and begins or ends its task. False if it was in none. */
   async setState(
     tenant: TenantId,
     from: readonly ArbitrationState[],
@@ -182,7 +180,7 @@ export class ArbitrationStore {
     );
   }
 
-  /** Those of a server that are not there yet; a report that was sent again adds nothing. */
+  /** Adds a server's new events. A repeated report adds nothing. */
   async addServerEvents(address: string, events: readonly ServerEvent[]): Promise<void> {
     await this.#session.transaction(async ({ run }) => {
       for (const { boot, number, time, module, event, tenantId: tenant, detail } of events)
@@ -204,7 +202,7 @@ export class ArbitrationStore {
     });
   }
 
-  /** Those behind the one with this id, oldest first, as many as one answer holds. */
+  /** Returns the events with an id above `after`, oldest first, up to the limit of one response. */
   async serverEvents(after: number): Promise<StoredServerEvent[]> {
     const rows = await this.#session.query(
       'SELECT * FROM __obs_server_event WHERE id > ? ORDER BY id LIMIT ?',

@@ -21,7 +21,7 @@ export type ArbitrationStep =
   | { readonly kind: 'set-arbiter' | 'remove-arbiter'; readonly node: NodeId }
   | { readonly kind: 'wait'; readonly why: string };
 
-/** What is to be done next for the stream to have the arbiter `wanted` (null: none). */
+/** Returns the next step towards the arbiter `wanted`, which is null for none. */
 export function decideArbitration(
   wanted: NodeId | null,
   { arbiter, members, degraded }: Pick<StreamLook, 'arbiter' | 'members' | 'degraded'>,
@@ -42,27 +42,27 @@ export function decideArbitration(
 export class ArbitrationSweep {
   readonly #context: RootContext;
   readonly #details = new Map<TenantId, string>();
-  /** what the stream's leader said last */
+  /** The arbiter that each stream's leader last reported. */
   readonly #seen = new Map<TenantId, NodeId | null>();
   readonly #busy = new Set<TenantId>();
-  /** the context's stamp when nothing was to be done */
+  /** The context's stamp when there was last no work. */
   #idleStamp = '';
 
   constructor(context: RootContext) {
     this.#context = context;
   }
 
-  /** What its tenant waits for; empty when it waits for nothing. */
+  /** Describes what the tenant is waiting for, or returns an empty string. */
   detailOf(tenant: TenantId): string {
     return this.#details.get(tenant) ?? '';
   }
 
-  /** The stream's leader said that this is its arbiter. */
+  /** True if the stream's leader reported this arbiter. */
   isSet(tenant: TenantId, node: NodeId): boolean {
     return this.#seen.get(tenant) === node;
   }
 
-  /** Looks at once, where something is to be done. */
+  /** Starts a step for every stream that needs one. */
   look(): void {
     const { rootState, options, stamp } = this.#context;
     if (stamp === this.#idleStamp) return;
@@ -79,7 +79,7 @@ export class ArbitrationSweep {
     if (this.#busy.size === 0) this.#idleStamp = stamp;
   }
 
-  /** The servers need no way to the arbiters that were replaced, once every log stream counts the one there is. */
+  /** Forgets the replaced arbiters once every log stream uses the current one. */
   async dropReplaced(): Promise<void> {
     const { rootState, options } = this.#context;
     const { arbitration, replacedArbiters } = rootState;
@@ -97,11 +97,11 @@ export class ArbitrationSweep {
   #isDue({ id, status }: StoredTenant): boolean {
     const { rootState, over } = this.#context;
     if (over || status !== 'NORMAL') return false;
-    // Locality tasks take the arbiter away and leave it to this to set it again.
+    // A locality task removes the arbiter, and this sweep sets it again afterwards.
     if (rootState.runningJob(id) !== undefined) return false;
     const state = rootState.arbitrationOf(id);
     if (state === 'ENABLING' || state === 'DISABLING') return true;
-    // `isSet` goes by what the stream's leader answered here: a new root service has asked none yet.
+    // `isSet` relies on the leader's response, which a new root service has not requested yet.
     if (state === 'ENABLED' && this.#seen.get(id) !== this.#wanted(state)) return true;
     const report = rootState.leaderReport(id);
     return report !== undefined && report.arbiter !== this.#wanted(state);

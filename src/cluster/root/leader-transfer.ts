@@ -14,7 +14,7 @@ import { replicaLookSchema } from '../node-agent.ts';
 import type { ServerEntry } from '../topology.ts';
 import type { RootContext } from './root-context.ts';
 
-/** Resolves when that server leads. Throws OBS_LOCALITY_LEADER_NOT_MOVED when it does not in time, and what asking again does not help. */
+/** Resolves when that server leads. Throws OBS_LOCALITY_LEADER_NOT_MOVED on timeout, or a permanent error. */
 export async function transferLeader(
   context: RootContext,
   tenant: Pick<StoredTenant, 'id' | 'name'>,
@@ -22,7 +22,7 @@ export async function transferLeader(
 ): Promise<void> {
   let why = '';
   let askAt = context.now;
-  // After a hand-over that was lost the others elect somebody, who is to be named.
+  // The last attempt leaves time for an election after a lost transfer, so that the error can name the leader.
   const lastAskAt = askAt + leaderTransferMs - rootCallMs;
   const isThere = await context.until(leaderTransferMs, async () => {
     if (context.now >= askAt && context.now <= lastAskAt) {
@@ -36,13 +36,13 @@ export async function transferLeader(
   throw new ObError('OBS_LOCALITY_LEADER_NOT_MOVED', { address, tenant: tenant.name, leader, why });
 }
 
-/** Why the leader there is now does not hand over at this moment; null: it did. */
+/** Requests a transfer from the current leader. Returns its temporary reason for refusing, or null. */
 async function ask(
   { options }: RootContext,
   { id, name }: Pick<StoredTenant, 'id' | 'name'>,
   to: NodeId,
 ): Promise<string | null> {
-  // A leader has handed over, or says why not, within a lease.
+  // A leader transfers or refuses within one lease.
   const call = { findMs: routedFindMs, timeoutMs: options.leaseMs + rootCallMs, repeatable: true };
   try {
     await options.leaders.ask(id, `tenant '${name}'`, 'stream.transfer', { tenantId: id, to }, call);

@@ -19,56 +19,56 @@ import { localityCatchUpPollMs, localityRetryMs } from '../limits.ts';
 import type { Locality } from '../locality.ts';
 import { type Assignment, type PlacementServer, placeReplicas } from './placement.ts';
 
-/** A replica by name: each that is ever made has an id of its own, so that an order that comes late hits no other. */
+/** Every replica ever created has a unique id, so that a late command cannot affect another one. */
 export interface TaskReplica extends Assignment {
   readonly replicaId: number;
 }
 
-/** A chosen server; `replicaId` null: a replica of its own is to be made there. */
+/** A chosen server. A null `replicaId` means that a new replica must be created there. */
 export interface Choice extends Assignment {
   readonly replicaId: number | null;
 }
 
-/** What is stored of a replica. `dropping`: its files may be gone; it is never used again. */
+/** A replica's stored row. With `dropping`, its files may be gone and it is never used again. */
 export interface ReplicaRow extends TaskReplica {
   readonly dropping: boolean;
 }
 
 export interface LocalityTask {
-  /** counts the changes of what is stored; a change that was decided upon an older one is refused */
+  /** Counts the changes of the stored task. A change based on an older revision is refused. */
   readonly revision: number;
   readonly target: Locality;
-  /** null until servers are chosen; durable before anything is done to them */
+  /** Null until servers are chosen. The choice is durable before any command is sent to them. */
   readonly replicas: readonly TaskReplica[] | null;
 }
 
 export interface StreamSight {
   readonly leader: NodeId;
-  /** of the configuration: every change names the one it was decided upon */
+  /** The configuration's version. Every change names the version that it is based on. */
   readonly version: ConfigVersion;
   readonly members: readonly NodeId[];
   readonly learners: readonly NodeId[];
-  /** full replicas whose log does not count now: they are part of the configuration, and of what a locality counts */
+  /** The full replicas whose log does not count now. They still belong to the configuration and the locality. */
   readonly degraded: readonly NodeId[];
-  /** its full replicas cannot be changed while it is there */
+  /** The full replicas cannot be changed while there is an arbiter. */
   readonly arbiter: NodeId | null;
-  /** whose log is close enough to the leader's to vote */
+  /** The replicas whose log is close enough to the leader's to vote. */
   readonly caughtUp: ReadonlySet<NodeId>;
 }
 
 export interface SeenServer extends PlacementServer {
   readonly alive: boolean;
-  /** the zone's place in PRIMARY_ZONE; a stopped server comes after all others */
+  /** The zone's rank in PRIMARY_ZONE. A stopped server ranks last. */
   readonly priority: number;
 }
 
 export interface LocalitySight {
   readonly servers: readonly SeenServer[];
-  /** as its leader says; null while none is known */
+  /** The stream as its leader reports it, or null while no leader is known. */
   readonly stream: StreamSight | null;
-  /** every replica the tenant has a row for, whatever its task */
+  /** Every replica that the tenant has a row for, from any task. */
   readonly rows: readonly ReplicaRow[];
-  /** the ids of the replicas that living servers have on disk */
+  /** The ids of the replicas that live servers have on disk. */
   readonly present: ReadonlyMap<NodeId, number>;
 }
 
@@ -77,26 +77,26 @@ export type LocalityAction =
   | { readonly kind: 'create'; readonly node: NodeId; readonly replicaId: number }
   | { readonly kind: 'change'; readonly change: ConfigChange; readonly version: ConfigVersion }
   | { readonly kind: 'transfer'; readonly to: NodeId }
-  /** noted durably before the files go */
+  /** The drop is recorded durably before the files are deleted. */
   | { readonly kind: 'drop'; readonly node: NodeId; readonly replicaId: number }
   | { readonly kind: 'finish'; readonly revision: number };
 
-/** What to do next; `wait` tells an operator for what. */
+/** The next action, or `wait` with a reason for the operator. */
 export type LocalityDecision = LocalityAction | { readonly kind: 'wait'; readonly why: string };
 
 export type LocalityInput =
-  /** the beginning, and a changed target: look now */
+  /** Starts an observation, at the beginning and after the target has changed. */
   | { readonly kind: 'look' }
-  /** the task as it is stored now, and the world */
+  /** The stored task, and the observed state of the cluster. */
   | { readonly kind: 'sight'; readonly task: LocalityTask; readonly sight: LocalitySight }
-  /** `ok` false: refused, failed, or not known: the next sight tells what became of it */
+  /** If `ok` is false the action was refused, failed or has an unknown outcome, which the next observation shows. */
   | { readonly kind: 'done'; readonly ok: boolean; readonly detail: string }
   | { readonly kind: 'wake' };
 
 export type LocalityEffect =
-  /** to be answered with a sight */
+  /** The driver responds with `sight`. */
   | { readonly kind: 'observe' }
-  /** to be answered with `done` */
+  /** The driver responds with `done`. */
   | { readonly kind: 'act'; readonly action: LocalityAction }
   | { readonly kind: 'progress'; readonly detail: string }
   | { readonly kind: 'wakeAt'; readonly at: MonoMs };
@@ -114,7 +114,7 @@ export class LocalityCore {
     if (this.#state === 'finished') return [];
     switch (input.kind) {
       case 'look':
-        // What is being done now is looked at again when it is over.
+        // An action in progress is followed by a new observation anyway.
         return this.#state === 'idle' || this.#state === 'waiting' ? this.#observe() : [];
       case 'wake':
         return this.#state === 'waiting' ? this.#observe() : [];
@@ -178,7 +178,7 @@ export function decideLocality(task: LocalityTask, sight: LocalitySight): Locali
   );
 }
 
-/** Chooses servers, at first and whenever one of the chosen cannot be had any more. Null: those of the task stand. */
+/** Chooses servers, at the start and whenever a chosen one becomes unusable. Null if the task's choice stands. */
 function chooseServers(
   { target, replicas, revision }: LocalityTask,
   { servers, rows }: LocalitySight,
@@ -198,7 +198,7 @@ function chooseServers(
     type: chosenBefore.get(node) ?? (full.includes(node) ? 'F' : 'R'),
   }));
   for (const [node, type] of chosenBefore) if (!inConfig.has(node)) current.push({ node, type });
-  // Where fewer are to stay, the first ones do: a replica that is dead, damaged or far behind is not kept for one that works.
+  // If fewer replicas remain, working ones are kept in preference to dead, damaged or lagging ones.
   const works = ({ node }: SeenServer): number => Number(stream.caughtUp.has(node));
   const bestFirst = servers.toSorted((one, other) => works(other) - works(one));
   try {
@@ -213,7 +213,7 @@ function chooseServers(
   }
 }
 
-/** The replica a server has or is to have; none once its removal began. */
+/** Returns a server's existing or planned replica, unless its removal has begun. */
 const usableRow = (node: NodeId, rows: readonly ReplicaRow[]): ReplicaRow | undefined =>
   rows.findLast(row => row.node === node && !row.dropping);
 
@@ -236,7 +236,7 @@ function addMissing(
   return null;
 }
 
-/** Promotes and takes away voters, one at a time, so that a living majority always stays. */
+/** Promotes and removes voters one at a time, so that a live majority always remains. */
 function changeVoters(
   replicas: readonly TaskReplica[],
   { servers }: LocalitySight,
@@ -249,7 +249,7 @@ function changeVoters(
   const extra = full.filter(node => !wanted.includes(node));
   if (missing.length === 0 && extra.length === 0) return null;
   if (stream.degraded.length > 0) return replaceDegraded(missing, extra, stream);
-  // The replicas of a stream with an arbiter stay as they are: it goes first, and comes back when the task is over.
+  // A stream with an arbiter cannot change its replicas, so the arbiter is removed until the task ends.
   if (stream.arbiter !== null)
     return { kind: 'change', change: { kind: 'remove-arbiter', node: stream.arbiter }, version };
   const isAlive = (node: NodeId): boolean => servers.some(server => server.node === node && server.alive);
@@ -258,7 +258,7 @@ function changeVoters(
 
   const spare = missing.length === 0 || (members.length > wanted.length && members.length > 3);
   if (extra.length > 0 && spare) {
-    // Dead ones first: they cost a majority and give nothing.
+    // Dead voters are removed first, because they enlarge the majority without contributing to it.
     const leaving = [...extra].sort((one, other) => Number(isAlive(one)) - Number(isAlive(other)));
     const next = leaving.find(node => node !== leader && hasMajority(without(members, node)));
     if (next !== undefined) {
@@ -282,7 +282,7 @@ function changeVoters(
   };
 }
 
-/** A degraded replica can be lost for good: a learner that has caught up takes its seat. Nothing else is changed meanwhile. */
+/** Replaces a degraded replica, which may be lost for good, with a learner that has caught up. Nothing else changes. */
 function replaceDegraded(
   missing: readonly NodeId[],
   extra: readonly NodeId[],
@@ -324,7 +324,7 @@ function removeLearners(
   return extra === undefined ? null : { kind: 'change', change: { kind: 'remove', node: extra }, version };
 }
 
-/** Of servers that answer; those of the others go when they are back. */
+/** Drops surplus replicas on live servers. Those on other servers are removed when the servers return. */
 function dropFiles(
   replicas: readonly TaskReplica[],
   { rows, present, servers }: LocalitySight,
@@ -350,7 +350,7 @@ const fullOf = ({ members, degraded }: Pick<StreamSight, 'members' | 'degraded'>
 const without = (nodes: readonly NodeId[], node: NodeId): readonly NodeId[] =>
   nodes.filter(other => other !== node);
 
-/** What an operator reads beside the task. */
+/** Describes an action for the task's progress text. */
 function actionText(action: LocalityAction): string {
   switch (action.kind) {
     case 'assign':

@@ -18,7 +18,7 @@ import {
 
 export interface LocalityDriverPorts {
   readonly clock: Clock;
-  /** the task as it is stored, and the world as it is now; null: there is no such task any more */
+  /** Returns the stored task and the cluster's current state, or null if the task no longer exists. */
   readonly observe: () => Promise<{ readonly task: LocalityTask; readonly sight: LocalitySight } | null>;
   /** Throws when it was refused, failed, or may have failed. */
   readonly perform: (action: LocalityAction) => Promise<void>;
@@ -42,7 +42,7 @@ export class LocalityDriver {
     return this.#ended;
   }
 
-  /** The target changed: looks at once instead of waiting. */
+  /** Observes at once instead of waiting. Call when the target has changed. */
   look(): void {
     this.#hurry?.();
   }
@@ -61,7 +61,7 @@ export class LocalityDriver {
     }
   }
 
-  /** Returns what it leads to. */
+  /** Performs an effect, and returns the resulting input, if any. */
   async #carryOut(effect: LocalityEffect): Promise<LocalityInput | null> {
     const { perform, note } = this.#ports;
     switch (effect.kind) {
@@ -110,7 +110,7 @@ export class LocalityDriver {
   }
 }
 
-/** Null when it was done. */
+/** Returns the error, or null on success. */
 async function attempt(work: () => Promise<void>): Promise<ObError | null> {
   try {
     await work();
@@ -120,7 +120,7 @@ async function attempt(work: () => Promise<void>): Promise<ObError | null> {
   }
 }
 
-/** A broken invariant and a failed disk are thrown on: the process ends over them. */
+/** Rethrows broken invariants and disk failures, which end the process. */
 function mustBeKnown(error: unknown): ObError {
   if (!isSurvivable(error)) throw error;
   return error;

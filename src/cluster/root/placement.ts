@@ -10,11 +10,11 @@ import type { Locality, LocalityItem, ReplicaType } from '../locality.ts';
 export interface PlacementServer {
   readonly node: NodeId;
   readonly zone: string;
-  /** may be given a new replica: serves, is not stopped, answers */
+  /** The server may get a new replica: it is reachable, and neither stopped nor being removed. */
   readonly takes: boolean;
-  /** may go on holding one: is not on its way out */
+  /** The server may keep its replicas, because it is not being removed. */
   readonly keeps: boolean;
-  /** replicas it holds, of all tenants */
+  /** The number of replicas on it, of all tenants. */
   readonly load: number;
 }
 
@@ -41,7 +41,7 @@ export function placeReplicas(
     return missing - chosen.length;
   };
   const staying = servers.filter(({ node, keeps }) => keeps && typeAt.has(node));
-  // What is there with the right type comes first, then what changes its type, then what is made anew.
+  // Prefer existing replicas of the right type, then those that change their type, then new ones.
   for (const item of locality)
     add(
       item,

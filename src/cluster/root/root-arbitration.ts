@@ -31,7 +31,7 @@ const silent: Progress = () => {};
 
 export class RootArbitration {
   readonly #context: RootContext;
-  /** under way in this leadership: meanwhile no tenant may begin to count the arbiter */
+  /** The arbiter removals in progress in this term. During one, no tenant may start to use the arbiter. */
   #removals = 0;
 
   constructor(context: RootContext) {
@@ -42,7 +42,7 @@ export class RootArbitration {
   async add(address: string, progress: Progress = silent): Promise<void> {
     const { rootState, options } = this.#context;
     const known = rootState.arbitration;
-    // Without it the root service would end with the first server, and with it what all tenants need to change leaders.
+    // Without an arbiter, one server's failure would stop the root service, which all tenants need to change leaders.
     const isForSys = isArbitrable(this.#fullReplicas(sysTenant.id)) && !this.#isBusy(sysTenant.id);
     const goesOn =
       known?.address === address && isForSys && rootState.arbitrationOf(sysTenant.id) !== 'ENABLED';
@@ -54,8 +54,8 @@ export class RootArbitration {
   }
 
   /**
-   * The new one is set wherever the old one was; the old one is released when nobody counts it any more. Until then all servers
-   * keep their way to it: a log stream with a degraded replica needs its vote until that replica is back.
+   * Sets the new arbiter wherever the old one was, and releases the old one when no stream uses it. Until then all
+   * servers keep its address, because a stream with a degraded replica needs its vote until that replica returns.
    */
   async replace(old: string, address: string, progress: Progress = silent): Promise<string | null> {
     const { rootState, options } = this.#context;
@@ -71,7 +71,7 @@ export class RootArbitration {
       await this.#until(tenant, 'ENABLED', progress, () => this.#context.arbiters.isSet(tenant.id, nodeId));
     }
     await this.#context.arbiters.dropReplaced();
-    // It only moved. When the command goes on, `before` is the new one already and says nothing of the old one.
+    // An arbiter that only moved is not released. In a resumed command, `before` is already the new arbiter.
     const isMoved = old === address || (!goesOn && nodeId === before.nodeId);
     return isMoved ? null : this.#releaseOther(old, nodeId);
   }
@@ -79,14 +79,14 @@ export class RootArbitration {
   /** Resolves with what is left to do, or null. Throws OBS_ARBITRATION_NONE, OBS_ARBITRATION_IN_USE. */
   async remove(address: string, progress: Progress = silent): Promise<string | null> {
     const { rootState, options } = this.#context;
-    // Before the look: that sees whom it was given to until now, and nobody is given it from now on.
+    // This precedes the check, so that the check sees every tenant that can still get the arbiter.
     this.#removals += 1;
     try {
       await this.#mustBeUnused(address, ({ id }) => id !== sysTenant.id);
       if (rootState.arbitrationOf(sysTenant.id) !== 'DISABLED') await this.#disable(sysTenant, progress);
-      // That took its time, and another leader of the root service knows nothing of this removal.
+      // Check again: disabling took time, and another root service leader does not know of this removal.
       await this.#mustBeUnused(address, () => true);
-      // Nothing counts it. Let go first: as long as there is the row, the same command can go on.
+      // Release it before deleting its row, because the command can be resumed only while the row exists.
       const left = await this.#release(address);
       await options.arbitration.removeService();
       await rootState.refresh();
@@ -96,7 +96,7 @@ export class RootArbitration {
     }
   }
 
-  /** By none of these tenants, as the rows are now. Throws OBS_ARBITRATION_NONE, OBS_ARBITRATION_IN_USE. */
+  /** Checks that no selected tenant uses the arbiter. Throws OBS_ARBITRATION_NONE, OBS_ARBITRATION_IN_USE. */
   async #mustBeUnused(address: string, isAsked: (tenant: StoredTenant) => boolean): Promise<void> {
     const { rootState } = this.#context;
     await rootState.refresh();
@@ -116,7 +116,7 @@ export class RootArbitration {
   }
 
   /**
-   * Whether a tenant can be given the arbiter as it is now; one that has it can. Throws OBS_ARBITRATION_NONE,
+   * Checks that the tenant has the arbiter, or can get it now. Throws OBS_ARBITRATION_NONE,
    * OBS_ARBITRATION_REPLICA_COUNT, OBS_ARBITRATION_BUSY, OBS_ARBITRATION_UNREACHABLE.
    */
   async mustBeReady(tenant: Pick<StoredTenant, 'id' | 'name'>): Promise<void> {
@@ -125,17 +125,17 @@ export class RootArbitration {
     if (this.#isBusy(tenant.id)) throw busy(tenant.name, 'a locality change');
   }
 
-  /** Of a tenant that was just made, for which it was noted. */
+  /** Waits until arbitration is enabled for a new tenant, after `note`. */
   async untilEnabled(tenant: Pick<StoredTenant, 'id' | 'name'>): Promise<void> {
     await this.#until(tenant, 'ENABLED', silent);
   }
 
-  /** Noted alone: its replicas are on their way, and it comes behind them. */
+  /** Only records the request. The arbiter is set once the tenant's replicas are in place. */
   async note(tenant: Pick<StoredTenant, 'id' | 'name'>): Promise<void> {
     await this.#set(tenant, ['DISABLED', 'DISABLING'], 'ENABLING');
   }
 
-  /** What was noted, of a tenant whose replicas turn back to where it cannot be. */
+  /** Reverses `note`, for a tenant that returns to a locality that cannot have an arbiter. */
   async takeBack(tenant: Pick<StoredTenant, 'id' | 'name'>): Promise<void> {
     if (this.#context.rootState.arbitrationOf(tenant.id) !== 'ENABLING') return;
     await this.#set(tenant, ['ENABLING'], 'DISABLING');
@@ -147,7 +147,7 @@ export class RootArbitration {
     await this.#disable(tenant, progress);
   }
 
-  /** Whether a tenant with so many full replicas can use it now. */
+  /** Checks that a tenant with `count` full replicas can use the arbiter now. */
   async mustBeAble(tenant: string, count: number): Promise<void> {
     const service = this.#lasting();
     if (!isArbitrable(count)) throw new ObError('OBS_ARBITRATION_REPLICA_COUNT', { tenant, count });
@@ -161,12 +161,12 @@ export class RootArbitration {
       throw new ObError('OBS_ARBITRATION_WIPED', { address });
   }
 
-  /** Locality that a tenant with the arbitration service may not have. Throws OBS_ARBITRATION_LOCALITY. */
+  /** Throws OBS_ARBITRATION_LOCALITY for a locality that a tenant with an arbiter may not have. */
   mustSuit(tenant: Pick<StoredTenant, 'id' | 'name'>, target: string): void {
     const count = countOf(parseLocality(target), 'F');
     const { rootState } = this.#context;
     const state = rootState.arbitrationOf(tenant.id);
-    // The arbiter waits for the task that runs: that may go on, or be turned back.
+    // The arbiter is waiting for the running task, which may be resumed or rolled back.
     const isUnderWay = rootState.jobs.some(
       job =>
         job.tenantId === tenant.id &&
@@ -196,7 +196,7 @@ export class RootArbitration {
     await rootState.refreshCluster();
   }
 
-  /** The lease of the cluster may have become another one. */
+  /** Adopts the arbiter again, because the cluster's lease duration may have changed. */
   async readopt(): Promise<void> {
     const service = this.#context.rootState.arbitration;
     if (service === null) return;
@@ -206,7 +206,7 @@ export class RootArbitration {
     await this.#adopt(service.address, service);
   }
 
-  // --- what is to be told ---
+  // --- status ---
 
   async tell(problem: ObError | null): Promise<ArbitrationRecords> {
     const { rootState, options, arbiters } = this.#context;
@@ -238,7 +238,10 @@ export class RootArbitration {
 
   // --- the arbiter ---
 
-  /** The tenant is gone, and its id is never used again. An arbiter that is away keeps a KiB that nobody asks for. */
+  /**
+   * Asks the arbiter to forget a dropped tenant. An unreachable one keeps about 1 KiB, harmless since ids are not
+   * reused.
+   */
   async forget(tenant: TenantId): Promise<void> {
     const service = this.#context.rootState.arbitration;
     if (service === null) return;
@@ -251,7 +254,7 @@ export class RootArbitration {
     }
   }
 
-  /** @param current log streams count it, or one it replaced: if that was told to forget what it promised, it votes no more */
+  /** @param current the arbiter in use. If it, or one that it replaced, has lost its promises, it is refused. */
   async #adopt(address: string, current: ArbitrationService | null): Promise<DescribedArbiter> {
     const { options, rootState } = this.#context;
     const { clusterId, leaseMs } = options;
@@ -262,7 +265,7 @@ export class RootArbitration {
     return this.#ask(address, 'arbiter.adopt', { clusterId, leaseMs });
   }
 
-  /** Tells it that nothing of this cluster counts it any more. Resolves with why it could not be told, or null. */
+  /** Tells the arbiter that this cluster no longer uses it. Returns the remaining manual step on failure, or null. */
   async #release(address: string): Promise<string | null> {
     const { calls, clusterId } = this.#context.options;
     try {
@@ -275,8 +278,8 @@ export class RootArbitration {
   }
 
   /**
-   * As `#release`, of the one at an old address of the service. The arbiter in use may still be reached there, and would forget
-   * what it promised: only one that said it is another is told.
+   * Like `#release`, for the service's old address. The current arbiter may still be reachable there and would forget
+   * its promises, so only one that reports a different id is released.
    */
   async #releaseOther(address: string, used: NodeId): Promise<string | null> {
     try {
@@ -289,7 +292,7 @@ export class RootArbitration {
     return this.#release(address);
   }
 
-  /** What is left to do with one that could not be told. */
+  /** Describes the manual step for an arbiter that could not be released. */
   #leave(address: string, { message: why }: ObError): string {
     const { clusterName: cluster, logger } = this.#context.options;
     const stale = new ObError('OBS_ARBITRATION_STALE', { address, why, cluster });
@@ -325,7 +328,7 @@ export class RootArbitration {
     throw new ObError('OBS_ARBITRATION_NONE', { what });
   }
 
-  /** One that a tenant may begin to count. Throws OBS_ARBITRATION_NONE, also while it is being removed. */
+  /** Returns the arbiter for a tenant to use. Throws OBS_ARBITRATION_NONE if there is none or it is being removed. */
   #lasting(): ArbitrationService {
     const service = this.#context.rootState.arbitration;
     if (service !== null && this.#removals === 0) return service;
@@ -391,7 +394,7 @@ export class RootArbitration {
 
 const busy = (tenant: string, what: string): ObError => new ObError('OBS_ARBITRATION_BUSY', { tenant, what });
 
-/** What the other end said, as far as it says more than that it was not there. */
+/** Maps the failure of an arbiter request to the most specific error. */
 function askingFailed(error: ObError, address: string, cluster: string, ours: string): ObError {
   switch (error.code) {
     case 'OBS_ARBITER_NO_SUCH_CLUSTER':

@@ -18,7 +18,7 @@ import { ServerWatch } from './server-watch.ts';
 export interface RootServiceOptions {
   readonly clusterId: string;
   readonly self: NodeId;
-  /** the proposal under which the sys tenant leads here */
+  /** The proposal under which this server leads the sys tenant. */
   readonly epoch: number;
   readonly store: RootStore;
   readonly arbitration: ArbitrationStore;
@@ -28,27 +28,27 @@ export interface RootServiceOptions {
   readonly leaders: LeaderCalls;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** the servers that the cluster was made of, and the sys tenant's replicas among them, for when there are no rows yet */
+  /** The bootstrap servers and the sys tenant's replicas among them, used while there are no rows. */
   readonly first: { readonly servers: readonly NewServer[]; readonly sysReplicas: readonly Assignment[] };
-  /** what a new server must have in common with this one */
+  /** A joining server must match these three values. */
   readonly version: string;
   readonly leaseMs: number;
   readonly clusterName: string;
-  /** the key of the sys tenant's credentials, for a server that joins */
+  /** Encrypts the key of the sys tenant's credentials for a joining server. */
   readonly sealJoinKey: () => string;
-  /** seals what an order carries that is nobody else's to read */
+  /** Encrypts the secret part of a command. */
   readonly seal: (value: object) => string;
-  /** of new logs */
+  /** The block size of new logs. */
   readonly blockBytes: number;
-  /** a step is durably begun: tests stop the process here */
+  /** Called after a step has durably begun. Tests stop the process here. */
   readonly reached: (point: string) => void;
   readonly onFatal: (error: unknown) => void;
 }
 
-/** How often it looks whether what it waits for has come. */
+/** The polling interval of `until`. */
 const rootPollMs = 100;
 
-/** Begun with a leadership of the sys tenant and ended with it. */
+/** A context lasts for one leader term of the sys tenant. */
 export class RootContext {
   readonly options: RootServiceOptions;
   readonly watch: ServerWatch;
@@ -110,12 +110,12 @@ export class RootContext {
     this.tasks.stop();
   }
 
-  /** A server that was not heard yet is neither alive nor dead: resolves when each is one of the two. */
+  /** Waits until every server is known to be alive or dead. One that has not reported yet is neither. */
   async untilHeard(): Promise<void> {
     await this.until(serverSilenceMs, () => this.rootState.heardFromAll());
   }
 
-  /** One of many that are looked after: what fails for it is tried at the next look, and keeps nobody else waiting. */
+  /** Runs one item of a sweep. A failure is logged and retried by the next sweep, so that it blocks no other item. */
   async attempt(of: Readonly<Record<string, string | number>>, work: () => Promise<void>): Promise<void> {
     try {
       await work();
@@ -126,7 +126,7 @@ export class RootContext {
     }
   }
 
-  /** False when it did not come true in time. Throws OBS_CLUSTER_NOT_LEADER when the leadership ends meanwhile. */
+  /** Polls `isTrue`, and returns false on timeout. Throws OBS_CLUSTER_NOT_LEADER if the term ends meanwhile. */
   async until(ms: number, isTrue: () => boolean | Promise<boolean>): Promise<boolean> {
     const { clock, self } = this.options;
     const deadline = monoMs(clock.now() + ms);

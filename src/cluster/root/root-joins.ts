@@ -23,8 +23,8 @@ export class RootJoins {
   }
 
   /**
-   * Resolves when the server has reported. Run again, it admits a server that was noted and not reached. Throws OBS_CLUSTER_SERVER_*,
-   * OBS_CLUSTER_ZONE_MISMATCH.
+   * Resolves when the server has reported. A repeated call admits a server that was recorded but not reached. Throws
+   * OBS_CLUSTER_SERVER_*, OBS_CLUSTER_ZONE_MISMATCH.
    */
   async addServer(address: string, zone: string | null, progress: Progress): Promise<void> {
     const { rootState, options } = this.#context;
@@ -50,8 +50,8 @@ export class RootJoins {
   }
 
   /**
-   * A silent server may be another one by now, with an empty directory under the old address: it takes the place of the one before. Or it has not
-   * heard yet that it was added, or that the cluster it prepared for was made.
+   * Probes the servers that send no heartbeats. One may have restarted with an empty directory, and then replaces its
+   * previous node. Or it may not know yet that it was added, or that its bootstrap completed.
    */
   async probeSilent(): Promise<void> {
     const { rootState, watch, now } = this.#context;
@@ -63,7 +63,7 @@ export class RootJoins {
     }
   }
 
-  /** Throws why the server there cannot become part of the cluster. */
+  /** Throws if the server at that address cannot join the cluster. */
   async #probe(nodeId: NodeId, address: string): Promise<void> {
     const { rootState, options } = this.#context;
     const found = await this.#describe(address).catch((error: unknown) => {

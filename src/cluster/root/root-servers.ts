@@ -20,14 +20,17 @@ import type { RootContext } from './root-context.ts';
 
 export class RootServers {
   readonly #context: RootContext;
-  /** Each decides by what the one before it has changed: two servers, each of which can be spared, may not be spared together. */
+  /** Serializes decisions, because two servers that can each be spared may not be spared together. */
   readonly #decisions = new SerialQueue();
 
   constructor(context: RootContext) {
     this.#context = context;
   }
 
-  /** Its replicas move to other servers of their zones, then it is forgotten. Throws OBS_CLUSTER_SERVER_NEEDED, OBS_CLUSTER_REMOVAL_PENDING. */
+  /**
+   * Moves the server's replicas within their zones, then removes it. Throws OBS_CLUSTER_SERVER_NEEDED,
+   * OBS_CLUSTER_REMOVAL_PENDING.
+   */
   async removeServer(address: string, progress: Progress): Promise<void> {
     const { rootState } = this.#context;
     await this.#context.untilHeard();
@@ -52,7 +55,10 @@ export class RootServers {
     return server;
   }
 
-  /** Its leaders move away, and none comes; its replicas go on. Throws OBS_CLUSTER_STOPS_ELSEWHERE, OBS_CLUSTER_SERVER_NEEDED, OBS_CLUSTER_NO_LEADER. */
+  /**
+   * Moves the server's leaders away and keeps new ones off it; its replicas keep running. Throws
+   * OBS_CLUSTER_STOPS_ELSEWHERE, OBS_CLUSTER_SERVER_NEEDED, OBS_CLUSTER_NO_LEADER.
+   */
   async stopServer(address: string): Promise<void> {
     const { rootState, watch } = this.#context;
     await this.#context.untilHeard();
@@ -77,7 +83,7 @@ export class RootServers {
           transfers -= 1;
         });
       }
-      // A report from before says nothing of what came to be led there since.
+      // A report from before the stop does not show the leaders that were elected there since.
       return led().length === 0 && this.#isHeardSince(stoppedAt, server);
     });
     if (!isFree) throw new ObError('OBS_CLUSTER_LEADERS_LEFT', { address, tenants: namesOf(led()) });
@@ -96,7 +102,7 @@ export class RootServers {
     return server;
   }
 
-  /** Who votes may have changed since the last reports, and a leader that was elected just now has made none yet. */
+  /** Waits for fresh reports, because the voters may have changed and a new leader has not reported yet. */
   async #untilVotersAreTold(address: string): Promise<void> {
     const { rootState, now: askedAt } = this.#context;
     const { nodeId } = rootState.serverAt(address);
@@ -113,7 +119,7 @@ export class RootServers {
     return (this.#context.watch.reportedAt(nodeId) ?? at) > at;
   }
 
-  /** Ends a stop, and a removal that is under way. */
+  /** Ends a stop, or cancels a removal in progress. */
   async startServer(address: string): Promise<void> {
     const { rootState, options } = this.#context;
     const { nodeId, stopTime, status } = rootState.serverAt(address);
@@ -139,7 +145,7 @@ export class RootServers {
     await transferLeader(this.#context, tenant, server);
   }
 
-  /** Hands a leader over to the best other place; the priority of a stopped server does the same, a little later. */
+  /** Transfers a leader to the best other server. A stopped server's priority has the same effect, but later. */
   async #moveLeader({ nodeId }: ServerEntry, { id }: StoredTenant): Promise<void> {
     const { rootState, options } = this.#context;
     const full = rootState.replicasOf(id).filter(({ type, node }) => type === 'F' && node !== nodeId);
@@ -152,7 +158,7 @@ export class RootServers {
     try {
       await options.calls.request(nodeId, 'stream.transfer', order, { timeoutMs: rootCallMs });
     } catch (error) {
-      // Asked again while it leads.
+      // The caller retries for as long as this server leads.
       if (!isObError(error)) options.onFatal(error);
     }
   }
@@ -174,8 +180,8 @@ export class RootServers {
   }
 
   /**
-   * Throws OBS_CLUSTER_SERVER_NEEDED when the tenant would have no majority without it. Its leader says who votes: a row is there
-   * before its replica is made, and has its new type only when the task is over.
+   * Throws OBS_CLUSTER_SERVER_NEEDED if the tenant would have no majority without the server. The voters come from the
+   * leader's report, because a row exists before its replica does, and gets its new type only when the task ends.
    */
   #mustDoWithout({ nodeId, address }: ServerEntry, tenant: StoredTenant): void {
     const { rootState } = this.#context;
@@ -188,12 +194,12 @@ export class RootServers {
     const { members, degraded, arbiter } = report;
     const full = [...members, ...degraded];
     if (!full.includes(nodeId)) return;
-    // The log of a degraded one lags behind: it can stand in for nobody.
+    // A degraded replica lags, so it cannot stand in for another.
     const others = members.filter(
       node => node !== nodeId && rootState.server(node)?.stopTime === null && rootState.isAlive(node),
     );
     if (others.length > Math.floor(full.length / 2)) return;
-    // With an arbiter the half that is left goes on: what is stopped is degraded. A task may have taken the arbiter away for now.
+    // With an arbiter, half can continue by degrading the stopped replica. A task may have removed the arbiter for now.
     const isHalf = others.length === full.length / 2;
     if (isHalf && arbiter !== null && rootState.arbitrationOf(tenant.id) === 'ENABLED') return;
     const why = `tenant '${tenant.name}' would have ${others.length} of ${full.length} full replicas left`;

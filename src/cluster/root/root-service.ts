@@ -37,7 +37,7 @@ export class RootService {
   readonly #leaseCheck: LeaseCheck;
   readonly #ticks: Periodic;
   #arbiterProblem: ObError | null = null;
-  /** when the arbiter was told last whose it is */
+  /** When the next adoption request to the arbiter is due. */
   #readoptAt: MonoMs = monoMs(0);
 
   private constructor(options: RootServiceOptions) {
@@ -51,7 +51,7 @@ export class RootService {
     this.#ticks = new Periodic(options.clock, rootTickMs, () => this.#tick(), options.onFatal);
   }
 
-  /** Makes the first rows where there are none, and begins. */
+  /** Creates the initial rows if there are none, and starts the service. */
   static async start(options: RootServiceOptions): Promise<RootService> {
     const root = new RootService(options);
     await root.#sweeps.makeFirstRows();
@@ -60,7 +60,7 @@ export class RootService {
     return root;
   }
 
-  /** What is under way ends by itself: its rows are another leader's now, and what it may still order is refused. */
+  /** Running work ends by itself: the rows now belong to another leader, and its further commands are refused. */
   stop(): void {
     this.#ticks.stop();
     this.#context.end();
@@ -107,12 +107,12 @@ export class RootService {
     return isTaken;
   }
 
-  /** How long ago a server was heard, or null: not by this leader. */
+  /** Returns the time since a server's last heartbeat, or null if this leader has received none. */
   silentMs(node: NodeId): number | null {
     return this.#context.watch.silentMs(node, this.#context.now);
   }
 
-  /** Resolves when every server has answered or was silent for long enough to be taken for dead. */
+  /** Resolves when every server has reported or has timed out. */
   async settled(): Promise<void> {
     await this.#context.until(serverSilenceMs + rootTickMs, () => this.rootState.heardFromAll());
   }
@@ -133,7 +133,7 @@ export class RootService {
       try {
         await work();
       } catch (error) {
-        // Whoever leads next, or the next look, does it.
+        // The next tick, or the next leader, retries the work.
         if (!isSurvivable(error)) throw error;
         options.logger.warn(
           { code: error.code, error: error.message },
@@ -145,7 +145,10 @@ export class RootService {
     arbiters.look();
   }
 
-  /** Now and then: it may have been away when the cluster's lease changed, and whoever looks at it should know what it is. */
+  /**
+   * Repeats the adoption periodically: the arbiter may have missed a change of the lease, and the status shows its
+   * health.
+   */
   async #readopt(): Promise<void> {
     const { now } = this.#context;
     if (this.rootState.arbitration === null || now < this.#readoptAt) return;
@@ -159,7 +162,7 @@ export class RootService {
     }
   }
 
-  /** Why the arbiter is of no use now, as far as this server can tell; null: it answers. */
+  /** Why this server cannot use the arbiter now, or null if it responds. */
   get arbiterProblem(): ObError | null {
     return this.#arbiterProblem;
   }

@@ -26,7 +26,7 @@ import type { ServerWatch } from './server-watch.ts';
 
 export const sysTenant: Pick<StoredTenant, 'id' | 'name'> = { id: tenantId(1), name: 'sys' };
 
-/** A stopped server leads only when nobody else can. */
+/** A stopped server leads only if no other can. */
 const stoppedPriority = 1_000;
 
 export interface RootStateOptions {
@@ -36,7 +36,7 @@ export interface RootStateOptions {
   readonly store: RootStore;
   readonly arbitration: ArbitrationStore;
   readonly tenants: (ids?: readonly TenantId[]) => Promise<readonly StoredTenant[]>;
-  /** the sys tenant's row, which is in no table */
+  /** The sys tenant's row, which is in no table. */
   readonly sys: StoredTenant;
   readonly watch: ServerWatch;
   readonly clock: Clock;
@@ -56,11 +56,11 @@ export class RootState {
   readonly #options: RootStateOptions;
   readonly topologyCopy = new TopologyCopy();
   servers: readonly ServerEntry[] = [];
-  /** servers that can read a topology of any size */
+  /** The servers that can read a topology of any size. */
   pageReaders: ReadonlySet<NodeId> = new Set();
-  /** the cluster's arbiter; null: it has none */
+  /** The cluster's arbiter, or null if it has none. */
   arbitration: ArbitrationService | null = null;
-  /** arbiters before it that a log stream may still count */
+  /** The earlier arbiters whose vote a log stream may still count. */
   replacedArbiters: readonly ArbiterPlace[] = [];
   parameters: readonly StoredParameter[] = [];
   /** Increases whenever rows are read. */
@@ -68,11 +68,11 @@ export class RootState {
   readonly #rows = new Map<TenantId, TenantRows>();
   #tenants: readonly StoredTenant[] | null = null;
   #jobs: readonly RootJob[] | null = null;
-  /** replicas by server */
+  /** The number of replicas on each server. */
   readonly #loads = new Map<NodeId, number>();
-  /** of the tenants in the topology, as JSON */
+  /** The JSON size of the tenants in the topology. */
   #tenantBytes = 0;
-  /** parts whose last read failed */
+  /** The parts whose last read failed. */
   readonly #stale = new Set<Part>();
   readonly #refresh = coalesced((parts: readonly Part[]) => this.#read(parts), tenantRowsBatchMax);
 
@@ -260,7 +260,7 @@ export class RootState {
     return this.stream(tenant)?.arbitration ?? 'DISABLED';
   }
 
-  /** The newest report of the stream's leader, of servers that are alive: what one said before it died is the past. */
+  /** Returns the newest leader report of the stream from a live server. */
   leaderReport(tenant: TenantId): ReplicaReport | undefined {
     const { watch } = this.#options;
     let newest: { readonly report: ReplicaReport; readonly at: number } | undefined;
@@ -273,7 +273,7 @@ export class RootState {
     return newest?.report;
   }
 
-  /** Replicas that are there or are to be: not those on their way out. */
+  /** Returns the existing and planned replicas, without those being dropped. */
   replicasOf(tenant: TenantId): readonly PlacedReplica[] {
     return this.allReplicasOf(tenant).filter(row => !row.dropping);
   }
@@ -298,7 +298,7 @@ export class RootState {
     return counts;
   }
 
-  /** Every server has answered, or was silent for long enough to be taken for dead. */
+  /** True if every server has reported or has timed out. */
   heardFromAll(): boolean {
     const nodes = this.servers.map(({ nodeId }) => nodeId);
     return this.#options.watch.knows(nodes, this.#options.clock.now());

@@ -32,7 +32,7 @@ export interface PlacedReplica extends ReplicaRow {
   readonly tenantId: TenantId;
 }
 
-/** MOVE_REPLICAS: same locality, other servers. */
+/** MOVE_REPLICAS keeps the locality but changes the servers. */
 type JobKind = 'ALTER_TENANT_LOCALITY' | 'ROLLBACK_ALTER_TENANT_LOCALITY' | 'MOVE_REPLICAS';
 
 export interface RootJob {
@@ -41,7 +41,7 @@ export interface RootJob {
   readonly kind: JobKind;
   readonly status: 'INPROGRESS' | 'SUCCESS' | 'CANCELED';
   readonly revision: number;
-  /** locality texts */
+  /** The locality texts before and after the task. */
   readonly previous: string;
   readonly target: string;
   readonly replicas: readonly TaskReplica[] | null;
@@ -68,7 +68,7 @@ export class RootStore {
     return (await this.#session.query('SELECT * FROM __obs_server ORDER BY id')).map(serverEntry);
   }
 
-  /** A repeat for the same node is the same row. Throws OBS_CLUSTER_SERVER_EXISTS for another node at that address. */
+  /** Idempotent for the same node. Throws OBS_CLUSTER_SERVER_EXISTS if another node has that address. */
   async addServer(server: NewServer, now: WallMicros): Promise<ServerEntry> {
     return this.#session.transaction(async ({ query, run }) => {
       const [known] = await query(
@@ -93,7 +93,7 @@ export class RootStore {
     });
   }
 
-  /** The server at an address lost its directory: the node there now takes the place of the one before. */
+  /** Replaces a server that lost its directory with the new node at its address. */
   async replaceServer(old: NodeId, server: NewServer, now: WallMicros): Promise<void> {
     await this.#session.transaction(async ({ run }) => {
       await run(
@@ -113,7 +113,7 @@ export class RootStore {
     });
   }
 
-  /** What it says of itself; its address and zone were others when it was a cluster of its own. */
+  /** Stores a server's own description. Its address and zone may differ from when it was standalone. */
   async updateServer(rootState: ServerDescription): Promise<void> {
     await this.#session.run(
       'UPDATE __obs_server SET address = ?, zone = ?, region = ?, start_time = ?, version = ?, sql_address = ?, peer_address = ?, http_address = ? WHERE node_id = ?',
@@ -133,7 +133,7 @@ export class RootStore {
     await this.#session.run('UPDATE __obs_server SET status = ? WHERE node_id = ?', status, node);
   }
 
-  /** False when its status is another one than `from` by now: that one stays. */
+  /** Returns false, with nothing changed, if the status is no longer `from`. */
   async changeServerStatus(node: NodeId, from: ServerStatus, to: ServerStatus): Promise<boolean> {
     const changed = await this.#session.run(
       'UPDATE __obs_server SET status = ? WHERE node_id = ? AND status = ?',
@@ -168,7 +168,7 @@ export class RootStore {
 
   // --- streams and replicas ---
 
-  /** Of these tenants, or of all. */
+  /** Returns the streams of these tenants, or of all. */
   async streams(ids?: readonly TenantId[]): Promise<StreamRow[]> {
     return (await this.#session.tenantRows('__obs_ls', ids, 'tenant_id')).map(streamRow);
   }
@@ -177,7 +177,7 @@ export class RootStore {
     return (await this.#session.tenantRows('__obs_replica', ids, 'replica_id')).map(placedReplica);
   }
 
-  /** The place of a new stream, or of one from before there were any rows; nothing when it is known. */
+  /** Adds the rows of a new stream, or of one that predates these tables. Adds nothing if it is known. */
   async addStream(
     stream: Omit<StreamRow, 'previousLocality' | 'arbitration'>,
     replicas: readonly { readonly node: NodeId; readonly type: ReplicaType }[],
@@ -257,8 +257,8 @@ export class RootStore {
   }
 
   /**
-   * Begins a change of locality, or turns the one that runs back. Null when the tenant is there already. Throws OBS_LOCALITY_BUSY while it is on its
-   * way to another one, OBS_SERVER_NO_SUCH_TENANT for one that was dropped meanwhile.
+   * Begins a locality change, or rolls back the running one. Returns null if the tenant already has that locality.
+   * Throws OBS_LOCALITY_BUSY during a change to another one, and OBS_SERVER_NO_SUCH_TENANT if it was dropped.
    */
   async alterLocality(
     tenant: { readonly id: TenantId; readonly name: string },
@@ -296,7 +296,7 @@ export class RootStore {
         return jobOf(statements, running.id);
       }
       if (row.locality === target) return null;
-      // A move of the same tenant is part of what the change of locality does.
+      // The locality change includes any running move of the same tenant.
       if (running !== null)
         await run("UPDATE __obs_job SET status = 'CANCELED', modify_time = ? WHERE id = ?", now, running.id);
       await run(
@@ -309,7 +309,9 @@ export class RootStore {
     });
   }
 
-  /** Begins to move replicas away from where they may not stay; the one that runs when there is one; null for a tenant that was dropped meanwhile. */
+  /**
+   * Begins a task that moves replicas off ineligible servers, or returns the running task. Null for a dropped tenant.
+   */
   async moveReplicas(tenant: TenantId, now: WallMicros): Promise<RootJob | null> {
     return this.#session.transaction(async statements => {
       const { query } = statements;
@@ -325,7 +327,7 @@ export class RootStore {
     });
   }
 
-  /** The servers that a task chose, with a new replica where it says none. Throws OBS_CLUSTER_STALE_ORDER. */
+  /** Stores the servers that a task chose, adding a replica row where needed. Throws OBS_CLUSTER_STALE_ORDER. */
   async assign(job: RootJob, revision: number, choices: readonly Choice[], now: WallMicros): Promise<void> {
     await this.#session.transaction(async statements => {
       const { run } = statements;
@@ -355,7 +357,7 @@ export class RootStore {
     );
   }
 
-  /** The task's replicas are the tenant's now, and nothing else is. Throws OBS_CLUSTER_STALE_ORDER. */
+  /** Makes the task's replicas the tenant's only ones. Throws OBS_CLUSTER_STALE_ORDER. */
   async finish(job: RootJob, revision: number, now: WallMicros): Promise<void> {
     await this.#session.transaction(async ({ query, run }) => {
       const changed = await run(

@@ -12,7 +12,7 @@ import type { Assignment } from './placement.ts';
 import type { RootContext } from './root-context.ts';
 import { sysTenant } from './root-state.ts';
 
-/** A replica that no row describes; `number`: of the row that one without a number belongs to. */
+/** A replica that matches no row. For an unnumbered one, `number` is the id of the row that it belongs to. */
 interface Stray {
   readonly node: NodeId;
   readonly tenantId: TenantId;
@@ -22,18 +22,18 @@ interface Stray {
 
 export class RootSweeps {
   readonly #context: RootContext;
-  /** the context's stamp when no stray was found */
+  /** The context's stamp when no stray was last found. */
   #cleanStamp = '';
 
   constructor(context: RootContext) {
     this.#context = context;
   }
 
-  /** The servers and replicas that a cluster begins with, and those of a server of its own from before there were rows. */
+  /** Creates the rows of a new cluster's servers and replicas, or of a standalone server that predates these tables. */
   async makeFirstRows(): Promise<void> {
     const { store, first, clock, tenants, calls, self } = this.#context.options;
     const placed = new Set((await store.streams()).map(({ tenantId }) => tenantId));
-    // The sys tenant's row comes after those of all servers: without it another leadership may have ended between them.
+    // The sys tenant's row is written last, so without it an earlier leader may have added only some of the servers.
     if (!placed.has(sysTenant.id))
       for (const server of first.servers) await store.addServer(server, clock.wall());
     const place = async (
@@ -80,13 +80,13 @@ export class RootSweeps {
     if (changed) await rootState.refreshCluster();
   }
 
-  /** Replicas without a number get the one of their row; those whose number is in no row go: they were removed while their server was away. */
+  /** Gives unnumbered replicas their row's id, and removes those that were dropped while their server was down. */
   async orderReplicas(): Promise<void> {
     const { rootState, stamp } = this.#context;
     if (stamp === this.#cleanStamp) return;
     const suspects = this.#strays();
     if (suspects.length === 0) this.#cleanStamp = stamp;
-    // A row is written before its replica is made: rows that are read now tell of every replica that was reported before.
+    // A row is written before its replica is created, so rows read now cover every replica reported earlier.
     await Promise.all(suspects.map(({ tenantId }) => rootState.refreshTenant(tenantId)));
     for (const stray of suspects.flatMap(suspect => this.#stray(suspect.node, suspect) ?? [])) {
       const { node, tenantId } = stray;
@@ -107,7 +107,7 @@ export class RootSweeps {
     }
   }
 
-  /** On living servers. */
+  /** Returns the stray replicas on live servers. */
   #strays(): readonly Stray[] {
     const { rootState, watch } = this.#context;
     return rootState.servers
@@ -125,7 +125,7 @@ export class RootSweeps {
     return { node, tenantId, replicaId, number: replicaId === 0 ? (own.at(0)?.replicaId ?? null) : null };
   }
 
-  /** The configuration names it, as the stream's leader reports; or nobody reported, and the tenant exists. */
+  /** True if the leader's configuration names the node, or if the tenant exists but no leader has reported. */
   #mayTakePart(tenant: TenantId, node: NodeId): boolean {
     const { rootState } = this.#context;
     if (rootState.withId(tenant) === undefined) return false;
@@ -133,7 +133,7 @@ export class RootSweeps {
     return report === undefined || [...report.members, ...report.learners, ...report.degraded].includes(node);
   }
 
-  /** Replicas leave servers that are being removed; a server without any is forgotten. */
+  /** Moves replicas off the servers that are being removed, and deletes each server that has none left. */
   async moveAway(): Promise<void> {
     const { rootState, watch, options } = this.#context;
     for (const { nodeId, status, address } of rootState.servers) {
@@ -148,7 +148,7 @@ export class RootSweeps {
         await options.store.moveReplicas(id, options.clock.wall());
         await rootState.refreshTenant(id);
       }
-      // The server that leads the root service leaves when another one leads it.
+      // The root service's own server is removed once another server leads.
       if (tenants.length > 0 || nodeId === options.self) continue;
       await options.store.removeServer(nodeId);
       watch.forget(nodeId);

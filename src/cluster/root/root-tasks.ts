@@ -29,7 +29,7 @@ export interface RootTasksOptions {
   readonly calls: NodeCalls;
   readonly leaders: LeaderCalls;
   readonly clock: Clock;
-  /** a task ended: its tenant is where it was to be, or its task was replaced */
+  /** Called when a task has finished or was replaced. */
   readonly onEnd: (tenant: TenantId) => Promise<void>;
   readonly onFatal: (error: unknown) => void;
 }
@@ -44,30 +44,30 @@ export class RootTasks {
     this.#options = options;
   }
 
-  /** Starts what is stored and does not run; later, as long as it is not known who lives. */
+  /** Starts the stored tasks that are not running. Does nothing until every server is known to be alive or dead. */
   run(jobs: readonly RootJob[]): void {
     const { rootState } = this.#options;
     if (!rootState.heardFromAll()) return;
     for (const job of jobs) {
       if (job.status !== 'INPROGRESS' || this.#drivers.has(job.id) || this.#stopped) continue;
-      // One that is half made or half removed goes as a whole.
+      // A partly created or partly dropped tenant is removed as a whole instead.
       if (rootState.withId(job.tenantId)?.status !== 'NORMAL') continue;
       this.#drivers.set(job.id, this.#drive(job));
     }
   }
 
-  /** Its target changed. */
+  /** Call when the task's target has changed. */
   look(job: number): void {
     this.#drivers.get(job)?.look();
   }
 
-  /** Nothing more is ordered; what was is not waited for. */
+  /** Stops sending commands, without waiting for those in flight. */
   stop(): void {
     this.#stopped = true;
     for (const driver of this.#drivers.values()) driver.stop();
   }
 
-  /** Looks at a stream through its leader; no order from before it is carried out after it. */
+  /** Observes a stream through its leader. No earlier command can take effect after this. */
   async lookAtStream(
     tenant: TenantId,
   ): Promise<{ readonly look: StreamLook; readonly fence: Revision } | null> {
@@ -104,7 +104,7 @@ export class RootTasks {
       if (!this.#stopped) await onEnd(job.tenantId);
     };
     end().catch((error: unknown) => {
-      // Led elsewhere by now, or not to be asked at this moment: whoever looks next sees what there is.
+      // The leader has moved or is unreachable. The next observation finds the current state.
       if (!isSurvivable(error)) onFatal(error);
     });
     return driver;
@@ -126,7 +126,7 @@ export class RootTasks {
     return {
       servers: rootState.seenServers(job.tenantId).map(server => ({
         ...server,
-        // One that answers others but not this question cannot be given orders.
+        // A server that sends heartbeats but did not answer this request cannot be sent commands.
         alive: server.alive && (!nodes.has(server.node) || looks.has(server.node)),
       })),
       stream: look === null ? null : streamSight(look, looks),
@@ -137,7 +137,7 @@ export class RootTasks {
     };
   }
 
-  /** Null: no replica there; absent: no answer. */
+  /** Maps each node to its replica, or to null if it has none. Nodes that did not respond are absent. */
   async #lookAtReplicas(
     tenant: TenantId,
     nodes: readonly NodeId[],

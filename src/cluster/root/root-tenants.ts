@@ -41,7 +41,7 @@ import type { RootJob } from './root-store.ts';
 export class RootTenants {
   readonly #context: RootContext;
   readonly #arbitration: RootArbitration;
-  /** made or removed by this leadership at this moment */
+  /** The tenants that this leader is currently creating or removing. */
   readonly #busy = new Set<TenantId>();
 
   constructor(context: RootContext, arbitration: RootArbitration) {
@@ -50,8 +50,8 @@ export class RootTenants {
   }
 
   /**
-   * Resolves when it takes writes. A zone without a server that answers gets its replica later, by a task, if a majority of the full replicas can be
-   * made now.
+   * Resolves when the tenant accepts writes. A zone without a reachable server gets its replica later, from a task,
+   * provided that a majority of the full replicas can be created now.
    */
   async createTenant(
     request: TenantPlace & {
@@ -94,8 +94,8 @@ export class RootTenants {
   }
 
   /**
-   * Whoever has its replica first is elected first: a new tenant is handed to where its PRIMARY_ZONE says before anybody connects. If that fails
-   * the leader does it by itself, some seconds later.
+   * Moves a new tenant's leader to its PRIMARY_ZONE before clients connect, since the first replica created tends to
+   * win the election. If this fails, the leader moves by itself a few seconds later.
    */
   async #leadFromBest(tenant: Pick<StoredTenant, 'id' | 'name'>): Promise<void> {
     const { rootState, options } = this.#context;
@@ -181,8 +181,8 @@ export class RootTenants {
   }
 
   /**
-   * The replacement is half made until one transaction gives it the tenant's name. `removeHalfMade` removes it after any failure
-   * before that, and the old tenant after any failure behind it.
+   * The replacement counts as partly created until one transaction gives it the tenant's name. `removeHalfMade` removes
+   * it after any failure before that, and the old tenant after any failure later.
    */
   async #replace(
     old: StoredTenant,
@@ -236,7 +236,7 @@ export class RootTenants {
     }
   }
 
-  /** Reserves the name, lets `make` do it, and tells that it is there; whatever fails, it is not there afterwards. */
+  /** Reserves the name, runs `make` and publishes the tenant. After any failure the tenant does not exist. */
   async #make(
     tenant: Omit<StoredTenant, 'id' | 'status'>,
     place: TenantPlace,
@@ -259,7 +259,7 @@ export class RootTenants {
     try {
       if (place.arbitration === true) await this.#arbitration.mustBeAble(record.name, fullReplicas(locality));
       const made = await make(record, { locality, primaryZone });
-      // What could not be made at once is made by a task, and the arbiter comes when the replicas are there.
+      // A task creates the remaining replicas, and the arbiter is set once they exist.
       await options.store.alterLocality(record, locality, options.clock.wall());
       if (place.arbitration === true) await this.#arbitration.note(record);
       await options.tenants.updateTenant(record.id, { ...made, status: 'NORMAL' });
@@ -267,7 +267,7 @@ export class RootTenants {
       tasks.run(rootState.jobsOf(record.id));
       return record.id;
     } catch (error) {
-      // What is left is removed by whoever leads then; why it could not be made is what is told.
+      // If this cleanup fails, a later sweep repeats it. The caller gets the original error.
       await this.#context.attempt({ tenant: record.name }, () => this.#erase(record));
       throw error;
     } finally {
@@ -293,13 +293,13 @@ export class RootTenants {
     await options.calls.request(node, 'replica.create', spec, { timeoutMs: rootOrderMs });
   }
 
-  /** As its row has it, whether anybody leads it or not. */
+  /** Reads the role from the tenant's row, so it needs no leader. */
   async roleOf(name: string): Promise<TenantRole> {
     const { rootState, options } = this.#context;
     return (await options.tenants.role(rootState.tenant(name).id)).role;
   }
 
-  /** What the tenant's leader says of it. Throws OBS_CLUSTER_NO_LEADER. */
+  /** Requests the tenant's info from its leader. Throws OBS_CLUSTER_NO_LEADER. */
   async leaderInfo({ id, name }: StoredTenant): Promise<TenantInfo> {
     const { leaders } = this.#context.options;
     const call = { findMs: routedFindMs, timeoutMs: rootCallMs, repeatable: true };
@@ -317,11 +317,11 @@ export class RootTenants {
     }
   }
 
-  /** Tenants that another leadership left half made or half removed. */
+  /** Removes the tenants that an earlier attempt left partly created or partly dropped. */
   async removeHalfMade(): Promise<void> {
     const { rootState } = this.#context;
     for (const { id } of rootState.tenants.filter(({ status }) => status !== 'NORMAL')) {
-      // As it is now: one that was being made may have been finished while the one before it was removed.
+      // Read it again, because its creation may have finished while the previous tenant was being removed.
       const tenant = rootState.withId(id);
       if (tenant === undefined || tenant.status === 'NORMAL' || this.#busy.has(id)) continue;
       await this.#context.attempt({ tenant: tenant.name }, () => this.#erase(tenant));
@@ -329,8 +329,8 @@ export class RootTenants {
   }
 
   /**
-   * Removes what is left of a tenant of this name that was half made, so that it can be made again. Throws OBS_SERVER_TENANT_BUSY
-   * for one that is being made or removed at this moment.
+   * Removes the remains of a partly created tenant, so that its name can be reused. Throws OBS_SERVER_TENANT_BUSY if it
+   * is being created or removed right now.
    */
   async clearName(name: string): Promise<void> {
     const tenant = this.#context.rootState.named(name);
@@ -339,7 +339,7 @@ export class RootTenants {
     await this.#erase(tenant);
   }
 
-  /** Servers that do not answer remove their replica when they are back: no row will have its number. */
+  /** An unreachable server's replica is removed when the server returns, because no row has its id. */
   async #erase(tenant: StoredTenant): Promise<void> {
     const { rootState, options } = this.#context;
     const { id: tenantId, incarnation, pageBytes } = tenant;
@@ -351,7 +351,7 @@ export class RootTenants {
       try {
         await options.calls.request(node, 'replica.drop', order, { timeoutMs: rootOrderMs });
       } catch (error) {
-        // Another server at the address of one that lost its directory has nothing of it.
+        // A new server at the address of one that lost its directory has no replica to drop.
         const isGone = isObError(error) && (error.kind === 'unavailable' || isOtherServer(error));
         if (!isGone) throw error;
       }
@@ -363,8 +363,9 @@ export class RootTenants {
   }
 
   /**
-   * A command that is refused in any part changes nothing. Resolves when the replicas are where they are to be; OBS_LOCALITY_PENDING when that takes
-   * long. Throws OBS_SERVER_TENANT_BUSY for one that is being made or removed: who makes it brings it to its own locality.
+   * Resolves when the replicas are in place, or throws OBS_LOCALITY_PENDING on timeout. A command that is refused in
+   * any part changes nothing. Throws OBS_SERVER_TENANT_BUSY for a tenant that is being created or removed, since its
+   * creation sets its own locality.
    */
   async alterTenant(name: string, place: TenantPlace, progress: Progress): Promise<void> {
     const { rootState, options, tasks } = this.#context;
@@ -379,14 +380,14 @@ export class RootTenants {
       place.primaryZone === null
         ? null
         : primaryZoneText(parsePrimaryZone(place.primaryZone, rootState.zones()));
-    // What was given is possible, as far as it can be known: from here on something changes.
+    // All checks have passed, and the changes begin here.
     if (place.arbitration === false) await this.#arbitration.disable(tenant, progress);
     const job =
       target === null ? null : await options.store.alterLocality(tenant, target, options.clock.wall());
     if (job === null && place.arbitration === true) await this.#arbitration.mustBeReady(tenant);
     if (primaryZone !== null) await options.store.setPrimaryZone(tenant.id, primaryZone);
     await rootState.refreshTenant(tenant.id);
-    // The change may go on without this command, and what comes behind it then comes as well.
+    // The locality change may outlive this command, so the arbitration change that follows it is recorded now.
     if (job !== null && place.arbitration === true) await this.#arbitration.note(tenant);
     if (target !== null && !isArbitrable(fullReplicas(target))) await this.#arbitration.takeBack(tenant);
     if (job !== null) {
@@ -414,7 +415,7 @@ export class RootTenants {
       told = detail;
       return end?.status !== 'INPROGRESS' || end.target !== target;
     });
-    // Somebody gave the old locality meanwhile: this one will not be reached.
+    // Another command may have rolled the change back, so that this target will not be reached.
     const isTurned = end !== undefined && end.target !== target;
     if (!isDone || isTurned)
       throw new ObError('OBS_LOCALITY_PENDING', { tenant: name, target, previous, why: told });
@@ -433,7 +434,7 @@ const replacementName = ({ id }: StoredTenant): string => `~reinstate-${id}`;
 
 const fullReplicas = (locality: string): number => countOf(parseLocality(locality), 'F');
 
-/** As much of a locality as the servers that answer can hold now; all of it when that is no majority of the full replicas. */
+/** Returns the part of a locality that reachable servers can hold now, or all of it if that is no majority of F. */
 function reachable(locality: Locality, servers: readonly PlacementServer[]): Locality {
   const free = new Map<string, number>();
   for (const { zone, takes, keeps } of servers) if (takes && keeps) free.set(zone, (free.get(zone) ?? 0) + 1);

@@ -14,7 +14,7 @@ interface Heard {
 interface Reported {
   readonly replicas: Map<TenantId, ReplicaReport>;
   readonly number: number;
-  /** when the replicas were last known to be complete and current */
+  /** When the replicas were last known to be complete and current. */
   readonly at: MonoMs | null;
 }
 
@@ -52,19 +52,19 @@ export class ServerWatch {
     this.#reported.delete(node);
   }
 
-  /** It answered lately. */
+  /** True if the server sent a heartbeat recently. */
   isAlive(node: NodeId, now: MonoMs): boolean {
     const heard = this.#heard.get(node);
     return heard !== undefined && now - heard.at < serverSilenceMs;
   }
 
-  /** It did not answer for long enough: it is down, or cut off. */
+  /** True if the server has timed out, because it is down or partitioned. */
   isSilent(node: NodeId, now: MonoMs): boolean {
     const since = this.#heard.get(node)?.at ?? this.#startedAt;
     return now - since >= serverSilenceMs;
   }
 
-  /** Every one of these answered, or was silent for long enough. */
+  /** True if each of these servers is known to be alive or has timed out. */
   knows(nodes: readonly NodeId[], now: MonoMs): boolean {
     return nodes.every(node => this.isAlive(node, now) || this.isSilent(node, now));
   }
@@ -82,7 +82,7 @@ export class ServerWatch {
     return this.#reported.get(node)?.at ?? null;
   }
 
-  /** Microseconds of silence make no sense to people: how long ago it answered last, or null. */
+  /** Returns the time since the server's last heartbeat, or null if there was none. */
   silentMs(node: NodeId, now: MonoMs): number | null {
     const heard = this.#heard.get(node);
     return heard === undefined ? null : monoMs(now - heard.at);

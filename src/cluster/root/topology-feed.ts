@@ -10,7 +10,7 @@ import { tenantChanges } from '../topology-copy.ts';
 const keyOf = ({ epoch, number }: Revision): string => `${epoch}.${number}`;
 
 export class TopologyFeed {
-  /** in order of last use */
+  /** The topologies are kept in order of last use. */
   readonly #sent = new Map<string, Topology>();
 
   /** Null if the server is up to date. */

@@ -54,7 +54,7 @@ export class KnownPages {
     this.#hashes = Buffer.concat([this.#hashes, Buffer.from(batch.data.hashes, 'base64')]);
   }
 
-  /** The pages of `piece` that the receiver lacks, then an empty piece that tells it how far the snapshot has come. */
+  /** Returns the pages of `piece` that the receiver lacks, then an empty chunk that reports the snapshot's progress. */
   missing(piece: SnapshotPiece, pageBytes: number): SnapshotPiece[] {
     const { position, bytes } = piece;
     if ((position / pageBytes) * hashBytes >= this.#hashes.length) return [piece];
