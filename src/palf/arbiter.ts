@@ -26,31 +26,31 @@ import { owe } from './outbox.ts';
 import type { PalfSettings } from './settings.ts';
 
 export type ArbiterInput =
-  /** the sender's identity was proven by the transport */
+  /** The transport has authenticated the sender. */
   | { readonly kind: 'message'; readonly from: NodeId; readonly message: PalfMessage }
-  /** the image of exactly one earlier effect is durable */
+  /** The image of the `persist` effect with this id is durable. */
   | { readonly kind: 'persisted'; readonly id: number };
 
 export type ArbiterEffect =
-  /** one atomic image; at most one in flight. `thenSend` leaves when it is durable */
+  /** Writes one atomic image, with at most one in flight. `thenSend` is sent when it is durable. */
   | {
       readonly kind: 'persist';
       readonly id: number;
       readonly image: ArbiterImage;
       readonly thenSend: readonly PalfSend[];
     }
-  /** only messages that promise nothing that is not durable already */
+  /** The message must promise only what is already durable. */
   | { readonly kind: 'send'; readonly to: NodeId; readonly message: PalfMessage };
 
-/** Read-only picture, for status and checkers. */
+/** A read-only view, for status and checkers. */
 export interface ArbiterView {
-  /** what is durable */
+  /** The durable image. */
   readonly image: ArbiterImage;
-  /** who holds its lease, as far as it knows; null for nobody */
+  /** The node to which it granted its lease, or null. */
   readonly leader: NodeId | null;
-  /** until when it keeps its word; 0 for nobody */
+  /** The end of the granted lease, or 0 if there is none. */
   readonly promisedUntil: MonoMs;
-  /** until when a restarted one may have forgotten a promise */
+  /** After a restart, the time until which a forgotten lease may still hold. */
   readonly silentUntil: MonoMs;
 }
 
@@ -64,19 +64,19 @@ export class ArbiterCore {
   readonly #silentUntil: MonoMs;
   #durable: ArbiterImage;
   #wanted: ArbiterImage;
-  /** who got the promised proposal as a vote */
+  /** The candidate that got the vote for the promised proposal. */
   #votedFor: NodeId | null = null;
   #effects: ArbiterEffect[] = [];
   #inFlight: { readonly id: number; readonly image: ArbiterImage } | undefined;
   #lastId = 0;
-  /** what rests on the wanted image */
+  /** The messages that wait for the wanted image. */
   #owed: PalfSend[] = [];
-  /** what rests on the image in flight, and no later one */
+  /** The messages that wait only for the image in flight. */
   #behind: PalfSend[] = [];
 
   /**
-   * @param image what is durable; of a new arbiter `newArbiterImage`
-   * @param settings of the cluster: for so long it keeps silent at least
+   * @param image the durable image; `newArbiterImage` for a new arbiter
+   * @param settings the cluster's lease, which is the minimum silence after a restart
    */
   constructor(
     { self, image }: { readonly self: NodeId; readonly image: ArbiterImage },
@@ -92,7 +92,7 @@ export class ArbiterCore {
     this.#longestWord = new LongestWord(forgotten);
   }
 
-  /** The only entry. Effects are to be carried out in order. */
+  /** The only entry point. The effects must be executed in order. */
   step(input: ArbiterInput, now: MonoMs): readonly ArbiterEffect[] {
     if (input.kind === 'persisted') this.#onPersisted(input.id);
     else if (input.from !== this.#self) this.#onMessage(input.from, input.message, now);
@@ -124,7 +124,7 @@ export class ArbiterCore {
       case 'config':
         return this.#onConfig(from, message);
       default:
-      // Log, its acknowledgements and answers to candidates are not for an arbiter.
+      // An arbiter ignores log, acknowledgements and responses to candidates.
     }
   }
 
@@ -184,7 +184,9 @@ export class ArbiterCore {
     this.#thenSend(from, { kind: 'renewed', proposal, sentAt, priority: 0, healthy: true, ...health });
   }
 
-  /** Nothing of it leaves before a restart would keep silent for so long: what is said of it waits for what is wanted now. */
+  /**
+   * Grants the lease. The response waits for the wanted image, so that a restart stays silent for at least that long.
+   */
   #giveWord(to: NodeId, proposal: ProposalId, leaseMs: number, now: MonoMs): void {
     const longest = this.#longestWord.give(this.#wanted.leaseMs, leaseMs, now);
     if (longest !== this.#wanted.leaseMs) this.#wanted = { ...this.#wanted, leaseMs: longest };
@@ -213,8 +215,8 @@ export class ArbiterCore {
   }
 
   /**
-   * The first of the records in a row, up to this one, that were taken here and have its voters. Of more than two members some may
-   * agree without the arbiter and another: it was not told of what they agreed on where this record does not follow the last.
+   * Returns the first version in the unbroken run of records accepted here that ends with this one and has its voters.
+   * With more than two members, some can agree on a record without the arbiter, so a gap ends the run.
    */
   #sinceOf(record: ConfigRecord, after: ConfigVersion): ConfigVersion {
     const { config, basis } = this.#wanted;
@@ -224,9 +226,10 @@ export class ArbiterCore {
   }
 
   /**
-   * Who made the record that is held here may have died before it reached anybody else: a member of it that does not have it
-   * would never get this vote. It is told of it as that leader would have told it, late, and takes it only with the log that
-   * it needs, or where it can tell that nothing that was committed depends on that. What is not durable here is not told: nobody else might ever have it again.
+   * Passes the arbiter's record to a member that lacks it. Its leader may have died before sending it to any other
+   * node, and the member could then never get this vote. The member treats it as a late message from that leader: it
+   * accepts it only with the required log, or if it can prove that nothing committed depends on that log. Only a
+   * durable record is passed on, since any other could be lost everywhere else.
    */
   #handRecord(to: NodeId): void {
     const { config, basis, promised } = this.#durable;
@@ -235,7 +238,7 @@ export class ArbiterCore {
       this.#send(to, { kind: 'record', proposal: promised, record: config, ...basis });
   }
 
-  /** A leader speaks: whether it is one for this arbiter. A higher proposal than the promised one is promised now. */
+  /** Returns whether to follow the leader of this proposal. A higher proposal than the promised one is promised now. */
   #follow(from: NodeId, proposal: ProposalId): boolean {
     const { promised } = this.#wanted;
     if (proposal < promised) {
@@ -257,7 +260,7 @@ export class ArbiterCore {
     return this.#wanted.config?.members.includes(node) ?? false;
   }
 
-  /** From now on nothing of a lower proposal is taken, and nothing is said under one. */
+  /** Promises a proposal. From now on, nothing of a lower one is accepted or sent. */
   #raise(proposal: ProposalId): void {
     const isOfIt = ({ message }: PalfSend): boolean => message.proposal >= proposal;
     this.#owed = this.#owed.filter(isOfIt);
@@ -265,13 +268,13 @@ export class ArbiterCore {
     this.#wanted = { ...this.#wanted, promised: proposal };
   }
 
-  // --- what is durable ---
+  // --- durability ---
 
   #send(to: NodeId, message: PalfMessage): void {
     this.#effects.push({ kind: 'send', to, message });
   }
 
-  /** Leaves when everything wanted now is durable. */
+  /** Sends the message once everything wanted now is durable. */
   #thenSend(to: NodeId, message: PalfMessage): void {
     if (this.#wanted === this.#durable) this.#send(to, message);
     else if (this.#wanted === this.#inFlight?.image) owe(this.#behind, { to, message });

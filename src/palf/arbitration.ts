@@ -25,7 +25,7 @@ import { hasLogQuorum } from './quorum.ts';
 import type { Replica } from './replica.ts';
 import { verdictMs } from './settings.ts';
 
-/** Replicas taken back within some leases; four of them may have to be more than once. */
+/** At most `upgradesMax` upgrades happen within `upgradeLeases` leases. Four replicas may each need more than one. */
 const upgradesMax = 4;
 const upgradeLeases = 25;
 
@@ -33,16 +33,16 @@ type Judgement = 'alive' | 'dead' | 'unknown';
 
 export type ArbitrationStep =
   | { readonly kind: 'change'; readonly what: 'degrade' | 'upgrade'; readonly node: NodeId }
-  /** the root service must be asked, and cannot be */
+  /** The policy requires the root service, which is unreachable, so the leader steps down. */
   | { readonly kind: 'let-go' };
 
-/** How far a member's log was, and since when it has not come further though there was more. */
+/** A member's flushed position, and the time since which it has not advanced although there was more log. */
 interface Progress {
   readonly flushed: number;
   readonly since: MonoMs;
 }
 
-/** Words that show both ways to their sender to be open, or a leader that speaks. */
+/** True for messages that prove a two-way connection, or that come from a leader. */
 const isAnswer = ({ kind }: PalfMessage): boolean => kind !== 'canvass' && kind !== 'prepare';
 
 export class Arbitration {
@@ -51,7 +51,7 @@ export class Arbitration {
   readonly #heardAt = new Map<NodeId, MonoMs>();
   readonly #verdicts = new Map<NodeId, { readonly verdict: Verdict; readonly at: MonoMs }>();
   readonly #upgradedAt: MonoMs[] = [];
-  /** of the term of `#leadership` */
+  /** The progress in the term of `#leadership`. */
   readonly #progress = new Map<NodeId, Progress>();
   #leadership: Leadership | undefined;
   #isRootReachable = false;
@@ -63,7 +63,7 @@ export class Arbitration {
     this.#record = replica.config;
   }
 
-  /** Any message of another replica. What was said under an older proposal may be late, and shows nothing. */
+  /** Call for every message from another replica. One of an older proposal may be delayed, and proves nothing. */
   heard(from: NodeId, message: PalfMessage): void {
     const { now, meta } = this.#replica;
     if (isAnswer(message) && message.proposal >= meta.wanted.promised) this.#heardAt.set(from, now);
@@ -90,7 +90,7 @@ export class Arbitration {
     }
   }
 
-  /** At the end of each step: counts what was taken back, by whomever. */
+  /** Counts the upgrades made by any leader. Call at the end of each step. */
   observe(): void {
     const { config, now } = this.#replica;
     if (config === this.#record) return;
@@ -104,7 +104,7 @@ export class Arbitration {
       for (const node of known.keys()) if (!nodes.has(node)) known.delete(node);
   }
 
-  /** What a leader does now, if anything. Looked at often: when it is woken, and with every verdict. */
+  /** Returns the leader's next step, if any. Called at every wake-up and with every verdict. */
   decide(leadership: Leadership): ArbitrationStep | undefined {
     const record = leadership.agreed;
     if (record.arbiter === null) return undefined;
@@ -113,7 +113,7 @@ export class Arbitration {
     return this.#upgrade(leadership, record) ?? this.#degrade(leadership, record);
   }
 
-  /** The record without the member, or with it again. */
+  /** Returns the membership after the degrade or upgrade. */
   static apply({ what, node }: Extract<ArbitrationStep, { kind: 'change' }>, record: ConfigRecord) {
     const { members, degraded } = record;
     const without = (nodes: readonly NodeId[]) => nodes.filter(other => other !== node);
@@ -136,7 +136,7 @@ export class Arbitration {
 
   #upgrade(leadership: Leadership, record: ConfigRecord): ArbitrationStep | undefined {
     const { now, settings } = this.#replica;
-    // Also before the term is open: with a member lost for good, it may open only when another is back.
+    // This also applies before the term is open: if a member is lost for good, it may open only when another returns.
     if (record.degraded.length === 0) return undefined;
     const oldest = this.#upgradedAt.length < upgradesMax ? undefined : this.#upgradedAt[0];
     if (oldest !== undefined && now - oldest < upgradeLeases * settings.leaseMs) return undefined;
@@ -158,7 +158,8 @@ export class Arbitration {
     const alive = 1 + judgements.filter(judgement => judgement === 'alive').length;
     if (alive !== fullCount / 2) return undefined;
     const step = { kind: 'change', what: 'degrade', node } as const;
-    // One that answers and gets no log would not take the record either, which meanwhile keeps out whoever comes back.
+    // A survivor that responds but gets no log would not accept the record, which would then block any returning
+    // member.
     const next = { ...record, ...Arbitration.apply(step, record) };
     if (!hasLogQuorum(next, member => leadership.isCaughtUp(member))) return undefined;
     if (settings.degradationPolicy === 'CLUSTER_POLICY' && !this.#isRootReachable) return { kind: 'let-go' };
@@ -188,7 +189,7 @@ export class Arbitration {
         return now - since >= arbitrationTimeoutMs ? 'dead' : 'unknown';
       }
       case 'stopped':
-        // An operator's word needs no proof.
+        // An operator's stop needs no further proof.
         return 'dead';
       case 'unknown':
         return 'unknown';

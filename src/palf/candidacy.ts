@@ -24,15 +24,15 @@ import { hasVoteQuorum, votersOf } from './quorum.ts';
 import type { Replica } from './replica.ts';
 
 export interface CandidacyHost {
-  /** The log is whole. */
+  /** Called when the candidate has the complete log. */
   lead(elected: ElectedLeader): void;
-  /** No leader will come of this; `retryMs`: when to stand again. */
+  /** Called when the candidacy has failed. `retryMs` is the delay before the next one. */
   giveUp(why: string, retryMs: number): void;
 }
 
 type Vote = PalfMessageOf<'promise'>;
 
-/** The answer whose log is the most recent. */
+/** The response with the most recent log. */
 interface Best {
   readonly node: NodeId;
   readonly accepted: ProposalId;
@@ -42,26 +42,26 @@ interface Best {
 interface Fetch {
   readonly best: Best;
   readonly id: number;
-  /** the own log is the other's up to here */
+  /** The local log matches the source's up to this position. */
   from: LogPosition;
-  /** what was received is on its way to the disk */
+  /** The received log is being written. */
   isWriting: boolean;
 }
 
 export class Candidacy {
   readonly proposal: ProposalId;
-  /** a leader that opens another proposal of its own, and why */
+  /** Set if a leader is opening a new proposal of its own. */
   readonly opening: Opening | undefined;
   readonly #replica: Replica;
   readonly #host: CandidacyHost;
   readonly #released: ProposalId;
   readonly #answers = new Map<NodeId, Vote>();
   readonly #against = new Set<NodeId>();
-  /** when the newest request that a voter granted was sent */
+  /** The send time of the newest request that each voter granted. */
   readonly #grantedAt = new Map<NodeId, MonoMs>();
   #isSent = false;
   #nextTickAt: MonoMs;
-  /** given up if nothing moved until then */
+  /** The candidacy is abandoned if it makes no progress by this time. */
   #deadline: MonoMs;
   #fetch: Fetch | undefined;
   #isOver = false;
@@ -90,12 +90,12 @@ export class Candidacy {
     return monoMs(Math.min(this.#nextTickAt, this.#deadline));
   }
 
-  /** The end: answers that still come mean nothing. */
+  /** Ends the candidacy. Later responses are ignored. */
   end(): void {
     this.#isOver = true;
   }
 
-  /** Voters may vote for others. */
+  /** Releases the voters, so that they may vote for other candidates. */
   resign(): void {
     const message = { kind: 'resign', proposal: this.proposal } as const;
     for (const voter of this.#others) this.#replica.out.send(voter, message);
@@ -117,7 +117,7 @@ export class Candidacy {
     if (!this.#fetch.isWriting) this.#ask(this.#fetch);
   }
 
-  /** At the end of each step: the promise became durable, or a write ended. */
+  /** Call at the end of each step, since the promise may have become durable or a write may have ended. */
   advance(): void {
     if (this.#isOver) return;
     if (!this.#isSent && this.#replica.meta.durable.promised === this.proposal) {
@@ -167,8 +167,8 @@ export class Candidacy {
   }
 
   /**
-   * A voter that lost log cannot say what it acknowledged: at most what leaders up to the last that it accepted committed. Who
-   * accepted a later leader, durably, has all of that, and needs nothing but the promise.
+   * A voter that lost log acknowledged at most what leaders up to its last accepted one committed. A candidate that has
+   * durably accepted a later leader holds all of that, and needs only the voter's promise.
    */
   #mayCount({ impaired, accepted }: Vote): boolean {
     return !impaired || accepted < this.#replica.meta.durable.accepted;
@@ -211,7 +211,7 @@ export class Candidacy {
       proposalId: this.proposal,
       stage: `fetch from ${best.node}`,
     });
-    // Log of the same leader is the same as far as it goes; of another, only what is committed is surely the other's too.
+    // Logs of the same leader match as far as both reach. Otherwise only the committed part is certain to match.
     const isShared = best.accepted === meta.durable.accepted && log.flushed.lsn < best.end.lsn;
     const from = log.holds(best.end) === true ? best.end : isShared ? log.flushed : log.committed;
     this.#fetch = { best, id: this.#replica.out.nextId(), from, isWriting: false };
@@ -220,7 +220,7 @@ export class Candidacy {
     this.#continue(this.#fetch);
   }
 
-  /** A position in an answer's log without what flashbacks that it has not heard of cut off; undefined: that is not known. */
+  /** Limits a voter's position to the flashbacks that it has missed. Undefined if their truncation point is unknown. */
   #counted({ cutApplied }: Vote, at: LogPosition): LogPosition | undefined {
     const cut = missedCut(this.#replica.config, cutApplied);
     if (cut === 'unknown') return undefined;
@@ -242,7 +242,7 @@ export class Candidacy {
     });
   }
 
-  /** The log is the other's up to `fetch.from`, and nothing of it is on its way to the disk. */
+  /** Continues the fetch once the local log matches up to `fetch.from` and no write is in flight. */
   #continue(fetch: Fetch): void {
     const { log, cutter } = this.#replica;
     this.#commit(fetch.from.lsn);
@@ -302,7 +302,7 @@ export class Candidacy {
     }
     if (message.why === 'gone' && message.base.lsn > log.committed.lsn)
       out.push({ kind: 'rebuildFrom', peer: from, base: message.base });
-    // Once more at the next tick, until nothing moved for too long. Whoever has the log may lead meanwhile.
+    // A failed read is retried at the next tick, until the deadline. Otherwise the replica that has the log may lead.
     if (message.why !== 'failed')
       this.#giveUp('the most recent log could not be fetched', this.#replica.settings.leaseMs);
   }

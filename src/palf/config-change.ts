@@ -34,7 +34,7 @@ export function stepsOf(change: ConfigChange, record: Membership): readonly Memb
 const without = (nodes: readonly NodeId[], node: NodeId): readonly NodeId[] =>
   nodes.filter(other => other !== node);
 
-/** What a step at the leader `self` makes of the members. */
+/** Returns the membership after a step at the leader `self`, or the refusal. */
 export function applyStep(
   record: ConfigRecord,
   step: MembershipStep,

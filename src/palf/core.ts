@@ -36,7 +36,7 @@ import { type Boot, Replica } from './replica.ts';
 import { checkSettings, type PalfSettings, palfSettingsDefault } from './settings.ts';
 import { type PalfOutline, type PalfStage, type PalfView, palfView } from './view.ts';
 
-/** What a booted replica consists of. */
+/** The components of a booted replica. */
 interface Parts {
   readonly replica: Replica;
   readonly elector: Elector;
@@ -48,12 +48,12 @@ interface Parts {
   readonly quiet: QuietFollower;
 }
 
-/** A leader's. */
+/** The components of a leader's term. */
 interface Term {
   readonly leadership: Leadership;
   readonly requests: LeaderRequests;
   readonly handOver: HandOver;
-  /** undefined: the stream never quiesces */
+  /** Undefined if the stream never quiesces. */
   readonly quiet: QuietLeader | undefined;
 }
 
@@ -65,21 +65,21 @@ export class PalfCore {
   #parts: Parts | undefined;
   #candidacy: Candidacy | undefined;
   #term: Term | undefined;
-  /** what was told to the outside */
+  /** The role last reported to the driver. */
   #isLeader = false;
-  /** lease of the term before, while its leader opens another proposal: its voters keep their word to the same node */
+  /** The previous term's lease. It holds while the leader opens a new proposal, since voters granted it to the node. */
   #heldUntil: MonoMs = monoMs(0);
   #closing: Token | undefined;
   #isClosed = false;
-  /** in this step: what waits for the disk goes on */
+  /** A write ended in this step, so waiting log can be flushed. */
   #hasIoEnded = false;
-  /** the end of a turn came */
+  /** An event-loop turn has ended. */
   #isFlushDue = false;
-  /** in this step: a leader with an arbiter looks who counts */
+  /** In this step, a leader with an arbiter checks for members to degrade or upgrade. */
   #isArbitrationDue = false;
-  /** the wake-up that was asked for and did not come yet */
+  /** The time of the pending wake-up. */
   #armedAt: MonoMs | undefined;
-  /** one at the end of this turn was asked for: a timer, though it is due, may be late */
+  /** A wake-up at the end of this turn is pending. A timer cannot replace it, since even a due one may be late. */
   #isTurnArmed = false;
 
   constructor(settings: PalfSettings = palfSettingsDefault) {
@@ -88,8 +88,8 @@ export class PalfCore {
   }
 
   /**
-   * The only entry. Effects are to be carried out in order.
-   * @param grants of the parked followers' servers, as they stand at `now`
+   * The only entry point. The effects must be executed in order.
+   * @param grants the grants of the parked followers' servers as of `now`
    */
   step(input: PalfInput, now: MonoMs, grants?: readonly ServerGrant[]): readonly PalfEffect[] {
     assert(this.#out.isEmpty, 'step does not recurse');
@@ -135,7 +135,7 @@ export class PalfCore {
       this.#prepare(0 as ProposalId, undefined);
   }
 
-  // --- who hears what ---
+  // --- dispatch ---
 
   #dispatch(parts: Parts, input: Exclude<PalfInput, { kind: 'boot' }>): void {
     const { replica, source } = parts;
@@ -205,7 +205,7 @@ export class PalfCore {
     }
   }
 
-  /** Something only a leader does. `opening`: what it says while it opens another proposal. */
+  /** Runs a request that needs the leader. `opening` is the refusal while the leader opens a new proposal. */
   #ask(token: Token, opening: PalfRefusal, take: (term: Term) => void): void {
     const { replica } = this.#booted;
     if (this.#isClosed || this.#closing !== undefined) return this.#out.refuse(token, { why: 'closed' });
@@ -285,7 +285,7 @@ export class PalfCore {
     }
   }
 
-  /** A leader speaks: whether it is one for this replica. A higher proposal than the promised one is promised now. */
+  /** Returns whether to follow the leader of this proposal. A higher proposal than the promised one is promised now. */
   #follow({ replica, elector, receiver }: Parts, from: NodeId, proposal: ProposalId): boolean {
     const { promised } = replica.meta.wanted;
     if (proposal < promised) {
@@ -296,7 +296,7 @@ export class PalfCore {
       this.#stepDown('another member is the leader');
       elector.follows(proposal);
     }
-    // Nobody else leads in a proposal that this replica took for itself.
+    // No other node can lead under a proposal that this replica used for itself.
     if (!this.#isFollowing) return false;
     replica.leader = from;
     receiver.follow(from, proposal);
@@ -313,7 +313,7 @@ export class PalfCore {
     elector.standStill(replica.settings.canvassMs);
   }
 
-  // --- parts it plays ---
+  // --- roles ---
 
   get #isFollowing(): boolean {
     return this.#candidacy === undefined && this.#term === undefined;
@@ -334,7 +334,7 @@ export class PalfCore {
     elector.votedForSelf(this.#candidacy.proposal);
   }
 
-  /** The only voter needs nobody's promise: its own is durable together with its first record. */
+  /** A sole voter needs no other promise. Its own becomes durable together with its first record. */
   #leadAlone(opening: Opening | undefined): void {
     const { replica, elector } = this.#booted;
     if (!replica.log.isFlushed) return elector.standStill(replica.settings.canvassMs);
@@ -386,7 +386,7 @@ export class PalfCore {
     leadership.begin();
   }
 
-  /** Another proposal of a leader that stays one. */
+  /** Opens a new proposal without giving up leadership. */
   #open(opening: Opening): void {
     this.#heldUntil = this.#leaseUntil;
     this.#term?.quiet?.wakeAll();
@@ -411,7 +411,7 @@ export class PalfCore {
     this.#booted.elector.standStill(retryMs);
   }
 
-  /** Back to following. What was ordered and not handed to the disk is forgotten, what was taken is abandoned. */
+  /** Becomes a follower. Log that was ordered but not submitted is dropped, and accepted requests are abandoned. */
   #stepDown(why: string): void {
     if (this.#isFollowing) return;
     const { replica, elector } = this.#booted;
@@ -449,7 +449,7 @@ export class PalfCore {
 
   #onWake({ elector }: Parts): void {
     this.#armedAt = undefined;
-    // The end of a turn, in which entries may have been taken, is no time to let go.
+    // A leader must not step down at the end of a turn, in which it may have accepted entries.
     this.#isArbitrationDue = !this.#isTurnArmed;
     this.#isTurnArmed = false;
     this.#isFlushDue = true;
@@ -470,7 +470,7 @@ export class PalfCore {
     this.#hasIoEnded = true;
   }
 
-  /** One write at a time, none before the promise it is made under is durable, none while the log is cut. */
+  /** Only one write runs at a time. None starts before its promise is durable, or during a truncation. */
   #startFlush({ replica, receiver }: Parts): void {
     const { log, cutter, meta } = replica;
     if (log.isFlushing || log.isFlushed || cutter.isBusy || !replica.isPromiseDurable) return;
@@ -488,16 +488,16 @@ export class PalfCore {
   #onAdvanceBase({ replica }: Parts, { token, base, checkpointLsn }: Asked<'advanceBase'>): void {
     const { meta, log, cutter, out } = replica;
     if (this.#isClosed) return out.refuse(token, { why: 'closed' });
-    // A flashback that was taken goes back to what the databases held then.
+    // An accepted flashback may truncate down to the checkpoints as they were at that time.
     const opening = this.#candidacy?.opening ?? this.#term?.leadership.opening;
     const isCutting = cutter.isBusy || (opening !== undefined && opening.cut !== null);
     if (isCutting || meta.isFull || meta.wanted.impaired === 'rebuilding')
       return out.refuse(token, { why: 'busy' });
-    // A cut may have come after the driver found this position.
+    // The log may have been truncated after the driver found this position.
     if (checkpointLsn > log.committed.lsn)
       return out.refuse(token, { why: 'not-at-end', end: log.committed });
     assert(base.lsn <= checkpointLsn, 'the base is not behind the checkpoint');
-    // What a database is about to hold may be told first, with the base as it is; the base follows when it does.
+    // A checkpoint may be announced in advance with the base unchanged. The base follows once it is durable.
     const wanted = meta.wanted;
     if (checkpointLsn <= wanted.checkpointLsn && base.lsn <= wanted.base.lsn)
       return meta.thenReply(token, { kind: 'base-advanced', base: wanted.base });
@@ -527,7 +527,7 @@ export class PalfCore {
     replica.isClosing = true;
   }
 
-  /** The exact end goes into the meta image: a log that ends earlier at the next start has lost bytes. */
+  /** Stores the exact end in the meta image, so that the next start can detect lost bytes. */
   #advanceClose({ replica }: Parts): void {
     if (this.#closing === undefined) return;
     const { leadership, requests } = this.#term ?? {};
@@ -588,7 +588,7 @@ export class PalfCore {
     this.#askWake(parts);
   }
 
-  /** Asks for the next wake-up, unless one comes no later: an early one finds nothing to do. */
+  /** Requests the next wake-up, unless a pending one is due no later. An early wake-up is harmless. */
   #askWake({ replica, elector }: Parts): void {
     if (this.#isClosed || this.#isTurnArmed) return;
     if (replica.isFlushAsked) {
@@ -609,7 +609,7 @@ export class PalfCore {
     this.#out.push({ kind: 'wakeAt', at });
   }
 
-  // --- what is seen ---
+  // --- views ---
 
   get #leaseUntil(): MonoMs {
     if (!this.#isLeader) return monoMs(0);

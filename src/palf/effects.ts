@@ -11,11 +11,11 @@ import type { PalfMessage } from '../codec/palf-message.ts';
 import type { QuiesceOffer } from '../codec/server-lease-message.ts';
 import type { Token } from './inputs.ts';
 
-/** Why something was not taken; nothing of it happened. */
+/** Why a request was rejected. A rejected request has no effect. */
 export type PalfRefusal =
-  /** `leader`: who leads, as far as this replica knows */
+  /** `leader` is the leader known to this replica. */
   | { readonly why: 'not-leader'; readonly leader: NodeId | null }
-  /** leads, but its lease has run out and was not renewed yet */
+  /** This replica leads, but its lease has expired and is not renewed yet. */
   | { readonly why: 'no-lease' }
   | { readonly why: 'transferring' }
   | { readonly why: 'access-mode'; readonly accessMode: AccessMode }
@@ -30,44 +30,44 @@ export type PalfRefusal =
   | { readonly why: 'below-base'; readonly base: Lsn }
   | { readonly why: 'behind-checkpoint'; readonly end: Lsn; readonly checkpointLsn: Lsn }
   | { readonly why: 'config-version'; readonly actual: ConfigVersion }
-  /** the node does not take part, or not in the way the change needs */
+  /** The node is not in the configuration, or not in the role that the change needs. */
   | { readonly why: 'unknown-node'; readonly node: NodeId }
-  /** the node is already what the change would make it */
+  /** The node already has the role that the change would give it. */
   | { readonly why: 'already'; readonly node: NodeId }
   | { readonly why: 'last-member' }
-  /** the leader does not remove itself: transfer first */
+  /** A leader cannot remove itself; leadership must be transferred first. */
   | { readonly why: 'is-leader'; readonly node: NodeId }
   | { readonly why: 'not-caught-up'; readonly node: NodeId; readonly end: Lsn; readonly needed: Lsn }
-  /** the members left would have no majority that answers and has the log */
+  /** The remaining members would have no majority that responds and has the log. */
   | { readonly why: 'no-quorum' }
   | { readonly why: 'too-many' }
-  /** an arbiter is set: the F replicas stay as they are, and so does it */
+  /** An arbiter is set, so neither it nor the F replicas can be changed this way. */
   | { readonly why: 'arbitrated' }
-  /** an arbiter serves 2 or 4 F replicas */
+  /** An arbiter serves 2 or 4 F replicas. */
   | { readonly why: 'replica-count'; readonly count: number }
-  /** not while there are degraded replicas */
+  /** The change is not allowed while replicas are degraded. */
   | { readonly why: 'degraded'; readonly nodes: readonly NodeId[] }
   | { readonly why: 'not-member'; readonly node: NodeId }
-  /** this replica is damaged or being rebuilt */
+  /** This replica is damaged or being rebuilt. */
   | { readonly why: 'impaired' }
-  /** another change is in flight */
+  /** Another change is in flight. */
   | { readonly why: 'busy' }
   | { readonly why: 'closed' };
 
 export type PalfOutcome =
-  /** has its place in the log; not durable yet */
+  /** The entry has its position in the log, but is not durable yet. */
   | { readonly kind: 'ordered'; readonly endLsn: Lsn; readonly scn: Scn }
   | { readonly kind: 'written'; readonly end: LogPosition }
   | { readonly kind: 'mode-changed'; readonly modeVersion: number }
   | { readonly kind: 'flashed-back'; readonly end: LogPosition }
   | { readonly kind: 'base-advanced'; readonly base: LogPosition }
   | { readonly kind: 'config-changed'; readonly version: ConfigVersion }
-  /** leadership was given up for `to`, which was told; it leads when it says so */
+  /** The leader stepped down and notified `to`, which may not lead yet. */
   | { readonly kind: 'transferred'; readonly to: NodeId }
   | { readonly kind: 'rebuild-begun' }
   | { readonly kind: 'rebuild-finished'; readonly base: LogPosition }
   | { readonly kind: 'closed'; readonly end: LogPosition }
-  /** leadership ended first: whether it happens is not known here, and never will be */
+  /** Leadership ended first, so this replica will never know the outcome. */
   | { readonly kind: 'abandoned' }
   | { readonly kind: 'refused'; readonly refusal: PalfRefusal };
 
@@ -81,7 +81,7 @@ export interface PalfSend {
   readonly message: PalfMessage;
 }
 
-/** State changes worth a log line; flat. */
+/** State changes to log, as flat records. */
 export type PalfTrace =
   | { readonly event: 'leader'; readonly proposalId: ProposalId; readonly lsn: Lsn }
   | { readonly event: 'step-down'; readonly proposalId: ProposalId; readonly why: string }
@@ -99,17 +99,17 @@ export type PalfTrace =
       readonly sequence: number;
       readonly members: string;
     }
-  /** a record without the member, or with it again, is on its way */
+  /** A record that degrades or upgrades the member has been proposed. */
   | { readonly event: 'degrade' | 'upgrade'; readonly proposalId: ProposalId; readonly node: NodeId }
   | { readonly event: 'truncate'; readonly from: Lsn; readonly to: Lsn }
   | { readonly event: 'flashback'; readonly from: Lsn; readonly to: Lsn }
   | { readonly event: 'impaired'; readonly what: string; readonly lsn: Lsn }
   | { readonly event: 'mended'; readonly lsn: Lsn }
-  /** what another replica sent cannot be of this log stream's history */
+  /** Another replica sent something that cannot belong to this log stream's history. */
   | { readonly event: 'foreign'; readonly from: NodeId; readonly what: string; readonly lsn: Lsn };
 
 export type PalfEffect =
-  /** one atomic image; at most one in flight */
+  /** Writes one atomic image. At most one is in flight. */
   | {
       readonly kind: 'persistMeta';
       readonly ioId: number;
@@ -117,7 +117,7 @@ export type PalfEffect =
       readonly thenSend: readonly PalfSend[];
       readonly thenReply: readonly PalfReply[];
     }
-  /** one durable write inside one block; at most one in flight */
+  /** Makes one durable write inside one block. At most one is in flight. */
   | {
       readonly kind: 'appendLog';
       readonly ioId: number;
@@ -127,8 +127,8 @@ export type PalfEffect =
       readonly thenSend: readonly PalfSend[];
     }
   /**
-   * Forget the log behind `to`; only when a persisted meta image says so, and never with a write in flight.
-   * `flashback`: the committed end goes back with it.
+   * Discards the log after `to`. It is issued only once a durable meta image records it, and never with a write in
+   * flight. With `flashback`, the committed end moves back too.
    */
   | {
       readonly kind: 'truncateLog';
@@ -136,13 +136,13 @@ export type PalfEffect =
       readonly to: LogPosition;
       readonly flashback: boolean;
     }
-  /** only messages that promise nothing that is not durable already */
+  /** The message must promise only what is already durable. */
   | { readonly kind: 'send'; readonly to: NodeId; readonly message: PalfMessage }
-  /** the committed end moved forward to here */
+  /** The committed end advanced to `end`. */
   | { readonly kind: 'commitTo'; readonly end: LogPosition }
   /**
-   * `leader`: this replica leads, and its log is whole from here on. Comes again with a higher proposal id when the leader
-   * opens another proposal. `follower`: it leads no more; what it ordered and did not see committed is unknown.
+   * `leader`: this replica leads and has the complete log. It is repeated with a higher proposal id when the leader
+   * opens a new proposal. `follower`: it no longer leads, and the outcome of its uncommitted entries is unknown.
    */
   | {
       readonly kind: 'roleChanged';
@@ -151,12 +151,12 @@ export type PalfEffect =
       readonly startLsn: Lsn;
       readonly leader: NodeId | null;
     }
-  /** who leads, as far as this replica knows */
+  /** The leader known to this replica has changed. */
   | { readonly kind: 'leaderHint'; readonly leader: NodeId | null }
-  /** this member should lead instead; repeated until a transfer is requested (`drainsBeforeTransfer`) */
+  /** This member should lead instead. It is repeated until a transfer is requested (`drainsBeforeTransfer`). */
   | { readonly kind: 'successor'; readonly node: NodeId }
   | { readonly kind: 'reply'; readonly token: Token; readonly outcome: PalfOutcome }
-  /** flushed groups wanted, from the boundary `from` on, none that ends behind `to`, at least one */
+  /** Requests at least one flushed group, starting at the boundary `from` and ending no later than `to`. */
   | {
       readonly kind: 'readLog';
       readonly readId: number;
@@ -164,14 +164,16 @@ export type PalfEffect =
       readonly to: Lsn;
       readonly bytesMax: number;
     }
-  /** log this replica needs is gone everywhere: a copy of `peer`'s database, at or behind `base`, must replace its own */
+  /** Required log is gone everywhere. A copy of `peer`'s database, at or after `base`, must replace the local one. */
   | { readonly kind: 'rebuildFrom'; readonly peer: NodeId; readonly base: LogPosition }
-  /** a leader offers a follower to quiesce, and gets a `peerRest`; null: it does not answer, and its server may be down */
+  /**
+   * A leader offers a follower to quiesce, and gets a `peerRest`. The offer is null if the follower is not responding.
+   */
   | { readonly kind: 'offerRest'; readonly node: NodeId; readonly offer: QuiesceOffer | null }
-  /** the leader renews that follower's lease again */
+  /** The leader resumes lease renewals with that follower. */
   | { readonly kind: 'endRest'; readonly node: NodeId }
-  /** a follower accepts the offer of this step, or gives up what it has accepted */
+  /** A follower accepts the offer of this step, or withdraws from an accepted one. */
   | { readonly kind: 'parked' | 'unparked' }
-  /** replaces the wake-up asked for before; `at` now or earlier means at the end of this turn */
+  /** Replaces the previous wake-up. A time that is not in the future means the end of this turn. */
   | { readonly kind: 'wakeAt'; readonly at: MonoMs }
   | { readonly kind: 'trace'; readonly trace: PalfTrace };

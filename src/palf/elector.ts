@@ -21,14 +21,13 @@ import type { Replica } from './replica.ts';
 import { awaitedRounds, modestRounds, roundMs } from './settings.ts';
 import { compareFitness, standingOf } from './standing.ts';
 
-/** Leases a replica keeps still after it learned that others go on without it. */
+/** The number of leases that a replica waits after it learns that it was removed from the configuration. */
 const retiredLeases = 10;
 
-/** What a voter needs of the rest of its core. */
 export interface ElectorHost {
-  /** neither a candidate past its canvass nor a leader */
+  /** True unless this replica is a leader, or a candidate past its pre-vote. */
   isFollowing(): boolean;
-  /** leads, and its lease holds */
+  /** True if this replica leads and its lease is valid. */
   holdsLease(): boolean;
   /** Ends a candidacy or leadership of a lower proposal. */
   stepDown(why: string): void;
@@ -38,12 +37,12 @@ export interface ElectorHost {
 export class Elector {
   readonly #replica: Replica;
   readonly #host: ElectorHost;
-  /** when to canvass next, if nothing forbids it */
+  /** The earliest time of the next pre-vote. */
   #canvassAt: MonoMs;
-  /** 0: not canvassing */
+  /** The pre-vote round, or 0 if there is no pre-vote. */
   #round = 0;
   readonly #answers = new Map<NodeId, { readonly isSoft: boolean; readonly at: MonoMs }>();
-  /** who got the promised proposal as a vote */
+  /** The candidate that got the vote for the promised proposal. */
   #votedFor: NodeId | null = null;
   #pending:
     | {
@@ -65,14 +64,14 @@ export class Elector {
     return this.#round > 0;
   }
 
-  /** May stand: everything but the time. */
+  /** True if this replica may be a candidate, timing aside. */
   get #isEligible(): boolean {
     return this.#replica.isMember && this.#isFit;
   }
 
   /**
-   * One that lost log may vote: it says so, and a candidate counts it if that log cannot matter to it (`candidacy`). One whose
-   * log is being replaced says nothing.
+   * A voter that lost log may vote: it reports the loss, and a candidate counts it if that log cannot matter
+   * (`candidacy`). A voter whose log is being replaced does not respond.
    */
   get #mayVote(): boolean {
     return this.#replica.meta.wanted.impaired !== 'rebuilding';
@@ -83,7 +82,7 @@ export class Elector {
     return !isClosing && !standsAside && meta.wanted.impaired === null && ioAgeMs < settings.leaseMs;
   }
 
-  /** When `tick` has something to do; undefined for never. */
+  /** When `tick` is next due, or undefined for never. */
   get wakeAt(): MonoMs | undefined {
     const { isMember, meta, isClosing, lease, silentUntil } = this.#replica;
     if (lease.isOpenEnded) return undefined;
@@ -108,8 +107,8 @@ export class Elector {
   }
 
   /**
-   * Who is degraded stands for nothing. If it hears no leader, it may have been taken back by one that died before it could
-   * say so; the arbiter has that record, and hands it to who asks. Round 0: what it says to the rest counts for nothing.
+   * A degraded replica is never a candidate. If it hears no leader, one may have upgraded it and died before saying so.
+   * The arbiter has that record, and sends it on request. Round 0 makes any other response void.
    */
   #askArbiter(): void {
     const { config, out, meta } = this.#replica;
@@ -124,7 +123,7 @@ export class Elector {
     });
   }
 
-  /** Back to following: the next attempt is not before `ms` from now. */
+  /** Ends the pre-vote. The next attempt starts no sooner than `ms` from now. */
   standStill(ms: number): void {
     this.#standStill(ms);
   }
@@ -135,19 +134,19 @@ export class Elector {
     this.#canvassAt = monoMs(Math.max(this.#canvassAt, this.#replica.now + ms));
   }
 
-  /** The own word to itself is void; an only voter had given it for ever. */
+  /** Call when the lease that this replica granted itself ends. A sole voter had granted it without a limit. */
   freed(): void {
     const { now, settings } = this.#replica;
     this.#canvassAt = monoMs(Math.min(this.#canvassAt, now + settings.leaseMs));
   }
 
-  /** The word is free: stands as soon as its place in the list allows. */
+  /** Call when no lease is granted. The pre-vote starts as soon as this replica's rank allows. */
   standSoon(): void {
     const { now, rank, settings } = this.#replica;
     this.#canvassAt = monoMs(now + rank * settings.canvassMs);
   }
 
-  // --- canvass ---
+  // --- pre-vote ---
 
   #canvass(): void {
     const { self, config, settings, rank, now, out, meta } = this.#replica;
@@ -208,7 +207,7 @@ export class Elector {
       if (this.#host.isFollowing() && this.#round === 0 && !lease.isHeld(now)) this.#canvass();
       return;
     }
-    // Who asks again and again does not hear the answers: waiting for that one would keep those away who hear each other.
+    // A candidate that keeps asking is not receiving the responses, and waiting for it would block connected replicas.
     if (round <= awaitedRounds) this.#standStill(roundMs(settings, rank));
     out.send(from, { kind: 'support', proposal: meta.wanted.promised, round });
   }
@@ -235,7 +234,7 @@ export class Elector {
     const { now, lease, config, meta, out, isClosing } = this.#replica;
     const { proposal, sentAt, leaseMs } = message;
     this.#replica.hearOf(proposal);
-    // Who was just made a member may not know it: the candidate's record says who votes.
+    // A new member may not know that it is one, so the candidate's record decides who votes.
     if (this.#replica.isSilent || isClosing || !this.#mayVote) return;
     if (message.released > 0) lease.releaseLeader(message.released);
     const { promised } = meta.wanted;
@@ -260,7 +259,7 @@ export class Elector {
     this.#pending = { to: from, proposal, sentAt, leaseMs };
   }
 
-  /** This replica itself used `proposal` up. */
+  /** Records that this replica used `proposal` for its own candidacy. */
   votedForSelf(proposal: ProposalId): void {
     const { self, now, settings } = this.#replica;
     this.#votedFor = self;
@@ -268,7 +267,7 @@ export class Elector {
     this.#pending = undefined;
   }
 
-  /** Promised to another's proposal without its vote, if it was not. */
+  /** Promises another node's proposal without voting for it, unless it is already promised. */
   follows(proposal: ProposalId): void {
     if (proposal <= this.#replica.meta.wanted.promised) return;
     this.#replica.raise(proposal);
@@ -276,7 +275,7 @@ export class Elector {
     this.#pending = undefined;
   }
 
-  /** At the end of each step: what a vote waits for may have happened. */
+  /** Sends a pending vote once its conditions hold. Call at the end of each step. */
   settle(): void {
     const { meta, log, out, isLogQuiet, health } = this.#replica;
     if (!this.#mayVote) this.#pending = undefined;
@@ -298,7 +297,7 @@ export class Elector {
 
   // --- the lease ---
 
-  /** A leader that is followed asks for its lease. */
+  /** Handles a lease request from the leader that this replica follows. */
   onRenew(from: NodeId, message: PalfMessageOf<'renew'>): void {
     const { now, lease, settings, meta } = this.#replica;
     const { proposal, sentAt, leaseMs } = message;
@@ -316,7 +315,7 @@ export class Elector {
     else this.#replica.answer(from, renewed);
   }
 
-  /** To another: nothing of it may leave before a restart would keep silent for so long. */
+  /** Grants the lease to another node. The response must wait until a restart would stay silent for that long. */
   #giveWord(to: NodeId, proposal: ProposalId, leaseMs: number): void {
     const { meta, longestWord, now } = this.#replica;
     const longest = longestWord.give(meta.wanted.leaseMs, leaseMs, now);
@@ -353,7 +352,7 @@ export class Elector {
     if (!lease.isHeld(now) && this.#host.isFollowing()) this.standSoon();
   }
 
-  /** The leader gave up for this replica. */
+  /** Handles the leader's transfer of leadership to this replica. */
   onHandOver(from: NodeId, message: PalfMessageOf<'hand-over'>): void {
     const { lease, meta, now } = this.#replica;
     const isMine = message.proposal === meta.wanted.promised && this.#host.isFollowing();

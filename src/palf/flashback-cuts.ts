@@ -17,7 +17,7 @@ export type Cuts = Pick<ConfigRecord, 'cuts' | 'cutsForgotten'>;
 /** The record that decided the last flashback. */
 export const lastCutVersion = ({ cuts }: Cuts): ConfigVersion => cuts.at(-1)?.version ?? noVersion;
 
-/** The cuts with one more, which the record of `version` decides. */
+/** Returns the truncation points with a new one, which the record of `version` decides. */
 export function withCut({ cuts, cutsForgotten }: Cuts, at: LogPosition, version: ConfigVersion): Cuts {
   const all = [...cuts.filter(cut => cut.at.lsn < at.lsn), { at, version }];
   const forgotten = all.splice(0, all.length - configCutsMax).at(-1);
@@ -25,8 +25,8 @@ export function withCut({ cuts, cutsForgotten }: Cuts, at: LogPosition, version:
 }
 
 /**
- * Up to where a log that has made all cuts up to `applied` is that of the record: `null` for all of it, `unknown` if the
- * record does not tell any more.
+ * Returns the end of the prefix that a log with all truncations up to `applied` shares with the record: `null` for the
+ * whole log, and `unknown` if the record no longer lists the point.
  */
 export function missedCut(
   { cuts, cutsForgotten }: Cuts,
@@ -37,9 +37,9 @@ export function missedCut(
 }
 
 /**
- * The last cut, if the mode is still the one that it was made in and a log that ends at `end` goes on behind it. Nothing was
- * ordered since, so that is no log of this record's: a replica that had made the cut with a few others got it back from a leader
- * which never heard of the cut, and did not get to take that leader's record.
+ * Returns the last truncation point, if the mode has not changed since and a log that ends at `end` extends past it.
+ * Nothing was ordered since, so that suffix does not belong to this record. It arises when a minority truncated, and
+ * then got the suffix back from a leader that never saw the flashback, without accepting that leader's record.
  */
 export function overrunCut(
   { cuts, cutModeVersion, modeVersion }: ConfigRecord,

@@ -21,25 +21,25 @@ import { unfitPriority } from './settings.ts';
 
 interface Transfer {
   readonly target: NodeId;
-  /** undefined: nobody asked for it */
+  /** Undefined for an automatic transfer. */
   readonly token: Token | undefined;
   readonly deadline: MonoMs;
-  /** what the own disk does not finish is not waited for */
+  /** An urgent transfer does not wait for the local disk. */
   readonly isUrgent: boolean;
-  /** for the primary zone: it is given up when the leader is asked to stay */
+  /** A transfer for the primary zone is optional, and is cancelled when the leader is asked to stay. */
   readonly isOptional: boolean;
 }
 
 export interface HandOverHost {
-  /** what was asked of the leader is under way: it would end abandoned */
+  /** A request to the leader is in progress, and a transfer would abandon it. */
   readonly isBusy: boolean;
   /** Ends the term in favour of `target`. */
   handOver(target: NodeId): void;
 }
 
-/** Leases a term lasts before it is handed to a fitter member. */
+/** The number of leases that a term lasts before an automatic transfer. */
 const settledLeases = 4;
-/** Answers in a row that make a member fitter. */
+/** The number of consecutive responses in which a member must qualify as better. */
 const sightings = 2;
 
 export class HandOver {
@@ -88,7 +88,7 @@ export class HandOver {
     this.#transfer = { target, token, deadline: monoMs(now + settings.leaseMs), isUrgent: false, isOptional };
   }
 
-  /** A member that the others would elect, once it has the log. */
+  /** True if the others would elect this member once it has the log. */
   #mayWin(peer: PeerProgress): boolean {
     const { agreed } = this.#leadership;
     return this.#leadership.isSound(peer.node) && compareVersions(peer.version, agreed.version) >= 0;
@@ -99,7 +99,7 @@ export class HandOver {
     this.#replica.out.refuse(token, { why: 'not-caught-up', node, end, needed: this.#replica.log.tail.lsn });
   }
 
-  /** At the end of each step: the target may have everything. */
+  /** Completes the transfer if the target has caught up. Call at the end of each step. */
   advance(): void {
     const transfer = this.#transfer;
     if (transfer === undefined) return;
@@ -118,7 +118,7 @@ export class HandOver {
     }
   }
 
-  /** A member answered: it may be fitter to lead. */
+  /** Checks whether a member that responded is a better leader. */
   onAnswer(peer: PeerProgress): void {
     const { settings, now, isHealthy, log, out } = this.#replica;
     const isAble =
@@ -142,7 +142,7 @@ export class HandOver {
     };
   }
 
-  /** The term ends otherwise, or not now. */
+  /** Cancels the transfer, because the term ended another way or must continue. */
   abandon(): void {
     const token = this.#transfer?.token;
     this.#transfer = undefined;

@@ -14,29 +14,32 @@ import type { QuiesceOffer } from '../codec/server-lease-message.ts';
 export type Token = number;
 
 /**
- * How a node was found by those who probed it. `unknown`: they could not tell. Everything between `alive` and `unknown` is a reason
- * not to wait for its log.
+ * The result of probing a node. `unknown` is inconclusive. Every value other than that and `alive` is a reason not to
+ * wait for the node's log.
  */
 export type Verdict = 'alive' | 'dead' | 'stopped' | 'disk-full' | 'rebuilding' | 'unknown';
 
-/** `CLUSTER_POLICY`: only a leader that reaches the root service degrades others; one that does not lets go. */
+/** With `CLUSTER_POLICY`, only a leader that reaches the root service degrades others; one that cannot steps down. */
 export type DegradationPolicy = 'LS_POLICY' | 'CLUSTER_POLICY';
 
 /** One step of membership, for one replica at a time. A replica joins as a learner, and is promoted when it has the log. */
 export type ConfigChange =
-  /** the node votes without a log, for 2 or 4 F replicas; or does so no more */
+  /** Adds or removes a voter without a log, for 2 or 4 F replicas. */
   | { readonly kind: 'set-arbiter' | 'remove-arbiter'; readonly node: NodeId }
   | { readonly kind: 'add-learner' | 'promote' | 'demote' | 'remove'; readonly node: NodeId }
-  /** promotes the learner `new`, then removes `old`. A degraded `old` goes in one step: `new` is degraded in its place */
+  /**
+   * Promotes the learner `new`, then removes `old`. A degraded `old` is replaced in one step, and `new` starts
+   * degraded.
+   */
   | { readonly kind: 'replace'; readonly old: NodeId; readonly new: NodeId };
 
-/** What a leader with an arbiter goes by when it degrades and upgrades other replicas. */
+/** The inputs on which a leader with an arbiter bases its degrades and upgrades. */
 export type ArbitrationNews =
-  /** what probes say of another replica's node; an old word counts as `unknown` */
+  /** The probe result for another replica's node. An old verdict counts as `unknown`. */
   | { readonly kind: 'verdict'; readonly node: NodeId; readonly verdict: Verdict }
-  /** whether this node reaches the leader of the root service; it does not until it is said */
+  /** Whether this node reaches the root service's leader. It counts as unreachable until reported. */
   | { readonly kind: 'root-service'; readonly reachable: boolean }
-  /** how long a replica is waited for, and on which terms one is degraded */
+  /** Sets the timeout and the policy for degrading a replica. */
   | {
       readonly kind: 'set-arbitration';
       readonly timeoutMs: number;
@@ -44,8 +47,9 @@ export type ArbitrationNews =
     };
 
 /**
- * Whether work is under way above the log that would end with the leadership. A leader that is asked to stay hands over when
- * it is told to, when its disk is slow and when it is unfit (`unfitPriority`), and not for the primary zone.
+ * Reports whether a higher layer has work in progress that a leader change would end. A leader that is asked to stay
+ * still transfers on request, when its disk is slow and when it is unfit (`unfitPriority`), but not for the primary
+ * zone.
  */
 export interface StayNews {
   readonly kind: 'stay';
@@ -63,25 +67,25 @@ export interface ServerGrant {
 
 /** From the leases between servers, except for `stir`. */
 type QuiescenceInput =
-  /** to a leader, after its `offerRest`; `grantedAt`: the last grant from before the change */
+  /** Answers a leader's `offerRest`. `grantedAt` is the last grant before the change. */
   | {
       readonly kind: 'peerRest';
       readonly node: NodeId;
       readonly rest: PeerRest;
       readonly grantedAt: MonoMs | undefined;
     }
-  /** to a follower: its leader's offer; it accepts with the effect `parked` */
+  /** Delivers a leader's offer to a follower, which accepts with the effect `parked`. */
   | { readonly kind: 'park'; readonly from: NodeId; readonly offer: QuiesceOffer; readonly leaseMs: number }
-  /** to a parked follower: its lease ends at `until` unless the leader renews it */
+  /** Wakes a parked follower. Its lease ends at `until` unless the leader renews it. */
   | { readonly kind: 'unpark'; readonly until: MonoMs }
-  /** to a leader: wake the followers, because a higher layer has news for them */
+  /** Makes a leader wake its followers, because a higher layer has news for them. */
   | { readonly kind: 'stir' };
 
 export type PalfInput =
   /**
-   * First and once: what recovery found. `end` is the last good group, `history` the eras up to there. `committed` is the
-   * furthest end that recovery can prove to be committed (at least the base), `tail` the ends of the groups behind it,
-   * ascending, the last of them `end`. `corrupt`: log that had been durable lies behind `end`, or should.
+   * The first input, with the result of recovery. `end` is the end of the last valid group, and `history` the eras up
+   * to it. `committed` is the furthest end that is provably committed (at least the base). `tail` lists the ends of the
+   * later groups in ascending order, up to `end`. `corrupt` means that durable log after `end` is damaged or missing.
    */
   | {
       readonly kind: 'boot';
@@ -93,17 +97,16 @@ export type PalfInput =
       readonly tail: readonly LogPosition[];
       readonly corrupt: boolean;
     }
-  /** the time of the last `wakeAt` came */
+  /** The time of the last `wakeAt` has come. */
   | { readonly kind: 'wake' }
   /**
-   * The durable write of exactly one earlier effect that carried this id is done; `given-up`: log that found no room as it was
-   * being replaced. One that failed is never told: nothing is known about the disk any more, and the driver feeds this core
-   * nothing from then on.
+   * The durable write with this id has finished. `given-up`: log that is being replaced found no disk space. A failed
+   * write is never reported: the disk's state is then unknown, and the driver sends this core no more inputs.
    */
   | { readonly kind: 'ioDone'; readonly ioId: number; readonly outcome: 'ok' | 'given-up' }
-  /** order an entry; `wall` is the wall clock, below which no SCN may fall */
+  /** Orders an entry. Its SCN is at least the wall clock `wall`. */
   | { readonly kind: 'propose'; readonly entry: NewEntry; readonly wall: Scn; readonly token: Token }
-  /** groups another site wrote, which continue a log that ends at `start` */
+  /** Appends groups from another site, which continue a log that ends at `start`. */
   | {
       readonly kind: 'rawWrite';
       readonly start: LogPosition;
@@ -117,11 +120,11 @@ export type PalfInput =
       readonly referenceScn: Scn;
       readonly token: Token;
     }
-  /** cut the log at a group boundary the driver found */
+  /** Truncates the log at a group boundary that the driver found. */
   | { readonly kind: 'flashback'; readonly cut: LogPosition; readonly token: Token }
   /**
-   * The database is durable up to `checkpointLsn`; `base` is the group boundary at or before it. A database that others may
-   * flash back tells it before it is (with the base as it was): from then on no cut goes below, so that none overtakes it.
+   * The database is durable up to `checkpointLsn`, and `base` is the group boundary at or before it. A database whose
+   * log may be flashed back sends this in advance, with the base unchanged, so that no truncation goes below it.
    */
   | {
       readonly kind: 'advanceBase';
@@ -138,18 +141,22 @@ export type PalfInput =
   | ArbitrationNews
   | StayNews
   | QuiescenceInput
-  /** hand the leadership to a member; `isOptional`: only to one that ranks before the leader, and not while it is asked to stay */
+  /**
+   * Transfers leadership to a member. With `isOptional` it must outrank the leader, which must not be asked to stay.
+   */
   | {
       readonly kind: 'transfer';
       readonly target: NodeId;
       readonly token: Token;
       readonly isOptional?: boolean;
     }
-  /** position in the primary zone list of this replica; lower leads rather */
+  /** Sets this replica's rank in the primary zone list. Lower is preferred. */
   | { readonly kind: 'setPriority'; readonly priority: number }
-  /** this replica's log and database are about to be replaced: it votes no more, and takes no log, from the reply on */
+  /** Prepares to replace this replica's log and database. After the reply it neither votes nor accepts log. */
   | { readonly kind: 'beginRebuild'; readonly token: Token }
-  /** they were: no log is left on disk, the database is durable up to `checkpointLsn`, and the log goes on from `base` */
+  /**
+   * Ends a rebuild: no log is on disk, the database is durable up to `checkpointLsn`, and the log restarts at `base`.
+   */
   | {
       readonly kind: 'finishRebuild';
       readonly base: LogPosition;
@@ -157,16 +164,18 @@ export type PalfInput =
       readonly history: readonly ProposalEra[];
       readonly token: Token;
     }
-  /** take nothing more, finish what is ordered, note the exact end */
+  /** Accepts nothing more, finishes the ordered log, and records the exact end. */
   | { readonly kind: 'close'; readonly token: Token }
-  /** from another replica of this log stream; the sender's identity was proven by the transport */
+  /** A message from another replica of this log stream. The transport has authenticated the sender. */
   | { readonly kind: 'message'; readonly from: NodeId; readonly message: PalfMessage }
-  /** answer to `readLog`, in any order; the groups are whole, follow each other, and begin where `start` says */
+  /**
+   * The result of a `readLog`; results may come in any order. The groups are whole, consecutive and begin at `start`.
+   */
   | { readonly kind: 'logRead'; readonly readId: number; readonly result: LogReadResult };
 
 export type LogReadResult =
   | { readonly kind: 'groups'; readonly start: LogPosition; readonly groups: readonly ClosedGroup[] }
-  /** not on disk any more, or damaged there and to be had from nobody */
+  /** The log was recycled, or is damaged and no replica can supply it. */
   | { readonly kind: 'gone' }
-  /** cut meanwhile, or not to be read now */
+  /** The log was truncated meanwhile, or cannot be read now. */
   | { readonly kind: 'failed' };

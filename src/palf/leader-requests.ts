@@ -25,16 +25,16 @@ import type { Replica } from './replica.ts';
 type Asked<K extends PalfInput['kind']> = Extract<PalfInput, { kind: K }>;
 
 export interface RequestsHost {
-  /** Another proposal of this leader's. */
+  /** Opens a new proposal of this leader. */
   open(opening: Opening): void;
   readonly isHandingOver: boolean;
 }
 
-/** What is left of a change when its first step was agreed on. */
+/** The remaining steps of a change whose first step was agreed. */
 interface NextSteps {
   readonly token: Token;
   readonly steps: readonly MembershipStep[];
-  /** who must count first */
+  /** The new member, which must count before the next step. */
   readonly added: NodeId;
   readonly deadline: MonoMs;
 }
@@ -45,7 +45,7 @@ export class LeaderRequests {
   readonly #host: RequestsHost;
   #modeChange: Asked<'changeMode'> | undefined;
   #rawWrites: { readonly token: Token; readonly end: LogPosition }[] = [];
-  /** whose record change is in flight */
+  /** The request whose record change is in flight. */
   #changing: Token | undefined;
   #next: NextSteps | undefined;
 
@@ -59,7 +59,7 @@ export class LeaderRequests {
     return this.#modeChange !== undefined;
   }
 
-  /** Something taken is not done, and changes more than the log. */
+  /** True while an accepted request that changes more than the log is unfinished. */
   get isBusy(): boolean {
     return this.#modeChange !== undefined || this.#changing !== undefined || this.#leadership.isChanging;
   }
@@ -117,7 +117,7 @@ export class LeaderRequests {
     return modeTakesIt ? undefined : { why: 'access-mode', accessMode: this.#record.accessMode };
   }
 
-  /** At the end of each step: what waits for the log to be committed. */
+  /** Completes the requests that wait for the log to be committed. Call at the end of each step. */
   advance(): void {
     const { log, out } = this.#replica;
     let done = 0;
@@ -145,11 +145,11 @@ export class LeaderRequests {
       return out.refuse(token, { why: 'mode-version', actual: modeVersion });
     if (!mayFollow(accessMode, to))
       return out.refuse(token, { why: 'mode-transition', from: accessMode, to });
-    // A log that ends before what the database holds would write another history under it.
+    // Appending to a log that ends before the checkpoint would write a different history under the database.
     const { checkpointLsn } = meta.wanted;
     if (to === 'APPEND' && log.tail.lsn < checkpointLsn)
       return out.refuse(token, { why: 'behind-checkpoint', end: log.tail.lsn, checkpointLsn });
-    // From here on nothing new is ordered; what is under way is finished first, so that the seal is exact.
+    // Nothing new is ordered from here on. Log in flight is finished first, so that the seal is exact.
     this.#modeChange = input;
     this.advance();
   }
@@ -166,7 +166,7 @@ export class LeaderRequests {
     };
     const outcome = { kind: 'mode-changed', modeVersion } as const;
     if (to === 'APPEND') {
-      // Entries of a proposal of their own, above every era that was inherited.
+      // New entries get their own proposal, above every inherited era.
       this.#modeChange = undefined;
       this.#host.open({
         token,
@@ -185,8 +185,8 @@ export class LeaderRequests {
   }
 
   /**
-   * The first cut that this replica and a quorum can make. A replica whose database holds more needs a copy of this one's, and
-   * there is none before the cut is agreed on.
+   * The lowest truncation point that this replica and a quorum allow. A replica with a later checkpoint needs a copy of
+   * this one's database, and none is available before the flashback is agreed.
    */
   get #lowestCut(): Lsn {
     const { self, meta } = this.#replica;
@@ -200,8 +200,8 @@ export class LeaderRequests {
   }
 
   /**
-   * Decided by the first record of another proposal, whose term begins at the cut: so that no ack of what was cut off can be
-   * taken for one of what is written there later.
+   * The first record of a new proposal decides the flashback, and its term starts at the truncation point. An ack of
+   * truncated log therefore cannot be mistaken for an ack of log written there later.
    */
   flashback({ token, cut }: Asked<'flashback'>): void {
     const { out, log } = this.#replica;
@@ -264,7 +264,7 @@ export class LeaderRequests {
     });
   }
 
-  /** A member goes when the one that replaces it counts. */
+  /** Removes a member once its replacement counts. */
   #goOn(next: NextSteps): void {
     const { now, out } = this.#replica;
     if (this.#leadership.isChanging) return;
@@ -278,7 +278,7 @@ export class LeaderRequests {
     }
   }
 
-  /** Whether the members after the change could go on committing at once. */
+  /** Returns a refusal unless the members after the change could continue to commit at once. */
   #notReady(record: ConfigRecord, steps: readonly MembershipStep[]): PalfRefusal | undefined {
     const promoted = steps.find(step => step.kind === 'promote')?.node;
     if (promoted !== undefined && !this.#leadership.isCaughtUp(promoted)) {
@@ -289,7 +289,7 @@ export class LeaderRequests {
     return isReady ? undefined : { why: 'no-quorum' };
   }
 
-  /** The term ends. */
+  /** Abandons all unfinished requests when the term ends. */
   abandon(): void {
     const { out } = this.#replica;
     const tokens = new Set(this.#rawWrites.map(({ token }) => token));

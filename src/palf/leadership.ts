@@ -33,18 +33,18 @@ import type { Replica } from './replica.ts';
 import { Replicator } from './replicator.ts';
 import { renewalAt } from './settings.ts';
 
-/** Why a leader opens another proposal of its own, and what the first record of it says more. */
+/** The reason for a leader's new proposal, and the change that its first record makes. */
 export interface Opening {
   readonly token: Token;
   readonly change: (record: ConfigRecord) => ConfigRecord;
-  /** the log is cut here first */
+  /** If set, the log is first truncated here. */
   readonly cut: LogPosition | null;
   readonly outcome: (record: ConfigRecord, end: LogPosition) => PalfOutcome;
 }
 
 /**
- * Where the log is cut as a term begins: for a flashback, or again for the one of its record. Followers take log behind a cut
- * for proof that a quorum has made it. What the database holds is not cut (L7).
+ * Returns where the log is truncated as a term begins: for a new flashback, or again for the one in its record.
+ * Followers treat log after a truncation point as proof that a quorum applied it. The checkpoint is never cut (L7).
  */
 function cutOfTerm({ config, log, meta }: Replica, opening: Opening | undefined): LogPosition | null {
   if (opening !== undefined) return opening.cut;
@@ -52,7 +52,7 @@ function cutOfTerm({ config, log, meta }: Replica, opening: Opening | undefined)
   return cut !== null && meta.wanted.checkpointLsn <= cut.lsn ? cut : null;
 }
 
-/** What may be told to be committed while a term is opened: nothing that it is going to cut off. */
+/** The committed end that may be announced while a term opens. It excludes log that the term will truncate. */
 export const committedBefore = (replica: Replica, opening: Opening | undefined): Lsn =>
   lsn(Math.min(replica.log.committed.lsn, cutOfTerm(replica, opening)?.lsn ?? Infinity));
 
@@ -64,14 +64,14 @@ export interface ElectedLeader {
   readonly grantedAt: ReadonlyMap<NodeId, MonoMs>;
 }
 
-/** A record on its way to be agreed on. */
+/** A proposed record that is not agreed yet. */
 interface RecordChange {
   readonly record: ConfigRecord;
-  /** null: the first record of the term */
+  /** Null for the first record of the term. */
   readonly previous: ConfigRecord | null;
-  /** of the record that it follows */
+  /** The version of the preceding record. */
   readonly after: ConfigVersion;
-  /** log that must be durable before it is taken */
+  /** A replica must have the log durably up to this LSN before it accepts the record. */
   readonly barrier: Lsn;
   readonly agreed: () => void;
 }
@@ -83,7 +83,7 @@ export interface LeadershipHost {
   leads(): void;
 }
 
-/** Ticks in which a replica is told that it takes part no more. */
+/** The number of ticks for which a removed replica is sent the record that removes it. */
 const farewellTicks = 5;
 
 export class Leadership {
@@ -96,15 +96,15 @@ export class Leadership {
   readonly #replicator: Replicator;
   #stage: 'opening' | 'starting' | 'leading' = 'opening';
   #start: LogPosition;
-  /** what governs: the last record agreed on */
+  /** The last agreed record, which governs. */
   #agreed: ConfigRecord;
   #isStartAgreed = false;
   #change: RecordChange | undefined;
-  /** what was said with the record agreed on last */
+  /** The fields that were sent with the last agreed record. */
   #agreedWith: Pick<RecordChange, 'after' | 'barrier'>;
   #leaseUntil: MonoMs;
   #nextTickAt: MonoMs;
-  /** what was committed at the last tick, and at the one before */
+  /** The committed end at the last tick, and at the one before. */
   #committedAtTicks: readonly [Lsn, Lsn];
   #isOver = false;
 
@@ -126,7 +126,7 @@ export class Leadership {
 
   // --- start ---
 
-  /** The first record becomes durable, with the term's cut if it has one. */
+  /** Makes the first record durable, together with the term's truncation if it has one. */
   begin(): void {
     const { opening } = this.#elected;
     const { meta, cutter } = this.#replica;
@@ -147,7 +147,7 @@ export class Leadership {
       if (peer !== undefined) peer.grantedAt = sentAt;
     }
     this.#renewLease();
-    // A cut that this replica alone had made stays made.
+    // A truncation that only this replica had applied stays recorded.
     const { cutApplied } = meta.wanted;
     const lastCut = lastCutVersion(record);
     const decide = () =>
@@ -161,7 +161,7 @@ export class Leadership {
     else cutter.begin({ to: cut, flashback: true, decide, done: () => {} });
   }
 
-  /** At the end of each step: a write ended, or the record became durable. */
+  /** Call at the end of each step, since a write may have ended or the record may have become durable. */
   advance(): void {
     if (this.#isOver) return;
     const { meta, cutter } = this.#replica;
@@ -212,7 +212,7 @@ export class Leadership {
       this.#replica.meta.thenReply(opening.token, opening.outcome(this.#agreed, log.committed));
   }
 
-  // --- what others see ---
+  // --- state ---
 
   get stage(): 'starting' | 'leading' {
     return this.#stage === 'leading' ? 'leading' : 'starting';
@@ -222,7 +222,7 @@ export class Leadership {
     return this.#stage === 'leading';
   }
 
-  /** What the term is being opened for, and who waits for it. */
+  /** The request for which the term is being opened, until it is open. */
   get opening(): Opening | undefined {
     return this.isLeading ? undefined : this.#elected.opening;
   }
@@ -262,7 +262,7 @@ export class Leadership {
     return this.#peers.get(node);
   }
 
-  /** A member that answers, took this leader's record, and is not damaged. */
+  /** True for a member that responds, has accepted this leader's record, and is not damaged. */
   isSound(node: NodeId): boolean {
     if (node === this.#replica.self) return true;
     const peer = this.#peers.get(node);
@@ -270,13 +270,13 @@ export class Leadership {
     return this.#replica.now - peer.answeredAt < this.#replica.settings.leaseMs;
   }
 
-  /** Whoever it is, it answered within a lease. */
+  /** True if the node responded within the last lease. */
   answers(node: NodeId): boolean {
     const answeredAt = this.#peers.get(node)?.answeredAt ?? 0;
     return answeredAt > 0 && this.#replica.now - answeredAt < this.#replica.settings.leaseMs;
   }
 
-  /** A replica that took the record agreed on, and has what becoming a member needs. */
+  /** True for a replica that has accepted the agreed record and may become a member. */
   isReadyToCount(node: NodeId): boolean {
     const peer = this.#peers.get(node);
     if (peer === undefined || !this.answers(node) || !this.isCaughtUp(node)) return false;
@@ -284,16 +284,16 @@ export class Leadership {
   }
 
   /**
-   * A replica that has what was committed a renewal ago, and keeps its word: needed as soon as it counts. Its log counts
-   * when it takes the record that makes it a member, with what that needs. Durably: what had only arrived there goes with its
-   * process, and nothing tells that it did.
+   * True for a replica that grants the lease and has what was committed one renewal ago; both are needed as soon as it
+   * counts. Its log counts once it accepts the record that makes it a member. Only durable log is considered, because
+   * received log is silently lost in a crash.
    */
   isCaughtUp(node: NodeId): boolean {
     const { self, now, settings, meta } = this.#replica;
     if (node === self) return true;
     const peer = this.#peers.get(node);
     if (peer === undefined || peer.isImpaired || peer.grantedAt === undefined) return false;
-    // Who is behind the base needs a copy of the database first, however short the log is.
+    // A replica that is behind the base needs a copy of the database first, however short the log is.
     const needed = Math.max(meta.wanted.base.lsn, this.#committedAtTicks[1]);
     return peer.flushed >= needed && now - peer.grantedAt < settings.leaseMs;
   }
@@ -323,15 +323,15 @@ export class Leadership {
     for (const node of nodes) if (!this.#peers.has(node)) this.#peers.set(node, new PeerProgress(node, now));
   }
 
-  /** Groups got their place: they go out as the own write begins. */
+  /** Sends newly ordered groups as the local write begins. */
   pump(): void {
     if (this.#stage === 'opening') return;
     for (const peer of this.#peers.values()) if (this.#hasLog(peer.node)) this.#replicator.pump(peer);
   }
 
   /**
-   * Nothing before the term's first record is agreed: the list that counts may be one that nobody else ever took, and others may elect
-   * another leader by the list that they know. Nor before everything up to the term's start is at a quorum.
+   * Nothing commits before the term's first record is agreed: no other replica may ever have accepted the local member
+   * list, and they could elect another leader by theirs. A quorum must also have the log up to the term's start.
    */
   #advanceCommit(): void {
     const { self, log, meta } = this.#replica;
@@ -345,7 +345,7 @@ export class Leadership {
     if (this.#isStartAgreed && reached >= this.#start.lsn) log.commit(lsn(reached));
     if (log.committed.lsn > before) this.#tell();
     const isWhole = this.#isStartAgreed && log.committed.lsn >= this.#start.lsn;
-    // What it needed may come after a long sleep, when others have gone on: the lease says that nobody has (L3).
+    // The acks may arrive after a long stall, during which others moved on. The lease proves that they have not (L3).
     if (this.#stage === 'starting' && isWhole && this.holdsLease) this.#lead();
   }
 
@@ -387,7 +387,7 @@ export class Leadership {
     } as const;
     for (const peer of this.#peers.values()) {
       if (!peer.needsRenewals) continue;
-      // It overtakes log: who heard that more is committed than has come would ask for what is on its way.
+      // A renewal overtakes log. A follower told of a committed end beyond its log would request what is in flight.
       const isBehind = peer.inFlightEnd !== undefined && peer.received < message.committed;
       this.#replica.out.send(peer.node, isBehind ? { ...message, committed: peer.received } : message);
       if (this.#stage === 'opening') continue;
@@ -412,7 +412,7 @@ export class Leadership {
     return peer;
   }
 
-  /** The server of a parked follower has granted a heartbeat that was sent at `sentAt`: as good as a renewal. */
+  /** Counts a heartbeat that a parked follower's server granted, sent at `sentAt`, as a renewal. */
   credit(peer: PeerProgress, sentAt: MonoMs): void {
     if (sentAt <= (peer.grantedAt ?? 0)) return;
     peer.grantedAt = sentAt;
@@ -420,7 +420,7 @@ export class Leadership {
     this.#renewLease();
   }
 
-  /** A vote that comes late: the voter's lease, and where its log ends. */
+  /** Handles a late vote, which carries the voter's lease and the end of its log. */
   onPromise(from: NodeId, message: PalfMessageOf<'promise'>): void {
     const peer = this.#peers.get(from);
     if (peer === undefined || message.proposal !== this.proposal) return;
@@ -437,7 +437,7 @@ export class Leadership {
     const peer = this.#heard(from, message);
     if (peer === undefined) return;
     this.#replicator.onAck(peer, message);
-    // It may just have got what the record needs.
+    // The follower may just have received the log that the record requires.
     if (message.flushed < message.received) this.#sendRecordAgain(peer);
   }
 
@@ -445,7 +445,7 @@ export class Leadership {
     const peer = this.#heard(from, message);
     if (peer === undefined) return;
     this.#replicator.onMismatch(peer, message);
-    // It may have to hear of a flashback before the logs can meet.
+    // The follower may need to learn of a flashback before the logs can match.
     if (peer.next === undefined) this.#sendRecordAgain(peer);
   }
 
@@ -456,7 +456,7 @@ export class Leadership {
     return peer.hear(message, this.#replica.now) ? peer : undefined;
   }
 
-  /** False: this leader did not ask for it. */
+  /** Returns false if this leader did not request the read. */
   onLogRead(readId: number, result: LogReadResult): boolean {
     for (const peer of this.#peers.values()) {
       if (peer.readId !== readId) continue;
@@ -477,7 +477,7 @@ export class Leadership {
 
   // --- records ---
 
-  /** The next record, durable here first. Only with no other change in flight. */
+  /** Proposes the next record, which becomes durable here first. No other change may be in flight. */
   propose(change: Partial<ConfigRecord>, agreed: (version: ConfigVersion) => void): void {
     assert(this.#isStartAgreed && this.#change === undefined, 'one change at a time');
     const { meta, log } = this.#replica;
@@ -491,7 +491,7 @@ export class Leadership {
     this.#renewLease();
   }
 
-  /** The newest record that this peer may have: one in flight goes to those who take part in it alone. */
+  /** Returns the newest record that this node may receive. A record in flight goes only to its voters. */
   #recordFor(node: NodeId): ConfigRecord | undefined {
     const { record } = this.#change ?? {};
     if (record !== undefined && votersOf(record).includes(node)) return record;
@@ -506,7 +506,7 @@ export class Leadership {
     this.#replica.out.send(peer.node, this.#configMessage(record));
   }
 
-  /** Not with every answer. */
+  /** Resends the record, with a rate limit. */
   #sendRecordAgain(peer: PeerProgress): void {
     const { now, settings } = this.#replica;
     if (now - peer.recordSentAt >= settings.renewMs / 4) this.#sendRecord(peer);
@@ -521,7 +521,7 @@ export class Leadership {
     return compareVersions(this.#replica.meta.durable.config.version, record.version) >= 0;
   }
 
-  /** The own image with a new record became durable: the others hear of it. */
+  /** Sends a new record to the other replicas once the local image with it is durable. */
   recordDurable(): void {
     if (this.#isOver || this.#stage === 'opening') return;
     for (const peer of this.#peers.values()) this.#sendRecord(peer);
@@ -554,8 +554,8 @@ export class Leadership {
       const peer = this.#peers.get(voter);
       return peer !== undefined && !peer.isImpaired && compareVersions(peer.version, record.version) >= 0;
     };
-    // Its own quorum: who goes is not told of it, and cannot be elected any more without one of those who hold it. Where
-    // an arbiter stays nobody goes, and everybody who lives is needed while members are degraded.
+    // The new record's quorum suffices: a removed member is not sent it, and cannot be elected without a voter that
+    // holds it. If the arbiter stays, no member is removed, and while members are degraded every live voter is needed.
     const { previous } = change;
     const isArbitrated = previous !== null && record.arbiter !== null && previous.arbiter === record.arbiter;
     if (!hasVoteQuorum(isArbitrated ? [previous, record] : [record], hasTaken)) return;
@@ -567,7 +567,7 @@ export class Leadership {
     for (const node of [...replicasOf(before), before.arbiter])
       if (node !== null && !those.has(node)) this.#leaving.set(node, farewellTicks);
     this.#syncPeers();
-    // Its log counts again when it takes the record that makes it a member again.
+    // A degraded member's log counts again once it accepts the record that upgrades it.
     for (const node of record.degraded) this.#peers.get(node)?.degrade();
     this.#renewLease();
     this.#trace(record, before);
@@ -585,7 +585,7 @@ export class Leadership {
     out.trace({ event: 'access-mode', accessMode, modeVersion, proposalId, lsn: log.committed.lsn });
   }
 
-  /** Those who take part no more are told, for a while. */
+  /** Sends the agreed record to removed replicas for a few ticks. */
   #sayFarewell(): void {
     for (const [node, ticks] of this.#leaving) {
       this.#replica.out.send(node, this.#configMessage(this.#agreed));
@@ -594,12 +594,12 @@ export class Leadership {
     }
   }
 
-  /** The end: nothing that still comes counts. */
+  /** Ends the term. Later messages are ignored. */
   end(): void {
     this.#isOver = true;
   }
 
-  /** Tells the voters that the lease is wanted no more. */
+  /** Releases the voters from the lease. */
   resign(): void {
     const message = { kind: 'resign', proposal: this.proposal } as const;
     for (const node of this.#peers.keys()) this.#replica.out.send(node, message);

@@ -16,12 +16,12 @@ import type { ConfigRecord } from '../codec/config-record.ts';
 import { voteQuorumValue } from './quorum.ts';
 import { surelyKept } from './settings.ts';
 
-/** A voter's word. */
+/** The lease that a voter has granted. */
 export class LeasePromise {
   #to: NodeId | null = null;
   #proposal: ProposalId = proposalId(0);
   #until: MonoMs = monoMs(0);
-  /** it holds beyond `until`, for as long as the follower is parked */
+  /** The lease holds beyond `until` for as long as the follower is parked. */
   isOpenEnded = false;
 
   get to(): NodeId | null {
@@ -32,7 +32,7 @@ export class LeasePromise {
     return this.#until;
   }
 
-  /** Whether another than `node` holds the lease now. */
+  /** True if a node other than `node` holds the lease now. */
   isBound(now: MonoMs, node: NodeId): boolean {
     return this.isHeld(now) && this.#to !== node;
   }
@@ -53,12 +53,12 @@ export class LeasePromise {
     this.#until = monoMs(Math.max(this.#until, until));
   }
 
-  /** The holder wants it no more. Two candidates may have used one proposal: the word went to one of them. */
+  /** Releases the lease if `holder` has it. Two candidates may have used one proposal, but only one got the lease. */
   release(holder: NodeId, proposal: ProposalId): void {
     if (this.#to === holder) this.releaseLeader(proposal);
   }
 
-  /** The leader of this proposal, whoever that was, handed over. */
+  /** Releases the lease of this proposal's leader, which has transferred leadership. */
   releaseLeader(proposal: ProposalId): void {
     if (this.#proposal !== proposal) return;
     this.#until = monoMs(0);
@@ -67,18 +67,18 @@ export class LeasePromise {
   }
 }
 
-/** Of all words that a voter gave, also before its restart, the longest that may hold still. */
+/** Tracks the longest lease that a voter has granted and that may still hold, including from before its restart. */
 export class LongestWord {
   #allOutAt: MonoMs;
 
-  /** @param allOutAt when words from before the restart have run out */
+  /** @param allOutAt when the leases from before the restart expire */
   constructor(allOutAt: MonoMs) {
     this.#allOutAt = allOutAt;
   }
 
   /**
-   * A word of `leaseMs` is given now: what must be durable when it leaves, where `noted` is. Less than that only when no
-   * other word holds, so mostly after a restart: while a leader renews its lease there is always one.
+   * Records a grant of `leaseMs`, and returns the duration that must be durable before it is sent; `noted` is the
+   * stored one. It falls below `noted` only if no other lease holds, which is mostly after a restart.
    */
   give(noted: number, leaseMs: number, now: MonoMs): number {
     const longest = now < this.#allOutAt ? Math.max(noted, leaseMs) : leaseMs;
@@ -88,8 +88,8 @@ export class LongestWord {
 }
 
 /**
- * Until when a leader may rely on its voters.
- * @param sentAt when the newest request that the voter granted was sent; undefined for none, the leader itself grants for ever
+ * Returns the end of the leader's lease. The leader's own grant never expires.
+ * @param sentAt the send time of the newest request that the voter granted, or undefined if there is none
  */
 export function leaseEnd(
   records: readonly ConfigRecord[],

@@ -12,11 +12,11 @@ import type { ReplicaLog } from './replica-log.ts';
 
 interface Cut {
   readonly to: LogPosition;
-  /** the committed end goes back with it */
+  /** In a flashback, the committed end moves back too. */
   readonly flashback: boolean;
-  /** bytes that are no log are to be forgotten as well */
+  /** Also discards invalid bytes after the end of the log. */
   readonly erase?: boolean;
-  /** what becomes durable together with the decision */
+  /** Makes the changes that become durable together with the decision. */
   readonly decide: () => void;
   readonly done: () => void;
 }
@@ -37,7 +37,7 @@ export class LogCutter {
     this.#meta = meta;
     this.#out = out;
     if (meta.durable.truncateTo === null) return;
-    // Recovery finished it.
+    // Recovery has already discarded the bytes.
     this.#state = 'noting';
     meta.change({ truncateTo: null });
   }
@@ -46,17 +46,17 @@ export class LogCutter {
     return this.#state !== 'idle';
   }
 
-  /** Where the log ends when the cut under way is made. */
+  /** The end of the log after the truncation in progress. */
   get endsAt(): LogPosition | undefined {
     return this.#cut?.to;
   }
 
-  /** Since when bytes have been being forgotten. */
+  /** The start time of the truncation I/O in flight. */
   get writingSince(): MonoMs | undefined {
     return this.#startedAt;
   }
 
-  /** Cuts the log back to `to`. What waits for the disk is forgotten at once. */
+  /** Truncates the log to `to`. Log that is not yet submitted to the disk is dropped at once. */
   begin(cut: Cut): void {
     assert(this.#state === 'idle', 'one cut at a time');
     assert(cut.flashback || cut.to.lsn >= this.#log.committed.lsn, 'no cut under the committed end');
@@ -66,14 +66,14 @@ export class LogCutter {
     this.advance();
   }
 
-  /** Another leader speaks: a cut that was not decided is not wanted any more. */
+  /** Cancels a truncation that is not decided yet, because a new leader has appeared. */
   cancelWaiting(): void {
     if (this.#state !== 'waiting') return;
     this.#state = 'idle';
     this.#cut = undefined;
   }
 
-  /** A write ended: goes on if that is what it waited for. */
+  /** Continues a truncation that was waiting for a write to end. */
   advance(): void {
     if (this.#state !== 'waiting' || this.#log.isFlushing) return;
     const cut = must(this.#cut, 'cut');
@@ -83,7 +83,7 @@ export class LogCutter {
     this.#meta.change({ truncateTo: cut.to });
   }
 
-  /** An image became durable. */
+  /** Call when an image has become durable. */
   metaDurable(now: MonoMs): void {
     const { truncateTo } = this.#meta.durable;
     if (this.#state === 'deciding' && truncateTo !== null) {

@@ -8,7 +8,7 @@ import type { Lsn } from '../base/scalars.ts';
 import { committedEndsMax } from './limits.ts';
 
 export class LogEnds {
-  /** ascending; the first is at or before the committed end */
+  /** The ends ascend, and the first is at or before the committed end. */
   #ends: LogPosition[];
   #head = 0;
 
@@ -39,12 +39,12 @@ export class LogEnds {
     return index < this.#head ? undefined : this.#ends[index];
   }
 
-  /** Positions behind `at`. */
+  /** Counts the positions after `at`. */
   countBehind(at: Lsn): number {
     return this.#ends.length - 1 - this.#floorIndex(at);
   }
 
-  /** Forgets what lies behind `to`, which must be known or before everything known. */
+  /** Forgets the positions after `to`, which must be known or precede all known ones. */
   cut(to: LogPosition): void {
     const index = this.#floorIndex(to.lsn);
     if (index < this.#head || must(this.#ends[index], 'end').lsn !== to.lsn) {
@@ -53,7 +53,7 @@ export class LogEnds {
     } else this.#ends.length = index + 1;
   }
 
-  /** Everything before is another log. */
+  /** Discards all positions, because the log restarts at `at`. */
   restart(at: LogPosition): void {
     this.#ends = [at];
     this.#head = 0;

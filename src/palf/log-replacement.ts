@@ -28,7 +28,7 @@ export class LogReplacement {
     return this.#beginning !== undefined;
   }
 
-  /** The replica follows by now. Answered when nothing of the old log can come back. */
+  /** The replica must be a follower. The reply is sent when none of the old log can come back. */
   begin(token: Token): void {
     assert(this.#beginning === undefined, 'one replacement begins at a time');
     const { meta, log, cutter } = this.#replica;
@@ -54,7 +54,7 @@ export class LogReplacement {
     if (isCurrent && isAhead) this.#receiver.askForCopy(from, log.committed);
   }
 
-  /** A write of log that is being replaced found no room: the disk has none of it, and nobody was told of it. */
+  /** Drops a write of log that is being replaced and found no space. None of it is on disk or was acknowledged. */
   giveUpWrite(ioId: number): void {
     const { meta, log } = this.#replica;
     assert(meta.durable.impaired === 'rebuilding', 'only log that is being replaced is given up');
@@ -70,15 +70,15 @@ export class LogReplacement {
     assert(base.lsn <= checkpointLsn, 'the base is not behind the checkpoint');
     log.restart(base, history);
     this.#receiver.restart();
-    // A copy is committed log: if it reaches as far as all this replica ever had, what was acknowledged here and chosen is
-    // in it. Else it votes again when a leader has made it whole.
+    // A copy is committed log. If it reaches this replica's old end, it contains everything that was acknowledged here
+    // and committed. Otherwise the replica votes again once a leader has repaired it.
     const { replacedEnd } = meta.wanted;
     const isWhole = replacedEnd !== undefined && base.lsn >= replacedEnd;
     meta.change({ base, checkpointLsn, impaired: isWhole ? null : 'damaged', replacedEnd: undefined });
     meta.thenReply(token, { kind: 'rebuild-finished', base });
   }
 
-  /** At the end of each step. */
+  /** Call at the end of each step. */
   advance(): void {
     const { meta, out, isLogQuiet } = this.#replica;
     if (this.#beginning === undefined || !isLogQuiet || meta.durable.impaired !== 'rebuilding') return;

@@ -14,7 +14,7 @@ interface Read {
   readonly request: PalfMessageOf<'fetch'>;
 }
 
-/** Reads for candidates at once: there is one candidate, and it asks for one piece. */
+/** The limit on concurrent reads. Normally there is one candidate, which requests one chunk at a time. */
 const readsMax = 4;
 
 export class LogSource {

@@ -26,7 +26,7 @@ interface Promises {
 
 const noPromises = (): Promises => ({ sends: [], replies: [] });
 
-/** What an image says of the log: taken at the moment it is written. */
+/** The log state that an image records, taken when the image is written. */
 interface LogInfo {
   readonly history: readonly ProposalEra[];
   readonly flushed: LogPosition;
@@ -37,9 +37,9 @@ export class MetaWriter {
   #durable: MetaImage;
   #wanted: MetaImage;
   #hasChanged = false;
-  /** leave with the next image */
+  /** These are sent when the next image is durable. */
   #next = noPromises();
-  /** made while a write was in flight that already held what they rest on */
+  /** These are sent when the write in flight is durable, since it already contains what they depend on. */
   #behind = noPromises();
   #inFlight: { readonly ioId: number; readonly image: MetaImage; readonly startedAt: MonoMs } | undefined;
 
@@ -49,27 +49,28 @@ export class MetaWriter {
     this.#out = out;
   }
 
-  /** What counts. */
   get durable(): MetaImage {
     return this.#durable;
   }
 
-  /** The durable image with all changes that are on their way. */
+  /** The durable image with all pending changes. */
   get wanted(): MetaImage {
     return this.#wanted;
   }
 
-  /** Since when a write has been in flight. */
+  /** The start time of the write in flight. */
   get writingSince(): MonoMs | undefined {
     return this.#inFlight?.startedAt;
   }
 
-  /** Callers that wait are bounded. */
+  /** True if the limit on waiting callers is reached. */
   get isFull(): boolean {
     return this.#next.replies.length + this.#behind.replies.length >= metaRepliesMax;
   }
 
-  /** The longest lease that is durable whatever becomes of the write in flight, which may note a shorter one. */
+  /**
+   * The longest lease that is durable whether or not the write in flight succeeds; that write may store a shorter one.
+   */
   get sureLeaseMs(): number {
     return Math.min(this.#durable.leaseMs, this.#inFlight?.image.leaseMs ?? this.#durable.leaseMs);
   }
@@ -96,7 +97,7 @@ export class MetaWriter {
     else this.#out.reply(token, outcome);
   }
 
-  /** A higher proposal is promised: what was to be said under lower ones is not said any more. */
+  /** Drops the pending messages of lower proposals, once a higher one is promised. */
   dropSendsBelow(proposal: ProposalId): void {
     const keep = ({ message }: PalfSend): boolean => message.proposal >= proposal;
     this.#next = { ...this.#next, sends: this.#next.sends.filter(keep) };
@@ -122,7 +123,7 @@ export class MetaWriter {
     });
   }
 
-  /** Whether this completes the write in flight; then its image counts. */
+  /** Returns whether `ioId` is the write in flight. If so, its image becomes the durable one. */
   finish(ioId: number): boolean {
     if (ioId !== this.#inFlight?.ioId) return false;
     const { image } = must(this.#inFlight, 'meta in flight');

@@ -5,8 +5,8 @@ import type { PalfEffect, PalfOutcome, PalfRefusal, PalfSend, PalfTrace } from '
 import type { Token } from './inputs.ts';
 
 /**
- * Adds a message that leaves later, in place of an earlier one of its kind to the same node: a later answer says all that an earlier
- * one does, and what waits for a disk that hangs stays bounded.
+ * Queues a message in place of an earlier one of its kind to the same node. A later response subsumes an earlier one,
+ * so the queue stays bounded while the disk hangs.
  */
 export function owe(sends: PalfSend[], send: PalfSend): void {
   const at = sends.findIndex(({ to, message }) => to === send.to && message.kind === send.message.kind);
@@ -31,7 +31,7 @@ export class Outbox {
     this.#effects.push(effect);
   }
 
-  /** Only what promises nothing that is not durable already. */
+  /** The message must promise only what is already durable. */
   send(to: NodeId, message: PalfMessage): void {
     this.#effects.push({ kind: 'send', to, message });
   }

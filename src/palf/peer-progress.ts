@@ -11,37 +11,39 @@ import { pushBytesInFlightMax, pushGroupsMax } from './limits.ts';
 
 export class PeerProgress {
   readonly node: NodeId;
-  /** durable there, and the leader's log */
+  /** The replica has the leader's log durably up to this LSN. */
   flushed: Lsn = lsn(0);
-  /** arrived there, and the leader's log; what of it was not durable may be lost since: nothing is decided by it */
+  /**
+   * It has received the leader's log up to this LSN. The part that is not durable may be lost, so no quorum uses this.
+   */
   received: Lsn = lsn(0);
-  /** it took a record of this leader's as a member: its log holds what the leader began with */
+  /** It has accepted a record of this leader as a member, so its log contains the leader's start. */
   hasAccepted = false;
-  /** the newest record of this leader's that it took */
+  /** The newest record of this leader that it has accepted. */
   version: ConfigVersion = noVersion;
-  /** end of what was sent; undefined until it is known where its log and the leader's meet */
+  /** The end of the log sent to it. Undefined until the match point is known. */
   next: LogPosition | undefined;
-  /** a claimed end that is not known here: log is read there, and compared. If it is not there, the search goes on at this position. */
+  /** Set while its claimed end is being checked by a read. If this log lacks that end, the search continues here. */
   fallback: LogPosition | undefined;
-  /** where its committed log ends, as it said last */
+  /** Its last reported committed end. */
   committed: LogPosition | undefined;
-  /** a read of the leader's own log under way; 0 for none */
+  /** The read of the leader's log that is in progress for it, or 0. */
   readId = 0;
-  /** when the newest request for the lease that it granted was sent */
+  /** The send time of the newest lease request that it granted. */
   grantedAt: MonoMs | undefined;
   answeredAt: MonoMs = monoMs(0);
-  /** when a record was sent last */
+  /** When a record was last sent to it. */
   recordSentAt: MonoMs = monoMs(0);
-  /** when it last came further */
+  /** When it last made progress. */
   progressAt: MonoMs;
   priority = Number.MAX_SAFE_INTEGER;
   isHealthy = false;
-  /** its database holds everything below; unknown before its first answer */
+  /** Its database holds everything below this LSN. The value is unknown before its first response. */
   checkpoint: Lsn = lsn(Number.MAX_SAFE_INTEGER);
   isImpaired = false;
-  /** answers in a row that showed it fitter to lead */
+  /** The number of consecutive responses that showed it to be a better leader. */
   fitterCount = 0;
-  /** see `QuietLeader` */
+  /** See `QuietLeader`. */
   rest: PeerRest | 'offered' = 'awake';
   #mendings = -1;
   #inFlight: { readonly end: LogPosition; readonly groups: number; readonly bytes: number }[] = [];
@@ -61,7 +63,7 @@ export class PeerProgress {
     return this.rest === 'awake' || this.rest === 'offered';
   }
 
-  /** Where what is on its way ends; undefined if nothing is. */
+  /** The end of the log in flight, or undefined if there is none. */
   get inFlightEnd(): LogPosition | undefined {
     return this.#inFlight.at(-1)?.end;
   }
@@ -71,8 +73,7 @@ export class PeerProgress {
   }
 
   /**
-   * Any answer. False: it was given before the replica lost log, and counts for nothing. One that lost log since the last
-   * answer begins again.
+   * Call for every response. Returns false, to ignore it, if it predates a loss of log. A new loss resets the progress.
    */
   hear(health: LogHealth, now: MonoMs): boolean {
     if (health.mendings < this.#mendings) return false;
@@ -116,7 +117,7 @@ export class PeerProgress {
     this.#bytesInFlight += bytes;
   }
 
-  /** Durable there up to `flushed`, and arrived up to `received`. */
+  /** Records that the replica's log is durable up to `flushed`, and received up to `received`. */
   acknowledge(flushed: Lsn, received: Lsn, now: MonoMs): void {
     if (flushed > this.flushed) {
       this.flushed = flushed;
@@ -133,7 +134,7 @@ export class PeerProgress {
     if (done > 0) this.#inFlight.splice(0, done);
   }
 
-  /** What was sent is as if it were not. */
+  /** Treats the log in flight as never sent. */
   forgetSent(): void {
     this.#inFlight = [];
     this.#groupsInFlight = 0;
@@ -141,7 +142,7 @@ export class PeerProgress {
     this.readId = 0;
   }
 
-  /** Its log counts no more, until it takes a record as a member again. */
+  /** Stops counting its log until it accepts a record as a member again. */
   degrade(): void {
     this.hasAccepted = false;
   }

@@ -7,7 +7,7 @@ import { proposalErasMax } from '../base/limits.ts';
 import type { ProposalEra } from '../base/log-access.ts';
 import type { Lsn, ProposalId } from '../base/scalars.ts';
 
-/** The history with a group of `proposalId` at `startLsn` added behind; the same list if its era goes on. */
+/** Returns the history after a group of `proposalId` at `startLsn`. It is the same list if that era continues. */
 export function extendHistory(
   history: readonly ProposalEra[],
   proposalId: ProposalId,

@@ -31,13 +31,13 @@ export class QuietFollower {
     out.push({ kind: 'parked' });
   }
 
-  /** The ticket is void. */
+  /** Call when the follower's ticket has become void. */
   onUnpark(until: MonoMs): void {
     this.#parked = undefined;
     this.#elector.closeLease(until);
   }
 
-  /** At the end of each step. */
+  /** Call at the end of each step. */
   advance(): void {
     if (this.#parked === undefined) return;
     const { meta, lease, settings, isClosing, now, out } = this.#replica;
@@ -47,7 +47,7 @@ export class QuietFollower {
     out.push({ kind: 'unparked' });
   }
 
-  /** Only a lease that it is honouring now, which it does not in its silence after a restart (E4). */
+  /** Only a lease that it is honouring now may be extended. It honours none in its silence after a restart (E4). */
   #mayGrant(leader: NodeId, leaseMs: number): boolean {
     const { lease, meta, now, isClosing } = this.#replica;
     return lease.to === leader && lease.isHeld(now) && meta.sureLeaseMs >= leaseMs && !isClosing;

@@ -19,9 +19,9 @@ import { hasVoteQuorum } from './quorum.ts';
 import type { Replica } from './replica.ts';
 
 export interface QuietLeaderHost {
-  /** a request or a transfer is in progress */
+  /** True while a request or a transfer is in progress. */
   isBusy(): boolean;
-  /** the member should lead instead */
+  /** True if the member should lead instead. */
   isPreferred(peer: PeerProgress): boolean;
 }
 
@@ -30,7 +30,7 @@ export class QuietLeader {
   readonly #leadership: Leadership;
   readonly #host: QuietLeaderHost;
   readonly #afterMs: number;
-  /** followers that are not awake, with what they were offered */
+  /** The followers that are not awake, with their offers. */
   #resting: { readonly peer: PeerProgress; readonly offer: QuiesceOffer | null }[] = [];
   #offerAt: MonoMs;
 
@@ -42,7 +42,7 @@ export class QuietLeader {
     this.#offerAt = monoMs(replica.now + afterMs);
   }
 
-  /** At the start of each step. */
+  /** Call at the start of each step. */
   credit(grants: readonly ServerGrant[]): void {
     for (const { node, grantedAt } of grants) {
       const peer = this.#leadership.peer(node);
@@ -60,12 +60,12 @@ export class QuietLeader {
     this.#postpone();
   }
 
-  /** Any message. A replica that speaks is not absent. */
+  /** Call for every message, which shows that its sender is not absent. */
   heard(from: NodeId): void {
     if (this.#resting.length > 0) this.#wake(peer => peer.node === from && peer.rest === 'absent');
   }
 
-  /** At the end of each step. */
+  /** Call at the end of each step. */
   advance(): void {
     if (!this.#isIdle) return this.wakeAll();
     if (this.#resting.length > 0) {

@@ -22,7 +22,7 @@ export const votersOf = (record: Pick<ConfigRecord, 'members' | 'arbiter'>): rea
  */
 export function majorityValue(values: readonly number[]): number {
   assert(values.length > 0, 'a quorum has a voter');
-  // Counted, not sorted: there are few, and every answer to a heartbeat asks twice.
+  // Counting is cheaper than sorting: there are few values, and every heartbeat response calls this twice.
   let furthest = Number.NEGATIVE_INFINITY;
   for (const value of values) {
     let reached = 0;

@@ -28,34 +28,35 @@ import type { Replica } from './replica.ts';
 
 export class Receiver {
   readonly #replica: Replica;
-  /** whose log `matched` speaks of */
+  /** The proposal of the leader that `matched` refers to. */
   #proposal: ProposalId = proposalId(0);
   #from: NodeId | null = null;
   #matched: Lsn = lsn(0);
-  /** what was acknowledged to the leader last */
+  /** The LSN last acknowledged to the leader. */
   #promised: Lsn = lsn(0);
-  /** the leader's committed end, as far as it was told */
+  /** The committed end that the leader has reported. */
   #told: Lsn = lsn(0);
-  /** log a mended replica must have */
+  /** The LSN that a damaged replica must reach to count as repaired. */
   #mendAt: Lsn | undefined;
-  /** when the leader pushed last */
+  /** The time of the leader's last push. */
   #pushedAt: MonoMs = monoMs(0);
   #mismatchAt: { readonly end: Lsn; readonly at: MonoMs } | undefined;
   #copyAskedUntil: MonoMs = monoMs(0);
-  /** a record of this leader was seen, and no flashback of it is due here */
+  /** A record of this leader was seen, and none of its flashbacks is pending here. */
   #hasMadeCuts = false;
 
   constructor(replica: Replica) {
     this.#replica = replica;
   }
 
-  /** A message of this proposal's leader was heard. */
+  /** Call for every message from this proposal's leader. */
   follow(from: NodeId, proposal: ProposalId): void {
     this.#from = from;
     if (proposal === this.#proposal) return;
     const { meta, log, cutter } = this.#replica;
     this.#proposal = proposal;
-    // Of the log of the leader that was accepted, everything here is a prefix, but for what is being cut off with its record.
+    // The local log is a prefix of the accepted leader's log, except for a suffix that is being truncated with its
+    // record.
     const end = Math.min(log.tail.lsn, cutter.endsAt?.lsn ?? log.tail.lsn);
     this.#matched = lsn(meta.wanted.accepted === proposal ? end : 0);
     this.#told = lsn(0);
@@ -66,33 +67,35 @@ export class Receiver {
     this.#hasMadeCuts = false;
   }
 
-  /** How far the log is the leader's, if no flashback is due here. */
+  /** How far the log matches the leader's, provided that no flashback is pending here. */
   get matched(): Lsn {
     return lsn(Math.max(this.#matched, this.#replica.log.committed.lsn));
   }
 
-  /** How far the log was compared with the leader's, or taken from it. */
+  /** How far the log was compared with the leader's, or received from it. */
   get compared(): Lsn {
     return this.#matched;
   }
 
-  /** Log behind the own record's cut is called committed here, and was not seen to be this leader's. */
+  /**
+   * True if log after the record's truncation point counts as committed here, but was not matched with this leader's.
+   */
   get isOverrun(): boolean {
     const { log, sureCommitted } = this.#replica;
     return Math.max(sureCommitted.lsn, this.#matched) < log.committed.lsn;
   }
 
-  /** The log up to `at` is the leader's, as the leader's own words show. */
+  /** Records that the leader's messages prove a match up to `at`. */
   matchUpTo(at: Lsn): void {
     this.#matched = lsn(Math.max(this.#matched, at));
   }
 
-  /** The leader's record tells of no flashback that is due here. */
+  /** Records that the leader's record has no flashback that is pending here. */
   madeCuts(): void {
     this.#hasMadeCuts = true;
   }
 
-  /** The log is about to end here. */
+  /** Call before the log is truncated to `at`. */
   cutTo(at: Lsn): void {
     this.#matched = lsn(Math.min(this.#matched, at));
     this.#told = lsn(Math.min(this.#told, at));
@@ -105,7 +108,8 @@ export class Receiver {
 
   onPush(from: NodeId, message: PalfMessageOf<'push'>): void {
     const { log, cutter, meta, now } = this.#replica;
-    // What was begun is finished, over restarts too. A leader whose log ends before this one's committed end flashed back.
+    // A rebuild is always completed, even across restarts. A leader whose log ends before the local committed end
+    // flashed back.
     if (meta.wanted.impaired === 'rebuilding')
       return this.askForCopy(from, message.prev.lsn < log.committed.lsn ? message.prev : log.committed);
     if (!this.#takesLog) return;
@@ -128,9 +132,9 @@ export class Receiver {
       }
       case 'continues': {
         const bytes = fit.groups.reduce((sum, group) => sum + group.bytes.length, 0);
-        // Bounded is what waits for the disk: what waits for a commit is what the leader took, in one raw write or many.
+        // Only unflushed log is limited. Uncommitted log is whatever the leader accepted, in one raw write or many.
         const isFull = log.pendingBytes + bytes > windowBytesMax || log.pendingGroups > 2 * windowGroupsMax;
-        // Comes again.
+        // The leader sends it again.
         if (isFull && bytes > 0) return;
         log.receive(fit.groups);
         this.matchUpTo(fit.matched);
@@ -141,15 +145,14 @@ export class Receiver {
     }
   }
 
-  /** The leader's committed end. */
+  /** Handles the leader's committed end. */
   commit(committed: Lsn): void {
     this.#told = lsn(Math.max(this.#told, committed));
     this.#replica.log.commit(lsn(Math.min(this.#told, this.matched)));
   }
 
   /**
-   * The leader has no log for this replica, which it believes to have what is committed, and which does not know that it has: it says
-   * where it stands.
+   * Reports the local end if the leader sends no log but announces a committed end that this replica has not matched.
    */
   onQuiet(from: NodeId, committed: Lsn): void {
     const { log, now, settings } = this.#replica;
@@ -157,7 +160,7 @@ export class Receiver {
     if (isQuiet && committed > log.committed.lsn) this.mismatch(from);
   }
 
-  /** A durable write ended, of the log or of the image that says whose log it is. */
+  /** Call when a write of the log, or of the image that records its leader, has become durable. */
   flushed(): void {
     if (this.#from === null) return;
     this.commit(this.#told);
@@ -165,7 +168,7 @@ export class Receiver {
     if (this.#durableEnd(this.#replica.log.flushed.lsn) > this.#promised) this.#ack();
   }
 
-  /** What a write of the log up to `end` promises to the leader. */
+  /** Returns the ack to send when the log is durable up to `end`. */
   promise(end: Lsn): readonly PalfSend[] {
     if (this.#from === null || this.#replica.isClosing || this.#isBasePending) return [];
     return [{ to: this.#from, message: this.#ackOf(this.#durableEnd(end)) }];
@@ -201,14 +204,14 @@ export class Receiver {
     if (this.#from !== null) this.#replica.answer(this.#from, this.#ackOf(end));
   }
 
-  /** With the image that is about to accept this leader: its log up to what is durable now. */
+  /** Acknowledges the durable log once the image that accepts this leader is durable. */
   acknowledge(): void {
     const { log, meta } = this.#replica;
     const end = lsn(Math.min(log.flushed.lsn, this.#matched));
     if (this.#from !== null) meta.thenSend(this.#from, this.#ackOf(end));
   }
 
-  /** Where this log ends: once for each end, unless the leader does not seem to hear it. */
+  /** Reports the end of this log, once for each end, and again if the leader seems to have missed it. */
   mismatch(from: NodeId): void {
     const { log, now, settings, health } = this.#replica;
     const last = this.#mismatchAt;
@@ -223,7 +226,7 @@ export class Receiver {
     });
   }
 
-  /** Where this log ends, now that it does. */
+  /** Reports the end of this log at once, as after a truncation. */
   tellEnd(): void {
     this.#mismatchAt = undefined;
     if (this.#from !== null) this.mismatch(this.#from);
@@ -235,14 +238,14 @@ export class Receiver {
 
   // --- lost log ---
 
-  /** What was lost here was at most the leader's log up to `end`. */
+  /** Handles the leader's statement that the log lost here reached at most `end`. */
   onMend(message: PalfMessageOf<'mend'>): void {
     if (message.mendings !== this.#replica.meta.wanted.mendings) return;
     this.#mendAt = lsn(Math.min(this.#mendAt ?? message.end, message.end));
     this.#mend();
   }
 
-  /** Whole again: the log holds what this leader began with, and everything ever acknowledged. */
+  /** Clears the damage mark once the log contains this leader's start and everything ever acknowledged. */
   #mend(): void {
     const { meta, log, out } = this.#replica;
     if (this.#mendAt === undefined || meta.wanted.impaired !== 'damaged') return;
@@ -262,8 +265,9 @@ export class Receiver {
   }
 
   /**
-   * Committed log that the leader does not have. If it lies behind the own record's cut, it came from a leader that never heard of the
-   * cut, and goes once more; where no flashback says why, or the database holds it, nothing but a copy brings the two together.
+   * Handles committed log that the leader lacks. If it lies after the local record's truncation point, it came from a
+   * leader that never saw the flashback, and is truncated again. If no flashback explains it, or the database contains
+   * it, only a rebuild can reconcile the two.
    */
   onParted(from: NodeId, { at, base }: PalfMessageOf<'parted'>): void {
     const { log, meta, cutter, sureCommitted: sure } = this.#replica;
@@ -276,7 +280,7 @@ export class Receiver {
     this.askForCopy(from, base);
   }
 
-  /** Again and again, but not with every message. */
+  /** Requests a rebuild, at most once a lease. */
   askForCopy(peer: NodeId, base: LogPosition): void {
     const { now, settings, out } = this.#replica;
     if (now < this.#copyAskedUntil) return;
@@ -284,7 +288,7 @@ export class Receiver {
     out.push({ kind: 'rebuildFrom', peer, base });
   }
 
-  /** This replica stands itself, or its log goes on from elsewhere: what was known of it is not. */
+  /** Forgets the leader, because this replica is now a candidate or its log restarts from a copy. */
   restart(): void {
     this.#proposal = proposalId(0);
     this.#from = null;

@@ -52,17 +52,17 @@ export class RecordAcceptor {
   }
 
   /**
-   * Whether a record that an arbiter holds is one for this replica to take. It is taken as it would have been from its leader:
-   * that this comes late, and by another way, makes no difference to anybody; or for what it says alone.
+   * True if this replica may accept a record that an arbiter passes on. It is accepted either as if its leader had sent
+   * it, since a late message by another path makes no difference, or for its contents alone.
    */
   mayTakeRecord(from: NodeId, message: PalfMessageOf<'record'>): boolean {
     const { record } = message;
     const { meta, cutter, isClosing, self } = this.#replica;
     if (cutter.isBusy || isClosing || meta.wanted.impaired !== null || record.arbiter !== from) return false;
     if (compareVersions(record.version, meta.wanted.config.version) <= 0) return false;
-    // A flashback is made with its leader's word alone.
+    // Only the leader itself can make a replica apply a flashback.
     if (!record.members.includes(self) || missedCut(record, meta.wanted.cutApplied) !== null) return false;
-    // Whose log lies behind a cut that both records tell of, only a leader can find out.
+    // Only a leader can determine the origin of log after a truncation point that both records list.
     const { config, log } = this.#replica;
     const hasSameCut = compareVersions(lastCutVersion(record), lastCutVersion(config)) === 0;
     if (hasSameCut && overrunCut(config, log.committed) !== null) return false;
@@ -70,10 +70,10 @@ export class RecordAcceptor {
   }
 
   /**
-   * Nothing is acknowledged: so nothing counts for the record's leader that did not before, even where a higher proposal was
-   * promised meanwhile. What did not come from that leader and lies behind its start goes, as always: who
-   * has a leader's record has a beginning of that leader's log, which candidates rely on. Without that beginning the record is taken, and its
-   * leader's log is not: what this replica accepted stays what it was.
+   * Accepts the record without acknowledging it, so the record's leader gains nothing, even if a higher proposal was
+   * promised meanwhile. Log after that leader's start that did not come from it is truncated as usual: candidates rely
+   * on the holder of a leader's record having a prefix of its log. Without that prefix only the record is accepted, and
+   * `accepted` does not change.
    */
   takeRecord(message: PalfMessageOf<'record'>): void {
     const { log, meta } = this.#replica;
@@ -94,18 +94,18 @@ export class RecordAcceptor {
   }
 
   /**
-   * Whether nothing that was committed can be missing here but what every quorum has, though this replica lacks the log that the record's
-   * maker began with: what nobody else holds of that is abandoned as any other tail.
+   * True if any committed log that is missing here is in every quorum, although this replica lacks the log that the
+   * record's leader started with. Any part of that which no other replica holds is abandoned like any other tail.
    *
-   * All records that were agreed on from `since` to this one have the same members, the arbiter took them, and
-   * this replica's own is not older: it was taken with everything that was committed by other members before. What was committed since, a majority
-   * of these members has, and of those who vote without the maker one is of it; it counts by what it accepted, which stays what it was. (Of two
-   * members the arbiter may have missed records in between: without both nothing is committed, and what is agreed on without
-   * this replica is taken by the arbiter.) The barrier is wanted as ever (C3): a record that has one was made when a majority had
-   * taken its leader's first, and of those one can take it.
+   * All records agreed from `since` to this one have the same members, the arbiter accepted them, and the local record
+   * is not older, so it was accepted with everything that earlier members committed. A majority of these members has
+   * everything committed since, and every vote without that leader includes one of them; it counts by its `accepted`,
+   * which does not change. (With two members the arbiter may have missed records in between: nothing commits without
+   * both, and the arbiter accepts whatever is agreed without this replica.) The barrier is still required (C3): a
+   * record that has one was made after a majority accepted its leader's first record, and one of them can accept it.
    *
-   * Not across a change of access mode: that says where the log ends, or that what a flashback would have cut stays, and half of the
-   * members may have agreed on it with the arbiter.
+   * This does not hold across a change of access mode, which fixes where the log ends or cancels a flashback, and which
+   * half of the members may have agreed with the arbiter.
    */
   #missesNothing({ record, barrier, since }: PalfMessageOf<'record'>): boolean {
     const { config } = this.#replica;
@@ -116,7 +116,7 @@ export class RecordAcceptor {
     return isSame && barrier <= this.#sharedWith(record.version.proposalId);
   }
 
-  /** The durable log is that of the proposal's leader up to its start and the barrier. */
+  /** True if the durable log matches that of the proposal's leader up to its start and the barrier. */
   #holdsBasis({ record, start, barrier }: PalfMessageOf<'record'>): boolean {
     const { log } = this.#replica;
     const needed = Math.max(start.lsn, barrier);
@@ -124,23 +124,23 @@ export class RecordAcceptor {
     return start.lsn === needed && needed <= log.flushed.lsn && log.holds(start) === true;
   }
 
-  /** How far the durable log is that proposal's leader's, as this replica alone can tell. */
+  /** How far the durable log matches that of the proposal's leader, judging by local state alone. */
   #sharedWith(proposal: ProposalId): Lsn {
     const { log, meta } = this.#replica;
     return meta.durable.accepted === proposal ? log.flushed.lsn : log.committed.lsn;
   }
 
-  /** Where the record's flashbacks cut this log, if it may hold something of what they cut off. */
+  /** Returns where the record's flashbacks truncate this log, if it may contain log that they removed. */
   #dueCut(record: ConfigRecord): LogPosition | 'unknown' | null {
     const { meta, log } = this.#replica;
-    // A log that was compared with the leader's to its end, such as a copy of it, has the cuts in it.
+    // A log that matches the leader's to its end, such as a copy of it, already reflects the flashbacks.
     return this.#receiver.compared >= log.tail.lsn ? null : missedCut(record, meta.wanted.cutApplied);
   }
 
-  /** The leader began at a cut that was made here too, and log of another leader has come behind it since. */
+  /** Returns the leader's start if this log was truncated there too, but has since received another leader's log. */
   #cutAgain({ record, start }: PalfMessageOf<'config'>): LogPosition | null {
     const cut = overrunCut(record, this.#replica.log.tail);
-    // What came from this leader has overtaken its record, and belongs to a later mode.
+    // Log from this leader may have overtaken its record, and then belongs to a later mode.
     return cut?.lsn === start.lsn && this.#receiver.compared <= cut.lsn ? cut : null;
   }
 
@@ -162,7 +162,7 @@ export class RecordAcceptor {
   #take(from: NodeId, message: PalfMessageOf<'config'>, cut: LogPosition | null): void {
     const { log, meta } = this.#replica;
     const { start, barrier, record, proposal } = message;
-    // What was committed is in every leader's log: that it parts here cannot be, and would be no reason to take the record.
+    // Every leader has all committed log, so it cannot diverge here. If it did, the record must still be refused.
     const holdsStart = log.holds(start);
     const isShared = holdsStart === true || (start.lsn <= this.#receiver.matched && holdsStart !== false);
     if (isShared) this.#receiver.matchUpTo(start.lsn);
@@ -175,7 +175,7 @@ export class RecordAcceptor {
         config: record,
         accepted: proposal,
         ...this.#cutsOf(record),
-        // What it lost it had acknowledged to earlier leaders: what of it was committed is in the log up to this one's start.
+        // The lost log was acknowledged to earlier leaders, so its committed part lies before this leader's start.
         ...(isNewLeader && meta.wanted.impaired === 'damaged' ? { impaired: null } : {}),
       });
       this.#confirm(from, message);
@@ -187,19 +187,19 @@ export class RecordAcceptor {
     else this.#begin(keep, cut !== null, decide);
   }
 
-  /** Where the log must be cut as this leader's record is taken, or undefined. */
+  /** Returns where to truncate the log when this leader's record is accepted, or undefined. */
   #keep(cut: LogPosition | null, isNewLeader: boolean): LogPosition | undefined {
     const { log } = this.#replica;
-    // What a leader that is new to this replica did not send is abandoned.
+    // When a new leader is accepted, log that does not match its own is abandoned.
     const limit = isNewLeader ? this.#receiver.matched : log.tail.lsn;
     if (cut !== null && cut.lsn <= limit) return log.tail.lsn > cut.lsn ? this.#cutPosition(cut) : undefined;
     return log.tail.lsn > limit ? log.floor(limit) : undefined;
   }
 
-  /** Where this log is cut so that nothing of it lies behind `cut`. */
+  /** Returns a local group boundary that leaves no log after `cut`. */
   #cutPosition(cut: LogPosition): LogPosition {
     const { log } = this.#replica;
-    // Up to the lowest cut that it missed committed log is everybody's, so the cut is a boundary of it.
+    // All replicas share the committed log up to the lowest missed truncation point, so that is a local boundary too.
     if (log.committed.lsn >= cut.lsn) return cut;
     return log.floor(cut.lsn) ?? log.committed;
   }
@@ -239,8 +239,8 @@ export class RecordAcceptor {
   }
 
   /**
-   * The database holds what a flashback cuts off, or where to cut is not known, or this is a copy that was made after it:
-   * the leader is shown where the log ends, and has a lease's time to show that it is its own.
+   * Handles a flashback that cannot be applied: the database contains truncated log, the point is unknown, or this is a
+   * later copy. The leader is sent the local end, and has one lease to match it before a rebuild starts.
    */
   #rebuild(from: NodeId, { proposal, record, start }: PalfMessageOf<'config'>): void {
     const { now, settings, out } = this.#replica;

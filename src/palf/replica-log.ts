@@ -18,18 +18,18 @@ import { type GroupOwner, SlidingWindow } from './window.ts';
 
 /** How groups that follow `prev` in another log fit this one. */
 export type Fit =
-  /** they go on from the tail; what this log already has of them is left out */
+  /** The groups continue the tail. Those that this log already has are left out. */
   | { readonly kind: 'continues'; readonly groups: readonly ClosedGroup[]; readonly matched: Lsn }
-  /** this log parts from the other behind `at` */
+  /** This log diverges from the other after `at`. */
   | { readonly kind: 'parts'; readonly at: LogPosition }
-  /** this log does not hold `prev` (any more or yet), or holds another there */
+  /** This log does not contain `prev` (any more, or yet), or has a different position there. */
   | { readonly kind: 'unknown' };
 
 export class ReplicaLog {
   readonly #out: Outbox;
   readonly #window: SlidingWindow;
   readonly #index: LogEnds;
-  /** eras of everything that has its place, the unflushed included */
+  /** The eras of all ordered log, including unflushed log. */
   #history: readonly ProposalEra[];
   #committed: LogPosition;
   #flushStartedAt: MonoMs | undefined;
@@ -90,7 +90,7 @@ export class ReplicaLog {
     return this.#window.pendingGroups;
   }
 
-  /** Everything that has its place is durable. */
+  /** True if all ordered log is durable. */
   get isFlushed(): boolean {
     return this.#window.isEmpty;
   }
@@ -113,19 +113,19 @@ export class ReplicaLog {
     return this.#index.floor(at);
   }
 
-  /** Whether this log holds exactly this position; undefined: it is older than what is remembered. */
+  /** Whether this log contains exactly this position. Undefined if it is older than the remembered ones. */
   holds(position: LogPosition): boolean | undefined {
     if (position.lsn < this.#index.low.lsn) return undefined;
     const own = this.#index.find(position.lsn);
     return own !== undefined && samePosition(own, position);
   }
 
-  /** Groups behind the committed end. */
+  /** The number of groups after the committed end. */
   get uncommittedGroups(): number {
     return this.#index.countBehind(this.#committed.lsn);
   }
 
-  /** Whether `bytes` more may be ordered: what is not durable, and what is not committed, is bounded. */
+  /** Whether `bytes` more may be ordered. Both unflushed and uncommitted log are bounded. */
   hasRoomFor(bytes: number): boolean {
     if (!this.#window.hasRoomFor(bytes)) return false;
     const uncommitted = this.maxLsn - this.#committed.lsn;
@@ -205,7 +205,7 @@ export class ReplicaLog {
     return true;
   }
 
-  /** The durable write in flight was not made: with it goes what waits behind it. */
+  /** Abandons the write in flight, and all log that is queued after it. */
   giveUpFlush(ioId: number): void {
     this.#window.giveUpFlush(ioId);
     this.#flushStartedAt = undefined;
@@ -222,13 +222,13 @@ export class ReplicaLog {
     this.#out.push({ kind: 'commitTo', end });
   }
 
-  /** Forgets what was not handed to the disk: nobody was told that it is durable. */
+  /** Drops the log that was not submitted to the disk. It was never acknowledged as durable. */
   dropUnsubmitted(): void {
     this.#window.dropUnsubmitted();
     this.#forget(this.#window.tail);
   }
 
-  /** The log was cut here on disk. */
+  /** Call after the log was truncated to `to` on disk. */
   cut(to: LogPosition): void {
     this.#window.cut(to);
     this.#forget(to);

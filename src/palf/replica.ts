@@ -30,19 +30,19 @@ export class Replica {
   readonly lease = new LeasePromise();
   readonly longestWord: LongestWord;
   now: MonoMs;
-  /** until when a restarted voter may have forgotten a promise */
+  /** After a restart, the time until which a forgotten lease may still hold. */
   readonly silentUntil: MonoMs;
-  /** a durable log write is wanted at the end of this turn */
+  /** A durable log write is due at the end of this turn. */
   isFlushAsked = false;
   isClosing = false;
-  /** it gave its leadership up because it cannot reach the root service (CLUSTER_POLICY) */
+  /** This replica stepped down because it cannot reach the root service (CLUSTER_POLICY). */
   isMuted = false;
-  /** see `StayNews` */
+  /** See `StayNews`. */
   isAskedToStay = false;
-  /** log that had been durable is missing behind the end: what is left of it goes first */
+  /** Durable log after the end was damaged, and its remains must be erased first. */
   #mustErase: boolean;
   #leader: NodeId | null = null;
-  /** the highest proposal heard of anywhere */
+  /** The highest proposal seen in any message. */
   #seen: ProposalId = proposalId(0);
 
   constructor(boot: Boot, settings: PalfSettings, out: Outbox, now: MonoMs) {
@@ -56,7 +56,7 @@ export class Replica {
     this.meta = new MetaWriter(meta, out);
     this.log = new ReplicaLog(proven(boot), meta.blockBytes, out);
     this.cutter = new LogCutter(this.log, this.meta, out);
-    // One that never promised anything has nothing to forget, and the only voter promises to itself alone.
+    // A replica that never promised anything has no lease to forget, and a sole voter grants only to itself.
     this.#mustErase = boot.corrupt;
     if (boot.corrupt) {
       this.meta.change({ impaired: meta.impaired ?? 'damaged', mendings: meta.mendings + 1 });
@@ -72,7 +72,7 @@ export class Replica {
     return this.meta.wanted.config;
   }
 
-  /** What is committed whichever way an undecided flashback went: behind the own record's cut it may be another leader's log. */
+  /** The end that is committed whether or not an undecided flashback took effect. Later log may be another leader's. */
   get sureCommitted(): LogPosition {
     return overrunCut(this.config, this.log.committed) ?? this.log.committed;
   }
@@ -86,7 +86,7 @@ export class Replica {
     return voters.length === 1 && voters[0] === this.self;
   }
 
-  /** Place in the member list; spreads attempts that would otherwise collide. */
+  /** The position in the member list. It staggers attempts that would otherwise collide. */
   get rank(): number {
     return Math.max(0, this.config.members.indexOf(this.self));
   }
@@ -118,7 +118,7 @@ export class Replica {
     });
   }
 
-  /** Nothing of the log is on its way to the disk, and nothing waits. */
+  /** True if no log write or truncation is pending. */
   get isLogQuiet(): boolean {
     return this.log.isFlushed && !this.cutter.isBusy;
   }
@@ -129,12 +129,14 @@ export class Replica {
     return Math.max(0, ...since.map(at => (at === undefined ? 0 : this.now - at)));
   }
 
-  /** It does not stand for election, and says so; without an arbiter nobody is kept from it for the root service's sake. */
+  /**
+   * True if this replica declines to be a candidate for lack of the root service. That applies only with an arbiter.
+   */
   get standsAside(): boolean {
     return this.isMuted && this.config.arbiter !== null;
   }
 
-  /** The disk answers in time to lead. */
+  /** True if the disk responds fast enough for a leader. */
   get isHealthy(): boolean {
     return this.ioAgeMs <= this.settings.leaseMs / 4;
   }
@@ -149,12 +151,12 @@ export class Replica {
     return { mendings, impaired: impaired !== null, checkpoint: checkpointLsn };
   }
 
-  /** The proposal promised last is durable: what is said or written under it may be. */
+  /** True if the last promised proposal is durable, so that messages and writes may use it. */
   get isPromiseDurable(): boolean {
     return this.meta.durable.promised === this.meta.wanted.promised;
   }
 
-  /** Says something that rests on the promised proposal, and on nothing else that is not durable. */
+  /** Sends a message that depends on the promised proposal, and on nothing else that is not durable. */
   answer(to: NodeId, message: PalfMessage): void {
     if (this.isPromiseDurable) this.out.send(to, message);
     else this.meta.thenSend(to, message);
@@ -164,13 +166,15 @@ export class Replica {
     if (proposal > this.#seen) this.#seen = proposal;
   }
 
-  /** Above every proposal heard of, promised here, and every era of the log, inherited ones included. */
+  /**
+   * Returns a proposal above all that were seen or promised here, and above every era of the log, even inherited ones.
+   */
   nextProposal(): ProposalId {
     const { promised } = this.meta.wanted;
     return proposalId(Math.max(this.#seen, promised, lastProposal(this.log.history)) + 1);
   }
 
-  /** From now on nothing of a lower proposal is taken. What was not handed to the disk is forgotten with it. */
+  /** Promises a proposal. From now on nothing of a lower one is accepted, and unsubmitted log is dropped. */
   raise(proposal: ProposalId): void {
     assert(proposal > this.meta.wanted.promised, 'promises rise');
     this.hearOf(proposal);
@@ -186,7 +190,9 @@ export class Replica {
   }
 }
 
-/** What the database holds was committed, whatever the log alone can prove. */
+/**
+ * Raises the committed end to the checkpoint: what the database holds was committed, even if the log cannot prove it.
+ */
 function proven(boot: Boot): Pick<Boot, 'end' | 'committed' | 'tail' | 'history'> {
   const { end, committed, tail, history } = boot;
   const { checkpointLsn } = boot.meta;

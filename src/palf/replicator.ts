@@ -20,7 +20,7 @@ import type { Replica } from './replica.ts';
 export class Replicator {
   readonly #replica: Replica;
   readonly #proposal: ProposalId;
-  /** who got a message that names the committed end, in this step */
+  /** The nodes that were sent the committed end in this step. */
   readonly #told = new Set<NodeId>();
 
   constructor(replica: Replica, proposal: ProposalId) {
@@ -28,7 +28,7 @@ export class Replicator {
     this.#proposal = proposal;
   }
 
-  /** At the end of each step. */
+  /** Call at the end of each step. */
   endStep(): void {
     this.#told.clear();
   }
@@ -58,14 +58,14 @@ export class Replicator {
     });
   }
 
-  /** The log that was read for a peer. */
+  /** Handles the log that was read for a replica. */
   onRead(peer: PeerProgress, result: LogReadResult): void {
     peer.readId = 0;
     const { next } = peer;
     if (next === undefined) return;
     switch (result.kind) {
       case 'failed':
-        // No group begins there, or it cannot be read now: then again at the next tick.
+        // No group begins there, or the log cannot be read now, in which case the next tick retries.
         if (peer.fallback !== undefined) this.#fallBack(peer);
         return;
       case 'gone':
@@ -79,7 +79,7 @@ export class Replicator {
     }
   }
 
-  /** This log does not hold the position: the search goes on where the other's committed log ends. */
+  /** This log lacks the position, so the search continues at the replica's committed end. */
   #fallBack(peer: PeerProgress): void {
     const { fallback, next } = peer;
     peer.next = fallback;
@@ -88,7 +88,9 @@ export class Replicator {
     if (next !== undefined) this.#tellParted(peer);
   }
 
-  /** This log does not hold what is committed there: the other knows whether a flashback that it has not made is why. */
+  /**
+   * Reports that this log lacks the replica's committed end. The replica knows whether a missed flashback explains it.
+   */
   #tellParted({ node, committed: at }: PeerProgress): void {
     if (at === undefined) return;
     const { committed } = this.#replica.log;
@@ -114,14 +116,14 @@ export class Replicator {
   }
 
   /**
-   * Asks where the other's log ends: nothing, behind what is on its way, or behind the end of this log. On a slow network it says by that
-   * that it got everything so far, and not that it lacks what was not sent yet.
+   * Probes the replica's end with an empty push after the log in flight, or at the end of this log. On a slow network
+   * the response then confirms what was sent, instead of reporting log as missing that was not sent yet.
    */
   probe(peer: PeerProgress): void {
     this.#send(peer.node, peer.inFlightEnd ?? this.#replica.log.tail, []);
   }
 
-  /** At each tick: what stands still is asked about. */
+  /** Probes a replica that makes no progress. Call at each tick. */
   retry(peer: PeerProgress): void {
     const { log, now, settings } = this.#replica;
     if (peer.readId !== 0) return;
@@ -130,7 +132,7 @@ export class Replicator {
     else this.pump(peer);
   }
 
-  /** The other needs a copy: told again at each tick, when it says where its log ends, until that is log that is there. */
+  /** Tells the replica to rebuild. This repeats at each tick until it reports an end that this log still has. */
   #rebuild(peer: PeerProgress): void {
     peer.next = undefined;
     peer.fallback = undefined;
@@ -143,7 +145,7 @@ export class Replicator {
 
   onAck(peer: PeerProgress, message: PalfMessageOf<'ack'>): void {
     const { log, now } = this.#replica;
-    // An ack of what was not sent is not one.
+    // An ack beyond the end of this log is not trusted.
     const flushed = lsn(Math.min(message.flushed, log.tail.lsn));
     peer.acknowledge(flushed, message.received, now);
     if (message.received > message.flushed) peer.progressAt = now;
@@ -152,7 +154,9 @@ export class Replicator {
     this.pump(peer);
   }
 
-  /** It has more than was thought. Log that is being read for it is what it has already, and says nothing of where it goes on. */
+  /**
+   * Skips ahead for a replica that has more log than assumed. A read in progress for it is obsolete, and is dropped.
+   */
   #goOn(peer: PeerProgress, received: Lsn, flushed: Lsn): void {
     const { log } = this.#replica;
     const next = log.find(received) ?? peer.next ?? log.find(flushed);
@@ -162,7 +166,9 @@ export class Replicator {
     peer.readId = 0;
   }
 
-  /** Its log ends at `end`, which may be this log's or not; up to `committed` it is. */
+  /**
+   * Handles a replica's report that its log ends at `end`, which may not match this log. Up to `committed` it should.
+   */
   onMismatch(peer: PeerProgress, { end, committed }: { end: LogPosition; committed: LogPosition }): void {
     const { log, now } = this.#replica;
     peer.forgetSent();
@@ -173,12 +179,12 @@ export class Replicator {
     peer.next = holdsEnd === false ? (holdsCommitted === false ? undefined : committed) : end;
     peer.fallback = holdsEnd === undefined && holdsCommitted !== false ? committed : undefined;
     if (peer.next === undefined) return this.#tellParted(peer);
-    // It has everything, and does not know that it is this log.
+    // The replica has the whole log, but does not know yet that it matches.
     if (peer.next.lsn === log.tail.lsn) this.probe(peer);
     else this.pump(peer);
   }
 
-  /** The committed end moved: told to those who will not hear of it with the next log. */
+  /** Sends the new committed end to the replicas that will not get it with the next push. */
   tellCommitted(peers: Iterable<PeerProgress>): void {
     const { log, out } = this.#replica;
     if (!log.isFlushed) return;

@@ -23,11 +23,11 @@ import type {
 
 export type GrantorInput =
   | { readonly kind: 'heartbeat'; readonly heartbeat: LeaseHeartbeat; readonly wall: WallMicros }
-  /** the follower accepted the ticket, or refused or released it */
+  /** The follower accepted the ticket, or refused or released it. */
   | { readonly kind: 'answer'; readonly ticket: number; readonly isAccepted: boolean }
-  /** the follower asks to be woken; ignored unless the lease has expired */
+  /** The follower asks to be woken. This is ignored unless the lease has expired. */
   | { readonly kind: 'release'; readonly ticket: number }
-  /** `graceMs`: this process was stalled, and needs so long to read what has arrived; otherwise 0 */
+  /** `graceMs` is the time that a stalled process needs to read what has arrived; otherwise it is 0. */
   | { readonly kind: 'tick'; readonly graceMs: number }
   | { readonly kind: 'end' };
 
@@ -39,7 +39,7 @@ export type GrantorEffect =
       readonly key: QuietStream;
       readonly offer: QuiesceOffer;
     }
-  /** the lease has expired; the ticket is still valid */
+  /** The lease has expired, but the ticket is still valid. */
   | { readonly kind: 'expired'; readonly ticket: number; readonly key: QuietStream }
   | TicketEnd;
 
@@ -48,9 +48,9 @@ export interface TicketEnd {
   readonly kind: 'wake';
   readonly ticket: number;
   readonly key: QuietStream;
-  /** the follower honours the lease until then */
+  /** The follower honours the lease until this time. */
   readonly until: MonoMs;
-  /** the last `confirmed` that covers this ticket: the heartbeat that withdraws it confirms only the others (Q5) */
+  /** The last `confirmed` that covers this ticket. The heartbeat that withdraws it confirms only the others (Q5). */
   readonly confirmed: LeaseStamp | null;
 }
 

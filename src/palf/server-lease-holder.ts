@@ -39,7 +39,7 @@ export type ServerLeaseTiming = Pick<PalfSettings, 'leaseMs' | 'renewMs' | 'rene
 
 /** `S` identifies a log stream of this server. */
 export type HolderInput<S> =
-  /** without an offer, the stream only asks whether the other server is down */
+  /** Without an offer, the stream only asks whether the other server is down. */
   | {
       readonly kind: 'offer';
       readonly stream: S;
@@ -48,33 +48,33 @@ export type HolderInput<S> =
     }
   | { readonly kind: 'withdraw'; readonly stream: S }
   | { readonly kind: 'grant'; readonly grant: LeaseGrant }
-  /** `isLate`: this process was stalled, and may not have read what has arrived */
+  /** `isLate`: this process was stalled, and may not have read what has arrived. */
   | { readonly kind: 'tick'; readonly isConnected: boolean; readonly isLate: boolean };
 
 export type HolderEffect<S> =
   | { readonly kind: 'send'; readonly message: LeaseHeartbeat }
-  /** `grantedAt`: the last grant that the stream may count on, if it had a ticket */
+  /** `grantedAt`: the last grant that the stream may count on, if it had a ticket. */
   | { readonly kind: 'tell'; readonly stream: S; readonly rest: PeerRest; readonly grantedAt?: MonoMs };
 
 export class ServerLeaseHolder<S> {
   readonly #boot: string;
   readonly #timing: ServerLeaseTiming;
   #session = 0;
-  /** of the newest grant that came in time; null until the session has one */
+  /** The stamp of the newest grant that came in time, or null until the session has one. */
   #stamp: LeaseStamp | null = null;
-  /** when the newest granted heartbeat was sent; before the first, when the wait for one began */
+  /** The send time of the newest granted heartbeat or, before the first, the start of the wait for one. */
   #grantedAt: MonoMs = monoMs(0);
-  /** when `stamp` arrived */
+  /** When `#stamp` arrived. */
   #stampedAt: MonoMs = monoMs(0);
   #orders: LeaseOrder[] = [];
   #firstOrder = 0;
   #answersTaken = 0;
   readonly #streams = new Map<number, S>();
   readonly #tickets = new Map<S, number>();
-  /** streams that wait for the other server to return */
+  /** The streams that wait for the other server to return. */
   readonly #absent = new Set<S>();
   #isDown = false;
-  /** it has answered a heartbeat since it connected */
+  /** The other server has answered a heartbeat since it connected. */
   #knowsLeases = false;
   #hasHadGrace = false;
   #offeredAt: MonoMs = monoMs(0);

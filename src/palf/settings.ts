@@ -9,21 +9,21 @@ import type { DegradationPolicy } from './inputs.ts';
 
 /** The times are the same on all replicas of a log stream. */
 export interface PalfSettings {
-  /** how long a promise to a leader is kept */
+  /** How long a voter honours a lease. */
   readonly leaseMs: number;
-  /** how often a leader asks for a longer one */
+  /** How often a leader renews its lease. */
   readonly renewMs: number;
-  /** parts of `renewMs` that renewals are made at the ends of: with fewer an idle process wakes less often, and does more each time */
+  /** Renewals are aligned to this many slots in each `renewMs`. With fewer, an idle process wakes less often. */
   readonly renewalParts: number;
-  /** step of the pauses between attempts to be elected */
+  /** The unit of the delays between election attempts. */
   readonly canvassMs: number;
-  /** position in the primary zone list; lower leads rather */
+  /** The rank in the primary zone list. Lower is preferred. */
   readonly priority: number;
-  /** a transfer to a better member is left to the layer above, which first lets its transactions finish */
+  /** A transfer to a better member is left to the layer above, which first lets its transactions finish. */
   readonly drainsBeforeTransfer: boolean;
-  /** an idle leader stops its renewals after so long, and relies on the leases between servers; null: never */
+  /** After this long, an idle leader stops its renewals and relies on the leases between servers. Null means never. */
   readonly quiesceAfterMs: number | null;
-  /** with an arbiter: how long a member is waited for before it is degraded */
+  /** How long a stream with an arbiter waits for a member before it degrades it. */
   readonly arbitrationTimeoutMs: number;
   readonly degradationPolicy: DegradationPolicy;
 }
@@ -40,27 +40,27 @@ export const palfSettingsDefault: PalfSettings = {
   degradationPolicy: 'LS_POLICY',
 };
 
-/** Behind every zone: a replica with this priority or a later one should not lead at all, while another can. */
+/** This ranks after every zone. A replica with this priority or a worse one should lead only if no other can. */
 export const unfitPriority = 500;
 
-/** A new leader is promised within this time of the old one's death. */
+/** A new leader is guaranteed within this time of the old one's death. */
 export const takeoverMsMax = 8_000;
 
-/** The shortest time that a member may be waited for before it is degraded, and the default. */
+/** The minimum time to wait for a member before it is degraded. */
 export const arbitrationTimeoutMsMin = 3_000;
 
-/** Rounds after which a candidate no longer minds that others think themselves fitter. */
+/** The number of pre-vote rounds after which a candidate overrides soft objections. */
 export const modestRounds = 3;
-/** Rounds of a candidate that its supporters wait for it: one more than it needs to insist, and one that may be lost. */
+/** The rounds for which supporters wait for a candidate: one more than it needs to insist, and one that may be lost. */
 export const awaitedRounds = modestRounds + 2;
 /** Every clock may run so much slower or faster than true time without two leases ever overlapping. */
 export const clockDrift = 0.01;
-/** What a leader whose clock is as slow as it may be counts on, of a lease that a voter whose clock is as fast as it may be keeps. */
+/** The part of a lease that a leader may count on if its clock is slowest and the voter's is fastest. */
 export const surelyKept = (leaseMs: number): number => (leaseMs * (1 - clockDrift)) / (1 + clockDrift);
 
 /**
- * When a leader that renews at `now` renews next: at a time that leaders of other log streams here choose as well, so that what they
- * send, and what is answered, goes by few packets.
+ * Returns the time of the next renewal. It is aligned with those of this server's other leaders, so that their requests
+ * and responses share packets.
  */
 export function renewalAt(
   now: MonoMs,
@@ -72,22 +72,24 @@ export function renewalAt(
 
 type Timing = Pick<PalfSettings, 'leaseMs' | 'canvassMs'>;
 
-/** Pause between two rounds of a candidate, which grows with its place in the member list so that two part. */
+/** The pause between a candidate's rounds. It grows with its rank, so that two candidates drift apart. */
 export const roundMs = (settings: Timing, rank: number): number => settings.canvassMs * (4 + rank);
 
 /** How long a verdict on a node counts. */
 export const verdictMs = (settings: PalfSettings): number => settings.arbitrationTimeoutMs / 2;
 
-/** The old lease runs out, rounds until one may insist, one lost vote, and a log brought up to date in one more lease. */
+/**
+ * The sum of the old lease, the rounds until a candidate may insist, one lost vote, and one lease to recover the log.
+ */
 function takeoverMs(settings: Timing): number {
   const canvass = (modestRounds + 1) * roundMs(settings, 2);
   return settings.leaseMs + canvass + settings.leaseMs + settings.leaseMs;
 }
 
 /**
- * A leader dies with the only other replica, or the only others, that a majority needs: by the time that its silence is long
- * enough another leads, or is about to; then a verdict comes, at most two renewals after the one before, and two rounds to the arbiter
- * (4F replicas are degraded one by one) end it. A longer timeout than the default one is an operator's choice.
+ * The takeover time if the leader's death leaves no majority. By the arbitration timeout another replica leads or is
+ * about to. A verdict follows within two renewals, and two rounds to the arbiter finish the degrade (4F replicas are
+ * degraded one by one). A timeout above the default is an operator's choice, and is not counted.
  */
 export function degradedTakeoverMs(settings: PalfSettings): number {
   const timeoutMs = Math.min(settings.arbitrationTimeoutMs, palfSettingsDefault.arbitrationTimeoutMs);

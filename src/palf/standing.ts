@@ -19,7 +19,7 @@ export interface Candidate {
   readonly standing: Standing;
 }
 
-/** Above 0: `a` is fitter than `b`. */
+/** Returns a positive number if `a` is a better candidate than `b`. */
 export function compareFitness(a: Candidate, b: Candidate): number {
   return (
     compareVersions(a.standing.version, b.standing.version) ||

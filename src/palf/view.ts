@@ -11,11 +11,11 @@ import type { Replica } from './replica.ts';
 /** How far the replication to another replica is, as its leader knows. */
 interface PeerView {
   readonly node: NodeId;
-  /** flushed there, and the leader's log */
+  /** The replica has the leader's log durably up to this LSN. */
   readonly flushed: Lsn;
-  /** version of the record it has taken */
+  /** The version of the record that it has accepted. */
   readonly version: ConfigVersion;
-  /** when it answered last, 0 for never */
+  /** The time of its last response, or 0 if there was none. */
   readonly answeredAt: MonoMs;
   readonly isImpaired: boolean;
   readonly rest: PeerProgress['rest'];
@@ -34,28 +34,28 @@ const peerView = ({ node, flushed, version, answeredAt, isImpaired, rest }: Peer
 export type PalfStage = 'follower' | 'canvassing' | 'preparing' | 'fetching' | 'starting' | 'leading';
 
 export interface PalfView {
-  /** `leader` from the moment its log is whole and its record agreed on */
+  /** The role is `leader` once its log is complete and its record is agreed. */
   readonly role: 'leader' | 'follower';
   readonly stage: PalfStage;
-  /** leads, and may take writes and answer strong reads until `leaseUntil` */
+  /** The replica leads, and may accept writes and serve strong reads until `leaseUntil`. */
   readonly isActive: boolean;
-  /** its disk answers in time to lead */
+  /** Its disk responds fast enough for a leader. */
   readonly isHealthy: boolean;
   readonly leader: NodeId | null;
-  /** end of this leader's lease on the monotonic clock; 0 for none */
+  /** The end of this leader's lease on the monotonic clock, or 0. */
   readonly leaseUntil: MonoMs;
-  /** until when this replica keeps its word to the leader it knows; 0 for none */
+  /** The end of the lease that this replica has granted, or 0. */
   readonly promisedUntil: MonoMs;
-  /** a follower that relies on the lease between its server and the leader's */
+  /** This follower relies on the lease between its server and the leader's. */
   readonly isParked: boolean;
-  /** the durable record of this replica */
+  /** The durable record of this replica. */
   readonly config: ConfigRecord;
-  /** the record that governs: the leader's last agreed one, elsewhere `config` */
+  /** The governing record: a leader's last agreed one, and otherwise `config`. */
   readonly governing: ConfigRecord;
   readonly promised: ProposalId;
   readonly accepted: ProposalId;
   readonly impaired: Impairment | null;
-  /** the last flashback that this log has behind it, durably; null while the log is being cut */
+  /** The last flashback that this log has durably applied. Null while the log is being truncated. */
   readonly lastCut: ConfigVersion | null;
   readonly peers: readonly PeerView[];
   readonly proposalId: ProposalId;
@@ -72,7 +72,7 @@ export interface PalfView {
   readonly sealed: LogPosition | null;
   readonly pendingBytes: number;
   readonly pendingGroups: number;
-  /** since when the oldest durable write has been in flight, or null */
+  /** The start time of the oldest durable write in flight, or null. */
   readonly writingSince: MonoMs | null;
 }
 
@@ -80,16 +80,16 @@ export interface PalfView {
 export interface PalfOutline
   extends Pick<PalfView, 'isActive' | 'isParked' | 'leader' | 'proposalId' | 'impaired'> {
   readonly isLeader: boolean;
-  /** the governing record, compared by identity */
+  /** The governing record, which is compared by identity. */
   readonly record: ConfigRecord;
 }
 
-/** The picture of a replica, and of the part it plays. */
+/** Builds the view of a replica in its current role. */
 export function palfView(
   replica: Replica,
   part: {
     readonly leadership: Leadership | undefined;
-    /** what was told to the outside */
+    /** The role last reported to the driver. */
     readonly isLeader: boolean;
     readonly isModeChanging: boolean;
     readonly leaseUntil: MonoMs;

@@ -26,7 +26,7 @@ import { entryHeadBytesMax } from '../codec/clog-entry.ts';
 import { type ClosedGroup, EntryBody, GroupBuilder } from '../codec/group-builder.ts';
 import { splitBytesMin, windowBytesMax, windowGroupsMax } from './limits.ts';
 
-/** A durable write under way. */
+/** A durable write in progress. */
 export interface Flush {
   readonly ioId: number;
   readonly start: LogPosition;
@@ -42,7 +42,7 @@ export interface GroupOwner {
 
 export class SlidingWindow {
   readonly #room: number;
-  /** end of the last closed group */
+  /** The end of the last closed group. */
   #tail: LogPosition;
   #flushed: LogPosition;
   #open: GroupBuilder | undefined;
@@ -50,7 +50,7 @@ export class SlidingWindow {
   #inFlight: Flush | undefined;
   readonly #onClosed: (group: ClosedGroup) => void;
 
-  /** @param onClosed told of every group that gets its place behind the tail, in order */
+  /** @param onClosed called, in order, for every group that is added at the tail */
   constructor(end: LogPosition, blockBytes: number, onClosed: (group: ClosedGroup) => void = () => {}) {
     this.#room = blockRoom(blockBytes);
     this.#onClosed = onClosed;
@@ -167,7 +167,7 @@ export class SlidingWindow {
     return groups;
   }
 
-  /** Forgets what was not handed to the disk. */
+  /** Drops the log that was not submitted to the disk. */
   dropUnsubmitted(): void {
     this.#open = undefined;
     this.#closed = [];
@@ -197,7 +197,7 @@ export class SlidingWindow {
     return this.#inFlight;
   }
 
-  /** The write in flight is durable. */
+  /** Call when the write in flight is durable. */
   finishFlush(ioId: number): Flush {
     const flush = must(this.#inFlight, 'flush in flight');
     assert(flush.ioId === ioId, 'completions name the flush in flight');
@@ -207,19 +207,19 @@ export class SlidingWindow {
     return flush;
   }
 
-  /** The write in flight was not made. */
+  /** Call when the write in flight was abandoned. */
   giveUpFlush(ioId: number): void {
     assert(this.isWriting(ioId), 'completions name the flush in flight');
     this.#inFlight = undefined;
   }
 
-  /** Back to an earlier end; only while nothing is pending. */
+  /** Truncates to an earlier end. Nothing may be pending. */
   cut(to: LogPosition): void {
     assert(to.lsn <= this.#flushed.lsn, 'a log is cut backwards');
     this.restart(to);
   }
 
-  /** The log goes on from another place; only while nothing is pending. */
+  /** Restarts the log at another position. Nothing may be pending. */
   restart(to: LogPosition): void {
     assert(this.isEmpty, 'only a quiet log is cut');
     this.#tail = to;
@@ -239,8 +239,8 @@ export class SlidingWindow {
   }
 
   /**
-   * A group at the tail. Every group leaves room for a padding header behind it in its block, so that a block can
-   * always be closed; a block's end too small for a useful part of the body is padded.
+   * Opens a group at the tail. Every group leaves space for a padding header after it, so that its block can always be
+   * closed. If the rest of a block is too small for a useful part of the body, it is padded.
    */
   #openGroup(bodyBytes: number, owner: GroupOwner): GroupBuilder {
     const smallest = groupHeaderBytes + entryHeadBytesMax + Math.min(bodyBytes, splitBytesMin);
