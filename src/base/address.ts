@@ -3,7 +3,7 @@ import { ObError } from './errors.ts';
 
 export interface NetAddress {
   readonly host: string;
-  /** 0 asks `listen` for a free one */
+  /** With port 0, `listen` picks a free one. */
   readonly port: number;
 }
 

@@ -4,7 +4,7 @@
  * cause.
  */
 
-/** A broken invariant. Whoever catches it ends the process. */
+/** A broken invariant. Code that catches it must end the process. */
 export class AssertionError extends Error {
   override readonly name = 'AssertionError';
 }
@@ -13,7 +13,7 @@ export function assert(condition: boolean, invariant: string): asserts condition
   if (!condition) throw new AssertionError(`invariant broken: ${invariant}`);
 }
 
-/** The value, which is known to be there. */
+/** Asserts that a value is neither undefined nor null, and returns it. */
 export function must<T>(value: T | undefined | null, what: string): T {
   if (value === undefined || value === null) throw new AssertionError(`missing: ${what}`);
   return value;

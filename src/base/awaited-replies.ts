@@ -7,7 +7,7 @@
  */
 import { must } from './assert.ts';
 
-/** A Map serves so many requests, and as many more as were copied into it. */
+/** A Map is replaced after this many requests, plus the number of entries that were copied into it. */
 const requestsPerMap = 256;
 
 export class AwaitedReplies<Asker> {
@@ -40,7 +40,7 @@ export class AwaitedReplies<Asker> {
     return asker;
   }
 
-  /** All who still wait, the oldest first. */
+  /** Removes and returns all pending entries, oldest first. */
   takeAll(): Asker[] {
     const askers = [...this.#askers.values()];
     this.#askers.clear();

@@ -4,7 +4,7 @@ export type Cell = null | number | bigint | string | Uint8Array;
 
 export interface Column {
   readonly name: string;
-  /** declared type of the origin column, upper case, or null for an expression */
+  /** The declared type of the origin column in upper case, or null for an expression. */
   readonly declaredType: string | null;
   readonly table: string | null;
   readonly originColumn: string | null;

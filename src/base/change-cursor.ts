@@ -1,6 +1,6 @@
 /**
- * Tells a periodic task which keys to look at: those that were marked as changed, and a few of the others in rotation. The work
- * at rest is therefore bounded, and a change that nobody announced is still found.
+ * Selects the keys that a periodic task checks: those marked as changed, and a few of the others in rotation. Idle work
+ * is therefore bounded, and an unannounced change is still found.
  */
 export class ChangeCursor<Key> {
   readonly #keys: () => Iterator<Key>;

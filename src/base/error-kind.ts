@@ -2,32 +2,32 @@
 
 /** How a caller reacts. */
 export type ErrorKind =
-  /** the caller's mistake in an argument, a config, or the state a command needs: report */
+  /** An argument, the configuration or the state is wrong for the command. Report it. */
   | 'invalid'
-  /** somebody else leads: go there */
+  /** Another node leads. Go there. */
   | 'not-leader'
-  /** timeout, overload, no quorum, peer down: retry later */
+  /** A timeout, overload, missing quorum or unreachable node. Retry later. */
   | 'unavailable'
-  /** it may or may not have happened: ask again by token, never assume */
+  /** The operation may or may not have happened. Ask again by token, and never assume. */
   | 'unknown'
-  /** a newer epoch exists: stop this actor, never retry */
+  /** A newer epoch exists. Stop, and never retry. */
   | 'fenced'
-  /** histories forked: an operator decides */
+  /** The histories have forked. An operator must decide. */
   | 'diverged'
-  /** checksum or format: quarantine and repair */
+  /** A checksum or format is wrong. Quarantine and repair the data. */
   | 'corrupt'
-  /** a write or flush failed: the process ends */
+  /** A write or flush failed. The process exits. */
   | 'disk'
-  /** broken invariant: the process ends */
+  /** An invariant is broken. The process exits. */
   | 'bug';
 
 /** One row of the catalogue. `message` and `hint` may name details as `{name}`. */
 export interface CatalogueRow {
   readonly kind: ErrorKind;
-  /** what happened, with `{details}` */
+  /** What happened. */
   readonly message: string;
-  /** what to do next, as an instruction to the person at the keyboard */
+  /** What to do next, as an instruction to the operator. */
   readonly hint: string;
-  /** MySQL or OceanBase number and SQLSTATE, where clients know one */
+  /** The MySQL or OceanBase error number and SQLSTATE, if clients know one. */
   readonly mysql?: { readonly number: number; readonly sqlState: string };
 }

@@ -47,13 +47,13 @@ export class ObError extends Error {
 export const isObError = (error: unknown, code?: ErrorCode): error is ObError =>
   error instanceof ObError && (code === undefined || error.code === code);
 
-/** A failed disk, a bug or a broken invariant of this process: nobody may be spared from it, the process ends. */
+/** True for a disk failure, a bug or a broken invariant, after which the process must exit. */
 export const isFatal = (error: unknown): boolean =>
   error instanceof AssertionError || (isObError(error) && (error.kind === 'disk' || error.kind === 'bug'));
 
 /**
- * A failure with a name, over which no process ends: it is told, or met by another try. An error that is none of the catalogue's is
- * neither this nor fatal; whoever may not go on after what nobody foresaw asks this way.
+ * True for a catalogued error that the caller may report or retry. An uncatalogued error is neither survivable nor
+ * fatal, so code that must stop on unexpected errors uses this check instead of `isFatal`.
  */
 export const isSurvivable = (error: unknown): error is ObError =>
   isObError(error) && error.kind !== 'disk' && error.kind !== 'bug';

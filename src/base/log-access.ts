@@ -7,8 +7,8 @@
 import type { LogStreamId, Lsn, NodeId, ProposalId, Scn } from './scalars.ts';
 
 /**
- * Who may append (PALF's access modes). PREPARE_FLASHBACK: replicas may still equalise, nothing new is taken.
- * FLASHBACK: nothing is taken; the log may be cut.
+ * The access modes of PALF, which control who may append. In PREPARE_FLASHBACK, replicas may still catch up but nothing
+ * new is accepted. In FLASHBACK, nothing is accepted and the log may be truncated.
  */
 export type AccessMode = 'APPEND' | 'RAW_WRITE' | 'PREPARE_FLASHBACK' | 'FLASHBACK';
 
@@ -16,11 +16,11 @@ export type AccessMode = 'APPEND' | 'RAW_WRITE' | 'PREPARE_FLASHBACK' | 'FLASHBA
 export interface LogPosition {
   readonly lsn: Lsn;
   readonly scn: Scn;
-  /** CRC-32 chained over all payload bytes from LSN 0; equal positions with unequal checksums mean a fork */
+  /** The CRC-32 chained over all payload bytes from LSN 0. Different checksums at the same LSN mean a fork. */
   readonly checksum: number;
 }
 
-/** From `startLsn` on, the log was written under `proposalId` (of the primary that wrote it: survives RAW_WRITE). */
+/** From `startLsn` on, the log was written under the primary's `proposalId`. RAW_WRITE preserves it. */
 export interface ProposalEra {
   readonly proposalId: ProposalId;
   readonly startLsn: Lsn;
@@ -35,45 +35,45 @@ export interface ConfigVersion {
 /** Who takes part in a log stream. */
 export interface LogMembership {
   readonly version: ConfigVersion;
-  /** F replicas: their flushed log counts for commit, they vote and may lead */
+  /** The F replicas. Their flushed log counts for commit, and they vote and may lead. */
   readonly members: readonly NodeId[];
-  /** R replicas: get the log, count for nothing */
+  /** The R replicas. They receive the log, but are in no quorum. */
   readonly learners: readonly NodeId[];
-  /** F replicas whose log does not count at the moment */
+  /** The F replicas whose log does not count at the moment. */
   readonly degraded: readonly NodeId[];
-  /** votes, keeps no log; null where there is none */
+  /** The voter without a log, or null if there is none. */
   readonly arbiter: NodeId | null;
 }
 
 export interface LogState {
   readonly stream: LogStreamId;
-  /** `leader`: of this log stream, and its log was brought up to date: it takes entries (while `holdsLease`) */
+  /** A `leader` has recovered the complete log, and accepts entries while `holdsLease`. */
   readonly role: 'leader' | 'follower';
-  /** who leads, as far as this replica knows */
+  /** The leader known to this replica. */
   readonly leader: NodeId | null;
-  /** leads, and the lease holds now */
+  /** This replica leads, and its lease is valid now. */
   readonly isActive: boolean;
-  /** damaged or being rebuilt: gets log, neither votes nor leads */
+  /** This replica is damaged or being rebuilt. It receives log, but neither votes nor leads. */
   readonly isImpaired: boolean;
-  /** its disk has not finished a write for a lease: acknowledges nothing, and does not lead */
+  /** A disk write has been in flight for a whole lease, so this replica neither acknowledges log nor leads. */
   readonly isStuck: boolean;
-  /** why its disk has no room for what anybody writes, and who keeps log there; null while it has */
+  /** Explains why the disk has no space for writes, and what retains log there. Null while there is space. */
   readonly noRoom: string | null;
   readonly config: LogMembership;
   readonly proposalId: ProposalId;
   readonly accessMode: AccessMode;
-  /** counts access-mode changes; compare-and-set key of `changeMode` */
+  /** Counts access mode changes. `changeMode` compares and sets it. */
   readonly modeVersion: number;
-  /** below this the database holds everything and the log may be recycled */
+  /** The database holds everything below this LSN, so that log may be recycled. */
   readonly baseLsn: Lsn;
-  /** oldest byte still on disk */
+  /** The oldest byte still on disk. */
   readonly beginLsn: Lsn;
-  /** committed end */
+  /** The committed end. */
   readonly end: LogPosition;
-  /** appended end; `end.lsn <= maxLsn` */
+  /** The appended end, which is at least `end.lsn`. */
   readonly maxLsn: Lsn;
   readonly maxScn: Scn;
-  /** bounded list, oldest first; the last era is the current one */
+  /** The latest eras, oldest first. The last is the current one. */
   readonly proposalHistory: readonly ProposalEra[];
 }
 
@@ -84,7 +84,7 @@ export interface LogChunk {
   readonly bytes: Uint8Array;
 }
 
-/** Keeps log from `lsn` on from being recycled until released. Named, so that a full disk can say who holds it. */
+/** Keeps log from being recycled until it is released. It has a name, so that a disk-full error can list it. */
 export interface LogHold {
   advance(lsn: Lsn): void;
   release(): void;
@@ -92,9 +92,9 @@ export interface LogHold {
 
 export interface LogTailReader {
   /**
-   * Like `read`, but at once and only from the part of the log that is held in memory: inside a committed listener it
-   * sees what was just committed, so that a follower's socket gets it in the same turn. Undefined when `from` is not in
-   * memory any more; a chunk without bytes at the committed end.
+   * Like `read`, but synchronous and only from memory. Inside a commit listener it sees the newly committed log, so a
+   * standby's socket gets it in the same turn. Returns undefined if `from` is no longer in memory, and an empty chunk
+   * at the committed end.
    */
   readRecent(from: Lsn, bytesMax: number): LogChunk | undefined;
 }
@@ -129,28 +129,28 @@ export interface LogReader {
 /** A log that other replicas have too. */
 export interface ReplicatedLog extends LogReader {
   /**
-   * Committed groups that follow `at`, for log that is recycled here; undefined if no replica that answers has them. Throws
-   * OBS_LOG_BUSY when nobody can know that now.
+   * Fetches the committed groups after `at` from another replica, for log that is recycled here. Returns undefined if
+   * no reachable replica has them, and throws OBS_LOG_BUSY if that cannot be determined now.
    */
   readElsewhere(at: LogPosition): Promise<LogChunk | undefined>;
 }
 
 export type EntryKind =
-  /** page changes of one or more transactions (`codec/redo.ts`) */
+  /** The page changes of one or more transactions (`codec/redo.ts`). */
   | 'redo'
-  /** advances the SCN while a tenant is idle; no body */
+  /** An entry without a body, which advances the SCN while a tenant is idle. */
   | 'keep-alive'
-  /** a role change of the tenant (`codec/role-entry.ts`) */
+  /** A role change of the tenant (`codec/role-entry.ts`). */
   | 'role';
 
 export interface NewEntry {
   readonly kind: EntryKind;
-  /** fragments are concatenated; bodies over the entry limit are split into parts that replay as one */
+  /** The fragments are concatenated. A body over the entry limit is split into parts that replay as one. */
   readonly body: readonly Uint8Array[];
 }
 
 export interface AppendedEntry {
-  /** the entry is committed when the committed end reaches this */
+  /** The entry is committed when the committed end reaches this LSN. */
   readonly endLsn: Lsn;
   readonly scn: Scn;
 }
@@ -163,12 +163,12 @@ export interface LogAppender {
    */
   append(entry: NewEntry): AppendedEntry;
   /**
-   * Resolves when the committed end has reached `lsn`; rejects with OBS_LOG_OUTCOME_UNKNOWN when leadership or the
-   * process's right to the log ended before. Ask in the same turn as `append`, or not at all after a change of role:
-   * another leader's entries may stand at that LSN by then.
+   * Resolves when the committed end has reached `lsn`. Rejects with OBS_LOG_OUTCOME_UNKNOWN if leadership, or the
+   * process's right to the log, ends first. Call in the same turn as `append`: after a role change, another leader's
+   * entries may be at that LSN.
    */
   committed(lsn: Lsn): Promise<void>;
-  /** This replica leads, and nobody else can at this very instant: what it answers now is current. */
+  /** True if this replica leads and no other can at this instant, so that its responses are current. */
   holdsLease(): boolean;
   onCommitted(listener: (end: LogPosition) => void): () => void;
 }
@@ -183,7 +183,7 @@ export interface LogRawWriter {
   rawWrite(chunk: LogChunk): Promise<LogPosition>;
 }
 
-/** The whole of it: what the composition root holds per log stream. */
+/** The full interface of a log stream, which the composition root holds. */
 export interface LogAccess extends LogReader, LogTailReader, LogAppender, LogRawWriter {
   /**
    * Compare-and-set of the access mode; resolves with the new mode version once durable (on a majority).
@@ -191,19 +191,19 @@ export interface LogAccess extends LogReader, LogTailReader, LogAppender, LogRaw
    */
   changeMode(change: { to: AccessMode; expectedModeVersion: number; referenceScn: Scn }): Promise<number>;
   /**
-   * FLASHBACK only: cuts the log behind the last entry group whose SCN is at most `scn` (padding behind it goes too).
-   * Idempotent. Throws OBS_LOG_FLASHBACK_REFUSED below what `advanceBase` was told.
+   * Truncates the log after the last entry group whose SCN is at most `to`, including later padding. Requires FLASHBACK
+   * mode, and is idempotent. Throws OBS_LOG_FLASHBACK_REFUSED below the LSN given to `advanceBase`.
    */
   flashback(to: Scn): Promise<LogPosition>;
   /**
-   * The database file is about to get pages from up to `lsn`, before it is durable up to there. Resolves when the log will never
-   * be cut below it, over restarts too; who opens the database then has to redo at least so much.
+   * Call before the database file receives pages up to `lsn`. Resolves when the log will never be truncated below it,
+   * even after a restart. Recovery must then redo at least that far.
    */
   forbidCutsBelow(lsn: Lsn): Promise<void>;
   /**
-   * The database is durable up to `lsn` (any entry's end): log below it and below every hold may go, and the log is
-   * never cut below it. Tell it at every start too, before anything may cut the log: a crash can come between a
-   * checkpoint and this call.
+   * Reports that the database is durable up to `lsn`, an entry's end. Log below it and below every hold may be
+   * recycled, and the log is never truncated below it. Also call it at every start, before any truncation, because a
+   * crash can come between a checkpoint and this call.
    */
   advanceBase(lsn: Lsn): Promise<void>;
 }

@@ -11,7 +11,7 @@ export class SerialQueue {
     return turn;
   }
 
-  /** Resolves when everything that was given until now has ended; never rejects. */
+  /** Resolves when all tasks submitted so far have ended. Never rejects. */
   get settled(): Promise<unknown> {
     return this.#last;
   }

@@ -6,7 +6,7 @@ import type { ObError } from './errors.ts';
 
 const silences: readonly string[] = ['OBS_PEER_UNREACHABLE', 'OBS_PEER_CLOSED', 'OBS_PEER_TIMEOUT'];
 
-/** Nobody leads the tenant there at this moment. */
+/** These errors mean that the tenant currently has no leader at that site. */
 const leaderless: readonly string[] = ['OBS_PEER_NOT_LEADER', 'OBS_PEER_NOT_READY', 'OBS_ROLE_STOPPED'];
 
 export const isSilence = ({ code }: { readonly code: string }): boolean => silences.includes(code);
@@ -16,8 +16,8 @@ export const isLeaderless = ({ code }: { readonly code: string }): boolean => le
 const weightOf = (error: ObError): number => (isSilence(error) ? 0 : isLeaderless(error) ? 1 : 2);
 
 /**
- * Which answer stands for a site whose servers gave several: one that may lead and does not say so counts for more than those
- * that do not lead, and any of them for more than silence.
+ * Ranks the errors from a site's servers. One from a possible leader outranks one from a non-leader, and any response
+ * outranks none.
  */
 export const tellsMore = (error: ObError, than: ObError | null): boolean =>
   than === null || weightOf(error) > weightOf(than);

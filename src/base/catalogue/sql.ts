@@ -188,7 +188,7 @@ export const sqlErrors = {
     mysql: { number: 1815, sqlState: 'HY000' },
   },
 
-  // --- tenant engine: what SQLite answers, in MySQL's numbers ---
+  // --- tenant engine: SQLite's errors, with MySQL's numbers ---
   OBS_SQL_SYNTAX: {
     kind: 'invalid',
     message: 'You have an error in your SQL syntax: {message}',
