@@ -2,7 +2,7 @@
 import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { defineConfig } from 'vitest/config';
-import { shardTags } from './test/support/shards.ts';
+import { shardOptions } from './test/support/shards.ts';
 
 /** Generous: a slow machine must not fail a test, only a hang. */
 const timeouts = { testTimeout: 300_000, hookTimeout: 120_000, expect: { poll: { timeout: 60_000 } } };
@@ -51,7 +51,7 @@ export default defineConfig({
   test: {
     maxWorkers: '100%',
     projects: projects.map(project => ({
-      test: { pool: 'forks', tags: shardTags, ...timeouts, ...project },
+      test: { pool: 'forks', ...shardOptions, ...timeouts, ...project },
     })),
   },
 });

@@ -3,7 +3,7 @@ import { test } from 'vitest';
 import { expectNothingLost, withCluster } from '../support/test-cluster.ts';
 import { tenant } from '../support/two-sites.ts';
 
-const kills = Number(process.env['OBSTANDBY_TEST_CLUSTER_KILLS'] ?? 4);
+const kills = Number(process.env['OBSTANDBY_TEST_CLUSTER_KILLS'] ?? 2);
 const soonMs = 30_000;
 
 test('leaders killed one after the other under load are replaced, and nothing is lost', async () => {

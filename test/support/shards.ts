@@ -26,11 +26,11 @@ export function inShards<Case>(name: string, cases: readonly Case[], shards = se
 /** The part of `count` repetitions that falls to the selected shards. */
 export const shareOf = (count: number): number => inShards('', Array.from({ length: count })).length;
 
-/** A test tagged `shard2` is skipped unless shard 2 is selected. One tagged `sharded` takes its cases from the functions above. */
-export const shardTags = [
-  { name: 'sharded' },
-  ...allShards.map(shard => ({
-    name: `shard${shard}`,
-    ...(selectedShards().includes(shard) ? {} : { skip: true }),
-  })),
-];
+/**
+ * Options for vitest. A test tagged `shard2` runs only if shard 2 is selected; one tagged `sharded` takes its cases from the
+ * functions above. A filter does the selection, because `test.runIf` would override a tag's `skip`.
+ */
+export const shardOptions = {
+  tags: ['sharded', ...allShards.map(shard => `shard${shard}`)].map(name => ({ name })),
+  tagsFilter: allShards.filter(shard => !selectedShards().includes(shard)).map(shard => `!shard${shard}`),
+};

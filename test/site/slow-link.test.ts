@@ -1,8 +1,8 @@
 /** Log streams whose members are connected by links that carry less than is written. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { must } from '../../../src/base/assert.ts';
-import type { NodeId } from '../../../src/base/scalars.ts';
-import { LogGroup, type Member } from '../../support/log-group.ts';
+import { must } from '../../src/base/assert.ts';
+import type { NodeId } from '../../src/base/scalars.ts';
+import { LogGroup, type Member } from '../support/log-group.ts';
 
 const entryBytes = 1_000_000;
 const limits = { blockBytes: 67_108_864, diskBytesMax: 1_073_741_824 };
