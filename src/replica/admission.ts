@@ -20,7 +20,7 @@ import { leaderPollRetryMs } from './limits.ts';
 
 interface AdmittingReplica {
   readonly log: Pick<LogStream, 'state'>;
-  /** throws while the replica has none */
+  /** Throws while the replica has no engine. */
   readonly engine: TenantEngine;
   readonly apply: FollowerApply;
   readonly leads: boolean;
@@ -31,9 +31,9 @@ interface AdmittingReplica {
 export interface AdmissionOptions {
   readonly replica: AdmittingReplica;
   readonly clock: Clock;
-  /** requests a read index from the leader; null on a single server */
+  /** Requests a read index from the leader. Null on a single server. */
   readonly readIndex: (() => Promise<Lsn | null>) | null;
-  /** the engine has applied log that a flashback has since removed */
+  /** True if the engine has applied log that a flashback has since removed. */
   readonly isTruncated: () => boolean;
   readonly notLeader: () => ObError;
   readonly notOpen: (state: string) => ObError;
@@ -43,7 +43,7 @@ export class Admission {
   readonly #options: AdmissionOptions;
   /** On a single server, an engine that has replayed its log once shows at least what any earlier engine showed. */
   #replayed: TenantEngine | null = null;
-  /** Since when no read index could be had. Statements wait out an election, but are refused at once in a longer outage. */
+  /** The time since which no read index was available. Statements wait out an election, but not a longer outage. */
   #leaderlessSince: MonoMs | null = null;
 
   constructor(options: AdmissionOptions) {

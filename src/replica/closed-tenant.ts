@@ -9,27 +9,27 @@ import { damageStep } from './page-damage.ts';
 
 export interface ClosedTenant {
   readonly record: StoredTenant;
-  /** what it was when it was last open; null when nobody could say */
+  /** The role row from when it was last open, or null if that is unavailable. */
   readonly row: RoleRow | null;
   readonly failure: ObError;
 }
 
-/** Each such try opens the log, and says so. */
+/** Each of these retries opens the log and writes a log line. */
 const costlyRetryMs = 60_000;
 
-/** A full disk gets room, and who did not answer does. */
+/** These failures can clear by themselves: a full disk gets space, and an unreachable node returns. */
 const passingKinds: ReadonlySet<ErrorKind> = new Set(['disk', 'unavailable', 'unknown', 'not-leader']);
 
 /**
- * How long to wait before it is opened again; null for what only a person ends. Damaged or foreign files are left alone: they
- * would be opened while they are being repaired.
+ * Returns the delay before the next attempt to open, or null if an operator must act. Damaged or unknown files are not
+ * retried, because they could be opened in the middle of a repair.
  */
 export function retryMsOf({ code, kind }: ObError): number | null {
   if (code === 'OBS_TENANT_FILE_IN_USE') return leadRetryHopelessMs;
   return passingKinds.has(kind) ? costlyRetryMs : null;
 }
 
-/** Why it did not open and what to do about it, for status of any server. */
+/** Describes the failure and the next step, for the status on any server. */
 export const failureInfo = (tenant: string, failure: ObError): NonNullable<TenantInfo['failure']> => ({
   code: failure.code,
   kind: failure.kind,
@@ -37,13 +37,12 @@ export const failureInfo = (tenant: string, failure: ObError): NonNullable<Tenan
   hint: adviceOn(tenant, failure),
 });
 
-/** What to do about it. */
 export function adviceOn(tenant: string, failure: ObError): string {
   if (failure.code === 'OBS_TENANT_PAGE_DAMAGED') return damageStep(tenant, failure, 'closed');
   const again = `run on its server: obstandby tenant open ${tenant}`;
   if (retryMsOf(failure) === null)
     return `${failure.hint} Its files are unchanged. After repairing them, ${again}`;
-  // Elsewhere the process ends over a disk, and the catalogue says so.
+  // The catalogue's hint assumes that a disk error ended the process, which it does not here.
   const cure = failure.kind === 'disk' ? 'Check the disk and its free space.' : failure.hint;
   return `${cure} The tenant then opens automatically within a minute. To open it immediately, ${again}`;
 }

@@ -18,7 +18,7 @@ export async function untilReadable(
   userTenant: UserTenant,
   { copiedEnd, sourceEnd }: { readonly copiedEnd: Lsn; readonly sourceEnd: Lsn },
   progress: Progress,
-  /** throws to end the wait */
+  /** May throw to end the wait. */
   check: () => Promise<void> = () => Promise.resolve(),
 ): Promise<void> {
   const { apply } = userTenant.replica;

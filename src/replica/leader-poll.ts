@@ -37,7 +37,7 @@ export const guideOp = 'replica.guide';
 const request = z.object({
   tenantId: z.int().min(1).transform(tenantId),
   incarnation: z.string(),
-  /** earlier releases ignore it */
+  /** Earlier releases ignore this field. */
   want: z.literal('last-served').optional(),
 });
 const reply = z.object({
@@ -49,24 +49,24 @@ const reply = z.object({
 });
 const lastServedReply = z.object({ servedAgoMs: z.number().min(0) });
 
-/** A leader whose log fills so much of its share lets go of what nobody here asked for. */
+/** A leader whose log fills this share of its quota releases the retention that it inherited. */
 const keptShareMax = (recycleAtShare + refuseAtShare) / 2;
 
 export interface Guidance {
   readonly keptFrom: Lsn;
   readonly delayMs: number;
-  /** the tenant takes writes there */
+  /** The tenant accepts writes at the leader. */
   readonly serves: boolean;
-  /** the committed end of the log; null outside the lease, and absent from a leader of an earlier release */
+  /** The committed end of the log. It is null outside the lease, and absent from a leader of an earlier release. */
   readonly readIndex?: Lsn | null | undefined;
-  /** the committed end with its closed SCN; absent from a leader of an earlier release */
+  /** The committed end with its closed SCN. A leader of an earlier release omits it. */
   readonly closed?: ClosedEnd | undefined;
 }
 
 /** The part of the guidance that a follower keeps between polls. */
 export type LeaderPolicy = Pick<Guidance, 'keptFrom' | 'delayMs' | 'serves'>;
 
-/** A moment, on both clocks of this node: one stands still while the machine sleeps, the other can be set. */
+/** A time on both clocks of this node. The monotonic one stops during a suspend, and the wall clock can be set. */
 export interface Moment {
   readonly at: MonoMs;
   readonly wall: WallMicros;
@@ -79,15 +79,15 @@ const before = ({ at, wall }: Moment, ms: number): Moment => ({
   wall: wallMicros(wall - ms * 1_000),
 });
 
-/** By the clock that shows more, so that a machine that slept, or whose clock was set, overestimates it. */
+/** Uses the clock that shows more elapsed time, so that a suspend or a clock change overestimates the age. */
 export const ageMs = (clock: Clock, { at, wall }: Moment): number =>
   Math.max(clock.now() - at, Math.abs(clock.wall() - wall) / 1_000);
 
-/** A replica here that can be asked; throws OBS_TENANT_NOT_LEADER when it does not lead. */
+/** A local replica that answers polls. `guidance` throws OBS_TENANT_NOT_LEADER if it does not lead. */
 export interface GuideSource {
   readonly tenant: Pick<ReplicaIdentity, 'incarnation'>;
   guidance(): Guidance;
-  /** null if it knows of no leader that served */
+  /** Null if the replica knows of no leader that served. */
   readonly servedAgoMs: number | null;
 }
 
@@ -114,11 +114,11 @@ export interface LeaderPollOptions {
     'hold' | 'state' | 'onStateChanged' | 'onCommitted' | 'isParked' | 'parkedAsOf' | 'isCutOff' | 'stir'
   >;
   readonly polls: PollScheduler;
-  /** `asked`: it was so then, or later */
+  /** `asked` is the time of the request, so the guidance held then or later. */
   readonly onTold: (told: Guidance, asked: Moment) => void;
-  /** a leader served as primary at that moment: this replica, or the one that it follows while it does not poll */
+  /** Reports a time at which a leader served as primary: this replica, or its leader while it is not polling. */
   readonly onServed: (moment: Moment) => void;
-  /** what this replica tells its followers; null while it does not answer polls */
+  /** Returns what this replica reports to its followers, or null while it does not answer polls. */
   readonly policy: () => LeaderPolicy | null;
 }
 
@@ -160,9 +160,9 @@ export class LeaderPoll {
   #isTold = false;
   #isClosed = false;
   // --- as the leader ---
-  /** the log has led here all the time since */
+  /** The start of this replica's current period as leader. */
   #ledSince: MonoMs | null = null;
-  /** as the followers may know it */
+  /** The policy that the followers may have received. */
   #policy: LeaderPolicy | null = null;
   #unwatchSpace: (() => void) | null = null;
   // --- as a follower ---
@@ -170,16 +170,16 @@ export class LeaderPoll {
   #timer: Timer | null = null;
   #isAsking = false;
   #dueAt = 0;
-  /** the pause after a response: a leader that does not serve may be about to */
+  /** The pause after a response. It is short if the leader is not serving, because it may start soon. */
   #restMs = leaderPollRetryMs;
-  /** since when the leader has not responded */
+  /** The time since which the leader has not responded. */
   #failingSince: MonoMs | null = null;
-  /** counts the log's state changes */
+  /** Counts the log's state changes. */
   #changes = 0;
-  /** the last response, while it holds without further polls */
+  /** The last response, while it holds without further polls. */
   #final: { readonly serves: boolean } | null = null;
 
-  /** Keeps all the log there is until it is told from where on it is needed. */
+  /** Retains the whole log until the leader reports how much is needed. */
   constructor(options: LeaderPollOptions) {
     this.#options = options;
     this.#hold = this.#keep(options.log.state().beginLsn);
@@ -252,7 +252,7 @@ export class LeaderPoll {
     this.#unwatchSpace = null;
   }
 
-  /** For the scheduler. */
+  /** The scheduler calls this periodically. */
   sweep(): void {
     const { host, log, policy, onServed } = this.#options;
     // No follower concludes anything from an expired lease, and a stall must not wake every leader.
@@ -272,7 +272,10 @@ export class LeaderPoll {
     this.#options.log.stir();
   }
 
-  /** The old leader's retention lasts until those who need the log hold it here. A guess, or a full disk, does not wait for that. */
+  /**
+   * Keeps the old leader's retention until standbys and archives hold the log here, unless it is a guess or the disk is
+   * full.
+   */
   #reviewHold(): void {
     if (this.#hold === null || this.#ledSince === null) return;
     const { host, log } = this.#options;
@@ -310,7 +313,7 @@ export class LeaderPoll {
     const changes = this.#changes;
     const wasParked = log.isParked;
     const told = await askLeader(this.#options, leader, leaderPollMs).catch((error: unknown) => {
-      // It leads no more, or not yet, or is gone.
+      // The node is not the leader, or is unreachable.
       if (!isSurvivable(error)) throw error;
       return null;
     });
@@ -319,7 +322,7 @@ export class LeaderPoll {
     if (told === null) {
       this.#failingSince ??= now;
       this.#dueAt = now + Math.min(leaderPollMs, (now - this.#failingSince) / 4);
-      // It keeps its turn meanwhile, so that thousands of followers do not dial a dead server in a loop.
+      // The poll keeps its slot meanwhile, so that thousands of followers do not dial a dead server in a loop.
       return sleep(host.clock, leaderPollRetryMs);
     }
     const { guidance, asked } = told;
@@ -328,13 +331,13 @@ export class LeaderPoll {
     this.#restMs = guidance.serves ? leaderPollMs : Math.min(leaderPollMs, this.#restMs * 2);
     this.#dueAt = now + this.#restMs;
     if (wasParked && changes === this.#changes) this.#final = { serves: guidance.serves };
-    // A leader that was copied may need more of this log than it has room for itself.
+    // A leader that was copied may ask to retain more of this log than its own quota allows.
     const oldest = log.state().maxLsn - host.settings.logDiskBytesMax;
     this.#move(lsn(Math.max(guidance.keptFrom, oldest)));
     onTold(guidance, asked);
   }
 
-  /** Other log may be needed from now on; also older log, where it is still there. */
+  /** Replaces the hold. It may also move back to older log that is still present. */
   #move(from: Lsn | null): void {
     const old = this.#hold;
     this.#hold = from === null ? null : this.#keep(from);

@@ -5,27 +5,27 @@
 import { ObError } from '../base/errors.ts';
 import type { Scn } from '../base/scalars.ts';
 
-/** What exists while a replica leads. */
+/** The services that exist while a replica leads. */
 export interface Leadership {
-  /** The engine is about to be opened for writes, or just was: it is worth waiting for. */
+  /** True while the engine is being opened for writes, so that a statement should wait. */
   readonly isOpening: boolean;
-  /** how old log must be before a follower shows it */
+  /** The minimum age of log before a follower applies it. */
   readonly delayMs: number;
   /** The tenant takes writes here. */
   readonly serves: boolean;
-  /** Why a primary refuses writes, as clients are told; null if it takes them, and on a standby. */
+  /** The error that a closed primary returns for writes. Null if it accepts them, and on a standby. */
   readonly closedBy: ObError | null;
   /** Set if the local data may lack acknowledged commits, as it may until the restart check has passed: strong reads are refused with it. */
   readonly outdated: ObError | null;
   /** The closed SCN of the committed end, if it is not simply the log's. It may be below the SCN of that end. */
   closedScn?(): Scn;
-  /** The term is over, or the replica closes. The engine is demoted after it. */
+  /** Called when the term ends or the replica closes. The engine is demoted afterwards. */
   close(): Promise<void>;
 }
 
 export class LeaderTerm {
   readonly #tenant: string;
-  /** of those who wait now; a term may last for months */
+  /** Holds only the current waiters, because a term may last for months. */
   readonly #waiting = new Set<(error: ObError) => void>();
   #over = false;
 
@@ -49,12 +49,12 @@ export class LeaderTerm {
     this.#waiting.clear();
   }
 
-  /** How many wait now. */
+  /** The number of current waiters. */
   get waiting(): number {
     return this.#waiting.size;
   }
 
-  /** The work's outcome, or OBS_ROLE_STOPPED as soon as the term ends: then nobody hears of the work's. */
+  /** Settles as `work` does, or rejects with OBS_ROLE_STOPPED as soon as the term ends and ignores its outcome. */
   race<Value>(work: Promise<Value>): Promise<Value> {
     return new Promise((resolve, reject) => {
       if (this.#over) {
@@ -81,7 +81,7 @@ export class LeaderTerm {
   }
 }
 
-/** What was begun, and for which term. */
+/** The services that were started, and their term. */
 export interface Led {
   readonly term: LeaderTerm;
   readonly leadership: Leadership;

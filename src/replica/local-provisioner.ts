@@ -25,7 +25,7 @@ export interface LocalProvisionerOptions {
   readonly host: TenantHost;
   readonly registry: TenantRegistry;
   readonly staging: Staging;
-  /** makes the users of a new tenant; the front-end's, since users are its affair */
+  /** Creates the users of a new tenant. The SQL front-end supplies it, since it owns the users. */
   readonly createUsers: (engine: TenantEngine, rootPassword: string) => Promise<void>;
 }
 
@@ -50,11 +50,11 @@ export class LocalProvisioner implements Provisioner {
     await untilWritable(host, userTenant);
     if (autoVacuum) await turnOnAutoVacuum(userTenant.engine);
     await createUsers(userTenant.engine, rootPassword);
-    // From here on the files themselves know that there was a log: one that vanishes is missed, not begun anew.
+    // After this checkpoint the files show that there was a log, so a missing one is an error and is not recreated.
     await userTenant.engine.checkpoint();
   }
 
-  /** The copy is this server's alone; other replicas join it as learners. */
+  /** Only this server gets the copy. Other replicas join it as learners. */
   async copy(
     record: StoredTenant,
     replicaId: number,
@@ -133,8 +133,8 @@ export class LocalProvisioner implements Provisioner {
   }
 
   /**
-   * A tenant may have been removed while this server was copying and could not be told. Asked when its rows are written: a
-   * removal that comes later finds them.
+   * Checks that the tenant was not dropped during the copy while this server was unreachable. Call after its rows are
+   * written, so that a later drop finds them.
    */
   async #mustBeWanted({ id, name }: StoredTenant): Promise<void> {
     const { store } = this.#options.host;

@@ -9,9 +9,9 @@ import { type NodeId, type TenantId, wallMicros } from '../base/scalars.ts';
 import type { ArbitrationNews, ConfigChange } from '../palf/inputs.ts';
 import { nodeShape, tenantShape, versionShape } from '../rpc/node-body.ts';
 
-/** A replica that is to be on a server: enough to make and to open it without asking anybody. */
+/** Describes a replica fully enough to create and open it without contacting another node. */
 export const replicaSpecSchema = z.object({
-  /** above that of every replica of any tenant that was made before */
+  /** The id is above that of every earlier replica of any tenant. */
   replicaId: z.int().min(0),
   tenant: z.object({
     id: tenantShape,
@@ -23,13 +23,13 @@ export const replicaSpecSchema = z.object({
       .transform(value => wallMicros(value)),
     pageBytes: z.int(),
   }),
-  /** the same in all replicas of a log */
+  /** The block size is the same in all replicas of a log. */
   blockBytes: z.int(),
-  /** what an election compares; lower leads rather */
+  /** The election priority. Lower is preferred. */
   priority: z.int(),
   /**
-   * Who takes part in the log that is made now, as far as is known: a voter of a new stream, or a learner, to whom a leader brings its log and all
-   * that has changed since the version that is named: the server may have had a replica of that log before.
+   * The initial membership of the log. The replica is a voter of a new stream, or a learner that a leader brings up to
+   * date with the log and all changes after `since`; the server may have had a replica of that log before.
    */
   birth: z.object({
     members: z.array(nodeShape).min(1),
@@ -41,21 +41,21 @@ export type ReplicaSpec = Readonly<z.output<typeof replicaSpecSchema>>;
 
 export interface LocalReplica {
   readonly tenantId: TenantId;
-  /** 0: made before replicas had numbers */
+  /** 0 for a replica that predates replica ids. */
   readonly replicaId: number;
   readonly blockBytes: number;
-  /** why it did not open; it takes part in nothing then */
+  /** Why the replica failed to open. It then takes part in nothing. */
   readonly failure: TenantInfo['failure'];
-  /** a damaged page of an open replica */
+  /** Set if an open replica has a damaged page. */
   readonly damage?: TenantInfo['failure'];
   state(): LogState;
   /** Throws OBS_LOG_*. */
   changeConfig(change: ConfigChange, expected: ConfigVersion): Promise<ConfigVersion>;
   transfer(to: NodeId): Promise<void>;
   setPriority(priority: number): void;
-  /** The disk is short of room: log that nobody needs goes. */
+  /** Recycles all unneeded log, because disk space is low. */
   recycle(): void;
-  /** what a leader with an arbiter goes by when it degrades and upgrades others */
+  /** Passes on the inputs for a leader's decisions to degrade and upgrade members. */
   inform(news: ArbitrationNews): void;
 }
 
@@ -68,12 +68,12 @@ export interface LocalReplicas {
    * lease or membership changed, since the previous call, and a few of the others in rotation.
    */
   changes(): () => Iterable<TenantId>;
-  /** Makes the files of a replica and opens it. One is there with that id: nothing to do; with a lower one: that one is replaced. */
+  /** Creates and opens a replica. Does nothing if one with that id exists, and replaces one with a lower id. */
   create(spec: ReplicaSpec): Promise<void>;
-  /** Ends the making of that replica from a copy, if it is being made; resolves when nothing is done for it any more. */
+  /** Cancels the copy that is creating this replica, if any, and resolves when it has stopped. */
   endCopy(tenant: TenantId, replicaId: number): Promise<void>;
   /** Closes a replica and removes its files. */
   drop(tenant: TenantId): Promise<void>;
-  /** Gives a replica from before there were numbers its own. */
+  /** Assigns an id to a replica that predates replica ids. */
   number(tenant: TenantId, replicaId: number): Promise<void>;
 }

@@ -5,12 +5,12 @@ import type { ObError } from '../base/errors.ts';
 
 /** What can replace the damaged database. */
 export type DamageSituation =
-  /** other replicas in this cluster */
+  /** The cluster has other replicas. */
   | 'replicated'
-  /** a primary that can still switch over */
+  /** This is a primary that can still switch over. */
   | 'primary'
   | 'standby'
-  /** the only replica, which could not open; it may be a primary */
+  /** The only replica could not open. It may be a primary. */
   | 'closed';
 
 export function damageInfo(tenant: string, damage: ObError, situation: DamageSituation): ReplicaFailure {

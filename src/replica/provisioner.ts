@@ -5,21 +5,21 @@ import { type TenantId, wallMicros } from '../base/scalars.ts';
 import { tenantShape } from '../rpc/node-body.ts';
 import type { StoredTenant } from '../sys/sys-store.ts';
 
-/** Where an operator wants a tenant; null: as the cluster is by default, or as it is. */
+/** The placement that an operator requested. Null means the cluster's default, or no change. */
 export interface TenantPlace {
   readonly locality: string | null;
   readonly primaryZone: string | null;
-  /** whether it uses the arbitration service */
+  /** Whether the tenant uses the arbitration service. */
   readonly arbitration: boolean | null;
 }
 
-/** What a copy is made from, as the operator said it; it may hold a password. */
+/** The source of a copy, as the operator gave it. It may contain a password. */
 export const copyRequestSchema = z.discriminatedUnion('kind', [
-  /** LOG_RESTORE_SOURCE: copied, and followed from then on */
+  /** A LOG_RESTORE_SOURCE, which is copied and then followed. */
   z.object({ kind: z.literal('standby'), source: z.string() }),
-  /** an upload, which becomes a primary on the server that has it */
+  /** An upload, which becomes a primary on the server that has it. */
   z.object({ kind: z.literal('adopt'), id: z.string(), node: z.string(), rootPassword: z.string() }),
-  /** an archive: copied up to an SCN or to its end, and not followed */
+  /** An archive, which is copied up to an SCN or to its end, and not followed. */
   z.object({ kind: z.literal('restore'), from: z.string(), untilScn: z.int().nullable() }),
 ]);
 export type CopyRequest = Readonly<z.output<typeof copyRequestSchema>>;
@@ -39,19 +39,19 @@ export const copyOrderSchema = z.object({
     status: z.enum(['CREATING', 'NORMAL', 'DROPPING']),
   }),
   replicaId: z.int(),
-  /** a CopyRequest */
+  /** An encrypted `CopyRequest`. */
   sealed: z.string(),
 });
 
 export const finishOrderSchema = z.object({
   tenantId: tenantShape,
   autoVacuum: z.boolean().default(false),
-  /** {rootPassword} */
+  /** An encrypted `{rootPassword}`. */
   sealed: z.string(),
 });
 
 export interface Provisioner {
-  /** Resolves when the tenant, which leads here, takes writes and has its users. May be asked again. */
+  /** Resolves when the tenant, which this server leads, accepts writes and has its users. The call is idempotent. */
   finish(tenant: TenantId, rootPassword: string, autoVacuum: boolean): Promise<void>;
   /** Makes the one replica of a tenant from a copy, with its rows in the sys tenant. */
   copy(

@@ -51,7 +51,7 @@ export class ReadIndex {
     }
   }
 
-  /** A leader of an earlier release sends no read index, but reports the same two facts for the root service. */
+  /** A leader of an earlier release sends no read index, but reports the same two values to the root service. */
   async #look(leader: NodeId): Promise<Lsn | null> {
     const { links, tenant } = this.#options;
     const body = { tenantId: tenant.id };

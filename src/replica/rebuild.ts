@@ -39,12 +39,12 @@ const begin = z.object({
   pageBytes: whole,
   history: z.array(z.object({ proposalId: whole.transform(proposalId), startLsn: whole.transform(lsn) })),
 });
-/** the next bytes belong here in the file */
+/** The file offset of the next bytes. */
 const place = z.object({ position: whole });
 const end = z.object({ minimumLsn: whole.transform(lsn), fileBytes: whole });
 
 interface RebuildOptions {
-  /** resolves when the replica closes: the copy ends there, and restarts at the next start */
+  /** Resolves when the replica closes, which ends the copy. It begins again at the next start. */
   readonly closing: Promise<void>;
   /**
    * The log is intact, and counts until the whole copy has arrived. The source may turn out to be damaged too, and two replicas
@@ -54,7 +54,7 @@ interface RebuildOptions {
 }
 
 /**
- * Takes the place of this replica's database and log. Its engine is closed. Throws OBS_NODE_*, OBS_STANDBY_SNAPSHOT_BROKEN,
+ * Replaces this replica's database and log. Its engine must be closed. Throws OBS_NODE_*, OBS_STANDBY_SNAPSHOT_BROKEN,
  * OBS_REPLICA_COPY_NO_ROOM.
  */
 export async function rebuildFrom(
@@ -69,7 +69,7 @@ export async function rebuildFrom(
     tenantId: tenant.id,
     incarnation: tenant.incarnation,
   });
-  // Let go of at its end: the replica may close months later.
+  // The reference is cleared at the end, because the replica may close only months later.
   let running: ByteStream | null = stream;
   void closing.then(() => running?.close());
   try {
@@ -175,7 +175,7 @@ export async function serveCopy(
   const snapshot = await engine.snapshot();
   let hold: LogHold | undefined;
   try {
-    // Log may still be kept for a copy that was given up: that is enough of once, however often a node begins anew.
+    // This replaces any hold left by an abandoned copy, so a node has one hold however often it restarts.
     hold = log.hold(`rebuild of node ${from.nodeId}`, snapshot.startLsn, true);
     await sink.note({
       start: { lsn: snapshot.startLsn, scn: snapshot.startScn, checksum: snapshot.startChecksum },
@@ -201,7 +201,7 @@ export async function serveCopy(
   }
 }
 
-/** Lets go of the log when the replica has what its copy needs, or has not asked for it for long. */
+/** Releases the hold when the replica has the log that its copy needs, or after a timeout. */
 function keepFor(log: LogStream, node: NodeId, needed: number, hold: LogHold, clock: Clock): void {
   const deadline = clock.now() + rebuildHoldMs;
   const watch = (): void => {

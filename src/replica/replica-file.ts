@@ -16,9 +16,9 @@ const formatVersion = 1;
 const schema = replicaSpecSchema.extend({
   format: z.literal('obstandby-replica'),
   version: z.literal(formatVersion),
-  /** MAKING, DROPPING: a start removes what is left of it */
+  /** A start removes the remains of a replica that is MAKING or DROPPING. */
   state: z.enum(['MAKING', 'HERE', 'DROPPING']),
-  /** its log was made: one that is gone is missed, not begun anew (a voter that forgot what it promised would be two) */
+  /** The log was created, so a missing one is an error: a voter that forgot its promises could vote twice. */
   hasLog: z.boolean(),
 });
 const versionSchema = z.object({ format: z.literal('obstandby-replica'), version: z.int() });
@@ -63,15 +63,15 @@ export async function writeReplicaFile(disk: Disk, dataDirectory: string, file: 
 }
 
 /**
- * For a disk that has no room to write down that a replica is being removed, which is when its room is wanted: without its
- * log nobody opens it, and the order to remove it comes again. Only for one that is closed.
+ * Marks a closed replica for removal when the disk is too full to record that. Without its log it cannot be opened, and
+ * the root service repeats the drop.
  */
 export async function hideLog(disk: Disk, dataDirectory: string, id: TenantId): Promise<void> {
   const { log } = tenantPaths(dataDirectory, id);
   if ((await disk.list(log)).length > 0) await disk.rename(log, `${log}.dropped`);
 }
 
-/** Removes all of a replica, `replica.json` last: a crash in between leaves what says that the rest has to go. */
+/** Removes a replica's files. `replica.json` goes last, so that after a crash it still shows the unfinished removal. */
 export async function eraseReplica(disk: Disk, dataDirectory: string, id: TenantId): Promise<void> {
   const { directory } = tenantPaths(dataDirectory, id);
   const file = pathOf(dataDirectory, id);
@@ -92,7 +92,7 @@ export async function requireLog(disk: Disk, dataDirectory: string, file: Replic
     throw new ObError('OBS_REPLICA_LOG_MISSING', { tenant: file.tenant.name, path: log });
 }
 
-/** What the system says of one replica keeps no other one from opening. */
+/** Converts a system error to a catalogued one, so that one unreadable replica does not block the others. */
 const readable = <T>(path: string, read: Promise<T>): Promise<T> =>
   read.catch((error: unknown) => {
     const why = codeOf(error);

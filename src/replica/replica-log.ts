@@ -11,35 +11,35 @@ import { tenantPaths } from './tenant-paths.ts';
 export const sysLogStream: LogStreamId = logStreamId(1);
 export const userLogStream: LogStreamId = logStreamId(1001);
 
-/** What a replica is of: all it takes to open it again. */
+/** The tenant that a replica belongs to, which is enough to reopen it. */
 export type ReplicaIdentity = Pick<StoredTenant, 'id' | 'name' | 'incarnation' | 'pageBytes'>;
 
-/** Where the log of a copied tenant begins, and what its copy knows of the history before. */
+/** Where the log of a copied tenant begins, and the history before that. */
 export interface InitialReplicaLog {
   readonly position: LogPosition;
-  /** the copied file holds changes up to here */
+  /** The copied file holds changes up to this LSN. */
   readonly checkpointLsn: Lsn;
   readonly proposalHistory: readonly ProposalEra[];
   readonly blockBytes: number;
 }
 
-/** Of a log that is made now. */
+/** The initial settings of a new log. */
 export interface ReplicaBirth {
-  /** who takes part */
+  /** The initial membership. */
   readonly birth: {
     readonly members: readonly NodeId[];
     readonly learners: readonly NodeId[];
-    /** the version agreed on when it joins others */
+    /** The agreed version, if the replica joins an existing stream. */
     readonly since?: ConfigVersion | undefined;
   };
-  /** the same in all replicas */
+  /** The block size is the same in all replicas. */
   readonly blockBytes: number;
-  /** what an election compares until somebody says otherwise; lower leads rather */
+  /** The initial election priority. Lower is preferred. */
   readonly priority: number;
 }
 
 export interface ReplicaLogOptions {
-  /** of a log that is made now and does not begin at LSN 0 */
+  /** Set for a new log that does not begin at LSN 0. */
   readonly initial?: InitialReplicaLog;
   readonly birth?: ReplicaBirth;
   readonly onRole?: (change: RoleChange) => void;
@@ -96,7 +96,7 @@ export function openReplicaLog(
   });
 }
 
-/** Opens the log of a user tenant that is being made here: nobody else takes part in it yet. */
+/** Opens the log of a user tenant that is being created here, and has no other replica yet. */
 export const openUserLog = (
   host: ReplicaHost,
   tenant: Pick<ReplicaIdentity, 'id' | 'incarnation' | 'name'>,

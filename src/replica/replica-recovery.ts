@@ -98,7 +98,7 @@ export class ReplicaRecovery {
     const engine = this.#engine;
     if (engine.failure === 'corrupt') {
       if (this.hasPeers) await this.requestRebuild();
-      // The only replica goes on serving what it has, which is a prefix of the history.
+      // The only replica keeps serving what it has, which is a prefix of the history.
       else engine.failure = null;
       return;
     }

@@ -35,7 +35,7 @@ export interface ReplicaSetOptions {
 export class ReplicaSet implements LocalReplicas {
   readonly #options: ReplicaSetOptions;
   #sys: { file: ReplicaFile; readonly sysTenant: SysTenant } | null = null;
-  /** what is done with the replica of the sys tenant, one thing at a time: orders come while it is being opened */
+  /** Serializes work on the sys tenant's replica, because commands can arrive while it is being opened. */
   readonly #turns = new SerialQueue();
   #isClosed = false;
 
@@ -43,14 +43,13 @@ export class ReplicaSet implements LocalReplicas {
     this.#options = options;
   }
 
-  /** Null where the sys tenant has no replica. */
+  /** Null if this server has no replica of the sys tenant. */
   get sys(): SysTenant | null {
     return this.#sys?.sysTenant ?? null;
   }
 
   /**
-   * Opens the replica of the sys tenant that is here; `first`: of one that is made now, because its cluster was made with it
-   * or it is a server of its own.
+   * Opens the local replica of the sys tenant. `first` describes the one to create on a bootstrap or standalone server.
    */
   openSys(first: ReplicaSpec | null): Promise<void> {
     return this.#inTurn(() => this.#openFirst(first));
@@ -60,7 +59,7 @@ export class ReplicaSet implements LocalReplicas {
     const { cluster, disk, dataDirectory, logger } = this.#options.host;
     const known = await readReplicaFile(disk, dataDirectory, sysTenantId);
     if (known !== null) {
-      // What is left of one that was removed goes; whoever removed it may order another one.
+      // The remains of a removed replica are erased. The root service may request a new one.
       if (known.state === 'HERE') await this.#openSys(known);
       else await this.#eraseSys();
       return;
@@ -73,7 +72,7 @@ export class ReplicaSet implements LocalReplicas {
     if (first === null) return;
     const { log } = tenantPaths(dataDirectory, sysTenantId);
     const hasLog = (await disk.list(log)).length > 0;
-    // Only once: a voter that lost its log does not begin anew under its old name (C4).
+    // It is created only once: a voter that lost its log must not start over under its old name (C4).
     if (mark === 'made' && (cluster !== null || !hasLog)) {
       const missing = new ObError('OBS_REPLICA_LOG_MISSING', { tenant: 'sys', path: log });
       if (cluster === null) throw missing;
@@ -154,7 +153,7 @@ export class ReplicaSet implements LocalReplicas {
     await this.#write(this.#sys.file);
   }
 
-  /** Waits for what is being done; what would be begun later is refused with OBS_SERVER_CLOSING. */
+  /** Waits for running work. Later work is refused with OBS_SERVER_CLOSING. */
   async close(): Promise<void> {
     this.#isClosed = true;
     await this.#options.registry.closeAll();
@@ -170,7 +169,7 @@ export class ReplicaSet implements LocalReplicas {
     });
   }
 
-  /** Says that a replica of the sys tenant was made here, and whether it was removed again; outlives its directory. */
+  /** This file records that a sys replica was created here, and whether it was removed. It outlives the replica. */
   get #markPath(): string {
     return join(this.#options.host.dataDirectory, 'tenants', 'sys.made');
   }
@@ -187,7 +186,7 @@ export class ReplicaSet implements LocalReplicas {
     await this.#options.host.disk.replaceFile(this.#markPath, Buffer.from(text));
   }
 
-  /** Its `replica.json` is there. Before it can promise anything it is noted that it was here. */
+  /** Opens a replica whose `replica.json` exists. The mark is written before it can promise anything. */
   async #openSys(file: ReplicaFile): Promise<void> {
     const { disk, dataDirectory } = this.#options.host;
     await this.#writeMark('made');
@@ -240,7 +239,7 @@ function openReplica(id: TenantId, replicaId: number, replica: TenantReplica): L
   };
 }
 
-/** One that did not open, or not yet: it takes part in nothing. */
+/** Stands in for a replica that is not open, and takes part in nothing. */
 function closedReplica(file: ReplicaFile, failure: ObError | null): LocalReplica {
   const nothing = { lsn: lsn(0), scn: scn(0), checksum: 0 };
   const state: LogState = {

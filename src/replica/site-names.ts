@@ -7,7 +7,7 @@ import { isSameSite } from '../standby/site-address.ts';
 import { siteNamesMax } from './limits.ts';
 
 export class SiteNames {
-  /** least recently seen first */
+  /** Ordered with the least recently seen first. */
   readonly #sites = new Map<string, { readonly name: string; readonly addresses: readonly NetAddress[] }>();
 
   /** `name` is the site's cluster name, and `addresses` are where this server reached it. */

@@ -15,7 +15,7 @@ import { leadRetryMs } from './limits.ts';
 import { type ReplicaBirth, type ReplicaIdentity, sysLogStream } from './replica-log.ts';
 import { TenantReplica } from './tenant-replica.ts';
 
-/** What the leader does besides its tables. */
+/** The leader's work besides its tables. */
 interface SysWork {
   stop(): Promise<void>;
 }
@@ -25,15 +25,15 @@ export interface SysTenantOptions {
   readonly tenant: ReplicaIdentity;
   readonly birth: ReplicaBirth;
   readonly box: SecretBox;
-  /** makes the first users of a new sys tenant; nothing to do when there are any */
+  /** Creates the first users of a new sys tenant. Does nothing if there are any. */
   readonly createUsers: (engine: TenantEngine) => Promise<void>;
   /** The root service waits for this, because it begins with this server's replicas. The tables do not. */
   readonly replicasOpened: Promise<void>;
-  /** begins the root service; tried again while the leadership lasts */
+  /** Starts the root service. It is retried while the term lasts. */
   readonly work: (parts: {
     readonly engine: TenantEngine;
     readonly store: SysStore;
-    /** the proposal of this leadership */
+    /** The proposal of this term. */
     readonly epoch: number;
   }) => Promise<SysWork>;
 }
@@ -45,7 +45,7 @@ export class SysTenant {
     this.replica = replica;
   }
 
-  /** Recovers the replica; one that is alone leads when this resolves. */
+  /** Recovers the replica. On a standalone server it is the leader when this resolves. */
   static async open(options: SysTenantOptions): Promise<SysTenant> {
     const { host, tenant, birth } = options;
     const lead = (replica: TenantReplica, term: LeaderTerm): Promise<SysLeadership> =>
@@ -53,7 +53,7 @@ export class SysTenant {
     return new SysTenant(await TenantReplica.open({ host, tenant, birth, stream: sysLogStream, lead }));
   }
 
-  /** The tables, while the sys tenant leads here; else null. */
+  /** The tables while this server leads the sys tenant, and otherwise null. */
   get store(): SysStore | null {
     const { leadership } = this.replica;
     return leadership instanceof SysLeadership ? leadership.store : null;

@@ -21,7 +21,7 @@ import {
 import type { TenantLeader } from './leader/tenant-leader.ts';
 import type { UserTenant } from './user-tenant.ts';
 
-/** Of a replica that does not lead: what it knows itself, which is neither the role's row nor who pulls from the leader. */
+/** A replica that does not lead reports only its own state, without the role row or the leader's standbys. */
 export function tenantInfo(host: TenantHost, userTenant: UserTenant): TenantInfo {
   const { leadership, replica } = userTenant;
   const info = leadership === null ? replicaInfo(userTenant) : leaderInfo(host, userTenant, leadership);
@@ -36,7 +36,7 @@ function leaderInfo(host: TenantHost, userTenant: UserTenant, leadership: Tenant
   const { role, pull, archive } = leadership;
   const { row, writesRefused } = role.view();
   const state = log.state();
-  // one that is opened anew is shown with what it had
+  // An engine that is being reopened is shown with its last position.
   const applied = replica.apply.applied;
   const {
     appliedLsn = applied.lsn,
@@ -94,7 +94,7 @@ function leaderInfo(host: TenantHost, userTenant: UserTenant, leadership: Tenant
             syncStatus: pull.source === null ? 'NOT AVAILABLE' : (status?.status ?? 'NOT AVAILABLE'),
             comment:
               pull.source === null ? 'no log restore source is set' : (status?.comment ?? 'not pulling'),
-            // What a fenced tenant was told when it last was a standby says nothing of the primary of today.
+            // A fenced tenant's lag from its last time as a standby says nothing about the current primary.
             lag: row.fenced === null ? (status?.lag ?? unknownLag) : unknownLag,
           }
         : null,
@@ -152,13 +152,13 @@ function replicaInfo({ record, log, replica }: UserTenant): TenantInfo {
   };
 }
 
-/** Writes are refused for want of room, or commits wait for this disk: their clients hear nothing. */
+/** Explains why writes are refused for lack of space, or why commits wait for this disk without an error. */
 function stuckText({ isStuck, noRoom }: LogState): string | null {
   if (noRoom !== null) return `the log disk is full: ${noRoom}`;
   return isStuck ? 'a log write has not completed: the disk is full or unresponsive' : null;
 }
 
-/** Of a tenant whose replicas cannot be read. */
+/** The defaults for a tenant whose replicas cannot be read. */
 const nothingKnown = {
   role: 'STANDBY',
   switchoverStatus: 'NORMAL',
@@ -184,7 +184,7 @@ const nothingKnown = {
   followers: [],
 } as const satisfies Partial<TenantInfo>;
 
-/** The picture of a tenant that did not open: who it is, what it was, and why it does not serve. */
+/** The status of a tenant that failed to open: its identity, its last role and the failure. */
 export function closedTenantInfo({ record, row, failure }: ClosedTenant): TenantInfo {
   const told = failureInfo(record.name, failure);
   return {
@@ -209,7 +209,7 @@ export function closedTenantInfo({ record, row, failure }: ClosedTenant): Tenant
   };
 }
 
-/** The picture of a tenant of this cluster of which no server tells: those that hold it are down, or have just started. */
+/** The status of a tenant that no server reports, because its servers are down or have just started. */
 export const silentTenantInfo = ({
   tenantId,
   name,
@@ -245,7 +245,7 @@ function refusalText({ local }: TenantLeader, decided: string | null): string | 
   return local.writable ? null : 'the tenant is opening';
 }
 
-/** A primary that is about to take writes, without anybody's help. */
+/** True for a primary that is about to accept writes without an operator's help. */
 function isSettling({ local, role }: TenantLeader): boolean {
   const view = role.view();
   if (view.writesRefused !== null) return isConfirming(view);
@@ -301,7 +301,7 @@ function archiveInfo(leadership: TenantLeader): TenantInfo['archive'] {
     roundId: status?.round?.roundId ?? 0,
     pieceId: status?.round?.usedPieceId ?? 0,
     checkpointScn: status?.checkpointScn ?? scn(0),
-    // Where there should be an archiver and is none, all counts as behind.
+    // If an archiver should be running but is not, all log counts as unarchived.
     archivedLsn: status?.archivedLsn ?? (isFailing ? lsn(0) : null),
     comment: status?.comment ?? (dest.enabled ? problem || idle : ''),
     ...(fault === null ? {} : { fault }),

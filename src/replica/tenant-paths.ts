@@ -5,7 +5,7 @@ import { databasePath } from '../tenant/database-path.ts';
 
 export interface TenantPaths {
   readonly directory: string;
-  /** holds the SQLite database and its checkpoint record; owned by the tenant's worker once the engine is open */
+  /** Holds the SQLite database and its checkpoint record. The tenant's worker owns it once the engine is open. */
   readonly database: string;
   readonly databaseFile: string;
   readonly log: string;

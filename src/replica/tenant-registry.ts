@@ -42,9 +42,9 @@ const startingPriority = 1_000;
 /** A replica here, open or not. */
 export interface RegisteredReplica {
   readonly file: ReplicaFile;
-  /** undefined for one that did not open, or is being opened */
+  /** Undefined if the replica failed to open, or is being opened. */
   readonly userTenant: UserTenant | undefined;
-  /** why it did not open */
+  /** Why it failed to open. */
   readonly failure: ObError | null;
 }
 
@@ -52,7 +52,7 @@ export interface RegisteredReplica {
 interface Copying {
   readonly replicaId: number;
   readonly abort: AbortController;
-  /** resolves when nothing is done for it any more */
+  /** Resolves when the copy has stopped. */
   readonly ended: Promise<void>;
 }
 
@@ -62,15 +62,15 @@ export class TenantRegistry {
   readonly #opening = new Set<TenantId>();
   readonly #closed = new Map<TenantId, ClosedTenant>();
   readonly #files = new Map<TenantId, ReplicaFile>();
-  /** who has the name now */
+  /** Maps each name to the tenant that has it now. */
   readonly #ids = new Map<string, TenantId>();
   readonly #busy = new Set<TenantId>();
   readonly #copying = new Map<TenantId, Copying>();
-  /** what is being done with replicas and their files */
+  /** The running operations on replicas and their files. */
   readonly #steps = new Set<Promise<unknown>>();
-  /** of the next try, or the one that is being made, of closed ones that may open by now; null where there are none */
+  /** The timer of the next or current retry of closed replicas, or null if there is none to retry. */
   #retry: Timer | null = null;
-  /** the closed one that is being tried again by itself */
+  /** The closed replica that is being retried automatically. */
   #retried: { readonly id: TenantId; readonly ended: Promise<void> } | null = null;
   readonly #changeListeners: ((id: TenantId) => void)[] = [];
   readonly #commitListeners: ((id: TenantId) => void)[] = [];
@@ -84,7 +84,7 @@ export class TenantRegistry {
     return [...this.#tenants.values()];
   }
 
-  /** Of all replicas, open or not. The iterator stays valid while replicas come and go. */
+  /** Returns the ids of all replicas, open or not. The iterator stays valid while replicas come and go. */
   ids(): MapIterator<TenantId> {
     return this.#files.keys();
   }
@@ -152,7 +152,7 @@ export class TenantRegistry {
     return id === undefined ? undefined : this.#closed.get(id);
   }
 
-  /** Why a tenant whose replica is here cannot be found; undefined when it can, or is not here. */
+  /** Explains why a local replica's tenant is unavailable. Undefined if it is available, or has no replica here. */
   absence(name: string): ObError | undefined {
     const id = this.#ids.get(name);
     if (id === undefined) return undefined;
@@ -162,11 +162,11 @@ export class TenantRegistry {
   }
 
   /**
-   * Opens every replica that is here; one that does not open is kept as closed. What a crash left half made, or half
-   * removed, is removed: nobody was told it existed.
+   * Opens every local replica, and lists those that fail as closed. A replica that a crash left partly created or
+   * partly removed is erased; it was never reported to exist.
    */
   async openAll(): Promise<void> {
-    // Orders may come before this is done: what they are about is theirs, and what is opened here they may not touch yet.
+    // Commands may arrive meanwhile. Their replicas are skipped here, and the others are marked busy.
     const files = (await this.#filesHere()).filter(({ tenant: { id } }) => !this.#isTaken(id));
     for (const file of files) {
       this.#learn(file);
@@ -200,14 +200,14 @@ export class TenantRegistry {
   }
 
   /**
-   * Makes a replica and opens it; an older one of that tenant is removed before. Throws why it does not open: then it is
-   * removed again, since one that is here counts as made.
+   * Creates and opens a replica, after removing any older one of that tenant. If it fails to open, it is removed and
+   * the error is thrown, because an existing replica counts as created.
    */
   async create(spec: ReplicaSpec): Promise<void> {
     const { id } = spec.tenant;
     if (this.#files.has(id)) await this.drop(id);
     await this.#alone(spec, async () => {
-      // What nobody can say anything of is no part of the new one.
+      // Unidentified files in the directory must not become part of the new replica.
       const { disk, dataDirectory } = this.#host;
       if ((await disk.list(tenantPaths(dataDirectory, id).directory)).length > 0) await this.#erase(id);
       const file: ReplicaFile = { ...spec, state: 'HERE', hasLog: false };
@@ -222,7 +222,7 @@ export class TenantRegistry {
     });
   }
 
-  /** Throws why a replica that was just made is closed. A disk that has no room for one more ends no server. */
+  /** Throws the reason why a new replica is closed. A disk without space for it is not fatal to the server. */
   #mustBeOpen(id: TenantId): void {
     const closed = this.#closed.get(id);
     if (closed === undefined) return;
@@ -233,8 +233,8 @@ export class TenantRegistry {
   }
 
   /**
-   * Makes the files of a replica that begins with a copy: `make` leaves its database and its log, and says what they turned
-   * out to be. It is removed again if that fails, or if it is dropped meanwhile: then `make` is told by its signal, and ends soon.
+   * Creates a replica from a copy. `make` writes its database and log, and returns their identity. The replica is
+   * removed if that fails, or if it is dropped meanwhile, in which case `make` is aborted by its signal.
    */
   async adopt(
     spec: ReplicaSpec,
@@ -248,7 +248,7 @@ export class TenantRegistry {
       this.#copying.set(id, { replicaId: spec.replicaId, abort, ended });
       await this.#step(() => this.#write({ ...spec, state: 'MAKING', hasLog: false }));
       try {
-        // Takes hours: whoever closes does not wait for it, and the next start removes what it left.
+        // This can take hours, so a shutdown does not wait for it. The next start removes its remains.
         const made = await make(signal);
         signal.throwIfAborted();
         const file: ReplicaFile = {
@@ -278,7 +278,7 @@ export class TenantRegistry {
     return must(this.#tenants.get(id), 'a replica that has just opened');
   }
 
-  /** Ends the making of a replica from a copy, if that one is being made; resolves when it is. */
+  /** Cancels the copy that is creating this replica, if any, and resolves when it has stopped. */
   async endCopy(id: TenantId, replicaId: number): Promise<void> {
     const copying = this.#copying.get(id);
     if (copying?.replicaId !== replicaId) return;
@@ -303,13 +303,13 @@ export class TenantRegistry {
     });
   }
 
-  /** Gives a replica from before there were numbers its own. */
+  /** Assigns an id to a replica that predates replica ids. */
   async number(id: TenantId, replicaId: number): Promise<void> {
     const file = this.#files.get(id);
     if (file !== undefined) await this.#write({ ...file, replicaId });
   }
 
-  /** Waits for what is being done; what would be begun later is refused with OBS_SERVER_CLOSING. */
+  /** Waits for running work. Later work is refused with OBS_SERVER_CLOSING. */
   async closeAll(): Promise<void> {
     this.#isClosed = true;
     this.#retry?.cancel();
@@ -320,7 +320,7 @@ export class TenantRegistry {
 
   // --- opening ---
 
-  /** Opens a replica, or notes why it stays closed. A broken invariant is thrown: the process ends over it. */
+  /** Opens a replica, or records why it stays closed. A broken invariant is rethrown, and ends the process. */
   async #open(file: ReplicaFile): Promise<void> {
     const { cluster, disk, dataDirectory, logger } = this.#host;
     const { id, name } = file.tenant;
@@ -329,7 +329,7 @@ export class TenantRegistry {
     this.#opening.add(id);
     try {
       await requireLog(disk, dataDirectory, file);
-      // Its engine would say the same. Where no other replica needs its log meanwhile, that is not opened for it at every try.
+      // The engine would fail the same way. If no other replica needs the log, this avoids opening it at every retry.
       if (cluster === null) refuseForeignHolders(databasePath(tenantPaths(dataDirectory, id).directory));
       const userTenant = await UserTenant.open(this.#host, record, file);
       if (before !== undefined) logger.info({ tenant: name }, 'tenant opened after an earlier failure');
@@ -363,12 +363,12 @@ export class TenantRegistry {
     });
   }
 
-  /** One after the other: what keeps many of them closed is mostly the same for all. */
+  /** Retries one replica at a time, because many closed replicas usually share one cause. */
   async #retryAll(): Promise<void> {
     for (const { record, failure } of this.closed) {
       const { id } = record;
       const file = this.#files.get(id);
-      // An order may be about it, or may have been meanwhile.
+      // A command may be working on it, or may have changed it meanwhile.
       const isWanted = file !== undefined && this.#closed.has(id) && !this.#busy.has(id);
       if (this.#isClosed || !isWanted || retryMsOf(failure) === null) continue;
       const ended = this.#alone(file, () => this.#open(file));
@@ -380,12 +380,12 @@ export class TenantRegistry {
     this.#retryLater();
   }
 
-  /** A try that nobody asked for is no reason to refuse an order. */
+  /** Waits for an automatic retry, which must not cause a command to be refused. */
   async #untilRetried(id: TenantId): Promise<void> {
     if (this.#retried?.id === id) await this.#retried.ended;
   }
 
-  /** Asked of this server's own tables alone: a replica that does not open waits for nobody. */
+  /** Reads only a standalone server's own tables, so that a failed open never waits for another server. */
   async #lastRow(id: TenantId): Promise<RoleRow | null> {
     if (this.#host.cluster !== null) return null;
     return this.#host.store.role(id).catch((error: unknown) => {
@@ -394,7 +394,7 @@ export class TenantRegistry {
     });
   }
 
-  /** What the directories say, those of an older version completed from this server's own tables. */
+  /** Reads the replica files. Those of an older release are completed from this server's own tables. */
   async #filesHere(): Promise<ReplicaFile[]> {
     const { cluster, disk, dataDirectory, logger, store } = this.#host;
     const old = new Map((cluster === null ? await store.tenants() : []).map(row => [row.id, row]));
@@ -419,7 +419,7 @@ export class TenantRegistry {
     return files;
   }
 
-  /** An order is about it, or has been. */
+  /** True if a command is working on the replica, or has already opened it. */
   #isTaken(id: TenantId): boolean {
     return this.#busy.has(id) || this.#tenants.has(id) || this.#closed.has(id);
   }
@@ -491,7 +491,7 @@ export class TenantRegistry {
     }
   }
 
-  /** One change at a time of each tenant. */
+  /** Allows one change to each tenant at a time. */
   async #reserve(
     { tenant: { id, name } }: Pick<ReplicaSpec, 'tenant'>,
     work: () => Promise<void>,

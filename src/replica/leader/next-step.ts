@@ -15,51 +15,51 @@ import { restartStep } from './restart-step.ts';
 export interface TenantSituation {
   readonly name: string;
   readonly view: RoleView;
-  /** the log restore source; null when none is set */
+  /** The log restore source, or null if none is set. */
   readonly source: SourceSituation | null;
-  /** this site has heard of a primary of this history at some time */
+  /** This site has had contact with a primary of this history at some time. */
   readonly hasHeard: boolean;
   readonly unarchived: Unarchived | null;
-  /** sites that pull from here, or lately did */
+  /** The sites that pull from here, or recently did. */
   readonly followers: readonly FollowerSituation[];
 }
 
 interface FollowerSituation {
   readonly site: string;
   readonly address: string | null;
-  /** as whom it logs in here: its users are the same */
+  /** The user that it logs in as. Both sites have the same users. */
   readonly user: string;
-  /** the tenant's name there */
+  /** The tenant's name at that site. */
   readonly localTenant: string;
 }
 
 interface SourceSituation {
-  /** `host:port` of each server that was named, or told by the others; none of an archive alone */
+  /** The `host:port` of each configured or reported server. Empty if the source is only an archive. */
   readonly addresses: readonly string[];
-  /** `user@tenant` there; null of an archive alone */
+  /** The remote `user@tenant`, or null if the source is only an archive. */
   readonly user: string | null;
-  /** its archive, without keys */
+  /** The source's archive location, without credentials. */
   readonly location: string | null;
-  /** null while nothing is pulled */
+  /** Null while the tenant does not pull. */
   readonly status: SyncStatus | null;
-  /** the error behind that */
+  /** The error behind that status. */
   readonly problem: ErrorCode | null;
-  /** since it was last heard; null: never */
+  /** The time since the last contact, or null if there was none. */
   readonly silentMs: number | null;
 }
 
-/** A source that says nothing for less may be restarting. */
+/** A source that is silent for less than this may only be restarting. */
 const silenceMs = 30_000;
 
-/** Log that nobody archives since this site is primary, although one before it did. */
+/** Log that has not been archived since this site became primary, although an earlier primary archived. */
 interface Unarchived {
   readonly archive: string;
   readonly since: Lsn;
 }
 
 /**
- * The archive that the log had before this site opened it. `followed`: that of the log it followed as a standby, which may be
- * older than the primary before this one, for one that did not archive hands on the name.
+ * Returns the archive from before this site's promotion. `followed` is the one reported to it as a standby. It may
+ * predate the previous primary, because a primary that does not archive passes the name on.
  */
 export const archiveBefore = (
   { opening }: Pick<RoleRow, 'opening'>,
@@ -67,7 +67,7 @@ export const archiveBefore = (
 ): string | null =>
   opening === null || opening.kind === 'bootstrap' ? null : (opening.archiveBefore ?? followed);
 
-/** Of a site without a destination. */
+/** Applies only to a site without an archive destination. */
 export function unarchivedSince(
   row: Pick<RoleRow, 'role' | 'opening'>,
   followed: string | null,
@@ -77,25 +77,25 @@ export function unarchivedSince(
   return { archive, since: row.opening.cut.lsn };
 }
 
-/** Who to log in as at a site: what it is known to call the tenant, or what the source does. */
+/** Returns the login for a site, using its own name for the tenant if known, and otherwise the source's. */
 function userAt({ name, source, followers }: TenantSituation, site: string | undefined): string {
   const follower = followers.find(each => each.site === site);
   if (follower !== undefined) return `${follower.user}@${follower.localTenant}`;
   return source?.user ?? `root@${name}`;
 }
 
-/** The options of a source over the network. Its password is known to people alone. */
+/** Formats the options of a network source. The operator must supply the password. */
 const sourceOptions = (from: string, user: string): string =>
   `--from ${shellWord(from)} --user ${shellWord(user)} --password-file FILE`;
 
 const locationOption = (source: SourceSituation | null): string =>
   source === null || source.location === null ? '' : ` --location ${shellWord(source.location)}`;
 
-/** Several addresses have `;` between them, which would end the command. */
+/** Quotes a shell word. The `;` between addresses would otherwise end the command. */
 const shellWord = (text: string): string =>
   /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", String.raw`'\''`)}'`;
 
-/** Null where nobody is needed. */
+/** Returns null if no operator is needed. */
 export function nextStep(situation: TenantSituation): string | null {
   const { name, view, source, hasHeard, unarchived, followers } = situation;
   const { row, running, writesRefused } = view;
@@ -131,7 +131,7 @@ export function nextStep(situation: TenantSituation): string | null {
   }
   const { sealed } = row;
   if (source !== null && sealed === null) return pullStep(situation, source) ?? unfencedStep(situation);
-  // A copy is a tenant of its own: it has no primary anywhere.
+  // A restored copy is a separate tenant, which has no primary.
   if (sealed === null && !hasHeard && row.recoveryUntilScn !== scnUnlimited)
     return `This is a restored copy. Open it for writes: obstandby failover ${name}`;
   const from = addressOf(sealed?.target?.site, sealed?.target?.address ?? row.primary?.address);
@@ -139,13 +139,13 @@ export function nextStep(situation: TenantSituation): string | null {
   const follow = `obstandby standby source ${name} ${sourceOptions(from, user)}${locationOption(source)}`;
   if (sealed === null)
     return `Set the primary as the source: ${follow} (after @, use the name of the tenant at the primary)`;
-  // Nobody tells this site that another one has opened on a seal that the archive decides about.
+  // If the archive decides, this site is not notified when another one opens on the seal.
   if (sealed.arbiter === 'archive')
     return (
       `The log is sealed for a switchover. If no site is primary yet, run obstandby switchover ${name} --to-primary at the standby site; ` +
       `or undo it: obstandby rollback ${name}. Once another site is primary, run here: ${follow}`
     );
-  // The source of a site that was a standby before is still there.
+  // A site that used to be a standby still has its source.
   const then = source !== null ? '' : `, then run here: ${follow}`;
   return (
     `The log is sealed for a switchover. Run obstandby switchover ${name} --to-primary at the standby site${then}; ` +
@@ -177,13 +177,13 @@ function unfencedStep({ name, view, source }: TenantSituation): string | null {
   );
 }
 
-/** Of a standby that does not get its log, and will not without a person. */
+/** Returns the step for a standby that gets no log and will not recover without an operator. */
 function pullStep(situation: TenantSituation, source: SourceSituation): string | null {
   const { name, view } = situation;
   const { addresses, status, problem, silentMs } = source;
   const { primary } = view.row;
   const known = primary?.address ?? null;
-  // The site that is followed is asked already; another one may be primary.
+  // The current source is already being tried, so suggest only a different known primary.
   const other = known !== null && !addresses.some(each => known.split(';').includes(each)) ? known : null;
   const named = addresses.length === 0 ? null : addresses.join(';');
   const options = (from: string | null): string => {
@@ -201,14 +201,14 @@ function pullStep(situation: TenantSituation, source: SourceSituation): string |
     case 'CHECK NETWORK':
     case 'FETCH LOG TIMEOUT':
       if (addresses.length === 0 || (silentMs !== null && silentMs < silenceMs)) return null;
-      // Another source is no help against a certificate.
+      // Changing the source does not fix a certificate problem.
       if (problem === 'OBS_PEER_TLS' || problem === 'OBS_PEER_BROKE_OFF')
         return `The source is reachable, but replication fails. ${catalogue[problem].hint}`;
       return unreachable;
     case 'CHECK USER OR PASSWORD':
       if (addresses.length === 0) return null;
       return `Authentication to the source failed. Set the current password: ${follow(named)}`;
-    // Never to drop it: a tenant that was made again under the same name takes writes, and has none of this data.
+    // Never suggest dropping it: a tenant recreated under the same name accepts writes, but has none of this data.
     case 'PRIMARY TENANT DROPPED':
       return (
         `The tenant no longer exists at the source. If another site is now primary, follow it: ${follow(other)}; ` +
@@ -232,10 +232,10 @@ const restartRefusals: ReadonlySet<string> = new Set([
   'OBS_ROLE_STANDBY_DENIES',
 ]);
 
-/** The restart check, of a primary or of an opening that was interrupted, waits for somebody who does not answer. */
+/** True if the restart check of a primary, or of an interrupted promotion, waits for an unresponsive site. */
 export const isUnanswered = (view: RoleView): boolean =>
   !isConfirming(view) && view.writesRefused !== null && restartRefusals.has(view.writesRefused.code);
 
-/** The restart check runs, and everybody that was asked so far has answered. */
+/** True while the restart check runs and every site asked so far has responded. */
 export const isConfirming = ({ writesRefused }: RoleView): boolean =>
   writesRefused?.details['waiting'] === 'restart check';

@@ -15,15 +15,15 @@ import type { TenantHost } from '../host.ts';
 
 export interface PeerLogin {
   readonly connection: PeerConnection;
-  /** the one that was accepted */
+  /** The route whose credential was accepted. */
   readonly route: PeerRoute;
 }
 
 export interface PeerLinkOptions {
   readonly host: TenantHost;
-  /** the tenant's name here */
+  /** The tenant's local name. */
   readonly localTenant: string;
-  /** null accepts any: a standby that is being created */
+  /** Null accepts any incarnation, for a standby that is being created. */
   readonly incarnation: string | null;
   readonly isUnlisted?: true;
 }
@@ -35,7 +35,7 @@ export class PeerLink {
     this.#options = options;
   }
 
-  /** The same without an address of this site: a login that gives one is counted among the followers there, for good. */
+  /** Returns a link that omits this site's address. A login with one is permanently listed as a standby there. */
   unlisted(): PeerLink {
     return new PeerLink({ ...this.#options, isUnlisted: true });
   }
@@ -50,7 +50,7 @@ export class PeerLink {
     });
   }
 
-  /** By the first of these routes to a site whose credential it accepts, all within that time. Throws OBS_PEER_*. */
+  /** Logs in by the first route whose credential the site accepts, within `timeoutMs` in all. Throws OBS_PEER_*. */
   async login(
     address: string,
     routes: readonly PeerRoute[],
@@ -74,8 +74,8 @@ export class PeerLink {
   }
 
   /**
-   * The route as a source to pull from, with what it told of its nodes before, and who wants to hear of them. `isUrgent`:
-   * commits wait for this standby, so it reconnects before others.
+   * Returns the route as a source to pull from. `nodes` has the nodes reported earlier, and listeners for new reports.
+   * `isUrgent`: commits wait for this standby, so it reconnects before others.
    */
   source(
     route: PeerRoute,
@@ -122,8 +122,8 @@ const leadsTo = (route: PeerRoute, address: string): boolean =>
   isSameSite(route.addresses, parseSiteAddress(address) ?? []);
 
 /**
- * How to log in at a site, in the order of the routes that are known to sites of the tenant. One that was only told of has
- * the same users, for its database is the same, and calls the tenant by the same name unless its operator chose another.
+ * Returns the routes to try for a site, in the order of `known`. A site with no known route has the same users, since
+ * its database is the same, and the same tenant name unless its operator chose another.
  */
 export function routesTo(address: string, known: readonly PeerRoute[]): readonly PeerRoute[] {
   const there = known.filter(each => leadsTo(each, address));

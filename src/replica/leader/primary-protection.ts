@@ -50,7 +50,7 @@ export class PrimaryProtection implements ReplyHold {
   readonly #polls = new Map<string, OpenPoll>();
   #row: RoleRow;
   #core: PrimaryCore;
-  /** names the core in replies, whose serial numbers are its own */
+  /** Identifies the core in replies, because each core has its own serial numbers. */
   #leader: string;
   #held: Held[] = [];
   #tick: (Timer & { readonly ms: number }) | null = null;
@@ -220,7 +220,7 @@ export class PrimaryProtection implements ReplyHold {
     const record = core.plan(log.state().end, this.waitedMs, host.clock.now(), host.clock.wall());
     if (record === null) return;
     this.#isStoring = true;
-    // Not at once: this may be the role driver's own notification.
+    // This is deferred, because the caller may be the role driver's own notification.
     Promise.resolve()
       .then(() => role.command({ kind: 'protection', change: { kind: 'transition', record } }))
       .then(

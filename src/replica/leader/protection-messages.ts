@@ -14,22 +14,22 @@ const modes = ['maximum-performance', 'maximum-availability', 'maximum-protectio
 const stamp = z.object({ leader: z.string().max(64), serial: whole });
 
 export const protectionRequest = z.object({
-  /** the last reply on this connection; the standby has acted on it */
+  /** The last reply on this connection, which the standby has acted on. */
   taken: stamp.extend({ state: z.string().max(256) }).nullable(),
-  /** why commits cannot be made to wait for this standby */
+  /** Why commits cannot wait for this standby, or null. */
   obstacle: z.string().max(controlTextLengthMax).nullable(),
 });
 export type ProtectionRequest = z.output<typeof protectionRequest>;
 
 export const protectionReply = stamp.extend({
-  /** opaque; the source answers at once when it is another */
+  /** An opaque value. The source replies at once if its own differs. */
   state: z.string().max(256),
   mode: z.enum(modes),
   level: z.enum([...modes, 'resynchronization', 'pre-maximum-performance']),
   maxLagMs: whole.min(1).nullable(),
   timeoutMs: whole.min(1),
   epoch: whole.transform(roleEpoch),
-  /** commits wait for this standby, and not for another */
+  /** Commits wait for this standby rather than another. */
   isChosen: z.boolean(),
   lease: z.object({ ms: whole, floorLsn: whole }).nullable(),
 });

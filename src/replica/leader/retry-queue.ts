@@ -9,7 +9,7 @@ import { roleRetryGapMs, roleRetryHurryMs } from '../limits.ts';
 
 type Start = () => void;
 
-/** One for a server. It holds at most one entry for each sleeping procedure. */
+/** A server has one queue. It holds at most one entry for each sleeping procedure. */
 export class RetryQueue {
   readonly #clock: Clock;
   readonly #waiting = new Set<Start>();

@@ -16,19 +16,19 @@ export interface RolePeersOptions {
   readonly link: PeerLink;
   readonly checkLogins?: LoginLimiter | undefined;
   readonly source: () => PeerRoute | null;
-  /** where the nodes of that site are, as it told last */
+  /** Returns the nodes that the source's site last reported. */
   readonly sourceNodes: () => string | null;
-  /** sites that have pulled from here */
+  /** Returns the sites that have pulled from here. */
   readonly followers: () => Promise<readonly Follower[]>;
   readonly storeFollower: (follower: Follower & { readonly route: PeerRoute }) => Promise<void>;
-  /** how to log in at a site of this tenant, the likeliest first; none when no credential is known */
+  /** Returns the routes to a site of this tenant, the likeliest first. Empty if no credential is known. */
   readonly routesTo: (address: string) => Promise<readonly PeerRoute[]>;
   readonly knownEpoch: () => RoleEpoch;
-  /** whether a probe made for many tenants stands in for this tenant's own */
+  /** True if a probe made for many tenants can replace this tenant's own. */
   readonly foundSilent?: (address: string) => boolean;
-  /** a site has responded to a fence notice */
+  /** Called when a site has responded to a fence notice. */
   readonly onFenceNoticed?: () => void;
-  /** one request, login included */
+  /** The timeouts of the login and of the request. */
   readonly connectMs: () => number;
   readonly requestMs: () => number;
 }
@@ -40,7 +40,7 @@ export class RolePeers implements Peers {
     this.#options = options;
   }
 
-  /** As it was named, then as its site told: the nodes that it had when it was named may be gone, and the site alive. */
+  /** Lists the configured addresses, then the reported ones: the configured nodes may be gone while the site lives. */
   sourceAddresses(): Promise<readonly string[]> {
     const source = this.#options.source();
     const named = source === null ? null : siteAddressText(source.addresses);
@@ -54,7 +54,7 @@ export class RolePeers implements Peers {
 
   async expectFollower(follower: Follower): Promise<void> {
     const { followers, routesTo, storeFollower } = this.#options;
-    // What a site has told of itself at a login is the better way there.
+    // The route that a site reported at its own login is more reliable, so it is kept.
     if ((await followers()).some(({ site }) => site === follower.site)) return;
     const [route] = await routesTo(follower.address);
     if (route === undefined) throw noRouteTo(follower.address);
@@ -68,7 +68,7 @@ export class RolePeers implements Peers {
         address,
         why: 'it did not respond to the probe of its site',
       });
-    // A primary that tells its standbys of its heir may be retired next: no restart check shall wait for it there.
+    // A primary that announces a switchover may be retired next, so no restart check there may wait for it.
     const line = request.op === 'heir-notice' ? link.unlisted() : link;
     const routes = await routesTo(address);
     const login = (): Promise<PeerLogin> => line.login(address, routes, knownEpoch(), connectMs());
@@ -80,7 +80,7 @@ export class RolePeers implements Peers {
       if (op === 'fence-notice') this.#options.onFenceNoticed?.();
       return reply;
     } catch (error) {
-      // It has just logged this site in, so it is there.
+      // The site has just accepted the login, so it is reachable.
       if (!isObError(error) || !isSilence(error)) throw error;
       throw new ObError('OBS_PEER_BROKE_OFF', { address, why: error.message }, error);
     } finally {

@@ -20,18 +20,18 @@ import { countLogSuffix, finalSeal, passesThrough } from './log-suffix.ts';
 
 /** The pull of a standby, as the role manager starts and stops it. */
 export interface TenantPull {
-  /** how old log must be to be shown, as the operator wants it */
+  /** The configured apply delay. */
   readonly delayMs: number;
   start(): Promise<void>;
   stop(): Promise<void>;
-  /** ends pulling for good; the engine is about to lead */
+  /** Ends pulling permanently, before the engine is promoted. */
   close(): Promise<void>;
   follow(address: string): Promise<void>;
   caughtUpTo(end: Lsn, waitMs: number): Promise<void>;
   contact(): SourceContact;
-  /** `position` of the local log with its closed SCN */
+  /** Returns `position` of the local log with its closed SCN. */
   closed(position: ClosedEnd): ClosedEnd;
-  /** why no log comes, or none that can be taken; null while it does, and where nothing was pulled yet */
+  /** Returns why no usable log arrives. Null while log arrives, and before the first pull. */
   problem(): string | null;
 }
 
@@ -64,7 +64,7 @@ export class RoleTarget implements LocalTenant {
     );
   }
 
-  /** Why writes are refused although the engine leads; null when they are not. */
+  /** Why writes are refused although the engine leads, or null. */
   get refusal(): string | null {
     return this.#refusal;
   }
@@ -138,20 +138,20 @@ export class RoleTarget implements LocalTenant {
 
   async stopPulling(): Promise<void> {
     await this.#pull.stop();
-    // What is here is shown, unless it is kept back on purpose: a failover cuts the log behind what is shown.
+    // Apply all received log that no delay holds back, because a failover truncates after the applied log.
     const { apply } = this.#replica;
     await this.#term.race(apply.idle());
-    // What is kept back stays so, however old it gets meanwhile.
+    // Delayed log stays unapplied, however old it becomes meanwhile.
     if (apply.delayMs > 0) await apply.freeze();
   }
 
   async startPulling(): Promise<void> {
-    // An engine that leads has its log applied: given it once more, it would be taken for damaged and opened anew.
+    // A leader's engine already contains its log. Applying it again would look like damage and reopen the engine.
     if (this.#replica.engine.state().mode === 'leader') {
       throw new ObError('OBS_ROLE_NOT_STANDBY', { tenant: this.#replica.tenant.name, role: 'PRIMARY' });
     }
     const { apply } = this.#replica;
-    // A switchover that came to nothing has let go of the delay. Set first: what begins to apply does so at once.
+    // An abandoned switchover may have lifted the delay. Set it first, because applying starts at once.
     apply.setDelay(this.#pull.delayMs);
     apply.start();
     await this.#pull.start();

@@ -1,9 +1,9 @@
 /**
  * Lets a failover rely on a probe that was made for many tenants, instead of waiting for its own timeouts.
  *
- * Must never hide a primary that has returned (W1). A restarted primary logs in here before it opens, so any login since the
- * probe began makes the probe invalid. So does word from the source since then: a primary that was only slow or cut off does
- * not log in.
+ * Must never hide a primary that has returned (W1). A restarted primary logs in here before it opens, so any login
+ * since the probe began invalidates the probe. So does any message from the source since then, because a primary that
+ * was only slow or partitioned does not log in.
  */
 import type { SilentSite } from '../../api/tenant-types.ts';
 import type { Clock } from '../../platform/clock.ts';

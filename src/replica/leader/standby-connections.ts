@@ -16,7 +16,7 @@ const idOf = ({ site, localTenant }: PeerIdentity): StandbyId => ({ site, tenant
 export class StandbyConnections {
   readonly #protection: PrimaryProtection;
   readonly #polling = new WeakSet<PeerIdentity>();
-  /** the last position of each connection */
+  /** The last acknowledged position of each connection. */
   readonly #positions = new WeakMap<PeerIdentity, Position>();
 
   constructor(protection: PrimaryProtection) {

@@ -35,13 +35,13 @@ import { destinationsOf, openHostStore } from '../host-store.ts';
 import type { PeerLink } from './peer-link.ts';
 import type { TenantPull } from './role-target.ts';
 
-/** While the source is followed its end is stored this often: hundreds of standbys share the sys tenant's log. */
+/** A connected source's end is stored only this often, because hundreds of standbys share the sys tenant's log. */
 const sourceEndStoreMicros = 10_000_000;
 
 export interface StandbyPullOptions {
   readonly host: TenantHost;
   readonly tenant: string;
-  /** names this standby in the server's `sourceContacts` */
+  /** Identifies this standby in the server's `sourceContacts`. */
   readonly contactKey: string;
   readonly incarnation: string;
   readonly log: LogAccess;
@@ -51,15 +51,15 @@ export interface StandbyPullOptions {
   readonly sourceEnd: StoredSourceEnd | null;
   readonly recoveryUntil: () => Scn;
   readonly knownEpoch: () => RoleEpoch;
-  /** makes the source durable before it is used */
+  /** Makes the source durable before it is used. */
   readonly storeSource: (source: StoredRestoreSource | null) => Promise<void>;
   readonly storeSourceEnd: (end: StoredSourceEnd) => Promise<void>;
-  /** how to log in at a site of this tenant, the likeliest first; none when no credential is known */
+  /** Returns the routes to a site of this tenant, the likeliest first. Empty if no credential is known. */
   readonly routesTo: (address: string) => Promise<readonly PeerRoute[]>;
   readonly onEpoch: (epoch: RoleEpoch) => void;
-  /** commits of the primary wait for this standby */
+  /** True if the primary's commits wait for this standby. */
   readonly isProtecting?: () => boolean;
-  /** the sync status is another */
+  /** Called when the sync status changes. */
   readonly onStatus?: () => void;
   readonly onConnected?: (connection: PeerConnection) => void;
 }
@@ -76,7 +76,7 @@ export class StandbyPull implements TenantPull {
   #storedEnd: SourceEnd | null = null;
   #site: SourceSite | null;
   #storedSite: SourceSite | null;
-  /** where the primary archives to, as the source told it last */
+  /** The primary's archive, as the source last reported it. */
   #archive: string | null;
   #storedArchive: string | null;
 
@@ -100,7 +100,7 @@ export class StandbyPull implements TenantPull {
     return this.#source?.delayMs ?? 0;
   }
 
-  /** The nodes of the source's site as it told them last; null when it told none. */
+  /** The nodes that the source's site last reported, or null if it reported none. */
   get sourceNodes(): string | null {
     const service = this.#source?.service ?? null;
     const site = this.#site;
@@ -108,7 +108,7 @@ export class StandbyPull implements TenantPull {
     return siteAddressText(service.addresses) === site.source ? site.nodes : null;
   }
 
-  /** The archive of the log that is followed, or was until this site became primary; null when there is none, as far as is known. */
+  /** The archive of the log that this site follows, or followed until it became primary. Null if none is known. */
   get archive(): string | null {
     const location = this.#source?.location ?? null;
     return location === null ? this.#archive : publicLocation(location);
@@ -135,18 +135,18 @@ export class StandbyPull implements TenantPull {
     return end === null ? { end: null, time: null } : { end: { lsn: end.lsn, scn: end.scn }, time: end.wall };
   }
 
-  /** For how long the primary may have gone on beyond the end of the log here. */
+  /** Returns how long the primary may have continued beyond the end of the local log. */
   staleMicros(): number {
     const end = this.#puller?.sourceEnd() ?? this.#sourceEnd;
     return staleSince(end, this.closed(this.#options.log.state().end), this.#options.host.clock.wall());
   }
 
-  /** `position` of the local log with its closed SCN, as far as the source has told it. */
+  /** Returns `position` of the local log with the closed SCN that the source has reported. */
   closed(position: ClosedEnd): ClosedEnd {
     return this.#puller?.closed(position) ?? position;
   }
 
-  /** Asks the source for keep-alive entries, or no longer. */
+  /** Turns the source's keep-alive entries on or off. */
   keepSourceAwake(isOn: boolean): void {
     this.#keepsSourceAwake = isOn;
     this.#connection?.keepAwake(isOn);
@@ -180,7 +180,7 @@ export class StandbyPull implements TenantPull {
     await this.#puller.caughtUpTo(end, waitMs);
   }
 
-  /** What the archive that this tenant follows says of its epochs; null when it follows none. */
+  /** Reads the head of the archive that this tenant follows, or returns null if it follows none. */
   async archiveHead(): Promise<ArchiveHead | null> {
     const location = this.#source?.location ?? null;
     if (location === null) return null;
@@ -209,7 +209,9 @@ export class StandbyPull implements TenantPull {
     await this.start();
   }
 
-  /** The one to keep: which of several is accepted only the site can tell. While it does not, the likeliest is taken. */
+  /**
+   * Chooses the route to store. Only a login shows which one the site accepts; if none succeeds, the likeliest is used.
+   */
   async #routeTo(address: string): Promise<PeerRoute> {
     const { host, link, knownEpoch, routesTo } = this.#options;
     const routes = await routesTo(address);
@@ -229,7 +231,7 @@ export class StandbyPull implements TenantPull {
     this.#puller?.recoverUntil(until);
   }
 
-  /** Stops at what is here; resolves with its SCN. */
+  /** Stops pulling, and resolves with the SCN reached. */
   cancelRecovery(): Promise<Scn> {
     if (this.#puller === null) return Promise.resolve(this.#options.log.state().end.scn);
     return this.#puller.cancelRecovery();
@@ -255,7 +257,7 @@ export class StandbyPull implements TenantPull {
         },
         onTold: (told, archive) => {
           const nodes = siteAddressText(told);
-          // A link to the source before may still be there.
+          // A connection to the previous source may still be open.
           if (service !== this.#source?.service) return;
           this.#archive = archive;
           if (nodes === this.sourceNodes) return;
@@ -267,7 +269,7 @@ export class StandbyPull implements TenantPull {
     );
   }
 
-  /** Opened at the first read, and again after a failure: a dead archive must not keep the network from being used. */
+  /** Opens the archive at the first read, and again after a failure, so that a dead one does not block the network. */
   #archiveSource(location: string): ArchiveSource {
     let opened: Promise<StandbyArchiveSource> | null = null;
     let ready: ArchiveSource | null = null;
@@ -284,7 +286,7 @@ export class StandbyPull implements TenantPull {
       },
       closedEnd: () => ready?.closedEnd?.() ?? null,
       watch: (from, onChange) => ready?.watch?.(from, onChange) ?? null,
-      // One that does not answer holds up neither a failover nor the next leader.
+      // An unresponsive archive must delay neither a failover nor the next leader.
       close: () => {
         opened?.then(source => source.close()).catch(() => {});
         return Promise.resolve();
@@ -335,7 +337,7 @@ export class StandbyPull implements TenantPull {
     return end === this.#sourceEnd ? null : end;
   }
 
-  /** One store at a time; only the newest matters. A lost source's last end is stored at once, and so are other nodes of it. */
+  /** Stores the newest end, one write at a time. A lost source's last end and a new node list are stored at once. */
   #keepSourceEnd(end: SourceEnd): void {
     this.#sourceEnd = end;
     const follows = this.#puller?.status().status === 'NORMAL';
@@ -344,7 +346,7 @@ export class StandbyPull implements TenantPull {
     const isTold = site === this.#storedSite && archive === this.#storedArchive;
     // Every failed reconnection reports the same end again.
     if (isTold && end === this.#storedEnd) return;
-    // Also after a clock was set back.
+    // The absolute value covers a clock that was set back.
     if (follows && isTold && Math.abs(end.wall - (this.#storedEnd?.wall ?? 0)) < sourceEndStoreMicros) return;
     this.#storedEnd = end;
     this.#storedSite = site;
@@ -355,7 +357,7 @@ export class StandbyPull implements TenantPull {
       )
       .catch((error: unknown) => {
         this.#storedEnd = null;
-        // The certificate of a later failover then tells an older contact, which is still true.
+        // A later failover's certificate then shows an older contact, which is still true.
         this.#options.host.logger.warn(
           { tenant: this.#options.tenant, error: String(error) },
           'failed to store the log end of the source',

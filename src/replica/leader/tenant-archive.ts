@@ -32,14 +32,14 @@ import type { StoredArchiveDest } from '../../sys/sys-store.ts';
 import type { TenantHost } from '../host.ts';
 import { ArchiveMedia } from './archive-media.ts';
 
-/** of all tenants in this process */
+/** All tenants in this process share this budget. */
 const budget = new RunBudget(archiveRunBytesMax);
 
-/** Under which opening the archiver writes. */
+/** The promotion under which the archiver writes. */
 export interface ArchiverOpening {
   readonly epoch: RoleEpoch;
   readonly operationId: string;
-  /** where this history left the one archived before, after a failover; else null */
+  /** After a failover, where this history forked from the archived one. Otherwise null. */
   readonly cut: LogPosition | null;
 }
 
@@ -48,11 +48,11 @@ export interface TenantArchiveOptions {
   readonly tenant: ArchivedTenant;
   readonly log: ReplicatedLog;
   readonly dest: StoredArchiveDest | null;
-  /** LOCATION of the restore source, whose chain judges while the tenant follows it */
+  /** Returns the restore source's LOCATION, whose chain decides epochs while the tenant follows it. */
   readonly sourceLocation: () => string | null;
-  /** the epochs of the log, as the role manager knows them */
+  /** Returns the epochs of the log, as the role manager knows them. */
   readonly openings: () => readonly EpochStart[];
-  /** the chain belongs to a higher epoch */
+  /** Called when the chain belongs to a higher epoch. */
   readonly onFenced: (claim: EpochClaim, openings: readonly EpochStart[]) => void;
 }
 
@@ -62,9 +62,9 @@ export class TenantArchive implements ArchiveFence {
   #opening: ArchiverOpening | null = null;
   #archiver: Archiver | null = null;
   #destination: Destination | null = null;
-  /** of the log, for an archive without an archiver */
+  /** Retains the log for an archive that has no archiver. */
   #hold: LogHold | null = null;
-  /** nobody has said yet whether the tenant serves */
+  /** `serve` has not been called yet to say whether the tenant serves. */
   #isAwaited = false;
   #fence: {
     readonly location: string;
@@ -78,7 +78,7 @@ export class TenantArchive implements ArchiveFence {
   #retry: Timer | null = null;
   #fencedRetry: Timer | null = null;
   readonly #media: ArchiveMedia;
-  /** starts and stops run one after another */
+  /** Serializes starts and stops. */
   readonly #turns = new SerialQueue();
 
   constructor(options: TenantArchiveOptions) {
@@ -95,7 +95,7 @@ export class TenantArchive implements ArchiveFence {
     return this.#archiver?.status() ?? null;
   }
 
-  /** Why there is no archiver although there should be one, told until there is one; '' when all is well. */
+  /** Why the archiver is not running although it should be, or an empty string. */
   get problem(): string {
     return this.#problem;
   }
@@ -128,7 +128,7 @@ export class TenantArchive implements ArchiveFence {
       const wasRunning = this.#archiver !== null;
       if (wasRunning && (dest === null || dest.location !== this.#dest?.location || !dest.enabled))
         await this.#closeArchiver('stop');
-      // An archiver keeps the terms it began with: on others its round goes on under a new one.
+      // An archiver cannot change its settings, so a new one continues its round.
       else if (wasRunning && !sameTerms(dest, this.#dest)) await this.#closeArchiver('leave');
       if (dest?.location !== this.#dest?.location) [this.#problem, this.#backupTime] = ['', undefined];
       this.#dest = dest;
@@ -138,13 +138,13 @@ export class TenantArchive implements ArchiveFence {
     });
   }
 
-  /** Keeps the log that the archive may lack until `serve` has said what the tenant is: the restart check can take long. */
+  /** Retains unarchived log until `serve` is called, because the restart check can take long. */
   awaitServe(): void {
     this.#isAwaited = true;
     this.#holdLog();
   }
 
-  /** The tenant serves as primary under this opening, or (null) it does not. */
+  /** Sets the promotion under which the tenant serves as primary, or null if it does not serve. */
   serve(opening: ArchiverOpening | null): Promise<void> {
     return this.#turns.run(async () => {
       await this.#serve(opening);
@@ -199,7 +199,7 @@ export class TenantArchive implements ArchiveFence {
     this.#fence = null;
   }
 
-  // --- the chain as a judge ---
+  // --- the chain as the arbiter of epochs ---
 
   configured(): Promise<string | null> {
     const location = this.#location();
@@ -254,7 +254,7 @@ export class TenantArchive implements ArchiveFence {
       late.reject(new ObError('OBS_ARCHIVE_UNAVAILABLE', { dest: store.name, why }));
     });
     try {
-      // An archive that has all log already shows by a write of its own that it takes more.
+      // An archive that already has all log needs a test write to prove that it accepts more.
       await Promise.race([probeConditionalWrites(store, host.random), late.promise]);
     } finally {
       timer.cancel();
@@ -366,7 +366,7 @@ export class TenantArchive implements ArchiveFence {
       pieceSwitchIntervalMs: dest.pieceSwitchIntervalMs,
       lagTargetMs: dest.lagTargetMs ?? host.settings.archiveLagTargetMs,
       newRound,
-      // At most half of the disk: an Optional archive that is away never stops the primary.
+      // At most half of the quota, so that an unreachable Optional archive never stops the primary.
       get optionalHoldBytes() {
         return Math.min(optionalHoldBytesDefault, Math.floor(host.settings.logDiskBytesMax / 2));
       },
@@ -383,8 +383,8 @@ export class TenantArchive implements ArchiveFence {
   }
 
   /**
-   * R5: what a Mandatory archive does not have yet stays, also while nobody can write to it. For an Optional one log stays
-   * no longer than until its media were tried once.
+   * Retains the log that a Mandatory archive lacks, even while it is unwritable (R5). For an Optional archive, log is
+   * retained only until the first attempt to open its storage.
    */
   #holdLog(): void {
     const { log } = this.#options;
@@ -399,7 +399,7 @@ export class TenantArchive implements ArchiveFence {
     this.#hold = null;
   }
 
-  /** Media that cannot be used now is tried again while the tenant serves. */
+  /** Retries unusable storage for as long as the tenant serves. */
   #retryLater(): void {
     const { host } = this.#options;
     if (this.#media.closed) return;
@@ -467,8 +467,8 @@ export function chainHeadOf(head: ArchiveHead): ChainHead {
 }
 
 /**
- * Where each epoch of a chain began, as far back as it can be told without a guess. The chain's first epoch began at the
- * latest where its first round did.
+ * Returns where each epoch of a chain began, as far back as that is certain. The chain's first epoch began no later
+ * than its first round.
  */
 export function openingsOf({ epochs, rounds }: Pick<ArchiveHead, 'epochs' | 'rounds'>): EpochStart[] {
   const openings: EpochStart[] = [];

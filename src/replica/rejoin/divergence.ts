@@ -19,9 +19,9 @@ import type { UserTenant } from '../user-tenant.ts';
 
 export interface Divergence {
   readonly plan: ReinstatePlan;
-  /** the role row that the plan is based on */
+  /** The role row that the plan is based on. */
   readonly row: RoleRow;
-  /** what to follow; null if the tenant follows its primary already */
+  /** The source to follow, or null if the tenant already follows its primary. */
   readonly source: (StoredRestoreSource & { readonly service: PeerRoute }) | null;
   readonly fork: LogPosition | null;
 }

@@ -2,9 +2,9 @@
 import { pageHashBytes } from './page-range.ts';
 
 export interface Difference {
-  /** counted from the first page of the range */
+  /** Counted from the first page of the range. */
   readonly index: number;
-  /** false if no version of the page is more common than every other: then every copy has this difference */
+  /** False if no version of the page is the most common. Every copy then has this difference. */
   readonly isMinority: boolean;
 }
 

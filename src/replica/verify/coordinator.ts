@@ -19,19 +19,19 @@ import { hashResponse, type ReplicaStep, readResponse } from './messages.ts';
 import { VerifySite, type VerifySiteOptions } from './site.ts';
 
 interface Copy extends ReachedCopy {
-  /** why it left the comparison */
+  /** Why the copy left the comparison. */
   failure: ObError | null;
-  /** no other copy was left to compare some range with */
+  /** For some range, no other copy was left to compare with. */
   wasAlone: boolean;
   differentPages: number;
   readonly pages: number[];
-  /** some of its different pages have no most common version */
+  /** Some of its differing pages have no most common version. */
   isTied: boolean;
 }
 
 export interface VerifyOptions {
   readonly bytesPerSecond: number;
-  /** default: as many as the limits allow */
+  /** Defaults to as many as the limits allow. */
   readonly rangePages?: number;
 }
 

@@ -21,7 +21,7 @@ export interface ReachedCopy {
 
 export interface Discovery {
   readonly reached: readonly ReachedCopy[];
-  /** one entry for each site that takes no part */
+  /** One entry for each site that takes no part. */
   readonly excluded: readonly (CopyIdentity & Exclusion)[];
 }
 

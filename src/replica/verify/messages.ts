@@ -44,7 +44,7 @@ export const replicaRequest = z.object({ tenantId: tenantShape, step: replicaSte
 export const siteRequest = z.object({
   /** The neighbours to relay through, each by the id that the site before it listed. Never an address. */
   via: z.array(text).max(relaysMax),
-  /** null requests the site's survey */
+  /** Null requests the site's survey. */
   target: z.object({ node: nodeShape, step: replicaStep }).nullable(),
 });
 export type SiteRequest = z.output<typeof siteRequest>;
@@ -52,17 +52,17 @@ export type SiteRequest = z.output<typeof siteRequest>;
 export const readResponse = z.object({ endLsn: lsnShape });
 export const hashResponse = z.object({
   databasePages: count,
-  /** the hash of each page of the range that is inside the database */
+  /** The hash of each page of the range that is inside the database. */
   hashes: z.base64().max(2 * rangePagesMax * pageHashBytes),
 });
 
 const neighbour = z.object({
   id: text,
-  /** null for the restore source, whose site is not recorded */
+  /** Null for the restore source, whose site is not recorded. */
   site: text.nullable(),
   name: text,
   tenant: text,
-  /** null if the neighbour cannot be contacted */
+  /** Null if the neighbour cannot be contacted. */
   address: text.nullable(),
 });
 export type Neighbour = z.output<typeof neighbour>;

@@ -13,9 +13,9 @@ export class PageRange implements RedoVisitor {
   readonly firstPage: number;
   readonly pageBytes: number;
   readonly bytes: Buffer;
-  /** the size of the whole database after the redo applied so far */
+  /** The size of the whole database after the redo applied so far. */
   #databasePages: number;
-  /** offset of the page that `range` writes to; null if that page is outside this range */
+  /** The offset of the page that `range` writes to, or null if that page is outside this range. */
   #pageAt: number | null = null;
 
   /** `databasePages` is the size of the database at the checkpoint where redo starts. */

@@ -28,7 +28,7 @@ interface Replica {
 
 interface HeldRange {
   readonly range: PageRange;
-  /** where its redo starts */
+  /** The position at which its redo starts. */
   readonly start: LogPosition;
   readonly hold: LogHold;
   readonly expiry: Timer;
@@ -37,7 +37,7 @@ interface HeldRange {
 /** One for all replicas of a server, so that the memory limit is the server's. */
 export class RangeHasher {
   readonly #clock: Clock;
-  /** by tenant id and run */
+  /** Keyed by tenant id and run. */
   readonly #held = new Map<string, HeldRange>();
   #running = 0;
   #closed = false;
