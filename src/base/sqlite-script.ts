@@ -1,42 +1,53 @@
-/** Reads SQL text by SQLite's lexical rules, as far as is needed to split a script and to classify a statement. */
+/** The tokenizer for SQLite's SQL. It reads as much as is needed to split a script and to classify a statement. */
 
 export interface SqliteToken {
   /** a word in lower case, or the first character of anything else; `'` and `"` stand for literals and quoted names */
   readonly text: string;
+  readonly start: number;
+  /** one past the end of the text if a quote is not closed */
   readonly end: number;
 }
 
 const wordPattern = /@@|[\w$\u0080-\uffff]+/y;
 const closers: Readonly<Record<string, string>> = { "'": "'", '"': '"', '`': '`', '[': ']' };
 
-/** Skips spaces and comments. A doubled quote reads as two adjacent tokens. */
-export function* sqliteTokens(sql: string): Generator<SqliteToken> {
-  const after = (mark: string, from: number): number => {
-    const found = sql.indexOf(mark, from);
-    return found < 0 ? sql.length : found + mark.length;
+/** Skips spaces, comments and byte order marks. */
+export function* sqliteTokens(sql: string, from = 0): Generator<SqliteToken, undefined> {
+  const after = (mark: string, start: number): number => {
+    const found = sql.indexOf(mark, start);
+    return found < 0 ? sql.length + 1 : found + mark.length;
   };
-  for (let at = 0; at < sql.length; ) {
+  for (let at = from; at < sql.length; ) {
+    const start = at;
     const first = sql.charAt(at);
     const closer = closers[first];
-    if (first <= ' ' || first === '\ufeff') at += 1;
-    else if (sql.startsWith('--', at)) at = after('\n', at);
-    else if (sql.startsWith('/*', at)) at = after('*/', at + 2);
+    if (first === ' ' || (first >= '\t' && first <= '\r') || first === '\ufeff') at += 1;
+    else if (first === '-' && sql[at + 1] === '-') at = after('\n', at);
+    else if (first === '/' && sql[at + 1] === '*') at = after('*/', at + 2);
     else if (closer !== undefined) {
-      at = after(closer, at + 1);
-      yield { text: first === "'" ? "'" : '"', end: at };
+      do at = after(closer, at + 1);
+      while (first === closer && sql[at] === closer);
+      yield { text: first === "'" ? "'" : '"', start, end: at };
     } else {
       wordPattern.lastIndex = at;
       const text = wordPattern.exec(sql)?.[0] ?? first;
       at += text.length;
-      yield { text: text.toLowerCase(), end: at };
+      yield { text: text.toLowerCase(), start, end: at };
     }
   }
 }
 
+/** A token as a name: in lower case, without its quotes. SQLite takes a string for a name where only a name may stand. */
+export function tokenName(sql: string, token: SqliteToken | undefined): string {
+  if (token?.text !== "'" && token?.text !== '"') return token?.text ?? '';
+  const quote = sql.charAt(token.start);
+  const name = sql.slice(token.start + 1, token.end - 1).toLowerCase();
+  return quote === '[' ? name : name.replaceAll(quote + quote, quote);
+}
+
 /** Undefined for a text of spaces and comments. */
 export function firstToken(sql: string): string | undefined {
-  const [first] = sqliteTokens(sql);
-  return first?.text;
+  return sqliteTokens(sql).next().value?.text;
 }
 
 /** The complete statements, without their semicolons, and the text after them. A trigger ends with `; END ;`. */

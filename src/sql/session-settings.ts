@@ -6,6 +6,7 @@ import type { Cell } from '../base/cell.ts';
 import { ObError } from '../base/errors.ts';
 import { type CharacterSet, characterSet } from '../mysql/character-sets.ts';
 import { isTimeZone } from '../builtins/values/time-zones.ts';
+import { deferForeignKeysBit, writePragmas } from '../tenant/write-pragmas.ts';
 import { type IsolationLevel, isIsolationVariable, isolationVariable, parseIsolation } from './isolation.ts';
 import { lockWaitSecondsMax, sessionVariableBytesMax, sessionVariablesMax } from './limits.ts';
 import { type DialectName, dialectVariable, parseDialect } from './native/tenant-dialect.ts';
@@ -49,13 +50,17 @@ export class SessionSettings {
   autocommit = true;
   dialect: DialectName = 'mysql';
   #readOnlyTransactions = false;
+  /** of `PRAGMA query_only`, which also applies inside an open transaction */
+  queryOnly = false;
+  /** bits of `writePragmas` */
+  pragmas = 0;
   /** reads may be a little old, and are answered by any replica */
   weakReads = false;
   /** undefined: UTF-8 */
   clientCharacterSet: CharacterSet | undefined;
   resultsCharacterSet: CharacterSet | undefined;
   #loginCharacterSet: string | undefined;
-  /** of `innodb_lock_wait_timeout`; undefined: the server's limit */
+  /** of `innodb_lock_wait_timeout` or `PRAGMA busy_timeout`; undefined: the server's limit */
   lockWaitMs: number | undefined;
   /** of `ob_query_timeout` */
   #timeoutMs: number | undefined;
@@ -72,6 +77,8 @@ export class SessionSettings {
   variable(name: string): Cell | undefined {
     if (name.startsWith('global.'))
       return isIsolationVariable(name.slice('global.'.length)) ? this.tenantIsolation : undefined;
+    if (name === 'transaction_read_only' || name === 'tx_read_only')
+      return Number(this.#readOnlyTransactions);
     return isIsolationVariable(name) ? this.#isolation : this.#variables.get(name);
   }
 
@@ -113,6 +120,8 @@ export class SessionSettings {
     this.autocommit = true;
     this.dialect = 'mysql';
     this.#readOnlyTransactions = false;
+    this.queryOnly = false;
+    this.pragmas = 0;
     this.weakReads = false;
     this.clientCharacterSet = undefined;
     this.resultsCharacterSet = undefined;
@@ -159,9 +168,24 @@ export class SessionSettings {
     return isolation;
   }
 
+  /** Whether the next transaction may only read, unless it says otherwise. */
+  get readOnly(): boolean {
+    return this.#nextReadOnly ?? this.#readOnlyTransactions;
+  }
+
+  get hasNextReadOnly(): boolean {
+    return this.#nextReadOnly !== undefined;
+  }
+
+  /** SQLite turns `defer_foreign_keys` off at the end of each transaction. */
+  transactionEnded(): void {
+    if ((this.pragmas & deferForeignKeysBit) !== 0)
+      this.assign({ scope: 'session', name: 'pragma.defer_foreign_keys', value: 0 });
+  }
+
   /** Whether the transaction that begins now may only read, where it does not say so itself. */
   takeReadOnly(): boolean {
-    const next = this.#nextReadOnly ?? this.#readOnlyTransactions;
+    const next = this.readOnly;
     if (this.#nextReadOnly !== undefined) this.version++;
     this.#nextReadOnly = undefined;
     return next;
@@ -208,7 +232,15 @@ export class SessionSettings {
   }
 
   #effect(name: string, value: Cell): SettingChange {
+    const bit = writePragmas.findIndex(pragma => name === `pragma.${pragma}`);
+    if (bit >= 0) this.pragmas = (this.pragmas & ~(1 << bit)) | (Number(isOn(value)) << bit);
     switch (name) {
+      case 'pragma.query_only':
+        this.queryOnly = isOn(value);
+        return { kind: 'none' };
+      case 'pragma.busy_timeout':
+        this.lockWaitMs = Math.min(wholeNumber(name, value, 0), lockWaitSecondsMax * 1_000);
+        return { kind: 'none' };
       case 'autocommit': {
         const on = switchValue(name, value);
         if (on === this.autocommit) return { kind: 'none' };
@@ -310,6 +342,8 @@ function wholeNumber(name: string, value: Cell, min: number): number {
     throw new ObError('OBS_SQL_VARIABLE', { name, value: shown(value) });
   return limit;
 }
+
+export const isOn = (value: Cell): boolean => switchValues.get(String(value).toLowerCase()) === true;
 
 function switchValue(name: string, value: Cell): boolean {
   const on = switchValues.get(String(value).toLowerCase());

@@ -45,7 +45,7 @@ export class SessionState implements DialectContext {
   readonly shapes: TableShapes;
   readonly databases: DatabaseNames;
   readonly #clock: Clock;
-  readonly #statementMsMax: number;
+  readonly #limits: SessionHost['limits'];
   readonly #isInTransaction: () => boolean;
   textIsBytes = false;
   lastInsertId: number | bigint = 0;
@@ -71,7 +71,7 @@ export class SessionState implements DialectContext {
     this.shapes = tableShapesOf(owner.tenant.engine);
     this.databases = new DatabaseNames(owner.tenant.name);
     this.#clock = clock;
-    this.#statementMsMax = limits.statementMsMax;
+    this.#limits = limits;
     this.#isInTransaction = isInTransaction;
   }
 
@@ -131,7 +131,8 @@ export class SessionState implements DialectContext {
   }
 
   variable(name: string): Cell | undefined {
-    const msMax = this.#statementMsMax;
+    if (name === 'pragma.busy_timeout') return this.settings.lockWaitMs ?? this.#limits.lockWaitMs;
+    const msMax = this.#limits.statementMsMax;
     if (name === 'global.ob_write_timeout') return msMax * 1_000;
     if (name === 'ob_write_timeout')
       return Math.round(Math.min(this.settings.chosenTimeoutMs(true) ?? msMax, msMax) * 1_000);

@@ -43,6 +43,8 @@ export class SessionTransaction {
   #level: IsolationLevel = 'SERIALIZABLE';
   readonly #savepoints = new PendingSavepoints();
   isReadOnly = false;
+  /** The client chose READ ONLY for the open transaction. A snapshot or a standby also gives a read transaction. */
+  #chosenReadOnly = false;
   /** LOCK TABLES holds: UNLOCK TABLES commits */
   locksTables = false;
   readonly #foreignKeys = new ForeignKeyChecks();
@@ -53,7 +55,7 @@ export class SessionTransaction {
   constructor(host: SessionHost, state: SessionState) {
     this.#host = host;
     this.#state = state;
-    this.engine = this.openEngine();
+    this.engine = this.openEngine(() => state.settings.pragmas);
   }
 
   /** It cannot continue on another server. */
@@ -91,10 +93,17 @@ export class SessionTransaction {
     return (this.isReadOnly || this.#isUpgradable || this.changesSchema) && this.engine.inTransaction;
   }
 
-  openEngine(): EngineSession {
+  openEngine(pragmas = (): number => 0): EngineSession {
     const { idleInTransactionMs } = this.#host.limits;
-    const session = this.#state.owner.tenant.engine.openSession({ idleInTransactionMs });
+    const session = this.#state.owner.tenant.engine.openSession({ idleInTransactionMs, pragmas });
     return this.#host.observer?.session(session) ?? session;
+  }
+
+  /** Whether the client has forbidden writes. `commitsFirst`: the statement would end the open transaction, and run in its own. */
+  forbidsWrites(commitsFirst: boolean): boolean {
+    const { settings } = this.#state;
+    if (settings.queryOnly) return true;
+    return this.isOpen ? this.#chosenReadOnly || (commitsFirst && settings.readOnly) : settings.readOnly;
   }
 
   get lockWaitMs(): number {
@@ -114,7 +123,9 @@ export class SessionTransaction {
       return await call(this.engine);
     } finally {
       // A transaction that was ended during a call is open as far as its client knows, until it is told.
+      const wasPromised = this.#promised;
       this.#promised = this.engine.inTransaction || this.engine.owesNotice;
+      if (wasPromised && !this.#promised) this.#state.settings.transactionEnded();
       if (!this.#promised) this.#foreignKeys.written = false;
       this.#isUpgradable &&= this.#promised;
       if (this.changesSchema) this.#state.shapes.clear();
@@ -157,6 +168,7 @@ export class SessionTransaction {
         why: 'it is not open as primary',
       });
     this.isReadOnly = reads;
+    this.#chosenReadOnly = readOnly || (writes !== true && readsByDefault);
     this.#level = level;
     this.#savepoints.take();
     if (!reads && level === 'REPEATABLE-READ' && wantsSnapshot) return this.#beginSnapshot();
@@ -172,6 +184,7 @@ export class SessionTransaction {
     const open = this.isOpen;
     if (this.#isDeferred) this.#isDeferred = false;
     else if (open) await this.call(engine => (how === 'commit' ? engine.commit() : engine.rollback()));
+    if (open) this.#state.settings.transactionEnded();
     if (!chain) this.#state.settings.dropNextTransaction();
     else if (open) {
       this.progress = readOnly ? 'owes-read-only' : 'owes-read-write';
@@ -182,6 +195,7 @@ export class SessionTransaction {
 
   /** MySQL's implicit commit. */
   async commitOpen(): Promise<void> {
+    if (this.#isDeferred) this.#state.settings.transactionEnded();
     if (this.#isDeferred) this.#isDeferred = false;
     else if (this.isOpen) await this.call(engine => engine.commit());
     this.progress = 'committed';
@@ -214,6 +228,7 @@ export class SessionTransaction {
   /** Begins the transaction of a statement that has several plans. */
   beginImplicit(): Promise<void> {
     this.isReadOnly = false;
+    this.#chosenReadOnly = this.#state.settings.takeReadOnly();
     this.#level = this.#state.settings.isolation;
     this.#savepoints.take();
     return this.beginWrite();

@@ -7,7 +7,7 @@
  */
 import { unreachable } from '../base/assert.ts';
 import type { Cell, Column } from '../base/cell.ts';
-import { ObError, reviveError } from '../base/errors.ts';
+import { isObError, ObError, reviveError } from '../base/errors.ts';
 import { status } from '../mysql/wire-constants.ts';
 import type { DoneResult, EngineSession, StatementResult } from '../tenant/engine.ts';
 import { applyClause, runProcedure } from './client-statements.ts';
@@ -27,6 +27,7 @@ import type {
   SessionRow,
 } from './plan.ts';
 import { bind } from './plan-parameters.ts';
+import { commitsFirst, mayWrite } from './plan-writes.ts';
 import { holds, privilegeOf } from './privileges.ts';
 import { withTypes } from './result-types.ts';
 import { mayNameTable } from '../tenant/statement-guard.ts';
@@ -217,6 +218,7 @@ export class Session {
     try {
       this.#locks.mustNotBeLost();
       this.#state.clearWarnings();
+      this.#refuseIfReadOnly(plan);
       if (plan.foundRows !== undefined) return await this.#runCounted(plan, plan.foundRows, parameters);
       if (!this.#runsAlone(plan)) return await this.#runEngine(plan, parameters);
       // nearly every statement comes here, and each promise costs: as `#runEngine`, with one
@@ -344,6 +346,7 @@ export class Session {
     const [only] = plans;
     if (only === undefined) return plainOk;
     if (only.kind !== 'warnings') this.#state.clearWarnings();
+    for (const plan of plans) this.#refuseIfReadOnly(plan);
     if (plans.length === 1) return this.#runPlan(only, parameters);
     const enginePlans = plans.filter(isEngine);
     for (const plan of enginePlans) this.#mustBeAllowed(plan);
@@ -495,10 +498,13 @@ export class Session {
       timeoutMs: this.#state.settings.chosenTimeoutMs(takesWriter(plan)),
       streamedRowsMax: this.#host.limits.streamedRowsMax,
       lockWaitMs: this.#state.settings.lockWaitMs,
+      // The engine has the last word on a statement that the dialect took for a read.
+      readOnly: !mayWrite(plan),
     };
   }
 
   #executed(plan: EnginePlan, result: StatementResult, parameters: readonly Cell[]): StatementAnswer {
+    if (!this.#transaction.isOpen) this.#endedAutocommit(plan);
     if (plan.warnings !== undefined) this.#state.addWarnings(plan.warnings);
     if (result.warnings !== undefined) this.#state.addWarnings(result.warnings.map(reviveError));
     if (result.kind === 'done') return this.#done(plan, result, parameters);
@@ -510,6 +516,15 @@ export class Session {
     return result.rest === undefined
       ? rows
       : { ...rows, rest: this.#state.noting(result.rest, plan.foundRows === undefined) };
+  }
+
+  /** A statement that uses a table is a transaction of its own, which uses up the settings that were made for one. */
+  #endedAutocommit(plan: EnginePlan): void {
+    const { settings } = this.#state;
+    if (!settings.autocommit || (settings.pragmas === 0 && !settings.hasNextReadOnly)) return;
+    if (!mayWrite(plan) && !mayNameTable(plan.sql)) return;
+    settings.takeReadOnly();
+    settings.transactionEnded();
   }
 
   /** Of what only reads, and of savepoints among weak reads; a write goes to the leader whatever was asked for. */
@@ -562,6 +577,14 @@ export class Session {
   }
 
   async #assign(assignment: Assignment): Promise<void> {
+    if (assignment.name === 'pragma.foreign_keys' && assignment.scope === 'session')
+      return this.#setForeignKeysPragma(assignment);
+    if (
+      assignment.name === 'pragma.ignore_check_constraints' &&
+      assignment.value === 1 &&
+      assignment.scope === 'session'
+    )
+      this.#mustHold('DDL');
     if (assignment.scope === 'global') this.#mustHold('SUPER');
     if (assignment.scope === 'global' && assignment.name === dialectVariable) {
       const dialect = parseDialect(assignment.value);
@@ -603,6 +626,16 @@ export class Session {
         return;
       default:
         return unreachable(change);
+    }
+  }
+
+  /** SQLite ignores this PRAGMA inside a transaction, so it must not fail there. */
+  async #setForeignKeysPragma(assignment: Assignment): Promise<void> {
+    try {
+      await this.#assign({ ...assignment, name: 'foreign_key_checks' });
+    } catch (error) {
+      if (!isObError(error, 'OBS_SQL_FOREIGN_KEYS_IN_TRANSACTION')) throw error;
+      this.#state.addWarnings([error]);
     }
   }
 
@@ -666,6 +699,12 @@ export class Session {
   #visibleSessions(): readonly SessionRow[] {
     const rows = this.#host.sessions();
     return this.#state.sys ? rows : rows.filter(row => row.tenant === this.#state.tenant);
+  }
+
+  /** Every statement passes here before any of it runs, including its implicit commit. */
+  #refuseIfReadOnly(plan: Plan): void {
+    if (mayWrite(plan) && this.#transaction.forbidsWrites(commitsFirst(plan)))
+      throw new ObError('OBS_TENANT_READ_TRANSACTION');
   }
 
   #mustBeAllowed(plan: EnginePlan): void {

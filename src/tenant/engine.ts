@@ -42,6 +42,8 @@ export interface StatementRequest {
   readonly lockWaitMs?: number | undefined;
   /** ignored unless the statement runs on the writer */
   readonly requestId?: RequestId | undefined;
+  /** Outside transactions, it is refused with OBS_TENANT_READ_TRANSACTION if it turns out to write. */
+  readonly readOnly?: boolean;
 }
 
 export interface RowBatch {
@@ -141,6 +143,8 @@ export interface SessionOptions {
   readonly idleInTransactionMs?: number;
   /** what its statements read may be old, unless they say otherwise */
   readonly weak?: boolean;
+  /** the current bits of `write-pragmas.ts`; read for each statement */
+  readonly pragmas?: () => number;
 }
 
 export type EngineMode =

@@ -91,7 +91,7 @@ const ownsItsMemory = (part: Uint8Array): boolean => part.length === part.buffer
 
 function pushWrites(flat: unknown[], run: WriteRun): void {
   flat.push(mark.writes, run.tenant, run.bytes, run.sql);
-  flat.push(run.rowsMax, run.internal, run.foreignKeys, run.requestIds);
+  flat.push(run.rowsMax, run.internal, run.foreignKeys, run.pragmas, run.requestIds);
   pushList(flat, run.ids);
   pushList(flat, run.parameters);
 }
@@ -104,6 +104,7 @@ const readWrites = (values: Values): WriteRun => ({
   rowsMax: values.number(),
   internal: values.next() as boolean,
   foreignKeys: values.next() as boolean,
+  pragmas: values.next() as WriteRun['pragmas'],
   requestIds: values.next() as WriteRun['requestIds'],
   ids: values.list() as number[],
   parameters: values.list() as Cell[],
@@ -111,6 +112,7 @@ const readWrites = (values: Values): WriteRun => ({
 
 function pushStatement(flat: unknown[], statement: Statement): void {
   flat.push(statement.sql, statement.rowsMax, statement.internal, statement.bytesMax, statement.requestId);
+  flat.push(statement.pragmas);
   pushList(flat, statement.parameters);
 }
 
@@ -120,6 +122,7 @@ const readStatement = (values: Values): Whole<Statement> => ({
   internal: values.next() as boolean,
   bytesMax: values.next() as Statement['bytesMax'],
   requestId: values.next() as Statement['requestId'],
+  pragmas: values.next() as Statement['pragmas'],
   parameters: values.list() as Cell[],
 });
 

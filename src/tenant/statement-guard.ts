@@ -7,6 +7,7 @@
  * It fails closed: unknown keywords are rejected, with SQLite's own message for a typo.
  */
 import { ObError } from '../base/errors.ts';
+import { firstToken, sqliteTokens, tokenName } from '../base/sqlite-script.ts';
 import { autoVacuumSql } from './auto-vacuum.ts';
 import { functionPrefix } from '../builtins/functions/definition.ts';
 import { rememberingFunction } from './remembered-id.ts';
@@ -52,7 +53,6 @@ const bareTellingPragmas = new Set([
   'compile_options',
   'data_version',
   'encoding',
-  'foreign_keys',
   'freelist_count',
   'function_list',
   'journal_mode',
@@ -72,87 +72,16 @@ const writingPragmas = new Set(['user_version', 'application_id', 'incremental_v
 /** What acts inside a SELECT: of the PRAGMAs that SQLite has as tables, this one writes and commits when it is read. */
 const actingNames = /load_extension|pragma_optimize/i;
 
-interface Token {
-  readonly kind: 'word' | 'quoted' | 'string' | 'symbol' | 'end';
-  /** words upper case; quoted names and strings without their quotes; one character of a symbol */
-  readonly text: string;
+/** Returns the next token as a name, or '' at the end. `kind` is `'` for a string, `"` for a quoted name, and otherwise the name. */
+type NextToken = () => { readonly kind: string; readonly name: string };
+
+function tokensOf(sql: string): NextToken {
+  const tokens = sqliteTokens(sql);
+  return () => {
+    const token = tokens.next().value;
+    return { kind: token?.text ?? '', name: tokenName(sql, token) };
+  };
 }
-
-const end: Token = { kind: 'end', text: '' };
-
-/** SQLite's tokens as far as the guard needs them: words, quoted names, strings; comments and spaces are skipped. */
-class Tokens {
-  readonly #sql: string;
-  #at = 0;
-
-  constructor(sql: string) {
-    this.#sql = sql;
-  }
-
-  next(): Token {
-    this.#skipBlank();
-    const sql = this.#sql;
-    const first = sql[this.#at];
-    if (first === undefined) return end;
-    if (first === "'") return { kind: 'string', text: this.#quoted("'") };
-    if (first === '"' || first === '`') return { kind: 'quoted', text: this.#quoted(first) };
-    if (first === '[') return { kind: 'quoted', text: this.#bracketed() };
-    wordPattern.lastIndex = this.#at;
-    const word = wordPattern.exec(sql)?.[0];
-    if (word !== undefined) {
-      this.#at += word.length;
-      return { kind: 'word', text: word.toUpperCase() };
-    }
-    this.#at += 1;
-    return { kind: 'symbol', text: first };
-  }
-
-  #skipBlank(): void {
-    const sql = this.#sql;
-    for (;;) {
-      const code = sql.charCodeAt(this.#at);
-      // what SQLite's tokenizer takes for a space, and the byte order mark it skips
-      if (code === 32 || (code >= 9 && code <= 13) || code === 0xfeff) this.#at += 1;
-      else if (code === 45 && sql.charCodeAt(this.#at + 1) === 45) {
-        const newline = sql.indexOf('\n', this.#at);
-        this.#at = newline < 0 ? sql.length : newline + 1;
-      } else if (code === 47 && sql.charCodeAt(this.#at + 1) === 42) {
-        const close = sql.indexOf('*/', this.#at + 2);
-        this.#at = close < 0 ? sql.length : close + 2;
-      } else return;
-    }
-  }
-
-  #quoted(quote: string): string {
-    const sql = this.#sql;
-    let text = '';
-    let from = this.#at + 1;
-    for (;;) {
-      const close = sql.indexOf(quote, from);
-      if (close < 0) {
-        this.#at = sql.length;
-        return text + sql.slice(from);
-      }
-      text += sql.slice(from, close);
-      if (sql[close + 1] !== quote) {
-        this.#at = close + 1;
-        return text;
-      }
-      text += quote;
-      from = close + 2;
-    }
-  }
-
-  #bracketed(): string {
-    const close = this.#sql.indexOf(']', this.#at);
-    const stop = close < 0 ? this.#sql.length : close;
-    const text = this.#sql.slice(this.#at + 1, stop);
-    this.#at = stop + 1;
-    return text;
-  }
-}
-
-const wordPattern = /[A-Za-z_0-9$\u0080-\uffff]+/y;
 
 const forbid = (what: string, instead: string): never => {
   throw new ObError('OBS_SQL_FORBIDDEN', { what, instead });
@@ -164,18 +93,17 @@ const forbid = (what: string, instead: string): never => {
  */
 export function guardStatement(sql: string, options: { internal: boolean }): StatementKind {
   if (options.internal && sql === autoVacuumSql) return 'alone';
-  const tokens = new Tokens(sql);
-  const first = tokens.next();
-  if (!options.internal) refuseHiddenNames(sql, first.text === 'UPDATE' || first.text === 'INSERT');
+  const next = tokensOf(sql);
+  const first = next().kind;
+  if (!options.internal) refuseHiddenNames(sql, first === 'update' || first === 'insert');
   if (actingNames.test(sql)) refuseActingNames(sql);
-  if (first.kind !== 'word') return 'unknown';
-  if (first.text !== 'EXPLAIN') return kindOf(first, tokens, sql);
-  let explained = tokens.next();
-  if (explained.text === 'QUERY') {
-    tokens.next();
-    explained = tokens.next();
+  if (first !== 'explain') return kindOf(first, next, sql);
+  let explained = next().kind;
+  if (explained === 'query') {
+    next();
+    explained = next().kind;
   }
-  const inner = kindOf(explained, tokens, sql);
+  const inner = kindOf(explained, next, sql);
   return inner === 'unknown' ? 'unknown' : 'read';
 }
 
@@ -184,8 +112,7 @@ export function startsAsRead(sql: string): boolean {
   // Asked of every statement: UPDATE, INSERT, DELETE and REPLACE show by their first letter.
   if ('UIDRuidr'.includes(sql.charAt(0))) return false;
   if (sql.startsWith('SELECT ') || sql.startsWith('select ')) return true;
-  const first = new Tokens(sql).next();
-  return first.kind === 'word' && readingWords.has(first.text);
+  return readingWords.has(firstWord(sql));
 }
 
 const readingWords = new Set(['SELECT', 'VALUES', 'WITH', 'EXPLAIN', 'PRAGMA']);
@@ -195,115 +122,103 @@ export const mayNameTable = (sql: string): boolean => /\bfrom\b|\bin\b(?!\s*\()/
 
 /** First word of a statement, upper case, or an empty text. */
 export function firstWord(sql: string): string {
-  const first = new Tokens(sql).next();
-  return first.kind === 'word' ? first.text : '';
+  const first = firstToken(sql) ?? '';
+  return /^[\w$\u0080-\uffff]/.test(first) ? first.toUpperCase() : '';
 }
 
-function kindOf(first: Token, tokens: Tokens, sql: string): StatementKind {
-  switch (first.text) {
-    case 'SELECT':
-    case 'VALUES':
+function kindOf(first: string, next: NextToken, sql: string): StatementKind {
+  switch (first) {
+    case 'select':
+    case 'values':
       return 'read';
-    case 'WITH':
+    case 'with':
       return 'with';
-    case 'INSERT':
-    case 'REPLACE':
-    case 'UPDATE':
-    case 'DELETE':
+    case 'insert':
+    case 'replace':
+    case 'update':
+    case 'delete':
       return 'write';
-    case 'CREATE':
-      return guardCreate(tokens, sql);
-    case 'ALTER':
-      refuseStoredFunctions(tokens);
+    case 'create':
+      return guardCreate(next, sql);
+    case 'alter':
+      refuseStoredFunctions(sql);
       return 'schema';
-    case 'DROP':
-    case 'REINDEX':
-    case 'ANALYZE':
+    case 'drop':
+    case 'reindex':
+    case 'analyze':
       return 'schema';
-    case 'VACUUM':
-      return guardVacuum(tokens);
-    case 'PRAGMA':
-      return guardPragma(tokens);
-    case 'SAVEPOINT':
-    case 'RELEASE':
+    case 'vacuum':
+      for (const { text } of sqliteTokens(sql))
+        if (text === 'into') forbid('VACUUM INTO', 'Take a backup to get a consistent copy.');
+      return 'alone';
+    case 'pragma':
+      return guardPragma(next);
+    case 'savepoint':
+    case 'release':
       return 'savepoint';
-    case 'ROLLBACK':
-      return guardRollback(tokens);
-    case 'BEGIN':
-    case 'COMMIT':
-    case 'END':
-      return forbid(`${first.text} as a statement`, 'Use the transaction commands of the protocol.');
-    case 'ATTACH':
-    case 'DETACH':
-      return forbid(first.text, 'A tenant is one database; connect to the other tenant instead.');
+    case 'rollback':
+      return guardRollback(next);
+    case 'begin':
+    case 'commit':
+    case 'end':
+      return forbid(`${first.toUpperCase()} as a statement`, 'Use the transaction commands of the protocol.');
+    case 'attach':
+    case 'detach':
+      return forbid(first.toUpperCase(), 'A tenant is one database; connect to the other tenant instead.');
     default:
       return 'unknown';
   }
 }
 
-function guardCreate(tokens: Tokens, sql: string): StatementKind {
+function guardCreate(next: NextToken, sql: string): StatementKind {
   const noTemporary = (): never =>
     forbid('a temporary object', 'Use an ordinary table and drop it afterwards.');
-  let token = tokens.next();
-  if (token.text === 'TEMP' || token.text === 'TEMPORARY') return noTemporary();
-  if (token.text === 'UNIQUE') token = tokens.next();
-  if (token.text === 'VIRTUAL') {
-    // modules read tables they are told by name, in strings too
+  let word = next().kind;
+  if (word === 'temp' || word === 'temporary') return noTemporary();
+  if (word === 'unique') word = next().kind;
+  if (word === 'virtual') {
+    // A module reads the tables that its arguments name, also inside strings.
     if (sql.toLowerCase().includes(hiddenPrefix)) {
       throw new ObError('OBS_SQL_HIDDEN_TABLE', { name: 'in a virtual table' });
     }
-    token = tokens.next();
+    word = next().kind;
   }
-  if (token.text === 'TABLE' || token.text === 'INDEX') refuseStoredFunctions(new Tokens(sql));
-  let name = tokens.next();
-  if (name.kind === 'word' && name.text === 'IF') {
-    tokens.next();
-    tokens.next();
-    name = tokens.next();
+  if (word === 'table' || word === 'index') refuseStoredFunctions(sql);
+  let object = next();
+  if (object.kind === 'if') {
+    next();
+    next();
+    object = next();
   }
-  const temporary = name.text.toUpperCase() === 'TEMP' && tokens.next().text === '.';
-  return temporary ? noTemporary() : 'schema';
+  return object.name === 'temp' && next().kind === '.' ? noTemporary() : 'schema';
 }
 
 /** Other programs could not read a table or an index whose definition calls a function of this server. */
-function refuseStoredFunctions(tokens: Tokens): void {
+function refuseStoredFunctions(sql: string): void {
   let depth = 0;
-  for (let token = tokens.next(); token.kind !== 'end'; token = tokens.next()) {
-    if (token.kind === 'symbol') depth += Number(token.text === '(') - Number(token.text === ')');
+  for (const token of sqliteTokens(sql)) {
+    depth += Number(token.text === '(') - Number(token.text === ')');
     // The query of CREATE TABLE … AS is not stored.
-    if (token.kind === 'word' && token.text === 'SELECT' && depth === 0) return;
-    if (token.kind !== 'string' && token.text.toLowerCase().startsWith(functionPrefix)) {
-      const what = `${token.text.slice(functionPrefix.length)}() in the definition of a table or an index`;
+    if (token.text === 'select' && depth === 0) return;
+    const name = token.text === "'" ? '' : tokenName(sql, token);
+    if (name.startsWith(functionPrefix)) {
+      const what = `${name.slice(functionPrefix.length).toUpperCase()}() in the definition of a table or an index`;
       throw new ObError('OBS_SQL_NOT_SUPPORTED', { what });
     }
   }
 }
 
-function guardVacuum(tokens: Tokens): StatementKind {
-  for (let token = tokens.next(); token.kind !== 'end'; token = tokens.next()) {
-    if (token.kind === 'word' && token.text === 'INTO') {
-      forbid('VACUUM INTO', 'Take a backup to get a consistent copy.');
-    }
-  }
-  return 'alone';
-}
-
-function guardRollback(tokens: Tokens): StatementKind {
-  let token = tokens.next();
-  if (token.text === 'TRANSACTION') token = tokens.next();
-  if (token.text === 'TO') return 'savepoint';
+function guardRollback(next: NextToken): StatementKind {
+  let word = next().kind;
+  if (word === 'transaction') word = next().kind;
+  if (word === 'to') return 'savepoint';
   return forbid('ROLLBACK as a statement', 'Use the transaction commands of the protocol.');
 }
 
-function guardPragma(tokens: Tokens): StatementKind {
-  let name = tokens.next();
-  let after = tokens.next();
-  if (after.text === '.') {
-    name = tokens.next();
-    after = tokens.next();
-  }
-  const pragma = name.text.toLowerCase();
-  const bare = after.kind === 'end' || after.text === ';';
+function guardPragma(next: NextToken): StatementKind {
+  let [pragma, after] = [next().name, next().kind];
+  if (after === '.') [pragma, after] = [next().name, next().kind];
+  const bare = after === '' || after === ';';
   if (tellingPragmas.has(pragma) || (bare && bareTellingPragmas.has(pragma))) return 'read';
   if (writingPragmas.has(pragma)) return 'write';
   if (pragma === 'optimize') return 'schema';
@@ -316,28 +231,19 @@ function guardPragma(tokens: Tokens): StatementKind {
 /** `mayRemember`: the dialect may have written its function for LAST_INSERT_ID(value), never in quotes. */
 function refuseHiddenNames(sql: string, mayRemember: boolean): void {
   if (!/__obs_/i.test(sql)) return;
-  const tokens = new Tokens(sql);
-  for (let token = tokens.next(); token.kind !== 'end'; token = tokens.next()) {
-    if (mayRemember && token.kind === 'word' && token.text.toLowerCase() === rememberingFunction) continue;
-    const named = token.kind === 'word' || token.kind === 'quoted';
-    if (named && token.text.toLowerCase().startsWith(hiddenPrefix)) {
-      throw new ObError('OBS_SQL_HIDDEN_TABLE', { name: token.text.toLowerCase() });
-    }
-    // SQLite takes a string for a name where only a name may stand
-    if (token.kind === 'string' && token.text.toLowerCase().startsWith(hiddenPrefix)) {
-      throw new ObError('OBS_SQL_HIDDEN_TABLE', { name: token.text.toLowerCase() });
-    }
+  for (const token of sqliteTokens(sql)) {
+    if (mayRemember && token.text === rememberingFunction) continue;
+    const name = tokenName(sql, token);
+    if (name.startsWith(hiddenPrefix)) throw new ObError('OBS_SQL_HIDDEN_TABLE', { name });
   }
 }
 
 function refuseActingNames(sql: string): void {
-  const tokens = new Tokens(sql);
-  for (let token = tokens.next(); token.kind !== 'end'; token = tokens.next()) {
-    const name = token.text.toUpperCase();
-    if (name === 'LOAD_EXTENSION' && token.kind !== 'string') {
+  for (const token of sqliteTokens(sql)) {
+    const name = tokenName(sql, token);
+    if (name === 'load_extension' && token.text !== "'")
       forbid('load_extension', 'Extensions cannot be loaded.');
-    }
-    // a string too: SQLite takes it for a table's name, and so do the options of virtual tables
-    if (name === 'PRAGMA_OPTIMIZE') forbid('reading pragma_optimize', 'Use ANALYZE, which runs as a write.');
+    // Strings count too: SQLite takes one for a table's name, and so do the options of virtual tables.
+    if (name === 'pragma_optimize') forbid('reading pragma_optimize', 'Use ANALYZE, which runs as a write.');
   }
 }

@@ -27,6 +27,8 @@ export interface Statement {
   /** of the result of a statement that only reads; absent: `engineResultBytesMax` */
   readonly bytesMax?: number | undefined;
   readonly requestId?: RequestId | undefined;
+  /** bits of `write-pragmas.ts` */
+  readonly pragmas?: number | undefined;
 }
 
 /** How a tenant's database starts: nothing, or a durable checkpoint. */
@@ -227,6 +229,7 @@ export interface WriteRun {
   readonly rowsMax: number;
   readonly internal: boolean;
   readonly foreignKeys: boolean;
+  readonly pragmas?: number | undefined;
   /** of the requests, in order */
   readonly ids: number[];
   /** of all of them, one request after the other, the same number for each */

@@ -120,7 +120,7 @@ export const tenantErrors = {
   OBS_TENANT_READ_TRANSACTION: {
     kind: 'invalid',
     message: 'Cannot execute statement in a READ ONLY transaction.',
-    hint: 'End this transaction and start a read-write one. With WITH CONSISTENT SNAPSHOT, also specify READ WRITE.',
+    hint: 'End this transaction and run START TRANSACTION READ WRITE. If the session is read-only, run SET SESSION TRANSACTION READ WRITE or PRAGMA query_only = OFF.',
     mysql: { number: 1792, sqlState: '25006' },
   },
   OBS_TENANT_OUTCOME_UNKNOWN: {

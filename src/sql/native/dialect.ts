@@ -5,10 +5,11 @@
  * When in doubt it requires a privilege, as the MySQL dialect does.
  */
 import { ObError } from '../../base/errors.ts';
-import { splitScript, sqliteTokens } from '../../base/sqlite-script.ts';
+import { splitScript, sqliteTokens, tokenName } from '../../base/sqlite-script.ts';
 import { dialectStatementsMax } from '../limits.ts';
 import type { Dialect, DialectContext, Plan, Privilege } from '../plan.ts';
 import { hasEscapedQuote } from './escaped-quotes.ts';
+import { planSessionPragma, readPragma } from './pragmas.ts';
 
 const schemaVerbs = new Set(['create', 'drop', 'alter']);
 const schemaObjects = new Set([
@@ -60,7 +61,9 @@ export class NativeDialect implements Dialect {
         "\\' as an escape in the SQLite dialect; bind the value in a prepared statement, or write ''";
       return [{ kind: 'error', error: new ObError('OBS_SQL_NOT_SUPPORTED', { what }) }];
     }
-    const plan = planOf(text, wordsOf(text), context);
+    const words = wordsOf(text);
+    if (words[0] === 'pragma') return pragmaPlans(text, words, context);
+    const plan = planOf(text, words, context);
     return plan === null ? this.#mysql.translate(text, context) : [plan];
   }
 }
@@ -82,7 +85,7 @@ function planOf(sql: string, words: readonly string[], context: DialectContext):
     case 'replace':
     case 'update':
     case 'delete':
-      return dataPlan(withSessionCounters(sql, words, context), words);
+      return dataPlan(withSessionPragmas(withSessionCounters(sql, words, context), context), words);
     case 'explain':
       return { kind: 'engine', class: 'select', sql };
     case 'create':
@@ -94,8 +97,6 @@ function planOf(sql: string, words: readonly string[], context: DialectContext):
     case 'detach':
     case 'vacuum':
       return schemaPlan(sql, words);
-    case 'pragma':
-      return pragmaPlan(sql, words);
     case 'end':
       return { kind: 'commit' };
     default:
@@ -129,6 +130,29 @@ function withSessionCounters(sql: string, words: readonly string[], context: Dia
   return text + sql.slice(from);
 }
 
+/** The table `pragma_NAME` would report the shared connection's value. */
+function withSessionPragmas(sql: string, context: DialectContext): string {
+  if (!/pragma_/i.test(sql)) return sql;
+  const tokens = [...sqliteTokens(sql)];
+  let [text, from] = ['', 0];
+  for (const [at, token] of tokens.entries()) {
+    const table = tokenName(sql, token);
+    const found = table.startsWith('pragma_')
+      ? readPragma(table.slice('pragma_'.length), context)
+      : undefined;
+    const isTable = /^(from|join|,)$/.test(tokens[at - 1]?.text ?? '') && tokens[at + 1]?.text !== '.';
+    if (found === undefined || !isTable || token.text === "'") continue;
+    const last = tokens[at + 1]?.text === '(' ? at + 2 : at;
+    const hasAlias = !followsTable.test(tokens[last + 1]?.text ?? ';');
+    text += `${sql.slice(from, token.start)}(SELECT ${String(found[1])} AS ${found[0]})${hasAlias ? '' : ` AS ${table}`}`;
+    from = tokens[last]?.end ?? sql.length;
+  }
+  return text + sql.slice(from);
+}
+
+const followsTable =
+  /^([,;)]|from|where|group|order|limit|union|except|intersect|join|cross|inner|left|natural|on|using)$/;
+
 function dataPlan(sql: string, words: readonly string[]): Plan {
   // replace(…) is a function.
   const replaces = words.some((word, at) => word === 'replace' && words[at + 1] !== '(');
@@ -146,11 +170,7 @@ function dataPlan(sql: string, words: readonly string[]): Plan {
 function mayCommandFullText(sql: string): boolean {
   const tokens = [...sqliteTokens(sql)];
   const words = tokens.map(token => token.text);
-  const name = (at: number): string =>
-    sql
-      .slice(tokens[at - 1]?.end, tokens[at]?.end)
-      .replaceAll(/\/\*.*?\*\/|--[^\n]*|\W/gs, '')
-      .toLowerCase();
+  const name = (at: number): string => tokenName(sql, tokens[at]);
   const into = words.indexOf('into');
   const open = words.indexOf('(', into);
   if (into < 0 || open < 0 || words[open - 1] === 'values') return false;
@@ -168,17 +188,14 @@ function schemaPlan(sql: string, words: readonly string[]): Plan {
   return { kind: 'engine', class: 'ddl', alsoNeeds: needs, sql, transactional: true };
 }
 
-function pragmaPlan(sql: string, words: readonly string[]): Plan {
-  const [name = '', operator, value] = words.slice(words[2] === '.' ? 3 : 1);
-  const hasValue = operator === '=' || operator === '(';
-  if (name === 'foreign_keys' && hasValue)
-    return {
-      kind: 'set',
-      assignments: [{ scope: 'session', name: 'foreign_key_checks', value: value ?? '' }],
-    };
-  // A quoted name may be any PRAGMA.
-  const mayWrite =
-    ['optimize', 'incremental_vacuum', '"', "'"].includes(name) ||
-    (hasValue && (name === 'user_version' || name === 'application_id'));
-  return mayWrite ? schemaPlan(sql, words) : { kind: 'engine', class: 'select', sql };
+function pragmaPlans(sql: string, words: readonly string[], context: DialectContext): readonly Plan[] {
+  const names = Array.from(sqliteTokens(sql), token => tokenName(sql, token));
+  const [name = '', ...rest] = names.slice(words[2] === '.' ? 3 : 1, words.at(-1) === ';' ? -1 : undefined);
+  const argument = rest.length === 0 ? undefined : rest.join('').replace(/^=|^\((.*)\)$/s, '$1');
+  const writes =
+    name === 'optimize' ||
+    name === 'incremental_vacuum' ||
+    (argument !== undefined && (name === 'user_version' || name === 'application_id'));
+  if (writes) return [schemaPlan(sql, words)];
+  return planSessionPragma(name, argument, context) ?? [{ kind: 'engine', class: 'select', sql }];
 }

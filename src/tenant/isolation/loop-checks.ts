@@ -6,7 +6,7 @@
  * Must never change what a statement returns or writes. It reads only as much grammar as it needs, so the caller must prepare
  * the result, and keep the original text if SQLite rejects it.
  */
-import { sqliteTokens } from '../../base/sqlite-script.ts';
+import { type SqliteToken, sqliteTokens, tokenName } from '../../base/sqlite-script.ts';
 import type { Loops } from '../query-plan.ts';
 import { checkFunction } from './interrupt-check.ts';
 import { expandedViewCharactersMax, expandedViewsMax, rowIdSampledLoopsMax, rowsPerCheck } from './limits.ts';
@@ -16,13 +16,6 @@ export interface LoopSchema {
   firstColumn(query: string): string | undefined;
   /** The CREATE text of a view, by its name in lower case. */
   view(name: string): string | undefined;
-}
-
-interface Token {
-  readonly text: string;
-  /** The end of the previous token. A slice from here includes the space and comments in between. */
-  readonly start: number;
-  end: number;
 }
 
 /** The WITH clauses around a query, outermost first, and the tables that they define. */
@@ -96,7 +89,7 @@ class LoopChecks {
   readonly #loops: Loops;
   /** The views that are being expanded. */
   readonly #views: readonly string[];
-  readonly #tokens: Token[] = [];
+  readonly #tokens: readonly SqliteToken[];
   /** Maps the index of an opening parenthesis to that of its closing one. */
   readonly #closers = new Map<number, number>();
   /** The edits are sorted by position. */
@@ -110,14 +103,10 @@ class LoopChecks {
     this.#schema = schema;
     this.#views = views;
     const open: number[] = [];
-    for (const { text, end } of sqliteTokens(sql)) {
-      const last = this.#tokens.at(-1);
-      const isDoubledQuote =
-        last?.text === text && `'"`.includes(text) && sql[last.end] === sql[last.end - 1];
-      if (isDoubledQuote) last.end = end;
-      else this.#tokens.push({ text, start: last?.end ?? 0, end });
-      if (text === '(') open.push(this.#tokens.length - 1);
-      if (text === ')') this.#closers.set(open.pop() ?? -1, this.#tokens.length - 1);
+    this.#tokens = [...sqliteTokens(sql)];
+    for (const [at, { text }] of this.#tokens.entries()) {
+      if (text === '(') open.push(at);
+      if (text === ')') this.#closers.set(open.pop() ?? -1, at);
     }
   }
 
@@ -281,18 +270,12 @@ class LoopChecks {
 
   /** A name in lower case, without its quotes. */
   #name(at: number): string {
-    const word = this.#word(at);
-    if (word !== '"' && word !== "'") return word;
-    const text = this.#text(at, at + 1).replace(/^(?:\s|\/\*.*?\*\/|--[^\n]*)*/s, '');
-    const quote = text.charAt(0);
-    return text
-      .slice(1, -1)
-      .replaceAll(quote + quote, quote)
-      .toLowerCase();
+    return tokenName(this.#sql, this.#tokens[at]);
   }
 
+  /** The end of the previous token: a slice from here includes the space and comments in between. */
   #start(at: number): number {
-    return this.#tokens[at]?.start ?? this.#tokens.at(-1)?.end ?? 0;
+    return this.#tokens[Math.min(at, this.#tokens.length) - 1]?.end ?? 0;
   }
 
   #text(from: number, to: number): string {

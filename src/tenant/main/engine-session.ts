@@ -54,6 +54,7 @@ export class TenantSession implements EngineSession {
   readonly #handle: SessionHandle;
   readonly #internal: boolean;
   readonly #weak: boolean;
+  readonly #pragmas: SessionOptions['pragmas'];
   readonly #transaction: EngineTransaction;
   readonly #limit: StatementLimit;
   #foreignKeys = true;
@@ -78,6 +79,7 @@ export class TenantSession implements EngineSession {
     this.#transaction = new EngineTransaction(host, handle, this.#internal, idleMs);
     this.#limit = new StatementLimit(host.clock);
     this.#weak = options.weak ?? false;
+    this.#pragmas = options.pragmas;
   }
 
   get inTransaction(): boolean {
@@ -92,13 +94,19 @@ export class TenantSession implements EngineSession {
   execute(request: StatementRequest): Promise<StatementResult> {
     const { sql, parameters, rowsMax, limitMs, streamedRowsMax, requestId, weak = this.#weak } = request;
     const bytesMax = streamedRowsMax === undefined ? undefined : streamFromBytes;
-    const statement: Statement = { sql, parameters, rowsMax, internal: this.#internal, bytesMax, requestId };
+    const internal = this.#internal;
+    const pragmas = this.#pragmas?.();
+    const statement: Statement = { sql, parameters, rowsMax, internal, bytesMax, requestId, pragmas };
+    const readOnly = request.readOnly === true;
     this.#lockWaitMs = request.lockWaitMs;
     const isLarge = sql.length >= textBytesPerMs * sharedWorkerMsMax(this.inTransaction);
-    if (this.#isFree && !isLarge && !startsAsRead(sql)) return this.#writeNow(statement, request.timeoutMs);
+    if (this.#isFree && !isLarge && !readOnly && !startsAsRead(sql))
+      return this.#writeNow(statement, request.timeoutMs);
     const run: Run = () => {
       if (this.inTransaction) return this.#transaction.step(statement, this.#claimOf(weak), this.#limit);
-      return startsAsRead(sql) ? this.#read(statement, weak, limitMs) : this.#write(statement);
+      return readOnly || startsAsRead(sql)
+        ? this.#read(statement, weak, readOnly, limitMs)
+        : this.#write(statement);
     };
     return this.#inOrder(async () => {
       const { inTransaction } = this;
@@ -252,7 +260,12 @@ export class TenantSession implements EngineSession {
     return weak ? undefined : this.#host.term();
   }
 
-  async #read(statement: Statement, weak: boolean, limitMs: number | undefined): Promise<StatementResult> {
+  async #read(
+    statement: Statement,
+    weak: boolean,
+    readOnly: boolean,
+    limitMs: number | undefined,
+  ): Promise<StatementResult> {
     const mayLeave = limitMs !== undefined;
     const result = await askAgain(
       this.#host,
@@ -261,6 +274,7 @@ export class TenantSession implements EngineSession {
       this.#claimOf(weak),
       this.#limit,
     );
+    if (result.kind === 'needs-writer' && readOnly) throw new ObError('OBS_TENANT_READ_TRANSACTION');
     if (result.kind === 'needs-writer') return this.#write(statement);
     if (result.kind !== 'runs-long') return result;
     assert(mayLeave, 'a read leaves its worker if it may');

@@ -14,6 +14,7 @@ import type { StatementLimit } from '../isolation/statement-limit.ts';
 import { EndedTransaction, PendingAnswer, UndoneAnswer, UntoldStep } from './pending-answer.ts';
 import { firstWord } from '../statement-guard.ts';
 import type { SessionHandle, Statement, TransactionStart } from '../worker-messages.ts';
+import { deferForeignKeysBit } from '../write-pragmas.ts';
 import type { Settled } from './worker-pool.ts';
 import type { WriterQueue, WriterTurn } from './writer-queue.ts';
 
@@ -37,7 +38,8 @@ interface Writing {
   readonly pipelined: boolean;
   /** false once it is known that no deferred foreign key can make COMMIT fail and leave the transaction open */
   mayRefuseCommit: boolean;
-  changesSchema: boolean;
+  /** one of its statements may have deferred a foreign key, or added a deferred one */
+  mayDeferKeys: boolean;
 }
 
 export class EngineTransaction {
@@ -108,7 +110,7 @@ export class EngineTransaction {
       foreignKeys,
     } as const;
     // Set before the worker knows of it, so that a drain or an undo ends this transaction too.
-    const writing: Writing = { kind: 'write', turn, pipelined, mayRefuseCommit: true, changesSchema: false };
+    const writing: Writing = { kind: 'write', turn, pipelined, mayRefuseCommit: true, mayDeferKeys: false };
     this.#open = writing;
     if (pipelined) {
       host.channel.send('begin', request, { settle: settled => this.#begun(writing, settled) });
@@ -140,7 +142,9 @@ export class EngineTransaction {
   ): Promise<StatementResult> {
     const open = this.#open;
     assert(open !== undefined, 'a step runs in a transaction');
-    if (open.kind === 'write') open.changesSchema ||= definingWords.has(firstWord(statement.sql));
+    if (open.kind === 'write')
+      open.mayDeferKeys ||=
+        ((statement.pragmas ?? 0) & deferForeignKeysBit) !== 0 || definingWords.has(firstWord(statement.sql));
     try {
       return await this.#sendStep(statement, claim, limit, open.kind === 'write' && open.pipelined);
     } catch (error) {
@@ -200,7 +204,7 @@ export class EngineTransaction {
     // Each read has waited for what it saw, so there is nothing left to confirm.
     if (open?.kind !== 'write') return this.rollback();
     const { channel, pipeline } = this.#host;
-    const isFinal = !open.mayRefuseCommit && !open.changesSchema;
+    const isFinal = !open.mayRefuseCommit && !open.mayDeferKeys;
     this.#committing = true;
     return new Promise((resolve, reject) => {
       const settle = (settled: Settled<null>) => {

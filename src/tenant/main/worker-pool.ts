@@ -381,7 +381,7 @@ type WriteRequest = WorkerOperations['write']['request'];
 /** Adds a write to the run before it, if it differs in its parameters alone. */
 function addWrite(outgoing: WorkerRequest[], tenant: TenantHandle, id: number, request: WriteRequest): void {
   const { statement, foreignKeys } = request;
-  const { sql, parameters, rowsMax, internal, requestId } = statement;
+  const { sql, parameters, rowsMax, internal, requestId, pragmas } = statement;
   let bytes = sql.length;
   for (const value of parameters) {
     if (typeof value === 'string' || value instanceof Uint8Array) bytes += value.length;
@@ -394,7 +394,7 @@ function addWrite(outgoing: WorkerRequest[], tenant: TenantHandle, id: number, r
     for (const value of parameters) last.parameters.push(value);
     return;
   }
-  const run = { bytes, sql, rowsMax, internal, foreignKeys, ids: [id], parameters: [...parameters] };
+  const run = { bytes, sql, rowsMax, internal, foreignKeys, pragmas, ids: [id], parameters: [...parameters] };
   outgoing.push({ kind: 'writes', tenant, ...run, requestIds: requestId && [requestId] });
 }
 
@@ -404,6 +404,7 @@ const continues = (run: WriteRun, { statement, foreignKeys }: WriteRequest, byte
   run.rowsMax === statement.rowsMax &&
   run.internal === statement.internal &&
   run.foreignKeys === foreignKeys &&
+  run.pragmas === statement.pragmas &&
   (run.requestIds === undefined) === (statement.requestId === undefined) &&
   run.parameters.length === run.ids.length * statement.parameters.length &&
   run.ids.length < batchStatementsMax &&

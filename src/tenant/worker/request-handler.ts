@@ -136,7 +136,7 @@ export class TenantRequestHandler {
 
   /** Adds the statements of a run to a batch, with the requests they belong to; those the guard refuses are answered. */
   #guard(run: WriteRun, batch: GuardedStatement[], owners: number[]): void {
-    const { sql, rowsMax, internal, ids, parameters } = run;
+    const { sql, rowsMax, internal, pragmas, ids, parameters } = run;
     const core = must(this.#core, 'an open tenant');
     try {
       core.refuseIfDamaged();
@@ -146,7 +146,7 @@ export class TenantRequestHandler {
         const own = parameters.slice(index * count, (index + 1) * count);
         const requestId = run.requestIds?.[index];
         const id = must(ids[index], 'a request');
-        const statement = { sql, parameters: own, rowsMax, internal, requestId };
+        const statement = { sql, parameters: own, rowsMax, internal, requestId, pragmas };
         batch.push({ statement, kind, id: internal ? undefined : id });
         owners.push(id);
       }

@@ -11,6 +11,7 @@ import type { Connection } from '../pages/connection.ts';
 import { RowCursor } from './row-cursor.ts';
 import { type PreparedStatement, StatementCache } from './statement-cache.ts';
 import type { StatementKind } from '../statement-guard.ts';
+import { pragmaChanges } from '../write-pragmas.ts';
 
 export class SqlConnection {
   readonly connection: Connection;
@@ -24,6 +25,7 @@ export class SqlConnection {
   #cursor: RowCursor | undefined;
   /** A cache size that waits for the cursor to close, because the binding runs no PRAGMA until then. */
   #pendingCacheKibibytes: number | undefined;
+  #pragmas = 0;
   #schema = 0;
   #schemaKnown = false;
   /** `#written` right after the last VACUUM; undefined if there was none, or if it may have been undone. */
@@ -176,6 +178,12 @@ export class SqlConnection {
   /** A transaction, or part of one, was rolled back. */
   rolledBack(): void {
     this.#cacheDrops += 1;
+  }
+
+  /** Sets the bits of `write-pragmas.ts`. After a change, SQLite prepares its statements again. */
+  usePragmas(pragmas = 0): void {
+    if (pragmas !== this.#pragmas) this.connection.exec(pragmaChanges(this.#pragmas, pragmas));
+    this.#pragmas = pragmas;
   }
 
   exec(sql: string): void {

@@ -123,6 +123,7 @@ export class StatementRunner {
     if (!batch.every(({ kind }) => changesSchema(kind))) this.#writer.checkTriggers();
     const together = batch.length > 1 && !(foreignKeys && this.#hasDeferredForeignKeys());
     const outcome = together ? runBatch(this.#writer, batch) : runOneByOne(this.#writer, batch);
+    this.#writer.usePragmas(0);
     for (const { kind } of batch) {
       if (!changesSchema(kind)) continue;
       this.#schemaChanged();
@@ -233,6 +234,7 @@ export class StatementRunner {
       if (reading !== undefined) return this.#stepReading(session, reading, kind, statement);
       const writer = this.#writerOf(session);
       try {
+        writer.usePragmas(statement.pragmas);
         const prepared = writer.statement(statement.sql, kind);
         if (kind === 'unknown') throw unknownStatement();
         return runUndoable(writer, prepared, statement);
@@ -440,6 +442,7 @@ export class StatementRunner {
   /** The write transaction is over, either way. */
   #ended(): void {
     this.#writing = undefined;
+    this.#writer.usePragmas(0);
     if (!this.#schemaTouched) return;
     this.#schemaTouched = false;
     this.#writer.forget();

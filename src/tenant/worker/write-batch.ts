@@ -20,6 +20,7 @@ import { isSqliteError, statementError } from '../sqlite-errors.ts';
 import type { PreparedStatement } from './statement-cache.ts';
 import type { StatementKind } from '../statement-guard.ts';
 import type { Statement } from '../worker-messages.ts';
+import { deferForeignKeysBit } from '../write-pragmas.ts';
 
 type Outcome =
   | { readonly kind: 'done'; readonly result: StatementResult }
@@ -88,6 +89,8 @@ function runStatement(writer: SqlConnection, one: GuardedStatement, place: 'shar
   const { statement, kind } = one;
   beginStatement(one.id, false);
   try {
+    // A deferred check would run at the COMMIT that the whole batch shares.
+    writer.usePragmas((statement.pragmas ?? 0) & ~deferForeignKeysBit);
     const prepared = writer.statement(statement.sql, kind);
     const result =
       place === 'alone'

@@ -18,6 +18,7 @@ const statement = fc.record({
   parameters: fc.array(cell),
   rowsMax: count,
   internal: fc.boolean(),
+  pragmas: count,
   bytesMax: fc.option(count, { nil: undefined }),
   requestId: fc.option(fc.record({ slot: count, nonce: count, sequence: count }), { nil: undefined }),
 });
@@ -46,6 +47,7 @@ const request: fc.Arbitrary<WorkerRequest> = fc.oneof(
     rowsMax: count,
     internal: fc.boolean(),
     foreignKeys: fc.boolean(),
+    pragmas: count,
     ids: fc.array(count),
     parameters: fc.array(cell),
   }),

@@ -1,0 +1,87 @@
+/**
+ * The PRAGMAs that SQLite keeps for each connection. Sessions share SQLite's connections, so these never reach the engine as
+ * statements. They are session variables named `pragma.NAME`, which move and reset with the other variables.
+ */
+import type { Cell } from '../../base/cell.ts';
+import { ObError } from '../../base/errors.ts';
+import { writePragmas } from '../../tenant/write-pragmas.ts';
+import type { DialectContext, Plan } from '../plan.ts';
+import { isOn } from '../session-settings.ts';
+
+interface SessionPragma {
+  /** parses the lower-case argument; NaN if it is invalid */
+  readonly parse: (text: string) => number;
+  readonly initial: number;
+  /** accepted and read back, with a warning that it has no effect */
+  readonly isIgnored?: true;
+}
+
+const integer = (text: string): number => (/^[+-]?\d{1,15}$/.test(text) ? Number(text) : Number.NaN);
+const flag = (text: string): number =>
+  /^(on|yes|true)$/.test(text)
+    ? 1
+    : /^(off|no|false)$/.test(text)
+      ? 0
+      : Math.sign(Math.max(0, integer(text)));
+const storage = (text: string): number =>
+  integer(text.replace('default', '0').replace('file', '1').replace('memory', '2'));
+const ignored = (parse: SessionPragma['parse'], initial: number): SessionPragma => ({
+  parse,
+  initial,
+  isIgnored: true,
+});
+
+const sessionPragmas: ReadonlyMap<string, SessionPragma> = new Map<string, SessionPragma>([
+  ...[...writePragmas, 'query_only'].map(name => [name, { parse: flag, initial: 0 }] as const),
+  ['foreign_keys', { parse: flag, initial: 1 }],
+  ['busy_timeout', { parse: text => Math.max(0, integer(text)), initial: 0 }],
+  ['analysis_limit', ignored(integer, 0)],
+  ['automatic_index', ignored(flag, 1)],
+  ['cache_size', ignored(integer, -2000)],
+  ['cache_spill', ignored(flag, 1)],
+  ['cell_size_check', ignored(flag, 0)],
+  ['read_uncommitted', ignored(flag, 0)],
+  ['reverse_unordered_selects', ignored(flag, 0)],
+  ['temp_store', ignored(storage, 0)],
+  ['threads', ignored(integer, 0)],
+  ['trusted_schema', ignored(flag, 1)],
+]);
+
+/** The session's value, and the name of its result column. Undefined for a PRAGMA that is not the session's. */
+export function readPragma(name: string, context: DialectContext): readonly [string, Cell] | undefined {
+  const pragma = sessionPragmas.get(name);
+  if (pragma === undefined) return undefined;
+  if (name === 'foreign_keys') return [name, Number(isOn(context.variable('foreign_key_checks') ?? 1))];
+  return [name === 'busy_timeout' ? 'timeout' : name, context.variable(`pragma.${name}`) ?? pragma.initial];
+}
+
+/** Undefined for a PRAGMA that the engine must run or refuse. */
+export function planSessionPragma(
+  name: string,
+  argument: string | undefined,
+  context: DialectContext,
+): readonly Plan[] | undefined {
+  // Applications set these when they connect, and every tenant has these values.
+  if (name === 'journal_mode' && argument === 'wal') return [row(name, argument)];
+  if (name === 'case_sensitive_like' && flag(argument ?? '') === 0) return [{ kind: 'ok' }];
+  const [pragma, current] = [sessionPragmas.get(name), readPragma(name, context)];
+  if (pragma === undefined || current === undefined) return undefined;
+  if (argument === undefined) return [row(...current)];
+  const value = pragma.parse(argument);
+  if (Number.isNaN(value))
+    return [
+      { kind: 'error', error: new ObError('OBS_SQL_VARIABLE', { name, value: argument.slice(0, 64) }) },
+    ];
+  const set: Plan = {
+    kind: 'set',
+    assignments: [{ scope: 'session', name: `pragma.${name}`, value }],
+    warnings: pragma.isIgnored ? [new ObError('OBS_SQL_SETTING_IGNORED', { name })] : [],
+  };
+  return /^(busy_timeout|analysis_limit|threads)$/.test(name) ? [set, row(current[0], value)] : [set];
+}
+
+const row = (name: string, value: Cell): Plan => ({
+  kind: 'rows',
+  columns: [{ name, declaredType: null, table: null, originColumn: null }],
+  rows: [[value]],
+});

@@ -1,0 +1,45 @@
+/** Decides which plans a read-only session or transaction refuses. A plan counts as a write unless it is known to write nothing. */
+import { isIsolationVariable } from './isolation.ts';
+import { dialectVariable } from './native/tenant-dialect.ts';
+import type { Plan } from './plan.ts';
+
+export function mayWrite(plan: Plan): boolean {
+  switch (plan.kind) {
+    case 'engine':
+      return plan.class !== 'select' && plan.class !== 'show' && plan.class !== 'savepoint';
+    case 'set':
+      // Only these global values are stored.
+      return plan.assignments.some(
+        ({ scope, name }) => scope === 'global' && (name === dialectVariable || isIsolationVariable(name)),
+      );
+    case 'user':
+      return plan.statement.kind !== 'show-grants';
+    case 'admin':
+      return !('verify' in plan.statement && plan.statement.verify);
+    case 'procedure':
+      // The others at most record request ids, which a read-only client needs to learn the outcome of an earlier write.
+      return plan.name === 'define_family';
+    default:
+      return !harmlessKinds.has(plan.kind);
+  }
+}
+
+const harmlessKinds: ReadonlySet<Plan['kind']> = new Set([
+  'begin',
+  'commit',
+  'error',
+  'kill',
+  'lock',
+  'ok',
+  'rollback',
+  'rows',
+  'tables',
+  'unlock',
+  'use',
+  'view',
+  'warnings',
+]);
+
+/** As in MySQL, every write commits the open transaction first, except those that change rows. SQLite's DDL does not. */
+export const commitsFirst = (plan: Plan): boolean =>
+  plan.kind !== 'engine' || (plan.class === 'ddl' && plan.transactional !== true);
