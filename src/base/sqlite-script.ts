@@ -1,7 +1,9 @@
 /** The tokenizer for SQLite's SQL. It reads as much as is needed to split a script and to classify a statement. */
 
 export interface SqliteToken {
-  /** a word in lower case, or the first character of anything else; `'` and `"` stand for literals and quoted names */
+  /**
+   * A word in lower case, or the first character of any other token. `'` and `"` stand for literals and quoted names.
+   */
   readonly text: string;
   readonly start: number;
   /** one past the end of the text if a quote is not closed */

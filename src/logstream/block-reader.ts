@@ -15,36 +15,36 @@ import { blockReadBytes } from './limits.ts';
 const smallSlackBytes = 16_384;
 
 /**
- * Log that is not what it should be. `at`: the end of the last group that is, if it is known; `isHeaderLost`: that is where
- * its block begins, and the block does not say so any more.
+ * Damage found by a read. `at` is the end of the last valid group, if known. `isHeaderLost` means that `at` is the
+ * start of a block whose header is damaged.
  */
 export type ReadProblem = ClogProblem & { readonly at?: LogPosition; readonly isHeaderLost?: boolean };
 
 export class BlockReader {
   readonly #store: BlockStore;
   readonly #known = new KnownPositions();
-  /** a read that began before a cut remembers nothing: its position may be one of the log that was cut off */
+  /** Counts truncations. A read that began before one caches no position, since that may be in truncated log. */
   #cuts = 0;
 
   constructor(store: BlockStore) {
     this.#store = store;
   }
 
-  /** The groups are durable, behind those that were written before. */
+  /** Call with each batch of groups once it is durable, in log order. */
   onWritten(groups: readonly ClosedGroup[]): void {
     for (const { end } of groups) this.#known.onWritten(end);
   }
 
-  /** Forgets positions behind a cut. */
+  /** Forgets the positions after `to`. */
   cut(to: Lsn): void {
     this.#cuts += 1;
     this.#known.cut(to);
   }
 
   /**
-   * Groups from the one that holds byte `from` on, up to `bytesMax` (at least one), inside one block and none beyond
-   * `end`; `from` lies before `end`.
-   * @param groups gets the groups themselves
+   * Reads groups, starting with the one that holds byte `from`, which is before `end`. Returns at least one, up to
+   * `bytesMax`, inside one block and none beyond `end`.
+   * @param groups receives the groups themselves
    */
   async read(from: Lsn, bytesMax: number, end: Lsn, groups?: ClosedGroup[]): Promise<LogChunk | ReadProblem> {
     const cuts = this.#cuts;
@@ -55,7 +55,7 @@ export class BlockReader {
     const parts: Uint8Array[] = [];
     let bytes = 0;
     const block = blockIdOf(from, this.#store.blockBytes);
-    // A little more than wanted, so that the last group is mostly whole; a largest group needs more.
+    // Read a little extra, so that the last group is usually whole. A very large group needs more.
     let slack = smallSlackBytes;
     for (;;) {
       const wanted = start === undefined ? from - position.lsn : bytesMax - bytes;
@@ -121,7 +121,7 @@ export class BlockReader {
       : problem(from, `the log of block ${block} begins at LSN ${header.start.lsn}`);
   }
 
-  /** Where the log of a block ends, which is where that of the next one begins; undefined: it cannot be read to its end. */
+  /** Returns where a block's log ends and the next one's begins, or undefined if it cannot be read to its end. */
   async #endOf(block: number): Promise<LogPosition | undefined> {
     const { blockBytes } = this.#store;
     const end = blockStart(block + 1, blockBytes);
@@ -136,8 +136,8 @@ export class BlockReader {
   }
 
   /**
-   * Where a cut at `scn` belongs: behind the last entry whose SCN is at most that, searched from `from` to `end`. Padding
-   * behind it goes too, for another history may have written there before it padded, unless it is below `kept`.
+   * Finds the truncation point for `scn` between `from` and `end`: after the last entry whose SCN is at most that.
+   * Later padding is removed too unless it is below `kept`, because another history may have written there instead.
    */
   async cutPosition(scn: Scn, from: LogPosition, end: Lsn, kept: Lsn): Promise<LogPosition | ClogProblem> {
     let position = from;

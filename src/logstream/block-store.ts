@@ -47,13 +47,13 @@ export interface BlockStoreOptions {
   readonly logger: Logger;
 }
 
-/** The log is being replaced: a write that found no room was not made, and will not be. */
+/** A write found no space while the log was being replaced, and was abandoned. */
 export class WriteGivenUp extends Error {}
 
 interface WriteBlock {
   readonly blockId: number;
   readonly file: DiskFile;
-  /** the file is allocated, and zero behind the log, up to this position */
+  /** The file is allocated up to this position, and is zero after the log. */
   filledTo: number;
   step: number;
 }
@@ -61,19 +61,19 @@ interface WriteBlock {
 export class BlockStore {
   readonly #options: BlockStoreOptions;
   #writing: WriteBlock | undefined;
-  /** the block that was being written when its file was released; its header is known to be durable */
+  /** The block that was being written when its file was released. Its header is known to be durable. */
   #released: Omit<WriteBlock, 'file'> | undefined;
   #releasing: Promise<void> | undefined;
-  /** fill-ahead under way */
+  /** The zero-fill in progress. */
   #filling: Promise<void> | undefined;
-  /** why nothing is written any more */
+  /** The error that stops all further writes. */
   #fillError: unknown;
   #isFull = false;
-  /** called when a write begins to wait for room */
+  /** Called when a write begins to wait for space. */
   onFull: (() => void) | undefined;
-  /** what a write does that finds no room */
+  /** What a write does when it finds no space. */
   #whenFull: 'wait' | 'fail' | 'give up' = 'wait';
-  /** ends the pause of a write that waits for room */
+  /** Ends the pause of a write that waits for space. */
   #wake: (() => void) | undefined;
   #appending: Promise<void> | undefined;
   #isClosed = false;
@@ -86,7 +86,7 @@ export class BlockStore {
     return this.#options.blockBytes;
   }
 
-  /** True while a write waits for a full disk to get room. */
+  /** True while a write waits for disk space. */
   get isFull(): boolean {
     return this.#isFull;
   }
@@ -101,13 +101,13 @@ export class BlockStore {
     return names.map(blockIdOfFileName).filter(id => id !== undefined);
   }
 
-  /** From here on a full disk is an error like any other, also to a write that waits for room now. */
+  /** Makes a full disk an ordinary error from now on, including for a write that is already waiting. */
   endWaiting(): void {
     this.#whenFull = 'fail';
     this.#wake?.();
   }
 
-  /** The log is being replaced: from here on, until `waitAgain`, a write that finds no room ends with `WriteGivenUp`. */
+  /** Until `waitAgain`, a write that finds no space throws `WriteGivenUp`. Used while the log is being replaced. */
   giveUpWaiting(): void {
     if (this.#whenFull === 'wait') this.#whenFull = 'give up';
     this.#wake?.();
@@ -162,7 +162,7 @@ export class BlockStore {
     return this.readFile(blockId, position, Math.min(length, this.blockBytes - position));
   }
 
-  /** Bytes of a block's file from a file position on. Those that the disk has lost come as damage. */
+  /** Reads bytes of a block's file. Unreadable sectors are returned as damaged data. */
   async readFile(blockId: number, position: number, length: number): Promise<Uint8Array> {
     const file = await this.#options.disk.open(this.path(blockId), { create: false });
     try {
@@ -172,7 +172,7 @@ export class BlockStore {
     }
   }
 
-  /** False: a part of these log bytes, which lie in one block, is lost on the disk. */
+  /** Returns false if any of these log bytes, which lie in one block, are in an unreadable sector. */
   async isReadable(from: Lsn, length: number): Promise<boolean> {
     const path = this.path(blockIdOf(from, this.blockBytes));
     const file = await this.#options.disk.open(path, { create: false });
@@ -183,10 +183,7 @@ export class BlockStore {
     }
   }
 
-  /**
-   * Makes durable what the blocks of a log between `from` and `end` show: any of them may have been mended by a process that
-   * was killed before that was on the disk.
-   */
+  /** Syncs the blocks between `from` and `end`. A killed process may have repaired any of them without flushing it. */
   async sync(from: Lsn, end: Lsn): Promise<void> {
     const oldest = blockIdOf(from, this.blockBytes);
     for (const blockId of await this.list()) {
@@ -215,9 +212,9 @@ export class BlockStore {
   }
 
   /**
-   * Nothing of the log at or behind `to` is left on disk. Later blocks go first, from the last one on, so that a
-   * crash in between leaves a shorter log, never one with a hole.
-   * @param isHeaderLost the block that holds `to` has no good header, and nothing before `to` in it is needed
+   * Removes all log from `to` on. Later blocks are removed first, so that a crash leaves a shorter log and never a
+   * hole.
+   * @param isHeaderLost the block that holds `to` has no valid header, and nothing before `to` in it is needed
    */
   async truncate(to: LogPosition, isHeaderLost = false): Promise<void> {
     await this.#closeWriting();
@@ -225,7 +222,7 @@ export class BlockStore {
     for (const blockId of blocks.toReversed()) {
       const isBehind = blockStart(blockId, this.blockBytes) >= to.lsn;
       const holdsCut = blockId === blockIdOf(to.lsn, this.blockBytes);
-      // Where the log begins its block stays, empty.
+      // The first block of the log stays, even if it is empty.
       if (isBehind && !(holdsCut && blockId === blocks[0]))
         await this.#options.disk.remove(this.path(blockId));
       else if (holdsCut) {
@@ -246,15 +243,15 @@ export class BlockStore {
   }
 
   /**
-   * Overwrites what lies behind `from` in its block with zeros, so that it can never be read as log again.
-   * @param bytesMax nothing is known to lie further behind
+   * Overwrites the block after `from` with zeros, so that it can never be read as log again.
+   * @param bytesMax the caller knows that nothing lies further than this
    */
   async eraseBehind(from: Lsn, bytesMax?: number): Promise<void> {
     await this.#closeWriting();
     await this.#erase(blockIdOf(from, this.blockBytes), from, bytesMax);
   }
 
-  /** Writes groups once more that are there already, those before `end`, all of one block. */
+  /** Rewrites existing groups that end at `end` and lie in one block. */
   async rewrite(end: Lsn, parts: readonly Uint8Array[]): Promise<void> {
     const start = lsn(end - parts.reduce((sum, part) => sum + part.length, 0));
     if (start === end) return;
@@ -268,11 +265,11 @@ export class BlockStore {
   }
 
   /**
-   * Puts damaged log back in its place, durably: whole groups that begin at `start`, inside one block. If that fails the owner ends as
-   * well. The log may look mended then, for as long as the page cache has it, and is found damaged again later: what proves the damage
-   * stays. A full disk is not waited for: the log can be read no worse than before, and who wants it asks again.
-   * @param withHeader the block has no good header: its log begins here
-   * @param quietTo log is being written behind it only
+   * Durably restores damaged log: whole groups that begin at `start`, inside one block. A failure is fatal for the
+   * owner. The page cache may then show the log as repaired, but the evidence of the damage stays and is found again. A
+   * full disk is not waited for, since the log is no worse than before and the reader retries.
+   * @param withHeader the block has no valid header, and its log begins here
+   * @param quietTo concurrent writes go only after this LSN
    */
   async restore(
     start: LogPosition,
@@ -309,11 +306,11 @@ export class BlockStore {
     await this.#options.disk.remove(this.path(blockId));
   }
 
-  /** Resolves when no write is under way any more. */
+  /** Resolves when no write is in progress. */
   async close(): Promise<void> {
     this.#isClosed = true;
     this.endWaiting();
-    // Whoever asked for it hears how it ends.
+    // The caller of the append receives its outcome.
     await this.#appending?.catch(() => {});
     await this.#closeWriting();
   }
@@ -343,7 +340,7 @@ export class BlockStore {
     try {
       const bytes = await file.size();
       const isNew = positionInBlock(start.lsn, blockBytes) === blockHeaderBytes || bytes < blockHeaderBytes;
-      // One that is there is written again: a write of it that failed may have left it in the page cache alone.
+      // An existing header is rewritten, because a failed write may have left it only in the page cache.
       const header = isNew
         ? encodeBlockHeader({ stream, incarnation, blockId, blockBytes, start })
         : this.#checked(await file.read(0, blockHeaderBytes), blockId);
@@ -356,7 +353,7 @@ export class BlockStore {
     }
   }
 
-  /** The header of a block of this log. Throws OBS_LOG_CORRUPT: a start would not find the log that is written behind a bad one. */
+  /** Validates a block's header. Throws OBS_LOG_CORRUPT, because recovery would miss log written after a bad one. */
   #checked(bytes: Uint8Array, blockId: number): Uint8Array {
     const { stream, incarnation, blockBytes } = this.#options;
     const header = decodeBlockHeader(bytes);
@@ -375,7 +372,7 @@ export class BlockStore {
     if (this.#filling !== undefined || this.#isClosed) return;
     this.#filling = this.#fill(block, block.filledTo + 1)
       .catch((error: unknown) => {
-        // A full disk is met again, and waited for, when the room is needed.
+        // A full disk is detected again, and waited for, when the space is needed.
         if (!isDiskFull(error)) this.#fillError = error;
       })
       .finally(() => {
@@ -387,8 +384,8 @@ export class BlockStore {
   async #fill(block: WriteBlock, needed: number): Promise<void> {
     const { blockBytes } = this.#options;
     const to = Math.min(blockBytes, Math.max(needed, block.filledTo + block.step));
-    // The page cache keeps together what was written together, and goes through all of that for each little write of log there.
-    // So pieces are small, except below a large write that waits: many round trips would make its flush look like a slow disk.
+    // The page cache groups the bytes of one write, and walks the whole group for each later small write there. So
+    // writes are small, except ahead of a large waiting write, whose flush many round trips would make look slow.
     for (let at = block.filledTo; at < to; ) {
       const isLarge = needed - at >= zeroFillLargeBytes;
       const zeros = new Uint8Array(
@@ -400,7 +397,8 @@ export class BlockStore {
     try {
       await block.file.sync();
     } catch (error) {
-      // The system had taken these bytes, and what else it lost of the file is not known: no full disk to wait out.
+      // The kernel had accepted these bytes, and may have lost more of the file, so this is not a full disk to wait
+      // for.
       this.#fillError = error;
       throw error;
     }
@@ -408,7 +406,7 @@ export class BlockStore {
     block.step = Math.min(block.step * 2, zeroFillBytesMax);
   }
 
-  /** Runs a step that touches no log bytes until the disk has room for it, or nothing is waited for any more. */
+  /** Retries a step that touches no log bytes until the disk has space, or waiting is turned off. */
   async #whileFull(step: () => Promise<void>): Promise<void> {
     const { directory, logger } = this.#options;
     try {

@@ -10,7 +10,7 @@ import { type Scn, scn, type WallMicros } from '../base/scalars.ts';
 import type { PalfView } from '../palf/view.ts';
 
 export class ClosedScn {
-  /** the highest value taken from the wall clock in the access mode of `#modeVersion` */
+  /** The highest value taken from the wall clock in the access mode of `#modeVersion`. */
   #closed = 0;
   #modeVersion = 0;
 

@@ -21,7 +21,7 @@ export class CommitWaiters {
 
   add(lsn: Lsn): Promise<void> {
     return new Promise((resolve, reject) => {
-      // Nearly always the last place: LSNs are handed out in order.
+      // The place is nearly always the last, because LSNs are assigned in order.
       let place = this.#waiters.length;
       while (place > this.#head && must(this.#waiters[place - 1], 'waiter').lsn > lsn) place -= 1;
       this.#waiters.splice(place, 0, { lsn, resolve, reject });
@@ -41,7 +41,7 @@ export class CommitWaiters {
     }
   }
 
-  /** Nothing more will be committed: everybody gets the error made for their LSN. */
+  /** Rejects every waiter with the error for its LSN. */
   abandon(errorFor: (lsn: Lsn) => Error): void {
     const waiters = this.#waiters.slice(this.#head);
     this.#waiters = [];

@@ -14,7 +14,7 @@ interface Caller {
 
 export class CoreCalls {
   readonly #callers = new AwaitedReplies<Caller>();
-  /** why the core answers nothing any more */
+  /** The error that stopped the core. */
   #end: Error | undefined;
 
   /** Calls `send` with a new token; resolves with the core's answer to it. */
@@ -27,7 +27,7 @@ export class CoreCalls {
     this.#callers.take(token).resolve(outcome);
   }
 
-  /** The core answers nothing any more: not those who wait, nor those who ask from here on. */
+  /** Rejects all pending and future calls. */
   rejectAll(error: Error): void {
     this.#end = error;
     for (const caller of this.#callers.takeAll()) caller.reject(error);

@@ -16,7 +16,7 @@ import { metaCopies } from './meta-file.ts';
 export interface LogDumpRecord {
   readonly text: string;
   readonly value: object;
-  /** false for damage */
+  /** False if the record shows damage. */
   readonly sound: boolean;
 }
 

@@ -26,9 +26,9 @@ export class ElectionQueue {
     first: new Set<Candidate>(),
     retry: new Set<Candidate>(),
   };
-  /** most urgent first */
+  /** The queues, most urgent first. */
   readonly #queues = Object.values(this.#waiting);
-  /** since when, oldest first */
+  /** The start time of each running turn, oldest first. */
   readonly #running = new Map<Candidate, MonoMs>();
   #limit = electionsStart;
   #timer: Timer | undefined;

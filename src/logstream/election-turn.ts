@@ -21,7 +21,7 @@ export class ElectionTurn implements Candidate {
   readonly #isAlwaysUrgent: boolean;
   #state: 'out' | 'waiting' | 'running' = 'out';
   #isUrgent = false;
-  /** another voter is ready for an election */
+  /** Another voter is ready for an election. */
   #isAnswered = false;
 
   constructor(queue: ElectionQueue, stream: ElectingStream, isUrgent: boolean) {
@@ -57,7 +57,7 @@ export class ElectionTurn implements Candidate {
     this.#stream.wake();
   }
 
-  /** After each step. */
+  /** Call after each step. */
   review(now: MonoMs): void {
     if (this.#state === 'out') return;
     const election = this.#stream.election(now);

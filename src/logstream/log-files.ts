@@ -21,15 +21,15 @@ import { diskError } from './refusals.ts';
 export interface LogFilesOptions {
   readonly stream: LogStreamId;
   readonly store: BlockStore;
-  /** oldest byte on disk */
+  /** The oldest byte on disk. */
   readonly begin: Lsn;
-  /** where good log ends in a block that has no good header; nothing before it in there is needed */
+  /** The end of the valid log in a block without a valid header. Nothing before it in that block is needed. */
   readonly headerLostAt: Lsn | null;
-  /** committed groups that follow a position, from another replica; null if there is none */
+  /** Fetches the committed groups after a position from another replica. Null if there is none. */
   readonly fetch: ((at: LogPosition) => Promise<LogChunk | undefined>) | null;
-  /** a write begins to wait for a full disk to get room */
+  /** Called when a write begins to wait for disk space. */
   readonly onFull: () => void;
-  /** a write that failed shows log that the disk may not have: the owner must end */
+  /** Called when a failed write may have left log only in the page cache. The owner must stop. */
   readonly onFailed: (error: ObError) => void;
   readonly logger: Logger;
 }
@@ -43,14 +43,11 @@ export class LogFiles {
   #tail = new LogTail();
   #begin: Lsn;
   #cuts = 0;
-  /**
-   * Where the log was cut, until it goes on: behind that there is nothing to read, whatever end those know who have not
-   * heard of the cut
-   */
+  /** The truncation point, until the next append. No read passes it, even if its caller knows an older, later end. */
   #cutTo = uncut;
-  /** reads under way, with where the log was cut meanwhile */
+  /** The reads in progress, each with the point to which the log was truncated meanwhile. */
   readonly #reads = new Set<{ cutTo: Lsn }>();
-  /** damaged log is being written again */
+  /** The repair write in progress. */
   #mending: Promise<void> | undefined;
 
   constructor(options: LogFilesOptions) {
@@ -70,7 +67,7 @@ export class LogFiles {
     return this.#begin;
   }
 
-  /** A write waits for a full disk to get room. */
+  /** True while a write waits for disk space. */
   get isFull(): boolean {
     return this.#store.isFull;
   }
@@ -120,10 +117,10 @@ export class LogFiles {
   }
 
   /**
-   * Groups from the one that holds byte `from` on, from disk, none beyond `end`. Throws OBS_LOG_CORRUPT, OBS_LOG_BUSY (some of
-   * them were cut off meanwhile; a cut behind them is none of theirs), and what the disk throws.
-   * @param options.groups gets the groups themselves
-   * @param options.mends damaged log is fetched from another replica
+   * Reads groups from disk, from the one that holds byte `from` up to `end`. Throws OBS_LOG_CORRUPT, OBS_LOG_BUSY if
+   * some of them were truncated meanwhile, and what the disk throws.
+   * @param options.groups receives the groups themselves
+   * @param options.mends whether to repair damaged log from another replica
    */
   async read(
     from: Lsn,
@@ -142,13 +139,13 @@ export class LogFiles {
       for (let mended = -1; ; ) {
         groups?.splice(0);
         const found = await this.#reader.read(from, bytesMax, end, groups).catch((error: unknown) => {
-          // Its file may have gone with the log that was cut off.
+          // The file may have been removed by a truncation.
           mustBeThere(end);
           throw error;
         });
         mustBeThere(isProblem(found) ? end : found.end.lsn);
         if (!isProblem(found)) return found;
-        // The same place twice: it is not mended by writing.
+        // Damage at the same place twice cannot be repaired by rewriting it.
         if (!mends || found.lsn <= mended || !(await this.#mend(found, end, cuts)))
           throw new ObError('OBS_LOG_CORRUPT', { stream, lsn: found.lsn, what: found.what });
         mended = found.lsn;
@@ -159,14 +156,14 @@ export class LogFiles {
   }
 
   /**
-   * Where a cut at `scn` belongs: `BlockReader.cutPosition`. Throws OBS_LOG_BUSY if the log was cut meanwhile,
-   * OBS_LOG_RECYCLED, OBS_LOG_DISK_FAILED.
+   * Calls `BlockReader.cutPosition`. Throws OBS_LOG_BUSY if the log was truncated meanwhile, OBS_LOG_RECYCLED,
+   * OBS_LOG_DISK_FAILED.
    */
   async cutPosition(at: Scn, from: LogPosition, end: Lsn, kept: Lsn): Promise<LogPosition | ClogProblem> {
     const cuts = this.#cuts;
     const search = this.#reader.cutPosition(at, from, end, kept);
     await search.catch(() => {});
-    // What was found, or could not be read, is of a log that is no more.
+    // After a truncation, the result or failure refers to log that no longer exists.
     const { stream } = this.#options;
     if (cuts !== this.#cuts || end > this.#cutTo) throw new ObError('OBS_LOG_BUSY', { stream });
     return search.catch((error: unknown) => {
@@ -177,17 +174,17 @@ export class LogFiles {
     });
   }
 
-  /** Nothing behind `to` is left, on disk or in memory. */
+  /** Removes all log after `to`, on disk and in memory. */
   async truncate(to: LogPosition): Promise<void> {
     this.#forget(to.lsn);
     await this.#mending;
     await this.#store.truncate(to, to.lsn === this.#options.headerLostAt);
-    // Again, for what began to be read in between.
+    // Repeat this for the reads that began in between.
     this.#forget(to.lsn);
     this.#begin = lsn(Math.min(this.#begin, to.lsn));
   }
 
-  /** Nothing at all is left; the log goes on from `base`. */
+  /** Removes the whole log, which restarts at `base`. */
   async clear(base: Lsn): Promise<void> {
     this.#forget(lsn(0));
     await this.#mending;
@@ -199,7 +196,7 @@ export class LogFiles {
   /** Removes the oldest block. */
   async removeFirst(): Promise<number> {
     const blockId = blockIdOf(this.#begin, this.blockBytes);
-    // Readers are told before the file goes.
+    // Move the start first, so that readers never find the file missing.
     this.#begin = blockStart(blockId + 1, this.blockBytes);
     await this.#store.remove(blockId);
     return blockId;
@@ -235,11 +232,11 @@ export class LogFiles {
       bytes += group.bytes.length;
     }
     if (bytes === 0) return false;
-    // One at a time, and none while the log is cut.
+    // Repairs run one at a time, and never during a truncation.
     while (this.#mending !== undefined) await this.#mending;
     if (cuts !== this.#cuts) throw new ObError('OBS_LOG_BUSY', { stream });
     if (at.lsn < this.#begin) throw new ObError('OBS_LOG_RECYCLED', { from, begin: this.#begin });
-    // What is read was written, up to the end that is asked for.
+    // The log up to the read's end is already written, so no append can interfere there.
     const quietTo = lsn(Math.min(end, blockEnd));
     const restoring = this.#store.restore(at, chunk.bytes.subarray(0, bytes), isHeaderLost, quietTo);
     this.#mending = restoring
@@ -250,7 +247,7 @@ export class LogFiles {
     await restoring.catch((error: unknown) => {
       if (at.lsn < this.#begin) throw new ObError('OBS_LOG_RECYCLED', { from, begin: this.#begin });
       const failure = diskError(stream, `restore its damaged log at LSN ${from}`, error);
-      // Without room the damage is what it was, and another read tries again.
+      // Without space the damage is unchanged, and another read tries again.
       if (!isDiskFull(error)) onFailed(failure);
       throw failure;
     });

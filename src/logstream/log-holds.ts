@@ -16,14 +16,14 @@ export class LogHolds {
   readonly #holds = new Set<Hold>();
   readonly #onMoved: () => void;
 
-  /** @param onMoved called when a hold let go of something */
+  /** @param onMoved called when a hold has released log */
   constructor(onMoved: () => void) {
     this.#onMoved = onMoved;
   }
 
   /**
-   * Undefined: there are as many as there may be.
-   * @param isOnly ends another hold of this name
+   * Returns undefined if the limit on holds is reached.
+   * @param isOnly replaces another hold of this name
    */
   add(name: string, from: Lsn, isOnly: boolean): LogHold | undefined {
     const before = isOnly ? [...this.#holds].find(held => held.name === name) : undefined;
@@ -50,7 +50,7 @@ export class LogHolds {
     return lsn(low);
   }
 
-  /** Who holds log below `limit`, oldest claim first: for the operator of a full disk. */
+  /** Describes the holds below `limit`, lowest first, for a disk-full error. */
   below(limit: Lsn): readonly string[] {
     return [...this.#holds]
       .filter(hold => hold.from < limit)

@@ -17,9 +17,9 @@ import { LogHolds } from './log-holds.ts';
 export interface LogRoomOptions {
   readonly stream: LogStreamId;
   readonly files: LogFiles;
-  /** log bytes kept on disk; may change while the stream is open */
+  /** The log's disk quota, which may change while the stream is open. */
   readonly limits: { readonly diskBytesMax: number };
-  /** how the log stands now */
+  /** Returns the log's current positions. */
   readonly now: () => { readonly base: LogPosition; readonly committed: LogPosition; readonly maxLsn: Lsn };
   readonly onFailed: (error: unknown) => void;
   readonly logger: Logger;
@@ -46,15 +46,15 @@ export class LogRoom {
     });
   }
 
-  /** What whoever writes to a log that ends at `maxLsn` is told; null while there is room. Asked often: changes nothing. */
+  /** Explains why a log that ends at `maxLsn` refuses writes, or returns null. It has no side effects. */
   problem(maxLsn: number): string | null {
     if (this.#hasRoom(writeRoomBytes, maxLsn)) return null;
     return `${this.#why(maxLsn)}; the log is retained for: ${this.#holders()}`;
   }
 
   /**
-   * Something may go that could not go before.
-   * @param isDiskShort all that may go does, however little of its share the log uses; nothing, if it is recycled just now
+   * Call when more log may have become recyclable. Does nothing while a pass is running.
+   * @param isDiskShort recycles all that it can, however little of its quota the log uses
    */
   recycle(isDiskShort = false): void {
     if (this.#isRecycling || this.#isClosed) return;
@@ -67,7 +67,7 @@ export class LogRoom {
     );
   }
 
-  /** Removes nothing any more. */
+  /** Stops recycling. */
   close(): void {
     this.#isClosed = true;
   }

@@ -29,37 +29,37 @@ const sectorBytes = 512;
 /** A write that was cut inside a sector (a killed process, not a disk) leaves at least this many zeros, mostly more. */
 const holeBytesMin = 64;
 
-/** What the good part of a log shows. */
+/** The result of scanning the valid part of a log. */
 interface ScannedLog {
   readonly end: LogPosition;
-  /** the furthest end that a later group's writer, or the base, proves to have been committed */
+  /** The furthest end that a later group's header, or the base, proves to be committed. */
   readonly committed: LogPosition;
-  /** ends of the groups behind `committed`, ascending */
+  /** The ends of the groups after `committed`, ascending. */
   readonly tail: readonly LogPosition[];
   readonly history: readonly ProposalEra[];
-  /** the groups before `end` that a durable write which failed may have held, as they were checked; all of one block */
+  /** The verified groups before `end` that a failed write may have contained. They lie in one block. */
   readonly last: readonly Uint8Array[];
-  /** oldest byte on disk */
+  /** The oldest byte on disk. */
   readonly begin: Lsn;
 }
 
 export type ScanVerdict =
   | (ScannedLog & {
-      /** `ok`: zeros follow. `torn-tail`: an unfinished write follows, to be erased before anything is written */
+      /** `ok`: zeros follow. `torn-tail`: an unfinished write follows, and must be erased before the next write. */
       readonly kind: 'ok' | 'torn-tail';
-      /** a block file whose creation was cut short, behind the end */
+      /** A block file after the end whose creation was interrupted. */
       readonly unborn: number | undefined;
     })
-  /** `end` is the end of the good part; what is wrong is there */
+  /** The damage starts at `end`, the end of the valid part. */
   | (ScannedLog & Damage & { readonly lsn: Lsn })
   | { readonly kind: 'foreign'; readonly lsn: Lsn; readonly what: string };
 
 /**
- * Restores damaged log: makes durable what belongs behind `end`, with a new block header if there `isHeaderLost`. False: it could not.
+ * Durably restores the damaged log after `end`, with a new block header if `isHeaderLost`. Returns false on failure.
  */
 export type Mend = (end: LogPosition, isHeaderLost: boolean) => Promise<boolean>;
 
-/** What is wrong behind the good part; `isHeaderLost`: the block that holds it has no good header. */
+/** The damage after the valid part. `isHeaderLost`: its block has no valid header. */
 interface Damage {
   readonly kind: 'corrupt' | 'missing';
   readonly what: string;
@@ -71,7 +71,8 @@ const missing = (what: string): Damage => ({ kind: 'missing', what, isHeaderLost
 
 /**
  * Scans from the base of `meta` to the end. Throws only what the disk throws.
- * @param mend of a log that others have too: log below the base is not missed then, and damage behind it is mended where that can be done
+ * @param mend set for a replicated log. Missing log below the base is then ignored, and later damage is repaired if
+ * possible.
  */
 export async function scanLog(store: BlockStore, meta: MetaImage, mend?: Mend): Promise<ScanVerdict> {
   const walk = new LogWalk(meta);
@@ -79,7 +80,7 @@ export async function scanLog(store: BlockStore, meta: MetaImage, mend?: Mend): 
     const found =
       (mend === undefined ? await findHole(store) : undefined) ?? (await scanOnce(store, meta, walk));
     if (found.kind === 'foreign') return found;
-    // Log from the base on was there, whatever a second look at a header says.
+    // The log from the base on was present, whatever a second read of a header shows.
     const begin = lsn(Math.min(await firstByte(store, walk.end.lsn), meta.base.lsn));
     const log = { ...walk.found(), begin };
     if (!('what' in found)) return { ...log, ...found };
@@ -98,7 +99,7 @@ async function findHole(store: BlockStore): Promise<Damage | undefined> {
 type Found = { readonly kind: 'ok' | 'torn-tail'; readonly unborn: number | undefined };
 type Foreign = { readonly kind: 'foreign'; readonly lsn: Lsn; readonly what: string };
 
-/** Goes on from where `walk` stands to the end of the log, or to the first thing that is wrong. */
+/** Continues from the position of `walk` to the end of the log, or to the first damage. */
 async function scanOnce(
   store: BlockStore,
   meta: MetaImage,
@@ -143,13 +144,13 @@ async function firstByte(store: BlockStore, end: Lsn): Promise<Lsn> {
   if (first === undefined) return end;
   while (blocks.includes(first - 1)) first -= 1;
   const header = decodeBlockHeader(await store.readFile(first, 0, blockHeaderBytes));
-  // One that was never begun ends the log; whoever reads one that is damaged has to meet the damage.
+  // A block that was never begun ends the log. A damaged one stays in range, so that readers find the damage.
   const isBegun = first < blockIdOf(end, store.blockBytes);
   if (isProblem(header)) return isBegun ? blockStart(first, store.blockBytes) : end;
   return lsn(Math.min(end, header.start.lsn));
 }
 
-/** What the groups say, one after the other. */
+/** Accumulates the state of the log, group by group. */
 class LogWalk {
   readonly #blockBytes: number;
   readonly #durableEnd: Lsn;
@@ -157,7 +158,7 @@ class LogWalk {
   #history: readonly ProposalEra[];
   #committed: LogPosition;
   #tail: LogPosition[] = [];
-  /** those from `#lastFrom` on count, `#lastBytes` together; the others are let go when they are as many bytes */
+  /** The live entries start at `#lastFrom` and total `#lastBytes`. Earlier ones are dropped once they are as large. */
   #last: Uint8Array[] = [];
   #lastFrom = 0;
   #lastBytes = 0;
@@ -198,8 +199,8 @@ class LogWalk {
   }
 
   /**
-   * One write is under way at a time, it stays inside one block, and `flushBytesMax` bounds it. None that ended before the image
-   * was written has failed: what it wrote was durable by then.
+   * Keeps the groups that a failed write may have contained. One write is in flight at a time, inside one block and
+   * within `flushBytesMax`. A write that ended before the image was written had succeeded.
    */
   #keep(start: LogPosition, bytes: Uint8Array): void {
     if (this.#end.lsn <= this.#durableEnd) return;
@@ -266,7 +267,7 @@ async function hasHole(store: BlockStore, at: LogPosition): Promise<boolean> {
   // Padding is zeros all through: a write of it that was cut behind its header looks whole.
   if (!isProblem(header) && header.padding) return false;
   const recordBytes = groupHeaderBytes + (isProblem(header) ? 0 : header.payloadBytes);
-  // Empty sectors beside one that is lost prove nothing.
+  // Zero sectors next to an unreadable one prove nothing.
   if (!(await store.isReadable(at.lsn, Math.min(recordBytes, bytes.length)))) return false;
   if (bytes.length < recordBytes) return true;
   const position = positionInBlock(at.lsn, store.blockBytes);
@@ -291,7 +292,8 @@ async function scanBlock(store: BlockStore, walk: LogWalk): Promise<string | und
     for (;;) {
       const group = decodeGroup(bytes, offset, walk.end);
       if (group.kind === 'problem') {
-        // A piece that ends inside a group is read on from that group; a file that ends there is not.
+        // If the buffer ends inside a group, the next read starts at that group. If the file ends there, the scan
+        // stops.
         if (group.incomplete && offset > 0) break;
         return group.what;
       }
@@ -303,7 +305,7 @@ async function scanBlock(store: BlockStore, walk: LogWalk): Promise<string | und
   }
 }
 
-/** What lies behind the last good group in its block. */
+/** Classifies the bytes after the last valid group in its block. */
 async function classifyRest(
   store: BlockStore,
   end: LogPosition,

@@ -18,15 +18,15 @@ import type { Logger } from '../platform/logger.ts';
 import type { MemberNet, StreamKey } from '../rpc/member-net.ts';
 import type { StreamServices } from './stream-services.ts';
 
-/** Who leads, as this replica knows it; told when any of it changes. */
+/** The role and the leader known to this replica, reported whenever either changes. */
 export interface RoleChange {
   readonly role: 'leader' | 'follower';
   readonly leader: NodeId | null;
-  /** of the leadership that began or ended here */
+  /** The proposal of the term that began or ended here. */
   readonly proposalId: ProposalId;
 }
 
-/** The log that this replica needs is gone: a copy of `peer`'s database, at or behind `base`, must replace its own. */
+/** Required log is gone, so a copy of `peer`'s database, at or after `base`, must replace the local one. */
 export interface RebuildNeed {
   readonly peer: NodeId;
   readonly base: LogPosition;
@@ -36,9 +36,9 @@ export interface RebuildNeed {
 export interface ReplicaProgress {
   readonly node: NodeId;
   readonly flushedLsn: Lsn;
-  /** of the members it knows of */
+  /** The version of the configuration that it has accepted. */
   readonly version: ConfigVersion;
-  /** null: never in this leadership */
+  /** Null if it has not responded in this term. */
   readonly answeredMsAgo: number | null;
   readonly isImpaired: boolean;
 }
@@ -60,44 +60,43 @@ export const progressOf = (
 export interface LogStreamOptions {
   readonly disk: Disk;
   readonly clock: Clock;
-  /** the stream's own directory; made if absent */
+  /** The stream's own directory, which is created if it is absent. */
   readonly directory: string;
   readonly stream: LogStreamId;
-  /** the tenant's; a log of another incarnation is refused */
+  /** The tenant's incarnation. A log of another one is refused. */
   readonly incarnation: string;
   readonly limits: {
-    /** size of a block file, for a log that is made now */
+    /** The size of a block file, for a new log. */
     readonly blockBytes: number;
-    /** log bytes kept on disk; entries are refused near it */
+    /** The log's disk quota. Entries are refused when it is nearly used. */
     readonly diskBytesMax: number;
   };
-  /** this node, and the way to the others; a log stream that will only ever have one member needs neither */
+  /** This node, and its links to the others. A stream that will only ever have one member needs neither. */
   readonly self?: NodeId;
   readonly key?: StreamKey;
   readonly net?: MemberNet | null;
-  /** needed for `timing.quiesceAfterMs`; without them elections are not limited either */
+  /** Required for `timing.quiesceAfterMs`. Without them, elections are not limited either. */
   readonly services?: StreamServices;
-  /** the open file and the caches are released when nothing was written for so long (default: never) */
+  /** The open file and the caches are released after this long without a write. The default is never. */
   readonly releaseAfterMs?: number;
-  /** who takes part in a log that is made now (default: this node alone) */
+  /** The membership of a new log. The default is this node alone. */
   readonly initialConfig?: {
     readonly members: readonly NodeId[];
     readonly learners: readonly NodeId[];
     readonly arbiter?: NodeId | null;
-    /** of one that joins others: the version agreed on there, see `firstRecord` */
+    /** The agreed version, if this replica joins an existing stream (see `firstRecord`). */
     readonly since?: ConfigVersion | undefined;
   };
-  /** the same on all members */
+  /** The timing must be the same on all members. */
   readonly timing?: Partial<Omit<PalfSettings, 'priority' | 'drainsBeforeTransfer'>>;
-  /** position in the primary zone list; lower leads rather */
+  /** The rank in the primary zone list. Lower is preferred. */
   readonly priority?: number;
-  /** a log that is made now begins here (default: LSN 0) and in this access mode (default: APPEND) */
+  /** The start of a new log (default: LSN 0), and its access mode (default: APPEND). */
   readonly initialPosition?: LogPosition;
   readonly initialAccessMode?: AccessMode;
   /**
-   * With `initialPosition`: what the database beside the log already holds (at or behind the position), and the source's
-   * eras up to there. Until the log has reached the one it takes no entries; without the others it could use a
-   * proposal id again.
+   * With `initialPosition`: the LSN that the database already holds, at or after that position, and the source's eras.
+   * The log accepts no entries until it reaches that LSN. Without the eras it could reuse a proposal id.
    */
   readonly initialCheckpointLsn?: Lsn;
   readonly initialHistory?: readonly ProposalEra[];
@@ -105,18 +104,18 @@ export interface LogStreamOptions {
   readonly onRole?: (change: RoleChange) => void;
   /** If given, a healthy leader does not transfer to a better member by itself. This is called repeatedly, and calls `transfer`. */
   readonly onSuccessor?: (node: NodeId) => void;
-  /** Asks for `beginRebuild`, a copy, `finishRebuild`; again and again until that is done. */
+  /** Requests `beginRebuild`, a copy and `finishRebuild`. It is called repeatedly until that is done. */
   readonly onRebuild?: (need: RebuildNeed) => void;
-  /** A flashback was made here: log behind `to` that was committed is no more, and none is in its place yet. */
+  /** Called after a flashback removed the committed log after `to`, before any new log replaces it. */
   readonly onCutBack?: (to: LogPosition) => void;
-  /** The process must end: a durable write failed or an invariant broke. Called once. */
+  /** Called once, after a failed durable write or a broken invariant. The process must exit. */
   readonly onFatal: (error: ObError) => void;
   readonly logger?: Logger;
 }
 
 export const logStart: LogPosition = { lsn: lsn(0), scn: scn(0), checksum: 0 };
 
-/** What a log that is made now begins with. */
+/** The initial state of a new log. */
 export interface InitialLog {
   readonly position: LogPosition;
   readonly accessMode: AccessMode;

@@ -48,7 +48,6 @@ import { StreamDriver } from './stream-driver.ts';
 /** Token of calls that are answered inside their own step. */
 const syncToken: Token = 0;
 
-/** What the constructor needs of `open`. */
 interface Parts {
   readonly recovered: RecoveredLog;
   readonly repair: RangeRepair | null;
@@ -70,17 +69,18 @@ export class LogStream implements LogAccess, ReplicatedLog {
   readonly #logger: Logger;
   #booting: { readonly resolve: () => void; readonly reject: (error: Error) => void } | undefined;
   #syncOutcome: PalfOutcome | undefined;
-  /** end of what was ordered here */
+  /** The end of the log that this replica ordered. */
   #ordered: Lsn = lsn(0);
-  /** ordered here, and not known to be committed when leadership ended: others may have written there since */
+  /** The log that was ordered here but not known to be committed when the term ended. It may have been overwritten. */
   #lost: { readonly from: Lsn; readonly to: Lsn } | undefined;
   #isClosing = false;
   #fatal: ObError | undefined;
 
   /**
-   * Recovers the log in `directory`. The only member of a log stream leads it then; one of several follows, and may
-   * come to lead. Throws OBS_LOG_CORRUPT (damage of a log that nobody else has, not a crash), OBS_LOG_FOREIGN, OBS_LOG_OTHER_NODE,
-   * OBS_LOG_DISK_FAILED (without `onFatal`: what to do about a log that does not open is the caller's to decide).
+   * Recovers the log in `directory`. A sole member is the leader when this resolves; any other starts as a follower.
+   * Throws OBS_LOG_CORRUPT (damage to an unreplicated log, not a crash), OBS_LOG_FOREIGN, OBS_LOG_OTHER_NODE and
+   * OBS_LOG_DISK_FAILED. It does not call `onFatal`, because the caller decides what to do with a log that fails to
+   * open.
    */
   static async open(options: LogStreamOptions): Promise<LogStream> {
     assert(options.limits.blockBytes >= blockBytesMin, 'a block has at least its smallest size');
@@ -193,7 +193,7 @@ export class LogStream implements LogAccess, ReplicatedLog {
     return this.#files.blockBytes;
   }
 
-  /** The database holds everything below the one; log from the other on is kept for somebody, or for it. */
+  /** The database holds everything below `checkpointLsn`. The log is retained from `from`, for it or for a hold. */
   kept(): { readonly checkpointLsn: Lsn; readonly from: Lsn } {
     const { base, checkpointLsn } = this.#now;
     return { checkpointLsn, from: this.#room.holds.lowest(base.lsn) };
@@ -336,7 +336,7 @@ export class LogStream implements LogAccess, ReplicatedLog {
     return this.#readDisk(from, bytesMax, true);
   }
 
-  /** As `read`, from memory alone: at the end of the log an empty chunk, undefined if `from` lies further back. */
+  /** Like `read`, but only from memory. Returns an empty chunk at the end, and undefined if `from` is not cached. */
   readRecent(from: Lsn, bytesMax: number): LogChunk | undefined {
     const { committed } = this.#driver;
     if (from === committed.lsn) return { start: committed, end: committed, bytes: new Uint8Array(0) };
@@ -361,7 +361,7 @@ export class LogStream implements LogAccess, ReplicatedLog {
     return this.#repair?.search(at);
   }
 
-  /** For another replica with damaged log: it is not to be sent on if it is damaged here too. */
+  /** Reads for another replica's repair. Damage found here is not repaired in turn. */
   async #readForPeer(from: Lsn, bytesMax: number): Promise<LogChunk> {
     this.#mustLive();
     return this.readRecent(from, bytesMax) ?? this.#readDisk(from, bytesMax, false);
@@ -369,7 +369,7 @@ export class LogStream implements LogAccess, ReplicatedLog {
 
   /**
    * Throws OBS_LOG_HOLDS_FULL.
-   * @param isOnly ends another hold of this name, whose owner may be gone
+   * @param isOnly replaces another hold of this name, whose owner may be gone
    */
   hold(name: string, from: Lsn, isOnly = false): LogHold {
     const hold = this.#room.holds.add(name, from, isOnly);
@@ -425,14 +425,14 @@ export class LogStream implements LogAccess, ReplicatedLog {
   async advanceBase(to: Lsn): Promise<void> {
     this.#mustLive();
     if (to <= this.#now.base.lsn) return;
-    // The group that holds the byte: an entry may end, and a database be durable, in the middle of one.
+    // Use the group that holds the byte, because an entry, and so a checkpoint, may end inside a group.
     const base = (await this.read(to, 1)).start;
     this.#mustLive();
     await this.#call(token => ({ kind: 'advanceBase', base, checkpointLsn: to, token }), 'advance its base');
     this.#room.recycle();
   }
 
-  /** The disk is short of room: log that nobody needs goes, whatever this one's share. To be asked while it is. */
+  /** Recycles all unneeded log, whatever the quota. Call repeatedly while disk space is low. */
   recycle(): void {
     this.#room.recycle(true);
   }
@@ -451,12 +451,12 @@ export class LogStream implements LogAccess, ReplicatedLog {
     return outcome.version;
   }
 
-  /** What a leader goes by when it degrades and upgrades others (to be told again and again), or thinks of handing over. */
+  /** Passes on the inputs for a leader's degrades, upgrades and transfers. Verdicts expire, and must be repeated. */
   inform(news: ArbitrationNews | StayNews): void {
     if (!this.#isClosing) this.#driver.step(news);
   }
 
-  /** Hands the leadership to another member. Resolves when this replica has given it up and told the other. */
+  /** Transfers leadership. Resolves when this replica has stepped down and notified the target. */
   async transfer(target: NodeId, { isOptional = false } = {}): Promise<void> {
     this.#mustLive();
     const outcome = await this.#call(
@@ -466,7 +466,7 @@ export class LogStream implements LogAccess, ReplicatedLog {
     assert(outcome.kind === 'transferred', 'a leadership is transferred or not');
   }
 
-  /** Position in the primary zone list; lower leads rather. */
+  /** Sets the rank in the primary zone list. Lower is preferred. */
   setPriority(priority: number): void {
     if (!this.#isClosing) this.#driver.step({ kind: 'setPriority', priority });
   }
@@ -479,8 +479,8 @@ export class LogStream implements LogAccess, ReplicatedLog {
   }
 
   /**
-   * From here on this replica takes no log and does not vote, over restarts too, until `finishRebuild` and its leader have made
-   * it whole: its database may be replaced by a copy of another replica's.
+   * Lets the database be replaced by a copy. From here on, even across restarts, this replica accepts no log and does
+   * not vote, until `finishRebuild` has run and its leader has repaired it.
    */
   async beginRebuild(): Promise<void> {
     this.#mustLive();
@@ -488,12 +488,12 @@ export class LogStream implements LogAccess, ReplicatedLog {
     assert(outcome.kind === 'rebuild-begun', 'a rebuild begins or is refused');
   }
 
-  /** The copy is in place, durable up to `checkpointLsn`: the log becomes an empty one that goes on from `base`. */
+  /** Restarts the log, empty, at `base`. The copy must be in place and durable up to `checkpointLsn`. */
   async finishRebuild(copy: {
-    /** the group boundary at or before `checkpointLsn` */
+    /** The group boundary at or before `checkpointLsn`. */
     base: LogPosition;
     checkpointLsn: Lsn;
-    /** the source's eras up to there */
+    /** The source's eras up to that position. */
     history: readonly ProposalEra[];
   }): Promise<void> {
     this.#mustLive();
@@ -512,13 +512,13 @@ export class LogStream implements LogAccess, ReplicatedLog {
     assert(outcome.kind === 'rebuild-finished', 'a rebuild is finished or refused');
   }
 
-  /** Finishes what is ordered, notes the exact end, closes the files. Takes nothing from the first moment on. */
+  /** Finishes the ordered log, records the exact end and closes the files. New calls are refused at once. */
   async close(): Promise<void> {
     if (this.#isClosing) return;
     this.#isClosing = true;
     this.#room.close();
     if (this.#fatal === undefined) {
-      // What would have to wait for room was never acknowledged; it stays unknown to those who ordered it.
+      // A write that waits for space was never acknowledged, so its callers get an unknown outcome.
       this.#files.endWaiting();
       const outcome = await this.#ask(token => ({ kind: 'close', token })).catch((error: unknown) => {
         if (!isNoRoom(error)) throw error;
@@ -546,7 +546,7 @@ export class LogStream implements LogAccess, ReplicatedLog {
       this.#booting = { resolve, reject };
       const corrupt = damage !== null;
       this.#driver.step({ kind: 'boot', self: meta.self, meta, end, history, committed, tail, corrupt });
-      // Nobody else can lead: wait for that.
+      // A sole voter's open waits until it leads.
       if (!isAlone) this.#booted();
     });
   }
@@ -574,7 +574,7 @@ export class LogStream implements LogAccess, ReplicatedLog {
     if (change.kind === 'roleChanged') {
       if (change.role === 'leader') {
         this.#lost = undefined;
-        // Also when a flashback made the log shorter: the leader opens another proposal then.
+        // This also covers a flashback that shortened the log, since the leader then opens a new proposal.
         this.#ordered = maxLsn;
         this.#booted();
       } else {
@@ -595,7 +595,7 @@ export class LogStream implements LogAccess, ReplicatedLog {
     return this.#calls.ask(token => this.#driver.step(input(token)));
   }
 
-  /** Asks the core; a refusal is thrown. `what`: what may or may not have happened if leadership ends first. */
+  /** Calls the core, and throws a refusal. `what` names the operation in the error if its outcome is unknown. */
   async #call(
     input: (token: Token) => PalfInput,
     what: string,
@@ -628,7 +628,7 @@ export class LogStream implements LogAccess, ReplicatedLog {
     return new ObError('OBS_LOG_OUTCOME_UNKNOWN', { stream: this.#options.stream, lsn: at }, this.#fatal);
   }
 
-  /** Nothing is acknowledged from here on; whoever waits learns that the outcome is unknown. */
+  /** Stops all acknowledgements, and gives every waiter an unknown outcome. */
   #onFailed(error: ObError): void {
     this.#fatal = error;
     this.#room.close();
@@ -638,7 +638,7 @@ export class LogStream implements LogAccess, ReplicatedLog {
     this.#waiters.abandon(at => this.#unknown(at));
     this.#leaveNet();
     this.#repair?.close();
-    // A log that never opened, or was closed while it waited for room, leaves nothing half-acknowledged behind.
+    // A log that never opened, or was closed while it waited for space, has no partly acknowledged write.
     const isHarmless = !isOpen || (this.#isClosing && isNoRoom(error));
     if (!isHarmless) this.#options.onFatal(error);
   }

@@ -21,7 +21,7 @@ interface TailGroup {
 
 /** Dead slots at the front are dropped when there are this many of them, and they are half of all. */
 const compactAt = 256;
-/** Memory for little groups is made in pieces of this size. */
+/** Small groups are copied into slabs of this size. */
 const slabBytes = 4_096;
 
 const noSlab = new Uint8Array(0);
@@ -30,7 +30,7 @@ export class LogTail {
   #groups: (TailGroup | undefined)[] = [];
   #head = 0;
   #bytes = 0;
-  /** what is left of the newest slab */
+  /** The unused rest of the newest slab. */
   #slab = noSlab;
 
   push(groups: readonly ClosedGroup[], now: MonoMs): void {
@@ -53,7 +53,7 @@ export class LogTail {
     }
   }
 
-  /** The group, in memory that ends with the groups around it. */
+  /** Returns the group in a buffer that is freed together with its neighbours. */
   #own(group: ClosedGroup): ClosedGroup {
     const { bytes } = group;
     if (bytes.length > slabBytes || bytes.buffer.byteLength <= 2 * bytes.length) return group;
@@ -64,7 +64,7 @@ export class LogTail {
     return { ...group, bytes: own };
   }
 
-  /** Forgets what lies behind `to`. */
+  /** Forgets the log after `to`. */
   cut(to: Lsn): void {
     while (this.#groups.length > this.#head) {
       const last = must(this.#groups.at(-1), 'last group').group;

@@ -7,12 +7,12 @@
  */
 import { codeOf, type Disk, type DiskFile } from '../platform/disk.ts';
 
-/** What the system reads at once. It reads a page that is written in part, too, and fails the write if it cannot. */
+/** The kernel's unit of reading. It also reads a partly written page, and fails the write if it cannot. */
 const pageBytes = 4_096;
-/** Neither the beginning of a group or a block, nor what a file is filled with. */
+/** This byte neither begins a group or a block, nor is used to fill a file. */
 const lostByte = 0xff;
 
-/** The bytes at `position`, as `DiskFile.read`, with those that the disk has lost replaced. */
+/** Like `DiskFile.read`, but replaces unreadable bytes with `lostByte`. */
 export async function readAround(file: DiskFile, position: number, length: number): Promise<Uint8Array> {
   const found = await readWhole(file, position, length);
   if (found !== undefined) return found;
@@ -44,8 +44,8 @@ export const isReadable = async (file: DiskFile, position: number, length: numbe
   (await readWhole(file, position, length)) !== undefined;
 
 /**
- * Makes bytes durable, also over a sector that is lost. The rest of its page is lost as well, and stays damage.
- * @param quietTo nobody else writes before this position
+ * Writes bytes durably, even over an unreadable sector. The rest of its page is lost too, and remains damaged.
+ * @param quietTo no other write goes before this position
  */
 export async function writeOver(
   file: DiskFile,

@@ -18,9 +18,9 @@ const pageBytes = 4_096;
 
 export type FoundMeta =
   | { readonly kind: 'found'; readonly image: MetaImage }
-  /** never written, or a crash came before the first image was whole */
+  /** The file was never written, or a crash came before the first image was complete. */
   | { readonly kind: 'blank' }
-  /** written by a newer program, at least in one copy */
+  /** At least one copy was written by a newer release. */
   | { readonly kind: 'newer'; readonly version: number }
   | { readonly kind: 'corrupt'; readonly what: string };
 
@@ -28,7 +28,7 @@ export class MetaFile {
   readonly #disk: Disk;
   readonly #path: string;
   #sequence = 0;
-  /** its name is durable */
+  /** The file's name is durable. */
   #isMade = false;
   #isAllocated = false;
 
@@ -37,7 +37,7 @@ export class MetaFile {
     this.#path = `${directory}/${metaFileName}`;
   }
 
-  /** The newest good copy; the other one is made good. Call once, before `write`. */
+  /** Returns the newest valid copy, and repairs the other. Call once, before `write`. */
   async read(): Promise<FoundMeta> {
     // A lost sector is damage of one copy, not of both.
     const bytes = await readFileAround(this.#disk, this.#path);
@@ -58,8 +58,8 @@ export class MetaFile {
     this.#sequence = newest.sequence;
     const good = found.filter(({ meta }) => meta.sequence === newest.sequence).map(({ copy }) => copy);
     const others = copies.filter(copy => !good.includes(copy));
-    // What was read may be in the page cache alone, called clean by the kernel after a write that failed. So it is written again,
-    // what looks good first: at most one copy was being written then, and the other is whole whatever happens now.
+    // After a failed write, the bytes may be only in the page cache and marked clean. So both copies are rewritten, the
+    // valid-looking ones first: at most one was being written then, so the other stays intact whatever happens now.
     await this.#put(newest.image, [...good, ...others]);
     return { kind: 'found', image: newest.image };
   }

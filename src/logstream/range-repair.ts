@@ -31,17 +31,17 @@ export interface RangeRepairOptions {
   readonly clock: Clock;
   readonly net: MemberNet;
   readonly key: StreamKey;
-  /** the other replicas */
+  /** Returns the other replicas. */
   readonly peers: () => readonly NodeId[];
-  /** the last flashback made in this replica's log, durably; null while one is being made, or when the log is not open */
+  /** Returns the last flashback that is durably applied here. Null during one, or if the log is not open. */
   readonly lastCut: () => ConfigVersion | null;
-  /** committed log of this replica from a byte on; undefined while it has none to give */
+  /** Reads local committed log. Returns undefined while none can be served. */
   readonly read: (from: LogPosition, bytesMax: number) => Promise<LogChunk> | undefined;
 }
 
 interface Ask {
   readonly at: LogPosition;
-  /** those that have not said no in this round */
+  /** The replicas that have not declined in this round. */
   readonly waiting: Set<NodeId>;
   readonly answer: (found: LogChunk | undefined | 'no answer') => void;
 }
@@ -57,7 +57,7 @@ export class RangeRepair {
     this.#options = options;
   }
 
-  /** Takes a message if it is one of its own; false if not. */
+  /** Handles a repair message. Returns false for any other message. */
   receive(from: NodeId, payload: Uint8Array): boolean {
     const message = decodeRepair(payload);
     if (message === 'foreign') return false;
@@ -68,8 +68,8 @@ export class RangeRepair {
   }
 
   /**
-   * Groups that follow `at` in the committed log; undefined if nobody who can be reached has them.
-   * @param who whom to ask and what was cut here last, where that is known before the log is open
+   * Fetches the committed groups after `at`. Returns undefined if no reachable replica has them.
+   * @param who the replicas to ask and the last local flashback, for use before the log is open
    */
   async fetch(
     at: LogPosition,
@@ -81,14 +81,14 @@ export class RangeRepair {
   }
 
   /**
-   * As `fetch`, and waits for a node that starts again. Throws OBS_LOG_BUSY if this log closes, is cut, or has too much to ask:
-   * nobody knows then.
+   * Like `fetch`, but waits for a restarting node. Throws OBS_LOG_BUSY if the outcome is unknown, because this log
+   * closes, is truncated or has too many requests in flight.
    */
   async search(at: LogPosition): Promise<LogChunk | undefined> {
     const { key, peers, lastCut } = this.#options;
     const cut = lastCut();
     const found = await this.#askAll(at, cut, peers(), searchRoundsMax);
-    // After a cut, what was found, or is nowhere, is of a log that is no more.
+    // After a truncation, the result refers to log that no longer exists.
     if (found === 'unknown' || cut === null || !this.#hasMade(cut))
       throw new ObError('OBS_LOG_BUSY', { stream: key.stream });
     return found;
@@ -99,7 +99,7 @@ export class RangeRepair {
     for (const ask of this.#asks.values()) ask.answer('no answer');
   }
 
-  /** Undefined: nobody who can be reached has them. Unknown: it could not be asked to the end. */
+  /** Returns undefined if no reachable replica has the log, and `unknown` if the search could not finish. */
   async #askAll(
     at: LogPosition,
     cut: ConfigVersion | null,
@@ -115,7 +115,7 @@ export class RangeRepair {
     return this.#isClosed ? 'unknown' : undefined;
   }
 
-  /** One round. Undefined: everybody said no. */
+  /** Runs one round. Returns undefined if every replica declined. */
   #ask(
     at: LogPosition,
     cut: ConfigVersion,
@@ -143,14 +143,14 @@ export class RangeRepair {
     const last = isProblem(groups) ? undefined : groups.at(-1);
     if (message.kind === 'log' && last !== undefined)
       ask.answer({ start: ask.at, end: last.end, bytes: message.bytes });
-    // Bytes that do not prove themselves are as good as none.
+    // Bytes that fail verification count as a refusal.
     else if (ask.waiting.delete(from) && ask.waiting.size === 0) ask.answer(undefined);
   }
 
   #serve(from: NodeId, { id, at, cut, bytesMax }: Extract<RepairMessage, { kind: 'ask' }>): void {
     const { net, key, peers, read } = this.#options;
     if (this.#isClosed || this.#serving >= repairServesMax || !peers().includes(from)) return;
-    // One of the two has yet to hear of a cut, or to make it.
+    // One of the two replicas has not applied a flashback yet.
     if (!this.#hasMade(cut)) return;
     const reading = read(at, Math.min(bytesMax, repairChunkBytes));
     if (reading === undefined) return;
@@ -158,7 +158,7 @@ export class RangeRepair {
     const none: RepairMessage = { kind: 'none', id, at };
     const answerWith = (answer: RepairMessage | null) => {
       this.#serving -= 1;
-      // A cut may have come while it was read.
+      // The log may have been truncated during the read.
       if (answer === null || this.#isClosed || !this.#hasMade(cut)) return;
       net.send(from, key, encodeRepair(answer), answer.kind === 'log' ? 'log' : 'control');
     };
@@ -176,7 +176,7 @@ export class RangeRepair {
   }
 }
 
-/** Recycled, not committed, or damaged here too: not a passing failure to read. */
+/** True if the log is recycled, uncommitted or damaged here too, as opposed to a temporary read failure. */
 const isLacking = (error: unknown): boolean =>
   isObError(error, 'OBS_LOG_RECYCLED') ||
   isObError(error, 'OBS_LOG_POSITION_INVALID') ||

@@ -43,11 +43,11 @@ export interface RecoveryOptions {
   readonly stream: LogStreamId;
   readonly incarnation: string;
   readonly self: NodeId;
-  /** of a log that is made now; an existing one keeps its own */
+  /** The block size for a new log. An existing one keeps its own. */
   readonly blockBytes: number;
-  /** where, in which access mode, and with whom a log that is made now begins */
+  /** The position, access mode and members of a new log. */
   readonly initial: InitialLog;
-  /** groups that follow a position in the logs of other nodes; null if there is no way to ask them */
+  /** Fetches the groups after a position from other nodes. Null if there is no network. */
   readonly fetch: RangeRepair['fetch'] | null;
 }
 
@@ -56,14 +56,14 @@ export interface RecoveredLog {
   readonly metaFile: MetaFile;
   readonly store: BlockStore;
   readonly end: LogPosition;
-  /** the furthest end that is proven to be committed, and the ends of the groups behind it */
+  /** The furthest end that is proven to be committed, and the ends of the groups after it. */
   readonly committed: LogPosition;
   readonly tail: readonly LogPosition[];
   readonly begin: Lsn;
   readonly history: readonly ProposalEra[];
-  /** bytes of an unfinished write were erased */
+  /** The bytes of an unfinished write were erased. */
   readonly hadTornTail: boolean;
-  /** log that had been durable behind `end` is damaged or gone; what is left of it is still there */
+  /** Set if durable log after `end` is damaged or missing. Its remains have not been erased. */
   readonly damage: { readonly what: string; readonly isHeaderLost: boolean } | null;
 }
 
@@ -79,7 +79,8 @@ export async function recoverLog(options: RecoveryOptions): Promise<RecoveredLog
   const store = new BlockStore({ ...options, blockBytes: meta.blockBytes });
   if (meta.truncateTo !== null) await store.truncate(meta.truncateTo);
   const others = replicasOf(meta.config).filter(node => node !== self);
-  // The only member is not alone with an arbiter: that may have voted for one whom this one's record calls degraded.
+  // A sole member with an arbiter is not alone: the arbiter may have voted for a replica that this record lists as
+  // degraded.
   const isAlone = votersOf(meta.config).join() === self;
   const mend = others.length === 0 ? undefined : mendFrom(options, store, others, meta.cutApplied);
   const scan = await scanLog(store, meta, mend);
@@ -97,7 +98,7 @@ export async function recoverLog(options: RecoveryOptions): Promise<RecoveredLog
       break;
     case 'ok':
       if (scan.unborn !== undefined) await store.remove(scan.unborn);
-      // The zeros, too, may hide a torn write from us that could not be erased: no image says that none began after it.
+      // Zeros may hide a torn write that could not be erased, and no image proves that none began after the end.
       if (await store.has(scan.end.lsn)) await store.eraseBehind(scan.end.lsn, flushBytesMax);
   }
   const { end, begin, history } = scan;
@@ -118,7 +119,7 @@ export async function recoverLog(options: RecoveryOptions): Promise<RecoveredLog
   };
 }
 
-/** Mends from other replicas; gives up at a place that is still damaged after it was mended. */
+/** Repairs from other replicas, and gives up on a position that is still damaged after a repair. */
 function mendFrom(
   { fetch, logger }: RecoveryOptions,
   store: BlockStore,
@@ -139,7 +140,7 @@ function mendFrom(
   };
 }
 
-/** The image as this node's: what was made before the node had a name, and never had another member, is its own. */
+/** Gives this node's id to an image that was created before the node had one, and never had another member. */
 function ownMeta(meta: MetaImage, self: NodeId): MetaImage {
   const { members } = meta.config;
   if (meta.self !== soleMember || members.length !== 1 || members[0] !== soleMember) return meta;

@@ -28,7 +28,7 @@ export function refusalError(refusal: PalfRefusal, context: RefusalContext): ObE
   const configRefused = (why: string) => new ObError('OBS_LOG_CONFIG_REFUSED', { stream, why });
   switch (refusal.why) {
     case 'not-leader': {
-      // `node` is for those who go there by themselves.
+      // `node` lets callers redirect automatically.
       const node = refusal.leader;
       return new ObError('OBS_LOG_NOT_LEADER', { stream, leader: node ?? 'unknown', node });
     }

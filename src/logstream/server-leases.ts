@@ -40,9 +40,9 @@ export interface ServerLeasesOptions {
   readonly clock: Clock;
   readonly net: MemberNet;
   readonly isConnected: (node: NodeId) => boolean;
-  /** unique to this process */
+  /** An id that is unique to this process. */
   readonly boot: string;
-  /** that of all log streams here */
+  /** The timing of all log streams here. */
   readonly timing: ServerLeaseTiming;
   readonly logger: Logger;
 }

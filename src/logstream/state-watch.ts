@@ -16,7 +16,7 @@ export class StateWatch {
     };
   }
 
-  /** After each step of the core. */
+  /** Call after each step of the core. */
   compare(now: PalfOutline): void {
     const seen = this.#seen;
     const isSame =

@@ -44,9 +44,9 @@ interface DriverEvents {
   readonly roleChanged: (change: Effect<'roleChanged'> | Effect<'leaderHint'>) => void;
   readonly successorFound: (successor: Effect<'successor'>) => void;
   readonly rebuildWanted: (want: Effect<'rebuildFrom'>) => void;
-  /** a flashback was made here: what was committed behind it is no more */
+  /** Called after a flashback has removed the committed log after `to`. */
   readonly cutBack: (to: LogPosition) => void;
-  /** the end of the stream; called once */
+  /** Called once, when the stream fails. */
   readonly failed: (error: ObError) => void;
 }
 
@@ -56,7 +56,7 @@ export interface DriverOptions {
   readonly stream: LogStreamId;
   readonly files: LogFiles;
   readonly metaFile: MetaFile;
-  /** null where there are no other members */
+  /** Null if there are no other members. */
   readonly peers: { readonly net: MemberNet; readonly key: StreamKey } | null;
   readonly services: StreamServices | undefined;
   readonly releaseAfterMs: number | undefined;
@@ -66,26 +66,26 @@ export interface DriverOptions {
 
 export class StreamDriver {
   readonly watch = new StateWatch();
-  /** both undefined without `services` */
+  /** Both are undefined without `services`. */
   readonly rest: StreamRest | undefined;
   readonly turn: ElectionTurn | undefined;
   readonly #options: DriverOptions;
   readonly #core: PalfCore;
   readonly #clock: Clock;
   readonly #alarm: StreamAlarm;
-  /** delivers the core's timer; one that would start an election waits for its turn */
+  /** Delivers the core's timer. One that would start an election waits for its turn. */
   readonly #ring: () => void;
-  /** set from a write until the files are released */
+  /** Set from a write until the files are released. */
   #releaseAlarm: StreamAlarm | undefined;
   #releaseAt: MonoMs = monoMs(0);
-  /** effects of steps that were taken while others were carried out */
+  /** The effects of steps that ran while other effects were being executed. */
   #queue: PalfEffect[] = [];
   #isCarrying = false;
-  /** the core is to be woken at the end of this turn */
+  /** The core must be woken at the end of this turn. */
   #isWakeDue = false;
   #steppedAt: MonoMs = monoMs(0);
   #view: PalfView | undefined;
-  /** the committed end; kept beside the view, which is dear, for those who ask at every commit */
+  /** The committed end is cached, because every commit reads it and the view is expensive. */
   #committed: LogPosition | undefined;
   #hasFailed = false;
   #encoded: { readonly message: PalfMessage; readonly parts: readonly Uint8Array[] } | undefined;
@@ -120,13 +120,13 @@ export class StreamDriver {
     return this.#view;
   }
 
-  /** Goes forward with the step that decides it, before anybody is told. */
+  /** This advances in the step that commits, before any listener is notified. */
   get committed(): LogPosition {
     this.#committed ??= this.view.committed;
     return this.#committed;
   }
 
-  /** Feeds the core; whatever goes wrong in here is the end of the stream. Replies come before this returns, if at once. */
+  /** Feeds the core. Any error in here fails the stream. An immediate reply is delivered before this returns. */
   step(input: PalfInput): void {
     if (this.#hasFailed) return;
     try {
@@ -145,7 +145,7 @@ export class StreamDriver {
     }
   }
 
-  /** A message of another member. What makes no sense is dropped. */
+  /** Handles a message from another member, and drops an invalid one. */
   receive(from: NodeId, payload: Uint8Array): void {
     const message = decodePalfMessage(payload);
     if (message.kind === 'problem') {
@@ -171,7 +171,7 @@ export class StreamDriver {
     this.#options.events.failed(error);
   }
 
-  /** Wakes nobody any more. */
+  /** Cancels all wake-ups. */
   stop(): void {
     this.#alarm.cancel();
     this.#releaseAlarm?.cancel();
@@ -179,7 +179,7 @@ export class StreamDriver {
     this.turn?.leave();
   }
 
-  /** Listeners may ask for something while effects are carried out: what that brings comes behind them. */
+  /** A listener may step the core while effects are being executed. The new effects are queued after these. */
   #carryOutAll(effects: readonly PalfEffect[]): void {
     if (this.#isCarrying) {
       for (const effect of effects)
@@ -190,7 +190,7 @@ export class StreamDriver {
     this.#isCarrying = true;
     try {
       for (const effect of effects) this.#carryOut(effect);
-      // Grows while it is walked.
+      // The queue may grow during this loop.
       for (const effect of this.#queue) this.#carryOut(effect);
     } finally {
       this.#isCarrying = false;
@@ -257,7 +257,7 @@ export class StreamDriver {
       this.#alarm.set(at);
       return;
     }
-    // An alarm that is set stays: mostly it is asked for again at the end of the turn, and one too many does no harm.
+    // A pending alarm is kept. The core usually requests it again at the end of the turn, and an extra one is harmless.
     if (this.#isWakeDue) return;
     this.#isWakeDue = true;
     queueMicrotask(this.#endTurn);
@@ -284,7 +284,7 @@ export class StreamDriver {
     try {
       await files.append(effect.start, effect.groups);
     } catch (error) {
-      // Nothing was written, and nothing that it would have promised is said.
+      // Nothing was written, so none of its promises is sent.
       if (error instanceof WriteGivenUp)
         this.step({ kind: 'ioDone', ioId: effect.ioId, outcome: 'given-up' });
       else this.#failDisk(`write its log at LSN ${effect.start.lsn}`, error);
@@ -304,7 +304,7 @@ export class StreamDriver {
       this.#failDisk('write its meta image', error);
       return;
     }
-    // As the durable image says, and nothing else: one from before may become durable after the old log was removed.
+    // Only the durable image decides, because an earlier one may become durable after the old log was removed.
     if (effect.image.impaired === 'rebuilding') this.#options.files.giveUpWaiting();
     else this.#options.files.waitAgain();
     this.step({ kind: 'ioDone', ioId: effect.ioId, outcome: 'ok' });
@@ -368,14 +368,14 @@ export class StreamDriver {
       if (from < files.begin) return { kind: 'gone' };
       this.#endIfLost(error);
       logger.warn({ lsn: from, error }, 'could not read log requested by another member');
-      // Damage that nobody mends: whoever needs what is there needs a copy instead.
+      // The damage cannot be repaired, so the replica that needs this log must be rebuilt.
       return { kind: isObError(error) && error.code === 'OBS_LOG_CORRUPT' ? 'gone' : 'failed' };
     }
   }
 
   /**
-   * Damaged log that was not committed is given by nobody, and a leader that cannot read its own leads to nothing. At the next
-   * start this replica says that log is missing here, so that one who has it leads.
+   * Fails the stream if uncommitted log is damaged: no replica serves such log, and a leader that cannot read its own
+   * makes no progress. At the next start this replica reports the loss, so that one that has the log is elected.
    */
   #endIfLost(error: unknown): void {
     if (!isObError(error) || error.code !== 'OBS_LOG_CORRUPT') return;
@@ -389,7 +389,7 @@ export class StreamDriver {
   }
 }
 
-/** A core asks at a group boundary: if none is there, its log is not the one it was when it asked. */
+/** The core reads at a group boundary. If there is none, the log has changed since the request. */
 function groupsFrom(from: Lsn, groups: readonly ClosedGroup[]): LogReadResult {
   const start = groups[0]?.start;
   return start?.lsn === from ? { kind: 'groups', start, groups } : { kind: 'failed' };

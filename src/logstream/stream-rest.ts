@@ -21,9 +21,9 @@ export class StreamRest implements LeaseUser {
   readonly key: StreamKey;
   readonly #leases: ServerLeases;
   readonly #driver: RestingDriver;
-  /** as a leader: the followers that may be parked */
+  /** On a leader, the followers that may be parked. */
   #nodes: readonly NodeId[] = [];
-  /** as a follower */
+  /** On a follower, its ticket while it is parked. */
   #ticket: Ticket | undefined;
   #offered: Ticket | undefined;
   #lastConfirmed: LeaseStamp | null = null;

@@ -9,7 +9,7 @@ import type { MonoMs } from '../base/scalars.ts';
 import type { Clock, Timer } from '../platform/clock.ts';
 import { streamTickMs } from './limits.ts';
 
-/** The wake-up of one stream: the last one asked for counts. */
+/** The wake-up of one stream. A new request replaces the previous one. */
 export class StreamAlarm {
   readonly #timers: StreamTimers;
   readonly #wake: () => void;
@@ -34,7 +34,7 @@ export class StreamAlarm {
     this.#tick = undefined;
   }
 
-  /** For the timers: `tick` came. */
+  /** `StreamTimers` calls this when `tick` is due. */
   ring(tick: number): void {
     if (this.#tick !== tick) return;
     this.#tick = undefined;
@@ -65,7 +65,7 @@ export class StreamTimers {
     return new StreamAlarm(this, wake);
   }
 
-  /** For alarms alone. */
+  /** Only `StreamAlarm` calls this and `remove`. */
   add(tick: number, alarm: StreamAlarm): void {
     const waiting = this.#ticks.get(tick);
     if (waiting === undefined) this.#ticks.set(tick, new Set([alarm]));
@@ -73,7 +73,6 @@ export class StreamTimers {
     this.#armFor(tick);
   }
 
-  /** For alarms alone. */
   remove(tick: number, alarm: StreamAlarm): void {
     const waiting = this.#ticks.get(tick);
     if (waiting?.delete(alarm) === true && waiting.size === 0) this.#ticks.delete(tick);
@@ -86,13 +85,13 @@ export class StreamTimers {
     this.#armed = { tick, timer: this.#clock.after(delayMs, () => this.#ring()) };
   }
 
-  /** Wakes those whose tick came, earlier ticks first, then waits for the next tick that anybody asked for. */
+  /** Wakes the due alarms, earlier ticks first, then arms the timer for the next requested tick. */
   #ring(): void {
     this.#armed = undefined;
     const now = this.#clock.now();
     const due = [...this.#ticks.keys()].filter(tick => tick * streamTickMs <= now).sort((a, b) => a - b);
     for (const tick of due) {
-      // One that is woken may put off others, of its own tick or of a later one.
+      // A woken stream may postpone other alarms, of the same tick or a later one.
       const waiting = this.#ticks.get(tick) ?? [];
       this.#ticks.delete(tick);
       for (const alarm of waiting) alarm.ring(tick);

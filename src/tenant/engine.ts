@@ -17,30 +17,27 @@ export interface RequestId {
   readonly slot: number;
   readonly nonce: number;
   readonly sequence: number;
-  /** how many of its last rows get a generated id; undefined: its table generates none */
+  /** The number of trailing rows that get a generated id; undefined if the table generates none. */
   readonly generatedIds?: number | undefined;
 }
 
 export interface StatementRequest {
-  /** one statement in SQLite's dialect */
+  /** One statement in SQLite's dialect. */
   readonly sql: string;
   readonly parameters: readonly Cell[];
-  /** a result with more rows is an error (OBS_SQL_RESULT_TOO_LARGE), never cut silently */
+  /** A larger result fails with OBS_SQL_RESULT_TOO_LARGE; it is never truncated. */
   readonly rowsMax: number;
-  /** what it reads may be old: its answer needs no lease. Absent: as the session */
+  /** A weak read may be stale and needs no lease. Defaults to the session's setting. */
   readonly weak?: boolean;
-  /**
-   * Outside transactions, a read that may take for ever runs in a process of its own, and is ended after this. Absent: it runs
-   * in the tenant's worker.
-   */
+  /** If set, a potentially unbounded read outside a transaction runs in a separate process with this timeout. */
   readonly limitMs?: number;
   /** A long statement that runs in the tenant's worker is ended after this. Absent: shortly before the worker counts as stuck. */
   readonly timeoutMs?: number | undefined;
-  /** The caller can read a large result in batches, up to this many rows. Absent: every result comes whole. */
+  /** If set, the caller can read a large result in batches, up to this many rows in total. */
   readonly streamedRowsMax?: number;
-  /** how long a write outside transactions waits for the writer; absent: the engine's limit */
+  /** How long a write outside a transaction waits for the writer. Defaults to the engine's limit. */
   readonly lockWaitMs?: number | undefined;
-  /** ignored unless the statement runs on the writer */
+  /** The id is ignored unless the statement runs on the writer. */
   readonly requestId?: RequestId | undefined;
   /** Outside transactions, it is refused with OBS_TENANT_READ_TRANSACTION if it turns out to write. */
   readonly readOnly?: boolean;
@@ -54,7 +51,7 @@ export interface RowBatch {
 
 /** The remaining rows of a large result, from the snapshot of its first rows. The session runs nothing else until `close`. */
 export interface RowStream {
-  /** Made-up rows with the extreme values of the result's numeric columns, for choosing their types. */
+  /** Synthetic rows with the extreme values of the result's numeric columns, for choosing their types. */
   readonly samples: readonly (readonly Cell[])[];
   next(): Promise<RowBatch>;
   close(): void;
@@ -71,7 +68,7 @@ export interface DoneResult {
   readonly kind: 'done';
   readonly changes: number;
   readonly lastInsertRowid: number | bigint;
-  /** `lastInsertRowid` is what the statement gave to LAST_INSERT_ID(value), and no row's */
+  /** Set if `lastInsertRowid` comes from LAST_INSERT_ID(value) instead of from a row. */
   readonly remembered?: true;
   readonly warnings?: readonly StatementWarning[];
 }
@@ -86,21 +83,21 @@ export type StatementResult =
     }
   | DoneResult;
 
-/** What a statement is, learned by preparing it without running it. */
+/** A statement's metadata, obtained by preparing it without running it. */
 export interface StatementDescription {
   readonly parameterCount: number;
-  /** empty for statements without a result */
+  /** Empty if the statement returns no rows. */
   readonly columns: readonly Column[];
   readonly readOnly: boolean;
 }
 
 /**
- * One client's conversation. Calls run in order. Writes outside a transaction may share a SQLite commit with other
- * sessions' (each stays atomic by itself). A write transaction holds the tenant's writer from `begin` on.
+ * One client's session. Calls run in order. Writes outside a transaction may share a SQLite commit with those of other
+ * sessions, but each stays atomic. A write transaction holds the tenant's writer from `begin` on.
  */
 export interface EngineSession {
   readonly inTransaction: boolean;
-  /** Its transaction was ended from outside, and the client was not told yet: the next call throws that. */
+  /** The engine ended the transaction and has not notified the client yet. The next call throws the reason. */
   readonly owesNotice: boolean;
   execute(request: StatementRequest): Promise<StatementResult>;
   describe(sql: string): Promise<StatementDescription>;
@@ -112,45 +109,45 @@ export interface EngineSession {
   setForeignKeys(on: boolean): Promise<void>;
   /** Ends a long statement or a streamed read. Its caller gets `reason`, and nothing has changed. Others run to their end. */
   interrupt(reason: Error): void;
-  /** Rolls back what is open and frees everything. Never rejects. */
+  /** Rolls back any open transaction and frees all resources. Never rejects. */
   close(): Promise<void>;
 }
 
 export interface BeginOptions {
-  /** how long the writer is waited for (error 1205 after that) */
+  /** How long `begin` waits for the writer before it fails with error 1205. */
   readonly lockWaitMs?: number;
   /**
-   * Of a read transaction: its client did not ask for one, the tenant takes no writes. A write in it is told why; if that reason is
-   * gone by then, it ends with OBS_TENANT_TRANSACTION_ENDED.
+   * The transaction is read-only only because the tenant accepts no writes. A write in it fails with that reason, or
+   * with OBS_TENANT_TRANSACTION_ENDED if the reason no longer applies.
    */
   readonly mayWantWriter?: boolean;
   /**
-   * Of a read transaction: `begin('write')` may continue it. It ends with OBS_TENANT_SERIALIZATION if what it has read has changed
-   * by then, or by the time that the WAL can grow no further.
+   * `begin('write')` may continue this read transaction. It ends with OBS_TENANT_SERIALIZATION if the data it read has
+   * changed by then, or by the time the WAL reaches its limit.
    */
   readonly upgradable?: boolean;
   /**
-   * Of a write transaction: the writer is not held while earlier commits are replicated. `begin` resolves when the writer is
-   * granted, and its failure ends the transaction at the next call. The count of a write that changed rows is provisional until COMMIT.
+   * A pipelined write transaction does not hold the writer while earlier commits replicate. `begin` resolves when the
+   * writer is granted; if it fails later, the next call ends the transaction. Row counts are provisional until COMMIT.
    */
   readonly pipelined?: boolean;
 }
 
 export interface SessionOptions {
-  /** internal work (users, grants): may touch tables hidden from clients, skips the statement guard's table filter */
+  /** An internal session (users, grants) may access the tables that are hidden from clients. */
   readonly internal?: boolean;
-  /** a write transaction idle for longer is rolled back and the session told so at its next call */
+  /** A write transaction that is idle for longer is rolled back, and the session's next call fails. */
   readonly idleInTransactionMs?: number;
-  /** what its statements read may be old, unless they say otherwise */
+  /** The default for `StatementRequest.weak`. */
   readonly weak?: boolean;
   /** the current bits of `write-pragmas.ts`; read for each statement */
   readonly pragmas?: () => number;
 }
 
 export type EngineMode =
-  /** primary: takes writes */
+  /** The engine accepts writes. */
   | 'leader'
-  /** standby: applies redo, serves reads at the readable SCN */
+  /** The engine applies redo and serves reads at the readable SCN. */
   | 'follower'
   | 'closed';
 
@@ -158,16 +155,16 @@ export interface EngineState {
   readonly mode: EngineMode;
   readonly pageBytes: number;
   readonly databasePages: number;
-  /** everything up to here is visible to readers; a follower's next `apply` starts here */
+  /** Readers see the log up to this LSN, where a follower's next `apply` starts. */
   readonly appliedLsn: Lsn;
   readonly readableScn: Scn;
-  /** the database file is durable up to here */
+  /** The database file is durable up to this LSN. */
   readonly checkpointLsn: Lsn;
   readonly walBytes: number;
   readonly sessions: number;
-  /** idle: its connections and files are closed until the next request */
+  /** The database is idle, and its connections and files are closed until the next request. */
   readonly isSuspended: boolean;
-  /** false if it is suspended, and known to have no column families */
+  /** False only if the database is suspended and known to have no column families. */
   readonly mayHaveFamilies: boolean;
 }
 
@@ -175,14 +172,14 @@ export interface EngineState {
 export interface EngineSnapshot {
   readonly startLsn: Lsn;
   readonly startScn: Scn;
-  /** chained log checksum at `startLsn`, so that the copy can check what it continues from */
+  /** The chained log checksum at `startLsn`, which lets the copy verify the log that it continues with. */
   readonly startChecksum: number;
-  /** size of the database at `startLsn` */
+  /** The size of the database at `startLsn`. */
   readonly startPages: number;
   readonly pageBytes: number;
-  /** next piece of the file, or undefined at its end; then `minimumLsn` is known */
+  /** Returns the next chunk of the file, or undefined at its end. */
   next(): Promise<{ readonly position: number; readonly bytes: Uint8Array } | undefined>;
-  /** throws before the end was reached */
+  /** Throws if the end of the file has not been reached. */
   finish(): { readonly minimumLsn: Lsn; readonly fileBytes: number };
   close(): Promise<void>;
 }
@@ -194,9 +191,9 @@ export interface PageCheckOptions {
 
 export interface TenantEngine {
   state(): EngineState;
-  /** the leader's, as far as it knows: its strong answers are current */
+  /** True while the engine believes that it leads, so that its strong reads are current. */
   readonly leads: boolean;
-  /** how often it began to lead or to follow: what was known of the data before may be wrong since */
+  /** Counts promotions and demotions. Anything cached about the data may be stale after one. */
   readonly modeChanges: number;
   /** The first damaged page found since it opened. From then on it refuses writes, client reads and snapshots. */
   readonly damage: ObError | null;
@@ -209,24 +206,24 @@ export interface TenantEngine {
   /** Follower to leader, after the last apply: takes writes from here on. */
   promote(): Promise<void>;
   /**
-   * Leader: refuses new writes at once (with `why`), lets running ones finish within `drainMs`, rolls back the rest.
-   * Resolves when nothing more will be appended; `resumeWrites` undoes it.
+   * Rejects new writes with `why`, gives running ones `drainMs` to finish and rolls back the rest. Resolves when the
+   * leader will append nothing more. `resumeWrites` reverses it.
    */
   drainWrites(why: string, drainMs: number): Promise<void>;
   resumeWrites(): void;
   /**
-   * The log is not led here any more, whatever it does next: from this call on nothing is appended, and what is not known
-   * to be kept is taken back, its clients told `unknown`. Nothing more than a note for an engine that does not lead;
-   * `demote` makes it follow.
+   * Reports that this replica lost leadership. The engine appends nothing more and undoes every commit that is not
+   * known to be committed in the log; those clients get `unknown`. A follower only records the event. `demote` changes
+   * the mode.
    */
   leadershipEnded(): void;
-  /** Leader to follower. Local commits the log never took are undone physically; their clients get `unknown`. */
+  /** Leader to follower. Local commits that the log never accepted are undone; their clients get `unknown`. */
   demote(): Promise<void>;
   /** While this engine leads, keep-alive entries advance the SCN until the returned function is called. */
   keepAwake(): () => void;
   /** Copies committed pages into the database file and makes it durable. Returns the new checkpoint LSN. */
   checkpoint(): Promise<Lsn>;
-  /** `from`: the file offset of the first piece, a page boundary; default 0. */
+  /** `from`: the file offset of the first chunk, a page boundary; default 0. */
   snapshot(from?: number): Promise<EngineSnapshot>;
   /** Verifies every page against its checksum while the tenant runs. Throws OBS_TENANT_PAGE_DAMAGED. */
   checkPages(options: PageCheckOptions): Promise<{ readonly pages: number }>;

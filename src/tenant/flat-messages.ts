@@ -17,10 +17,10 @@ type Reply<Kind extends WorkerReply['kind']> = Extract<WorkerReply, { kind: Kind
 type Request<Kind extends WorkerRequest['kind']> = Extract<WorkerRequest, { kind: Kind }>;
 type Rows = Extract<StatementResult, { kind: 'rows' }>;
 
-/** Names the optional fields too, so that one that is added cannot be lost here. */
+/** Requires the optional fields too, so that a new field cannot be forgotten here. */
 type Whole<Fields> = { [Name in keyof Required<Fields>]: Fields[Name] };
 
-/** Begins the values of one request or reply; one that is an object has no mark. */
+/** A mark precedes the values of each flattened request or reply. Unflattened objects have none. */
 const mark = { writes: 1, captured: 2, written: 3, read: 4, step: 5, rows: 6 } as const;
 
 /** Redo bodies from this size on are transferred; a smaller one is cheaper to copy. */
@@ -86,7 +86,7 @@ export function unflattenReplies(flat: FlatMessage): WorkerMessage {
   return { finished, replies };
 }
 
-/** The last part of a large body may be a little one, in memory shared with others: it is copied. */
+/** The last part of a large body may be small and share its buffer, in which case it must be copied. */
 const ownsItsMemory = (part: Uint8Array): boolean => part.length === part.buffer.byteLength;
 
 function pushWrites(flat: unknown[], run: WriteRun): void {
@@ -147,9 +147,9 @@ function isSmallResult(value: unknown): value is Rows {
   return result?.kind === 'rows' && result.warnings === undefined && result.rows.length <= fastRowsMax;
 }
 
-/** In a worker. A prepared statement keeps its list. */
+/** The worker's cache. A prepared statement always returns the same column list object. */
 const textsOfColumns = new WeakMap<readonly Column[], string>();
-/** In the main thread. */
+/** The main thread's cache. */
 const columnsOfTexts = new Map<string, readonly Column[]>();
 
 function pushRows(flat: unknown[], { id, tenant, sequence }: Reply<'answer'>, { columns, rows }: Rows): void {
@@ -183,7 +183,7 @@ function columnsOf(text: string): readonly Column[] {
   return columns;
 }
 
-/** The body as text, a character a byte: as bytes it would need a memory of its own on either side. */
+/** Sends the body as Latin-1 text, because a byte array would need its own buffer on both sides. */
 function pushCaptured(flat: unknown[], { tenant, sequence, body, bytes, storage }: Reply<'captured'>): void {
   let text = '';
   for (const part of body) text += Buffer.from(part.buffer, part.byteOffset, part.length).toString('latin1');
@@ -216,13 +216,13 @@ const readWritten = (values: Values): Reply<'written'> => ({
   rowids: values.list() as (number | bigint)[],
 });
 
-/** One by one: a run may have more parameters than a call takes arguments. */
+/** Avoids a spread, because a run may have more parameters than a call accepts. */
 function pushList(flat: unknown[], list: readonly unknown[]): void {
   flat.push(list.length);
   for (const value of list) flat.push(value);
 }
 
-/** A message read from its start. Nothing is checked: both ends are of one process. */
+/** Reads a flat message in order. It validates nothing, since both ends are in one process. */
 class Values {
   readonly #flat: FlatMessage;
   #at = 0;

@@ -13,25 +13,25 @@ import { functionPrefix } from '../builtins/functions/definition.ts';
 import { rememberingFunction } from './remembered-id.ts';
 
 export type StatementKind =
-  /** changes nothing */
+  /** The statement changes nothing. */
   | 'read'
-  /** WITH …: reads or writes; preparing it tells */
+  /** A WITH statement may read or write; preparing it shows which. */
   | 'with'
-  /** changes rows */
+  /** The statement changes rows. */
   | 'write'
-  /** changes the schema, or something a schema-dependent cache must hear of */
+  /** The statement changes the schema, or invalidates caches that depend on it. */
   | 'schema'
-  /** VACUUM: outside transactions, by itself */
+  /** VACUUM runs alone, outside transactions. */
   | 'alone'
-  /** SAVEPOINT, RELEASE, ROLLBACK TO: inside a transaction */
+  /** SAVEPOINT, RELEASE and ROLLBACK TO run inside a transaction. */
   | 'savepoint'
-  /** not a statement of SQLite: preparing it gives the syntax error */
+  /** The text is not a SQLite statement; preparing it gives the syntax error. */
   | 'unknown';
 
 /** Names that start with this belong to the system. */
 const hiddenPrefix = '__obs_';
 
-/** PRAGMAs that only tell something; an argument names what about, and never sets anything. */
+/** PRAGMAs that are read-only even with an argument. */
 const tellingPragmas = new Set([
   'table_info',
   'table_xinfo',
@@ -45,7 +45,7 @@ const tellingPragmas = new Set([
   'quick_check',
 ]);
 
-/** PRAGMAs that tell without an argument, and would set something with one. */
+/** PRAGMAs that are read-only without an argument, but set a value with one. */
 const bareTellingPragmas = new Set([
   'application_id',
   'auto_vacuum',
@@ -66,10 +66,10 @@ const bareTellingPragmas = new Set([
   'user_version',
 ]);
 
-/** PRAGMAs that change the database file, and only it: replicated like any other write. */
+/** PRAGMAs that change only the database file. They are replicated like any other write. */
 const writingPragmas = new Set(['user_version', 'application_id', 'incremental_vacuum']);
 
-/** What acts inside a SELECT: of the PRAGMAs that SQLite has as tables, this one writes and commits when it is read. */
+/** Names that have side effects inside a SELECT. Reading the table `pragma_optimize` writes and commits. */
 const actingNames = /load_extension|pragma_optimize/i;
 
 /** Returns the next token as a name, or '' at the end. `kind` is `'` for a string, `"` for a quoted name, and otherwise the name. */
@@ -107,9 +107,9 @@ export function guardStatement(sql: string, options: { internal: boolean }): Sta
   return inner === 'unknown' ? 'unknown' : 'read';
 }
 
-/** True when a statement surely takes no writer: what the queue of writers asks before anything is prepared. */
+/** True if the statement is first tried as a read. The session calls this before anything is prepared. */
 export function startsAsRead(sql: string): boolean {
-  // Asked of every statement: UPDATE, INSERT, DELETE and REPLACE show by their first letter.
+  // This runs for every statement, so UPDATE, INSERT, DELETE and REPLACE are recognised by their first letter.
   if ('UIDRuidr'.includes(sql.charAt(0))) return false;
   if (sql.startsWith('SELECT ') || sql.startsWith('select ')) return true;
   return readingWords.has(firstWord(sql));
@@ -117,7 +117,7 @@ export function startsAsRead(sql: string): boolean {
 
 const readingWords = new Set(['SELECT', 'VALUES', 'WITH', 'EXPLAIN', 'PRAGMA']);
 
-/** Of SQLite text, which reads a table after FROM or as `x IN table`. Those words in a literal count too, which is safe. */
+/** SQLite reads a table after FROM or as `x IN table`. Those words in a literal match too, which is safe. */
 export const mayNameTable = (sql: string): boolean => /\bfrom\b|\bin\b(?!\s*\()/i.test(sql);
 
 /** First word of a statement, upper case, or an empty text. */

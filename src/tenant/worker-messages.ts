@@ -24,22 +24,22 @@ export interface Statement {
   readonly parameters: readonly Cell[];
   readonly rowsMax: number;
   readonly internal: boolean;
-  /** of the result of a statement that only reads; absent: `engineResultBytesMax` */
+  /** The result size limit for a read-only statement. Defaults to `engineResultBytesMax`. */
   readonly bytesMax?: number | undefined;
   readonly requestId?: RequestId | undefined;
   /** bits of `write-pragmas.ts` */
   readonly pragmas?: number | undefined;
 }
 
-/** How a tenant's database starts: nothing, or a durable checkpoint. */
+/** The state from which recovery starts. */
 export interface RecoveryStart {
-  /** undefined: no database yet */
+  /** Undefined if there is no database yet. */
   readonly checkpoint: LogPosition | undefined;
-  /** the database has a usable checksum file */
+  /** The database has a usable checksum file. */
   readonly hasChecksums: boolean;
-  /** the database is a copy that was installed with its first checkpoint record, and has never had a checksum file */
+  /** The database is a copy that was installed with its first checkpoint record, and never had a checksum file. */
   readonly isNewCopy: boolean;
-  /** another program may have copied any part of the log into the file: `lookAhead` must see all of it */
+  /** Another program may have copied any part of the log into the file, so `lookAhead` must see all of it. */
   readonly mayBeAhead: boolean;
 }
 
@@ -50,31 +50,31 @@ export interface StorageState {
 }
 
 export interface AppliedState {
-  /** behind the last group applied */
+  /** The end of the last applied group. */
   readonly position: LogPosition;
-  /** where reading must start again after a stop: before a body that is not complete */
+  /** Reading restarts here after a stop, before any incomplete body. */
   readonly resume: LogPosition;
   readonly storage: StorageState;
 }
 
 /** Where a leader's log is when nothing is in flight. */
 export interface LeaderEnd {
-  /** a group boundary to start redo from */
+  /** A group boundary at which redo can start. */
   readonly position: LogPosition;
-  /** everything in the database is committed up to here; not before `position` */
+  /** Everything in the database is committed up to this LSN, which is not before `position`. */
   readonly committedLsn: Lsn;
 }
 
 export interface CopiedState {
-  /** `held-back`: a reader still needs older pages, or another program has just written; nothing is recorded, try again later */
+  /** `held-back`: a reader needs older pages, or another program has just written. The caller retries later. */
   readonly kind: 'complete' | 'held-back';
-  /** what the file has now */
+  /** The position that the file has reached. */
   readonly position: LogPosition;
   readonly storage: StorageState;
 }
 
 export interface TransactionStart {
-  /** a deferred foreign key may be violated at COMMIT */
+  /** A deferred foreign key may be violated at COMMIT. */
   readonly mayRefuseCommit: boolean;
 }
 
@@ -92,21 +92,21 @@ export interface SnapshotPiece {
 
 export interface SnapshotEnd {
   readonly kind: 'end';
-  /** log must be redone at least up to here */
+  /** The log must be redone at least up to this LSN. */
   readonly minimumLsn: Lsn;
   readonly fileBytes: number;
 }
 
-/** Each operation with what it answers. */
+/** The request and reply type of each operation. */
 export interface WorkerOperations {
-  /** Takes the database over: refuses other processes, drops side files. Redo will reach at least `redoTo`. */
+  /** Opens the database exclusively and drops its side files. Redo will reach at least `redoTo`. */
   recover: {
     request: { directory: string; tenantName: string; incarnation: string; redoTo: Lsn };
     answer: RecoveryStart;
   };
   /** Drops the checksums that this log may have outdated, from the checkpoint on. Null after the last chunk. */
   lookAhead: { request: { chunk: LogChunk | null }; answer: null };
-  /** Redo with nobody reading, from the checkpoint on. */
+  /** Applies redo from the checkpoint on, while there are no readers. */
   redo: { request: { chunk: LogChunk }; answer: null };
   /** Ends recovery; opens connections. */
   start: {
@@ -114,8 +114,8 @@ export interface WorkerOperations {
     answer: AppliedState;
   };
   /**
-   * One statement outside transactions that may only read; `needs-writer` if it turns out to write. With `mayLeave` one that may take
-   * for ever is not run: `runs-long`.
+   * Runs a read outside transactions, or replies `needs-writer` if the statement writes. With `mayLeave`, a potentially
+   * unbounded read is not run, and the reply is `runs-long`.
    */
   read: {
     request: { statement: Statement; mayLeave: boolean };
@@ -152,11 +152,11 @@ export interface WorkerOperations {
   apply: { request: { chunk: LogChunk }; answer: AppliedState };
   promote: { request: Record<never, never>; answer: StorageState };
   /**
-   * Leader to follower, after `undo`; entries that end at or before `appliedLsn` are in the database already. Null: another
-   * program has just written, ask again behind a `catchUp`.
+   * Demotes a leader, after `undo`. Entries that end at or before `appliedLsn` are already in the database. Null means
+   * that another program has just written; retry after `catchUp`.
    */
   demote: { request: { position: LogPosition; appliedLsn: Lsn }; answer: AppliedState | null };
-  /** Takes back every commit after `sequence`; ends write transactions, and reads that have seen more. */
+  /** Undoes every commit after `sequence`. Ends write transactions, and reads that saw those commits. */
   undo: { request: { sequence: number }; answer: null };
   /** Before `copy`, with the same `end`: makes the checksums of the WAL durable. Answers with their LSN. */
   prepareCopy: { request: { end: LeaderEnd | null; verifiesWal: boolean }; answer: Lsn };
@@ -165,7 +165,7 @@ export interface WorkerOperations {
    * says where the log is. Follower: null, it knows itself. `readersWaitMs` above 0 blocks the thread for readers to end.
    */
   copy: { request: { end: LeaderEnd | null; readersWaitMs: number }; answer: CopiedState };
-  /** Makes the last complete copy durable and records it; in the thread pool, other requests go on. */
+  /** Makes the last complete copy durable and records it. Other requests run during the flush. */
   makeDurable: { request: Record<never, never>; answer: LogPosition };
   /** The database must have been checkpointed once. */
   openSnapshot: {
@@ -184,11 +184,11 @@ export interface WorkerOperations {
   /** Answers when everything sent before has run. */
   barrier: { request: Record<never, never>; answer: null };
   /**
-   * The same for a leader whose writer is held: captures what other programs have committed to the file, as the next write
-   * would, and answers with the number of these commits.
+   * Like `barrier`, for a leader whose writer is held. Also captures other programs' commits to the file, as the next
+   * write would, and replies with their number.
    */
   catchUp: { request: Record<never, never>; answer: number };
-  /** An idle moment: gives memory back. */
+  /** Releases the memory of an idle database. */
   rest: { request: Record<never, never>; answer: null };
   /** Closes an idle database so that `reopen` can continue, in any worker. Nothing may be sent until it has answered. */
   suspend: { request: Record<never, never>; answer: SuspendedDatabase | SuspendRefusal };
@@ -202,14 +202,14 @@ export interface SuspendedDatabase {
   readonly directory: string;
   readonly tenantName: string;
   readonly incarnation: string;
-  /** where a follower's next apply starts, as for `demote`; null for a leader */
+  /** A follower's next apply position, as for `demote`; null for a leader. */
   readonly follows: WorkerOperations['demote']['request'] | null;
   readonly lastSequence: number;
   readonly visibleSequence: number;
-  /** of the last record in the checksum file */
+  /** The LSN of the last record in the checksum file. */
   readonly checksumsLsn: Lsn;
   readonly fileVersion: string;
-  /** false if it is known to have no column families */
+  /** False if the database is known to have no column families. */
   readonly mayHaveFamilies: boolean;
   readonly storage: StorageState;
 }
@@ -223,18 +223,18 @@ export type OperationName = keyof WorkerOperations;
 export interface WriteRun {
   readonly kind: 'writes';
   readonly tenant: TenantHandle;
-  /** of texts and parameters */
+  /** The total size of the texts and parameters. */
   bytes: number;
   readonly sql: string;
   readonly rowsMax: number;
   readonly internal: boolean;
   readonly foreignKeys: boolean;
   readonly pragmas?: number | undefined;
-  /** of the requests, in order */
+  /** The request ids, in order. */
   readonly ids: number[];
-  /** of all of them, one request after the other, the same number for each */
+  /** The parameters of all requests, concatenated. Each request has the same number. */
   readonly parameters: Cell[];
-  /** one for each request, or none at all */
+  /** If present, each request has one. */
   readonly requestIds?: RequestId[] | undefined;
 }
 
@@ -261,10 +261,9 @@ export interface OvertakingReads {
   readonly reads: readonly ReadRequest[];
 }
 
-/** What a worker is started with. */
 export interface WorkerStart {
   readonly port: MessagePort;
-  /** the memory of its `WorkerSignals` */
+  /** The memory of the worker's `WorkerSignals`. */
   readonly signals: SharedArrayBuffer;
 }
 
@@ -292,7 +291,7 @@ export type WorkerReply =
       readonly tenant: TenantHandle;
       readonly sequence: number;
       readonly error: ErrorMessage;
-      /** the statement took its whole transaction with it */
+      /** The failure rolled back the whole transaction. */
       readonly transactionEnded: boolean;
     }
   /** Answers to writes that returned no rows. */
@@ -314,9 +313,8 @@ export type WorkerReply =
       readonly storage: StorageState;
     };
 
-/** What a worker sends. */
 export interface WorkerMessage {
-  /** the last message of requests has been served: the next one may come */
+  /** The worker has served the last message of requests, and is ready for the next. */
   readonly finished: boolean;
   readonly replies: readonly WorkerReply[];
 }

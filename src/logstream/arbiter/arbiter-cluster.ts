@@ -29,20 +29,20 @@ import { NodeLinks } from '../../rpc/node-links.ts';
 import { arbiterPageStreams } from '../limits.ts';
 import type { ArbiterJournal } from './arbiter-journal.ts';
 
-/** What the root service says when it adopts an arbiter. */
+/** The root service's request to adopt an arbiter. */
 export interface Adoption {
   readonly clusterId: string;
-  /** of the server that leads the root service: for so long it keeps silent at least after a restart */
+  /** The lease of the root service's leader, which is the arbiter's minimum silence after a restart. */
   readonly leaseMs: number;
 }
 
-/** Who answers, as the root service wants to know before it adopts it. */
+/** The arbiter's identity, which the root service checks before it adopts it. */
 export interface ArbiterDescription {
   readonly format: 'obstandby-arbiter';
   readonly nodeId: NodeId;
   readonly version: string;
   readonly clusterName: string;
-  /** of the cluster it was adopted by; null: by none yet */
+  /** The cluster that adopted it, or null if none has. */
   readonly clusterId: string | null;
   readonly streams: number;
 }
@@ -64,10 +64,10 @@ export interface ArbiterClusterOptions {
   readonly random: Random;
   readonly logger: Logger;
   readonly tls: { readonly server: ServerTls; readonly client: ClientTls } | null;
-  /** of the door that all clusters share */
+  /** The address of the listener that all clusters share. */
   readonly listen: NetAddress;
   readonly advertise: () => string | null;
-  /** False: the arbiter serves as many streams as it may. */
+  /** Reserves capacity for one stream. Returns false at the limit. */
   readonly takeRoom: () => boolean;
   readonly giveRoom: (streams: number) => void;
   readonly onFatal: (error: unknown) => void;
@@ -85,17 +85,17 @@ export class ArbiterCluster {
   readonly links: NodeLinks;
   readonly #options: ArbiterClusterOptions;
   readonly #streams = new Map<string, Stream>();
-  /** of the cluster; how long a promise is kept is for who asks for it to say */
+  /** The cluster's lease. Each request still names the duration of its own grant. */
   readonly #settings = { leaseMs: 0 };
   #adoption: Adoption | null = null;
-  /** The last that let this arbiter go, whose streams are still known: it may take it again. */
+  /** The last cluster that released this arbiter. Its streams are kept, because it may adopt it again. */
   #released: Adoption | null = null;
-  /** the id of the cluster whose adoption is being made durable */
+  /** The id of the cluster whose adoption is being made durable. */
   #adopting: string | null = null;
   #messages = 0;
   #refused = 0;
 
-  /** Begins with what the journal holds. Throws OBS_ARBITER_JOURNAL_DAMAGED. */
+  /** Starts from the journal's contents. Throws OBS_ARBITER_JOURNAL_DAMAGED. */
   constructor(options: ArbiterClusterOptions) {
     const { name, secret, self, net, clock, random, logger, tls, listen, advertise, onFatal } = options;
     this.#options = options;
@@ -129,12 +129,12 @@ export class ArbiterCluster {
     return { messages: this.#messages, refused: this.#refused };
   }
 
-  /** Servers that were heard within the last seconds. */
+  /** The servers that are connected. */
   get connected(): readonly NodeId[] {
     return this.links.status().nodes.flatMap(({ id, connected }) => (connected ? [id] : []));
   }
 
-  /** Those behind a tenant, in order, no more than a page. */
+  /** Returns one page of the streams with a tenant id above `after`, in order. */
   streamsAfter(after: number): readonly ArbiterStream[] {
     return [...this.#streams.values()]
       .filter(({ key }) => key.tenantId > after)
@@ -146,7 +146,7 @@ export class ArbiterCluster {
       });
   }
 
-  // --- what the cluster's servers ask ---
+  // --- requests from the cluster's servers ---
 
   #serve(): void {
     const { links } = this;
@@ -192,8 +192,8 @@ export class ArbiterCluster {
   }
 
   /**
-   * The cluster has another arbiter, or none: nothing is voted any more. What is known of its streams stays, for it may take this
-   * arbiter again, and a replica that was away all the while would ask for a vote by a list of members from long ago.
+   * Stops voting, because the cluster has another arbiter or none. The streams' state is kept: the cluster may adopt
+   * this arbiter again, and a replica that was down meanwhile would request a vote with an outdated member list.
    */
   async #release(clusterId: string): Promise<object> {
     this.#mustBeOf(clusterId);
@@ -206,7 +206,7 @@ export class ArbiterCluster {
     return {};
   }
 
-  /** Tenants that are no more: their ids are never used again. */
+  /** Forgets dropped tenants, whose ids are never reused. */
   async #forget({ tenants }: { readonly tenants: readonly number[] }): Promise<object> {
     if (!Array.isArray(tenants)) throw new ObError('OBS_NODE_BAD_REQUEST', { what: 'tenants' });
     const gone = new Set<number>(tenants);
@@ -234,7 +234,7 @@ export class ArbiterCluster {
   // --- votes ---
 
   #onMessage(from: NodeId, { tenantId: tenant, stream, payload }: StreamMessage): void {
-    // A server that a released arbiter still hears: what it wants is another's to give.
+    // A released arbiter may still get messages, but must not vote.
     if (this.#adoption === null) return;
     const message = decodePalfMessage(payload);
     if (message.kind === 'problem') {
@@ -277,7 +277,7 @@ export class ArbiterCluster {
     const { id, image, thenSend } = effect;
     const text = Buffer.from(encodeArbiterImage(image)).toString();
     this.#options.journal.put(stream.journalKey, text, () => {
-      // Forgotten meanwhile: another image would come behind the word that it is, and a promise before a restart that forgets it.
+      // The stream was forgotten meanwhile. A new image would follow its deletion, and a restart would lose a promise.
       if (this.#streams.get(nameOf(stream.key.tenantId, stream.key.stream)) !== stream) return;
       this.#step(stream, { kind: 'persisted', id });
       for (const { to, message } of thenSend) this.#send(stream, to, message);
@@ -289,7 +289,7 @@ export class ArbiterCluster {
     this.links.send(to, key, encodePalfMessage(message));
   }
 
-  // --- what outlives the process ---
+  // --- durable state ---
 
   #tell(told: Told): Promise<void> {
     return this.#note(`cluster ${this.#options.name}`, JSON.stringify(told));

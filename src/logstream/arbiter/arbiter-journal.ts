@@ -25,16 +25,16 @@ import {
 const headerBytes = 16;
 export const journalMagic = 0x4a42_524f;
 const copies = 2;
-/** Written anew when it is so many times as long as what counts in it. */
+/** The journal is compacted when it is this many times as long as its live values. */
 const compactFactor = 4;
 
-/** A key and its value; null: the key is forgotten. */
+/** A key and its value. Null deletes the key. */
 type Change = readonly [key: string, value: string | null];
 
 interface Batch {
   readonly sequence: number;
   readonly changes: readonly Change[];
-  /** behind this copy */
+  /** The offset after this copy. */
   readonly end: number;
 }
 
@@ -46,19 +46,19 @@ interface Noted {
 export interface ArbiterJournalOptions {
   readonly disk: Disk;
   readonly path: string;
-  /** by what a full disk is waited out; null: it is a failure like any other */
+  /** Used to wait for space on a full disk. If null, a full disk is an ordinary failure. */
   readonly waits: { readonly clock: Clock; readonly logger: Logger } | null;
-  /** a write failed: nothing is promised from here on, the process must end */
+  /** Called when a write fails. Nothing more is promised, and the process must exit. */
   readonly onFatal: (error: unknown) => void;
 }
 
 export interface ArbiterJournalStatus {
   readonly bytes: number;
-  /** of the values that count */
+  /** The size of the live values. */
   readonly liveBytes: number;
-  /** durable ones */
+  /** The number of durable writes. */
   readonly writes: number;
-  /** a write waits for a full disk to get room */
+  /** A write is waiting for disk space. */
   readonly isFull: boolean;
 }
 
@@ -74,11 +74,11 @@ export class ArbiterJournal {
   #isWriting = false;
   #failed = false;
   #writes = 0;
-  /** how long it was when there was no room to write it anew */
+  /** The journal's size when a compaction last found no space. */
   #fullAt = 0;
   #isFull = false;
   #isClosing = false;
-  /** ends the pause of a write that waits for room */
+  /** Ends the pause of a write that waits for space. */
   #wake: (() => void) | undefined;
 
   private constructor(options: ArbiterJournalOptions, file: DiskFile) {
@@ -86,7 +86,7 @@ export class ArbiterJournal {
     this.#file = file;
   }
 
-  /** Reads what is there; a new file where there is none. Throws OBS_ARBITER_JOURNAL_DAMAGED, OBS_ARBITER_DISK_FAILED. */
+  /** Reads the journal, or creates it. Throws OBS_ARBITER_JOURNAL_DAMAGED, OBS_ARBITER_DISK_FAILED. */
   static async open(options: ArbiterJournalOptions): Promise<ArbiterJournal> {
     const { disk, path } = options;
     try {
@@ -120,7 +120,7 @@ export class ArbiterJournal {
     };
   }
 
-  /** Notes a value (null: none any more); `durable` is called when it cannot be lost any more, in the order of the calls. */
+  /** Stores a value, or deletes it if null. `durable` is called once it is durable, in the order of the calls. */
   put(key: string, value: string | null, durable: () => void): void {
     if (this.#failed) return;
     this.#waiting.push({ change: [key, value], durable });
@@ -129,7 +129,7 @@ export class ArbiterJournal {
     this.#running = this.#run();
   }
 
-  /** Everything that was noted is durable, but for what the disk has no room for: nobody was told of that. The file is let go. */
+  /** Flushes and closes the file. Changes that find no space are dropped; they were never reported as durable. */
   async close(): Promise<void> {
     this.#isClosing = true;
     this.#wake?.();
@@ -139,7 +139,7 @@ export class ArbiterJournal {
 
   async #run(): Promise<void> {
     try {
-      // What is noted in this turn shares one write.
+      // The changes of this turn share one write.
       await Promise.resolve();
       await this.#write();
     } catch (error) {
@@ -175,7 +175,7 @@ export class ArbiterJournal {
     this.#isWriting = false;
   }
 
-  /** False: there was no room until the journal was closed. */
+  /** Returns false if the journal was closed while it waited for space. */
   async #append(parts: readonly Uint8Array[]): Promise<boolean> {
     const { path, waits } = this.#options;
     for (;;) {
@@ -187,7 +187,7 @@ export class ArbiterJournal {
       } catch (error) {
         if (waits === null || !isNoRoom(error)) throw error;
       }
-      // Half a batch would be mended at a start, and that takes room.
+      // Half a batch would be repaired at the next start, which needs space.
       await this.#file.truncate(this.#bytes);
       if (this.#isClosing) return false;
       if (!this.#isFull)
@@ -208,7 +208,7 @@ export class ArbiterJournal {
     });
   }
 
-  /** As many as fit one batch, at least one. */
+  /** Takes as many changes as fit in one batch, and at least one. */
   #takeBatch(): readonly Noted[] {
     let bytes = 0;
     let count = 0;
@@ -220,21 +220,21 @@ export class ArbiterJournal {
     return this.#waiting.splice(0, count);
   }
 
-  /** Without room it goes on as it is: every promise is in it. */
+  /** Compacts the journal. Without space it stays as it is, and still has every promise. */
   async #shorten(): Promise<void> {
     try {
       await this.#compact();
       this.#fullAt = 0;
     } catch (error) {
       if (!isNoRoom(error)) throw error;
-      // The shorter file may be in place already: what is noted in the one that is open would be lost with it.
+      // The compacted file may already be in place, so later writes to the open one would be lost.
       const { disk, path } = this.#options;
       if ((await disk.readFile(path))?.length !== this.#bytes) throw error;
       this.#fullAt = this.#bytes;
     }
   }
 
-  /** The old file or the new one, whatever happens meanwhile: both say the same. */
+  /** Replaces the file atomically. The old and the new one have the same values. */
   async #compact(): Promise<void> {
     const { disk, path } = this.#options;
     const parts: Uint8Array[] = [];
@@ -287,7 +287,7 @@ export class ArbiterJournal {
       this.#sequence = next.sequence;
       const size = next.end - next.start;
       const isFirst = next.start === at;
-      // The other copy, whole or not, takes as much room; at the very end it may be missing.
+      // The other copy takes the same space, intact or not. At the very end it may be missing.
       const end = Math.min(isFirst ? next.end + size : next.end, bytes.length);
       isWhole &&= isFirst && isSame(bytes, next.start, next.end, end);
       last = [bytes.subarray(at, at + size), bytes.subarray(at + size, end)];
@@ -298,7 +298,7 @@ export class ArbiterJournal {
     // What was read may be in the page cache alone, left there by a process that was killed.
     await this.#file.sync();
     if (!isWhole) return this.#compact();
-    // The last write may have failed: the kernel told the process that died of it, and calls the pages clean since.
+    // The last write may have failed. The kernel reported that only to the old process, and marks the pages clean.
     let from = at - last.reduce((sum, copy) => sum + copy.length, 0);
     for (const copy of last) {
       await this.#file.writeDurable(from, [copy]);
@@ -320,7 +320,7 @@ function encodeBatch(sequence: number, changes: readonly Change[]): Buffer {
   return batch;
 }
 
-/** The first whole copy at or behind `from` of a batch from `sequence` on. */
+/** Finds the first intact copy, at or after `from`, of a batch numbered `sequence` or higher. */
 export function findBatch(
   bytes: Buffer,
   from: number,

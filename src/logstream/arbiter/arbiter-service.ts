@@ -19,7 +19,7 @@ import { ProblemLog } from '../../rpc/problem-log.ts';
 import { ArbiterCluster } from './arbiter-cluster.ts';
 import { ArbiterJournal, type ArbiterJournalOptions, type ArbiterJournalStatus } from './arbiter-journal.ts';
 
-/** Behind every id of a server, which is a UUID. */
+/** This sorts after every server id, which is a UUID. */
 const idPrefix = 'z-arbiter-';
 const journalName = 'promises.journal';
 
@@ -83,7 +83,10 @@ export class ArbiterService {
     for (const { name, secret } of clusters) this.#clusters.set(name, this.#cluster(name, secret));
   }
 
-  /** Begins with what the journal holds; nobody is heard yet. Throws OBS_ARBITER_JOURNAL_DAMAGED, OBS_ARBITER_DISK_FAILED, OBS_ARBITER_FULL. */
+  /**
+   * Starts from the journal's contents, without listening yet. Throws OBS_ARBITER_JOURNAL_DAMAGED,
+   * OBS_ARBITER_DISK_FAILED, OBS_ARBITER_FULL.
+   */
   static async open(options: ArbiterServiceOptions): Promise<ArbiterService> {
     const { directory, random, clock, logger } = options;
     const journal = await openJournal(options, directory, { clock, logger });
@@ -96,7 +99,7 @@ export class ArbiterService {
     return new ArbiterService(options, journal, nodeId(self));
   }
 
-  /** Forgets a cluster in the journal of an arbiter that does not run. False: it knew nothing of it. Throws as `open`. */
+  /** Deletes a cluster from a stopped arbiter's journal. Returns false if it was unknown. Throws as `open` does. */
   static async forget(
     { disk, directory }: Pick<ArbiterServiceOptions, 'disk' | 'directory'>,
     name: string,

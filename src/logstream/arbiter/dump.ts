@@ -25,7 +25,7 @@ function* dumpBatches(journal: Buffer): Generator<LogDumpRecord> {
     ({ sequence } = batch);
     const copyFollows = decodeBatch(journal, batch.end)?.sequence === sequence;
     const wholeCopies = copyFollows ? 2 : 1;
-    // Each copy takes the same room, whole or not; at the very end the second one may be missing.
+    // Each copy takes the same space, intact or not. At the very end the second one may be missing.
     const isFirst = copyFollows || batch.start === at;
     at = Math.min(isFirst ? 2 * batch.end - batch.start : batch.end, journal.length);
     const changes = batch.changes.map(([key, value]) => `\n  ${key}: ${value ?? 'forgotten'}`);
@@ -36,7 +36,7 @@ function* dumpBatches(journal: Buffer): Generator<LogDumpRecord> {
     };
   }
   if (at === journal.length) return;
-  // Nobody has acted on it: this is how a journal ends whose arbiter was killed.
+  // Nothing has acted on this batch. A journal ends this way when its arbiter is killed.
   const restBytes = journal.length - at;
   yield {
     text: `at byte ${at}: ${restBytes} bytes of an incompletely written batch`,

@@ -26,12 +26,11 @@ import { type AnswerTaker, PendingAnswer, UndoneAnswer } from './pending-answer.
 import { startsAsRead } from '../statement-guard.ts';
 import type { SessionHandle, Statement } from '../worker-messages.ts';
 
-/** What a session needs of its engine. */
 export interface SessionHost extends TransactionHost {
   readonly tenant: string;
-  /** A client asks for something: the tenant is in use. Throws if the engine is not open. */
+  /** Marks the tenant as in use. Throws if the engine is not open. */
   beginCall(): void;
-  /** The term of the leader whose answers it gives now; undefined for those of a follower, which claim nothing. */
+  /** Returns the current leader term, or undefined on a follower, whose replies may be stale. */
   term(): number | undefined;
   forget(session: TenantSession): void;
   /** Throws OBS_TENANT_OVERLOADED. */
@@ -41,7 +40,7 @@ export interface SessionHost extends TransactionHost {
   readonly undone: UndoCount;
 }
 
-/** How often commits were taken back; `begun` is ahead while that is under way. */
+/** Counts undos. `begun` is ahead of `ended` while one is in progress. */
 export interface UndoCount {
   readonly begun: number;
   readonly ended: number;
@@ -58,16 +57,16 @@ export class TenantSession implements EngineSession {
   readonly #transaction: EngineTransaction;
   readonly #limit: StatementLimit;
   #foreignKeys = true;
-  /** a call runs */
+  /** A call is running. */
   #busy = false;
-  /** calls behind it */
+  /** The calls that are queued after the running one. */
   readonly #waiting: (() => void)[] = [];
-  /** gives up the wait for the writer */
+  /** Cancels the wait for the writer. */
   #cancelWait: ((error: ObError) => void) | undefined;
   #longRead: LongRead | undefined;
-  /** the result that is being streamed, and why it must stop */
+  /** The result that is being streamed, with the reason to stop it. */
   #stream: { interruption?: Error } | undefined;
-  /** of the running statement */
+  /** The running statement's lock wait limit. */
   #lockWaitMs: number | undefined;
   #closed = false;
 
@@ -86,7 +85,7 @@ export class TenantSession implements EngineSession {
     return this.#transaction.isOpen;
   }
 
-  /** Holds the writer. */
+  /** True while the session holds the writer. */
   get writes(): boolean {
     return this.#transaction.writes;
   }
@@ -146,7 +145,7 @@ export class TenantSession implements EngineSession {
     return run();
   }
 
-  /** The statement, or its transaction, was ended from outside. */
+  /** Throws if the statement was interrupted or the engine ended its transaction. */
   #throwIfEnded(): void {
     this.#transaction.throwNotice();
     if (this.#limit.reason !== undefined) throw this.#limit.reason;
@@ -202,7 +201,7 @@ export class TenantSession implements EngineSession {
     this.#transaction.stopWaiting(this.#closedError());
     this.#cancelWait?.(this.#closedError());
     this.interrupt(this.#closedError());
-    // what runs is finished first; its failure is its caller's
+    // The running call finishes first; its own caller receives any failure.
     if (this.#busy) await new Promise<void>(resolve => this.#waiting.push(resolve));
     this.#closeStream();
     if (this.inTransaction) await this.#transaction.rollback().catch(() => undefined);
@@ -210,7 +209,7 @@ export class TenantSession implements EngineSession {
   }
 
   /**
-   * Ends the session's transaction from outside: a limit, a drain, an undo. The client is told at its next call.
+   * Ends the session's transaction because of a limit, a drain or an undo. The client's next call gets `notice`.
    * `rolledBack`: the worker has ended it already.
    */
   endTransaction(notice: ObError, rolledBack: boolean): void {
@@ -241,7 +240,7 @@ export class TenantSession implements EngineSession {
     }
   }
 
-  /** A call has run: the next one may. */
+  /** Finishes a call and starts the next one. */
   #ran(): void {
     this.#limit.end();
     this.#transaction.startIdleTimer();
@@ -250,12 +249,12 @@ export class TenantSession implements EngineSession {
     else queueMicrotask(next);
   }
 
-  /** Nothing of this session runs, and nothing is to be told first. */
+  /** True if the session has no running call, transaction or pending notice. */
   get #isFree(): boolean {
     return !this.#busy && !this.#closed && !this.inTransaction && !this.owesNotice;
   }
 
-  /** A leader's answer claims to be the newest, unless nobody asked for that. */
+  /** A leader's reply must be current unless the read is weak. */
   #claimOf(weak: boolean): number | undefined {
     return weak ? undefined : this.#host.term();
   }
@@ -316,8 +315,8 @@ export class TenantSession implements EngineSession {
   }
 
   /**
-   * A read in a process of its own sees whatever the file has. Its answer leaves when all that the worker has committed by then is
-   * kept, and only if nothing was taken back while it ran.
+   * A read in a separate process may see uncommitted changes. Its result is sent once the log has committed everything
+   * that the worker had committed by then, and only if no undo happened while it ran.
    */
   async #readLong(statement: Statement, weak: boolean, limitMs: number): Promise<StatementResult> {
     const host = this.#host;
@@ -341,7 +340,7 @@ export class TenantSession implements EngineSession {
     }
   }
 
-  /** Resolves when everything the worker has committed is kept; false: some of it was taken back. */
+  /** Resolves when the log has committed all of the worker's commits, or with false if some were undone. */
   async #isKept(claim: number | undefined): Promise<boolean> {
     try {
       await ask(this.#host, 'barrier', {}, claim);
@@ -352,7 +351,7 @@ export class TenantSession implements EngineSession {
     }
   }
 
-  /** What nearly every statement is, a write of a free session: as `#run` does it, without the promises in between. */
+  /** The fast path for a write on a free session. It does what `#run` does, with fewer promises. */
   #writeNow(statement: Statement, timeoutMs: number | undefined): Promise<StatementResult> {
     return new Promise((resolve, reject) => {
       this.#host.beginCall();
@@ -410,7 +409,7 @@ export class TenantSession implements EngineSession {
     this.#host.channel.send('write', { statement, foreignKeys: this.#foreignKeys }, pending);
   }
 
-  /** `cancel` gives up a wait for the writer when the session is closed. */
+  /** Registers `cancel`, which ends a wait for the writer when the session closes. */
   #waitOr(cancel: (error: ObError) => void): void {
     if (this.#closed) cancel(this.#closedError());
     else this.#cancelWait = cancel;

@@ -22,7 +22,7 @@ export interface TransactionHost extends RequestHost {
   readonly writers: WriterQueue;
   readonly clock: Clock;
   readonly limits: { readonly lockWaitMs: number; readonly idleInTransactionMs: number };
-  /** Throws why no write may begin now. */
+  /** Throws if no write may begin now. */
   refuseWrites(): void;
 }
 
@@ -36,7 +36,7 @@ interface Writing {
   readonly kind: 'write';
   readonly turn: WriterTurn;
   readonly pipelined: boolean;
-  /** false once it is known that no deferred foreign key can make COMMIT fail and leave the transaction open */
+  /** False once it is known that no deferred foreign key can make COMMIT fail and leave the transaction open. */
   mayRefuseCommit: boolean;
   /** one of its statements may have deferred a foreign key, or added a deferred one */
   mayDeferKeys: boolean;
@@ -48,11 +48,11 @@ export class EngineTransaction {
   readonly #internal: boolean;
   readonly #idleMs: number;
   #open: Reading | Writing | undefined;
-  /** what the client is told at its next call: its transaction was ended meanwhile */
+  /** The error for the client's next call, if the engine ended its transaction. */
   #notice: ObError | undefined;
   #idleTimer: Timer | undefined;
   #committing = false;
-  /** gives up the wait for the writer */
+  /** Cancels the wait for the writer. */
   #cancelWait: ((error: ObError) => void) | undefined;
   #closedBy: ObError | undefined;
 
@@ -92,7 +92,7 @@ export class EngineTransaction {
     this.#open = { kind: 'read', mayWantWriter, upgradable };
   }
 
-  /** An upgradable transaction stays open if the writer cannot be had. */
+  /** An upgradable transaction stays open if it cannot acquire the writer. */
   async beginWrite({ lockWaitMs, pipelined = false }: BeginOptions, foreignKeys: boolean): Promise<void> {
     const host = this.#host;
     if (this.isOpen && !this.isUpgradable) throw stateError('that no transaction is open');
@@ -126,7 +126,7 @@ export class EngineTransaction {
     this.throwNotice();
   }
 
-  /** The caller has gone on, so a failure must tell it that the whole transaction is over. */
+  /** `begin` has already returned, so a failure must end the whole transaction. */
   #begun(writing: Writing, settled: Settled<TransactionStart>): void {
     if (settled.kind === 'answer') writing.mayRefuseCommit = settled.value.mayRefuseCommit;
     else if (this.#open === writing) {
@@ -158,8 +158,8 @@ export class EngineTransaction {
       if (open.kind === 'read' && open.mayWantWriter && isObError(error, 'OBS_TENANT_READ_TRANSACTION'))
         this.#refuseUnaskedRead();
       if (!(error instanceof UntoldStep)) throw error;
-      // What it changed is in the transaction: a client that runs it again would have that twice. The server's own work rolls
-      // back after any error, and goes where this one points.
+      // The statement's changes are in the transaction, so a client that retried it would apply them twice. Internal
+      // callers roll back after any error, and follow this one's redirect.
       if (open.kind === 'write' && !this.#internal) this.end(endedBy(error.reason), false);
       this.throwNotice();
       throw error.reason;
@@ -191,7 +191,7 @@ export class EngineTransaction {
     });
   }
 
-  /** The client made no mistake. What it has read may be old by now, so its transaction cannot become one that writes. */
+  /** The client made no mistake, but its reads may be stale by now, so the transaction cannot be upgraded. */
   #refuseUnaskedRead(): void {
     this.#host.refuseWrites();
     const why = 'the transaction began while the tenant was read-only';
@@ -240,10 +240,10 @@ export class EngineTransaction {
     await rolledBack;
   }
 
-  /** Ends it from outside. The client is told at its next call. `rolledBack`: the worker has ended it already. */
+  /** Ends the transaction, and fails the client's next call. `rolledBack`: the worker has ended it already. */
   end(notice: ObError, rolledBack: boolean): void {
     const open = this.#open;
-    // A COMMIT on its way decides by itself.
+    // A COMMIT in progress determines the outcome.
     if (open === undefined || (this.#committing && !rolledBack)) return;
     this.stopIdleTimer();
     this.#notice = notice;

@@ -41,14 +41,14 @@ import type {
 } from '../worker-messages.ts';
 
 export interface WorkerPoolOptions {
-  /** number of worker threads, at least 1 */
+  /** The number of worker threads, at least 1. */
   readonly workers: number;
-  /** further threads that may be started for heavy tenants; default: none, and tenants never move */
+  /** Additional threads that may be started for heavy tenants. By default there are none, and tenants never move. */
   readonly extraWorkers?: number;
-  /** a worker that is kept by one message for longer is a failure; default: never */
+  /** A worker that spends longer than this on one message is stuck. By default there is no limit. */
   readonly stuckMs?: number;
   readonly clock?: Clock;
-  /** A worker ended, failed by itself, or is stuck. Called once. */
+  /** Called once, when a worker exits, fails or is stuck. */
   readonly onFatal: (error: Error) => void;
 }
 
@@ -62,11 +62,11 @@ export type Settled<Value> =
       readonly transactionEnded: boolean;
     };
 
-/** Who asked for something. */
+/** Receives the outcome of a request. */
 export interface Settler<Value> {
   /** Called once, in a later turn than the request; captured commits it depends on were announced before. */
   settle(settled: Settled<Value>): void;
-  /** of a client's statement: is told if the statement runs long */
+  /** For a client's statement, the limit to notify if it runs long. */
   readonly limit?: StatementLimit | undefined;
 }
 
@@ -77,14 +77,14 @@ export interface Captured {
   readonly storage: StorageState;
 }
 
-/** A tenant's line to its worker. Requests are handled in the order of `send`, but a `read` may overtake. */
+/** A tenant's channel to its worker. Requests are handled in the order of `send`, but a `read` may overtake. */
 export interface WorkerChannel {
   send<Name extends OperationName>(
     kind: Name,
     request: WorkerOperations[Name]['request'],
     settler: Settler<WorkerOperations[Name]['answer']>,
   ): void;
-  /** The same as a promise that rejects with the failure's error. */
+  /** Like `send`, but returns a promise that rejects with the failure's error. */
   ask<Name extends OperationName>(
     kind: Name,
     request: WorkerOperations[Name]['request'],
@@ -96,28 +96,27 @@ interface Line extends PlacedWorker {
   readonly worker: Worker;
   readonly signals: WorkerSignals;
   readonly onStarted: () => void;
-  /** to the worker; its own one would have the environment looked up for each message */
+  /** A separate port, because the worker's built-in one looks up the environment for each message. */
   readonly port: MessagePort;
   readonly outgoing: WorkerRequest[];
-  /** requests since the last message */
+  /** The number of requests since the last message. */
   waiting: number;
-  /** a message is due within a few turns */
+  /** A message will be sent within a few turns. */
   flushing: boolean;
-  /** when the message was sent that the worker has not finished */
+  /** The send time of the message that the worker has not finished. */
   busySinceMs: number | undefined;
-  /** the worker needs a message even if there are no requests */
+  /** The worker needs a message even if there are no requests. */
   hasBacklog: boolean;
-  /** the last request that was reported to run long */
+  /** The last request that was reported to run long. */
   longRequest: number;
-  /** its tenant, until the worker has finished the message */
+  /** That request's tenant, until the worker has finished the message. */
   longTenant: TenantHandle | undefined;
-  /** counts messages sent and long statements begun */
+  /** Counts the messages sent and the long statements begun. */
   progress: number;
   isStopped: boolean;
 }
 
 export class WorkerPool {
-  /** reads that may take for ever */
   readonly longReads = new LongReads();
   readonly #placement: Placement<Line>;
   readonly #clock: Clock;
@@ -283,8 +282,8 @@ export class WorkerPool {
   }
 
   /**
-   * Clients that were answered together ask again within some turns. The first of them alone would make all others wait for its
-   * message, and for its commit: it is sent when a turn has brought no other.
+   * Clients that were answered together send their next requests within a few turns. Sending the first alone would make
+   * the others wait for its commit, so the message is sent after a turn that adds no request.
    */
   #gather(line: Line, waiting: number, turnsLeft: number): void {
     if (line.waiting > waiting && turnsLeft > 0) {
@@ -398,7 +397,7 @@ function addWrite(outgoing: WorkerRequest[], tenant: TenantHandle, id: number, r
   outgoing.push({ kind: 'writes', tenant, ...run, requestIds: requestId && [requestId] });
 }
 
-/** A run is no larger than a batch may be. */
+/** A run must fit in one batch. */
 const continues = (run: WriteRun, { statement, foreignKeys }: WriteRequest, bytes: number): boolean =>
   run.sql === statement.sql &&
   run.rowsMax === statement.rowsMax &&

@@ -14,7 +14,7 @@ export function bindable(parameters: readonly Cell[]): readonly unknown[] {
   for (let index = 0; index < parameters.length; index++) {
     const value = parameters[index];
     if (typeof value === 'number') {
-      // Copied at the first value that must not go in as it is.
+      // The array is copied at the first value that needs conversion.
       if (Number.isSafeInteger(value)) (bound ??= [...parameters])[index] = BigInt(value);
     } else if (typeof value === 'bigint' && (value > int64Max || value < int64Min)) {
       throw new ObError('OBS_SQL_PARAMETER_VALUE', {
@@ -31,7 +31,7 @@ export function mayHaveLostDigits(rows: readonly (readonly Cell[])[]): boolean {
     for (let index = 0; index < row.length; index++) {
       const value = row[index];
       if (typeof value !== 'number' || (value < 9007199254740992 && value > -9007199254740992)) continue;
-      // a REAL of this size is whole as well: reading again tells the two apart
+      // A REAL of this size is a whole number too. The second read distinguishes the two.
       if (Number.isInteger(value)) return true;
     }
   }
@@ -54,7 +54,7 @@ export const exact = (value: bigint): number | bigint => {
   return Number.isSafeInteger(number) ? number : value;
 };
 
-/** Rough size of a row in memory and on its way between threads, in bytes. */
+/** Estimates the bytes that a row takes in memory and in a message between threads. */
 export function rowBytes(row: readonly Cell[]): number {
   let bytes = 16;
   for (let index = 0; index < row.length; index++) {

@@ -29,7 +29,7 @@ export class TenantRequestHandler {
   readonly #reply: (reply: WorkerReply) => void;
   #core: TenantCore | undefined;
   #cacheKibibytes = writerCacheKibibytesMin;
-  /** writes of the running message that have not run yet */
+  /** The writes of the current message that have not run yet. */
   #runs: WriteRun[] = [];
   #writes = 0;
   #writesBytes = 0;
@@ -39,7 +39,7 @@ export class TenantRequestHandler {
     this.#reply = reply;
   }
 
-  /** How much page cache the tenant's writer may take from now on. */
+  /** Sets the page cache limit of the tenant's writer. */
   set cacheKibibytes(kibibytes: number) {
     if (kibibytes === this.#cacheKibibytes) return;
     this.#cacheKibibytes = kibibytes;
@@ -162,7 +162,7 @@ export class TenantRequestHandler {
     try {
       const value = this.#run(request);
       if (value instanceof Promise) {
-        // a failed flush must end the process: an error that is no answer is thrown again by the runtime
+        // A failed flush must end the process. `#fail` rethrows an unexpected error, which the runtime treats as fatal.
         void value.then(
           answer => this.#answer(id, answer),
           (error: unknown) => this.#fail(id, error),
@@ -195,7 +195,7 @@ export class TenantRequestHandler {
       return null;
     }
     const core = this.#core;
-    // nothing to close where taking over failed
+    // There is nothing to close if opening failed.
     if (core === undefined && request.kind === 'close') return null;
     if (core === undefined) throw new ObError('OBS_TENANT_NOT_OPEN', { tenant: '', state: 'closed' });
     switch (request.kind) {

@@ -32,18 +32,18 @@ import {
 
 interface ReadTransaction {
   readonly reader: SqlConnection;
-  /** the newest commit its snapshot has */
+  /** The newest commit in the transaction's snapshot. */
   sequence: number;
-  /** `#generation` when the snapshot was taken */
+  /** The value of `#generation` when the snapshot was taken. */
   generation: number;
-  /** of an upgradable transaction */
+  /** Only an upgradable transaction has a read set. */
   readonly readSet: ReadSet | undefined;
 }
 
 interface OpenCursor {
   readonly connection: SqlConnection;
   readonly cursor: RowCursor;
-  /** its read transaction was begun for it, and ends with it */
+  /** The read transaction was begun for this cursor, and ends with it. */
   readonly ownsTransaction: boolean;
 }
 
@@ -57,13 +57,13 @@ export class StatementRunner {
   readonly #freeReaders: SqlConnection[] = [];
   #writing: SessionHandle | undefined;
   #foreignKeys: boolean | undefined;
-  /** false on a follower: there the writer belongs to the injector */
+  /** False on a follower, where the writer belongs to the injector. */
   #writerServes: boolean;
-  /** the schema has deferred foreign keys; unknown after it may have changed */
+  /** The schema has deferred foreign keys. Undefined after a possible schema change. */
   #defersForeignKeys: boolean | undefined;
-  /** the open write transaction has changed the schema */
+  /** The open write transaction has changed the schema. */
   #schemaTouched = false;
-  /** counts the changes that have no sequence: replay, undo and changes of role */
+  /** Counts the changes that have no sequence: replay, undo and role changes. */
   #generation = 0;
 
   constructor(options: {
@@ -105,7 +105,7 @@ export class StatementRunner {
     );
   }
 
-  /** What a statement for `write` is. Throws what the guard throws. */
+  /** Classifies a statement for `write`. Throws the guard's errors. */
   guard(sql: string, internal: boolean): StatementKind {
     const kind = this.#guard.kind(sql, internal);
     if (kind === 'savepoint') throw this.#noTransaction();
@@ -244,7 +244,7 @@ export class StatementRunner {
       } finally {
         if (kind === 'savepoint') writer.rolledBack();
         if (changesSchema(kind)) this.#schemaTouched = true;
-        // ROLLBACK TO may have taken a schema change back
+        // ROLLBACK TO may have undone a schema change.
         if (this.#schemaTouched && (kind === 'savepoint' || changesSchema(kind))) writer.forget();
         if (!writer.inTransaction) this.#ended();
       }
@@ -287,7 +287,7 @@ export class StatementRunner {
     if (open === undefined) return;
     this.#cursors.delete(session);
     open.connection.closeCursor();
-    // An I/O error takes the transaction with it.
+    // An I/O error rolls back the transaction.
     if (open.ownsTransaction || !open.connection.inTransaction) this.#endRead(session);
     if (this.#writing === session && !open.connection.inTransaction) this.#ended();
   }
@@ -298,8 +298,8 @@ export class StatementRunner {
   }
 
   /**
-   * Returns true if it was a write transaction: something may have been committed. Stays open if COMMIT is refused, unless
-   * `isFinal`. It is over if it fails for want of room or for an I/O error: SQLite rolls it back then.
+   * Returns true for a write transaction, which may have committed changes. A refused COMMIT leaves it open, unless
+   * `isFinal`. SQLite rolls it back after a full disk or an I/O error.
    */
   commit(session: SessionHandle, isFinal = false): boolean {
     if (this.#endRead(session)) return false;
@@ -337,7 +337,7 @@ export class StatementRunner {
     for (const reader of this.#freeReaders) reader.forgetCommitted();
   }
 
-  /** The injector has changed the database: schemas are looked at again. */
+  /** Call after the injector has changed the database, so that readers check the schema again. */
   applied(): void {
     this.#generation += 1;
     for (const reader of this.#freeReaders) reader.schemaMayHaveChanged();
@@ -349,7 +349,7 @@ export class StatementRunner {
     this.forget();
   }
 
-  /** Gives memory back; the next statement opens and prepares again. */
+  /** Releases memory. The next statement opens and prepares what it needs. */
   rest(): void {
     for (const reader of this.#freeReaders.splice(0)) reader.close();
     if (this.#writing === undefined) this.#writer.shrink();
@@ -382,17 +382,17 @@ export class StatementRunner {
     try {
       const prepared = reader.statement(statement.sql, kind);
       if (kind === 'unknown') throw unknownStatement();
-      // a savepoint changes nothing by itself: dumps set one for each table, frameworks one for a nested transaction
+      // A savepoint changes nothing. Dumps set one for each table, and frameworks for a nested transaction.
       if (!prepared.readOnly && kind !== 'savepoint') throw new ObError('OBS_TENANT_READ_TRANSACTION');
       const run = () => prepared.run(bindable(statement.parameters), statement.rowsMax, statement.bytesMax);
       return readSet === undefined ? run() : readSet.record(statement, kind, run);
     } finally {
-      // its snapshot went with an I/O error
+      // An I/O error has ended the snapshot.
       if (!reader.inTransaction) this.#endRead(session);
     }
   }
 
-  /** Every transaction ends through here, and its cursor with it. False: it is not a read transaction. */
+  /** Closes the session's cursor and read transaction. Runs at every transaction end; returns false for a write. */
   #endRead(session: SessionHandle): boolean {
     this.#cursors.get(session)?.connection.closeCursor();
     this.#cursors.delete(session);
@@ -421,7 +421,7 @@ export class StatementRunner {
     this.#foreignKeys = on;
   }
 
-  /** Also true of a schema that cannot be read: one by one, each statement meets that by itself. */
+  /** Also true if the schema cannot be read, so that each statement runs alone and gets its own error. */
   #hasDeferredForeignKeys(): boolean {
     try {
       this.#defersForeignKeys ??=
@@ -439,7 +439,7 @@ export class StatementRunner {
     }
   }
 
-  /** The write transaction is over, either way. */
+  /** Cleans up after a write transaction has committed or rolled back. */
   #ended(): void {
     this.#writing = undefined;
     this.#writer.usePragmas(0);
@@ -461,7 +461,7 @@ const undoneTransaction = (): ObError =>
 
 const changesSchema = (kind: StatementKind): boolean => kind === 'schema' || kind === 'alone';
 
-/** Preparing it should have failed: what is not known is not run. */
+/** The error for an unrecognised statement that SQLite nevertheless prepared. Such a statement never runs. */
 const unknownStatement = (): ObError =>
   new ObError('OBS_SQL_FORBIDDEN', {
     what: 'this statement',

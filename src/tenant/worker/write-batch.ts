@@ -28,14 +28,14 @@ type Outcome =
 
 export interface BatchOutcome {
   readonly outcomes: readonly Outcome[];
-  /** statements that changed something: transactions of the redo record */
+  /** The number of statements that changed something, which the redo record counts as transactions. */
   readonly transactions: number;
 }
 
 export interface GuardedStatement {
   readonly statement: Statement;
   readonly kind: StatementKind;
-  /** of the request, if it may be interrupted */
+  /** The request's id, if the statement may be interrupted. */
   readonly id?: number | undefined;
 }
 
@@ -54,7 +54,7 @@ export function runOneByOne(writer: SqlConnection, batch: readonly GuardedStatem
   return { outcomes, transactions: countTransactions(batch, outcomes) };
 }
 
-/** Undefined if the batch could not stay together; then nothing of it was kept. */
+/** Returns undefined, with everything rolled back, if the statements cannot share a transaction. */
 function runShared(writer: SqlConnection, batch: readonly GuardedStatement[]): Outcome[] | undefined {
   const outcomes: Outcome[] = [];
   try {
@@ -62,7 +62,7 @@ function runShared(writer: SqlConnection, batch: readonly GuardedStatement[]): O
     for (const one of batch) {
       const outcome = runStatement(writer, one, 'shared');
       outcomes.push(outcome);
-      // a statement that fails may take the whole transaction with it
+      // A failed statement may roll back the whole transaction.
       if (outcome.kind === 'failed' && !writer.inTransaction) break;
     }
     if (writer.inTransaction) {
@@ -71,7 +71,7 @@ function runShared(writer: SqlConnection, batch: readonly GuardedStatement[]): O
     }
   } catch (error) {
     if (!isSqliteError(error)) throw error;
-    // the statement it is about meets it again when it runs alone
+    // The statement that caused the error gets it again when it runs alone.
     if (writer.inTransaction) writer.exec('ROLLBACK');
   }
   writer.forget();
@@ -80,7 +80,7 @@ function runShared(writer: SqlConnection, batch: readonly GuardedStatement[]): O
 
 function runAlone(writer: SqlConnection, one: GuardedStatement): Outcome {
   const outcome = runStatement(writer, one, 'alone');
-  // One that only writes rows cannot have begun one: asking costs as much as a twentieth of it.
+  // A row write cannot begin a transaction, and the check would add up to 5% to its cost.
   if (one.kind !== 'write') assert(!writer.inTransaction, 'a statement by itself leaves no transaction');
   return outcome;
 }
@@ -106,8 +106,8 @@ function runStatement(writer: SqlConnection, one: GuardedStatement, place: 'shar
 }
 
 /**
- * Runs a statement inside the open transaction so that a failure leaves nothing of it: one that returns rows may be
- * given up for its size after it has written, and one on a virtual table may stop anywhere.
+ * Runs a statement atomically inside the open transaction. One that returns rows may exceed the result limit after it
+ * has written, and one on a virtual table may fail at any point.
  */
 export function runUndoable(
   writer: SqlConnection,
@@ -142,7 +142,7 @@ function runInOwnTransaction(
 ): StatementResult {
   const bound = bindable(statement.parameters);
   if (prepared.kind === 'alone') return runVacuum(writer, prepared);
-  // SQLite's own transaction around a single statement does the same, without two more calls
+  // SQLite's implicit transaction has the same effect and saves two calls.
   const { requestId } = statement;
   if (!prepared.returnsRows && requestId === undefined) return prepared.run(bound, statement.rowsMax);
   writer.beginWrite();
@@ -158,11 +158,11 @@ function runInOwnTransaction(
 }
 
 /**
- * VACUUM writes the whole database anew, and all of it goes into the log as one entry. So it runs only where that entry will be
- * taken, and not again before something was written: MySQL's tools ask for it once for each table.
+ * VACUUM rewrites the whole database as one log entry. It therefore runs only if that entry fits, and is skipped if
+ * nothing was written since the last one: MySQL's tools request it once for each table.
  */
 function runVacuum(writer: SqlConnection, prepared: PreparedStatement): StatementResult {
-  // The PRAGMA alone only notes a wish in this connection.
+  // The PRAGMA alone only records the setting in this connection.
   if (prepared.sql === autoVacuumSql) {
     writer.exec(`${autoVacuumSql}; VACUUM`);
     return { kind: 'done', changes: 0, lastInsertRowid: 0 };
