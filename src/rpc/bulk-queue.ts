@@ -15,7 +15,7 @@ interface Message {
 }
 
 export interface BulkSink {
-  /** bytes that the kernel has not taken yet */
+  /** Returns the bytes that the kernel has not accepted yet. */
   queuedBytes(): number;
   send(key: StreamKey, parts: readonly Uint8Array[], bytes: number): void;
 }
@@ -23,7 +23,7 @@ export interface BulkSink {
 export class BulkQueue {
   readonly #clock: Clock;
   readonly #sink: BulkSink;
-  /** by tenant, in the order of their turns; no queue is empty */
+  /** The queues by tenant, in the order of their turns. None is empty. */
   readonly #queues = new Map<number, Message[]>();
   #bytes = 0;
   #isTurnDue = false;

@@ -17,11 +17,14 @@ import type { HandlerTable, RequestOrigin } from './requests.ts';
 
 export type StreamItem =
   | { readonly kind: 'bytes'; readonly bytes: Uint8Array }
-  /** a value that the sender put between the bytes, as JSON; foreign */
+  /** An unvalidated JSON value that the sender put between the bytes. */
   | { readonly kind: 'note'; readonly body: unknown };
 
 export interface ByteStream {
-  /** The next item, or undefined after the last. One caller at a time. Throws what the sender threw, lost it, or that it stands still. */
+  /**
+   * Returns the next item, or undefined at the end. Calls must not overlap. Throws the sender's error, or if the
+   * connection is lost or stalls.
+   */
   next(): Promise<StreamItem | undefined>;
   /** Ends it early. */
   close(): void;
@@ -29,7 +32,7 @@ export interface ByteStream {
 
 /** Where the handler of a stream writes. One write at a time. */
 export interface ByteSink {
-  /** somebody still reads */
+  /** True while the reader is still connected. */
   readonly open: boolean;
   /** Resolves when the reader's credit allows more; the bytes belong to the transport from now on. Rejects at its end. */
   write(bytes: Uint8Array): Promise<void>;
@@ -39,7 +42,7 @@ export interface ByteSink {
 /** The stream ends when it resolves; what it throws is thrown at the reader. */
 export type StreamHandler = (body: unknown, from: RequestOrigin, sink: ByteSink) => Promise<void>;
 
-/** One waiter at a time, woken by whatever happens. */
+/** Wakes a single waiter on any event. */
 class Bell {
   #wake: (() => void) | null = null;
 
@@ -107,7 +110,7 @@ export class IncomingByteStream implements ByteStream {
     this.#channel.close(this.#closedError('closed by this side'));
   }
 
-  /** Resolves when something came, or it ended: it ends when nothing comes for long. */
+  /** Resolves on the next message or the end of the stream, which is closed after a long silence. */
   async #news(): Promise<void> {
     const why = `it sent nothing for ${nodeStreamStillMs} ms`;
     const timer = this.#clock.after(nodeStreamStillMs, () => this.#channel.close(this.#closedError(why)));

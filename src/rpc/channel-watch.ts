@@ -11,7 +11,7 @@ import type { NodeChannel } from './node-channel.ts';
 
 export class ChannelWatch {
   readonly #clock: Clock;
-  /** how long each has been silent */
+  /** How long each channel has been silent. */
   readonly #silentMs = new Map<NodeChannel, number>();
   readonly #checks: Periodic;
   #lookedAt: MonoMs;
@@ -28,7 +28,7 @@ export class ChannelWatch {
     return this.#silentMs.size;
   }
 
-  /** Looks after the channel until it ends. */
+  /** Watches the channel until it closes. */
   add(channel: NodeChannel): void {
     if (this.#silentMs.size === 0) this.#lookedAt = this.#clock.now();
     this.#silentMs.set(channel, 0);

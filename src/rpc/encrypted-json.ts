@@ -5,7 +5,7 @@
  */
 import type { SecretBox } from './secret-box.ts';
 
-/** `asText` stands in for what JSON has not. */
+/** `asText` encodes the values that JSON cannot represent. */
 export const encryptJson = (
   box: SecretBox,
   context: string,

@@ -13,17 +13,17 @@ import { mayHaveBeenDone, type NodeCalls } from './node-calls.ts';
 export interface LeaderCallsOptions {
   readonly calls: NodeCalls;
   readonly clock: Clock;
-  /** the leader as this server's own replica knows it; undefined: no replica here */
+  /** Returns the leader known to the local replica, or undefined if there is no replica here. */
   readonly localLeader: (tenant: TenantId) => NodeId | null | undefined;
-  /** where replicas are, as far as is known here; those that may lead first */
+  /** Returns the known locations of the replicas, full replicas first. */
   readonly replicaNodes: (tenant: TenantId) => readonly NodeId[];
 }
 
 export interface LeaderCallOptions {
-  /** for finding a leader; an answer may take longer */
+  /** The time limit for finding a leader. The response may take longer. */
   readonly findMs: number;
   readonly timeoutMs: number;
-  /** done twice it leaves the same as once */
+  /** The request is idempotent. */
   readonly repeatable: boolean;
   readonly onProgress?: (body: unknown) => void;
 }
@@ -36,7 +36,7 @@ export class LeaderCalls {
     this.#options = options;
   }
 
-  /** Who leads, as far as is known here: the replica's word where there is one. */
+  /** Returns the known leader, from the local replica if there is one. */
   leaderOf(tenant: TenantId): NodeId | null {
     const local = this.#options.localLeader(tenant);
     return local === undefined ? (this.#known.get(tenant) ?? null) : local;
@@ -61,7 +61,7 @@ export class LeaderCalls {
       const errors: ObError[] = [];
       for (const node of this.#candidates(tenant)) {
         let next: NodeId | null = node;
-        // A server that does not lead names the one that does; two that name each other are not believed for ever.
+        // A non-leader names the leader. The hop limit stops two servers that name each other.
         for (let hops = 0; next !== null && hops < 3; hops += 1) {
           const asked: NodeId = next;
           const askedAt = clock.now();
@@ -71,7 +71,7 @@ export class LeaderCalls {
             return answer.value;
           }
           this.#known.delete(tenant);
-          // It may have led, and worked at it, for longer than a leader is looked for.
+          // It may have been the leader, and worked on the request for longer than the search limit.
           if (isLedElsewhere(answer.error)) deadline += clock.now() - askedAt;
           errors.push(answer.error);
           next = answer.leader === asked ? null : answer.leader;
@@ -101,7 +101,7 @@ export class LeaderCalls {
     } catch (error) {
       if (!isObError(error)) throw error;
       if (isLedElsewhere(error)) return { kind: 'elsewhere', error, leader: hintOf(error) };
-      // Under the address of one that is gone another server may be by now, this one too: nothing was asked of it.
+      // Another server, possibly this one, may have taken over the address. The request was not sent to it.
       if (isOtherServer(error)) return { kind: 'elsewhere', error, leader: null };
       if (error.kind !== 'unavailable' || !error.code.startsWith('OBS_NODE_')) throw error;
       // The handler ran and failed, perhaps halfway.
@@ -133,7 +133,7 @@ function finalError(what: string, errors: readonly ObError[]): ObError {
 export const isLedElsewhere = ({ code }: ObError): boolean =>
   code === 'OBS_CLUSTER_NOT_LEADER' || code === 'OBS_TENANT_NOT_LEADER' || code === 'OBS_LOG_NOT_LEADER';
 
-/** Whoever answered is not the server that was meant, which has lost its directory or was never there. */
+/** True if a different server answered, because the intended one lost its directory or was never there. */
 export const isOtherServer = ({ code }: ObError): boolean =>
   code === 'OBS_NODE_SELF' || code === 'OBS_NODE_OTHER_ID' || code === 'OBS_NODE_OTHER_CLUSTER';
 

@@ -20,17 +20,17 @@ import {
 import type { NodePeer, NodePorts } from './node-ports.ts';
 import { remoteError } from './remote-error.ts';
 
-/** Whom a connection is for. */
+/** The cluster that a connection belongs to. */
 export interface ListenerHost {
   readonly ports: NodePorts;
-  /** Why the peer, which has proven itself, is refused all the same; undefined if it is not. */
+  /** Returns the reason to refuse an authenticated node, if there is one. */
   refusal(peer: NodePeer, purpose: NodePurpose): ObError | undefined;
   /** The channel's new owner takes it (`handTo`) within the call. */
   adopt(channel: NodeChannel, peer: NodePeer, purpose: NodePurpose): void;
 }
 
 export interface AcceptEvents {
-  /** by what the one who connects says of itself, which is not proven yet */
+  /** Selects the host by the hello, which is not authenticated yet. */
   hostOf(hello: NodeHello): ListenerHost | ObError;
   /** The handshake is over: the channel belongs to its host, or has ended. */
   over(channel: NodeChannel, error: ObError | null): void;
@@ -42,7 +42,7 @@ interface Challenged {
   readonly transcript: Uint8Array;
 }
 
-/** What a door needs before it knows for whom a connection is. */
+/** The ports that a listener needs before it knows a connection's cluster. */
 export type ListenerPorts = Pick<NodePorts, 'clock' | 'random' | 'watch'> & { readonly self: NodeId };
 
 /** Takes a new connection through the handshake. */

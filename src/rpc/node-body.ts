@@ -10,7 +10,7 @@ export const tenantShape = z
   .min(1)
   .transform(value => tenantId(value));
 
-/** of a config record */
+/** The version of a config record. */
 export const versionShape = z.object({
   proposalId: z
     .int()
@@ -19,7 +19,7 @@ export const versionShape = z.object({
   sequence: z.int().min(0),
 });
 
-/** host:port */
+/** An address as host:port. */
 export const addressShape = z.string().min(3).max(255);
 
 /** Throws OBS_NODE_BAD_REQUEST. */

@@ -22,7 +22,7 @@ export interface NodeCalls {
   onRequest(op: string, handler: RequestHandler): () => void;
 }
 
-/** The calls of a server of its own. */
+/** The calls of a standalone server. */
 export class LoneCalls implements NodeCalls {
   readonly #self: NodeId;
   readonly #handlers = new Map<string, RequestHandler>();
@@ -34,7 +34,7 @@ export class LoneCalls implements NodeCalls {
   async request(to: NodeId, op: string, body: unknown, options: RequestOptions = {}): Promise<unknown> {
     const handler = this.#handlers.get(op);
     if (to !== this.#self || handler === undefined) throw new ObError('OBS_NODE_UNKNOWN', { node: to });
-    // What it answers is a copy, as it would be over the network.
+    // Values are copied, as they would be over the network.
     const copy = (value: unknown): unknown => JSON.parse(JSON.stringify(value ?? null)) as unknown;
     const from = { nodeId: this.#self, address: '' };
     try {
@@ -54,6 +54,6 @@ export class LoneCalls implements NodeCalls {
   }
 }
 
-/** Nothing was asked, or it was refused before anything was done. */
+/** True if the request may have been executed despite the error. */
 export const mayHaveBeenDone = (error: ObError): boolean =>
   error.code === 'OBS_NODE_TIMEOUT' || error.code === 'OBS_NODE_LOST' || error.kind === 'unknown';

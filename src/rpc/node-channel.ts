@@ -20,9 +20,9 @@ import type { Connection } from '../platform/net.ts';
 import type { NodeChannelKeys, NodeEnd } from './node-handshake.ts';
 
 export interface NodeChannelEvents {
-  /** `payload` is what `message` was decoded from, without the seal */
+  /** `payload` is the encoded form of `message`, without the MAC. */
   onMessage(message: NodeMessage | NodeBatch, payload: Uint8Array): void;
-  /** Once, whatever ended it. */
+  /** Called once, whatever closed the channel. */
   onClosed(error: ObError): void;
 }
 
@@ -62,7 +62,7 @@ export class NodeChannel {
     return this.#closed === undefined;
   }
 
-  /** Both ends have proven themselves. */
+  /** True once both ends are authenticated. */
   get sealed(): boolean {
     return this.#frames.sealsSent;
   }
@@ -80,13 +80,13 @@ export class NodeChannel {
     return activity;
   }
 
-  /** Gives the channel to another owner. An end that has come already is told at once. */
+  /** Gives the channel to another owner, which is notified at once if it has already closed. */
   handTo(events: NodeChannelEvents): void {
     this.#events = events;
     if (this.#closed !== undefined) events.onClosed(this.#closed);
   }
 
-  /** Every frame from now on carries a seal, both ways. */
+  /** From now on, every frame in either direction carries a MAC. */
   seal(keys: NodeChannelKeys, own: NodeEnd): void {
     this.#frames.sealSent(own === 'dialer' ? keys.fromDialer : keys.fromAcceptor);
     this.#frames.verifyReceived(own === 'dialer' ? keys.fromAcceptor : keys.fromDialer);

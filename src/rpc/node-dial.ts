@@ -20,19 +20,19 @@ import type { NodePeer, NodePorts } from './node-ports.ts';
 export interface DialOptions {
   readonly address: NetAddress;
   readonly purpose: NodePurpose;
-  /** the node that should be there, or null for whichever is */
+  /** The expected node, or null to accept any. */
   readonly expects: NodeId | null;
-  /** for all of it, where that is less than a handshake may take */
+  /** A shorter time limit for the connection and the handshake together. */
   readonly withinMs?: number;
 }
 
 export const shownAddress = (address: NetAddress): string => `${address.host}:${address.port}`;
 
 /**
- * Resolves with what `adopt` gives. It is called with a channel whose other end has proven itself, and gives it to its
- * owner (`handTo`) within the call: the next message may be there already.
+ * Resolves with the result of `adopt`, which receives the authenticated channel. It must call `handTo` before it
+ * returns, because the next message may already have arrived.
  *
- * Throws OBS_NODE_UNREACHABLE, OBS_NODE_CLOSED, and what a handshake may end with.
+ * Throws OBS_NODE_UNREACHABLE, OBS_NODE_CLOSED, and the errors of the handshake.
  */
 export async function dialNode<T>(
   ports: NodePorts,
@@ -74,7 +74,7 @@ export async function dialNode<T>(
             return;
           }
           timer.cancel();
-          // What ends it from here on is for its next owner to hear.
+          // A later close is reported to the next owner.
           channel.handTo({ onMessage: () => {}, onClosed: () => {} });
           resolve(adopt(channel, peer));
         } else fail(handshake.outOfTurn(message.kind));
@@ -90,7 +90,7 @@ export async function dialNode<T>(
   });
 }
 
-/** How far the dialer's side has come. */
+/** The dialer's side of the handshake. */
 class DialerHandshake {
   readonly hello: NodeHello;
   helloPayload: Uint8Array = new Uint8Array();
@@ -142,13 +142,13 @@ class DialerHandshake {
     return new ObError('OBS_NODE_PROTOCOL', { address: this.#address, what: `unexpected ${kind}` });
   }
 
-  /** The refusal seen from this side: with the address used for the other end, and whose is whose exchanged. */
+  /** Rewrites a refusal for this side: it gets the dialled address, and `theirs` and `ours` are swapped. */
   refused(told: ToldError): ObError {
     const { theirs, ours } = told.details;
     const swapped = theirs === undefined || ours === undefined ? {} : { theirs: ours, ours: theirs };
     const address = told.code === 'OBS_NODE_DUPLICATE_ID' ? {} : { address: this.#address };
     const error = reviveError({ ...told, details: { ...told.details, ...swapped, ...address } });
-    // It has proven nothing yet: it can say why it refuses, not that a disk or this process is broken.
+    // An unauthenticated node may give a reason, but must not cause a fatal error here.
     if (error.kind !== 'disk' && error.kind !== 'bug') return error;
     return this.outOfTurn(told.code);
   }

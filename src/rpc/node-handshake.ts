@@ -66,7 +66,7 @@ export function agreedNodeVersion(offer: Pick<NodeHello, 'versionMin' | 'version
   return version >= Math.max(offer.versionMin, nodeVersionMin) ? version : undefined;
 }
 
-/** Why the acceptor does not go on after a hello, if it does not. `address` is where the hello came from. */
+/** Returns the acceptor's reason to refuse a hello from `address`, if any. */
 export function helloRefusal(hello: NodeHello, self: NodeIdentity, address: string): ObError | undefined {
   if (agreedNodeVersion(hello) === undefined) {
     return new ObError('OBS_NODE_VERSION', {
@@ -78,7 +78,7 @@ export function helloRefusal(hello: NodeHello, self: NodeIdentity, address: stri
   return strangerRefusal(hello, hello.purpose, self, address) ?? otherId(hello.expects, self.node, address);
 }
 
-/** Why the dialer does not go on after a challenge, if it does not. */
+/** Returns the dialer's reason to refuse a challenge, if any. */
 export function challengeRefusal(
   hello: NodeHello,
   challenge: NodeChallenge,
@@ -106,7 +106,7 @@ function strangerRefusal(
     if (theirs.boot === ours.boot) return new ObError('OBS_NODE_SELF', { address });
     return new ObError('OBS_NODE_DUPLICATE_ID', { address, node: theirs.node });
   }
-  // A node that belongs to no cluster yet is asked to join one by single requests, nothing more.
+  // A node that belongs to no cluster yet gets only single requests, such as those to join one.
   const undecided = theirs.cluster === null || ours.cluster === null;
   if (undecided ? purpose === 'call' : theirs.cluster === ours.cluster) return undefined;
   return new ObError('OBS_NODE_OTHER_CLUSTER', {

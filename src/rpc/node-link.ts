@@ -29,15 +29,15 @@ import { type HandlerTable, type RequestHandler, Requests } from './requests.ts'
 
 export interface LinkStatus {
   readonly id: NodeId;
-  /** where it is reached, or null when this side was not told */
+  /** The node's address, or null if it is not known here. */
   readonly address: string | null;
   readonly connected: boolean;
-  /** log goes to it over a connection of its own */
+  /** Log is sent to it over a separate connection. */
   readonly logConnected: boolean;
   readonly boot: string | null;
-  /** of the connection, or of the time without one */
+  /** How long the link has been connected, or disconnected. */
   readonly forMs: number;
-  /** the last thing that went wrong; it may be over */
+  /** The last error, which may no longer apply. */
   readonly problem: {
     readonly code: ErrorCode;
     readonly message: string;
@@ -47,7 +47,7 @@ export interface LinkStatus {
   readonly sentFrames: number;
   readonly sentBytes: number;
   readonly receivedMessages: number;
-  /** messages that were not sent: no connection, a full queue, or too large */
+  /** The messages dropped for lack of a connection, a full queue or their size. */
   readonly droppedMessages: number;
   readonly queuedBytes: number;
 }
@@ -55,7 +55,7 @@ export interface LinkStatus {
 export interface LinkOwner {
   readonly handlers: HandlerTable<RequestHandler>;
   deliver(from: NodeId, messages: readonly StreamMessage[]): void;
-  /** the connection ended */
+  /** Called when the connection has ended. */
   ended(link: NodeLink): void;
 }
 
@@ -70,16 +70,16 @@ export class NodeLink {
   readonly #ports: NodePorts;
   readonly #owner: LinkOwner;
   readonly #purpose: 'link' | 'log';
-  /** what log goes over; null before the first */
+  /** The separate link for log, or null before the first log message. */
   #log: NodeLink | null = null;
   #address: NetAddress | null = null;
   #connected: Connected | null = null;
   #since: MonoMs;
   readonly #batch = new OutBatch();
   readonly #bulk: BulkQueue;
-  /** at the end of this turn */
+  /** A flush is due at the end of this turn. */
   #isFlushDue = false;
-  /** the tenant of the last message that caused a flush */
+  /** The tenant of the last message that caused a flush. */
   #lastTenant: number | undefined;
   #noticeTimer: Timer | null = null;
   #dialing = false;
@@ -105,7 +105,7 @@ export class NodeLink {
     });
   }
 
-  /** Where the node is reached; null for one that was not told of and only connects by itself. */
+  /** The node's address, or null for an unlisted node that connects by itself. */
   get address(): NetAddress | null {
     return this.#address;
   }
@@ -131,13 +131,16 @@ export class NodeLink {
     if (before?.host !== address.host || before.port !== address.port) this.wake();
   }
 
-  /** Connects now rather than after the pause: the node was heard of, or somebody asks for it. */
+  /** Skips the reconnect delay, because the node has been heard from or a caller needs it. */
   wake(): void {
     this.#failures = 0;
     this.#reach();
   }
 
-  /** Sends with whatever else this turn sends to the node, a notice with what follows within `nodeNoticeWaitMs`; drops when it cannot. */
+  /**
+   * Batches a message with the others of this turn, or a notice with those within `nodeNoticeWaitMs`. It may be
+   * dropped.
+   */
   send(key: StreamKey, parts: readonly Uint8Array[], lane: Lane): void {
     if (lane !== 'control' && this.#purpose === 'link') {
       this.#log ??= this.#logLink();
@@ -207,7 +210,7 @@ export class NodeLink {
     this.#connected?.channel.close(this.#closedError(why));
   }
 
-  /** Something went wrong with the node; for the status. */
+  /** Records an error for the status. */
   note(error: ObError): void {
     this.#problem = { code: error.code, message: error.message, at: this.#ports.clock.wall() };
     this.#ports.problems.note(this.id, error);
@@ -239,7 +242,7 @@ export class NodeLink {
     return link;
   }
 
-  /** The timer runs on when the notice has gone with other log: under load one for each group would cost more than it saves. */
+  /** The timer is not cancelled if the notice leaves with other log. Under load that would cost more than it saves. */
   #flushSoon(): void {
     this.#noticeTimer ??= this.#ports.clock.after(nodeNoticeWaitMs, () => {
       this.#noticeTimer = null;
@@ -281,7 +284,7 @@ export class NodeLink {
     this.#connected = null;
     this.#droppedMessages += this.#bulk.clear();
     const now = this.#ports.clock.now();
-    // A node that lets itself be connected to and cuts at once is not tried in a tight loop.
+    // A node that accepts and closes at once must not be retried in a tight loop.
     if (now - this.#since >= nodeRetryMsMax) this.#failures = 0;
     this.#since = now;
     if (!this.#stopped) {
@@ -291,7 +294,7 @@ export class NodeLink {
     this.#owner.ended(this);
   }
 
-  /** The node with the lower id connects, the other says that it is there. */
+  /** The node with the lower id connects. The other only knocks. */
   #reach(): void {
     const address = this.#address;
     if (this.#stopped || this.#dialing || address === null || this.connected) return;
@@ -319,7 +322,7 @@ export class NodeLink {
     if (this.#stopped || this.#address === null) return;
     const pauseMs = backoffMs(this.#failures, nodeRetryMsMin, nodeRetryMsMax);
     this.#failures = Math.min(this.#failures + 1, 30);
-    // Two ends that lost each other do not come back in step.
+    // Jitter keeps the two ends from reconnecting at the same time.
     const share = 0.5 + this.#ports.random.fraction() / 2;
     this.#retry = this.#ports.clock.after(pauseMs * share, () => this.#reach());
   }

@@ -17,13 +17,13 @@ export interface NodeListenerOptions {
   readonly listen: NetAddress;
   readonly tls?: ServerTls;
   readonly hostOf: (hello: NodeHello) => ListenerHost | ObError;
-  /** a handshake that came to nothing; `from` is the other machine */
+  /** Called when a handshake fails. `from` is the remote address. */
   readonly onFailed: (from: string, error: ObError) => void;
 }
 
 export class NodeListener {
   readonly #options: NodeListenerOptions;
-  /** in their handshake, oldest first */
+  /** The connections in their handshake, oldest first. */
   readonly #strangers = new Set<NodeChannel>();
   #listener: Listener | null = null;
   #stopped = false;
@@ -48,7 +48,7 @@ export class NodeListener {
     return this.#listener.address;
   }
 
-  /** Accepts nobody from the call on; connections that were handed over stay. */
+  /** Stops accepting connections. Those already handed over stay open. */
   async close(): Promise<void> {
     this.#stopped = true;
     await this.#listener?.close();
@@ -60,7 +60,7 @@ export class NodeListener {
       connection.destroy();
       return;
     }
-    // A handshake takes milliseconds: under a flood the one that has waited longest goes, and nodes get through.
+    // A handshake takes milliseconds, so under a flood evicting the oldest one lets legitimate nodes through.
     if (this.#strangers.size >= nodeHandshakesMax) {
       const [oldest] = this.#strangers;
       const what = 'the number of handshakes in progress';

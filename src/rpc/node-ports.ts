@@ -15,20 +15,20 @@ export interface NodePorts {
   readonly logger: Logger;
   readonly tls: { readonly server: ServerTls; readonly client: ClientTls } | null;
   readonly secretKey: Uint8Array;
-  /** what people call the cluster, for one who serves many and finds it by that; null: not said */
+  /** The cluster's name, by which an arbiter selects it. Null if it is not sent. */
   readonly clusterName: string | null;
   readonly watch: ChannelWatch;
   readonly problems: ProblemLog;
   identity(): NodeIdentity;
-  /** a broken invariant or a failed disk came up in a handler: the process must end */
+  /** Called on a broken invariant or a disk failure in a handler. The process must exit. */
   onFatal(error: unknown): void;
 }
 
-/** The node at the other end of a connection, as it has proven and said. */
+/** The authenticated node at the other end of a connection. */
 export interface NodePeer {
   readonly node: NodeId;
   readonly boot: string;
-  /** where its cluster port is reached, as host:port */
+  /** Its cluster address, as host:port. */
   readonly address: string;
   readonly remoteAddress: string;
 }

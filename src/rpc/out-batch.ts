@@ -13,14 +13,14 @@ import type { StreamKey } from './member-net.ts';
 const slabBytes = 65_536;
 
 export class OutBatch {
-  /** parts of frames that are full */
+  /** The parts of the frames that are full. */
   #frames: Uint8Array[][] = [];
   #parts: Uint8Array[] = [];
   #frameBytes = 0;
   #frameMessages = 0;
   #bytes = 0;
   #messages = 0;
-  /** gathered bytes go to [#start, #end), which is not in #parts yet */
+  /** Copied bytes go to [#start, #end), which is not in `#parts` yet. */
   #slab = Buffer.alloc(0);
   #start = 0;
   #end = 0;
@@ -72,7 +72,7 @@ export class OutBatch {
     if (this.#slab.length - this.#end >= bytes) return;
     assert(bytes <= slabBytes, 'what is gathered fits');
     this.#closeGathered();
-    // What was gathered before is on its way and keeps its memory until it was sent.
+    // The old slab is still referenced by unsent parts, so it cannot be reused.
     this.#slab = Buffer.allocUnsafeSlow(slabBytes);
     this.#start = 0;
     this.#end = 0;

@@ -10,12 +10,12 @@ import type { Logger } from '../platform/logger.ts';
 import { nodeRefusalLogMs, nodeRefusalsMax } from './limits.ts';
 
 export interface NodeProblem {
-  /** a node id, or the address of one that did not prove who it is */
+  /** A node id, or the address of an unauthenticated node. */
   readonly who: string;
   readonly code: ErrorCode;
   readonly message: string;
   readonly times: number;
-  /** the last time */
+  /** The time of the last occurrence. */
   readonly at: WallMicros;
 }
 
@@ -27,7 +27,7 @@ interface Counted extends NodeProblem {
 export class ProblemLog {
   readonly #clock: Clock;
   readonly #logger: Logger;
-  /** the one that happened last is the last */
+  /** Ordered with the most recent last. */
   readonly #problems = new Map<string, Counted>();
 
   constructor(clock: Clock, logger: Logger) {

@@ -9,7 +9,7 @@ import type { ToldError } from '../codec/node-message.ts';
 
 const textMax = 2_048;
 
-/** What the other node is told. `self` is the node on which it happened. */
+/** Converts an error for the wire. `self` is the node on which it happened. */
 export function remoteError(error: unknown, self: NodeId): ToldError {
   const told = isObError(error)
     ? error
@@ -24,13 +24,13 @@ export function remoteError(error: unknown, self: NodeId): ToldError {
   return { code: told.code, message: told.message.slice(0, textMax), details };
 }
 
-/** What a node hears that asked itself: of a failure without a name no more than from another one. */
+/** Converts the error of a local request. An uncatalogued one shows no more than it would from another node. */
 export const errorHere = (error: unknown, self: NodeId): unknown =>
   isObError(error) || error instanceof AssertionError
     ? error
     : new ObError('OBS_NODE_FAILED', { node: self, why: error instanceof Error ? error.message : '' }, error);
 
-/** The error that another node told of. */
+/** Converts an error that another node reported. */
 export function errorOfNode(told: ToldError, node: NodeId): ObError {
   const error = reviveError(told);
   if (error.kind !== 'disk' && error.kind !== 'bug') return error;

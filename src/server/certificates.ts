@@ -13,9 +13,9 @@ import type { ServerConfig } from './config/schema.ts';
 export interface Certificates {
   /** Null means that the listener has no TLS. */
   readonly sql: ListenerCertificate | null;
-  /** between sites */
+  /** For connections between sites. */
   readonly peer: ListenerCertificate | null;
-  /** between the servers of the cluster */
+  /** For connections between the servers of the cluster. */
   readonly cluster: ListenerCertificate | null;
   readonly http: ListenerCertificate | null;
 }

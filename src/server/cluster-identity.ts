@@ -10,11 +10,14 @@ import type { DataDirectory } from './data-directory.ts';
 
 export interface ClusterIdentity {
   readonly secret: string;
-  /** where the other servers reach this one; it names the server */
+  /** The address at which the other servers reach this one. It also names the server. */
   readonly address: string;
 }
 
-/** Null for a server of its own. Throws OBS_CLUSTER_SECRET_FILE, OBS_CLUSTER_DIRECTORY_*, OBS_CLUSTER_ZONE_MISMATCH. */
+/**
+ * Returns null for a standalone server. Throws OBS_CLUSTER_SECRET_FILE, OBS_CLUSTER_DIRECTORY_*,
+ * OBS_CLUSTER_ZONE_MISMATCH.
+ */
 export function clusterIdentity(
   { cluster: settings, zone }: Pick<ServerConfig, 'cluster' | 'zone'>,
   { path, nodeId, cluster }: Pick<DataDirectory, 'path' | 'nodeId' | 'cluster'>,

@@ -24,7 +24,7 @@ import type { Random } from '../platform/random.ts';
 import { type DirectoryLock, takeLock } from './directory-lock.ts';
 import { entriesOf, makePrivate } from './private-directory.ts';
 
-/** 2: the directory has a node id. */
+/** Version 2 added the node id. */
 const siteFormatVersion = 2;
 const tokenBytes = 32;
 
@@ -32,28 +32,28 @@ const siteSchema = z.object({
   format: z.literal('obstandby-site'),
   version: z.int().min(1),
   siteId: z.uuid(),
-  /** absent in version 1 */
+  /** Version 1 lacks this field. */
   nodeId: z.uuid().optional(),
   createdMs: z.number(),
 });
 
 export interface DataDirectory {
   readonly path: string;
-  /** identifies this site to its peers, for ever: the cluster's id where it belongs to one */
+  /** Identifies this site to other sites permanently. For a cluster member it is the cluster's id. */
   readonly siteId: string;
-  /** identifies this directory among the servers of its cluster: an emptied one is another server */
+  /** Identifies this directory within its cluster. An emptied directory is a new server. */
   readonly nodeId: NodeId;
-  /** null: not part of a cluster of several servers, or not yet */
+  /** Null while the server belongs to no cluster. */
   readonly cluster: ClusterFile | null;
-  /** bearer token of the operators' API */
+  /** The bearer token of the admin API. */
   readonly httpToken: string;
-  /** encrypts credentials that the sys tenant stores; the same on every server of a cluster */
+  /** Encrypts the credentials that the sys tenant stores. It is the same on every server of a cluster. */
   readonly secretKey: Uint8Array;
-  /** Whether anything but the server's own identity was ever kept here; what it is, or null. */
+  /** Describes any data here besides the server's own identity, or returns null if there never was any. */
   contents(): Promise<string | null>;
-  /** Becomes part of a cluster: its key, then the file that says so. Repeatable. */
+  /** Joins a cluster by storing its key and then its file. The call is idempotent. */
   join(cluster: ClusterFile, secretKey: Uint8Array): Promise<void>;
-  /** What is known of the other servers now. */
+  /** Stores the current list of servers. */
   remember(
     servers: readonly ClusterServer[],
     sysNodes: readonly NodeId[],
@@ -65,7 +65,7 @@ export interface DataDirectory {
   release(): void;
 }
 
-/** What a first start may have left that got no further. */
+/** The files that an interrupted first start may have left. */
 const leftOfFirstStart: ReadonlySet<string> = new Set([
   'server.lock',
   'server.lock-journal',
@@ -93,14 +93,14 @@ export async function openDataDirectory(
       });
     }
   }
-  // Only what is known to be ours is changed.
+  // Permissions are changed only once the directory is known to be ours.
   attempt(path, () => makePrivate(path));
   const lock = lockDirectory(path);
   try {
     const site = await readOrMakeSite(path, siteFile, disk, random, nowMs);
     const clusterFile = join(path, 'cluster.json');
     let cluster = await readClusterFile(disk, clusterFile);
-    /** pictures of the cluster are kept one after another, the newest last */
+    /** Serializes the writes of the cluster file, so that the newest is written last. */
     let remembering: Promise<void> = Promise.resolve();
     if (cluster !== null && cluster.nodeId !== site.nodeId) {
       const why = `its cluster.json belongs to node ${cluster.nodeId}, but its site.json to node ${site.nodeId}`;

@@ -5,7 +5,7 @@ export interface DirectoryLock {
   close(): void;
 }
 
-/** Null when another process has it. Throws the system's error when the file cannot be had. */
+/** Returns null if another process holds the lock. Throws the system's error if the file cannot be opened. */
 export function takeLock(path: string): DirectoryLock | null {
   const lock = new Database(path, { timeout: 0 });
   try {

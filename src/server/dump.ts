@@ -11,7 +11,7 @@ import { dumpLogFile } from '../logstream/dump.ts';
 export interface DumpRecord {
   readonly text: string;
   readonly value: object;
-  /** false for damage */
+  /** False if the record shows damage. */
   readonly sound: boolean;
 }
 

@@ -5,7 +5,7 @@
 import { isObError, ObError } from '../base/errors.ts';
 import type { ProcessLogger } from '../platform/logger.ts';
 
-/** What ends the process, with the reason of the first who asks. */
+/** Returns a handler that logs its error and ends the process. */
 export function fatalExit(
   logger: ProcessLogger,
   dataDirectory: string,
@@ -25,10 +25,10 @@ export function fatalExit(
   };
 }
 
-/** As a crash would: its exit status is the signal's. */
+/** Exits as a crash would, with the signal's exit status. */
 export function exitNow(): never {
   process.kill(process.pid, 'SIGKILL');
-  // The first process of a container is spared from that, and not from this.
+  // The first process of a container is immune to that signal, but not to an abort.
   process.abort();
 }
 

@@ -30,16 +30,16 @@ export interface JoinClusterOptions {
   readonly random: Random;
   readonly logger: Logger;
   readonly version: string;
-  /** the API door is open, and nothing else yet */
+  /** Called when only the admin API is open. */
   readonly onWaiting: (addresses: { readonly httpAddress: string }) => void;
-  /** resolves when the process is told to end */
+  /** Resolves when the process is asked to stop. */
   readonly stopped: Promise<void>;
   readonly onFatal: (error: unknown) => void;
 }
 
 export interface JoinedCluster {
   readonly listener: JoinService;
-  /** the API door, if it is open already: `serve` gives it what is behind it from now on */
+  /** The admin API, if it is already open. Its `serve` method then sets the full backend. */
   readonly api: HttpApi | null;
 }
 
@@ -139,7 +139,7 @@ const waitingDescription = ({ config, directory, identity, version }: JoinCluste
   clusterAddress: identity.address,
 });
 
-/** The verbs of a server that has nothing yet but these. */
+/** The operations of a server that supports only `answers` so far. */
 const onlyAnswering = (answers: Partial<ServerOperations>, refuse: () => Promise<never>): ServerOperations =>
   new Proxy({} as ServerOperations, {
     get: (_, verb) => answers[verb as keyof ServerOperations] ?? refuse,

@@ -2,7 +2,7 @@
 import { isObError, ObError } from '../base/errors.ts';
 import { codeOf } from '../platform/disk.ts';
 
-/** Throws OBS_SERVER_CANNOT_LISTEN, and what `start` throws that no operating system said. */
+/** Throws OBS_SERVER_CANNOT_LISTEN for a system error, and passes on any other error of `start`. */
 export async function listening<Bound>(
   listener: string,
   { host, port }: { readonly host: string; readonly port: number },

@@ -85,7 +85,7 @@ export function sqlDirectory(parts: Parts): TenantDirectory {
           () => userTenant.leadership?.role.view().row.epoch ?? 0,
         );
       }
-      // Before a login nothing is told of files and damage.
+      // Before a login, errors reveal nothing about files or damage.
       if (registry.absence(name) !== undefined)
         throw new ObError('OBS_SERVER_TENANT_CLOSED', { tenant: name });
       const [node] = nodesFor(parts, name);
@@ -116,7 +116,7 @@ function replicaStatus(
   };
 }
 
-/** The sys tenant where it has no replica: asked where it leads. */
+/** Gives access to the sys tenant on a server without its replica, by forwarding to its leader. */
 function awaySysAccess(parts: Parts): TenantAccess {
   const { control, host } = parts;
   const { leaders } = control.node;
@@ -144,11 +144,11 @@ export function peerDirectory(parts: Parts): PeerDirectory {
         if (userTenant.replica.leads) throw notReady(name, 'it is being opened');
         throw peersElsewhere(parts, name, userTenant.log.state().leader);
       }
-      // Not "dropped": its standbys wait.
+      // This must not be reported as dropped, so that its standbys keep waiting.
       if (registry.absence(name) !== undefined) throw notReady(name, 'it is being opened or failed to open');
       const [node] = nodesFor(parts, name);
       if (node !== undefined) throw peersElsewhere(parts, name, node);
-      // Nor is it told so of a tenant that this server has not looked for yet.
+      // Neither may a tenant be reported as dropped before this server has the topology.
       if (parts.control.node.topology === null) throw notReady(name, 'this server has only just started');
       return undefined;
     },

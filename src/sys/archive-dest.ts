@@ -12,7 +12,7 @@ export interface ArchiveDest {
   readonly location: string;
   readonly binding: 'Optional' | 'Mandatory';
   readonly pieceSwitchIntervalMs: number;
-  /** null: the server's configured default */
+  /** Null selects the server's configured default. */
   readonly lagTargetMs: number | null;
 }
 

@@ -11,7 +11,7 @@ export interface HistoryEvent {
   readonly time: number;
   readonly address: string;
   readonly tenantId: TenantId;
-  /** the tenant's name at that time; null if the event is not about one tenant */
+  /** The tenant's name at that time, or null if the event is not about one tenant. */
   readonly tenant: string | null;
   readonly module: string;
   readonly event: string;

@@ -38,7 +38,7 @@ export function routeToJson(route: PeerRoute): object {
 
 export const routeFromJson = (value: unknown): PeerRoute => schema.parse(value);
 
-/** Of a follower: its route, and the one before its keys changed. */
+/** Parses a standby's route, and the one from before its keys changed. */
 export function followerRoutes(value: unknown): {
   readonly route: PeerRoute;
   readonly former: PeerRoute | null;
@@ -53,7 +53,7 @@ export const isSameLogin = (one: PeerRoute, two: PeerRoute): boolean =>
 /** How to reach one tenant at one site. */
 export interface PeerRoute {
   readonly addresses: readonly NetAddress[];
-  /** the tenant's name there */
+  /** The tenant's name at that site. */
   readonly tenant: string;
   readonly credential: PeerCredential;
 }

@@ -34,7 +34,7 @@ const question = z.object({
 export interface RemoteSysOptions {
   readonly leaders: LeaderCalls;
   readonly box: SecretBox;
-  /** what clients are told who want more than to read */
+  /** The error for clients that need more than reads. */
   readonly elsewhere: () => ObError;
 }
 
@@ -51,7 +51,7 @@ const state: EngineState = {
   mayHaveFamilies: true,
 };
 
-/** An engine that has nothing itself. */
+/** Returns an engine without local data. */
 export function remoteSysEngine(options: RemoteSysOptions): TenantEngine {
   const refuse = (): Promise<never> => Promise.reject(options.elsewhere());
   return {

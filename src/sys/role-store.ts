@@ -81,7 +81,9 @@ export class SysRoleStore implements RoleStore {
     return rows.map(row => JSON.parse(String(row['entry'])) as JournalEntry);
   }
 
-  /** The key is (operation, site, step); a repeat overwrites and keeps its place. The oldest operations go. */
+  /**
+   * The key is (operation, site, step). A repeat overwrites its entry in place, and the oldest operations are deleted.
+   */
   async #write({ run }: Statements, entries: readonly JournalEntry[]): Promise<void> {
     for (const entry of entries) {
       await run(

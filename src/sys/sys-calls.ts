@@ -12,7 +12,7 @@ import type { SysStore } from './sys-store.ts';
 
 interface SysCall<Parameters extends unknown[], Value> {
   readonly run: (store: SysStore, ...parameters: Parameters) => Promise<Value>;
-  /** done twice it leaves the same as once: it may be sent again when its answer was lost */
+  /** The call is idempotent, so it may be resent after a lost response. */
   readonly repeatable: boolean;
 }
 
@@ -33,7 +33,7 @@ const calls = {
   insertRole: repeatable((store, ...of: Of<'insertRole'>) => store.insertRole(...of)),
   role: repeatable((store, ...of: Of<'role'>) => store.role(...of)),
   unitState: repeatable((store, ...of: Of<'startState'>) => store.startState(...of)),
-  // It compares: sent again after it was done it is refused with the row that it made itself.
+  // A repeat of a successful call is refused, with the row that the first call stored.
   compareAndSet: repeatable((store, ...[id, ...of]: OfRole<'compareAndSet'>) =>
     rolesOf(store, id).compareAndSet(...of),
   ),
@@ -95,7 +95,7 @@ export const sealSysRequest = <Method extends SysMethod>(
   parameters: SysParameters<Method>,
 ): object => seal(box, 'sys request', { method, parameters });
 
-/** What the call answered. */
+/** Decrypts the result of a call. */
 export const openSysReply = (box: SecretBox, body: unknown): unknown => open(box, 'sys reply', body);
 
 /** Serves one call; `body` is unchecked JSON. Throws OBS_NODE_BAD_REQUEST, and what the store throws. */

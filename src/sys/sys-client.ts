@@ -41,12 +41,12 @@ import type { StoredToken } from './token-table.ts';
 type AskSysLeader = (body: object, timeoutMs: number) => Promise<unknown>;
 
 export interface SysClientOptions {
-  /** the tables, while the sys tenant leads here */
+  /** Returns the tables while this server leads the sys tenant. */
   readonly local: () => SysStore | null;
   readonly remote: AskSysLeader;
   readonly box: SecretBox;
   readonly clock: Clock;
-  /** called when a change of a role row that this server made is durable */
+  /** Called when a role row change made by this server is durable. */
   readonly onRoleRow?: (before: RoleRow, after: RoleRow) => void;
 }
 
@@ -199,7 +199,7 @@ export class SysClient implements SysStore {
   }
 }
 
-/** A node that does not lead has done nothing: it is the one failure that says so. */
+/** Only a `not-leader` error proves that the call had no effect. */
 function mayRepeat(method: SysMethod, error: unknown): error is ObError {
   if (!isObError(error)) return false;
   if (error.kind === 'not-leader') return true;

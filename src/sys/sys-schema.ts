@@ -25,7 +25,7 @@ export const sysMigrations: readonly (readonly string[])[] = [
       event TEXT NOT NULL, detail TEXT NOT NULL)`,
   ],
   [
-    // The root service's own: which servers there are, and who holds which replica.
+    // The root service's tables of servers and replica locations.
     `CREATE TABLE __obs_server (
       id INTEGER PRIMARY KEY AUTOINCREMENT, node_id TEXT NOT NULL UNIQUE, address TEXT NOT NULL, zone TEXT NOT NULL,
       region TEXT NOT NULL, status TEXT NOT NULL, stop_time INTEGER, create_time INTEGER NOT NULL, start_time INTEGER,
@@ -43,7 +43,7 @@ export const sysMigrations: readonly (readonly string[])[] = [
     'CREATE INDEX __obs_job_tenant ON __obs_job (tenant_id)',
   ],
   [
-    // The arbitration service: the cluster's arbiter, who uses it, on what terms, and what came of it.
+    // The arbitration service: the cluster's arbiter, its users, its parameters and its history.
     "ALTER TABLE __obs_ls ADD COLUMN arbitration TEXT NOT NULL DEFAULT 'DISABLED'",
     `CREATE TABLE __obs_arbitration (
       service_key TEXT PRIMARY KEY, address TEXT NOT NULL, node_id TEXT NOT NULL, previous_address TEXT,

@@ -19,7 +19,7 @@ const tenantsPerQueryMax = 500;
 export class SysSession {
   readonly #session: EngineSession;
   readonly #turns = new SerialQueue();
-  /** by table */
+  /** Keyed by table. */
   readonly #readers = new Map<string, (id: TenantId) => Promise<ReadonlyMap<unknown, SysRow[]>>>();
   #isClosed = false;
 

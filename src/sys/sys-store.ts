@@ -32,9 +32,9 @@ export interface StoredRestoreSource {
 }
 
 export interface StoredArchiveDest extends ArchiveDest {
-  /** ARCHIVELOG */
+  /** True in ARCHIVELOG mode. */
   readonly enabled: boolean;
-  /** LOG_ARCHIVE_DEST_STATE = DEFER */
+  /** True if LOG_ARCHIVE_DEST_STATE is DEFER. */
   readonly deferred: boolean;
 }
 
@@ -44,7 +44,9 @@ export interface StoredFollower {
   readonly route: PeerRoute;
 }
 
-/** With the route before its keys changed: a standby has the new password only when it shows the log that changes it. */
+/**
+ * Includes the route from before its keys changed, because a standby has a new password only once it applies that log.
+ */
 export interface KnownFollower extends StoredFollower {
   readonly former: PeerRoute | null;
 }
@@ -56,14 +58,14 @@ export interface StoredEvent {
   readonly detail: Readonly<Record<string, string | number | null>>;
 }
 
-/** What a source told last: its end, where its nodes are, and where the primary archives to. */
+/** What a source last reported: its end, its nodes and the primary's archive. */
 export interface StoredSourceEnd extends SourceEnd {
-  /** null: it told nothing; not there in rows of versions before this was kept */
+  /** Null if it reported none. Rows of older releases lack this field. */
   readonly site?: SourceSite | null;
   readonly archive?: string | null;
 }
 
-/** The nodes of the site that was asked at `source`: a cluster may have moved away from there since. */
+/** The nodes reported by the site at `source`. A cluster may have moved away from that address since. */
 export interface SourceSite {
   readonly source: string;
   readonly nodes: string;
@@ -103,7 +105,7 @@ export interface SysStore {
   setSourceEnd(id: TenantId, end: StoredSourceEnd): Promise<void>;
   setArchiveDest(id: TenantId, dest: StoredArchiveDest | null): Promise<void>;
   followers(id: TenantId): Promise<readonly KnownFollower[]>;
-  /** A site logged in here: where it is, and how to log in there. Throws OBS_SERVER_FOLLOWERS_FULL. */
+  /** Stores the address and credentials of a site that logged in here. Throws OBS_SERVER_FOLLOWERS_FULL. */
   rememberFollower(id: TenantId, follower: StoredFollower): Promise<void>;
   /** True if the site was known. */
   forgetFollower(id: TenantId, site: string): Promise<boolean>;

@@ -41,7 +41,7 @@ const firstUserTenant = 1002;
 export class SysTables implements SysStore {
   readonly #session: SysSession;
   readonly #box: SecretBox;
-  /** addresses already stored, so that each login of a follower does not write */
+  /** Caches the stored routes, so that not every login of a standby causes a write. */
   readonly #knownFollowers = new Map<string, string>();
 
   private constructor(session: SysSession, box: SecretBox) {
@@ -89,7 +89,7 @@ export class SysTables implements SysStore {
       const isOwn = taken?.['incarnation'] === tenant.incarnation && taken['status'] === 'CREATING';
       if (taken !== undefined && isOwn) return storedTenant(taken);
       if (taken !== undefined) throw new ObError('OBS_SERVER_TENANT_EXISTS', { tenant: tenant.name });
-      // Not max(id): the id of a dropped tenant is never given again, its directory may be on its way out.
+      // This is not max(id): a dropped tenant's id is never reused, since its directory may still be being removed.
       const [last] = await query("SELECT seq AS id FROM sqlite_sequence WHERE name = '__obs_tenant'");
       const id = tenantId(Math.max(firstUserTenant, Number(last?.['id'] ?? 0) + 1));
       await run(
@@ -235,7 +235,8 @@ export class SysTables implements SysStore {
       this.#knownFollowers.set(key, json);
       return;
     }
-    // A primary that restarts asks all of them, so there is a bound; who is known is kept, since it may have been promoted.
+    // A restart check asks every standby, so their number is bounded. A known one stays, since it may have been
+    // promoted.
     const stored = await this.#session.run(
       `INSERT OR REPLACE INTO __obs_follower (tenant_id, site, address, sealed) SELECT ?, ?, ?, ?
        WHERE EXISTS (SELECT 1 FROM __obs_follower WHERE tenant_id = ? AND site = ?)

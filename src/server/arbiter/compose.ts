@@ -29,7 +29,7 @@ export interface RunningArbiter {
   readonly address: string;
   readonly httpAddress: string;
   readonly nodeId: string;
-  /** resolves with the exit code when it has stopped */
+  /** Resolves with the exit code when the arbiter has stopped. */
   readonly ended: Promise<number>;
 }
 
@@ -91,7 +91,7 @@ export async function startArbiter(config: ArbiterConfig): Promise<RunningArbite
   }
 }
 
-/** Forgets a cluster of an arbiter that does not run. False: it knew nothing of it. Throws OBS_ARBITER_*. */
+/** Deletes a cluster from a stopped arbiter's journal. Returns false if it was unknown. Throws OBS_ARBITER_*. */
 export async function forgetCluster({ dataDirectory }: ArbiterConfig, name: string): Promise<boolean> {
   const lock = openDirectory(dataDirectory);
   try {

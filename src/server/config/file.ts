@@ -32,7 +32,7 @@ export function parseYaml<Shape extends z.ZodType>(source: string, schema: Shape
   try {
     value = parse(source.replaceAll(/\r\n?/g, '\n'), { prettyErrors: true }) ?? {};
   } catch (error) {
-    // Not only YAML's own errors: an alias of nothing, which `host: *` is, comes as a ReferenceError.
+    // The parser throws other errors too: an empty alias, as in `host: *`, is a ReferenceError.
     const { message } = error instanceof Error ? error : new Error(String(error));
     throw invalidConfig([`(file): ${message.split('\n')[0] ?? 'not YAML'}`], error);
   }
@@ -51,7 +51,7 @@ export function parseYaml<Shape extends z.ZodType>(source: string, schema: Shape
   );
 }
 
-/** What is wrong with a configuration, all of it. */
+/** Builds one error that lists all problems. */
 export function invalidConfig(problems: readonly string[], cause?: unknown): ObError {
   return new ObError('OBS_CONFIG_INVALID', { count: problems.length, problems: problems.join('; ') }, cause);
 }

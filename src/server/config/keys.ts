@@ -7,7 +7,7 @@ import { parseAddress } from '../../base/address.ts';
 
 interface KeyNotes {
   readonly description: string;
-  /** shown in the sample file where there is no default */
+  /** The value shown in the sample file if there is no default. */
   readonly sample?: string;
   readonly reloadable?: boolean;
 }
@@ -47,13 +47,13 @@ export const place = (byDefault: string, description: string) =>
 export interface ConfigKey {
   readonly path: string;
   readonly type: string;
-  /** undefined when the key is required */
+  /** Undefined if the key is required. */
   readonly byDefault: unknown;
   readonly reloadable: boolean;
   readonly description: string;
-  /** a group of keys, itself without a value */
+  /** A section groups keys, and has no value itself. */
   readonly isSection: boolean;
-  /** for the sample file, where there is no default */
+  /** The value shown in the sample file if there is no default. */
   readonly sample: string | null;
 }
 

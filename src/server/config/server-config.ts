@@ -79,7 +79,7 @@ function relations(config: ServerConfig): string[] {
   return problems;
 }
 
-/** Other sites keep the address they are told. A server of a cluster has a name already that leads to its machine. */
+/** Other sites store the advertised address. A cluster member can fall back on its cluster host name. */
 function peerAddressProblems({ peer: { advertise, host }, cluster }: ServerConfig): string[] {
   if (advertise !== null || cluster.secretFile !== null || !isEverywhere(host)) return [];
   return [`peer.advertise: required, because remote sites cannot connect to peer.host ${host}`];
@@ -87,7 +87,7 @@ function peerAddressProblems({ peer: { advertise, host }, cluster }: ServerConfi
 
 const isEverywhere = (host: string): boolean => host === '0.0.0.0' || host === '::';
 
-/** The others connect to the address that names a server, and it is remembered for good. */
+/** The other servers connect to the address that names a server, and store it permanently. */
 function clusterAddressProblems({ secretFile, advertise, host, port }: ServerConfig['cluster']): string[] {
   if (secretFile === null || advertise !== null || port === 0) return [];
   if (isEverywhere(host))
@@ -96,7 +96,7 @@ function clusterAddressProblems({ secretFile, advertise, host, port }: ServerCon
   return [`cluster.host: '${host}' is not a host name or address that other servers can connect to`];
 }
 
-/** What the timing of consensus allows at worst must keep the promise of how soon a dead leader is replaced. */
+/** Checks that the worst case of the consensus timing still replaces a dead leader within the guaranteed time. */
 function palfProblems(palf: ServerConfig['palf']): string[] {
   const problems: string[] = [];
   if (palf.renewMs * 3 > palf.leaseMs)

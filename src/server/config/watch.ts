@@ -46,7 +46,7 @@ export function watchConfig(
   watcher
     .on('change', reload)
     .on('add', reload)
-    // It is a convenience: a system that has no room for another watch is no reason to end.
+    // Watching is a convenience, so running out of watches must not stop the server.
     .on('error', error => {
       const { message } = error instanceof Error ? error : new Error(String(error));
       logger.warn({ path, message }, 'cannot watch the configuration file; changes may require a restart');

@@ -38,7 +38,7 @@ import { checkMs, probeMs, probeWritesMax } from './limits.ts';
 
 export interface DoctorOptions {
   readonly config: ServerConfig;
-  /** destinations to test from this process */
+  /** The archive destinations to test from this process. */
   readonly archives: readonly string[];
   /** The server's API. Its calls reject while the server is stopped. */
   readonly server: {
@@ -48,7 +48,7 @@ export interface DoctorOptions {
 }
 
 export interface Diagnosis {
-  /** whether the server responded */
+  /** True if the server responded. */
   readonly running: boolean;
   readonly checks: readonly (Verdict & { readonly check: string })[];
 }

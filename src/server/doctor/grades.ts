@@ -7,7 +7,7 @@ import { clockAheadSecondsMax, fsyncsPerSecondMin, namesMax } from './limits.ts'
 export interface Verdict {
   readonly grade: 'ok' | 'skipped' | 'warning' | 'failed';
   readonly detail: string;
-  /** null if there is nothing to do */
+  /** Null if there is nothing to do. */
   readonly fix: string | null;
 }
 
@@ -37,7 +37,7 @@ export function gradeSpace(freeBytes: number, logBytesMax: number): Verdict {
 export interface FsyncProbe {
   readonly perSecond: number;
   readonly slowestMs: number;
-  /** `f_type` of statfs(2) */
+  /** The `f_type` of statfs(2). */
   readonly fileSystem: number;
 }
 
@@ -81,11 +81,11 @@ export interface FileInfo {
 }
 
 export interface Permissions {
-  /** who runs the check */
+  /** The user that runs the check. */
   readonly uid: number;
   readonly directory: FileInfo;
   readonly entries: readonly FileInfo[];
-  /** tokens and private keys */
+  /** The files with tokens and private keys. */
   readonly secrets: readonly FileInfo[];
 }
 
