@@ -20,6 +20,8 @@ sql:
   tlsCertFile: null
   # PEM private key of the certificate.
   tlsKeyFile: null
+  # Refuse proxies that present no API token of this site: those of release 0.2.0, and those that were not given this site. The proxy key of a deleted proxy is then useless.
+  proxyTokenRequired: false
   # Maximum number of client connections per tenant. (1 … 100000; reloadable)
   connectionsPerTenantMax: 1000
   # Maximum number of rows that a statement may return. With 0, only a result that cannot be streamed is limited, to a million. (0 … 100000000; reloadable)

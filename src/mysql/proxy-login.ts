@@ -19,6 +19,8 @@ const anyClaim = z.object({
   /** the incarnation of the tenant; a probe that is signed with the site's key may ask for any */
   identity: z.string(),
   signedWith: z.enum(['site-key', 'tenant-key']),
+  /** Shows that the proxy holds an API token of this site. Release 0.2.0 neither sends nor checks it. */
+  tokenProof: z.string().max(64).optional(),
 });
 
 const sessionClaim = anyClaim.extend({
@@ -60,6 +62,24 @@ const signatureOf = (key: string, challenge: Uint8Array, claim: Uint8Array): Buf
 export function signClaim(key: string, challenge: Uint8Array, claim: ProxyClaim): Buffer {
   const json = Buffer.from(JSON.stringify(claim));
   return Buffer.concat([signatureOf(key, challenge, json), json]);
+}
+
+/** All proxies of a site share its key, so revoking a proxy's token is what takes its access away. */
+export interface ProxyTokens {
+  /** The hashes of the tokens that are valid now. */
+  readonly hashes: () => readonly string[];
+  readonly isRequired: boolean;
+}
+
+export const tokenProofOf = (tokenHash: string, challenge: Uint8Array): string =>
+  createHmac('sha256', tokenHash).update('obstandby token ').update(challenge).digest('base64');
+
+/** Throws OBS_PROXY_TOKEN. A proof is valid for one challenge, so the time of a comparison reveals nothing of use. */
+export function verifyToken({ tokenProof }: ProxyClaim, challenge: Uint8Array, tokens: ProxyTokens): void {
+  if (tokenProof === undefined) {
+    if (tokens.isRequired) throw new ObError('OBS_PROXY_TOKEN', { why: 'presents no token' });
+  } else if (!tokens.hashes().some(hash => tokenProofOf(hash, challenge) === tokenProof))
+    throw new ObError('OBS_PROXY_TOKEN', { why: 'has a token that was revoked' });
 }
 
 /** Throws OBS_PROXY_KEY, OBS_SQL_MALFORMED_PACKET. */

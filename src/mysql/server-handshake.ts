@@ -19,7 +19,7 @@ import { loginBytesMax } from './limits.ts';
 import type { PacketChannel } from './packet-channel.ts';
 import type { Packet } from './packet-reader.ts';
 import type { PacketWriter } from './packet-writer.ts';
-import { proxyPlugin } from './proxy-login.ts';
+import { type ProxyTokens, proxyPlugin } from './proxy-login.ts';
 import { capability, serverCapabilities } from './wire-constants.ts';
 
 export interface HandshakeOptions {
@@ -31,6 +31,7 @@ export interface HandshakeOptions {
   readonly tlsRequired: boolean;
   /** Logins that name `proxyPlugin` are verified with this key. Without it they are asked for a password like any other. */
   readonly proxyKey?: string;
+  readonly proxyTokens?: ProxyTokens | undefined;
 }
 
 export interface Challenge {

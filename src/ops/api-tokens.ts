@@ -52,6 +52,9 @@ const fileSchema = z.object({
 /** A token has 256 random bits, so a fast hash without a salt is enough. */
 export const hashToken = (token: string): string => createHash('sha256').update(token).digest('hex');
 
+/** False for an `http.token`, which only one server knows. */
+export const isNamedToken = (token: string): boolean => token.startsWith('obs_');
+
 const infoOf = ({ name, scope, createTime }: StoredToken): TokenInfo => ({ name, scope, createTime });
 
 export class ApiTokens {

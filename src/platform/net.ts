@@ -23,8 +23,6 @@ export interface ClientTls {
   readonly authorities?: string;
   /** for servers that want to know who connects: those that have authorities themselves */
   readonly own?: { readonly certificate: string; readonly key: string };
-  /** The name to verify, if it is not the host. */
-  readonly serverName?: string;
 }
 
 /** Options of `tls.connect` that verify `host` and send it as the server name, which must not be an IP address. */

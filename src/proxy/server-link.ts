@@ -2,7 +2,7 @@
  * One connection from the proxy to a server: logs in as a proxy, then sends one command at a time and passes the frames of
  * its response to the owner. Whatever goes wrong, the link closes and says why; nothing here throws.
  */
-import { connect, isIP, type Socket } from 'node:net';
+import { connect, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import { netAddress } from '../base/address.ts';
 import { assert } from '../base/assert.ts';
@@ -28,14 +28,17 @@ import {
   encodeSslRequest,
   type ProxyLogin,
   signClaim,
+  tokenProofOf,
 } from '../mysql/proxy-login.ts';
 import { connectDirectly, writeDirectly } from '../platform/direct-socket.ts';
-import type { ClientTls } from '../platform/net.ts';
+import { type ClientTls, tlsNames } from '../platform/net.ts';
 import { onChunk } from '../platform/socket-reading.ts';
 
 export interface LinkOptions {
   /** proxy keys, by site id, or by `site id/identity` for the key of one tenant */
   readonly siteKeys: ReadonlyMap<string, string>;
+  /** The hash of the proxy's API token, by site id. */
+  readonly tokenHashes?: ReadonlyMap<string, string>;
   /** not null: every link uses TLS */
   readonly serverTls: ClientTls | null;
   readonly writer: PacketWriter;
@@ -129,7 +132,9 @@ export class ServerLink implements FrameSink {
       else {
         isGreeted = true;
         const { challenge, offersTls } = decodeGreeting(payload);
-        this.#logIn(options, offersTls, login, signClaim(key, challenge, claim));
+        const hash = options.tokenHashes?.get(site);
+        const tokenProof = hash === undefined ? undefined : tokenProofOf(hash, challenge);
+        this.#logIn(options, offersTls, login, signClaim(key, challenge, { ...claim, tokenProof }));
       }
     };
     this.#guarded(() => {
@@ -219,11 +224,9 @@ export class ServerLink implements FrameSink {
     encodeSslRequest(writer.start(1));
     this.send(writer.take());
     plain.removeAllListeners('data');
-    const host = serverTls.serverName ?? netAddress(this.member.address).host;
     const secure = connectTls({
       socket: plain,
-      host,
-      ...(isIP(host) === 0 ? { servername: host } : {}),
+      ...tlsNames(netAddress(this.member.address).host),
       ...(serverTls.authorities === undefined ? {} : { ca: serverTls.authorities }),
     });
     secure.once('secureConnect', () => sendLogin(2));

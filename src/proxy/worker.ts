@@ -39,6 +39,8 @@ export interface ProxyWorkerOptions {
   readonly settings: ProxySettings;
   /** proxy keys, by site id or by `site id/identity`; read at each use */
   readonly siteKeys: ReadonlyMap<string, string>;
+  /** The hash of the proxy's API token, by site id. Read at each use. */
+  readonly tokenHashes?: ReadonlyMap<string, string>;
   /** what clients see */
   readonly clientTls: (ServerTls & { readonly required: boolean }) | null;
   /** not null: every connection to a server uses TLS and verifies its certificate */

@@ -402,6 +402,10 @@ async function listenForSql(
     ...(sql === null ? {} : { tls: sql.server }),
     directory: tenants,
     proxyKey: parts.proxyKey,
+    proxyTokens: {
+      hashes: () => parts.tokens.current.map(({ hash }) => hash),
+      isRequired: config.sql.proxyTokenRequired,
+    },
     owner: await directoryOwner(directory.path, directory.httpToken),
     operations,
     operationsFor,

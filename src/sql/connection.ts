@@ -14,7 +14,7 @@ import { loginBytesMax, loginTimeoutMs, sessionStateBytesMax } from '../mysql/li
 import { PacketChannel } from '../mysql/packet-channel.ts';
 import type { Packet } from '../mysql/packet-reader.ts';
 import type { PacketWriter } from '../mysql/packet-writer.ts';
-import { encodeProxyAccepted, type SessionClaim, verifyClaim } from '../mysql/proxy-login.ts';
+import { encodeProxyAccepted, type SessionClaim, verifyClaim, verifyToken } from '../mysql/proxy-login.ts';
 import { type LoginAttempt, ServerHandshake } from '../mysql/server-handshake.ts';
 import { command } from '../mysql/wire-constants.ts';
 import type { Clock, Timer } from '../platform/clock.ts';
@@ -194,6 +194,7 @@ export class Connection {
       attempt.challenge.bytes,
       attempt.scramble,
     );
+    if (login.proxyTokens !== undefined) verifyToken(claim, attempt.challenge.bytes, login.proxyTokens);
     encodeProxyAccepted(writer.start(sequence), limits.statementBytesMax);
     await this.#channel.send(writer.take());
     // The proxy limits its client's statements. The state that it restores may be larger.

@@ -13,6 +13,7 @@ import { encodeEarlyError } from '../mysql/answers.ts';
 import type { AuthenticationPlugin } from '../mysql/handshake.ts';
 import { PacketWriter } from '../mysql/packet-writer.ts';
 import { serverVersion } from '../mysql/wire-constants.ts';
+import type { ProxyTokens } from '../mysql/proxy-login.ts';
 import type { Clock, Timer } from '../platform/clock.ts';
 import type { Logger } from '../platform/logger.ts';
 import type { ServerTls } from '../platform/net.ts';
@@ -43,6 +44,7 @@ export interface MysqlFrontEndOptions {
   readonly observer?: SqlObserver;
   /** without it, no proxy can log in */
   readonly proxyKey?: string;
+  readonly proxyTokens?: ProxyTokens;
   /** logins that name a cluster must name this one */
   readonly clusterName?: string;
   /** the project's version, shown behind MySQL's */
@@ -105,6 +107,7 @@ export class MysqlFrontEnd implements ConnectionHost {
       tlsRequired: tls?.required ?? false,
       clusterName: options.clusterName ?? null,
       ...(options.proxyKey === undefined ? {} : { proxyKey: options.proxyKey }),
+      proxyTokens: options.proxyTokens,
     };
     tls?.onRenewed?.(() => {
       this.login = { ...this.login, secureContext: secureContext() };

@@ -286,7 +286,10 @@ test('deleted proxies stop, and the last one only by force', async () => {
   const tokens = (await sites.a.api.call('token-list', {})).length;
   await Promise.all([call('proxy-delete', { proxy: 'p3' }), proxies.p3.exit]);
   expect(await sites.a.api.call('token-list', {})).toHaveLength(tokens - 1);
-  await call('proxy-delete', { proxy: 'p2' });
+  expect((await call('proxy-delete', { proxy: 'p2' })).steps).toContainEqual(
+    expect.stringMatching(/^Revoke token/),
+  );
+  expect(await sites.a.api.call('token-list', {})).toHaveLength(tokens - 2);
   for (const [operation, input] of [['proxy-delete', { proxy: 'p1' }], ['proxy-fleet-delete']])
     await expect(call(operation, input)).rejects.toMatchObject({ code: 'OBS_FLEET_IN_SERVICE' });
   await call('proxy-fleet-delete', { force: true });

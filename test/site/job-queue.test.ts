@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { createServer as createTlsServer } from 'node:tls';
 import { Redis } from 'ioredis';
 import { afterEach, describe, expect, test } from 'vitest';
 import { freePort } from '../../src/lab/free-port.ts';
@@ -233,4 +234,18 @@ describe.skipIf(!hasRedis)('Redis', () => {
       expect(JSON.stringify([queue.problem, logged])).not.toContain(redisPassword);
     }
   });
+});
+
+test('a connection to Redis over TLS sends the server name', async () => {
+  const name = Promise.withResolvers<string>();
+  const server = createTlsServer({
+    SNICallback(serverName, done) {
+      name.resolve(serverName);
+      done(new Error('this server has no certificate'));
+    },
+  });
+  await once(server.listen(0, 'localhost'), 'listening');
+  atEnd(async () => void server.close());
+  bullQueue(`rediss://localhost:${(server.address() as AddressInfo).port}`, workers().handler);
+  expect(await name.promise).toBe('localhost');
 });

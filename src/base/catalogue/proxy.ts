@@ -2,6 +2,12 @@
 import type { CatalogueRow } from '../error-kind.ts';
 
 export const proxyErrors = {
+  OBS_PROXY_TOKEN: {
+    kind: 'invalid',
+    message: 'Access denied: the proxy {why}',
+    hint: 'Run obstandby proxy init with this site, or add the proxy to its fleet again. With sql.proxyTokenRequired, it must run release 0.3.0 or later.',
+    mysql: { number: 1045, sqlState: '28000' },
+  },
   OBS_PROXY_KEY: {
     kind: 'invalid',
     message: 'Access denied: the proxy key is not the key of this site',

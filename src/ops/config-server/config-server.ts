@@ -19,6 +19,7 @@ export type ConfigServerOptions = Omit<
 > & {
   readonly random: Random;
   readonly fleets: FleetService;
+  readonly isProxyTokenRequired: boolean;
   /** the cluster's servers until the root service has sent a topology */
   readonly knownServers: readonly NodeId[];
 };
@@ -29,6 +30,7 @@ export class ConfigServer {
   readonly publisher: RoutePublisher;
   readonly proxies: ProxyList;
   readonly fleets: FleetService;
+  readonly isProxyTokenRequired: boolean;
   readonly #relay: ClusterRelay;
   readonly #options: ConfigServerOptions;
   readonly #timers = new Map<() => Promise<number>, Timer>();
@@ -39,6 +41,7 @@ export class ConfigServer {
     this.#options = options;
     this.feed = feed;
     this.fleets = options.fleets;
+    this.isProxyTokenRequired = options.isProxyTokenRequired;
     this.proxies = new ProxyList(options.clock);
     this.links = new SiteLinks({ ...options, feed });
     this.#relay = new ClusterRelay({ ...options, feed });

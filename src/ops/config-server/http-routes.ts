@@ -55,11 +55,17 @@ export function addConfigServerRoutes(
     return feed.watch(watch, links.admitted(watch));
   });
   app.post(proxyReportPath, request => {
-    access.check(request, 'token');
-    configServer().proxies.report(parse(proxyReportSchema, request.body));
+    const { token } = access.check(request, 'token');
+    const report = parse(proxyReportSchema, request.body);
+    configServer().proxies.report(report);
+    configServer().fleets.noteToken(report.name, token.name);
     return {};
   });
-  app.post(fleetSyncPath, request => configServer().fleets.sync(parse(syncRequestSchema, request.body)));
+  app.post(fleetSyncPath, request => {
+    const { fleets, isProxyTokenRequired } = configServer();
+    if (isProxyTokenRequired || request.headers.authorization !== undefined) access.check(request, 'token');
+    return fleets.sync(parse(syncRequestSchema, request.body));
+  });
   app.post(fleetJoinPath, request =>
     configServer().fleets.join(parse(joinRequestSchema, request.body).joinToken),
   );

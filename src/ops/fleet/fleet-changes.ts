@@ -32,6 +32,7 @@ import {
 import { type FleetTerm, selectProxies } from './fleet-reports.ts';
 import { confirmMs, fleetsMax, joinTokenMs, restartMs } from './limits.ts';
 import { assignmentOf } from './proxy-links.ts';
+import { revocationOf } from './revocation.ts';
 import { type RolloutStep, rollOut, rolloutStepText } from './rollout.ts';
 
 interface RemoteCluster {
@@ -60,8 +61,10 @@ export interface Plan {
 export class FleetChanges {
   readonly #term: FleetTerm;
   readonly #options: FleetChangesOptions;
+  readonly #reportedTokens: ReadonlyMap<string, string>;
 
-  constructor(term: FleetTerm, options: FleetChangesOptions) {
+  constructor(term: FleetTerm, options: FleetChangesOptions, reportedTokens: ReadonlyMap<string, string>) {
+    this.#reportedTokens = reportedTokens;
     this.#term = term;
     this.#options = options;
   }
@@ -85,9 +88,10 @@ export class FleetChanges {
     ];
     return this.#saving(steps, () => {
       this.#mustHaveRoomFor(fleet);
-      return proxies
-        .map(proxy => this.#unmanaged(proxy))
-        .reduce(withTakenOver, newFleet(fleet, connectable, parameters));
+      return proxies.reduce(
+        (current, proxy) => this.#takenOver(current, proxy),
+        newFleet(fleet, connectable, parameters),
+      );
     });
   }
 
@@ -97,13 +101,13 @@ export class FleetChanges {
     if (!force && joined.some(name => links.status(name) !== undefined))
       throw new ObError('OBS_FLEET_IN_SERVICE', { fleet });
     const names = store.get(fleet).members.map(({ name }) => name);
+    const removal = this.#removal(fleet, names);
     return {
-      steps: [...names.map(name => `Stop and remove ${name}`), `Delete fleet ${fleet}`],
-      run: async () => {
-        const unconfirmed = [];
-        for (const name of names) unconfirmed.push(...(await this.#remove(fleet, name)));
+      steps: [...names.map(name => `Stop and remove ${name}`), ...removal.steps, `Delete fleet ${fleet}`],
+      async run(progress) {
+        const result = await removal.run(progress);
         await store.remove(fleet);
-        return { unconfirmed };
+        return result;
       },
     };
   }
@@ -171,7 +175,7 @@ export class FleetChanges {
     const { store, links } = this.#term;
     await links.settle([proxy]);
     return this.#saving([`Take over ${proxy}, which keeps its parameters until a refresh`], () =>
-      withTakenOver(store.get(fleet), this.#unmanaged(proxy)),
+      this.#takenOver(store.get(fleet), proxy),
     );
   }
 
@@ -182,9 +186,11 @@ export class FleetChanges {
     const running = joined.filter(name => links.status(name) !== undefined);
     const isLast = (names: readonly string[]): boolean => names.length === 1 && names[0] === proxy;
     if (!force && (isLast(running) || isLast(joined))) throw new ObError('OBS_FLEET_IN_SERVICE', { fleet });
+    const removal = this.#removal(fleet, [proxy]);
+    const sessions = links.status(proxy)?.sessions ?? 0;
     return {
-      steps: [`Stop and remove ${proxy}, which has ${links.status(proxy)?.sessions ?? 0} sessions`],
-      run: async () => ({ unconfirmed: await this.#remove(fleet, proxy) }),
+      ...removal,
+      steps: [`Stop and remove ${proxy}, which has ${sessions} sessions`, ...removal.steps],
     };
   }
 
@@ -241,6 +247,10 @@ export class FleetChanges {
     return this.#term.links.mustRun(name);
   }
 
+  #takenOver(fleet: Fleet, proxy: string): Fleet {
+    return withTakenOver(fleet, this.#unmanaged(proxy), this.#reportedTokens.get(proxy));
+  }
+
   async #running(selection: { fleet: string; proxy: string | null }): Promise<ProxyStatus[]> {
     return (await selectProxies(this.#term, selection)).map(name => this.#term.links.mustRun(name));
   }
@@ -285,17 +295,33 @@ export class FleetChanges {
     };
   }
 
-  /** Returns the proxy's name if it may still be running. */
-  async #remove(fleet: string, proxy: string): Promise<string[]> {
+  /** All proxies stop before a token is revoked, because they need it to receive that command. */
+  #removal(fleet: string, names: readonly string[]): Plan {
     const { store, links } = this.#term;
-    const { tokenName, invitation } = memberOf(store.get(fleet), proxy);
-    const hasStopped = (await links.ask(proxy, { kind: 'stop' }, confirmMs)) !== undefined;
-    if (tokenName !== null)
-      await this.#options.tokens.revoke(tokenName).catch((error: unknown) => {
-        if (!isObError(error, 'OBS_API_NO_SUCH_TOKEN')) throw error;
-      });
-    await store.save(() => withoutMember(store.get(fleet), proxy));
-    links.forget(proxy);
-    return hasStopped || invitation !== null ? [] : [proxy];
+    const { tokens, clusterId } = this.#options;
+    const deleted = names.map(name => memberOf(store.get(fleet), name));
+    const known = [...store.all.flatMap(({ members }) => members), ...links.running];
+    const staying = known.filter(({ name }) => !names.includes(name));
+    const { tokenNames, steps } = revocationOf(deleted, staying, this.#reportedTokens);
+    const joined = deleted.filter(({ invitation }) => invitation === null);
+    const others = joined.length === 0 ? [] : store.get(fleet).clusters.filter(({ id }) => id !== clusterId);
+    return {
+      steps: [
+        ...steps,
+        ...others.map(({ name }) => `The token for cluster ${name} stays valid; revoke it there`),
+      ],
+      async run() {
+        const unconfirmed: string[] = [];
+        for (const { name } of joined)
+          if ((await links.ask(name, { kind: 'stop' }, confirmMs)) === undefined) unconfirmed.push(name);
+        for (const tokenName of tokenNames)
+          await tokens.revoke(tokenName).catch((error: unknown) => {
+            if (!isObError(error, 'OBS_API_NO_SUCH_TOKEN')) throw error;
+          });
+        await store.save(() => names.reduce(withoutMember, store.get(fleet)));
+        for (const name of names) links.forget(name);
+        return { unconfirmed };
+      },
+    };
   }
 }

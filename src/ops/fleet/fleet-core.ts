@@ -24,6 +24,8 @@ export interface Member {
   readonly invitation: { readonly hash: string; readonly expires: number } | null;
   /** the read token that it got when it joined */
   readonly tokenName: string | null;
+  /** The token from `proxy init` that it used when it was taken over. Copies of its file have the same one. */
+  readonly fileToken?: string | undefined;
 }
 
 export interface Fleet {
@@ -73,11 +75,11 @@ export function withMember(fleet: Fleet, member: Member): Fleet {
 }
 
 /** Throws OBS_FLEET_OTHER_CLUSTERS, OBS_FLEET_FULL. */
-export function withTakenOver(fleet: Fleet, { name, clusters }: ProxyStatus): Fleet {
+export function withTakenOver(fleet: Fleet, { name, clusters }: ProxyStatus, fileToken?: string): Fleet {
   const other = clusters.find(({ id }) => !fleet.clusters.some(each => each.id === id));
   if (other !== undefined)
     throw new ObError('OBS_FLEET_OTHER_CLUSTERS', { proxy: name, cluster: other.name, fleet: fleet.name });
-  return withMember(fleet, { name, parameters: {}, invitation: null, tokenName: null });
+  return withMember(fleet, { name, parameters: {}, invitation: null, tokenName: null, fileToken });
 }
 
 /** `cluster`: a name or a site id. Throws OBS_FLEET_NOT_FOUND, OBS_FLEET_LAST_CLUSTER. */

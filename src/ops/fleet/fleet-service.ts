@@ -24,6 +24,7 @@ import { FleetChanges, type FleetChangesOptions, type Plan } from './fleet-chang
 import { parametersOf, withMember } from './fleet-core.ts';
 import { type FleetTerm, listFleets, performanceOf, requestsOf } from './fleet-reports.ts';
 import { FleetStore } from './fleet-store.ts';
+import { fleetsMax, proxiesMax } from './limits.ts';
 import { assignmentOf, ProxyLinks } from './proxy-links.ts';
 
 export interface FleetServiceOptions extends FleetChangesOptions {
@@ -40,6 +41,8 @@ const joined = z.object({ fleet: z.string(), name: z.string() });
 
 export class FleetService {
   readonly #options: FleetServiceOptions;
+  /** The name of each proxy's token, with the longest silent proxy first. */
+  readonly #reportedTokens = new Map<string, string>();
   #leading: (() => Promise<FleetTerm>) | null = null;
 
   /** Each throws OBS_CLUSTER_NOT_LEADER unless this server leads the root service. */
@@ -112,6 +115,14 @@ export class FleetService {
     };
   }
 
+  /** Proxies of every release report to every server with their token. One that was not made for a proxy is never revoked. */
+  noteToken(proxy: string, tokenName: string): void {
+    this.#reportedTokens.delete(proxy);
+    if (/^proxy-[0-9a-f]{8}$/.test(tokenName)) this.#reportedTokens.set(proxy, tokenName);
+    const [oldest = ''] = this.#reportedTokens.keys();
+    if (this.#reportedTokens.size > fleetsMax * proxiesMax) this.#reportedTokens.delete(oldest);
+  }
+
   /** Throws OBS_FLEET_TOKEN unless the proxy has this site's proxy key. */
   sync(request: SyncRequest): Promise<unknown> {
     if (this.#options.open(request.proof) !== request.status.name)
@@ -162,7 +173,7 @@ export class FleetService {
     return async (input, progress = () => {}) => {
       const { fleet, planOnly } = input;
       const term = await this.#term();
-      const changes = new FleetChanges(term, this.#options);
+      const changes = new FleetChanges(term, this.#options, this.#reportedTokens);
       const running = term.busy.get(fleet);
       if (running !== undefined) throw new ObError('OBS_FLEET_BUSY', { fleet, operation: running });
       if (planOnly) return { planned: true, steps: (await plan(changes, input)).steps, unconfirmed: [] };

@@ -9,10 +9,11 @@
  */
 import { addAbortListener, once } from 'node:events';
 import { Queue, Worker } from 'bullmq';
-import { Redis } from 'ioredis';
+import { Redis, type RedisOptions } from 'ioredis';
 import { isObError, ObError } from '../../base/errors.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/logger.ts';
+import { tlsNames } from '../../platform/net.ts';
 import { redisBlockSeconds, redisCallMs, redisCheckMs, redisLockMs } from './limits.ts';
 import type { JobQueue, RunHandler } from './queue.ts';
 
@@ -39,6 +40,12 @@ const causes: Readonly<Record<string, string>> = {
   OOM: 'it is out of memory (OOM)',
   CLUSTERDOWN: 'it is in cluster mode, and the cluster is down (CLUSTERDOWN)',
 };
+
+/** ioredis sends no server name by itself. */
+function tlsOptionsOf(url: string): Pick<RedisOptions, 'tls'> {
+  const { protocol, hostname } = new URL(url);
+  return protocol === 'rediss:' ? { tls: tlsNames(hostname.replace(/^\[|\]$/g, '')) } : {};
+}
 
 export class BullQueue implements JobQueue {
   readonly backend = 'bullmq';
@@ -83,6 +90,7 @@ export class BullQueue implements JobQueue {
       this.#attempt = attempt;
       // The worker's blocking connection is a duplicate of this one, with the same timeouts.
       const redis = new Redis(this.#options.url, {
+        ...tlsOptionsOf(this.#options.url),
         lazyConnect: true,
         enableReadyCheck: false,
         maxRetriesPerRequest: null,

@@ -49,6 +49,14 @@ export const configSchema = z.strictObject({
       port: port(2881, 'Port for MySQL clients; 0 selects a free port.'),
       tlsCertFile: filePath('PEM certificate. If set, clients may use TLS.'),
       tlsKeyFile: filePath('PEM private key of the certificate.'),
+      proxyTokenRequired: z
+        .boolean()
+        .default(false)
+        .register(notes, {
+          description:
+            'Refuse proxies that present no API token of this site: those of release 0.2.0, and those that were not given this site. ' +
+            'The proxy key of a deleted proxy is then useless.',
+        }),
       connectionsPerTenantMax: whole(
         1,
         100_000,

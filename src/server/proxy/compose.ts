@@ -80,7 +80,7 @@ export async function runProxy(
       const name = config.name ?? address;
       void reportForever(runtime, name);
       void runtime.resumeVersion();
-      sync = new FleetSync(managed(runtime, name, address), { proxyKey: runtime.home.key, clock, logger });
+      sync = new FleetSync(managed(runtime, name, address), { home: runtime.home, clock, logger });
       void sync.run().then(deleted.resolve);
     });
     await Promise.race([signalled, deleted.promise]);

@@ -15,6 +15,8 @@ export interface TableDelta {
 export interface SiteKey {
   readonly id: string;
   readonly key: string;
+  /** Absent from a supervisor of release 0.2.0. */
+  readonly tokenHash?: string | undefined;
 }
 
 export interface WorkerUpdate {

@@ -21,6 +21,7 @@ import type { RouteTable } from '../../api/route-types.ts';
 import { must } from '../../base/assert.ts';
 import { SerialQueue } from '../../base/serial-queue.ts';
 import { RouteWatcher } from '../../client/route-watcher.ts';
+import { hashToken, isNamedToken } from '../../ops/api-tokens.ts';
 import { nodeClock as clock } from '../../platform/clock.ts';
 import { nodeDisk } from '../../platform/disk.ts';
 import type { Logger } from '../../platform/logger.ts';
@@ -203,7 +204,12 @@ export class ProxyRuntime {
   }
 
   #live(): NonNullable<WorkerUpdate['live']> {
-    return { parameters: this.#parameters, sites: this.#sites.map(({ id, key }) => ({ id, key })) };
+    const sites = this.#sites.map(({ id, key, token }) => ({
+      id,
+      key,
+      tokenHash: isNamedToken(token) ? hashToken(token) : undefined,
+    }));
+    return { parameters: this.#parameters, sites };
   }
 
   /** Without the retiring workers, whose last reports still count the sessions that they have handed over. */

@@ -1,6 +1,7 @@
 /** A proxy's connection to the site that manages it: reports its status, applies its assignment and runs commands. */
 import {
   type Assignment,
+  type ClusterAccess,
   fleetSyncPath,
   fleetSyncWaitMs,
   type ProxyCommand,
@@ -12,6 +13,7 @@ import {
 import { backoffMs } from '../../base/backoff.ts';
 import type { ObError } from '../../base/errors.ts';
 import { askConfigServer } from '../../client/route-request.ts';
+import { isNamedToken } from '../../ops/api-tokens.ts';
 import { type Clock, sleep } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/logger.ts';
 import { sealForFleet } from '../fleet-keys.ts';
@@ -31,7 +33,7 @@ export interface ManagedProxy {
 
 export class FleetSync {
   readonly #proxy: ManagedProxy;
-  readonly #proxyKey: string;
+  readonly #home: ClusterAccess;
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #running = new Set<string>();
@@ -40,9 +42,9 @@ export class FleetSync {
   #request = new AbortController();
   #isStopped = false;
 
-  constructor(proxy: ManagedProxy, options: { proxyKey: string; clock: Clock; logger: Logger }) {
+  constructor(proxy: ManagedProxy, options: { home: ClusterAccess; clock: Clock; logger: Logger }) {
     this.#proxy = proxy;
-    this.#proxyKey = options.proxyKey;
+    this.#home = options.home;
     this.#clock = options.clock;
     this.#logger = options.logger;
   }
@@ -58,6 +60,9 @@ export class FleetSync {
       if (response instanceof Error) {
         if (response.code !== lastCode)
           this.#logger.info({ url, ...response.toJSON() }, 'fleet management is unavailable');
+        // The proxy was deleted, so it gives up the fleet's clusters. Every server is asked first, since one may have outdated tokens.
+        const isRevoked = response.code === 'OBS_API_UNAUTHORIZED' && failures >= urls.length;
+        if (isRevoked && this.#proxy.status().tag !== null) await this.#proxy.assign(null);
         [server, lastCode] = [server + 1, response.code];
         await sleep(this.#clock, backoffMs(failures++, retryMsMin, retryMsMax));
         continue;
@@ -82,11 +87,12 @@ export class FleetSync {
     // One result at a time, because each may be large.
     const [result, ...later] = this.#results;
     const running = [...this.#running, ...later.map(({ id }) => id)];
-    const proof = sealForFleet(this.#proxyKey, status.name);
+    const { key, token } = this.#home;
+    const proof = sealForFleet(key, status.name);
     const body: SyncRequest = { proof, status, running, results: result === undefined ? [] : [result] };
     this.#request = new AbortController();
     const signal = AbortSignal.any([this.#request.signal, AbortSignal.timeout(fleetSyncWaitMs + responseMs)]);
-    const request = { url, path: fleetSyncPath, token: null, body, signal };
+    const request = { url, path: fleetSyncPath, token: isNamedToken(token) ? token : null, body, signal };
     const response = await askConfigServer(request, syncResponseSchema);
     if (result !== undefined) this.#results.delete(result);
     return response;

@@ -85,7 +85,7 @@ export function runProxyWorker(): void {
     table = applyDelta(table, delta);
     keys.addLinked(table);
     for (const listener of listeners) listener(table);
-    if (start !== undefined) worker = startWorker(start, settings, keys.all, routes);
+    if (start !== undefined) worker = startWorker(start, settings, keys, routes);
   });
   // Without the supervisor its routes would go stale.
   process.on('disconnect', () => stop());
@@ -95,7 +95,7 @@ export function runProxyWorker(): void {
 function startWorker(
   { config, version }: { readonly config: ProxyConfig; readonly version: string },
   settings: ProxySettings,
-  siteKeys: ReadonlyMap<string, string>,
+  keys: SiteKeys,
   routes: RouteSource,
 ): ProxyWorker {
   const logger = nodeLogger(config.logLevel).child({ pid: process.pid });
@@ -109,7 +109,8 @@ function startWorker(
   const worker = startProxyWorker({
     routes,
     settings,
-    siteKeys,
+    siteKeys: keys.all,
+    tokenHashes: keys.tokenHashes,
     // The certificate is renewed in place.
     clientTls: certificate && Object.assign(certificate.server, { required: config.sql.tlsRequired }),
     serverTls: tls ? {} : null,
@@ -129,12 +130,15 @@ function startWorker(
 /** The connectable sites' keys, and those that linked sites have issued for single tenants. */
 class SiteKeys {
   readonly all = new Map<string, string>();
+  readonly tokenHashes = new Map<string, string>();
   #sites: readonly SiteKey[] = [];
   #seen = new WeakSet<object>();
 
   setSites(sites: readonly SiteKey[]): void {
     for (const { id } of this.#sites) this.all.delete(id);
     for (const { id, key } of sites) this.all.set(id, key);
+    this.tokenHashes.clear();
+    for (const { id, tokenHash } of sites) if (tokenHash !== undefined) this.tokenHashes.set(id, tokenHash);
     this.#sites = sites;
     this.#seen = new WeakSet();
   }

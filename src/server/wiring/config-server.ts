@@ -25,7 +25,7 @@ export function createConfigServer(
   parts: TenantComponents,
   directory: DataDirectory,
   links: NodeLinks | null,
-  { http }: ServerConfig,
+  { http, sql }: ServerConfig,
 ): ConfigServer {
   const { self, clusterName, clock, random, logger, onFatal } = parts.host;
   const server = new ConfigServer({
@@ -39,6 +39,7 @@ export function createConfigServer(
     calls: links ?? new LoneCalls(self),
     key: directory.secretKey,
     fleets: parts.control.fleets,
+    isProxyTokenRequired: sql.proxyTokenRequired,
     proxyKeys: {
       issue: identity => tenantProxyKey(parts.proxyKey, identity),
       seal: (identity, key) => sealLinkKey(parts.proxyKey, identity, key),

@@ -309,6 +309,22 @@ test("a wrong key, another tenant's key, no key and a server without proxy suppo
   await expectRefusal(/too old/, {}, old.port);
 });
 
+test('the key logs in with a valid token, and without one only while none is required', async () => {
+  const proxyTokens = { hashes: () => ['other', 'valid'], isRequired: false };
+  const site = await startWholeFrontEnd({ proxyKey, proxyTokens });
+  closers.push(() => site.stop());
+  const holding = (hash: string) => ({ tokenHashes: new Map([['a', hash]]) });
+  const logIn = async (options: Partial<ProxyWorkerOptions>) =>
+    rowOf(await (await start({}, options, site.port)).root(), 'SELECT 1');
+  expect(await logIn({})).toEqual([1]);
+  await expectRefusal(/token that was revoked/, holding('revoked'), site.port);
+  proxyTokens.isRequired = true;
+  expect(await logIn(holding('valid'))).toEqual([1]);
+  await expectRefusal(/presents no token/, {}, site.port);
+  const siteKeys = new Map([['a/acme', tenantProxyKey(proxyKey, 'acme')]]);
+  await expectRefusal(/presents no token/, { siteKeys }, site.port);
+});
+
 test('the key does not replace a password, and an unknown tenant looks like a wrong one', async () => {
   const proxy = await start();
   for (const [user, password] of [

@@ -4,6 +4,7 @@ import { newFleet, withTakenOver } from '../../../../src/ops/fleet/fleet-core.ts
 import { FleetService } from '../../../../src/ops/fleet/fleet-service.ts';
 import { FleetStore } from '../../../../src/ops/fleet/fleet-store.ts';
 import { ProxyLinks } from '../../../../src/ops/fleet/proxy-links.ts';
+import { revocationOf } from '../../../../src/ops/fleet/revocation.ts';
 import { rollOut } from '../../../../src/ops/fleet/rollout.ts';
 import { nodeClock } from '../../../../src/platform/clock.ts';
 import { nodeRandom } from '../../../../src/platform/random.ts';
@@ -56,4 +57,28 @@ test('an expired join token and a wrong proxy key are refused', async () => {
   wall = 25 * 3_600e6;
   await expect(service.join(joinToken)).rejects.toMatchObject({ code: 'OBS_FLEET_TOKEN' });
   expect(() => service.sync({ proof: 'x', status: { name: 'a' } })).toThrow('proxy key is not valid');
+});
+
+test('deleting proxies revokes their tokens, except one that another proxy uses', () => {
+  const member = (name, more = {}) => ({ name, invitation: null, tokenName: null, ...more });
+  const deleted = [
+    member('joined', { tokenName: 'j' }),
+    member('silent', { fileToken: 's' }),
+    member('running'),
+    member('copy', { fileToken: 'c' }),
+    member('unknown'),
+    member('invited', { invitation: {} }),
+  ];
+  const reported = new Map(Object.entries({ joined: 'j', running: 'r', original: 'c' }));
+  expect(revocationOf(deleted, [{ name: 'original' }], reported)).toEqual({
+    tokenNames: ['j', 's', 'r'],
+    steps: [
+      'Revoke token j',
+      'Revoke token s',
+      'Revoke token r',
+      'Token c stays valid, because original also uses it',
+      'The token of unknown is unknown and stays valid; run obstandby token revoke',
+    ],
+  });
+  expect(revocationOf([member('original'), deleted[3]], [], reported).tokenNames).toEqual(['c']);
 });
