@@ -21,20 +21,21 @@ const bundledServers = {
 };
 
 /**
- * Loading the sources takes longer than most unit tests do. A synchronous test that uses neither `vi` nor `process` leaves no
- * timer, socket or mock behind, so such files share a process.
+ * Loading the sources takes longer than most unit tests do, so their files share a process. A file gets its own if it may change
+ * that process: with a mock, through `process`, or by lowering its limits.
  */
 const unitTests = 'test/{unit,house}/**/*.test.ts';
-const synchronous = globSync(unitTests, { cwd: import.meta.dirname }).filter(
-  path => !/\b(async|await|Promise|vi|process)\b/.test(readFileSync(join(import.meta.dirname, path), 'utf8')),
+const changesProcess = /\b(vi|process)\.|support\/(descriptors|file-size)/;
+const isolated = globSync(unitTests, { cwd: import.meta.dirname }).filter(path =>
+  changesProcess.test(readFileSync(join(import.meta.dirname, path), 'utf8')),
 );
 const unit = { testTimeout: 120_000, ...cached };
 
 export const projects = [
   { name: 'quick:sim', include: ['test/sim/*.test.ts'], ...simulation },
   { name: 'quick:smoke', include: ['test/{smoke,compat}/**/*.test.ts'], ...servers },
-  { name: 'quick:unit', include: [unitTests], exclude: synchronous, ...unit },
-  { name: 'quick:sync', include: synchronous, isolate: false, ...unit },
+  { name: 'quick:unit', include: [unitTests], exclude: isolated, isolate: false, ...unit },
+  { name: 'quick:isolated', include: isolated, ...unit },
   { name: 'long:sim', include: ['test/sim/long/*.test.ts'], ...simulation },
   { name: 'long:site', include: ['test/site/**/*.test.ts'], testTimeout: 120_000, ...cached },
   { name: 'long:crash', include: ['test/crash/**/*.test.ts'], ...cached },
