@@ -14,6 +14,9 @@ export const thisCheckout = join(import.meta.dirname, '../..');
 export const fixtures = join(import.meta.dirname, 'fixtures');
 export const releases = (): string[] => readdirSync(fixtures);
 
+/** The releases that have tokens, jobs, proxies, page checksums and encrypted archives. */
+export const hasOperations = (release: string): boolean => release !== '0.1.0';
+
 export const password = 'fixture-password';
 export const clusterServers = ['cluster-1', 'cluster-2', 'cluster-3'];
 export const allServers = ['single', ...clusterServers];
@@ -59,10 +62,14 @@ export class Deployment {
   }
 
   /** Resolves when the process has printed its first line: it serves, or waits for its cluster. */
-  async start(name: string, command: 'server' | 'arbiter' = 'server'): Promise<void> {
-    const child = spawn(process.execPath, [this.#program, command, '--config', `${name}.yaml`, '--json'], {
-      cwd: this.directory,
-    });
+  async start(name: string, command: 'server' | 'arbiter' | 'proxy run' = 'server'): Promise<void> {
+    const child = spawn(
+      process.execPath,
+      [this.#program, ...command.split(' '), '--config', `${name}.yaml`, '--json'],
+      {
+        cwd: this.directory,
+      },
+    );
     this.#children.push(child);
     let log = '';
     child.stderr.on('data', chunk => {
@@ -115,6 +122,21 @@ export class Deployment {
   /** The rows that this server's replica has applied. */
   rows(name: string, tenant: string, user = 'root'): Promise<unknown[]> {
     return this.query(name, `${user}@${tenant}`, 'SELECT id, label, price, hex(body) FROM items ORDER BY id');
+  }
+
+  /** What the sys tenant holds besides tenants, as the API shows it. */
+  async siteRecords(name: string) {
+    const api = this.api(name);
+    const { jobs } = await api.call('jobs', { tenant: 'stock' });
+    return {
+      tokens: await api.call('token-list', {}),
+      schedule: jobs.find(({ kind }) => kind === 'verify')?.schedule,
+      runs: await api.call('job-history', { tenant: 'stock', kind: 'verify' }),
+      fleets: (await api.call('proxy-list', {})).fleets,
+      parameterChanges: (await api.call('proxy-parameters', { fleet: 'web' })).history,
+      site: await api.call('site-status', {}),
+      events: await api.call('event-list', { limit: 200 }),
+    };
   }
 
   #config(name: string) {

@@ -1,14 +1,16 @@
 /** This checkout opens what each release stored, and continues from it. `write-fixtures.ts` describes the data. */
 import { execFileSync } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { ApiClient } from '../../src/client/api-client.ts';
 import {
   allServers,
   clusterServers,
   Deployment,
   fixtures,
+  hasOperations,
   releases,
   reserveFixedPorts,
   retry,
@@ -43,6 +45,17 @@ async function append(sites: Deployment, servers: string[], tenant: string, id: 
   return [id, 'upgraded', 1.5, '01'];
 }
 
+async function expectSiteRecords(sites: Deployment, { token, records: { events, ...records } }) {
+  const found = await retry(() => sites.siteRecords('cluster-2'));
+  expect(found).toMatchObject(records);
+  expect(found.events.slice(0, events.length)).toMatchObject(events);
+  const reader = new ApiClient({ url: sites.http('cluster-3').url, token });
+  expect(await reader.call('tenant-show', { name: 'stock' })).toMatchObject({ role: 'PRIMARY' });
+  expect(await sites.api('single').call('tenant-show', { name: 'orders' })).toMatchObject({
+    protection: { mode: 'maximum-availability' },
+  });
+}
+
 describe.each(releases())('release %s', release => {
   test('a single server and a cluster keep their rows and roles, take writes, and switch over', async () => {
     const { sites, expected } = await open(release, 'sites', allServers);
@@ -56,6 +69,8 @@ describe.each(releases())('release %s', release => {
       expected[tenant].push(await append(sites, primary, tenant, 1000));
       await expectRows(sites, replicas, tenant, expected[tenant]);
     }
+
+    if (hasOperations(release)) await expectSiteRecords(sites, expected);
 
     const show = (server: string) => retry(() => sites.api(server).call('tenant-show', { name: 'orders' }));
     expect(await show('single')).toMatchObject({ role: 'PRIMARY', roleEpoch: 2 });
@@ -79,5 +94,34 @@ describe.each(releases())('release %s', release => {
     await api.call('failover', { name: 'whole' });
     const row = await append(sites, ['single'], 'whole', 1000);
     await expectRows(sites, ['single'], 'whole', [...expected.rows, row]);
+  });
+});
+
+describe.each(releases().filter(hasOperations))('release %s', release => {
+  test('an encrypted archive is restored to an SCN that only its watermark covers', async () => {
+    const { sites, expected } = await open(release, 'encrypted', ['single']);
+    const from = `file://${join(sites.directory, 'archive')}`;
+    const restore = (location: string) =>
+      sites.api('single').call('restore', { name: 'copy', from: location, untilScn: expected.idleScn });
+    await expect(restore(from)).rejects.toMatchObject({ code: 'OBS_ARCHIVE_KEY_MISMATCH' });
+    await restore(`${from}?key_file=${join(sites.directory, 'archive.key')}`);
+    await expectRows(sites, ['single'], 'copy', expected.rows);
+  });
+
+  test('the stored page checksums reveal a page that was changed before the upgrade', async () => {
+    const { sites } = await open(release, 'sites', []);
+    const [path] = globSync(join(sites.directory, 'single/tenants/*/db/tenant.db')).filter(file =>
+      readFileSync(file).includes('notes 11'),
+    );
+    // This is in the overflow page of row 11, which no later log record changes.
+    const bytes = readFileSync(path);
+    bytes[bytes.indexOf('11\0'.repeat(1_000)) + 100] ^= 1;
+    writeFileSync(path, bytes);
+    await sites.start('single');
+    await retry(async () =>
+      expect(JSON.stringify(await sites.api('single').call('tenant-show', { name: 'notes' }))).toContain(
+        'OBS_TENANT_PAGE_DAMAGED',
+      ),
+    );
   });
 });

@@ -5,7 +5,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { fixtures, releases, thisCheckout } from './deployment.ts';
+import { fixtures, hasOperations, releases, thisCheckout } from './deployment.ts';
 import { surfaceOf } from './surface.ts';
 
 const current = new Set(await surfaceOf(thisCheckout));
@@ -15,6 +15,16 @@ test.each(releases())('no public name of release %s has disappeared', release =>
     .trim()
     .split('\n');
   const kinds = new Set(released.map(name => name.split(' ')[0]));
-  expect([...kinds]).toEqual(['command', 'config', 'error', 'flag', 'metric', 'operation', 'route', 'view']);
+  expect([...kinds]).toEqual([
+    'command',
+    'config',
+    'error',
+    'flag',
+    ...(hasOperations(release) ? ['library'] : []),
+    'metric',
+    'operation',
+    'route',
+    'view',
+  ]);
   expect(released.filter(name => !current.has(name))).toEqual([]);
 });

@@ -1,6 +1,6 @@
-/** Lists the public names of a checkout, one per line. Routes, operations and metrics come from a running server and arbiter. */
+/** Lists the public names of a checkout, one per line. Routes, operations and metrics come from a running server, arbiter and proxy. */
 import { execFileSync } from 'node:child_process';
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { appendFileSync, existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Command } from 'commander';
@@ -9,10 +9,19 @@ import type { ZodObject } from 'zod';
 import type { CatalogueRow } from '../../src/base/error-kind.ts';
 import { freePort } from '../../src/lab/free-port.ts';
 import type { ViewTable } from '../../src/sql/views/view-types.ts';
-import { Deployment } from './deployment.ts';
+import { Deployment, password } from './deployment.ts';
 
 /** No process lists its routes, so these are probed. Add new routes here. */
-const routes = ['GET /health', 'GET /status', 'GET /metrics', 'GET /api/v1', 'POST /api/v1/tenant-list'];
+const routes = [
+  'GET /health',
+  'GET /ready',
+  'GET /status',
+  'GET /metrics',
+  'GET /api/v1',
+  'POST /api/v1/tenant-list',
+  'GET /tenants/t/primary',
+  'GET /services?Action=ObRootServiceInfo&ObCluster=surface',
+];
 
 export async function surfaceOf(checkout: string): Promise<string[]> {
   const load = (path: string) => import(join(checkout, 'src', path));
@@ -24,6 +33,7 @@ export async function surfaceOf(checkout: string): Promise<string[]> {
     ...commandNames(program, 'obstandby'),
     ...configNames(checkout, 'server'),
     ...configNames(checkout, 'arbiter'),
+    ...(hasProxy(checkout) ? [...configNames(checkout, 'proxy run'), ...(await libraryNames(load))] : []),
     ...errors.flatMap(([code, { mysql }]) => [
       `error ${code}`,
       ...(mysql ? [`error ${code} mysql ${mysql.number}`] : []),
@@ -33,6 +43,20 @@ export async function surfaceOf(checkout: string): Promise<string[]> {
     ...(await httpNames(checkout)),
   ];
   return [...new Set(names)].sort();
+}
+
+const hasProxy = (checkout: string): boolean => existsSync(join(checkout, 'src/proxy'));
+
+async function libraryNames(
+  load: (path: string) => Promise<Record<string, { prototype: object }>>,
+): Promise<string[]> {
+  const classes = { Client: 'client.ts', Table: 'table.ts' };
+  const names = Object.keys(await load('client/library/entry.ts'));
+  for (const [name, file] of Object.entries(classes)) {
+    const { prototype } = (await load(`client/library/${file}`))[name];
+    names.push(...Object.getOwnPropertyNames(prototype).map(method => `${name}.${method}`));
+  }
+  return names.map(name => `library ${name}`);
 }
 
 function commandNames(command: Command, path: string): string[] {
@@ -49,7 +73,7 @@ function commandNames(command: Command, path: string): string[] {
 }
 
 function configNames(checkout: string, command: string): string[] {
-  const parameters = [join(checkout, 'bin/obstandby.js'), command, '--sample'];
+  const parameters = [join(checkout, 'bin/obstandby.js'), ...command.split(' '), '--sample'];
   const paths = (value: unknown, path: string): string[] => {
     if (Array.isArray(value)) return value.flatMap(item => paths(item, `${path}[]`));
     if (typeof value !== 'object' || value === null) return [`config ${command} ${path.slice(1)}`];
@@ -75,7 +99,12 @@ async function httpNames(checkout: string): Promise<string[]> {
   const deployment = new Deployment(checkout, directory);
   const listener = async () => ({ port: await freePort() });
   const configs = {
-    server: { sql: await listener(), peer: await listener(), log: { blockBytes: 262_144 } },
+    server: {
+      clusterName: 'surface',
+      sql: await listener(),
+      peer: await listener(),
+      log: { blockBytes: 262_144 },
+    },
     arbiter: { listen: await listener(), clusters: [{ name: 'surface', secretFile: 'secret' }] },
   };
   const names: string[] = [];
@@ -85,7 +114,18 @@ async function httpNames(checkout: string): Promise<string[]> {
       const config = { ...configs[name], dataDirectory: name, http: await listener() };
       writeFileSync(join(directory, `${name}.yaml`), stringify(config));
       await deployment.start(name, name);
-      const { url, token } = deployment.http(name);
+    }
+    const targets = new Map(['server', 'arbiter'].map(name => [name, deployment.http(name)]));
+    await deployment.api('server').call('tenant-create', { name: 't', rootPassword: password });
+    if (hasProxy(checkout)) {
+      const port = String(await freePort());
+      const init = ['proxy', 'init', '--site', 'server.yaml', '--port', '0', '--http-port', port];
+      execFileSync(process.execPath, [join(checkout, 'bin/obstandby.js'), ...init], { cwd: directory });
+      appendFileSync(join(directory, 'proxy.yaml'), 'workers: 1\n');
+      await deployment.start('proxy', 'proxy run');
+      targets.set('proxy', { url: `http://127.0.0.1:${port}`, token: '' });
+    }
+    for (const [name, { url, token }] of targets) {
       for (const route of routes) {
         const [method = '', path] = route.split(' ');
         const response = await fetch(url + path, { method, headers: { authorization: `Bearer ${token}` } });

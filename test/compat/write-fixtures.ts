@@ -1,7 +1,7 @@
 /**
  * Records what a release stores and which names it makes public. Run it once per release and commit `fixtures/VERSION`:
  *
- *     node test/compat/write-fixtures.ts CHECKOUT
+ *     node test/compat/write-fixtures.ts CHECKOUT VERSION
  *
  * CHECKOUT is the release after `npm ci`. Needs GNU tar. Existing fixtures are never overwritten.
  *
@@ -10,10 +10,13 @@
  * - `orders` began on the cluster and was switched over, so the cluster is now the standby of the single server.
  *
  * `archive.tar.gz` has a base backup and later log. Each file includes `expected.json`, the rows as the release returned them.
+ *
+ * From 0.2.0 on, the cluster also has a token, a job schedule and run, a proxy fleet, a pairing and events, and `orders` is in maximum
+ * availability. `encrypted.tar.gz` is an encrypted archive of a tenant that went idle, with its key and watermark.
  */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { stringify } from 'yaml';
@@ -23,6 +26,7 @@ import {
   clusterServers,
   Deployment,
   fixtures,
+  hasOperations,
   password,
   portOf,
   reserveFixedPorts,
@@ -30,9 +34,10 @@ import {
 } from './deployment.ts';
 import { surfaceOf } from './surface.ts';
 
-assert(process.argv[2], 'usage: node test/compat/write-fixtures.ts CHECKOUT');
-const checkout = resolve(process.argv[2]);
-const target = join(fixtures, JSON.parse(readFileSync(join(checkout, 'package.json'), 'utf8')).version);
+const [, , path, release] = process.argv;
+assert(path && release, 'usage: node test/compat/write-fixtures.ts CHECKOUT VERSION');
+const checkout = resolve(path);
+const target = join(fixtures, release);
 assert(!existsSync(target), `${target} exists already`);
 
 const scratch = mkdtempSync(join(tmpdir(), 'obstandby-fixtures-'));
@@ -42,6 +47,7 @@ try {
   await reserveFixedPorts();
   await record('sites', allServers, writeSites);
   await record('archive', ['single'], writeArchive);
+  if (hasOperations(release)) await record('encrypted', ['single'], writeEncrypted);
   writeFileSync(join(output, 'surface.txt'), `${(await surfaceOf(checkout)).join('\n')}\n`);
   cpSync(output, target, { recursive: true });
 } finally {
@@ -61,7 +67,7 @@ async function record(name: string, servers: string[], write: (sites: Deployment
     await sites.kill();
   }
   // The server that wrote the archive has stored its absolute path, and `server.json` holds a process id.
-  const omitted = name === 'archive' ? './single' : 'server.json';
+  const omitted = name === 'sites' ? 'server.json' : './single';
   const flags = ['--sort=name', '--owner=0', '--group=0', '--numeric-owner', `--exclude=${omitted}`];
   execFileSync('tar', [...flags, '-czf', join(output, `${name}.tar.gz`), '-C', directory, '.']);
 }
@@ -96,6 +102,7 @@ async function writeSites(sites: Deployment): Promise<object> {
   await change(sites, clusterServers, 'orders', 100);
   await retry(() => sites.api('single').call('switchover', { name: 'orders' }));
 
+  const records = hasOperations(release) ? await writeSiteRecords(sites) : {};
   const tenants = [
     { name: 'notes', primary: single, replicas: single },
     { name: 'stock', primary: clusterServers, replicas: clusterServers },
@@ -111,7 +118,50 @@ async function writeSites(sites: Deployment): Promise<object> {
     const after = (await api.call('tenant-show', { name })) as TenantInfo;
     assert(after.applied.checkpointLsn <= before.log.endLsn, `the last changes of ${name} were checkpointed`);
   }
-  return expected;
+  return { ...expected, ...records };
+}
+
+async function writeSiteRecords(sites: Deployment): Promise<object> {
+  const api = sites.api('cluster-1');
+  await retry(() =>
+    sites.api('single').call('tenant-protection', { name: 'orders', mode: 'maximum-availability' }),
+  );
+  const { token } = await api.call('token-create', { name: 'reader', scope: 'read' });
+  await api.call('standby-credential', { site: 'remote' });
+  await api.call('proxy-fleet-create', { fleet: 'web' });
+  await api.call('proxy-add', { fleet: 'web', proxy: 'app1' });
+  await api.call('proxy-set', { fleet: 'web', parameter: 'slowMs', value: '250' });
+  const job = { kind: 'verify', tenant: 'stock' } as const;
+  await api.call('job-schedule', { ...job, schedule: { when: '30 2 * * *', timeZone: 'Europe/Rome' } });
+  // A paused job adds no run when the fixture is opened later.
+  await api.call('job-pause', job);
+  await api.call('job-run', job);
+  return retry(async () => {
+    const records = await sites.siteRecords('cluster-1');
+    assert.equal(records.runs[0]?.state, 'succeeded');
+    return { token, records };
+  });
+}
+
+async function writeEncrypted(sites: Deployment): Promise<object> {
+  const name = 'orders';
+  const api = sites.api('single');
+  const keyFile = join(sites.directory, 'archive.key');
+  writeFileSync(keyFile, 'f1'.repeat(32), { mode: 0o600 });
+  await createTenant(sites, ['single'], name);
+  const dest = `LOCATION=file://${join(sites.directory, 'archive')}?create=true&key_file=${keyFile}`;
+  await api.call('archive-dest', { name, dest });
+  await api.call('archive-start', { name });
+  await api.call('backup', { name });
+  await change(sites, ['single'], name, 100);
+  const rows = await settledRows(sites, ['single'], name, 100);
+  // Only the watermark shows that the archive is complete up to this SCN.
+  const idleScn = await retry(async () => {
+    const { log, archive } = (await api.call('tenant-show', { name })) as TenantInfo;
+    assert(archive !== null && archive.checkpointScn > log.endScn + 5_000_000);
+    return archive.checkpointScn;
+  });
+  return { rows, idleScn };
 }
 
 async function writeArchive(sites: Deployment): Promise<object> {
