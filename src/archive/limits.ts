@@ -120,3 +120,6 @@ export const archiverNoticeMs = 5;
 export const readerRecheckMs = 5_000;
 /** Interval at which a reader polls for the next manifest. */
 export const archivePollMs = 250;
+
+/** Log that a restore reads at a time while it looks for the end of an adoption. */
+export const adoptionScanBytes = 1_048_576;

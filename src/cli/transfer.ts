@@ -13,8 +13,13 @@ import { finishExport, prepareAdoption, readArchive } from '../server/sqlite-fil
 
 type Adoption = Omit<OperationInput<'tenant-adopt'>, 'upload'>;
 
+const printWarning = (text: string): void => void process.stderr.write(`warning: ${text}\n`);
+
 /** The directory is deleted at the end, also after Ctrl-C. */
-async function inTemporaryDirectory(parent: string, use: (path: string) => Promise<void>): Promise<void> {
+async function inTemporaryDirectory<Result>(
+  parent: string,
+  use: (path: string) => Promise<Result>,
+): Promise<Result> {
   const directory = mkdtempSync(join(parent, '.obstandby-'));
   const remove = (): void => rmSync(directory, { recursive: true, force: true });
   const interrupted = (signal: NodeJS.Signals): void => {
@@ -23,26 +28,27 @@ async function inTemporaryDirectory(parent: string, use: (path: string) => Promi
   };
   process.once('SIGINT', interrupted).once('SIGTERM', interrupted);
   try {
-    await use(join(directory, 'copy.db'));
+    return await use(join(directory, 'copy.db'));
   } finally {
     process.off('SIGINT', interrupted).off('SIGTERM', interrupted);
     remove();
   }
 }
 
-/** Creates a tenant from a database or a dump. Throws OBS_ADOPT_*. */
+/** Creates a tenant from a database or a dump. Prints and returns warnings. Throws OBS_ADOPT_*. */
 export function adopt(
   api: ApiClient,
   source: string,
   { dialect, ...tenant }: Adoption & { readonly dialect: 'mysql' | 'sqlite' },
   progress: Progress,
-): Promise<void> {
+): Promise<string[]> {
   const report = (step: string, isDone: boolean, detail: string): void =>
     progress({ step, site: '', state: isDone ? 'done' : 'running', detail, ms: 0 });
   return inTemporaryDirectory(tmpdir(), async path => {
     report('copy and check', false, source);
-    await prepareAdoption(source, path, dialect);
+    const warnings = await prepareAdoption(source, path, dialect);
     report('copy and check', true, source);
+    for (const warning of warnings) printWarning(`${source}: ${warning}`);
     await using file = await open(path);
     const { size } = await file.stat();
     const upload = await api.beginUpload(size);
@@ -54,28 +60,35 @@ export function adopt(
       report('upload', sent === size, `${sent} of ${size} bytes`);
     }
     await api.call('tenant-adopt', { ...tenant, upload }, progress);
+    return warnings;
   });
 }
 
-/** Writes a tenant of a server, or of the archive at a location, to a new file. The file appears only when it is complete. */
+/** Writes a tenant of a server, or of the archive at a location, to a new file. The file appears only when it is complete. Prints and returns warnings. */
 export async function exportTenant(
   source: ApiClient | string,
   name: string,
   untilScn: number | undefined,
   to: string,
-): Promise<void> {
+): Promise<string[]> {
+  const warnings: string[] = [];
+  const warn = (text: string): void => {
+    warnings.push(text);
+    printWarning(text);
+  };
   try {
     const taken = [to, `${to}-wal`, `${to}-journal`].find(path => existsSync(path));
     if (taken !== undefined) throw new Error(`${taken} already exists`);
     await inTemporaryDirectory(dirname(to), async path => {
-      if (typeof source === 'string')
-        await readArchive(source, name, untilScn, path, text => process.stderr.write(`warning: ${text}\n`));
-      else await pipeline(await source.download(name, untilScn), createWriteStream(path, { mode: 0o600 }));
+      if (typeof source === 'string') await readArchive(source, name, untilScn, path, warn);
+      else
+        await pipeline(await source.download(name, untilScn, warn), createWriteStream(path, { mode: 0o600 }));
       finishExport(path);
       await using file = await open(path, 'r+');
       await file.sync();
       await rename(path, to);
     });
+    return warnings;
   } catch (error) {
     if (isObError(error)) throw error;
     throw new ObError('OBS_EXPORT_FAILED', { path: to, why: (error as Error).message }, error);

@@ -126,8 +126,15 @@ export class ApiClient {
   }
 
   /** A consistent copy of a tenant's database file. */
-  async download(name: string, untilScn: number | undefined): Promise<ReadableStream<Uint8Array>> {
-    return (await this.#post('/api/v1/files/export', { name, untilScn })).body as ReadableStream<Uint8Array>;
+  async download(
+    name: string,
+    untilScn: number | undefined,
+    warn: (text: string) => void,
+  ): Promise<ReadableStream<Uint8Array>> {
+    const { headers, body } = await this.#post('/api/v1/files/export', { name, untilScn });
+    const warning = headers.get('obstandby-warning');
+    if (warning !== null) warn(warning);
+    return body as ReadableStream<Uint8Array>;
   }
 
   async metrics(): Promise<string> {

@@ -1,5 +1,4 @@
 /** The HTTP routes that carry database files: uploads for `tenant-adopt`, and exports. They need a token with the scope `operate`. */
-import type { FileHandle } from 'node:fs/promises';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { Caller } from '../api/event-types.ts';
@@ -7,12 +6,13 @@ import { exportRequest, newUpload } from '../api/file-requests.ts';
 import { ObError } from '../base/errors.ts';
 import { uploadChunkBytesMax } from '../base/limits.ts';
 import { type Scn, scn } from '../base/scalars.ts';
+import type { ExportedFile } from '../replica/transfer/export.ts';
 import type { Staging } from '../replica/transfer/staging.ts';
 import type { HttpAccess } from './http-access.ts';
 
 export interface Transfers {
   readonly staging: Staging;
-  openExport(tenant: string, until: Scn | null, caller: Caller): Promise<FileHandle>;
+  openExport(tenant: string, until: Scn | null, caller: Caller): Promise<ExportedFile>;
 }
 
 const chunkPlace = z.object({ id: z.string(), offset: z.coerce.number().int().min(0) });
@@ -57,8 +57,13 @@ export function addTransferRoutes(
       name: access.check(request, 'token').token.name,
       from: request.ip,
     } as const;
-    const file = await transfers().openExport(name, untilScn === undefined ? null : scn(untilScn), caller);
+    const { file, warning } = await transfers().openExport(
+      name,
+      untilScn === undefined ? null : scn(untilScn),
+      caller,
+    );
     const { size } = await file.stat();
+    if (warning !== null) void reply.header('obstandby-warning', warning);
     return reply.type('application/vnd.sqlite3').header('content-length', size).send(file.createReadStream());
   });
 }

@@ -10,6 +10,8 @@ export const leaderPollMs = 2_000;
 export const leaderPollRetryMs = 100;
 /** A follower that is being read asks its leader for the closed SCN at most this often. */
 export const closedScnRefreshMs = 400;
+/** An export waits this long for its replica to become current, and then warns of its age. */
+export const exportCatchUpMs = 3_000;
 /** How long the metrics wait for the closed SCNs of other servers. */
 export const followerScnsWaitMs = 500;
 /** Interval at which the last contacts of quiet standbys are saved: at least this, and longer with many tenants. */

@@ -5,7 +5,7 @@
 import { mkdirSync } from 'node:fs';
 import type { Progress } from '../api/tenant-types.ts';
 import { readBackupFile } from '../archive/backup/base-backup.ts';
-import { restoreBase } from '../archive/backup/restore-base.ts';
+import { type FirstState, restoreBase } from '../archive/backup/restore-base.ts';
 import { ArchiveReader } from '../archive/restore-reader.ts';
 import { parseStoreLocation } from '../archive/store/location.ts';
 import { must } from '../base/assert.ts';
@@ -154,14 +154,16 @@ export async function createFromArchive(
     // A restored copy that is opened is another tenant: under the old identity it would fence the one it came from.
     const incarnation = bound.kind === 'whole' ? head.tenant.incarnation : random.uuid();
     const paths = makeDirectories(host, tenant);
+    let first: FirstState = { lsn: lsn(0), pageBytes: null };
     const backup = await restoreBase({
       store,
       reader,
       head,
       until,
-      restore: async base => {
+      restore: async (base, state) => {
+        first = state;
         await host.disk.remove(`${paths.databaseFile}.part`);
-        const logEnd = bound.kind === 'whole' ? (base?.minimum.lsn ?? 0) : reader.lsnBefore(until);
+        const logEnd = bound.kind === 'whole' ? first.lsn : reader.lsnBefore(until);
         await mustHaveSpace(host, tenant.name, base?.fileBytes ?? 0, logEnd - (base?.start.lsn ?? 0));
         if (base !== null) await restoreFile(host, store, { ...base, incarnation }, paths, course);
       },
@@ -188,20 +190,23 @@ export async function createFromArchive(
     const source = new StandbyArchiveSource({ reader, store, clock });
     // In an idle period that lasts to the end of the archive, no later entry shows that the bound is reached.
     const isIdleAtBound = until !== null && until > (head.end?.scn ?? 0);
-    const target = bound.kind === 'end' || isIdleAtBound ? (head.end ?? start) : (backup?.minimum ?? start);
+    const end = head.end ?? start;
     await pullTo(
       host,
       tenant,
       log,
       source,
-      { lsn: target.lsn, until: isIdleAtBound ? target.scn : until },
+      {
+        lsn: bound.kind === 'end' || isIdleAtBound ? end.lsn : first.lsn,
+        until: isIdleAtBound ? end.scn : until,
+      },
       course,
     );
     // A failover may have cut the history of the backup off since it was chosen.
     if (backup !== null) await reader.confirm(backup.minimum);
     return {
       incarnation,
-      pageBytes: backup?.pageBytes ?? host.settings.pageBytes,
+      pageBytes: first.pageBytes ?? host.settings.pageBytes,
       epoch: roleEpoch(Math.max(1, head.epoch)),
       openings: openingsOf(head),
       log,

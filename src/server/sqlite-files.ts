@@ -2,32 +2,20 @@
  * The work on SQLite files that adoption and export do in the command's own process: a checked copy of a user's database or
  * dump, and the removal of the server's tables from an exported one. Must never write to a source.
  */
-import { closeSync, openSync, readdirSync, readSync, statSync } from 'node:fs';
+import { readdirSync, statSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import Database from 'better-sqlite3';
 import { openObjectStore } from '../archive/store/open.ts';
 import { parseStoreLocation } from '../archive/store/location.ts';
-import { ObError } from '../base/errors.ts';
+import { isObError, ObError } from '../base/errors.ts';
 import { scn } from '../base/scalars.ts';
 import { nodeClock as clock } from '../platform/clock.ts';
 import { nodeRandom as random } from '../platform/random.ts';
 import { copyArchive } from '../replica/transfer/database-copy.ts';
 import { type DialectName, storeDialectSql } from '../sql/native/tenant-dialect.ts';
 import { loadDump, requoteStrings } from './sqlite-dump.ts';
-
-/** Copies the whole source in one step, and so in one read transaction: a commit between two steps would restart the copy. */
-const allPages = 0x7f_ff_ff_ff;
-
-function hasSqliteHeader(path: string): boolean {
-  const fd = openSync(path, 'r');
-  try {
-    const header = Buffer.alloc(16);
-    readSync(fd, header);
-    return header.toString('latin1') === 'SQLite format 3\0';
-  } finally {
-    closeSync(fd);
-  }
-}
+import { checkSchema } from './sqlite-schema-check.ts';
+import { copySource, headerOf } from './sqlite-source.ts';
 
 /** The files of a directory that are databases by their content or their extension. */
 export const databasesIn = (directory: string): string[] =>
@@ -35,36 +23,32 @@ export const databasesIn = (directory: string): string[] =>
     .sort()
     .map(name => join(directory, name))
     .filter(path => statSync(path, { throwIfNoEntry: false })?.isFile() === true)
-    .filter(path => /\.(db3?|sqlite3?|sql)$/i.test(path) || hasSqliteHeader(path));
+    .filter(path => /\.(db3?|sqlite3?|sql)$/i.test(path) || headerOf(path) !== null);
 
-/** Writes a consistent, checked copy of a database or dump to `path`, ready for upload. Throws OBS_ADOPT_SOURCE. */
-export async function prepareAdoption(source: string, path: string, dialect: DialectName): Promise<void> {
+/** Writes a consistent, checked copy of a database or dump to `path`, ready for upload. Returns warnings. Throws OBS_ADOPT_*. */
+export async function prepareAdoption(source: string, path: string, dialect: DialectName): Promise<string[]> {
   try {
-    if (hasSqliteHeader(source) || statSync(source).size === 0) await backUp(source, path);
+    if (headerOf(source) !== null || statSync(source).size === 0) await copySource(source, path);
     else await loadDump(source, path);
-    withDatabase(path, database => {
-      mustBeIntact(database);
+    // `requoteStrings` would not notice that the file is shorter than its header says.
+    withDatabase(path, database => database.exec('SELECT count(*) FROM sqlite_schema'));
+    requoteStrings(path);
+    const { warnings, bytes } = withDatabase(path, database => {
       // A tenant's own file brings its users with it; the new tenant gets its own.
       dropServerTables(database);
+      const found = checkSchema(database, source);
+      mustBeIntact(database);
       for (const sql of storeDialectSql(dialect)) database.exec(sql);
       database.pragma('journal_mode = WAL');
+      const size = database.prepare('SELECT page_count * page_size FROM pragma_page_count, pragma_page_size');
+      return { warnings: found, bytes: size.pluck().get() as number };
     });
-    requoteStrings(path);
+    // An application may grow its file in chunks, beyond the last page.
+    truncateSync(path, bytes);
+    return warnings;
   } catch (error) {
+    if (isObError(error)) throw error;
     throw new ObError('OBS_ADOPT_SOURCE', { path: source, why: (error as Error).message }, error);
-  }
-}
-
-async function backUp(source: string, path: string): Promise<void> {
-  const database = new Database(source, { readonly: true, fileMustExist: true });
-  try {
-    // Waits for a writer's lock, and reports a truncated file.
-    database.exec('BEGIN; SELECT count(*) FROM sqlite_schema');
-    const pageBytes = database.pragma('page_size', { simple: true }) as number;
-    if (statSync(source).size % pageBytes !== 0) throw new Error('the file is truncated');
-    await database.backup(path, { progress: () => allPages });
-  } finally {
-    database.close();
   }
 }
 
@@ -105,11 +89,11 @@ export async function readArchive(
   }
 }
 
-function withDatabase(path: string, use: (database: Database.Database) => void): void {
+function withDatabase<Result>(path: string, use: (database: Database.Database) => Result): Result {
   const database = new Database(path);
   try {
     database.pragma('synchronous = OFF');
-    use(database);
+    return use(database);
   } finally {
     database.close();
   }

@@ -1,4 +1,5 @@
 /** SQLite files go into a cluster, reach a standby and an archive, and come out with the same content. */
+import { execFileSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import Database from 'better-sqlite3';
@@ -10,6 +11,7 @@ import { LocalProxy } from '../../src/lab/local-proxy.ts';
 import type { LocalSite } from '../../src/lab/local-site.ts';
 import { obstandby } from '../support/command.ts';
 import { atEnd, connect, endAll, password, startSite, temporaryDirectory } from '../support/lone-site.ts';
+import { isPresent } from '../support/requirement.ts';
 import { contentOf, sampleSchema } from '../support/sqlite-sample.ts';
 
 const directory = temporaryDirectory();
@@ -63,7 +65,11 @@ test('a cluster adopts a file, which survives a switchover and comes out of the 
   source.exec('CREATE TABLE big AS SELECT randomblob(5000000) AS bytes');
   await adoptAt(cluster.servers[2] as LocalSite, name, source.name);
   const before = contentOf(source.name);
-  for (const server of cluster.servers) await expect.poll(() => exported(server, name)).toEqual(before);
+  for (const server of cluster.servers) {
+    const path = newPath();
+    await expect.poll(() => exported(server, name)).toEqual(before);
+    expect(await exportTenant(server.api, name, undefined, path)).toEqual([]);
+  }
 
   const proxy = new LocalProxy(directory, { workers: 1 });
   atEnd(() => proxy.kill());
@@ -101,7 +107,68 @@ test('a cluster adopts a file, which survives a switchover and comes out of the 
   await (await connect(site, name)).query(write);
   source.exec(write);
   expect(await exported(site, name)).toEqual(contentOf(source.name));
+
+  const [survivor, ...others] = cluster.servers as [LocalSite, ...LocalSite[]];
+  expect(await exportTenant(survivor.api, name, undefined, newPath())).toEqual([]);
+  await Promise.all(others.map(server => server.kill()));
+  await expect
+    .poll(() => exportTenant(survivor.api, name, undefined, newPath()))
+    .toEqual([expect.stringMatching(/cut off, so the export may be \d+ s old/)]);
 });
+
+test('a restore inside an adoption is refused, and the first state that it offers is complete', async () => {
+  const name = 'early';
+  const source = sample('PRAGMA page_size = 1024');
+  source.exec('CREATE TABLE big AS SELECT randomblob(5000000) AS bytes');
+  await adoptAt(site, name, source.name);
+  const from = `file://${join(directory, name)}`;
+  await site.api.call('archive-dest', { name, dest: `LOCATION=${from}?create=true` });
+  await site.api.call('archive-start', { name });
+  await expect.poll(() => exported(from, name)).toEqual(contentOf(source.name));
+  const offeredAfter = (untilScn: number): Promise<number> =>
+    site.api.call('restore', { name: 'first', from, untilScn }).then(
+      () => untilScn,
+      (error: Error) => Number(/\(SCN (\d+) to/.exec(error.message)?.[1]),
+    );
+  const first = await offeredAfter(1);
+  await expect(exported(from, name, first - 1)).rejects.toMatchObject({ code: 'OBS_ARCHIVE_NOT_ENOUGH_LOG' });
+  expect(await offeredAfter(first - 1)).toBe(first);
+  await site.api.call('restore', { name: 'first', from, untilScn: first });
+  expect(await exported(site, 'first')).toEqual(contentOf(source.name));
+  await (await connect(site, 'first')).query('SELECT 1');
+});
+
+test.skipIf(!isPresent('mysql command line', ['mysql', 'mysqldump']))(
+  'an adopted tenant is dumped and reloaded',
+  async () => {
+    const source = sample().exec(String.raw`
+    CREATE VIRTUAL TABLE external USING fts5(body, content = note, content_rowid = id);
+    CREATE VIRTUAL TABLE implicit USING fts4(content=note);
+    INSERT INTO external (external) VALUES ('rebuild'); INSERT INTO implicit (implicit) VALUES ('rebuild');
+    CREATE VIRTUAL TABLE 'old' USING fts3; INSERT INTO old (docid, content) VALUES (5, 'word');
+    CREATE VIRTUAL TABLE terms USING fts5vocab(external, row);
+    CREATE TABLE box_data (k TEXT PRIMARY KEY, n INTEGER, v VARCHAR(1), b BLOB);
+    INSERT INTO box_data VALUES (NULL, 9000000000, 'back\slash\', x'00ff27');
+    CREATE VIEW own AS SELECT [n] / 7 FROM box_data WHERE v NOTNULL AND v GLOB 'b*'`);
+    await adoptAt(site, 'dumped', source.name);
+    await site.api.call('tenant-create', { name: 'reloaded', rootPassword: password });
+    const run = (program: string, tenant: string, input: Buffer | string = ''): Buffer =>
+      execFileSync(program, ['-h127.0.0.1', `-P${site.sqlPort}`, `-uroot@${tenant}`, tenant], {
+        env: { ...process.env, MYSQL_PWD: password },
+        input,
+      });
+    const state = `SET ob_sql_dialect = 'sqlite'; SELECT table_name FROM information_schema.tables ORDER BY 1;
+    SELECT rowid FROM external('here');
+    SELECT docid FROM implicit WHERE implicit MATCH 'here'; SELECT docid FROM old WHERE old MATCH 'word';
+    SELECT * FROM terms; SELECT * FROM box; SELECT k, n, v, hex(b) FROM box_data; SELECT * FROM own`;
+    const [before, dump] = [String(run('mysql', 'dumped', state)), run('mysqldump', 'dumped')];
+    expect(before).toContain('00FF27');
+    for (const tenant of ['reloaded', 'dumped']) {
+      run('mysql', tenant, dump);
+      expect(String(run('mysql', tenant, state))).toBe(before);
+    }
+  },
+);
 
 test('the native dialect has transactional DDL and the usual guards, and can be switched', async () => {
   await adoptAt(site, 'native', sample().name);
@@ -135,9 +202,10 @@ test('the commands adopt a directory, run SQL and export, and a bad file leaves 
     },
   });
   expect((await site.api.call('tenant-list', {})).map(({ name }) => name)).not.toContain('cut');
-  expect((await obstandby(site, 'sql', 'good', '-e', 'SELECT count(*) FROM note')).body['rows']).toEqual([
-    [2],
-  ]);
+  expect((await obstandby(site, 'sql', 'good', '-e', 'SELECT count(*) FROM note')).body).toEqual({
+    columns: ['count(*)'],
+    rows: [[2]],
+  });
   const to = join(folder, 'out.db');
   expect((await obstandby(site, 'tenant', 'export', 'good', '--to', to)).exitCode).toBe(0);
   expect((await obstandby(site, 'tenant', 'export', 'good', '--to', to)).body.error?.code).toBe(

@@ -274,17 +274,20 @@ export async function chooseBackup(
     const to = range.end?.scn ?? null;
     const dest = store.name;
     if (from === null || to === null) throw new ObError('OBS_ARCHIVE_NO_BACKUP', { dest });
-    throw new ObError('OBS_ARCHIVE_NOT_ENOUGH_LOG', {
-      dest,
-      until: until ?? 'the end',
-      from,
-      to,
-      untilTime: momentText(until ?? to),
-      fromTime: momentText(from),
-      toTime: momentText(to),
-    });
+    throw outsideRange(dest, until, from, to);
   }
 }
+
+export const outsideRange = (dest: string, until: Scn | null, from: Scn, to: Scn): ObError =>
+  new ObError('OBS_ARCHIVE_NOT_ENOUGH_LOG', {
+    dest,
+    until: until ?? 'the end',
+    from,
+    to,
+    untilTime: momentText(until ?? to),
+    fromTime: momentText(from),
+    toTime: momentText(to),
+  });
 
 /** Whether the archive's history goes through there. */
 export async function isArchived(reader: ArchiveReader, position: LogPosition): Promise<boolean> {

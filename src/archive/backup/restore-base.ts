@@ -1,11 +1,22 @@
 /** Finds the base of a restore: the newest backup that can be read whole, or none if the log is complete from its first byte. */
-import { isObError, type ObError } from '../../base/errors.ts';
-import type { Scn } from '../../base/scalars.ts';
+import { isObError, ObError } from '../../base/errors.ts';
+import { type Lsn, lsn, type Scn, scn } from '../../base/scalars.ts';
 import type { BackupRecord } from '../../codec/backup.ts';
+import { isProblem } from '../../codec/clog.ts';
+import { EntryAssembler } from '../../codec/entry-assembler.ts';
+import { decodeRedo } from '../../codec/redo.ts';
 import type { ObjectStore } from '../../platform/object-store.ts';
 import type { ArchiveHead } from '../chain/archive-head.ts';
-import { chooseBackup, listBaseBackups } from './base-backup.ts';
+import { chooseBackup, listBaseBackups, outsideRange } from './base-backup.ts';
+import { adoptionScanBytes } from '../limits.ts';
 import type { ArchiveReader } from '../restore-reader.ts';
+
+/** The earliest complete database that a base leads to. */
+export interface FirstState {
+  readonly lsn: Lsn;
+  /** null while the log has no commit */
+  readonly pageBytes: number | null;
+}
 
 export interface RestoreBaseOptions {
   readonly store: ObjectStore;
@@ -13,7 +24,7 @@ export interface RestoreBaseOptions {
   readonly head: ArchiveHead;
   readonly until: Scn | null;
   /** copies the backup's file; null: the restore starts from an empty database. Called again after damage. */
-  readonly restore: (backup: BackupRecord | null) => Promise<void>;
+  readonly restore: (backup: BackupRecord | null, first: FirstState) => Promise<void>;
   readonly onDamaged: (backupId: string, error: ObError) => void;
 }
 
@@ -27,11 +38,19 @@ export async function restoreBase(options: RestoreBaseOptions): Promise<BackupRe
   };
   let backups = await listBaseBackups(store, head.tenant.incarnation, skip);
   for (;;) {
-    const backup = await chooseBackup(store, reader, head, until, backups).catch((error: unknown) => {
+    const backup = await chooseBackup(store, reader, head, until, backups).catch(async (error: unknown) => {
+      // The range in that error must not begin inside an adoption.
+      if (isObError(error, 'OBS_ARCHIVE_NOT_ENOUGH_LOG') && head.begin?.lsn === 0)
+        await firstStateOfLog(options);
       throw isObError(error, 'OBS_ARCHIVE_NO_BACKUP') ? (damage[0] ?? error) : error;
     });
     try {
-      await options.restore(backup);
+      await options.restore(
+        backup,
+        backup === null
+          ? await firstStateOfLog(options)
+          : { lsn: backup.minimum.lsn, pageBytes: backup.pageBytes },
+      );
       return backup;
     } catch (error) {
       if (backup === null || !isObError(error) || error.kind !== 'corrupt') throw error;
@@ -39,4 +58,30 @@ export async function restoreBase(options: RestoreBaseOptions): Promise<BackupRe
       backups = backups.filter(other => other !== backup);
     }
   }
+}
+
+/**
+ * An adoption logs the file's pages in records that count no transaction, and then commits the tenant's users. Throws if the
+ * restore would stop before that commit. Any other tenant is complete from the start of its log.
+ */
+async function firstStateOfLog({ store, reader, head, until }: RestoreBaseOptions): Promise<FirstState> {
+  const assembler = new EntryAssembler({ lsn: lsn(0), scn: scn(0), checksum: 0 });
+  let isAdopted = false;
+  while (assembler.position.lsn < (head.end?.lsn ?? 0)) {
+    const chunk = await reader.read(assembler.position, adoptionScanBytes);
+    if (chunk === undefined) break;
+    const entries = assembler.push(chunk.bytes);
+    if (isProblem(entries))
+      throw new ObError('OBS_ARCHIVE_CORRUPT', { dest: store.name, key: 'log', why: entries.what });
+    for (const entry of entries.filter(({ kind }) => kind === 'redo')) {
+      const redo = decodeRedo(entry.body);
+      const pageBytes = redo.kind === 'redo' ? redo.pageBytes : null;
+      if (redo.kind === 'redo' && redo.transactions === 0) isAdopted = true;
+      else if (!isAdopted) return { lsn: lsn(0), pageBytes };
+      else if (until === null || until >= entry.scn) return { lsn: entry.endLsn, pageBytes };
+      else throw outsideRange(store.name, until, entry.scn, head.checkpointScn);
+    }
+  }
+  if (isAdopted) throw new ObError('OBS_ARCHIVE_INSIDE_ADOPTION', { dest: store.name });
+  return { lsn: lsn(0), pageBytes: null };
 }

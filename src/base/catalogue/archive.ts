@@ -162,6 +162,11 @@ export const archiveErrors = {
     message: 'nothing was purged, because base backup {backup} would be the oldest one and is damaged: {why}',
     hint: 'Check the storage, and take a new backup: obstandby backup TENANT. Purging works again once an intact backup predates the window.',
   },
+  OBS_ARCHIVE_INSIDE_ADOPTION: {
+    kind: 'invalid',
+    message: 'archive {dest} ends inside the adoption of its tenant, so it has only a part of the database',
+    hint: 'Wait until obstandby archive status shows that the archive has caught up. If the tenant is lost, adopt its file again.',
+  },
   OBS_ARCHIVE_NOT_ENOUGH_LOG: {
     kind: 'invalid',
     message:

@@ -8,6 +8,7 @@ import {
   splitSource,
   storedTable,
 } from '../../base/stored-schema.ts';
+import { storesRows, virtualTableOf } from '../../base/virtual-table.ts';
 import type { FunctionTable } from './definition.ts';
 
 /** A query asks for the columns of one table in a row. */
@@ -37,6 +38,13 @@ export const schemaFunctions: FunctionTable = {
       JSON.stringify(tableOf(String(name), String(sql)).columns[String(column)] ?? {}),
   },
   declared_trigger: { scalar: (name, sql) => JSON.stringify(triggerOf(String(name), String(sql))) },
+  // mysqldump writes no rows for a FEDERATED table.
+  table_engine: {
+    scalar: sql => {
+      const virtual = virtualTableOf(String(sql));
+      return virtual === null || storesRows(virtual) ? 'InnoDB' : 'FEDERATED';
+    },
+  },
   declared_text: {
     scalar: stored => {
       const { text, sql } = splitSource(String(stored ?? ''));

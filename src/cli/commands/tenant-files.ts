@@ -37,18 +37,20 @@ export async function adoptFiles(
   const { databasesIn } = await import('../../server/sqlite-files.ts');
   const rootPassword = passwordFrom(options) ?? '';
   const existing = new Set((await api.call('tenant-list', {})).map(({ name }) => name));
+  const warnings: string[] = [];
   const adoptOne = async (name: string, path: string): Promise<string> => {
     if (existing.has(name) && options.ifNotExists === true) return `Tenant ${name} already exists`;
     if (existing.has(name)) throw new ObError('OBS_SERVER_TENANT_EXISTS', { tenant: name });
     const tenant = { name, rootPassword, dialect: options.dialect ?? 'sqlite', ...placementOf(options) };
-    await adopt(api, path, tenant, report => output.progress(report));
+    const found = await adopt(api, path, tenant, report => output.progress(report));
+    warnings.push(...found.map(warning => `${path}: ${warning}`));
     return `Tenant ${name} is ready. To connect: obstandby sql ${name}`;
   };
   if (rootPassword === '')
     output.note('root gets no password, so anyone who can reach the SQL port can log in.');
   if (statSync(source, { throwIfNoEntry: false })?.isDirectory() !== true) {
     const tenant = given ?? nameOf(source);
-    output.result({ ok: true, tenant }, await adoptOne(tenant, source));
+    output.result({ ok: true, tenant, warnings }, await adoptOne(tenant, source));
     return exitCodes.done;
   }
   const paths = databasesIn(source);
@@ -64,7 +66,7 @@ export async function adoptFiles(
     }
   }
   const ok = tenants.every(each => each.ok);
-  output.result({ ok, tenants }, tenants.map(({ detail }) => detail).join('\n'));
+  output.result({ ok, tenants, warnings }, tenants.map(({ detail }) => detail).join('\n'));
   if (ok) return exitCodes.done;
   return tenants.some(each => each.ok) ? exitCodes.incomplete : exitCodes.failed;
 }
@@ -85,10 +87,15 @@ export function addExport(tenant: Command): void {
       runLocal(options, async output => {
         const { exportTenant } = await import('../transfer.ts');
         const { to: file } = options;
-        await exportTenant(options.from ?? connectTarget(options), name, untilScnOf(options), file);
+        const warnings = await exportTenant(
+          options.from ?? connectTarget(options),
+          name,
+          untilScnOf(options),
+          file,
+        );
         const bytes = statSync(file).size;
         output.result(
-          { ok: true, tenant: name, file, bytes },
+          { ok: true, tenant: name, file, bytes, warnings },
           `Exported ${name} to ${file} (${bytes} bytes)`,
         );
         return exitCodes.done;

@@ -1,23 +1,50 @@
 /** Copies a tenant of this server for `tenant export`: from its replica, or for a past time from its archive. */
 import { type FileHandle, open, rm } from 'node:fs/promises';
 import { ObError } from '../../base/errors.ts';
+import { admitPollMs } from '../../base/limits.ts';
+import { momentText } from '../../base/moment.ts';
 import type { Scn } from '../../base/scalars.ts';
+import { sleep } from '../../platform/clock.ts';
 import { codeOf } from '../../platform/disk.ts';
 import type { TenantHost } from '../host.ts';
 import { openHostStore } from '../host-store.ts';
+import { exportCatchUpMs } from '../limits.ts';
 import type { UserTenant } from '../user-tenant.ts';
 import { copyApplied, copyArchive } from './database-copy.ts';
 import type { Staging } from './staging.ts';
 
-/** The file is already unlinked when this resolves, so closing it frees its space. */
-export function openExport(
+export interface ExportedFile {
+  /** already unlinked, so closing it frees its space */
+  readonly file: FileHandle;
+  readonly warning: string | null;
+}
+
+export async function openExport(
   host: TenantHost,
   staging: Staging,
   tenant: UserTenant,
   until: Scn | null,
-): Promise<FileHandle> {
+): Promise<ExportedFile> {
   const { databasePages, pageBytes } = tenant.engine.state();
-  return staging.withExportPath(databasePages * pageBytes, path => openCopy(host, tenant, until, path));
+  return staging.withExportPath(databasePages * pageBytes, async path => ({
+    warning: until === null ? await catchUp(host, tenant) : null,
+    file: await openCopy(host, tenant, until, path),
+  }));
+}
+
+/** Waits until the replica shows every commit from before the call. Returns a warning if it does not in time. */
+async function catchUp({ clock }: TenantHost, { replica }: UserTenant): Promise<string | null> {
+  const [asOf, deadline] = [clock.wall(), clock.now() + exportCatchUpMs];
+  for (;;) {
+    const readable = replica.scns.probe();
+    if (readable >= asOf || (replica.engine.leads && replica.log.holdsLease())) return null;
+    if (clock.now() >= deadline) {
+      const age = `${Math.round((clock.wall() - readable) / 1_000_000)} s old`;
+      return `this replica is behind or cut off, so the export may be ${age}: it may lack commits after ${momentText(readable)}`;
+    }
+    replica.apply.hurry();
+    await sleep(clock, admitPollMs);
+  }
 }
 
 async function openCopy(
@@ -27,11 +54,7 @@ async function openCopy(
   path: string,
 ): Promise<FileHandle> {
   try {
-    if (until === null) {
-      // A follower of a primary first catches up, so that the copy has every acknowledged commit.
-      await tenant.replica.admit()?.catch(() => {});
-      await copyApplied(tenant, { path });
-    } else await copyPast(host, tenant, until, path);
+    await (until === null ? copyApplied(tenant, { path }) : copyPast(host, tenant, until, path));
     return await open(path);
   } catch (error) {
     const why = error instanceof ObError ? undefined : codeOf(error);

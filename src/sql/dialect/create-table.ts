@@ -4,12 +4,7 @@
  * CURRENT_TIMESTAMP is implemented with triggers. Table options other than COLLATE, COMMENT and AUTO_INCREMENT are ignored.
  */
 import { ObError } from '../../base/errors.ts';
-import {
-  type Declaration,
-  declarationComment,
-  freeConstraintName,
-  unquoted,
-} from '../../base/stored-schema.ts';
+import { type Declaration, declarationComment, freeConstraintName } from '../../base/stored-schema.ts';
 import { valueType } from '../../builtins/values/value-type.ts';
 import type { TableShape } from '../plan.ts';
 import { shapeOrThrow } from './alter-table.ts';
@@ -27,7 +22,7 @@ import {
 import { quoteName, quoteText } from './fragment.ts';
 import { createKeySql, indexName, type KeyDefinition } from './indexes.ts';
 import { type ShapeLookup, TableNeeded } from './insert.ts';
-import { definitionAt, nativeStatements } from './native-definitions.ts';
+import { definitionAt, mustCreate, nativeStatements } from './native-definitions.ts';
 import { collationOf } from './rewriter.ts';
 import { knownShape } from './shape-lookup.ts';
 import type { StatementText } from './statement-text.ts';
@@ -223,11 +218,7 @@ function nativeTable(
   statements: readonly string[],
   known: TableShape | null,
 ): readonly string[] {
-  const stored = /^CREATE TABLE\s+("(?:[^"]|"")*"|'[^']*'|`[^`]*`|\[[^\]]*\]|[^\s(]+)/i.exec(
-    statements[0] ?? '',
-  )?.[1];
-  if (unquoted(stored).toLowerCase() !== table.toLowerCase())
-    throw new ObError('OBS_SQL_NOT_SUPPORTED', { what: 'the SQLITE_DEFINITION of another table' });
+  mustCreate('TABLE', table, statements[0]);
   if (known !== null) return [];
   const last = nextIdOption(cursor);
   return last === undefined ? statements : [...statements, newSequenceSql(table, last)];

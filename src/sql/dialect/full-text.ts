@@ -1,9 +1,14 @@
 /**
- * Validates the definition of an FTS5 table, the only kind of virtual table that a client may create. Must never accept a
- * table that a dump would lose.
+ * Virtual tables in the MySQL dialect. A client may declare an FTS5 table that a dump keeps whole. Any other kind comes from the
+ * SQLite dialect or an adopted file, and passes through a dump as its SQLITE_DEFINITION.
  */
 import { ObError } from '../../base/errors.ts';
+import { definitionClause } from '../../base/stored-schema.ts';
+import { virtualTableOf } from '../../base/virtual-table.ts';
+import type { TableShape } from '../plan.ts';
 import { quoteName, quoteText } from './fragment.ts';
+import { definitionAt, mustCreate, nativeStatements } from './native-definitions.ts';
+import { mysqlName } from './portable-text.ts';
 import { TokenCursor } from './token-cursor.ts';
 
 /**
@@ -18,6 +23,11 @@ export function rewriteCreateFullText(cursor: TokenCursor): string {
   cursor.expect('create', 'virtual', 'table');
   const ifNotExists = cursor.take('if', 'not', 'exists');
   const { name } = cursor.qualifiedName();
+  if (definitionAt(statement, cursor.at) === cursor.at && !cursor.done) {
+    const [sql = '', ...more] = nativeStatements(statement, cursor.at, /^virtual$/);
+    for (const each of [sql, ...more]) mustCreate('VIRTUAL TABLE', name, each);
+    return ifNotExists ? sql.replace('TABLE', 'TABLE IF NOT EXISTS') : sql;
+  }
   cursor.expect('using');
   if (cursor.name().toLowerCase() !== 'fts5')
     throw new ObError('OBS_SQL_NOT_SUPPORTED', { what: 'virtual table modules other than fts5' });
@@ -26,6 +36,20 @@ export function rewriteCreateFullText(cursor: TokenCursor): string {
     .map(([from, to]) => columnOrOption(new TokenCursor(statement, from, to)));
   cursor.expectEnd();
   return `CREATE VIRTUAL TABLE ${ifNotExists ? 'IF NOT EXISTS ' : ''}${quoteName(name)} USING fts5(${parts.join(', ')})`;
+}
+
+/** What SHOW CREATE TABLE returns for a virtual table that this dialect cannot declare; null for one that it can. */
+export function nativeVirtualTable({ name, sql, columns }: TableShape): string | null {
+  const table = virtualTableOf(sql);
+  if (table === null) return null;
+  const isPlain = [...table.options.keys()].every(key => options.has(key)) && !/^[^(]*'|\[/.test(sql);
+  if (table.module === 'fts5' && isPlain) return null;
+  let list = sql.slice(table.head.length);
+  // FTS4 would take the columns from the content table, which a dump may create later.
+  if (table.columns.length === 0 && table.options.has('content'))
+    list = `(${columns.map(column => quoteName(column.name)).join(', ')}, ${list.slice(1)}`;
+  const definition = `CREATE VIRTUAL TABLE ${quoteName(name)} USING ${table.module}${list}`;
+  return `CREATE VIRTUAL TABLE ${mysqlName(name)} ${definitionClause([definition])}`;
 }
 
 function columnOrOption(cursor: TokenCursor): string {

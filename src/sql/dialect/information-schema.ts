@@ -29,6 +29,7 @@ const computed = ofColumn('defaultExpression');
 const foreignKeyName = `(${ofTable('foreignKeys')} ->> ('$[#-' || (f.id + 1) || '].name'))`;
 const checks = `${objects} AS t, json_each(${ofTable('checks')}) AS k`;
 export const tableCollation: string = `coalesce(${ofTable('collation')}, 'utf8mb4_bin')`;
+export const tableEngine: string = `CASE t.type WHEN 'table' THEN ${functionPrefix}table_engine(t.sql) END`;
 export const tableComment: string = `CASE t.type WHEN 'view' THEN 'VIEW' ELSE coalesce(${ofTable('comment')}, '') END`;
 
 /** A generated id is SQLite's primary key, so a declared key of other columns is this index. */
@@ -95,7 +96,7 @@ const tables: ReadonlyMap<string, Fragment> = new Map<string, Fragment>([
   ],
   [
     'tables',
-    sql`(SELECT 'def' AS TABLE_CATALOG, ${schema} AS TABLE_SCHEMA, t.name AS TABLE_NAME, CASE t.type WHEN 'view' THEN 'VIEW' ELSE 'BASE TABLE' END AS TABLE_TYPE, CASE t.type WHEN 'table' THEN 'InnoDB' END AS ENGINE, 10 AS VERSION, 'Dynamic' AS ROW_FORMAT, 0 AS TABLE_ROWS, 0 AS AVG_ROW_LENGTH, 0 AS DATA_LENGTH, 0 AS MAX_DATA_LENGTH, 0 AS INDEX_LENGTH, 0 AS DATA_FREE, NULL AS AUTO_INCREMENT, NULL AS CREATE_TIME, NULL AS UPDATE_TIME, NULL AS CHECK_TIME, ${tableCollation} AS TABLE_COLLATION, NULL AS CHECKSUM, '' AS CREATE_OPTIONS, ${tableComment} AS TABLE_COMMENT FROM ${objects} AS t)`,
+    sql`(SELECT 'def' AS TABLE_CATALOG, ${schema} AS TABLE_SCHEMA, t.name AS TABLE_NAME, CASE t.type WHEN 'view' THEN 'VIEW' ELSE 'BASE TABLE' END AS TABLE_TYPE, ${tableEngine} AS ENGINE, 10 AS VERSION, 'Dynamic' AS ROW_FORMAT, 0 AS TABLE_ROWS, 0 AS AVG_ROW_LENGTH, 0 AS DATA_LENGTH, 0 AS MAX_DATA_LENGTH, 0 AS INDEX_LENGTH, 0 AS DATA_FREE, NULL AS AUTO_INCREMENT, NULL AS CREATE_TIME, NULL AS UPDATE_TIME, NULL AS CHECK_TIME, ${tableCollation} AS TABLE_COLLATION, NULL AS CHECKSUM, '' AS CREATE_OPTIONS, ${tableComment} AS TABLE_COMMENT FROM ${objects} AS t)`,
   ],
   [
     'columns',

@@ -1,10 +1,11 @@
 /**
- * Carries through a dump what only SQLite's syntax can express: WITHOUT ROWID, STRICT, ON CONFLICT clauses, partial indexes, and triggers
- * that were written for SQLite. SHOW CREATE adds their SQLite text after the word SQLITE_DEFINITION, and CREATE runs that text.
+ * Carries through a dump what was written for SQLite, and MySQL's syntax would lose or change. SHOW CREATE adds the SQLite text
+ * after the word SQLITE_DEFINITION, and CREATE runs that text.
  */
 import { ObError } from '../../base/errors.ts';
 import { sqliteTokens } from '../../base/sqlite-script.ts';
-import { definitionClause, isNativeTrigger, partsOf } from '../../base/stored-schema.ts';
+import { definitionClause, isNativeTrigger, partsOf, unquoted } from '../../base/stored-schema.ts';
+import { functionPrefix } from '../../builtins/functions/definition.ts';
 import type { TableShape } from '../plan.ts';
 import { ownVersion } from './lexer.ts';
 import type { StatementText } from './statement-text.ts';
@@ -20,18 +21,57 @@ export function isNativeTable({ sql }: TableShape): boolean {
   );
 }
 
+/** The MySQL dialect declares each column in a comment. Before 0.2.0 it wrote one line, with quoted names and upper-case types. */
+const isFromMysql = (sql: string): boolean =>
+  sql.includes('/*mysql ') ||
+  (!sql.includes('\n') &&
+    partsOf(sql).parts.every(({ text }) => /^(".*?" [A-Z]{2}|CONSTRAINT |[A-Z]+ (KEY )?\()/.test(text)));
+
+/** An adopted table may name a collation of its application, which CREATE would refuse. */
+const hasForeignCollation = (sql: string): boolean =>
+  partsOf(sql).parts.some(({ words }) =>
+    words.some((word, at) => words[at - 1] === 'COLLATE' && !/^(BINARY|NOCASE|RTRIM)$/.test(unquoted(word))),
+  );
+
 /** What SHOW CREATE TABLE adds after the table's options. MySQL ignores it. */
 export function nativeTableClause(shape: TableShape): string {
   const indexes = shape.attached.filter(({ kind }) => kind === 'index').map(({ sql }) => sql);
   const isNeeded =
-    isNativeTable(shape) || [shape.sql, ...indexes].some(sql => /^(STRICT|WHERE)\b/i.test(partsOf(sql).tail));
-  return isNeeded ? ` /*!${ownVersion} ${definitionClause([shape.sql, ...indexes])} */` : '';
+    !isFromMysql(shape.sql) ||
+    isNativeTable(shape) ||
+    [shape.sql, ...indexes].some(sql => /^(STRICT|WHERE)\b/i.test(partsOf(sql).tail));
+  return isNeeded && !hasForeignCollation(shape.sql)
+    ? ` /*!${ownVersion} ${definitionClause([shape.sql, ...indexes])} */`
+    : '';
 }
 
+/** Syntax that MySQL lacks or evaluates differently, and every function but the common ones. */
+const sqliteSyntax =
+  /[[|/%]|==|\b(notnull|isnull|glob|like|is(?!( not)? null)|collate|indexed|materialized|nulls|values|filter)\b|\b(?!(count|sum|avg|min|max|coalesce|ifnull)\()\w+\(/i;
+
+/** Whether a view was written for SQLite and needs its SQLite text. */
+export const isNativeView = ({ sql }: TableShape): boolean =>
+  !sql.includes('/*mysql ') &&
+  !sql.includes(functionPrefix) &&
+  sqliteSyntax.test(sql.replaceAll(/'[^']*'|"[^"]*"/g, ' '));
+
 /** What SHOW CREATE VIEW adds. A dump creates a view last, which would drop the triggers that it has loaded before. */
-export function nativeViewClause({ attached }: TableShape): string {
-  const triggers = attached.filter(({ name, sql }) => isNativeTrigger(name, sql)).map(({ sql }) => sql);
-  return triggers.length === 0 ? '' : ` ${definitionClause(triggers)}`;
+export function nativeViewClause(shape: TableShape): string {
+  const triggers = shape.attached.filter(({ name, sql }) => isNativeTrigger(name, sql)).map(({ sql }) => sql);
+  const statements = isNativeView(shape) ? [shape.sql, ...triggers] : triggers;
+  return statements.length === 0 ? '' : ` ${definitionClause(statements)}`;
+}
+
+/** Throws OBS_SQL_NOT_SUPPORTED unless `sql` creates the object that the MySQL statement names. */
+export function mustCreate(kind: 'TABLE' | 'VIRTUAL TABLE' | 'VIEW', name: string, sql = ''): void {
+  const pattern = new RegExp(
+    `^CREATE ${kind}\\s+("(?:[^"]|"")*"|'[^']*'|\`[^\`]*\`|\\[[^\\]]*\\]|[^\\s(]+)`,
+    'i',
+  );
+  if (unquoted(pattern.exec(sql)?.[1]).toLowerCase() !== name.toLowerCase())
+    throw new ObError('OBS_SQL_NOT_SUPPORTED', {
+      what: `the SQLITE_DEFINITION of another ${kind.toLowerCase()}`,
+    });
 }
 
 /** Where the clause begins, from `from` on; the end of the statement if it has none. */
@@ -48,8 +88,10 @@ export function nativeStatements(statement: StatementText, at: number, kinds: Re
     if (statements.length > 0) cursor.expectSymbol(',');
     const sql = cursor.string();
     const [verb, kind] = sqliteTokens(sql);
-    // A query would need the SELECT privilege.
-    const hasQuery = kind?.text !== 'trigger' && [...sqliteTokens(sql)].some(({ text }) => text === 'select');
+    // A query would need the SELECT privilege, which only triggers and views require.
+    const hasQuery =
+      !/^(trigger|view)$/.test(kind?.text ?? '') &&
+      [...sqliteTokens(sql)].some(({ text }) => text === 'select');
     if (verb?.text !== 'create' || !kinds.test(kind?.text ?? '') || hasQuery)
       throw new ObError('OBS_SQL_NOT_SUPPORTED', { what: 'this statement after SQLITE_DEFINITION' });
     statements.push(sql);

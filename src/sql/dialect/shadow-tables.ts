@@ -1,5 +1,5 @@
 /**
- * Identifies the shadow tables in which SQLite stores an FTS5 table. Only SQLite writes them, and they are hidden
+ * Identifies the shadow tables in which SQLite stores a virtual table. Only SQLite writes them, and they are hidden
  * everywhere: a dump contains the rows, and restoring it rebuilds the index.
  */
 
@@ -9,15 +9,19 @@ export const assigningTable = 'obstandby$assigning';
 /** Also hidden: the index that makes a key's prefix unique (`indexes.ts`) has the key's name and this suffix. */
 export const prefixIndexSuffix = '$unique prefix';
 
-const shadowSuffixes = ['_data', '_idx', '_content', '_docsize', '_config'];
+/** Of the full-text and R*Tree modules. */
+const shadowSuffixes =
+  '_data _idx _content _docsize _config _segments _segdir _stat _node _parent _rowid'.split(' ');
 
 /** Of a row of `sqlite_schema`: it is a virtual table. */
 export const isFullTextSql = "sql GLOB 'CREATE VIRTUAL TABLE *'";
 
-/** Of a row of `sqlite_schema`: it is no shadow table. */
+/** Of a row of `sqlite_schema`: it is no shadow table. The names are compared first, because `table_list` compiles every view. */
 export const isNoShadowSql = `(type <> 'table' OR lower(name) NOT IN (SELECT lower(name) || column1 FROM sqlite_schema, (VALUES ${shadowSuffixes
   .map(suffix => `('${suffix}')`)
-  .join(', ')}) WHERE ${isFullTextSql}))`;
+  .join(
+    ', ',
+  )}) WHERE ${isFullTextSql}) OR name NOT IN (SELECT name FROM pragma_table_list WHERE type = 'shadow'))`;
 
 export const mayBeShadow = (table: string): boolean =>
   shadowSuffixes.some(suffix => table.toLowerCase().endsWith(suffix));

@@ -3,10 +3,11 @@ import { partsOf, splitSource, type StoredColumn, storedTable, unquoted } from '
 import type { TableColumn, TableKey, TableShape } from '../plan.ts';
 import { isText, stampedColumns, stampName } from './create-table.ts';
 import { quoteName, quoteText } from './fragment.ts';
+import { nativeVirtualTable } from './full-text.ts';
 import { functionRewrites } from './functions.ts';
 import { indexName } from './indexes.ts';
 import { ownVersion } from './lexer.ts';
-import { nativeTableClause, nativeViewClause } from './native-definitions.ts';
+import { isNativeView, nativeTableClause, nativeViewClause } from './native-definitions.ts';
 import { mysqlString, mysqlName as name } from './portable-text.ts';
 
 const defaultCollation = 'utf8mb4_bin';
@@ -128,6 +129,7 @@ function keyLine(shape: TableShape, key: TableKey): string {
 /** As it was declared, unless SQLite has edited it since, when a table or column was renamed. */
 export function showCreateView(shape: TableShape): string {
   const { name: view, sql } = shape;
+  if (isNativeView(shape)) return `CREATE VIEW ${name(view)}${nativeViewClause(shape)}`;
   const head = `CREATE VIEW ${quoteName(view)} `;
   const text = sql.startsWith(head)
     ? `CREATE VIEW ${name(view)} ${declaredText(sql.slice(head.length))}`
@@ -137,7 +139,8 @@ export function showCreateView(shape: TableShape): string {
 
 /** A query for the text of CREATE TABLE: the next id changes with every INSERT, so it is read when it is asked for. */
 export function showCreateTable(shape: TableShape): string {
-  const text = shape.fullText === true ? quoteText(mysqlText(shape.sql)) : tableText(shape);
+  const text =
+    shape.fullText === true ? quoteText(nativeVirtualTable(shape) ?? mysqlText(shape.sql)) : tableText(shape);
   return `SELECT ${quoteText(shape.name)} AS "Table", ${text} AS "Create Table"`;
 }
 

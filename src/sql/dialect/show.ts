@@ -17,6 +17,7 @@ import {
   keyRowsOf,
   tableCollation,
   tableComment,
+  tableEngine,
   triggerMode,
   triggerRows,
   visibleObjects,
@@ -322,7 +323,7 @@ class ShowPlanner {
       ? `${visibleObjects} AS t WHERE 0`
       : `${visibleObjects} AS t`;
     const columns =
-      `name AS "Name", CASE type WHEN 'table' THEN 'InnoDB' END AS "Engine", 10 AS "Version", 'Dynamic' AS "Row_format", 0 AS "Rows", 0 AS "Avg_row_length", ` +
+      `name AS "Name", ${tableEngine} AS "Engine", 10 AS "Version", 'Dynamic' AS "Row_format", 0 AS "Rows", 0 AS "Avg_row_length", ` +
       `0 AS "Data_length", 0 AS "Max_data_length", 0 AS "Index_length", 0 AS "Data_free", NULL AS "Auto_increment", NULL AS "Create_time", NULL AS "Update_time", ` +
       `NULL AS "Check_time", ${tableCollation} AS "Collation", NULL AS "Checksum", '' AS "Create_options", ${tableComment} AS "Comment"`;
     return enginePlan(

@@ -33,6 +33,7 @@ import { withoutGeneratedValues } from './generated-values.ts';
 import { insertedIds, mayCommandFullText, rewriteInsert, type ShapeLookup, TableNeeded } from './insert.ts';
 import { lex } from './lexer.ts';
 import { planMaintenance } from './maintenance.ts';
+import { definitionAt } from './native-definitions.ts';
 import { alsoNeededToChange, hasQuery, reading, verbBehindWith } from './needed-privileges.ts';
 import { checkDatabases } from './other-databases.ts';
 import { plainUpdate, readsAsWritten } from './plain-columns.ts';
@@ -374,7 +375,10 @@ function planOther(statement: StatementText, shapeOf: ShapeLookup, context: Dial
   const ddl = rewriteDdl(statement, shapeOf, { checksForeignKeys, isDump }, context.defaultCollation);
   if (ddl === null) throw refused(statement);
   if (ddl.length === 0) return [{ kind: 'ok' }];
-  const needs = hasQuery(statement) ? { alsoNeeds: reading } : {};
+  // A virtual table of any module may read other tables.
+  const isNativeVirtual =
+    statement.word(1) === 'virtual' && definitionAt(statement, 0) < statement.tokens.length;
+  const needs = hasQuery(statement) || isNativeVirtual ? { alsoNeeds: reading } : {};
   return ddl.map(sql => ({ kind: 'engine', class: 'ddl', ...needs, sql }));
 }
 

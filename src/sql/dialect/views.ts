@@ -7,7 +7,7 @@ import { splitSource, withSource } from '../../base/stored-schema.ts';
 import type { AlterPlan, SchemaQuery } from '../plan.ts';
 import { dialectNestingMax } from '../limits.ts';
 import { finish, quoteName, trimmed } from './fragment.ts';
-import { definitionAt, nativeStatements } from './native-definitions.ts';
+import { definitionAt, mustCreate, nativeStatements } from './native-definitions.ts';
 import { reading } from './needed-privileges.ts';
 import { defaultMode, mysqlName, portableText } from './portable-text.ts';
 import { queryColumns } from './query-columns.ts';
@@ -71,18 +71,24 @@ export function planCreateView(statement: StatementText, shapeOf: ShapeLookup): 
   const cursor = new TokenCursor(statement, view + 1);
   const ifNotExists = cursor.take('if', 'not', 'exists');
   const { name } = cursor.qualifiedName();
-  warnOfServerFunction(statement, viewBody(statement, cursor.at, shapeOf));
-  const triggers = nativeStatements(statement, definitionAt(statement, cursor.at), /^trigger$/);
+  const clauseAt = definitionAt(statement, cursor.at);
+  const isNative = clauseAt === cursor.at && !cursor.done;
+  const native = nativeStatements(statement, clauseAt, isNative ? /^(view|trigger)$/ : /^trigger$/);
+  if (isNative) mustCreate('VIEW', name, native[0]);
+  else warnOfServerFunction(statement, viewBody(statement, cursor.at, shapeOf));
   const apply = async (query: SchemaQuery): Promise<void> => {
     const [[old] = []] = (await query('SELECT type FROM sqlite_schema WHERE lower(name) = lower(?)', [name]))
       .rows;
     if (replaces && old === 'view') await query(`DROP VIEW ${quoteName(name)}`);
     else if (ifNotExists && old !== undefined) return;
-    const body = await withShapes(query, current => viewBody(statement, cursor.at, current));
-    for (const sql of [`CREATE VIEW ${quoteName(name)} ${body}`, ...triggers]) await query(sql);
+    if (!isNative) {
+      const body = await withShapes(query, current => viewBody(statement, cursor.at, current));
+      await query(`CREATE VIEW ${quoteName(name)} ${body}`);
+    }
+    for (const sql of native) await query(sql);
     await retranslateViews(query, name);
   };
-  return { kind: 'alter', alsoNeeds: triggers.length > 0 ? triggerPrivileges : reading, apply };
+  return { kind: 'alter', alsoNeeds: native.length > Number(isNative) ? triggerPrivileges : reading, apply };
 }
 
 /** Translates the views again that read a table or a view, and those that read them. */

@@ -10,6 +10,7 @@ import { dialectStatementsMax } from '../limits.ts';
 import type { Dialect, DialectContext, Plan, Privilege } from '../plan.ts';
 import { hasEscapedQuote } from './escaped-quotes.ts';
 import { planSessionPragma, readPragma } from './pragmas.ts';
+import { dialectVariable } from './tenant-dialect.ts';
 
 const schemaVerbs = new Set(['create', 'drop', 'alter']);
 const schemaObjects = new Set([
@@ -30,6 +31,20 @@ const sessionFunctions = new Set(['database', 'schema', 'user', 'current_user', 
 const lastRowid = ['made'] as const;
 
 const wordsOf = (text: string): string[] => Array.from(sqliteTokens(text), token => token.text);
+
+/**
+ * The first SET of mysqldump, and the one at the top of its output. Both sessions continue in the MySQL dialect: under
+ * NO_BACKSLASH_ESCAPES the program would cut values at a zero byte, and leave backslashes for the reload to misread.
+ */
+const dumpOpening = /^\s*\/\*!\d{5} SET (@@SQL_MODE='|@OLD_SQL_MODE=@@SQL_MODE,)/;
+
+const withMysqlDialect = (plan: Plan): Plan =>
+  plan.kind === 'set'
+    ? {
+        ...plan,
+        assignments: [...plan.assignments, { scope: 'session', name: dialectVariable, value: 'mysql' }],
+      }
+    : plan;
 
 export class NativeDialect implements Dialect {
   readonly #mysql: Dialect;
@@ -64,7 +79,9 @@ export class NativeDialect implements Dialect {
     const words = wordsOf(text);
     if (words[0] === 'pragma') return pragmaPlans(text, words, context);
     const plan = planOf(text, words, context);
-    return plan === null ? this.#mysql.translate(text, context) : [plan];
+    if (plan !== null) return [plan];
+    const plans = this.#mysql.translate(text, context);
+    return dumpOpening.test(text) ? plans.map(withMysqlDialect) : plans;
   }
 }
 

@@ -1,5 +1,6 @@
-import { readFileSync, writeFileSync } from 'node:fs';
+import { copyFileSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { DatabaseSync } from 'node:sqlite';
 import Database from 'better-sqlite3';
 import { afterAll, expect, test } from 'vitest';
 import { finishExport, prepareAdoption } from '../../../src/server/sqlite-files.ts';
@@ -72,4 +73,113 @@ test.each([
   ['a dump that attaches', "ATTACH ':memory:' AS other;", /ATTACH is not allowed/],
 ])('refuses a file that is %s', async (_name, content, why) => {
   await expect(roundTrip(fileWith(content))).rejects.toThrow(why);
+});
+
+const filesIn = (folder: string) => readdirSync(folder).map(name => [name, readFileSync(join(folder, name))]);
+
+/** The files of a database whose application died inside a transaction. */
+function crashed(
+  mode: string,
+  suffixes: readonly string[],
+): { folder: string; path: string; committed: unknown } {
+  const source = new Database(newPath());
+  source.exec(`PRAGMA journal_mode = ${mode}; PRAGMA cache_size = 5; ${sampleSchema}`);
+  if (suffixes.length === 0) source.pragma('wal_checkpoint');
+  const committed = contentOf(source.name);
+  source.exec('BEGIN; CREATE TABLE big AS SELECT zeroblob(500000)');
+  const folder = temporaryDirectory();
+  const path = join(folder, 'app.db');
+  for (const suffix of ['', ...suffixes]) copyFileSync(source.name + suffix, path + suffix);
+  source.close();
+  return { folder, path, committed };
+}
+
+test.each([[[]], [['-wal']], [['-wal', '-shm']]])(
+  'changes and creates no file beside a database with %j',
+  async sides => {
+    const { folder, path, committed } = crashed('WAL', sides);
+    const [before, link] = [filesIn(folder), newPath()];
+    symlinkSync(path, link);
+    expect(await roundTrip(link)).toEqual(committed);
+    expect(filesIn(folder)).toEqual(before);
+  },
+);
+
+test('names a hot journal, and leaves it', async () => {
+  const { folder, path } = crashed('DELETE', ['-journal']);
+  const before = filesIn(folder);
+  await expect(roundTrip(path)).rejects.toMatchObject({ code: 'OBS_ADOPT_HOT_JOURNAL' });
+  expect(filesIn(folder)).toEqual(before);
+});
+
+test.each([true, false])(
+  'copies one state of a database that keeps changing; it stays open: %s',
+  async staysOpen => {
+    const source = new Database(newPath());
+    source.exec(`PRAGMA journal_mode = WAL; CREATE TABLE a AS SELECT 0 AS n;
+    CREATE TABLE filler AS SELECT zeroblob(4000000); CREATE TABLE b AS SELECT 0 AS n`);
+    if (!staysOpen) source.close();
+    const timer = setInterval(() => {
+      const writer = staysOpen ? source : new Database(source.name);
+      writer.exec('PRAGMA synchronous = OFF; BEGIN; UPDATE a SET n = n + 1; UPDATE b SET n = n + 1; COMMIT');
+      writer.pragma('wal_checkpoint');
+      if (!staysOpen) writer.close();
+    }, 1);
+    const path = newPath();
+    await prepareAdoption(source.name, path, 'sqlite').finally(() => clearInterval(timer));
+    source.close();
+    const copy = new Database(path);
+    expect(copy.prepare('SELECT a.n = b.n FROM a, b').pluck().get()).toBe(1);
+    copy.close();
+  },
+);
+
+/** The application has the function `mine`. `edit` stands for a module, a tokenizer or a collation of its own. */
+function applicationFile(schema: string, edit: readonly [string, string] = ['', '']): string {
+  const path = newPath();
+  using database = new DatabaseSync(path, { defensive: false });
+  database.function('mine', { deterministic: true }, value => value);
+  database.exec(`${schema}; PRAGMA writable_schema = ON`);
+  database.prepare('UPDATE sqlite_schema SET sql = replace(sql, ?, ?)').run(...edit);
+  return path;
+}
+
+test.each<[string, string, [string, string]?]>([
+  ['virtual table v (no such module: vec0)', 'CREATE VIRTUAL TABLE v USING fts5(a)', ['fts5', 'vec0']],
+  ['no such tokenizer: icu', 'CREATE VIRTUAL TABLE v USING fts5(a, tokenize = ascii)', ['ascii', 'icu']],
+  ['table t (no such collation sequence: own)', 'CREATE TABLE t (a COLLATE rtrim UNIQUE)', ['rtrim', 'own']],
+  ['index i (no such function: mine)', 'CREATE TABLE t (a); CREATE INDEX i ON t (mine(a))'],
+  ['table t (no such function: mine)', 'CREATE TABLE t (a CHECK (mine(a)))'],
+  ['table t (no such function: mine)', 'CREATE TABLE t (a, b AS (mine(a)))'],
+  ['view v (no such function: mine)', 'CREATE VIEW v AS SELECT mine(1)'],
+  ['no such table: main.gone', 'CREATE VIRTUAL TABLE v USING fts5(a, content = gone)'],
+  [
+    'reserves the name',
+    'CREATE TABLE v_content (a); CREATE VIRTUAL TABLE v USING fts5(a, content = v_content)',
+  ],
+])('refuses a schema and says: %s', async (text, schema, edit) => {
+  await expect(prepareAdoption(applicationFile(schema, edit), newPath(), 'sqlite')).rejects.toMatchObject({
+    code: 'OBS_ADOPT_UNSUPPORTED',
+    message: expect.stringContaining(text),
+  });
+});
+
+test.each<[RegExp, string, [string, string]?]>([
+  [/^$/, `${sampleSchema}; CREATE VIRTUAL TABLE terms USING fts5vocab(search, row)`],
+  [
+    /^table t .* collation sequence: own$/,
+    'CREATE TABLE t (a COLLATE rtrim, b); CREATE INDEX i ON t (b)',
+    ['rtrim', 'own'],
+  ],
+  [
+    /^DELETE on t .* mine$/,
+    'CREATE TABLE t (a); CREATE TRIGGER g AFTER DELETE ON t BEGIN SELECT mine(1); END',
+  ],
+  [/^INSERT on t .* mine\(\)$/, 'CREATE TABLE t (a DEFAULT (mine(1)))'],
+  [/^view v is left out.*main.gone$/, 'CREATE VIEW v AS SELECT * FROM gone'],
+  [/^mysqldump cannot carry/, "CREATE VIRTUAL TABLE v USING fts5(a, content = '')"],
+])('accepts a schema with the warnings %s', async (warnings, schema, edit) => {
+  expect((await prepareAdoption(applicationFile(schema, edit), newPath(), 'sqlite')).join()).toMatch(
+    warnings,
+  );
 });

@@ -1,0 +1,41 @@
+/** Reads a virtual table's module and options from the CREATE text that SQLite keeps. */
+import { partsOf, unquoted } from './stored-schema.ts';
+
+export interface VirtualTable {
+  /** in lower case */
+  readonly module: string;
+  /** the text up to the arguments */
+  readonly head: string;
+  readonly columns: readonly string[];
+  /** unquoted values, by lower-case name */
+  readonly options: ReadonlyMap<string, string>;
+}
+
+const headPattern =
+  /^CREATE VIRTUAL TABLE (?:"[^"]*"|'[^']*'|`[^`]*`|\[[^\]]*\]|[^"'`[])+?\bUSING\W+(\w+)[^(]*/i;
+const storingModules: ReadonlySet<string> = new Set([
+  'fts3',
+  'fts4',
+  'fts5',
+  'rtree',
+  'rtree_i32',
+  'geopoly',
+]);
+
+/** Null for any other object. */
+export function virtualTableOf(sql: string): VirtualTable | null {
+  const [head, module] = headPattern.exec(sql) ?? [];
+  if (head === undefined || module === undefined) return null;
+  const columns: string[] = [];
+  const options = new Map<string, string>();
+  for (const { tokens, text } of partsOf(sql).parts) {
+    const [name, operator, value] = tokens;
+    if (operator === '=') options.set(unquoted(name).toLowerCase(), unquoted(value));
+    else if (name !== undefined) columns.push(text);
+  }
+  return { module: module.toLowerCase(), head, columns, options };
+}
+
+/** False if inserting the rows that it returns would not restore it: it is computed, or is a full-text index without content. */
+export const storesRows = ({ module, options }: VirtualTable): boolean =>
+  storingModules.has(module) && options.get('content') !== '';
