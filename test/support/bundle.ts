@@ -36,8 +36,8 @@ async function writeBundle(directory: string): Promise<Record<string, string>> {
     splitting: true,
     format: 'esm',
     platform: 'node',
-    // These have files of their own, or are loaded only on demand.
-    external: ['better-sqlite3', 'esbuild', 'bullmq', 'ioredis', 'playwright-core', '@aws-sdk/*'],
+    // These have files of their own, or are loaded only on demand. A bundled CommonJS package has no named exports for `import()`.
+    external: ['better-sqlite3', 'esbuild', 'bullmq', 'ioredis', 'mysql2', 'playwright-core', '@aws-sdk/*'],
     banner: { js: "const require = process.getBuiltinModule('module').createRequire(import.meta.url);" },
     plugins: [keepUrls],
   });
