@@ -49,7 +49,10 @@ async function start(): Promise<void> {
   expect(
     await runProgram(['proxy', 'init', ...sites, '--port', '0', '--out', config], process.env),
   ).toMatchObject({ code: 0 });
-  appendFileSync(config, 'workers: 1\nlogLevel: error\nholdMs: 120000\nprobeTimeoutMs: 3000\n');
+  appendFileSync(
+    config,
+    'workers: 1\nlogLevel: error\nholdMs: 120000\nprobeTimeoutMs: 3000\nsplitReads: true\n',
+  );
   proxy = spawn(process.execPath, [program, 'proxy', 'run', '--config', config, '--json'], {
     stdio: ['ignore', 'pipe', 'inherit'],
   });
@@ -155,7 +158,7 @@ describe.skipIf(!isPresent('clients of the proxy', ['sysbench']))(
       await expectNoErrors(load);
     });
 
-    test(`lose only work in flight in ${rounds} leader kills and with a frozen leader`, async () => {
+    test(`lose only work in flight, and write nothing twice, in ${rounds} leader kills and with a frozen leader`, async () => {
       palf.leaseMs = 800;
       const before = leadersSoFar();
       const load = await underLoad('kill', rounds + 1, async (round, running) => {

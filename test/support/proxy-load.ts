@@ -1,4 +1,7 @@
-/** Sixteen mysql2 connections that never retry or reconnect, with a record of what each was told, and sysbench beside them. */
+/**
+ * Sixteen mysql2 connections with sysbench beside them, and a record of what each was told. They never reconnect, and repeat a
+ * write only if they do not find it after error 4012.
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Connection, createConnection, type RowDataPacket } from 'mysql2/promise';
 import { sysbench } from '../../src/lab/bench/sysbench.ts';
@@ -88,8 +91,9 @@ export class ProxyLoad {
     const found = new Map(rows.map(row => [row['k'] as string, row['n'] as number]));
     return this.writes.filter(({ key, rows: all, outcome }, index) => {
       const count = found.get(key) ?? 0;
-      if (count === 0) return outcome === 'acknowledged' && !isExcused(index);
-      return count !== all || (outcome !== 'acknowledged' && outcome !== 4012);
+      // A write that ends with 4012 was found by its read-back.
+      const isCommitted = outcome === 'acknowledged' || outcome === 4012;
+      return count === 0 ? isCommitted && !isExcused(index) : count !== all || !isCommitted;
     });
   }
 
@@ -102,6 +106,25 @@ export class ProxyLoad {
     const run = (sql: string, key: string) =>
       client % 2 === 0 ? connection.query(sql, [key]) : connection.execute(sql, [key]);
     const isTransaction = client % 4 >= 2;
+    const isWritten = async ({ key }: Write): Promise<boolean> =>
+      ((await run('SELECT k FROM written WHERE k = ?', key))[0] as RowDataPacket[]).length > 0;
+    const attempt = async (write: Write): Promise<void> => {
+      write.outcome = 'running';
+      try {
+        if (isTransaction) await connection.query('BEGIN');
+        for (let row = 0; row < write.rows; row++)
+          await run('INSERT INTO written VALUES (?, @client)', write.key);
+        if (isTransaction) await connection.query('COMMIT');
+        write.outcome = 'acknowledged';
+        this.#acknowledged[client] = (this.#acknowledged[client] ?? 0) + 1;
+        await isWritten(write);
+      } catch (error) {
+        const { errno, sql, message, fatal } = error as ClientError & { fatal?: boolean };
+        if (fatal === true || errno === undefined) throw error;
+        if (write.outcome === 'running') write.outcome = errno;
+        this.errors.push({ client, errno, sql, message });
+      }
+    };
     // A row whose session has lost this variable is not counted.
     await connection.query(`SET @client = ${client}`);
     while (!this.#isStopping) {
@@ -111,20 +134,8 @@ export class ProxyLoad {
         outcome: 'running',
       };
       this.writes.push(write);
-      try {
-        if (isTransaction) await connection.query('BEGIN');
-        for (let row = 0; row < write.rows; row++)
-          await run('INSERT INTO written VALUES (?, @client)', write.key);
-        if (isTransaction) await connection.query('COMMIT');
-        write.outcome = 'acknowledged';
-        this.#acknowledged[client] = (this.#acknowledged[client] ?? 0) + 1;
-        await run('SELECT COUNT(*) FROM written WHERE k = ?', write.key);
-      } catch (error) {
-        const { errno, sql, message, fatal } = error as ClientError & { fatal?: boolean };
-        if (fatal === true || errno === undefined) throw error;
-        if (write.outcome === 'running') write.outcome = errno;
-        this.errors.push({ client, errno, sql, message });
-      }
+      do await attempt(write);
+      while (write.outcome === 4012 && !(await isWritten(write)));
       await sleep(pauseMs);
     }
     await connection.end();
