@@ -92,7 +92,7 @@ export class ApiTokens {
     await this.#saves.settled;
   }
 
-  /** This server's copy. */
+  /** Returns this server's copy of the tokens. */
   get current(): readonly StoredToken[] {
     return this.#tokens;
   }

@@ -36,7 +36,7 @@ export async function gatherArbitration(
   return { ...records, servers: seen.flat(), streams };
 }
 
-/** Empty if the server is unreachable. */
+/** Asks one server how it sees the arbiter. Returns an empty list if the server is unreachable. */
 async function howSeen(calls: NodeCalls, nodeId: NodeId): Promise<ArbitrationInfo['servers']> {
   const answer = await attempt(() => calls.request(nodeId, 'node.arbiter', {}, { timeoutMs: rootCallMs }));
   if (answer === null) return [];

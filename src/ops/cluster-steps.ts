@@ -1,4 +1,4 @@
-/** What an operator has to do about the servers and replicas of a cluster. Pure. */
+/** Derives the actions that an operator must take for the servers and replicas of a cluster. Pure. */
 import { addressOf, failureOf, serverOf } from '../api/cluster-lookup.ts';
 import type { ClusterInfo, ReplicaInfo } from '../api/cluster-types.ts';
 import { localityText, localityWithout, parseLocality } from '../cluster/locality.ts';

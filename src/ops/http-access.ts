@@ -47,7 +47,10 @@ export class HttpAccess {
     this.#clock = clock;
   }
 
-  /** `needs`: the least kind of credential that is enough. Throws OBS_API_UNAUTHORIZED, OBS_API_FORBIDDEN, OBS_API_SCOPE. */
+  /**
+   * `needs` is the weakest acceptable kind of credential. Throws OBS_API_UNAUTHORIZED, OBS_API_FORBIDDEN,
+   * OBS_API_SCOPE.
+   */
   check(request: HttpRequest, needs: Credential['kind'], scope: TokenScope = 'read'): Credential {
     const credential = this.credentialOf(request);
     if (credential === null) throw new ObError('OBS_API_UNAUTHORIZED');

@@ -50,7 +50,7 @@ export interface HttpApiBackend extends ProbeBackend {
 export interface HttpApiOptions {
   readonly host: string;
   readonly port: number;
-  /** clients are asked for no certificate */
+  /** no client certificate is requested */
   readonly tls?: Omit<ServerTls, 'authorities'>;
   /** never logged */
   readonly token: string;
@@ -71,7 +71,7 @@ const sessionChanges: ReadonlySet<string> = new Set([
   ...Object.keys(fleetOperations),
 ]);
 
-/** For errors that a route throws. Any other is 400, or 503 if it may pass. */
+/** HTTP statuses of the errors that a route throws. Any other error is 400, or 503 if it is transient. */
 const statuses: Partial<Record<ErrorCode, number>> = {
   OBS_API_UNAUTHORIZED: 401,
   OBS_API_LOGIN_EXPIRED: 401,

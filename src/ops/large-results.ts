@@ -44,7 +44,7 @@ export class LargeResults {
   }
 }
 
-/** The result that `respond` was given. */
+/** Returns the value that was passed to `respond`, fetching its parts if necessary. */
 export async function resultOf(calls: NodeCalls, response: unknown): Promise<unknown> {
   const { value = null, kept } = parseBody(responseSchema, response);
   if (kept === undefined) return value;

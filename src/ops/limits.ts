@@ -22,13 +22,16 @@ export const copyPollMs = 100;
 export const atRiskWarningSeconds = 30;
 /** Next steps in one overview. The others are on the pages of their tenants. */
 export const overviewStepsMax = 5;
-/** Between samples of the tenants' lag while no dashboard is open: at least this. Twice the interval is a gap in the history. */
+/** The minimum interval between lag samples while no dashboard is open. Twice the interval is a gap in the history. */
 export const idleSampleMs = 10_000;
 export const sampleMsWithoutViewers = (tenants: number): number => Math.max(idleSampleMs, tenants * 12);
-/** The same while one is open: at least this long, and this much for each tenant. */
+/** The interval while a dashboard is open: a minimum, and an amount per tenant. */
 export const watchedSampleMs = 1_000;
 export const watchedSampleMsPerTenant = 5;
-/** Between saves of the lag history: at least this long, and this much for each tenant. A crash loses at most that much of it. */
+/**
+ * The interval between saves of the lag history: a minimum, and an amount per tenant. A crash loses at most one
+ * interval.
+ */
 export const historySaveMs = 60_000;
 export const historySaveMsPerTenant = 1_000;
 /** Open dashboards of one server. */

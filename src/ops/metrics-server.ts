@@ -6,7 +6,7 @@ import { scrapeDiskWaitMs } from './limits.ts';
 export interface ServerMetricSources {
   readonly identity: Readonly<Record<'version' | 'cluster_name' | 'zone', string>>;
   readonly connections: () => { readonly open: number; readonly max: number };
-  /** on the file system of the data directory */
+  /** Returns the free space on the file system of the data directory. */
   readonly freeBytes: () => Promise<number>;
   readonly clock: Clock;
 }

@@ -29,7 +29,7 @@ export function addProbes(app: FastifyInstance, backend: () => ProbeBackend): vo
   });
   for (const role of ['primary', 'replica'] as const)
     app.route<{ Params: { name: string } }>({
-      // HAProxy checks with OPTIONS unless it is told otherwise.
+      // HAProxy checks with OPTIONS by default.
       method: ['GET', 'OPTIONS'],
       url: `/tenants/:name/${role}`,
       handler: (request, reply) => {

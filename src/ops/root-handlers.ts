@@ -56,7 +56,7 @@ export class RootHandlers implements Omit<RootOperations, keyof FleetOperations>
     await this.#root.tenants.clearName(name);
     if (ifNotExists && this.#exists(name)) return;
     const incarnation = options.creationId ?? this.#options.random.uuid();
-    // The previous leader finished this very call, and lost its leadership before it could say so.
+    // The previous leader completed this same call, but lost its leadership before it could respond.
     if (this.#root.rootState.named(name)?.incarnation === incarnation) return;
     await this.#root.tenants.createTenant({
       name,

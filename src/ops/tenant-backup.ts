@@ -45,7 +45,7 @@ async function backUp(
   const { row } = userTenant.role.view();
   const isOwnDest = userTenant.archive.dest?.location === location;
   const isShared = isOwnDest && row.role !== 'PRIMARY';
-  // Found after the copy it would have cost the copy, and leave its pieces behind.
+  // Check before copying: a later failure would waste the copy and leave its pieces behind.
   if (isOwnDest && !isShared) {
     await userTenant.archive.running();
     await userTenant.archive.inspectAndFlushTo(lsn(0), archiveSealMs);
@@ -109,7 +109,7 @@ async function write(
   { store, tenant }: InspectedArchive,
   progress: Progress,
 ): Promise<BackupRecord> {
-  // The log in a place that is not archived to from here can only be waited for.
+  // If this server does not archive to that destination, it can only wait for the log to arrive there.
   const isArchived = userTenant.archive.status()?.dest === store.name;
   const elsewhere = isArchived ? null : new ArchiveReader({ store, clock, identity: tenant });
   const snapshot = await userTenant.engine.snapshot();

@@ -114,7 +114,7 @@ export class TenantHandlers implements LocalOperations {
     await mustKeepConfirming(this.#host, userTenant, stored);
     await userTenant.pull.setSource(stored);
     const { row } = userTenant.role.view();
-    // During a role change the role manager says when to pull: a failover has set a bound that its rollback takes back.
+    // During a role change the role manager controls pulling: a failover has set a bound that its rollback removes.
     if (row.role === 'STANDBY' && !isUnfinished(row)) await userTenant.pull.start();
   }
 
@@ -132,7 +132,8 @@ export class TenantHandlers implements LocalOperations {
     try {
       userTenant.pull.recoverUntil(bound);
     } catch (error) {
-      // Later log is here and was not durable yet. Left in the row, the bound would stop the standby at its next start.
+      // Log beyond the bound was received but not yet durable. If the bound stayed in the row, it would stop the
+      // standby at its next start.
       await userTenant.role.command({ kind: 'set-recovery-until', until: previous });
       throw error;
     }
@@ -141,7 +142,7 @@ export class TenantHandlers implements LocalOperations {
 
   async forgetFollower(name: string, site: string): Promise<void> {
     const userTenant = this.#registry.get(name);
-    // A standby that is there can be promoted: a primary that did not ask it could open beside it.
+    // A reachable standby can be promoted, so a primary that opened without asking it could become a second primary.
     if (
       this.#host.followers(userTenant.record.incarnation).some(each => each.site === site && each.connected)
     )
@@ -163,11 +164,12 @@ export class TenantHandlers implements LocalOperations {
     }
     const userTenant = this.#registry.get(name);
     const { row } = userTenant.role.view();
-    // Only an opening that is decided is finished by opening: how another role change ends, the operator has to say.
+    // This only completes a switch to primary that is already decided. The operator must choose how any other role
+    // change ends.
     if (row.switchoverStatus !== 'SWITCHING TO PRIMARY') refuseUnfinished(row);
     userTenant.role.openAnyway();
     await untilWritable(this.#host, userTenant);
-    // Also if it was open: `standby forget` lets an older copy pass its restart check.
+    // Do this even if the tenant was already open: `standby forget` lets an older copy pass its restart check.
     if (row.switchoverStatus === 'NORMAL') await userTenant.lead().markOpened();
   }
 
@@ -282,7 +284,9 @@ export class TenantHandlers implements LocalOperations {
     );
   }
 
-  /** A primary that is closed for nobody is closed for nothing. A standby that reads the archive is not known here. */
+  /**
+   * Refuses to close a primary that has no standby to take over. A standby that reads the archive is not known here.
+   */
   async #mustHaveSuccessor({ role, archive, record }: UserTenant): Promise<void> {
     const { row } = role.view();
     if (row.role !== 'PRIMARY' || isUnfinished(row) || archive.dest?.enabled === true) return;
@@ -330,7 +334,7 @@ export class TenantHandlers implements LocalOperations {
     const result = await sharedProbe.during(silentSite, () =>
       role.command({ kind: 'activate', operationId, ...options }, progress),
     );
-    // The row may have one of an earlier failover.
+    // The row may hold the certificate of an earlier failover.
     if (options.verify) return { certificate: null, steps: steps(result) };
     const damage = tenant.replica.damageInfo;
     return {
@@ -363,7 +367,7 @@ export class TenantHandlers implements LocalOperations {
     if (row.certificate !== null || row.fenced === null) return row.certificate;
     const { ownEpoch, by, cut, suffix } = row.fenced;
     if (cut === null) return null;
-    // An old primary's own view of what it lost: the same numbers, told by the one that has the log.
+    // The old primary reports the same figures from its own log, which contains what was lost.
     return {
       tenant: name,
       incarnation: userTenant.record.incarnation,

@@ -33,7 +33,7 @@ export function addTransferRoutes(
     if (found === undefined) throw new ObError('OBS_SERVER_STARTING');
     return found;
   };
-  // Before the body is read.
+  // Checks access before the body is read.
   const onRequest = async (request: FastifyRequest): Promise<void> => {
     access.check(request, 'token', 'operate');
   };

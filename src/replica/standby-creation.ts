@@ -34,24 +34,24 @@ import { openUserLog } from './replica-log.ts';
 import { mustHaveSpace, mustNotBeFull, noSpace } from './restore-space.ts';
 import { type TenantPaths, tenantPaths } from './tenant-paths.ts';
 
-/** What the new standby turned out to be; its log is open and holds everything its copy needs. */
+/** Describes a new standby's files. Its log is open, and contains everything that its copy needs. */
 export interface CreatedFiles {
   readonly incarnation: string;
   readonly pageBytes: number;
   readonly epoch: RoleEpoch;
-  /** the epochs of the source's history, as far as it told */
+  /** The epochs of the source's history, as far as it reported them. */
   readonly openings: readonly EpochStart[];
   readonly log: LogStream;
-  /** for a standby of an archive, where the archive ended; its base backup may be much older */
+  /** For a standby of an archive, the archive's end. Its base backup may be much older. */
   readonly sourceEnd?: Lsn;
 }
 
-/** How a copy is watched, and ended. */
+/** The progress reporting and cancellation of a copy. */
 export interface CopyCourse {
   readonly progress: Progress;
-  /** nobody wants it any more */
+  /** Cancels the copy. */
   readonly signal: AbortSignal;
-  /** fail at a damaged base backup instead of using an older one */
+  /** Fails at a damaged base backup instead of using an older one. */
   readonly strict?: boolean;
 }
 
@@ -126,9 +126,9 @@ export async function createFromNetwork(
 
 /** How far a copy from an archive goes before it is opened. */
 export type CopyBound =
-  /** far enough to be whole; it follows the archive afterwards */
+  /** The copy goes just far enough to be consistent, and then follows the archive. */
   | { readonly kind: 'whole' }
-  /** to the archived end, or to an SCN: a restore */
+  /** A restore goes to the archive's end, or to an SCN. */
   | { readonly kind: 'end' }
   | { readonly kind: 'scn'; readonly scn: Scn };
 
@@ -202,7 +202,7 @@ export async function createFromArchive(
       },
       course,
     );
-    // A failover may have cut the history of the backup off since it was chosen.
+    // A failover may have abandoned the backup's history since it was chosen.
     if (backup !== null) await reader.confirm(backup.minimum);
     return {
       incarnation,
@@ -287,8 +287,8 @@ async function restoreFile(
 }
 
 /**
- * Pulls log until the copy is whole and, if there is a bound, until it is reached. The source stays the caller's. Throws what is
- * wrong with the archive, and OBS_STANDBY_NOT_CAUGHT_UP when no log has come for long.
+ * Pulls log until the copy is consistent and has reached any bound. The caller still owns the source. Throws the
+ * archive's errors, and OBS_STANDBY_NOT_CAUGHT_UP if no log arrives for a long time.
  */
 async function pullTo(
   host: TenantHost,
@@ -304,7 +304,7 @@ async function pullTo(
     const detail = `to LSN ${log.state().end.lsn}`;
     progress({ step: 'read the log', site: '', state, detail, ms: clock.now() - started });
   };
-  /** what the last reads found, if there is no more log for it */
+  /** The errors of the latest reads that found no continuing log. */
   let breaks: readonly ObError[] = [];
   const puller = new StandbyPuller({
     log,
@@ -353,7 +353,7 @@ async function pullTo(
       if (isAtBound && sync.lsn >= neededLsn) break;
       // Nothing is applied yet, so no log can be recycled to make room.
       if (status === 'STANDBY LOG DISK IS FULL') throw noSpace(tenant.name, `${comment} (log.diskBytesMax)`);
-      // One bad answer may be followed by a good one; and what is wrong behind the target is no matter here.
+      // One failed read may be followed by a good one, and a failure after the target does not matter.
       const [, again] = breaks;
       if (again !== undefined && (!isAtBound || received.lsn < target.lsn)) throw again;
       if (received.lsn > arrived) {
@@ -378,7 +378,7 @@ async function pullTo(
   tell('done');
 }
 
-/** The archive answers, and has no log that goes on from there. */
+/** True if the archive responds, but has no log that continues from the position. */
 function endsLog(error: ObError): boolean {
   const status = statusOf(pullProblem(error));
   return status === 'SOURCE HAS A GAP' || status === 'STANDBY LOG NOT MATCH';

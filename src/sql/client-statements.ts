@@ -24,7 +24,7 @@ const commitRecord: EnginePlan = {
   clause: 'request-id',
 };
 
-/** What drivers send around every transaction. It means the same in every dialect and mode. */
+/** Statements that drivers send around every transaction. They mean the same in every dialect and mode. */
 const transactionPlans: ReadonlyMap<string, readonly Plan[]> = new Map<string, readonly Plan[]>([
   ['BEGIN', [{ kind: 'begin', readOnly: false }]],
   ['START TRANSACTION', [{ kind: 'begin', readOnly: false }]],
@@ -32,7 +32,7 @@ const transactionPlans: ReadonlyMap<string, readonly Plan[]> = new Map<string, r
   ['ROLLBACK', [{ kind: 'rollback' }]],
 ]);
 
-/** As `dialect.translate`, for a text that may be the client library's. */
+/** Like `dialect.translate`, but also recognizes the client library's statements. */
 export function translateStatement(dialect: Dialect, text: string, context: DialectContext): readonly Plan[] {
   const known = transactionPlans.get(text);
   if (known !== undefined) return known;
@@ -65,7 +65,7 @@ export function translateStatement(dialect: Dialect, text: string, context: Dial
 const isDataPlan = (plan: Plan): plan is EnginePlan =>
   plan.kind === 'engine' && plan.class !== 'ddl' && plan.class !== 'savepoint';
 
-/** `count` whole numbers, joined by dots. */
+/** Parses `count` integers joined by dots. */
 function numbersOf(value: Cell | undefined, count: number): number[] {
   const numbers =
     typeof value === 'string' && /^\d+(\.\d+)*$/.test(value) ? value.split('.').map(Number) : [];

@@ -29,7 +29,7 @@ export interface DirectoryOwner {
 }
 
 export interface LoginOptions extends HandshakeOptions {
-  /** who may be root@sys while it has no password; null: nobody */
+  /** identifies who may log in as root@sys while it has no password; null allows no one */
   readonly owner: DirectoryOwner | null;
   readonly directory: TenantDirectory;
   /** when set, a login naming another cluster is refused */
@@ -43,7 +43,7 @@ export interface LoggedIn {
   readonly privileges: PrivilegeSet;
 }
 
-/** Throws what the client must be told. */
+/** Throws the error to send to the client. */
 export async function authenticate(
   options: LoginOptions,
   channel: PacketChannel,
@@ -62,7 +62,7 @@ export async function authenticate(
   return { tenant, user: user.name, host, privileges: user.privileges };
 }
 
-/** The same for the client of a proxy whose signature was verified. */
+/** Authenticates the client of a proxy whose signature was verified. */
 export async function authenticateProxied(
   options: LoginOptions,
   channel: PacketChannel,
@@ -111,7 +111,7 @@ function tenantOf(
   return directory.find(name.tenant);
 }
 
-/** An unknown tenant costs a look-up too (in sys, to no avail), so that its absence does not show in the time. */
+/** An unknown tenant also costs a lookup (a dummy one in sys), so that timing does not reveal its absence. */
 async function lookUp(
   { directory }: LoginOptions,
   tenant: TenantAccess | undefined,

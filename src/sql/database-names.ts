@@ -21,7 +21,7 @@ export const isSystemDatabase = (name: string | null): boolean =>
 
 const same = (name: string, other: string | null): boolean => name.toLowerCase() === other?.toLowerCase();
 
-/** What a session takes to another server. */
+/** The state that moves with a session to another server. */
 export interface SavedDatabaseNames {
   readonly current: string | null;
   readonly currentIsOwn: boolean;
@@ -103,7 +103,7 @@ export class DatabaseNames {
       this.#select(name, true);
       return;
     }
-    // A script that ignores errors goes on as if it were in the other database. Its statements must find no tables.
+    // A script that ignores errors continues as if it were in the other database. Its statements must find no tables.
     if (this.#wasRefused || this.current === null) this.#select(null, false);
     throw new ObError('OBS_SQL_UNKNOWN_DATABASE', { database: name });
   }

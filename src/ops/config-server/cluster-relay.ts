@@ -1,6 +1,6 @@
 /**
- * What the config servers of one cluster ask each other. Each watches all the others, so any of them serves the whole table,
- * with or without a root service. A server of an older version rejects the requests and is asked again.
+ * Requests between the config servers of one cluster. Each watches all the others, so any of them serves the whole
+ * table, with or without a root service. A server of an older version rejects the requests and is asked again.
  */
 import { z } from 'zod';
 import { watchRequestSchema, watchResponseSchema } from '../../api/route-protocol.ts';
@@ -24,7 +24,7 @@ export interface ClusterRelayOptions {
   readonly calls: NodeCalls;
   readonly feed: RouteFeed;
   readonly clock: Clock;
-  /** of the readable replicas of these tenants, or of all, on this server */
+  /** Returns the progress of this server's readable replicas of these tenants, or of all tenants. */
   readonly progress: (tenants?: readonly number[]) => ReadProgress;
   readonly onFatal: (error: unknown) => void;
 }
@@ -64,7 +64,7 @@ export class ClusterRelay {
   async measureLag(tenants: readonly number[], others: readonly number[]): Promise<void> {
     for (const lags of this.#lagMs.values()) for (const id of others) lags.delete(id);
     if (this.#servers.size === 0 || tenants.length === 0) return;
-    // Read first: log that arrives while the requests travel is no lag.
+    // Read the local progress first, so that log that arrives during the requests does not count as lag.
     const own = new Map(this.#options.progress(tenants));
     const measure = async (server: NodeId): Promise<void> => {
       const theirs = new Map(

@@ -8,11 +8,11 @@ export const changeSampleTenants = 25;
 /** Intervals at which the topology, and the active tenants with the lag of their replicas, are sampled. */
 export const topologySampleMs = 200;
 export const tenantSampleMs = 1_000;
-/** A round of many tenants is followed by a longer pause: this much for each. */
+/** The pause after a round grows by this much for each sampled tenant. */
 export const tenantSampleMsPerTenant = 1;
 /** Idle tenants that each round also samples, in rotation. */
 export const sweptTenants = 100;
-/** The least time between two catalogs, for each tenant that they list. */
+/** The minimum time between two catalogs, per listed tenant. */
 export const topologyMsPerTenant = 0.04;
 /** Interval at which expired links are removed. */
 export const pruneMs = 60_000;
@@ -34,14 +34,17 @@ export const registerMsPerTenant = 10_000;
 export const registerRetryMsMin = 500;
 export const registerRetryMsMax = 30_000;
 export const registerTimeoutMs = 3_000;
-/** With one source. */
+/** Concurrent registrations with one source. */
 export const registrationsAtOnceMax = 4;
-/** With more waiting, each is followed by a pause: the source is busy taking over the tenants of a failed server. */
+/**
+ * If more registrations wait, each is followed by a pause: the source is busy taking over the tenants of a failed
+ * server.
+ */
 export const registrationsUnpacedMax = 16;
 export const registrationPauseMs = 200;
 /** A link expires between one and two such periods after its last registration. Rounding keeps an idle table unchanged. */
 export const linkPeriodMs = 86_400_000;
-/** Proxies that are listed, and the silence after which one is marked and then forgotten. */
+/** The most proxies that are listed, and how long one may be silent before it is marked and then removed. */
 export const proxiesMax = 256;
 export const proxySilenceMs = 10_000;
 export const proxyForgetMs = 300_000;

@@ -19,16 +19,16 @@ import {
 import { catalogOf, isSameRoute, unreportedRoute } from './records-core.ts';
 import type { RouteFeed } from './route-feed.ts';
 
-/** What the leader of a tenant knows. */
+/** The state that a tenant's leader reports. */
 export interface LeaderState extends Pick<TenantRoute, 'role' | 'writable' | 'epoch' | 'term'> {
-  /** behind the primary; null if unknown */
+  /** the lag behind the primary; null if unknown */
   readonly lagMs: number | null;
 }
 
 export interface PublisherOptions {
   readonly self: NodeId;
   readonly clusterName: string;
-  /** of this server's HTTP listener, and presumably of the others' */
+  /** the scheme of this server's HTTP listener, which is assumed for the other servers too */
   readonly scheme: 'http' | 'https';
   readonly feed: RouteFeed;
   readonly clock: Clock;

@@ -35,7 +35,7 @@ const indexOf = ({ steps, offset }: Ring, step: number): number =>
 
 export class LagHistory {
   #tenants = new Map<string, Float32Array>();
-  /** of the latest sample */
+  /** the time of the latest sample */
   #time = 0;
 
   /** Adds one sample of all tenants. The history of a tenant that is not among them is dropped. */

@@ -68,7 +68,7 @@ export class Monitor {
     return this.#watchers.size;
   }
 
-  /** Calls `watcher` with each new overview. Returns the function that ends it. */
+  /** Calls `watcher` with each new overview. Returns a function that unsubscribes it. */
   watch(watcher: (overview: Overview) => void): () => void {
     this.#watchers.add(watcher);
     const fresh = this.#fresh();
@@ -116,7 +116,7 @@ export class Monitor {
       if (this.#watchers.size > 0) await this.#sample();
       else this.#record(await lags());
     } catch (error) {
-      // Monitoring must not end a server that serves.
+      // A monitoring error must not stop the server.
       if (!isSurvivable(error))
         logger.error({ error: String(error) }, 'cannot sample the status of the site');
     }

@@ -11,7 +11,7 @@ import { leaderBatchMs, leaderEventsMax, leaderPollMs, leaderQuietMs } from './l
 
 export interface LeaderChangesOptions {
   readonly self: NodeId;
-  /** the leaders, as far as they know, of the local replicas that may have changed; undefined for one that is gone */
+  /** Returns the known leader of each local replica that may have changed; undefined for a removed replica. */
   readonly leaders: () => readonly (readonly [TenantId, NodeId | null | undefined])[];
   readonly topology: () => Pick<Topology, 'servers' | 'tenants'> | null;
   /** `time`: microseconds since 1970 */

@@ -5,7 +5,7 @@ export const eventQueueMax = 2_000;
 /** Events in one call to the sys tenant, and characters in each of their texts. Together they stay below the size of a message. */
 export const eventBatchMax = 100;
 export const eventTextMax = 400;
-/** Between attempts to store events. */
+/** The pause between attempts to store events. */
 export const eventRetryMs = 1_000;
 /** How long a shutdown waits for events to be stored. */
 export const eventStopMs = 500;
@@ -13,7 +13,7 @@ export const eventStopMs = 500;
 export const recordedServerEventsMax = 1_000;
 /** Interval at which a server looks for tenants that it has started to lead. */
 export const leaderPollMs = 500;
-/** Leader changes are collected until there has been none for the first time, or for at most the second. */
+/** Leader changes are collected until none occurs for `leaderQuietMs`, but for at most `leaderBatchMs`. */
 export const leaderQuietMs = 1_000;
 export const leaderBatchMs = 10_000;
 /** More leader changes than this at once become one event, which names this many tenants. */

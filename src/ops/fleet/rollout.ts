@@ -12,7 +12,7 @@ export interface RolloutStep {
 }
 
 export interface RolloutOptions {
-  /** Resolves with why it failed, or null. */
+  /** Resolves with the reason for a failure, or null. */
   readonly restart: (proxy: string, version: string) => Promise<string | null>;
   readonly progress: Progress;
   readonly now: () => number;

@@ -1,4 +1,4 @@
-/** What each kind of job does: it calls one operation, and turns the result or the error into the report of a run. */
+/** Implements each kind of job: it calls one operation, and turns the result or the error into the report of a run. */
 import type { JobKind } from '../../api/job-types.ts';
 import type { ServerOperations } from '../../api/operations.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';

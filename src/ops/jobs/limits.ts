@@ -27,7 +27,7 @@ export const attemptsMax = { schedule: 10, manual: 3 } as const;
 export const retryMsFirst = 1_000;
 export const retryMsMax = 300_000;
 
-/** Finished runs that the site keeps. The last run of each job is kept besides. */
+/** Finished runs that the site keeps, in addition to the last run of each job. */
 export const historyRunsMax = 10_000;
 /** Jobs in one page of a list, and characters in each text of a run: a page must fit in one message between servers. */
 export const jobsPerPage = 100;

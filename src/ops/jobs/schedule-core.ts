@@ -292,7 +292,10 @@ export class ScheduleCore {
     return activeRun;
   }
 
-  /** Starts an attempt. Null if the run has ended or has no slot. The caller has checked that nobody else executes it. */
+  /**
+   * Starts an attempt. Null if the run has ended or has no slot. The caller has checked that no other worker executes
+   * it.
+   */
   begin(
     runId: number,
     worker: { readonly node: string; readonly address: string },

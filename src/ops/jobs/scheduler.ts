@@ -63,7 +63,7 @@ export class Scheduler {
     await this.#options.store.close();
   }
 
-  /** From memory, for metrics. */
+  /** Counts from memory, for metrics. */
   problemCounts(): { readonly failed: number; readonly overdue: number } {
     const now = this.#options.clock.wall();
     const jobs = this.#tenants.flatMap(({ id }) => this.#core?.problemsOf(id, this.#archived, now) ?? []);

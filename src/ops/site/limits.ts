@@ -1,6 +1,9 @@
 /** Fixed limits of pairing and of role changes of many tenants. */
 
-/** Between two comparisons of this site's tenants with those of its paired sites: at least this, and this much per tenant. */
+/**
+ * The interval between comparisons of this site's tenants with those of its paired sites: a minimum, and an amount per
+ * tenant.
+ */
 export const reconcileMs = 2_000;
 export const reconcileMsPerTenant = 20;
 /** Tenants that are set up at a time. A source serves four snapshots at once, and one is left for other uses. */

@@ -1,8 +1,8 @@
 /**
- * Role changes of many tenants. Each tenant's own journal makes its change resumable; the site's journal adds the tenants that
- * had not started, so that `resume` can finish the whole command.
+ * Role changes of many tenants. Each tenant's own journal makes its change resumable; the site's journal adds the
+ * tenants that had not started, so that `resume` can finish the whole command.
  *
- * Must never resume the command for a tenant whose epoch has changed since: that would be a role change nobody asked for.
+ * Must never resume the command for a tenant whose epoch has changed since: that would be an unrequested role change.
  */
 import type { ServerOperations } from '../../api/operations.ts';
 import type { BatchReport, RoleChangeOutcome, SiteRoleChange } from '../../api/site-types.ts';

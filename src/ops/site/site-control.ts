@@ -24,7 +24,7 @@ import { Reconciler } from './reconciler.ts';
 import { RoleBatch } from './role-batch.ts';
 import type { Pairing, SiteStore } from './site-store.ts';
 
-/** What lies outside this site's root service. */
+/** Dependencies outside this site's root service. */
 export interface SitePorts {
   /** this site's name and peer addresses */
   readonly name: string;

@@ -20,9 +20,9 @@ export interface SiteKey {
 }
 
 export interface WorkerUpdate {
-  /** in the first update only */
+  /** Present in the first update only. */
   readonly start?: { readonly config: ProxyConfig; readonly version: string };
-  /** in the first update, and when the fleet changes them; they override `config` */
+  /** Present in the first update, and when the fleet changes them. They override `config`. */
   readonly live?: { readonly parameters: ProxyParameters; readonly sites: readonly SiteKey[] };
   /** The supervisor has received SIGHUP. */
   readonly reload?: true;
@@ -31,7 +31,7 @@ export interface WorkerUpdate {
 
 export interface WorkerReport {
   readonly stats: ProxyStats;
-  /** since the last report */
+  /** What was recorded since the last report. */
   readonly recording: Recording;
   readonly blocklist: ReturnType<ProxyWorker['blocklist']>;
 }

@@ -36,10 +36,10 @@ import { type ProxyState, sumCounters, sumReports } from './monitoring.ts';
 import { installedVersions, ownVersion, startOwnWorker } from './versions.ts';
 
 const savedSchema = z.object({
-  /** the managing site */
+  /** The managing site. */
   home: z.string(),
   assignment: assignmentSchema.nullable(),
-  /** `version` applies only while the supervisor is of `ownVersion` */
+  /** `version` applies only while the supervisor's version is `ownVersion`. */
   version: z.string(),
   ownVersion: z.string(),
 });
@@ -59,10 +59,10 @@ export class ProxyRuntime {
   #table: RouteTable = { sites: [], tenants: [] };
   #supervisor: Supervisor<WorkerUpdate, WorkerReport> | undefined;
   #endedCounters = newCounters();
-  /** the last one that passed the gate, here or before this process started */
+  /** The last version that passed the gate, in this process or an earlier one. */
   #selectedVersion: string;
   #version = ownVersion;
-  /** of the workers that start now */
+  /** The version of newly started workers. */
   #startingVersion = ownVersion;
   #isStopped = false;
 

@@ -23,7 +23,7 @@ const retryMsMin = 50;
 const retryMsMax = 2_000;
 
 export interface ManagedProxy {
-  /** the config servers of the managing site */
+  /** Returns the config servers of the managing site. */
   homeUrls(): readonly string[];
   status(): ProxyStatus;
   assign(assignment: Assignment | null): Promise<void>;
@@ -37,7 +37,7 @@ export class FleetSync {
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #running = new Set<string>();
-  /** kept until a request that carries them gets a response */
+  /** Results are kept until a request that carries them gets a response. */
   readonly #results = new Set<SyncRequest['results'][number]>();
   #request = new AbortController();
   #isStopped = false;

@@ -28,7 +28,7 @@ export class TenantClauses {
     return this.#userTenant(this.#cursor.nameOrString());
   }
 
-  /** No clause was there. */
+  /** Handles a statement that has no TENANT clause. */
   none(): null {
     if (this.#sys)
       throw new ObError('OBS_SQL_TENANT_CLAUSE', {

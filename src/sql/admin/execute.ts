@@ -19,7 +19,7 @@ const ok = (info = ''): OkAnswer => (info === '' ? { kind: 'ok' } : { kind: 'ok'
 
 const untilText = (scn: number): string => `Until ${momentText(scn)} (SCN ${scn})`;
 
-/** Answers when the operation has finished. Throws what the operation throws. */
+/** Resolves when the operation has finished. Throws what the operation throws. */
 export async function executeAdmin(statement: AdminStatement, context: AdminContext): Promise<PlanAnswer> {
   const { operations } = context;
   const own = (tenant: string | null): string => tenant ?? context.tenant;
@@ -128,7 +128,7 @@ export async function executeAdmin(statement: AdminStatement, context: AdminCont
   }
 }
 
-/** OceanBase's warning for it is 4757: data of the cluster may remain at the arbiter. */
+/** Corresponds to OceanBase's warning 4757: data of the cluster may remain at the arbiter. */
 const left = ({ left: what }: ArbiterOutcome): OkAnswer =>
   what === null ? ok() : ok(`warning 4757: ${what}`);
 
@@ -151,7 +151,7 @@ async function servers(
   return ok();
 }
 
-/** In its own session a tenant sets its own; the policy is the cluster's. */
+/** A tenant's session sets that tenant's value; the policy applies to the whole cluster. */
 async function setParameter(
   { name, value, tenants }: Extract<AdminStatement, { kind: 'set-parameter' }>,
   { operations, tenant }: AdminContext,
@@ -168,7 +168,10 @@ async function tenantsOf(list: TenantList, context: AdminContext): Promise<reado
   return tenants.filter(tenant => tenant.name !== 'sys').map(tenant => tenant.name);
 }
 
-/** No tenant goes without because of another one. Of all tenants, those that are so already are passed over. */
+/**
+ * A failure for one tenant does not stop the others. With ALL, tenants that are already in the requested state are
+ * skipped.
+ */
 async function eachTenant(
   list: TenantList,
   context: AdminContext,
@@ -191,11 +194,11 @@ async function eachTenant(
   throw new ObError('OBS_SQL_TENANTS_FAILED', { count: failures.length, problems }, first.error);
 }
 
-/** How far it came, or what a dry run found; the whole list is what `obstandby` shows. */
+/** Reports the last step reached, or the result of a dry run. The CLI shows the full list. */
 function steps(reports: readonly StepReport[]): OkAnswer {
   const done = reports.filter(report => report.state === 'done');
   const isPlan = reports.some(report => report.state === 'planned');
-  // A dry run has done its check and nothing behind it.
+  // A dry run performs only its check; the later steps are just planned.
   const last = (isPlan ? done : reports).at(-1);
   if (last === undefined) return ok();
   const extent = isPlan

@@ -143,7 +143,7 @@ function serverAddress(cursor: TokenCursor, what: string): string {
   return address;
 }
 
-/** Verbs OceanBase has behind ALTER SYSTEM. */
+/** Other verbs that OceanBase accepts after ALTER SYSTEM. */
 const laterVerbs = new Set([
   'add',
   'alter',

@@ -62,7 +62,7 @@ export type AdminStatement =
       readonly tenant: string | null;
       readonly verify: boolean;
       readonly force: boolean;
-      /** null: the server's own bound */
+      /** null: the server's default limit */
       readonly maxLagMs: number | null;
     }
   | { readonly kind: 'resume-switchover' | 'rollback-switchover'; readonly tenant: string | null }
@@ -77,7 +77,7 @@ export type AdminStatement =
   | {
       readonly kind: 'servers';
       readonly action: 'add' | 'delete' | 'start' | 'stop';
-      /** host:port of their cluster doors */
+      /** host:port of their cluster listeners */
       readonly addresses: readonly string[];
       readonly zone: string | null;
     }

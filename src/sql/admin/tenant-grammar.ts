@@ -37,7 +37,7 @@ export function parseTenantStatement(cursor: TokenCursor, sys: boolean): AdminSt
   throw notYet(`${verb.toUpperCase()} TENANT`);
 }
 
-/** Options that mean nothing here yet; taking them without effect would be a lie. */
+/** Unsupported options. They are rejected, because ignoring them would mislead the user. */
 const laterOptions = new Set([
   'resource_pool_list',
   'zone_list',
@@ -170,7 +170,7 @@ const placementOf = ({ locality, primaryZone, arbitration }: TenantOptions): Pla
   arbitration,
 });
 
-/** TRUE, FALSE, 1, 0, ON, OFF, YES, NO: as OceanBase takes switches. */
+/** Parses a boolean as OceanBase does: TRUE, FALSE, 1, 0, ON, OFF, YES or NO. */
 function switchValue(cursor: TokenCursor): boolean {
   const at = cursor.at;
   const token = cursor.statement.tokens[at];

@@ -43,7 +43,7 @@ import { retranslateViews } from './views.ts';
 
 const notSupported = (what: string): ObError => new ObError('OBS_SQL_NOT_SUPPORTED', { what });
 
-/** The shape, which must have been loaded and exist. Throws TableNeeded, OBS_SQL_NO_SUCH_TABLE. */
+/** Returns the table's shape, which must be loaded and exist. Throws TableNeeded, OBS_SQL_NO_SUCH_TABLE. */
 export function shapeOrThrow(shapeOf: ShapeLookup, table: string): TableShape {
   const shape = shapeOf(table);
   if (shape === undefined) throw new TableNeeded(table);

@@ -39,7 +39,10 @@ export function decimalCall(
 export const exactArgument = (rewriter: Rewriter, from: number, to: number): Fragment =>
   exactValue(rewriter, from, to) ?? rewriter.argument(from, to);
 
-/** For a caller that takes a number as text too: the tokens [from, to) with all their digits. Null if they lose none as they are. */
+/**
+ * Returns the tokens [from, to) with all their digits, for a caller that also accepts a number as text. Null if no
+ * digit would be lost anyway.
+ */
 export function exactValue(rewriter: Rewriter, from: number, to: number): Fragment | null {
   const { statement } = rewriter;
   if (rewriter.isPortable) return null;
@@ -134,7 +137,7 @@ export function addArithmetic(
   // A bracket may be syntax, as after IN; what it contains is rewritten by itself.
   const isBracket = statement.symbol(from) === '(' && statement.partner(from) === to - 1;
   const chain = to === from + 1 || isBracket ? null : readChain(statement, from, to);
-  // Of single values, only a sum and one with a sign need anything.
+  // A single value needs a rewrite only if it is a sum or has a sign.
   if (
     chain === null ||
     (chain.operators.length === 0 && statement.symbol(from) === '' && statement.word(from) !== 'sum')

@@ -10,12 +10,12 @@ import { type Fragment, sql, textOf } from './fragment.ts';
 const notSupported = (what: string): ObError => new ObError('OBS_SQL_NOT_SUPPORTED', { what });
 
 const literals = /'(?:[^']|'')*'/g;
-/** computed twice, they give two values, or remember one twice */
+/** Evaluating these twice would give two different values, or store a value twice. */
 const changing = new RegExp(`\\b(?:random|randomblob|${rememberingFunction})\\(`, 'i');
 
 /** The columns one SET has assigned so far. */
 export class AssignedColumns {
-  /** lower case: what the row is called in the statement */
+  /** the row's name in the statement, in lower case */
   readonly #row: string;
   readonly #values = new Map<string, () => Fragment>();
   #length = 0;
@@ -24,14 +24,15 @@ export class AssignedColumns {
     this.#row = row.toLowerCase();
   }
 
-  /** `value` is asked for when the column is read. */
+  /** `value` is called when the column is read. */
   assign(column: string, value: () => Fragment): void {
     this.#values.set(column.toLowerCase(), value);
   }
 
   /**
-   * What the name stands for; null when it is no column assigned before. In a query inside, a name without its table is taken for a
-   * column of that query. Throws OBS_SQL_NOT_SUPPORTED for what cannot be computed a second time.
+   * Returns the expression assigned to the name; null if it is not a column assigned earlier. In a subquery, an
+   * unqualified name is treated as a column of that subquery. Throws OBS_SQL_NOT_SUPPORTED for a value that cannot be
+   * evaluated twice.
    */
   read(path: readonly string[], inQuery: boolean): Fragment | null {
     const column = path.at(-1) ?? '';
@@ -43,7 +44,7 @@ export class AssignedColumns {
     const text = textOf(fragment);
     if (changing.test(text.replaceAll(literals, '')))
       throw notSupported(`reading '${column}' after it was assigned a non-deterministic value`);
-    // each value may hold the one before it twice
+    // Each value may contain the previous one twice, so the total length is limited.
     this.#length += text.length;
     if (this.#length > assignedTextMax) throw notSupported('this many references between assignments');
     return sql`(${fragment})`;

@@ -29,7 +29,7 @@ export const assignmentList = (assignments: readonly Assignment[]): Fragment =>
 
 export interface UpdatedRow {
   readonly table: string;
-  /** what the statement calls it: the alias, if there is one */
+  /** the table's name in the statement: its alias, if it has one */
   readonly row: string;
   /** UPDATE IGNORE */
   readonly ignores: boolean;

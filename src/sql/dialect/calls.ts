@@ -102,7 +102,7 @@ const collatedCalls: ReadonlySet<string> = new Set(
     ' ',
   ),
 );
-/** They look for one text in another. */
+/** Functions that search for one text in another. */
 const searchingCalls = /^(locate|instr|find_in_set)$/;
 
 /** Whether the tokens [from, to) are text with the `_ci` collation of a declared column. */

@@ -53,7 +53,7 @@ function warnOfMixedComparison(
     );
 }
 
-/** The same for a computed date. A column beside it is converted to nothing, so that it keeps its index. */
+/** Converts a value that is compared with a computed date. A column is never converted, so that it keeps its index. */
 function addComputedValue(
   changes: Map<number, Change>,
   scope: ColumnScope,
@@ -70,7 +70,10 @@ function addComputedValue(
   return true;
 }
 
-/** Adds what `value` needs to be compared with `column`. False if that is neither a strict column nor a date. */
+/**
+ * Adds the conversion that `value` needs to be compared with `column`. False if that is neither a strict column nor a
+ * date.
+ */
 export function addColumnValue(
   changes: Map<number, Change>,
   scope: ColumnScope,

@@ -35,7 +35,7 @@ export interface ColumnDefinition {
   readonly defaultSql: string | null;
   readonly onUpdateNow: boolean;
   readonly collation: string | null;
-  /** CHECK, REFERENCES, GENERATED …: SQLite text behind the rest */
+  /** CHECK, REFERENCES, GENERATED …, as SQLite text that follows the rest */
   readonly clauses: readonly string[];
 }
 
@@ -157,7 +157,7 @@ function typeAttributes(cursor: TokenCursor): boolean {
   }
 }
 
-/** SQLite text of the tokens [from, to); session values have no place in a table's definition. */
+/** SQLite text of the tokens [from, to). Session values are not allowed in a table's definition. */
 function definitionSql(cursor: TokenCursor, from: number, to: number): string {
   const { sql, parameters } = finish(trimmed(new Rewriter(cursor.statement).range(from, to)));
   if (parameters.length > 0) throw cursor.statement.errorAt(from);
@@ -189,7 +189,7 @@ function generatedExpression(cursor: TokenCursor, from: number, to: number, type
   return storedExpression(cursor, from, to, textOf(toDigits('round', value, scale, guardDigits)));
 }
 
-/** A value behind DEFAULT. */
+/** Parses the value after DEFAULT. */
 function defaultValue(cursor: TokenCursor): string {
   const from = cursor.at;
   const token = cursor.peek();
@@ -210,7 +210,7 @@ function defaultValue(cursor: TokenCursor): string {
   return isCall ? `(${text})` : text;
 }
 
-/** The actions behind REFERENCES p (a), as SQLite takes them. */
+/** Translates the actions after REFERENCES p (a). */
 export function referenceClause(cursor: TokenCursor): string {
   cursor.expect('references');
   let text = `REFERENCES ${quoteName(cursor.qualifiedName().name)}`;
@@ -264,14 +264,15 @@ export function keyColumns(cursor: TokenCursor): { readonly name: string; readon
   });
 }
 
-/** whole numbers up to here are exact in a floating point number */
+/** Integers up to this are exact in floating point. */
 const exactMax = 2 ** 53;
-/** Of more fraction digits the others are left to rounding, as those of a sum differ anyway. */
+/** Fraction digits beyond this are left to rounding, because those of a sum differ anyway. */
 const watchedFractionMax = 4;
 
 /**
- * SQLite keeps a DECIMAL that is no whole number in floating point, good for 15 digits. Where the type allows more, values are
- * refused that are too large for their fraction, unless they have no more digits than that. Null where all fit.
+ * SQLite stores a fractional DECIMAL in floating point, which is exact to 15 digits. If the type allows more, this
+ * clause rejects values that are too large to keep their fraction, unless they have at most 15 digits. Null if all
+ * values fit.
  */
 function digitsClause(name: string, type: string): string | null {
   const [, precision, scale = 0] =
@@ -279,7 +280,7 @@ function digitsClause(name: string, type: string): string | null {
   if (precision === undefined || Number(precision) <= 15) return null;
   const column = quoteName(name);
   const max = Math.floor(exactMax / 10 ** Math.min(Number(scale), watchedFractionMax));
-  // a whole number that was meant to have a fraction has lost it: SQLite keeps it as an integer
+  // An integer that should have a fraction has lost it: SQLite stores it as an integer.
   const exact = Number(scale) === 0 ? "<> 'real'" : "= 'text'";
   return (
     `CONSTRAINT "${decimalCheckName}" CHECK (typeof(${column}) ${exact} OR ${column} BETWEEN -${max} AND ${max} ` +
@@ -361,20 +362,20 @@ export function defaultClause(cursor: TokenCursor): {
   return { defaultExpression, defaultSql: defaultValue(cursor) };
 }
 
-/** MySQL's spelling of the current time at the cursor; undefined when something else is there. */
+/** MySQL's spelling of the current time at the cursor; undefined for any other token. */
 function currentTime(cursor: TokenCursor): string | undefined {
   if (!/^(current_timestamp|now|localtime|localtimestamp)$/.test(cursor.word())) return undefined;
   const digits = cursor.symbol(1) === '(' ? Number(cursor.peek(2)?.text) : 0;
   return digits > 0 ? `CURRENT_TIMESTAMP(${digits})` : 'CURRENT_TIMESTAMP';
 }
 
-/** A collation's name, fit to stand unquoted in SHOW CREATE TABLE. */
+/** A collation name that is safe to print unquoted in SHOW CREATE TABLE. */
 export function collationName(written: string): string {
   if (/^\w+_(ci|cs|ks|bin)$/i.test(written)) return written.toLowerCase();
   return collationOf(written) === 'NOCASE' ? 'utf8mb4_general_ci' : 'utf8mb4_bin';
 }
 
-/** CHECK, GENERATED, and what only decorates. False when the word is none of them. */
+/** Parses CHECK, GENERATED and the options that have no effect. False for any other word. */
 function columnOption(cursor: TokenCursor, clauses: string[], type: string): boolean {
   if (cursor.take('character', 'set') || cursor.take('charset')) {
     cursor.nameOrString();
@@ -401,7 +402,7 @@ function columnOption(cursor: TokenCursor, clauses: string[], type: string): boo
   return true;
 }
 
-/** The condition behind CHECK. */
+/** Parses the condition after CHECK. */
 export function checkClause(cursor: TokenCursor): string {
   const from = cursor.at;
   cursor.brackets();
@@ -412,7 +413,10 @@ export function checkClause(cursor: TokenCursor): string {
   return text;
 }
 
-/** The zero value MySQL gives a column that is NOT NULL where it got none: rows before ALTER TABLE … ADD, and with IGNORE. */
+/**
+ * MySQL's implicit zero value for a NOT NULL column. It fills existing rows after ALTER TABLE … ADD, and missing values
+ * with IGNORE.
+ */
 export function implicitDefault(type: string): string {
   if (/int|^(decimal|numeric|float|double|real|bit|year)/i.test(type)) return '0';
   if (/^json/i.test(type)) return "'null'";

@@ -19,7 +19,9 @@ export class ColumnScope {
   readonly isPortable: boolean;
   /** by token: the select item that a name in HAVING stands for, whatever column has that name */
   readonly aliases = new Map<number, readonly [number, number]>();
-  /** of `typeOf`, by token range: an expression is asked for by each one around it, and a name may lead back to itself */
+  /**
+   * the results of `typeOf` by token range: each enclosing expression asks again, and a name may refer back to itself
+   */
   readonly knownTypes = new Map<number, ValueType | undefined>();
   readonly #shapeOf: ShapeLookup;
   #tables: readonly ScopeTable[] | undefined;

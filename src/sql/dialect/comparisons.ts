@@ -32,16 +32,16 @@ interface Cast {
   readonly beside: Operand | null;
 }
 
-/** The client's value is read as a number if it is one. */
+/** A client's value that is read as a number if it is numeric. */
 interface Given {
   readonly end: number;
   /** its token */
   readonly value: number;
-  /** it may also equal a text: this stands for the operator too */
+  /** the value may also equal a text; the replacement then includes the operator */
   readonly orText: boolean;
 }
 
-/** The operand at `from` as a number, for SQLite to compare as one. */
+/** Converts the operand at `from` so that SQLite compares it as a number. */
 export function convertedOperand(rewriter: Rewriter, from: number, change: Cast | Given): Fragment {
   if ('value' in change) return givenNumber(rewriter, change);
   const value = rewriter.argument(from, change.end);
@@ -51,7 +51,7 @@ export function convertedOperand(rewriter: Rewriter, from: number, change: Cast 
   return sql`CASE WHEN typeof(${other}) IN ('integer', 'real') THEN ${number} ELSE ${value} END`;
 }
 
-/** Without a type, as SQLite would look for none in an index of an expression. */
+/** Converts the value without giving it a type affinity, which would keep SQLite from using an expression index. */
 function givenNumber(rewriter: Rewriter, { value, orText }: Given): Fragment {
   const given = rewriter.argument(value, value + 1);
   const cast = sql`CAST(${given} AS NUMERIC)`;
@@ -60,7 +60,7 @@ function givenNumber(rewriter: Rewriter, { value, orText }: Given): Fragment {
   return orText ? sql`IN (${given}, ${number})` : number;
 }
 
-/** with the operator that says the same when the sides are swapped */
+/** Maps each comparison operator to its equivalent with the sides swapped. */
 const comparing: ReadonlyMap<string, string> = new Map([
   ['=', '='],
   ['<=>', '<=>'],
@@ -71,14 +71,14 @@ const comparing: ReadonlyMap<string, string> = new Map([
   ['<>', '<>'],
   ['!=', '!='],
 ]);
-/** it is written twice */
+/** Limits the size of an operand that the translation repeats. */
 const repeatedTokensMax = 16;
 const numeric = /^\s*[-+]?(\d+\.?\d*|\.\d+)(e[-+]?\d+)?\s*$/i;
 
 /** Converts a value for its comparison with a column in strict mode; false if the operand is none. */
 type Convert = (column: Operand, value: Pick<Operand, 'from' | 'end'>, isEquality: boolean) => boolean;
 
-/** Adds what the comparison behind `left` needs. */
+/** Adds the changes that the comparison after `left` needs. */
 export function addChanges(
   changes: Map<number, Change>,
   statement: StatementText,
@@ -134,7 +134,7 @@ function rowValues(statement: StatementText, { from, end }: Operand): readonly O
   return values.length < 2 ? [] : values.map(([start, stop]) => ({ from: start, end: stop, kind: 'typed' }));
 }
 
-/** SQLite compares each value of a list as the type on the left says. */
+/** SQLite compares each value of a list using the type of the left operand. */
 function addList(
   changes: Map<number, Change>,
   statement: StatementText,
@@ -162,7 +162,7 @@ function addList(
   } else if ((left.kind === 'number') !== areNumbers) changes.set(left.from, { end: left.end, beside: null });
 }
 
-/** `equals`: where the `=` between them stands, if one does. */
+/** `equals` is the position of the `=` between them, if any. */
 function addPair(
   changes: Map<number, Change>,
   statement: StatementText,
@@ -186,7 +186,10 @@ function addPair(
   }
 }
 
-/** Gives a literal beside a column the text that decides rightly for all of the moment; returns all of them. */
+/**
+ * Gives a datetime literal that is compared with a column the spelling that is correct for all stored spellings, and
+ * returns all of them.
+ */
 function addMoment(
   changes: Map<number, Change>,
   statement: StatementText,
@@ -208,7 +211,7 @@ function addMoment(
   return texts.map(quoteText).join(', ');
 }
 
-/** A value from the client that MySQL would read as a number beside one. */
+/** Whether the operand is a client's value that MySQL would read as a number when comparing it with one. */
 function mayBeNumber(statement: StatementText, { from, end }: Operand): boolean {
   const token = statement.tokens[from];
   if (end !== from + 1 || token === undefined) return false;

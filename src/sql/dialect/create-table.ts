@@ -38,15 +38,15 @@ export interface TableDefinition {
     readonly name: string | null;
     /** SQLite text from CHECK or FOREIGN KEY on */
     readonly sql: string;
-    /** of a foreign key: the index that it gets unless another one begins with its columns */
+    /** the index that a foreign key gets unless another index begins with its columns */
     readonly key?: KeyDefinition;
   }[];
 }
 
-/** Name of the trigger that stamps the ON UPDATE columns of a table; those beside it have a number behind it. */
+/** Name of the trigger that sets a table's ON UPDATE columns. Its companion triggers add a number to this name. */
 export const stampName = (table: string): string => indexName(table, 'on update');
 
-/** The columns such a trigger keeps, read from its own text. */
+/** Reads from such a trigger's text which columns it sets. */
 export const stampedColumns = (triggerSql: string): string[] =>
   [...triggerSql.matchAll(/NEW\."((?:[^"]|"")+)" IS OLD\."(?:[^"]|"")+" AND/g)].map(match =>
     (match[1] ?? '').replaceAll('""', '"'),
@@ -60,9 +60,10 @@ function currentTimeAs(typeText = ''): string {
 }
 
 /**
- * The triggers that keep ON UPDATE CURRENT_TIMESTAMP columns; canonical text, recognised when a table is renamed. The last one stamps
- * rows of which one of the `others` changed. The rest give a column back what the statement set it to, also where that was its old
- * value. They must run after the stamp: SQLite runs the trigger first that was made last.
+ * The triggers that maintain ON UPDATE CURRENT_TIMESTAMP columns. Their text is canonical, so it is recognised when a
+ * table is renamed. The last one sets the timestamp when one of the `others` changed. The rest restore a value that the
+ * statement assigned explicitly, even if it equals the old value. They must run after it, and SQLite runs the newest
+ * trigger first.
  */
 export function stampTriggers(
   table: string,
@@ -94,7 +95,10 @@ export function stampTriggers(
   ];
 }
 
-/** The statements that make the table with its indexes; they are one unit. Throws OBS_SQL_PARSE, OBS_SQL_NOT_SUPPORTED. */
+/**
+ * Returns the statements that create the table and its indexes; they run as one unit. Throws OBS_SQL_PARSE,
+ * OBS_SQL_NOT_SUPPORTED.
+ */
 export function rewriteCreateTable(
   statement: StatementText,
   shapeOf: ShapeLookup,
@@ -135,7 +139,8 @@ export function rewriteCreateTable(
     ),
     ...firstSequence(cursor, table, definition),
   ];
-  // One that is there stays as it is. Another client may make it meanwhile, so the others say IF NOT EXISTS as well.
+  // An existing table is left unchanged. Another client may create it meanwhile, so the other statements also use IF
+  // NOT EXISTS.
   return known === null ? statements : statements.slice(0, 1);
 }
 
@@ -171,7 +176,7 @@ export function tableOptions({ statement, at, end }: TokenCursor): Declaration {
   };
 }
 
-/** The option of a dump: ids that were given stay given, also where their rows are gone. */
+/** Applies a dump's AUTO_INCREMENT option, so that the ids of deleted rows are not reused. */
 function firstSequence(cursor: TokenCursor, table: string, { columns }: TableDefinition): readonly string[] {
   const last = columns.some(({ autoIncrement }) => autoIncrement) ? nextIdOption(cursor) : undefined;
   return last === undefined || last === '0' ? [] : [newSequenceSql(table, last)];
@@ -185,7 +190,7 @@ export function nextIdOption({ statement, at, end }: TokenCursor): string | unde
 
 const largestId = 2n ** 63n - 1n;
 
-/** The id before `[=] n` behind AUTO_INCREMENT, as digits: it may be larger than JS counts exactly. */
+/** The id before the one in `AUTO_INCREMENT [=] n`, as digits: it may exceed JavaScript's safe integers. */
 export function lastGivenId(cursor: TokenCursor): string {
   cursor.takeSymbol('=');
   const token = cursor.peek();
@@ -196,7 +201,7 @@ export function lastGivenId(cursor: TokenCursor): string {
   return String(next > largestId ? largestId : next - 1n);
 }
 
-/** Has ids begin behind `last`, unless the table has given one already. */
+/** Makes ids start after `last`, unless the table has already generated one. */
 export function newSequenceSql(table: string, last: string): string {
   const stored = quoteText(table);
   return `INSERT INTO sqlite_sequence (name, seq) SELECT ${stored}, ${last} WHERE NOT EXISTS (SELECT 1 FROM sqlite_sequence WHERE name = ${stored})`;
@@ -267,7 +272,7 @@ const keyWords = new Set([
   'spatial',
 ]);
 
-/** A key or constraint; false when a column stands there. A bare word `key` may be a column: then a type follows. */
+/** Parses a key or constraint; false for a column definition. A bare word `key` is a column if a type follows. */
 export function tableConstraint(cursor: TokenCursor, definition: TableDefinition): boolean {
   if (!keyWords.has(cursor.word())) return false;
   let constraint: string | null = null;
@@ -312,7 +317,7 @@ export function tableConstraint(cursor: TokenCursor, definition: TableDefinition
   }
 }
 
-/** `[name] [USING BTREE] (columns) [options]` behind KEY. */
+/** Parses `[name] [USING BTREE] (columns) [options]` after KEY. */
 export function keyRest(cursor: TokenCursor, unique: boolean, constraint: string | null): KeyDefinition {
   let name = constraint;
   if (cursor.symbol() !== '(' && cursor.word() !== 'using') name = cursor.name();
@@ -411,7 +416,7 @@ function rowIdColumn(
   return columns.find(column => column.integer && column.name.toLowerCase() === only);
 }
 
-/** MySQL's rule: an unnamed key is called as its first column, with _2, _3 … when that is taken. */
+/** As in MySQL, an unnamed key is named after its first column, with _2, _3 … if that name is taken. */
 export function freeKeyName(key: KeyDefinition, taken: Set<string>): string {
   const base = key.name ?? key.columns[0]?.name ?? 'key';
   let name = base;

@@ -36,7 +36,7 @@ export function planDatabase(statement: StatementText): DatabasePlan | null {
   return { kind: 'database', action, name, conditional, ...(collation === undefined ? {} : { collation }) };
 }
 
-/** Null when the statement is none of these. An empty list is a statement that has nothing to do here. */
+/** Null for any other statement. An empty list means that the statement has nothing to do here. */
 export function rewriteDdl(
   statement: StatementText,
   shapeOf: ShapeLookup,
@@ -92,7 +92,7 @@ function createIndex(cursor: TokenCursor, shapeOf: ShapeLookup): readonly string
   return createKeySql(table, key, definition, caseless, ifNotExists);
 }
 
-/** ALGORITHM= and LOCK= behind an index say how, not what. */
+/** ALGORITHM= and LOCK= after an index do not affect the result. */
 const indexEnd = (cursor: TokenCursor): number =>
   cursor.statement.find(cursor.at, cursor.end, new Set(['algorithm', 'lock']));
 
@@ -125,7 +125,7 @@ function dropTemporary(cursor: TokenCursor): readonly string[] {
   throw new ObError('OBS_SQL_UNKNOWN_TABLE', { table: cursor.qualifiedName().name });
 }
 
-/** With IF EXISTS a view is no table and a table no view: nothing is there to drop. Dumps count on it. */
+/** With IF EXISTS, DROP TABLE ignores a view and DROP VIEW ignores a table. Dumps rely on this. */
 function dropNames(
   cursor: TokenCursor,
   kind: 'TABLE' | 'VIEW',
@@ -150,8 +150,9 @@ function dropNames(
 }
 
 /**
- * With foreign keys on, SQLite deletes a table's rows before it drops it, and does to the rows that reference them what their key
- * says. MySQL never touches those, so a table goes only with or behind the ones that reference it. Throws OBS_SQL_TABLE_REFERENCED.
+ * With foreign keys on, SQLite deletes a table's rows before dropping it, which triggers the foreign key actions of
+ * referencing rows. MySQL never touches those, so a table is dropped only together with or after the tables that
+ * reference it. Throws OBS_SQL_TABLE_REFERENCED.
  */
 function childrenFirst(names: readonly string[], shapeOf: ShapeLookup): readonly string[] {
   const left = new Map(names.map(name => [name.toLowerCase(), name]));
@@ -162,7 +163,7 @@ function childrenFirst(names: readonly string[], shapeOf: ShapeLookup): readonly
   }
   const ordered: string[] = [];
   const take = (table: string): void => {
-    // also ends where tables reference each other
+    // This also ends the recursion if tables reference each other.
     if (!left.delete(table.toLowerCase())) return;
     childrenOf(table).forEach(take);
     ordered.push(table);

@@ -4,7 +4,7 @@
  */
 import { type Fragment, sql } from './fragment.ts';
 
-/** Digits that are kept beyond the last one that counts, where the operand's own scale does not say. */
+/** Extra digits kept beyond the last significant one when the operand's scale is unknown. */
 export const guardDigits = 6;
 
 const scaled = (value: Fragment, digits: number, guard: number): Fragment =>

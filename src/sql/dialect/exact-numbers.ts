@@ -25,7 +25,7 @@ const divisionDigits = 4;
 const ofScale = (scale: number): ExactNumber => ({ scale, computed: false, divided: false });
 const whole = ofScale(0);
 
-/** It was rounded where it was computed. */
+/** Marks a number as already rounded where it was computed. */
 const settled = (number: ExactNumber | null): ExactNumber | null => number && { ...number, computed: false };
 
 function widest(numbers: readonly (ExactNumber | null)[]): ExactNumber | null {
@@ -59,7 +59,7 @@ const words = (text: string): ReadonlySet<string> => new Set(text.split(' '));
 const wholeCalls = words(
   'count length char_length datediff timestampdiff year month day floor ceil ceiling sign',
 );
-/** their result is one of their arguments */
+/** Functions that return one of their arguments. */
 const choosingCalls = words(
   'min max abs coalesce ifnull nullif greatest least any_value first_value last_value',
 );
@@ -68,7 +68,7 @@ const asWord = words('as');
 
 export class ExactNumbers {
   readonly #scope: ColumnScope;
-  /** by token range: an expression is asked for again by each one around it */
+  /** cached by token range, because each enclosing expression asks again */
   readonly #known = new Map<string, ExactNumber | null>();
   #depth = 0;
 

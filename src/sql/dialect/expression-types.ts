@@ -26,7 +26,7 @@ const callTypes = byName({
   json: 'json_object json_array json_arrayagg json_objectagg json_set json_insert json_replace json_remove json_merge_patch json_array_append json_keys',
 });
 const bareCalls = /^(current_(date|time|timestamp)|localtime(stamp)?|utc_(date|time|timestamp))$/;
-/** Their result is one of their arguments. */
+/** Functions that return one of their arguments. */
 const choosingCalls = /^(min|max|any_value|coalesce|ifnull|if|greatest|least|first_value|last_value)$/;
 const firstArgumentCalls = /^(nullif|lag|lead)$/;
 const dayUnits = /^(day|week|month|quarter|year|year_month)$/;

@@ -8,7 +8,7 @@ import type { PlanParameter } from '../plan.ts';
 /** What a session function stands for; resolved each time the statement runs. */
 export type SessionValue =
   | { readonly kind: 'last-insert-id' | 'row-count' | 'found-rows' | 'connection-id' }
-  /** `schema-name`: the tenant's own when the client chose none */
+  /** `schema-name` is the tenant's name if the client selected no database */
   | { readonly kind: 'schema' | 'schema-name' | 'user' }
   | { readonly kind: 'user-variable' | 'system-variable'; readonly name: string };
 
@@ -36,7 +36,7 @@ export function sql(parts: TemplateStringsArray, ...values: readonly (string | F
   return pieces;
 }
 
-/** Fragments with a text between them. */
+/** Joins fragments with a separator. */
 export function joined(fragments: readonly Fragment[], between: string): Fragment {
   const pieces: Piece[] = [];
   fragments.forEach((fragment, index) => {
@@ -46,7 +46,7 @@ export function joined(fragments: readonly Fragment[], between: string): Fragmen
   return pieces;
 }
 
-/** The finished text, `?` for each parameter, and what each of them is. */
+/** Returns the final text, with `?` for each parameter, and the source of each parameter. */
 export function finish(fragment: Fragment): Template {
   const parameters: Exclude<Piece, string>[] = [];
   let text = '';
@@ -65,7 +65,7 @@ export function finish(fragment: Fragment): Template {
 export const textOf = (fragment: Fragment): string =>
   fragment.map(piece => (typeof piece === 'string' ? piece : '?')).join('');
 
-/** A string as an SQLite literal. Text with NUL cannot stand in a statement, so it goes as bytes. */
+/** A string as an SQLite literal. A statement cannot contain NUL, so such text is written as bytes. */
 export function quoteText(value: string): string {
   if (value.includes('\0')) return `CAST(${quoteBytes(Buffer.from(value, 'utf8'))} AS TEXT)`;
   return value.includes("'") ? `'${value.replaceAll("'", "''")}'` : `'${value}'`;
@@ -94,5 +94,5 @@ export function bindTemplate(
   );
 }
 
-/** Without a blank at its start. */
+/** Removes a leading space. */
 export const trimmed = (fragment: Fragment): Fragment => (fragment[0] === ' ' ? fragment.slice(1) : fragment);

@@ -12,8 +12,9 @@ import { mysqlName } from './portable-text.ts';
 import { TokenCursor } from './token-cursor.ts';
 
 /**
- * Not `content`: a dump would lose a table without any, and a chain of tables that have each other's runs the server out of stack. Not
- * `columnsize`: SQLite tells shadow tables by name, and finds a client's table in their way only where it makes all of them.
+ * `content` is excluded: a dump would lose a contentless table, and a chain of external-content tables overflows the
+ * stack. `columnsize` is excluded: SQLite recognizes shadow tables by name, and detects a clash with a client's table
+ * only if it creates all of them.
  */
 const options: ReadonlySet<string> = new Set(['tokenize', 'prefix', 'detail']);
 

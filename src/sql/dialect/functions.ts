@@ -12,7 +12,7 @@ import { lockFunctions } from '../plan.ts';
 import { type Fragment, joined, quoteText, type SessionValue, sql, textOf } from './fragment.ts';
 import { addInterval, dateFormat, extractUnit, microsOf, timestampDifference } from './time-functions.ts';
 
-/** Takes the rewritten arguments; null when the number of arguments is not one it knows (the text then stays as it is). */
+/** Takes the rewritten arguments. Returns null for an unknown number of arguments, which leaves the call unchanged. */
 export type FunctionRewrite = (args: readonly Fragment[]) => Fragment | null;
 
 const session = (value: SessionValue): Fragment => [{ kind: 'session', value }];
@@ -30,7 +30,7 @@ const renamed =
   args =>
     args.length < least ? null : sql`${name}(${joined(args, ', ')})`;
 
-/** One argument, or nothing. */
+/** A rewrite for a function with exactly one argument. */
 const unary =
   (build: (argument: Fragment) => Fragment | null): FunctionRewrite =>
   ([only, ...rest]) =>
@@ -43,7 +43,7 @@ const binary =
 
 const timestampNow = "strftime('%Y-%m-%d %H:%M:%f', 'now')";
 
-/** NOW(), NOW(6): SQLite knows milliseconds, shown as microseconds when digits were asked for. */
+/** NOW(), NOW(6). SQLite's clock has milliseconds, which are padded to microseconds if digits are requested. */
 const now: FunctionRewrite = ([digits]) => {
   const count = digits === undefined ? 0 : Number(textOf(digits));
   if (!(count > 0)) return ["datetime('now')"];
@@ -72,14 +72,17 @@ const uuid =
   "lower(hex(randomblob(4)) || '-' || hex(randomblob(2)) || '-4' || substr(hex(randomblob(2)), 2) || '-' || " +
   "substr('89ab', 1 + (abs(random()) & 3), 1) || substr(hex(randomblob(2)), 2) || '-' || hex(randomblob(6)))";
 
-/** Of a number MySQL shows the digits, SQLite its text's bytes. What is bytes already, as in a text read back, stays. */
+/**
+ * For a number, MySQL returns its hex digits and SQLite the bytes of its text. A value that is already bytes, as in a
+ * definition that is read back, is unchanged.
+ */
 const hex = unary(value =>
   /^(zeroblob|randomblob)\(|^CAST\([^]* AS BLOB\)$/i.test(textOf(value))
     ? null
     : sql`CASE typeof(${value}) WHEN 'integer' THEN printf('%X', ${value}) WHEN 'real' THEN printf('%X', round(${value})) WHEN 'null' THEN NULL ELSE hex(CAST(${value} AS BLOB)) END`,
 );
 
-/** SQLite takes fewer than no digits for none. */
+/** SQLite treats a negative number of digits as zero. */
 const round: FunctionRewrite = ([value, digits]) => {
   const found = digits === undefined ? null : /^\(?-(\d{1,2})\)?$/.exec(textOf(digits));
   if (value === undefined || found === null) return null;
@@ -87,15 +90,15 @@ const round: FunctionRewrite = ([value, digits]) => {
   return sql`(round(${value} / ${unit}.0) * ${unit})`;
 };
 
-/** SQLite's operator drops fractions first, its function answers none but floating-point numbers. */
+/** SQLite's operator drops fractions first, and its function always returns a floating-point number. */
 const modulo: FunctionRewrite = ([a, b, ...rest]) => {
   if (a === undefined || b === undefined || rest.length > 0) return null;
-  // as SHOW CREATE tells what is written here
+  // This is already the translated form, as SHOW CREATE prints it.
   if (textOf(a).endsWith(' + 0.0)')) return sql`mod(${a}, ${b})`;
   return sql`(CASE WHEN typeof(${a}) = 'integer' AND typeof(${b}) = 'integer' THEN ${a} % ${b} ELSE mod((${a} + 0.0), (${b} + 0.0)) END)`;
 };
 
-/** hh:mm:ss between two moments, or two times of a day. */
+/** The difference between two datetimes or two times of day, as hh:mm:ss. */
 const timeDifference = binary((a, b) => {
   const seconds = sql`(unixepoch(${a}) - unixepoch(${b}))`;
   return sql`(CASE WHEN ${seconds} < 0 THEN '-' ELSE '' END || printf('%02d:%02d:%02d', abs(${seconds}) / 3600, abs(${seconds}) / 60 % 60, abs(${seconds}) % 60))`;
@@ -171,7 +174,7 @@ export const functionRewrites: ReadonlyMap<string, FunctionRewrite> = new Map<st
     'last_insert_id',
     args => {
       if (args.length === 0) return session({ kind: 'last-insert-id' });
-      // where UPDATE assigns, `special-calls.ts` has taken it; nothing else tells the session what to remember
+      // `special-calls.ts` handles this in an UPDATE assignment. Nowhere else can the value reach the session.
       throw new ObError('OBS_SQL_NOT_SUPPORTED', {
         what: 'LAST_INSERT_ID with a value outside SET of UPDATE',
       });
@@ -250,7 +253,7 @@ export const functionRewrites: ReadonlyMap<string, FunctionRewrite> = new Map<st
   ['nvl', renamed('ifnull', 2)],
   ['greatest', renamed('max', 2)],
   ['least', renamed('min', 2)],
-  // SQLite's own has the base 10
+  // SQLite's log() has base 10.
   ['log', unary(value => sql`ln(${value})`)],
   ['round', round],
   ['mod', modulo],
@@ -377,7 +380,8 @@ export function groupConcat(options: {
   const sorted: Fragment = order === null ? [] : sql` ORDER BY ${order}`;
   if (!distinct) return sql`group_concat(${value}, ${quoteText(separator ?? ',')}${sorted})`;
   if (separator === null || separator === ',') return sql`group_concat(DISTINCT ${value}${sorted})`;
-  // With DISTINCT, SQLite's separator is a comma. A Unicode noncharacter after each value tells it from the commas inside values.
+  // With DISTINCT, SQLite's separator is a comma. A Unicode noncharacter after each value distinguishes it from commas
+  // inside values.
   const end = 'char(64976)';
   return sql`replace(replace(group_concat(DISTINCT ${value} || ${end}${sorted}), ${end} || ',', ${quoteText(separator)}), ${end}, '')`;
 }

@@ -4,10 +4,10 @@ import { isNoFunction, selectListEnds, selectModifiers } from './rewrite-words.t
 import { hasAlias } from './select-items.ts';
 import type { StatementText } from './statement-text.ts';
 
-/** By name, lower case: where the item's expression stands. */
+/** The token range of each select item's expression, by lower-case name. */
 export type ItemNames = ReadonlyMap<string, readonly [number, number]>;
 
-/** What a name inside them means is a column. */
+/** A name inside these functions refers to a column. */
 export const aggregates: ReadonlySet<string> = new Set([
   'count',
   'sum',
@@ -22,7 +22,7 @@ export const aggregates: ReadonlySet<string> = new Set([
 
 const groupWord = new Set(['group']);
 
-/** The names for the HAVING at `having`. One that is grouped by is the column's. */
+/** The select item names for the HAVING at `having`. A name that is also in GROUP BY refers to the column. */
 export function namesForHaving(statement: StatementText, having: number): ItemNames {
   let from = having - 1;
   while (from >= 0 && statement.word(from) !== 'select')

@@ -48,7 +48,7 @@ export class IndexedExpressions {
     try {
       return trimmed(this.#rewriter.portably(() => this.#rewriter.range(from, to)));
     } catch (error) {
-      if (error instanceof ObError) return null; // no index has what SQLite cannot express
+      if (error instanceof ObError) return null; // No index contains an expression that SQLite cannot express.
       throw error;
     }
   }

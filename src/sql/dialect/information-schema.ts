@@ -12,7 +12,7 @@ import { assigningTable, isFullTextSql, isNoShadowSql, prefixIndexSuffix } from 
 
 const schema: Fragment = [{ kind: 'session', value: { kind: 'schema-name' } }];
 
-/** tables and views clients may know of */
+/** A condition for the tables and views that clients may see. */
 const visible = (name: string): string =>
   `${name} NOT GLOB 'sqlite_*' AND ${name} NOT GLOB '[_][_]obs[_]*' AND ${name} <> '${assigningTable}'`;
 
@@ -35,7 +35,7 @@ export const tableComment: string = `CASE t.type WHEN 'view' THEN 'VIEW' ELSE co
 /** A generated id is SQLite's primary key, so a declared key of other columns is this index. */
 const isPrimaryIndex = "(l.origin = 'pk' OR l.name = t.name || '$primary_key')";
 
-/** MySQL's name of an index of table `t`, from SQLite's */
+/** MySQL's name for an index of table `t`, derived from SQLite's. */
 const keyName = `CASE WHEN ${isPrimaryIndex} THEN 'PRIMARY' WHEN l.name GLOB 'sqlite_autoindex_*' THEN (SELECT name FROM pragma_index_info(l.name) LIMIT 1) WHEN instr(l.name, '$') > 0 THEN substr(l.name, CASE WHEN lower(substr(l.name, 1, length(t.name) + 1)) = lower(t.name) || '$' THEN length(t.name) ELSE instr(l.name, '$') - 1 END + 2) ELSE l.name END`;
 
 /** row-id keys have no index in SQLite; clients expect one named PRIMARY */
@@ -190,7 +190,10 @@ const tables: ReadonlyMap<string, Fragment> = new Map<string, Fragment>([
   ['libraries', empty('LIBRARY_CATALOG LIBRARY_SCHEMA LIBRARY_NAME')],
 ]);
 
-/** What stands for a table of oceanbase or information_schema; null for the tenant's own. `following`: the token after its name. */
+/**
+ * The subquery that replaces a table of oceanbase or information_schema; null for a user table. `following`: the token
+ * after its name.
+ */
 export function virtualTable(
   parts: readonly Token[],
   following: Token | undefined,

@@ -109,7 +109,10 @@ function notNull(value: Fragment, { strict, requiredKey, zeros, replaces }: Targ
   return sql`IFNULL(${value}, ${typed.portable ? raising('NULL', name) : `${nullErrorFunction}(${quoteText(name)})`})`;
 }
 
-/** Where the ids of the rows that the INSERT or REPLACE at `from` makes come from. Throws TableNeeded, OBS_SQL_PARSE. */
+/**
+ * Returns the source of the id of each row that the INSERT or REPLACE at `from` inserts. Throws TableNeeded,
+ * OBS_SQL_PARSE.
+ */
 export const insertedIds = (
   statement: StatementText,
   from: number,
@@ -118,7 +121,10 @@ export const insertedIds = (
 
 const rowsBegin: ReadonlySet<string> = new Set(['values', 'value', 'select']);
 
-/** Whether the INSERT at `from` may be a command to an FTS5 table: it names the column that is called as the table. Throws TableNeeded. */
+/**
+ * Whether the INSERT at `from` may be a command to an FTS5 table: it names the column that has the table's name. Throws
+ * TableNeeded.
+ */
 export function mayCommandFullText(statement: StatementText, from: number, shapeOf: ShapeLookup): boolean {
   const cursor = new TokenCursor(statement, from);
   insertVerb(cursor);
@@ -167,8 +173,9 @@ function madeForEachRow(statement: StatementText, from: number): readonly IdSour
 const areMade = (sources: readonly IdSource[]): boolean => sources.every(source => source === 'made');
 
 /**
- * What the statement gives the column, row by row; none where it does not. The cursor stands behind the table's name. Only a column
- * that `generates` ids (AUTO_INCREMENT) has one made for a value, as for 0.
+ * Returns what the statement supplies for the column in each row; empty if it omits the column. The cursor is after the
+ * table's name. Only a column that `generates` ids (AUTO_INCREMENT) replaces a supplied value, such as 0, with a new
+ * id.
  */
 function idSources(
   cursor: TokenCursor,
@@ -205,7 +212,10 @@ function idSources(
   return sources;
 }
 
-/** What an expression or a query gives is not known. If it was NULL and counted as given, LAST_INSERT_ID() would stay that of an older row. */
+/**
+ * The value of an expression or query is unknown. If it were NULL but counted as supplied, LAST_INSERT_ID() would keep
+ * the id of an older row.
+ */
 function idSource(statement: StatementText, from: number, to: number): IdSource {
   if (to - from === 1 && statement.tokens[from]?.kind === 'parameter') return statement.parameterNumber(from);
   const value = statement.symbol(from) === '-' ? from + 1 : from;
@@ -278,7 +288,10 @@ function countedRows(rows: Fragment, target: Target, shapeOf: ShapeLookup): Frag
   return sql`WITH "new rows"(${names.join(', ')}) AS MATERIALIZED (${rows}) SELECT * FROM "new rows" AS new WHERE ${counting}`;
 }
 
-/** For a row that IGNORE leaves out an id was made as well. So the first one that is used cannot be counted: its row tells it. */
+/**
+ * An id is also generated for a row that IGNORE skips, so the first used id cannot be derived from the count. Its row
+ * reports it instead.
+ */
 function firstUsedId(statement: StatementText, shapeOf: ShapeLookup): Fragment {
   const id = generatedId(statement, 0, shapeOf);
   if (id === undefined || !areMade(id.sources)) return [];
@@ -301,7 +314,7 @@ function insertVerb(cursor: TokenCursor): string {
   return `INSERT${or} INTO`;
 }
 
-/** `(a, b)` in front of VALUES; null without one. A bracket that opens a query is none. */
+/** Parses `(a, b)` before VALUES; null if there is no column list or the bracket opens a query. */
 function columnList(cursor: TokenCursor): string[] | null {
   if (cursor.symbol() !== '(') return null;
   const first = cursor.word(1);
@@ -316,7 +329,7 @@ function columnList(cursor: TokenCursor): string[] | null {
   return columns.length === 0 ? null : columns;
 }
 
-/** words behind the assignments of SET */
+/** Words that end the assignments of SET. */
 const setEnds: ReadonlySet<string> = new Set(['on', 'as', 'returning']);
 
 function setForm(
@@ -400,7 +413,7 @@ function valueRow(
   return sql`(${joined([...values, ...target.omitted.map(({ value }) => [value])], ', ')})`;
 }
 
-/** The same for a column of an earlier release, which refuses no value. */
+/** The value for a column of an earlier release, which accepts any value. */
 function lenientValue(
   rewriter: Rewriter,
   from: number,
@@ -414,18 +427,18 @@ function lenientValue(
   return special === null ? written : valueFor(special, written, index, target, shapeOf);
 }
 
-/** One that is not NULL. */
+/** Whether the tokens are a single literal other than NULL. */
 const isLiteral = (statement: StatementText, from: number, to: number): boolean =>
   to - from === 1 && /^(string|number|blob)$/.test(statement.tokens[from]?.kind ?? '');
 
-/** `AS new` or `AS new(a, b)` behind the values. */
+/** Parses `AS new` or `AS new(a, b)` after the values. */
 function rowAlias(cursor: TokenCursor, rewriter: Rewriter): void {
   if (!cursor.take('as')) return;
   rewriter.qualifiers.set(cursor.name().toLowerCase(), 'excluded');
   if (cursor.symbol() === '(') throw cursor.error();
 }
 
-/** ON DUPLICATE KEY UPDATE, or what SQLite itself knows (ON CONFLICT, RETURNING), to the end. */
+/** Translates the rest of the statement: ON DUPLICATE KEY UPDATE, or SQLite's own ON CONFLICT and RETURNING. */
 function conflictClause(
   cursor: TokenCursor,
   rewriter: Rewriter,
@@ -482,7 +495,10 @@ function sqliteClauses(
   return sql` ${trimmed(rewriter.range(from, set))} SET ${joined(assignments, ', ')}${rest}`;
 }
 
-/** Tells the generated id of a row that was there. A condition, always true: assigning the id would have its foreign keys checked. */
+/**
+ * Reports the generated id of an existing row. It is an always-true condition, because assigning the id would trigger
+ * foreign key checks.
+ */
 function foundId(id: GeneratedId | undefined): Fragment {
   if (id === undefined) return [];
   const name = quoteName(id.column);
@@ -528,10 +544,10 @@ function selectForm(cursor: TokenCursor, rewriter: Rewriter, target: Target, sha
   return sql`SELECT * FROM (${query}) WHERE true${conflictClause(cursor, rewriter, target.table, shapeOf)}`;
 }
 
-/** No name of the system's, which no client may use, and none that a client's table has. */
+/** This name is not a system name, which clients may not use, and no client's table has it. */
 const queriedRows = quoteName('rows of the query');
 
-/** The rows of a query as the columns keep them. */
+/** Converts the rows of a query to the stored form of the columns. */
 function storedRows(
   query: Fragment,
   { statement, notes }: Rewriter,

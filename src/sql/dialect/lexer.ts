@@ -37,7 +37,7 @@ export interface Token {
   readonly lower: string;
   /** value of a blob literal, else null */
   readonly bytes: Uint8Array | null;
-  /** white space or a comment stands before it */
+  /** whitespace or a comment precedes it */
   readonly spaced: boolean;
 }
 
@@ -85,7 +85,7 @@ function textOfBytes(text: string): string | null {
   }
 }
 
-/** What a backslash and this character mean inside a literal. `%` and `_` keep their backslash: LIKE reads it. */
+/** Decodes a backslash followed by this character in a literal. `%` and `_` keep their backslash for LIKE. */
 function unescaped(character: string): string {
   switch (character) {
     case '0':
@@ -108,14 +108,14 @@ function unescaped(character: string): string {
   }
 }
 
-/** One pass over a text. `lex` is the door; the class only holds the position. */
+/** One pass over a text. `lex` is the entry point; the class only holds the position. */
 class Lexer {
   readonly #text: string;
   readonly #mode: LexicalMode;
   #at = 0;
   #spaced = false;
   #depthOfVersioned = 0;
-  /** the next backslash is here, as far as it was looked for */
+  /** the cached position of the next backslash */
   #backslashAt = -1;
   readonly tokens: Token[] = [];
   readonly semicolons: number[] = [];
@@ -172,7 +172,7 @@ class Lexer {
     }
   }
 
-  /** `--` needs a blank or the end behind it: `5--3` is arithmetic. */
+  /** `--` must be followed by whitespace or the end: `5--3` is arithmetic. */
   #dashesStartComment(): boolean {
     const after = this.#at + 2;
     return after >= this.#text.length || this.#text.charCodeAt(after) <= 32;
@@ -361,7 +361,10 @@ class Lexer {
     this.#push('blob', start, '', '', Buffer.from(even, 'hex'));
   }
 
-  /** Unescaped characters up to the closing quote; leaves the position behind it. Jumps from mark to mark: values may be long. */
+  /**
+   * Returns the unescaped characters up to the closing quote and moves past it. It jumps between quotes and
+   * backslashes, because values may be long.
+   */
   #literal(start: number, quote: number): string | null {
     const text = this.#text;
     const mark = quote === 39 ? "'" : quote === 34 ? '"' : '`';
@@ -390,7 +393,7 @@ class Lexer {
     return null;
   }
 
-  /** Position of the first backslash that escapes from `from` on; the text's length when there is none. */
+  /** Position of the first escaping backslash at or after `from`; the text's length if there is none. */
   #nextBackslash(from: number): number {
     if (this.#mode.noBackslashEscapes) return this.#text.length;
     if (this.#backslashAt < from) {
@@ -409,7 +412,7 @@ class Lexer {
     this.#push('string', start, text);
   }
 
-  /** Quoted names know no backslash. */
+  /** A backslash does not escape in a quoted name. */
   #quoted(start: number, quote: number): void {
     const text = this.#text;
     let at = start + 1;

@@ -4,7 +4,7 @@ import { type Fragment, quoteText, sql } from './fragment.ts';
 import { isNoFunction } from './rewrite-words.ts';
 import type { StatementText } from './statement-text.ts';
 
-/** The pattern of GLOB for one of LIKE, whose escape is the backslash. */
+/** Converts a LIKE pattern, whose escape is the backslash, to a GLOB pattern. */
 function globOf(pattern: string): string {
   return pattern.replaceAll(/\\([^])|[%_*?[]/g, (found: string, escaped: string | undefined) => {
     if (found === '%') return '*';
@@ -14,7 +14,9 @@ function globOf(pattern: string): string {
   });
 }
 
-/** The same for a pattern that SQLite computes. Escaped characters wait as private-use characters meanwhile. */
+/**
+ * The same for a pattern that SQLite computes. Escaped characters are temporarily replaced by private-use characters.
+ */
 export const globOfValue = (pattern: Fragment): Fragment =>
   globSteps.reduce(
     (text, [from, to]) => sql`replace(${text}, ${quoteText(from)}, ${quoteText(to)})`,
@@ -36,7 +38,7 @@ const globSteps = [
   ['\u{10fff2}', '_'],
 ] as const;
 
-/** Whether BINARY stands before the operand in front of `end`. */
+/** Whether BINARY precedes the operand that ends at `end`. */
 function isBinaryOperand(statement: StatementText, end: number): boolean {
   let at = end - 1;
   if (statement.symbol(at) === ')') {

@@ -10,7 +10,7 @@ import { type ShapeLookup, TableNeeded } from './insert.ts';
 import type { StatementText } from './statement-text.ts';
 import { TokenCursor } from './token-cursor.ts';
 
-/** What gives the file's free space back, as a statement of the engine. */
+/** The engine statement that reclaims the file's free space. */
 export const vacuumSql = 'VACUUM';
 
 const ddl = (sql: string): Plan => ({ kind: 'engine', class: 'ddl', sql });

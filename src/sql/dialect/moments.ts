@@ -5,7 +5,7 @@
 
 const wholeSecond = /^(\d{4}-\d\d-\d\d) (\d\d:\d\d:\d\d)\.0{1,6}$/;
 
-/** All texts of the moment, in their order; null for a text that is none with a fraction of zeros. */
+/** All spellings of the datetime, in sort order; null unless the text is a datetime with an all-zero fraction. */
 export function textsOfMoment(text: string): readonly string[] | null {
   const found = text.length < 21 ? null : wholeSecond.exec(text);
   if (found === null) return null;
@@ -16,7 +16,7 @@ export function textsOfMoment(text: string): readonly string[] | null {
   return [...texts].sort();
 }
 
-/** The text as a column of this type keeps it. */
+/** The text as a column of this type stores it. */
 export function momentFor(declaredType: string, text: string): string {
   if (/^date$/i.test(declaredType)) return text.slice(0, 10);
   return /^(datetime|timestamp)(\(0\))?$/i.test(declaredType) ? text.slice(0, 19) : text;

@@ -6,7 +6,7 @@ import type { Privilege } from '../plan.ts';
 import { updatesJoin } from './joined-writes.ts';
 import type { StatementText } from './statement-text.ts';
 
-/** Of what reads tables by the way. */
+/** The privileges of a statement that also reads tables. */
 export const reading: readonly Privilege[] = ['SELECT'];
 
 /** Whether the tokens [from, to) have a query in them, or SQLite's short form of one: `x IN table`. */
@@ -22,17 +22,20 @@ const setWord = new Set(['set']);
 const updateWord = new Set(['update']);
 const joinWords = new Set(['join', 'straight_join']);
 const asWord = new Set(['as']);
-/** clauses that look at the rows of the table that is changed */
+/** Clauses that read the rows of the changed table. */
 const rowClauses = new Set(['where', 'order', 'returning']);
-/** an INSERT without any of them only inserts */
+/** An INSERT without any of these words only inserts. */
 const tellingWords = new Set(['select', 'in', 'or', 'update', ...rowClauses]);
 const constants = new Set(['null', 'true', 'false', 'default']);
 
-/** What INSERT, REPLACE, UPDATE or DELETE does besides: the verb stands at `verb`, behind its WITH if that is not 0. */
+/**
+ * The additional privileges that an INSERT, REPLACE, UPDATE or DELETE needs. `verb` is the position of its verb, which
+ * is not 0 after a WITH.
+ */
 export function alsoNeededToChange(statement: StatementText, verb: number): readonly Privilege[] {
   const end = statement.tokens.length;
   const word = statement.word(verb);
-  // one look at the many tokens of a long INSERT
+  // Fast path: one scan of the many tokens of a long INSERT.
   if (word === 'insert' && !statement.tokens.some(({ lower }) => lower !== '' && tellingWords.has(lower)))
     return [];
   const needed: Privilege[] = [];
@@ -58,8 +61,8 @@ export function alsoNeededToChange(statement: StatementText, verb: number): read
 }
 
 /**
- * Whether what is assigned from `from` on names a column of the row that is there. `newRow` is the alias of the one that could not
- * be inserted, which VALUES(c) means too; null: there is none.
+ * Whether the assignments from `from` on read a column of the existing row. `newRow` is the alias of the row that could
+ * not be inserted, which VALUES(c) also refers to; null if it has none.
  */
 function readsRow(statement: StatementText, from: number, newRow: string | null): boolean {
   for (const [start, end] of statement.list(from, statement.tokens.length)) {
@@ -77,7 +80,7 @@ function readsRow(statement: StatementText, from: number, newRow: string | null)
   return false;
 }
 
-/** Where the verb of a WITH statement stands: behind the brackets of its last common table. */
+/** The position of the verb of a WITH statement, after its last common table expression. */
 export function verbBehindWith(statement: StatementText): number {
   const end = statement.tokens.length;
   let at = 0;
