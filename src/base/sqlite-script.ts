@@ -13,8 +13,12 @@ export interface SqliteToken {
 const wordPattern = /@@|[\w$\u0080-\uffff]+/y;
 const closers: Readonly<Record<string, string>> = { "'": "'", '"': '"', '`': '`', '[': ']' };
 
-/** Skips spaces, comments and byte order marks. */
-export function* sqliteTokens(sql: string, from = 0): Generator<SqliteToken, undefined> {
+/** Skips spaces, byte order marks and, unless `withComments`, comments. */
+export function* sqliteTokens(
+  sql: string,
+  from = 0,
+  withComments = false,
+): Generator<SqliteToken, undefined> {
   const after = (mark: string, start: number): number => {
     const found = sql.indexOf(mark, start);
     return found < 0 ? sql.length + 1 : found + mark.length;
@@ -24,9 +28,10 @@ export function* sqliteTokens(sql: string, from = 0): Generator<SqliteToken, und
     const first = sql.charAt(at);
     const closer = closers[first];
     if (first === ' ' || (first >= '\t' && first <= '\r') || first === '\ufeff') at += 1;
-    else if (first === '-' && sql[at + 1] === '-') at = after('\n', at);
-    else if (first === '/' && sql[at + 1] === '*') at = after('*/', at + 2);
-    else if (closer !== undefined) {
+    else if ((first === '-' && sql[at + 1] === '-') || (first === '/' && sql[at + 1] === '*')) {
+      at = after(first === '-' ? '\n' : '*/', at + 2);
+      if (withComments) yield { text: '--', start, end: at };
+    } else if (closer !== undefined) {
       do at = after(closer, at + 1);
       while (first === closer && sql[at] === closer);
       yield { text: first === "'" ? "'" : '"', start, end: at };

@@ -4,6 +4,7 @@
  * object moves or drops the comment with it. Objects without a comment are described by their SQLite text alone.
  */
 import { crc32 } from 'node:zlib';
+import { sqliteTokens } from './sqlite-script.ts';
 
 /** The stored fields of a comment. Their names must not change. */
 export interface Declaration {
@@ -49,9 +50,6 @@ export function splitSource(stored: string): { readonly text: string | undefined
   const { source } = declarationIn(comment);
   return { text: source?.checksum === crc32(sql) ? source.text : undefined, sql };
 }
-
-const tokenPattern =
-  /\/\*[^]*?\*\/|--.*|'[^']*(?:''[^']*)*'|"[^"]*(?:""[^"]*)*"|`[^`]*(?:``[^`]*)*`|\[[^\]]*\]|[\w$\u0080-\uffff]+|\S/g;
 
 /** One item between commas. A parenthesised group is one token. */
 export interface Part {
@@ -100,7 +98,8 @@ export function partsOf(sql: string): { parts: Part[]; declaration: Declaration;
   let own: Declaration = {};
   let declaration: Declaration = {};
   let [depth, groupStart, start, end] = [0, 0, 0, 0];
-  for (const { 0: token, index } of sql.matchAll(tokenPattern)) {
+  for (const { start: index, end: after } of sqliteTokens(sql, 0, true)) {
+    const token = sql.slice(index, after);
     if (/^(\/\*|--)/.test(token)) {
       if (depth === 1 && tokens.length > 0) own = { ...own, ...declarationIn(token) };
       else if (depth === 1 && parts.length === 0) declaration = declarationIn(token);

@@ -73,6 +73,8 @@ const blob: ColumnType = {
   length: 0xff_ff_ff_ff,
   decimals: 0,
 };
+/** For a type that MySQL lacks, such as INT8 or ANY. It gives way to the type of the values. */
+const unknown: ColumnType = { ...varString };
 const nothing: ColumnType = { ...integer(type.null, 0) };
 
 const declared: ReadonlyMap<string, ColumnType> = new Map([
@@ -132,7 +134,7 @@ function parseDeclaredType(column: Column): ColumnType {
   const upper = column.declaredType.toUpperCase();
   if (/^TINYINT\s*\(\s*1\s*\)/.test(upper)) return boolean;
   const word = /^[A-Z_]+/.exec(upper)?.[0] ?? '';
-  const known = declared.get(word) ?? varString;
+  const known = declared.get(word) ?? unknown;
   const size = /^(?:VAR)?(CHAR|BINARY)\((\d{1,5})\)/.exec(upper);
   if (size !== null) return { ...known, length: Number(size[2]) * (size[1] === 'CHAR' ? 4 : 1) };
   if (known === decimal)
@@ -153,6 +155,7 @@ export function columnTypeOf(
   if (column.declaredType === null) return seen.any ? typeOfValues(seen) : nothing;
   const promised = declaredColumnType(column);
   if (!seen.any) return promised;
+  if (promised === unknown) return typeOfValues(seen);
   return fits(promised, seen, rows, position) ? promised : widened(promised, seen);
 }
 

@@ -68,6 +68,7 @@ type LoginPacket =
       readonly scramble: Buffer;
       readonly schema: string | null;
       readonly plugin: string | null;
+      readonly clientName: string | undefined;
     };
 
 const sslRequestBytes = 32;
@@ -94,7 +95,6 @@ export function decodeLogin(payload: Buffer): LoginPacket {
       ? reader.nulTerminated('database', true)
       : '';
   const plugin = decodePlugin(reader, capabilities);
-  // Connection attributes follow; nothing here depends on them.
   return {
     kind: 'login',
     capabilities,
@@ -103,7 +103,16 @@ export function decodeLogin(payload: Buffer): LoginPacket {
     scramble,
     schema: schema === '' ? null : schema,
     plugin,
+    clientName: clientNameIn(reader.rest()),
   };
+}
+
+/** Finds `_client_name` among the connection attributes. Malformed attributes must not fail a login, so they are not parsed. */
+function clientNameIn(attributes: Buffer): string | undefined {
+  const key = '\x0c_client_name';
+  const at = attributes.indexOf(key) + key.length;
+  const length = attributes[at] ?? 0;
+  return at < key.length || length > 64 ? undefined : attributes.toString('latin1', at + 1, at + 1 + length);
 }
 
 export interface ChangeUserPacket {

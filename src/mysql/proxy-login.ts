@@ -36,6 +36,8 @@ const sessionClaim = anyClaim.extend({
   plugin: z.enum(['mysql_native_password', 'caching_sha2_password']),
   challenge: z.base64(),
   scramble: z.base64(),
+  /** the `_client_name` of the client's driver; proxies of 0.2.0 do not send it */
+  clientName: z.string().max(64).optional(),
   /** each response carries the SCN that the server has reached */
   wantsScn: z.boolean(),
 });

@@ -51,6 +51,8 @@ export interface LoginAttempt {
   readonly capabilities: number;
   /** COM_CHANGE_USER may omit it, and then keeps that of the connection */
   readonly collation?: number | undefined;
+  /** the driver's `_client_name`; only the first login has it */
+  readonly clientName?: string | undefined;
 }
 
 /**
@@ -133,6 +135,7 @@ export class ServerHandshake {
       schema: login.schema,
       capabilities: login.capabilities & offered,
       collation: login.collation,
+      clientName: login.clientName,
     };
     const fromProxy = proxyKey !== undefined && login.plugin === proxyPlugin;
     const other = fromProxy ? undefined : pluginToSwitchTo(plugin, login.plugin);
@@ -168,7 +171,7 @@ export class ServerHandshake {
 
   async #switchTo(
     plugin: AuthenticationPlugin,
-    client: Pick<LoginAttempt, 'name' | 'schema' | 'capabilities' | 'collation'>,
+    client: Pick<LoginAttempt, 'name' | 'schema' | 'capabilities' | 'collation' | 'clientName'>,
   ): Promise<LoginAttempt | undefined> {
     const challenge: Challenge = { plugin, bytes: challengeOf(this.#options.random) };
     encodeAuthSwitch(this.#writer.start(this.#sequence), plugin, challenge.bytes);

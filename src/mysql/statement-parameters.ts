@@ -42,6 +42,17 @@ export function decodeParameters(
   return { values, types };
 }
 
+/** Marks the values that were sent as FLOAT or DOUBLE: as numbers, whole ones look like integers. */
+export function withDoubles(
+  values: readonly Cell[],
+  types: ParameterTypes,
+): readonly Cell[] & { readonly doubles?: ReadonlySet<number> } {
+  let doubles: Set<number> | undefined;
+  for (const [index, bound] of types.entries())
+    if ((bound & 0xff) === type.double || (bound & 0xff) === type.float) (doubles ??= new Set()).add(index);
+  return doubles === undefined ? values : Object.assign(values, { doubles });
+}
+
 const textTypes: ReadonlySet<number> = new Set([
   type.varchar,
   type.varString,

@@ -71,6 +71,8 @@ export const status = {
   inTransaction: 0x0001,
   autocommit: 0x0002,
   moreResults: 0x0008,
+  cursorExists: 0x0040,
+  lastRowSent: 0x0080,
   noBackslashEscapes: 0x0200,
   inReadOnlyTransaction: 0x2000,
 } as const;

@@ -71,6 +71,7 @@ export class ClientConnection {
   /** the client has sent COM_SET_OPTION, which can allow queries of several statements */
   #hasSetOption = false;
   #collation: number | undefined;
+  #clientName: string | undefined;
 
   constructor(id: number, socket: Socket, host: ConnectionHost) {
     this.id = id;
@@ -179,7 +180,9 @@ export class ClientConnection {
     const target = attempt.scramble.length > 32 ? undefined : await this.#host.find(tenant, cluster);
     if (target === undefined) throw accessDenied(attempt, address);
     if (this.#channel.closed) return undefined;
+    this.#clientName ??= attempt.clientName;
     const client = {
+      clientName: this.#clientName,
       connectionId: this.id,
       address,
       encrypted,

@@ -17,7 +17,7 @@ import {
   encodeResultSet,
   type ResultFrame,
 } from '../mysql/result-set.ts';
-import { convertParameters, decodeParameters } from '../mysql/statement-parameters.ts';
+import { convertParameters, decodeParameters, withDoubles } from '../mysql/statement-parameters.ts';
 import { capability, command, status } from '../mysql/wire-constants.ts';
 import type { RowStream } from '../tenant/engine.ts';
 import { toLocal } from '../builtins/values/time-zones.ts';
@@ -53,6 +53,7 @@ export class ConnectionCommands {
   readonly #statistics: () => string;
   readonly prepared = new PreparedStatements();
   multiStatements: boolean;
+  #hasOpenedCursor = false;
 
   constructor(options: CommandOptions) {
     this.#channel = options.channel;
@@ -85,11 +86,7 @@ export class ConnectionCommands {
       case command.statementReset:
         return this.#resetStatement(payload, sequence);
       case command.statementFetch:
-        // No cursors are opened here, so there is none to fetch from.
-        throw new ObError('OBS_SQL_UNKNOWN_PREPARED', {
-          statement: new ByteReader(payload, 1).u32('statement id'),
-          command: 'mysqld_stmt_fetch',
-        });
+        return this.#fetch(payload, sequence);
       case command.ping:
         return this.#ok(sequence);
       case command.initDb:
@@ -296,16 +293,18 @@ export class ConnectionCommands {
   async #execute(payload: Buffer, sequence: number): Promise<void> {
     const reader = new ByteReader(payload, 1);
     const statement = this.prepared.get(reader.u32('statement id'), 'mysqld_stmt_execute');
-    // Cursor flags: every result is sent whole, which the protocol allows.
-    reader.skip(1 + 4, 'execute head');
+    const wantsCursor = (reader.u8('cursor flags') & 1) !== 0;
+    reader.skip(4, 'iteration count');
+    this.#hasOpenedCursor ||= wantsCursor;
     let parameters: readonly Cell[];
     try {
       if (statement.longDataError !== null) throw statement.longDataError;
       const decoded = decodeParameters(reader, statement.parameterCount, statement.types, statement.longData);
       statement.types = decoded.types;
       const from = this.#session.settings.clientCharacterSet;
-      parameters =
+      const values =
         from === undefined ? decoded.values : convertParameters(decoded.values, decoded.types, from);
+      parameters = withDoubles(values, decoded.types);
     } finally {
       this.prepared.dropLongData(statement);
     }
@@ -318,9 +317,35 @@ export class ConnectionCommands {
       await this.#stream(answer, 'binary', sequence);
       return;
     }
-    this.#encode(answer, 'binary', sequence);
+    if (wantsCursor && answer.kind === 'rows' && answer.rows.length === 0)
+      this.#encodeEmptyCursor(answer, sequence);
+    else this.#encode(answer, 'binary', sequence);
     const sent = this.#send();
     if (sent !== undefined) await sent;
+  }
+
+  /**
+   * A server may answer a request for a cursor with the rows themselves, and this one does. With CLIENT_DEPRECATE_EOF, though, an
+   * empty result has a single terminator, which some drivers take for the cursor's status. So that result does get a cursor.
+   */
+  #encodeEmptyCursor({ columns }: RowsAnswer, sequence: number): void {
+    const frame = this.#frame();
+    const writer = this.#writer.start(sequence).begin().length(columns.length).end();
+    encodeDeclaredColumns(writer, columns, frame);
+    encodeEnd(writer, this.#capabilities, { ...frame, status: frame.status | status.cursorExists });
+  }
+
+  /** Every cursor is empty. Behind a proxy, another server may have opened it. */
+  #fetch(payload: Buffer, sequence: number): Promise<void> | undefined {
+    const statement = new ByteReader(payload, 1).u32('statement id');
+    if (!this.#hasOpenedCursor && this.#session.owner.purpose === undefined)
+      throw new ObError('OBS_SQL_UNKNOWN_PREPARED', { statement, command: 'mysqld_stmt_fetch' });
+    const frame = this.#frame();
+    encodeEnd(this.#writer.start(sequence), this.#capabilities, {
+      ...frame,
+      status: frame.status | status.lastRowSent,
+    });
+    return this.#send();
   }
 
   #longData(payload: Buffer): void {

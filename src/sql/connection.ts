@@ -64,6 +64,7 @@ export class Connection {
   #command = 'Connect';
   #capabilities = 0;
   #collation: number | undefined;
+  #clientName: string | undefined;
 
   constructor(id: number, socket: Socket, host: ConnectionHost) {
     this.id = id;
@@ -230,7 +231,9 @@ export class Connection {
     this.#host.admit(this, loggedIn.tenant);
     this.#tenant = loggedIn.tenant;
     const proxied = claim === undefined ? {} : { connectionId: claim.connectionId, purpose: claim.purpose };
-    const session = new Session(this.#host, { ...loggedIn, connectionId: this.id, ...proxied });
+    this.#clientName = claim === undefined ? (this.#clientName ?? attempt.clientName) : claim.clientName;
+    const client = { connectionId: this.id, clientName: this.#clientName };
+    const session = new Session(this.#host, { ...loggedIn, ...client, ...proxied });
     this.#session = session;
     await session.useTenantDefaults();
     this.#collation = attempt.collation ?? this.#collation;

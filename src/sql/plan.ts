@@ -300,6 +300,8 @@ export interface DialectContext {
   readonly connectionId: number;
   /** NO_BACKSLASH_ESCAPES in sql_mode */
   readonly noBackslashEscapes: boolean;
+  /** the client's driver is known to write no backslash escapes when the server announces NO_BACKSLASH_ESCAPES */
+  readonly plainBackslashes?: boolean | undefined;
   /** ANSI_QUOTES in sql_mode: "x" is an identifier */
   readonly ansiQuotes: boolean;
   /** PIPES_AS_CONCAT in sql_mode: `||` joins texts, else it is OR */
@@ -350,7 +352,13 @@ export interface Dialect {
 
 export type LexicalMode = Pick<
   DialectContext,
-  'noBackslashEscapes' | 'ansiQuotes' | 'pipesAsConcat' | 'noAutoValueOnZero' | 'textIsBytes' | 'timeZone'
+  | 'noBackslashEscapes'
+  | 'plainBackslashes'
+  | 'ansiQuotes'
+  | 'pipesAsConcat'
+  | 'noAutoValueOnZero'
+  | 'textIsBytes'
+  | 'timeZone'
 >;
 
 /** One connection as SHOW PROCESSLIST and GV$OB_PROCESSLIST show it. */

@@ -5,5 +5,6 @@ import type { ResultType } from './plan.ts';
 export const withTypes = (columns: readonly Column[], types: readonly ResultType[]): readonly Column[] =>
   columns.map((column, index) => {
     const found = types.find(each => each.column === index || each.column === index - columns.length);
-    return found === undefined ? column : { ...column, table: null, declaredType: found.type };
+    if (found === undefined) return column;
+    return { ...column, table: found.type === 'DOUBLE' ? column.table : null, declaredType: found.type };
   });

@@ -13,6 +13,7 @@ import type { DoneResult, RowStream } from '../tenant/engine.ts';
 import { DatabaseNames, isSystemDatabase } from './database-names.ts';
 import type { TenantAccess } from './directory.ts';
 import { warningsMax } from './limits.ts';
+import { sendsPlainBackslashes } from './native/client-escapes.ts';
 import type { DialectContext, EnginePlan, IdSource, RowsAnswer, TableShape } from './plan.ts';
 import type { PrivilegeSet } from './privileges.ts';
 import type { SessionHost } from './session-host.ts';
@@ -26,6 +27,8 @@ export interface SessionOwner {
   /** as they were at login */
   readonly privileges: PrivilegeSet;
   readonly connectionId: number;
+  /** the `_client_name` of its driver */
+  readonly clientName?: string | undefined;
   /** set for the client of a proxy, and for the client library in direct mode */
   readonly purpose?: SessionPurpose;
 }
@@ -92,6 +95,9 @@ export class SessionState implements DialectContext {
   }
   get noBackslashEscapes(): boolean {
     return this.settings.noBackslashEscapes || this.settings.dialect === 'sqlite';
+  }
+  get plainBackslashes(): boolean {
+    return sendsPlainBackslashes(this.owner.clientName);
   }
   get ansiQuotes(): boolean {
     return this.settings.ansiQuotes;

@@ -22,11 +22,12 @@ import type {
   Plan,
   PlanAnswer,
   Privilege,
+  ResultType,
   RowsAnswer,
   SchemaQuery,
   SessionRow,
 } from './plan.ts';
-import { bind } from './plan-parameters.ts';
+import { bind, bindTyped, type ClientParameters, unconvertedPositions } from './plan-parameters.ts';
 import { commitsFirst, mayWrite } from './plan-writes.ts';
 import { holds, privilegeOf } from './privileges.ts';
 import { withTypes } from './result-types.ts';
@@ -487,10 +488,12 @@ export class Session {
     return this.#executed(plan, result, parameters);
   }
 
-  #request(plan: EnginePlan, parameters: readonly Cell[]) {
+  #request(plan: EnginePlan, parameters: ClientParameters) {
+    const keepsReal = (position: number): boolean =>
+      this.settings.dialect === 'sqlite' || unconvertedPositions(plan, this.#state).has(position);
     return {
       sql: plan.sql,
-      parameters: bind(plan.parameters, plan.clause === undefined ? parameters : parameters.slice(0, -1)),
+      parameters: bindTyped(plan, parameters, keepsReal),
       requestId: applyClause(plan, parameters, this.#state, this.#host.clock),
       rowsMax: this.#host.limits.resultRowsMax,
       weak: this.#mayBeOld(plan),
@@ -509,13 +512,25 @@ export class Session {
     if (result.warnings !== undefined) this.#state.addWarnings(result.warnings.map(reviveError));
     if (result.kind === 'done') return this.#done(plan, result, parameters);
     this.#state.noteRows(result.rows.length);
-    const rows =
-      plan.resultTypes === undefined
-        ? result
-        : { ...result, columns: withTypes(result.columns, plan.resultTypes) };
+    const types =
+      result.realColumns === undefined
+        ? plan.resultTypes
+        : [...(plan.resultTypes ?? []), ...this.#realTypes(plan, result)];
+    const rows = types === undefined ? result : { ...result, columns: withTypes(result.columns, types) };
     return result.rest === undefined
       ? rows
       : { ...rows, rest: this.#state.noting(result.rest, plan.foundRows === undefined) };
+  }
+
+  /** In the MySQL dialect a computed REAL may stand for an integer, as FLOOR's does, so only stored and bound ones count. */
+  #realTypes(
+    plan: EnginePlan,
+    { columns, realColumns = [] }: Extract<StatementResult, { kind: 'rows' }>,
+  ): ResultType[] {
+    const keepsAll = this.settings.dialect === 'sqlite' || unconvertedPositions(plan, this.#state).size > 0;
+    return realColumns
+      .filter(at => keepsAll || columns[at]?.table !== null)
+      .map(column => ({ column, type: 'DOUBLE' }));
   }
 
   /** A statement that uses a table is a transaction of its own, which uses up the settings that were made for one. */

@@ -13,6 +13,7 @@ import type { Dialect, Plan, SchemaQuery, StatementServices } from './plan.ts';
 import type { SessionState } from './session-state.ts';
 import { decodePlans } from './translation/messages.ts';
 import type { TranslationThreads } from './translation/translation-threads.ts';
+import { withUtf8Bytes } from './utf16-text.ts';
 
 /** A statement's text as it came: see `textIsBytes` of the dialect's context. */
 export interface StatementText {
@@ -25,7 +26,10 @@ export class StatementTranslator {
   readonly #state: SessionState;
   readonly #query: SchemaQuery;
   readonly #hasOwnSchema: () => boolean;
-  #tenantDialect: DialectName = 'mysql';
+  #tenant: { readonly dialect: DialectName; readonly isUtf16: boolean } = {
+    dialect: 'mysql',
+    isUtf16: false,
+  };
 
   constructor(
     services: StatementServices,
@@ -68,6 +72,8 @@ export class StatementTranslator {
     const source = decoded(sent, this.#state.settings.clientCharacterSet);
     this.#state.textIsBytes = source.textIsBytes;
     const plans = this.#translateOnce(source);
+    if (this.#tenant.isUtf16 && this.#state.settings.dialect === 'mysql')
+      return this.#withTables(source, plans).then(all => all.map(withUtf8Bytes));
     return plans instanceof Promise || plans[0]?.kind === 'tables' ? this.#withTables(source, plans) : plans;
   }
 
@@ -119,12 +125,12 @@ export class StatementTranslator {
 
   /** Call at login. The dialect is a session variable from then on, so it moves with the session. */
   async useTenantDialect(): Promise<void> {
-    if (!this.#state.sys) this.#tenantDialect = await readTenantDialect(this.#state.owner.tenant.engine);
+    if (!this.#state.sys) this.#tenant = await readTenantDialect(this.#state.owner.tenant.engine);
     this.resetDialect();
   }
 
   resetDialect(): void {
-    if (this.#tenantDialect === 'sqlite')
+    if (this.#tenant.dialect === 'sqlite')
       this.#state.settings.assign({ scope: 'session', name: dialectVariable, value: 'sqlite' });
   }
 

@@ -21,10 +21,13 @@ export interface RequestId {
   readonly generatedIds?: number | undefined;
 }
 
+/** A whole number is bound as an INTEGER, unless it is wrapped. */
+export type Parameter = Cell | { readonly real: number };
+
 export interface StatementRequest {
   /** One statement in SQLite's dialect. */
   readonly sql: string;
-  readonly parameters: readonly Cell[];
+  readonly parameters: readonly Parameter[];
   /** A larger result fails with OBS_SQL_RESULT_TOO_LARGE; it is never truncated. */
   readonly rowsMax: number;
   /** A weak read may be stale and needs no lease. Defaults to the session's setting. */
@@ -78,6 +81,8 @@ export type StatementResult =
       readonly kind: 'rows';
       readonly columns: readonly Column[];
       readonly rows: readonly (readonly Cell[])[];
+      /** the columns without a declared type that hold a whole REAL, which looks like an INTEGER in `rows` */
+      readonly realColumns?: readonly number[];
       readonly rest?: RowStream;
       readonly warnings?: readonly StatementWarning[];
     }

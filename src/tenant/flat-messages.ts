@@ -144,7 +144,12 @@ const readStep = (values: Values): Whole<Request<'step'>> => ({
 
 function isSmallResult(value: unknown): value is Rows {
   const result = value as StatementResult | null;
-  return result?.kind === 'rows' && result.warnings === undefined && result.rows.length <= fastRowsMax;
+  return (
+    result?.kind === 'rows' &&
+    result.warnings === undefined &&
+    result.realColumns === undefined &&
+    result.rows.length <= fastRowsMax
+  );
 }
 
 /** The worker's cache. A prepared statement always returns the same column list object. */

@@ -7,11 +7,18 @@
  */
 import type { MessagePort } from 'node:worker_threads';
 import type { ErrorCode } from '../base/catalogue.ts';
-import type { Cell, Column } from '../base/cell.ts';
+import type { Column } from '../base/cell.ts';
 import type { ErrorDetails, ObError } from '../base/errors.ts';
 import type { LogChunk, LogPosition } from '../base/log-access.ts';
 import type { Lsn, Scn } from '../base/scalars.ts';
-import type { RequestId, RowBatch, RowStream, StatementDescription, StatementResult } from './engine.ts';
+import type {
+  Parameter,
+  RequestId,
+  RowBatch,
+  RowStream,
+  StatementDescription,
+  StatementResult,
+} from './engine.ts';
 import type { WorkerLoad } from './isolation/load-meter.ts';
 
 /** A tenant inside the pool; a closed engine's handle is not used again. */
@@ -21,7 +28,7 @@ export type SessionHandle = number;
 
 export interface Statement {
   readonly sql: string;
-  readonly parameters: readonly Cell[];
+  readonly parameters: readonly Parameter[];
   readonly rowsMax: number;
   readonly internal: boolean;
   /** The result size limit for a read-only statement. Defaults to `engineResultBytesMax`. */
@@ -233,7 +240,7 @@ export interface WriteRun {
   /** The request ids, in order. */
   readonly ids: number[];
   /** The parameters of all requests, concatenated. Each request has the same number. */
-  readonly parameters: Cell[];
+  readonly parameters: Parameter[];
   /** If present, each request has one. */
   readonly requestIds?: RequestId[] | undefined;
 }

@@ -21,7 +21,7 @@ export function useSqlClients() {
     connections.push(connection);
     return connection;
   };
-  return { connect, site: () => server.site };
+  return { connect, site: () => server.site, port: () => server.port };
 }
 
 export const rowsOf = async (connection: Connection, sql: string) =>

@@ -34,6 +34,8 @@ export const trimFunction = `${functionPrefix}trim`;
 
 /** Only the dialect writes calls of these. */
 export const stringOperations: FunctionTable = {
+  utf8_bytes: strict(value => asBytes(value)),
+  utf8_text: strict(value => (value instanceof Uint8Array ? asText(value) : value)),
   trim: strict((value, removed, side) => {
     const [text, part] = [characters(value).join(''), characters(removed).join('')];
     if (part === '') return value;

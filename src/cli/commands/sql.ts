@@ -121,6 +121,8 @@ export function addSql(program: Command): void {
           ...openMysqlSocket(address, tls ? {} : undefined),
           user: `${options.user}@${name}`,
           password,
+          // Tells the server that no driver has escaped anything in the text.
+          connectAttributes: { _client_name: 'obstandby' },
           dateStrings: true,
           jsonStrings: true,
           supportBigNumbers: true,

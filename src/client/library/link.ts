@@ -18,6 +18,10 @@ export interface Outcome {
   readonly serverStatus?: number;
 }
 
+/** mysql2 would send a whole number as a DOUBLE, which the SQLite dialect stores as a REAL. */
+const typed = (value: Value): Value | mysql.TypedParameterValue =>
+  typeof value === 'number' && Number.isSafeInteger(value) ? mysql.TypedParameter.LONGLONG(value) : value;
+
 export class Link {
   isClosed = false;
   readonly #socket: Socket;
@@ -36,6 +40,7 @@ export class Link {
       ...socket,
       user: login,
       password,
+      connectAttributes: { _client_name: 'obstandby' },
       connectTimeout: 0,
       supportBigNumbers: true,
       timezone: 'Z',
@@ -62,7 +67,7 @@ export class Link {
         }
       };
       if (values.length === 0) this.#connection.query(sql, settle);
-      else this.#connection.execute(sql, values as Value[], settle);
+      else this.#connection.execute(sql, values.map(typed), settle);
     });
   }
 

@@ -7,8 +7,8 @@
 import { ObError } from '../../base/errors.ts';
 import { splitScript, sqliteTokens, tokenName } from '../../base/sqlite-script.ts';
 import { dialectStatementsMax } from '../limits.ts';
-import type { Dialect, DialectContext, Plan, Privilege } from '../plan.ts';
-import { hasEscapedQuote } from './escaped-quotes.ts';
+import type { Dialect, DialectContext, LexicalMode, Plan, Privilege } from '../plan.ts';
+import { misreadValue } from './client-escapes.ts';
 import { planSessionPragma, readPragma } from './pragmas.ts';
 import { dialectVariable } from './tenant-dialect.ts';
 
@@ -53,9 +53,9 @@ export class NativeDialect implements Dialect {
     this.#mysql = mysql;
   }
 
-  splitStatements(text: string): readonly string[] {
+  splitStatements(text: string, mode?: LexicalMode): readonly string[] {
     // `translate` refuses it, before any part of it runs.
-    if (hasEscapedQuote(text)) return [text];
+    if (misreadValue(text, mode?.plainBackslashes === true) !== undefined) return [text];
     const { statements, rest } = splitScript(text);
     if (statements.length > dialectStatementsMax)
       throw new ObError('OBS_SQL_TOO_MANY_STATEMENTS', { max: dialectStatementsMax });
@@ -67,15 +67,10 @@ export class NativeDialect implements Dialect {
   }
 
   translate(text: string, context: DialectContext): readonly Plan[] {
-    if (context.textIsBytes) {
-      const what = "text that is not UTF-8 in the SQLite dialect; write bytes as x'…'";
-      return [{ kind: 'error', error: new ObError('OBS_SQL_NOT_SUPPORTED', { what }) }];
-    }
-    if (hasEscapedQuote(text)) {
-      const what =
-        "\\' as an escape in the SQLite dialect; bind the value in a prepared statement, or write ''";
-      return [{ kind: 'error', error: new ObError('OBS_SQL_NOT_SUPPORTED', { what }) }];
-    }
+    const what = context.textIsBytes
+      ? "text that is not UTF-8 in the SQLite dialect; write bytes as x'…'"
+      : misreadValue(text, context.plainBackslashes === true);
+    if (what !== undefined) return [{ kind: 'error', error: new ObError('OBS_SQL_NOT_SUPPORTED', { what }) }];
     const words = wordsOf(text);
     if (words[0] === 'pragma') return pragmaPlans(text, words, context);
     const plan = planOf(text, words, context);

@@ -20,17 +20,21 @@ export const storeDialectSql = (dialect: DialectName): readonly string[] => [
   `REPLACE INTO __obs_dialect (rowid, name) VALUES (1, '${dialect}')`,
 ];
 
-export async function readTenantDialect(engine: TenantEngine): Promise<DialectName> {
+/** Also reads the encoding of the database's text, which translation depends on too. */
+export async function readTenantDialect(
+  engine: TenantEngine,
+): Promise<{ readonly dialect: DialectName; readonly isUtf16: boolean }> {
   const session = engine.openSession({ internal: true, weak: true });
-  const finds = async (sql: string): Promise<boolean> => {
+  const firstRow = async (sql: string): Promise<readonly Cell[]> => {
     const result = await session.execute({ sql, parameters: [], rowsMax: 1 });
-    return result.kind === 'rows' && result.rows.length > 0;
+    return (result.kind === 'rows' ? result.rows[0] : undefined) ?? [];
   };
   try {
-    const isNative =
-      (await finds("SELECT 1 FROM sqlite_schema WHERE name = '__obs_dialect'")) &&
-      (await finds("SELECT 1 FROM __obs_dialect WHERE name = 'sqlite'"));
-    return isNative ? 'sqlite' : 'mysql';
+    const [hasTable, letterBytes] = await firstRow(
+      "SELECT count(*), length(CAST('a' AS BLOB)) FROM sqlite_schema WHERE name = '__obs_dialect'",
+    );
+    const [name] = Number(hasTable) === 0 ? [] : await firstRow('SELECT name FROM __obs_dialect LIMIT 1');
+    return { dialect: name === 'sqlite' ? 'sqlite' : 'mysql', isUtf16: Number(letterBytes) === 2 };
   } finally {
     await session.close();
   }

@@ -43,6 +43,7 @@ export const sessionOf = (context: DialectContext): TranslationOrder['session'] 
   user: context.user,
   connectionId: context.connectionId,
   noBackslashEscapes: context.noBackslashEscapes,
+  plainBackslashes: context.plainBackslashes,
   ansiQuotes: context.ansiQuotes,
   pipesAsConcat: context.pipesAsConcat,
   noAutoValueOnZero: context.noAutoValueOnZero,

@@ -7,11 +7,10 @@
  * many of them are waiting.
  */
 import type { ChildProcess } from 'node:child_process';
-import type { Cell } from '../../base/cell.ts';
 import { ObError, reviveError } from '../../base/errors.ts';
 import { type Clock, nodeClock, type Timer } from '../../platform/clock.ts';
 import { startProcess } from '../../platform/process.ts';
-import type { StatementResult } from '../engine.ts';
+import type { Parameter, StatementResult } from '../engine.ts';
 import {
   longReadProcessesMax,
   longReadProcessesPerTenantMax,
@@ -24,7 +23,7 @@ export interface LongReadOrder {
   /** The tenant's database file. */
   readonly path: string;
   readonly sql: string;
-  readonly parameters: readonly Cell[];
+  readonly parameters: readonly Parameter[];
   readonly rowsMax: number;
 }
 

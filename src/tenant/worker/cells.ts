@@ -4,18 +4,21 @@
  */
 import type { Cell } from '../../base/cell.ts';
 import { ObError } from '../../base/errors.ts';
+import type { Parameter } from '../engine.ts';
 
 const int64Max = 2n ** 63n - 1n;
 const int64Min = -(2n ** 63n);
 
 /** Parameters as the binding takes them. Throws OBS_SQL_PARAMETER_VALUE for an integer beyond 64 bits. */
-export function bindable(parameters: readonly Cell[]): readonly unknown[] {
+export function bindable(parameters: readonly Parameter[]): readonly unknown[] {
   let bound: unknown[] | undefined;
   for (let index = 0; index < parameters.length; index++) {
     const value = parameters[index];
     if (typeof value === 'number') {
       // The array is copied at the first value that needs conversion.
       if (Number.isSafeInteger(value)) (bound ??= [...parameters])[index] = BigInt(value);
+    } else if (typeof value === 'object' && value !== null && 'real' in value) {
+      (bound ??= [...parameters])[index] = value.real;
     } else if (typeof value === 'bigint' && (value > int64Max || value < int64Min)) {
       throw new ObError('OBS_SQL_PARAMETER_VALUE', {
         message: `parameter ${index + 1} has more than 64 bits`,
@@ -55,7 +58,7 @@ export const exact = (value: bigint): number | bigint => {
 };
 
 /** Estimates the bytes that a row takes in memory and in a message between threads. */
-export function rowBytes(row: readonly Cell[]): number {
+export function rowBytes(row: readonly Parameter[]): number {
   let bytes = 16;
   for (let index = 0; index < row.length; index++) {
     const value = row[index];

@@ -48,12 +48,14 @@ export class PreparedStatement {
   #limited: Database.Statement | undefined;
   readonly #connection: Connection;
   readonly #inserts: boolean;
+  readonly #isPragma: boolean;
   /** The statement counts replaced or updated rows twice, as MySQL does. */
   readonly #counts: boolean;
   readonly #declaredTypes: DeclaredTypes;
   /** Undefined for a statement without LAST_INSERT_ID(value). */
   readonly #remembered: RememberedId | undefined;
   #columns: readonly Column[] | undefined;
+  #untyped: readonly number[] | undefined;
   #bigIntegers = false;
   /** The size limit of the result that is being read. */
   #bytesMax = engineResultBytesMax;
@@ -75,7 +77,9 @@ export class PreparedStatement {
     this.#statement = connection.prepare(sql);
     if (this.#statement.reader) this.#statement.raw(true);
     this.readOnly = kind === 'read' || (kind === 'with' && this.#statement.readonly);
-    this.#inserts = insertingWords.has(firstWord(sql));
+    const verb = firstWord(sql);
+    this.#inserts = insertingWords.has(verb);
+    this.#isPragma = verb === 'PRAGMA';
     this.#counts = this.#inserts && sql.includes(countFunction);
     this.#remembered = kind === 'write' && sql.includes(rememberingFunction) ? remembered : undefined;
     this.returnsRows = this.#statement.reader && !(this.#remembered !== undefined && this.#tellsFirstId());
@@ -164,11 +168,27 @@ export class PreparedStatement {
       if (this.#remembered !== undefined) return this.#runRemembering(this.#remembered, bound);
       return this.#write(bound);
     }
-    const rows = this.readOnly ? this.#read(bound, rowsMax) : this.#collectExact(bound, rowsMax);
-    return { kind: 'rows', columns: this.columns(), rows };
+    const columns = this.columns();
+    // Only the value tells the type of such a column, and only a read with bigints tells 1.0 from 1.
+    this.#untyped ??= columns.flatMap(({ declaredType }, at) =>
+      (declaredType ?? 'ANY') === 'ANY' ? at : [],
+    );
+    if (this.readOnly && this.#untyped.length === 0)
+      return { kind: 'rows', columns, rows: this.#read(bound, rowsMax) };
+    const rows = this.#readExact(bound, rowsMax);
+    const realColumns = this.#untyped.filter(at => rows.some(row => Number.isInteger(row[at])));
+    shrinkIntegers(rows);
+    return realColumns.length === 0
+      ? { kind: 'rows', columns, rows }
+      : { kind: 'rows', columns, rows, realColumns };
   }
 
   #write(bound: readonly unknown[]): DoneResult {
+    if (this.#isPragma) {
+      // `run` steps once, but incremental_vacuum frees one page with each step.
+      this.#connection.exec(this.sql);
+      return { kind: 'done', changes: 0, lastInsertRowid: 0 };
+    }
     const { changes, lastInsertRowid } = this.#statement.run(bound);
     const rowid = this.#inserts && changes > 0 ? this.#exactRowid(lastInsertRowid) : 0;
     return { kind: 'done', changes, lastInsertRowid: rowid };
@@ -188,14 +208,17 @@ export class PreparedStatement {
   }
 
   #read(bound: readonly unknown[], rowsMax: number): Cell[][] {
-    if (this.#bigIntegers) return this.#collectExact(bound, rowsMax);
-    const rows = this.#readNumbers(bound, rowsMax);
-    if (!mayHaveLostDigits(rows)) return rows;
-    this.#bigIntegers = true;
-    return this.#collectExact(bound, rowsMax);
+    if (!this.#bigIntegers) {
+      const rows = this.#readRows(bound, rowsMax);
+      if (!mayHaveLostDigits(rows)) return rows;
+      this.#bigIntegers = true;
+    }
+    const rows = this.#readExact(bound, rowsMax);
+    shrinkIntegers(rows);
+    return rows;
   }
 
-  #readNumbers(bound: readonly unknown[], rowsMax: number): Cell[][] {
+  #readRows(bound: readonly unknown[], rowsMax: number): Cell[][] {
     if (this.#limited !== undefined && rowsMax >= fastRowsMax) {
       const rows = allOf(this.#limited, bound, this.columns().length);
       if (rows !== undefined && rows.length <= fastRowsMax) return rows;
@@ -204,15 +227,11 @@ export class PreparedStatement {
     return this.#collect(bound, rowsMax);
   }
 
-  #collectExact(bound: readonly unknown[], rowsMax: number): Cell[][] {
+  /** Every INTEGER is a bigint. A statement that has been read this way once always is. */
+  #readExact(bound: readonly unknown[], rowsMax: number): Cell[][] {
     this.#statement.safeIntegers(true);
-    try {
-      const rows = this.#collect(bound, rowsMax);
-      shrinkIntegers(rows);
-      return rows;
-    } finally {
-      this.#statement.safeIntegers(false);
-    }
+    this.#limited?.safeIntegers(true);
+    return this.#readRows(bound, rowsMax);
   }
 
   #collect(bound: readonly unknown[], rowsMax: number): Cell[][] {

@@ -137,3 +137,23 @@ test('a VACUUM that the log would refuse is refused before it begins', () => {
     rmSync(directory, { recursive: true, force: true });
   }
 });
+
+test('PRAGMA incremental_vacuum frees the pages that it is asked for, or all of them', () => {
+  const directory = mkdtempSync(join(tmpdir(), 'incremental-'));
+  const writer = SqlConnection.openWriter(join(directory, 'db'), 4_096);
+  try {
+    writer.exec(`PRAGMA auto_vacuum = INCREMENTAL; VACUUM; CREATE TABLE x (b);
+      INSERT INTO x VALUES (zeroblob(400000)); DELETE FROM x`);
+    const free = () => Number(writer.connection.pragma('freelist_count', { simple: true }));
+    const freeAfter = (sql: string) => {
+      runBatch(writer, [{ kind: 'write', statement: { sql, parameters: [], rowsMax: 0, internal: false } }]);
+      return free();
+    };
+    const before = free();
+    expect(freeAfter('PRAGMA incremental_vacuum(10)')).toBe(before - 10);
+    expect(freeAfter('PRAGMA incremental_vacuum')).toBe(0);
+  } finally {
+    writer.close();
+    rmSync(directory, { recursive: true });
+  }
+});

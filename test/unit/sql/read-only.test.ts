@@ -87,9 +87,9 @@ async function expectRefused(client: Connection, errno: number): Promise<void> {
 test.each(ways)('after %s, every write is refused', async way => {
   const client = await connect({ multipleStatements: true });
   await client.query(way);
-  await expectRefused(client, 1792);
   const family = client.execute('CALL obstandby.define_family(?, ?, ?, ?)', ['t', 'f', '1', '0']);
   expect(await errorOf(family)).toBe(1792);
+  await expectRefused(client, 1792);
 });
 
 test('a user who may only SELECT writes nothing', async () => {

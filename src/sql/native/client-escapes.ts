@@ -1,0 +1,86 @@
+/**
+ * Detects text into which a driver put values by MySQL's rules, where SQLite would read them differently. Some drivers use
+ * backslash escapes although the server announces NO_BACKSLASH_ESCAPES. SQLite would store `\n` as two characters, and would end
+ * a string at `\'` and run the rest of the value as SQL.
+ *
+ * Any literal may be the application's own, such as `ESCAPE '\'`, or an escaped value. The text is refused if some choice for
+ * each literal gives a complete statement with an escaped value in it. It fails closed when there are too many choices to try.
+ */
+import { sqliteTokens } from '../../base/sqlite-script.ts';
+
+/** The `_client_name` of drivers that stop using backslash escapes when the server announces it. */
+const obedientClients: ReadonlySet<string> = new Set([
+  'Go-MySQL-Driver',
+  'MariaDB Connector/J',
+  'libmariadb',
+  'libmysql',
+  'mysqlnd',
+  'obstandby',
+  'pymysql',
+]);
+
+export const sendsPlainBackslashes = (clientName = ''): boolean => obedientClients.has(clientName);
+
+/** How often each character of a text may be read. */
+const passesMax = 8;
+
+/** Says what is wrong with the text, or returns undefined. With `plainBackslashes`, only an escaped quote counts as an escape. */
+export function misreadValue(text: string, plainBackslashes: boolean): string | undefined {
+  if (text.includes('\\') && hasEscapedValue(text, plainBackslashes))
+    return "a backslash escape, such as \\' or \\n, in the SQLite dialect; bind the value in a prepared statement";
+  if (/--\.?\d/.test(text) && hasNegatedNegative(text))
+    return '-- before a digit in the SQLite dialect, where it starts a comment; add a space, or bind the value';
+  return undefined;
+}
+
+function hasEscapedValue(text: string, plainBackslashes: boolean): boolean {
+  // Every reading but the first continues after an escaped value.
+  const readings = [0];
+  let budget = passesMax * text.length;
+  for (let from = readings.pop(); from !== undefined; from = readings.pop()) {
+    let [at, isComplete] = [from, true];
+    for (const token of sqliteTokens(text, from)) {
+      if (token.text === "'") {
+        const { end, isEscaped } = readEscaped(text, token.start, plainBackslashes);
+        if (isEscaped) readings.push(end);
+        budget -= end - token.start;
+      }
+      budget -= token.end - at;
+      at = token.end;
+      if (budget < 0) return true;
+      isComplete = token.text !== '\\' && token.end <= text.length;
+      if (!isComplete) break;
+    }
+    if (isComplete && from > 0) return true;
+  }
+  return false;
+}
+
+/** Reads a literal as MySQL does. `isEscaped`: it is closed, and has escapes that a driver could have written. */
+function readEscaped(
+  text: string,
+  start: number,
+  plainBackslashes: boolean,
+): { readonly end: number; readonly isEscaped: boolean } {
+  const special = /\\.|''?/gs;
+  special.lastIndex = start + 1;
+  let [hasQuote, hasOther, isOwnText] = [false, false, plainBackslashes];
+  for (let found = special.exec(text); found !== null; found = special.exec(text)) {
+    const [mark] = found;
+    if (mark === "'") return { end: special.lastIndex, isEscaped: hasQuote || (hasOther && !isOwnText) };
+    if (mark === "\\'") hasQuote = true;
+    else if (/\\[0btnrZ"\\]/.test(mark)) hasOther = true;
+    else if (mark !== "''") isOwnText = true;
+  }
+  return { end: text.length, isEscaped: false };
+}
+
+/** `n-?` with a negative value gives `n--1`. MySQL subtracts, but SQLite ignores the rest of the line. */
+function hasNegatedNegative(text: string): boolean {
+  const comment = /\s*--\.?\d/y;
+  for (const token of sqliteTokens(text)) {
+    comment.lastIndex = token.end;
+    if (token.text !== ';' && comment.test(text)) return true;
+  }
+  return false;
+}
