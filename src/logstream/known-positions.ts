@@ -9,10 +9,8 @@
  */
 import type { LogPosition } from '../base/log-access.ts';
 import type { Lsn } from '../base/scalars.ts';
-import { readPositionsMax } from './limits.ts';
+import { landmarkSpacingBytes, readPositionsMax } from './limits.ts';
 
-/** A walk from a landmark passes over less than this. */
-export const landmarkSpacingBytes = 262_144;
 /** Together 64 MiB of log. */
 const landmarksMax = 256;
 

@@ -15,6 +15,8 @@ export const zeroFillLargeBytes = 524_288;
 export const blockReadBytes = 1_048_576;
 /** Read positions cached so that a reader need not scan a block. */
 export const readPositionsMax = 32;
+/** Distance between the indexed positions of recently written log; a read scans less than this to find its group. */
+export const landmarkSpacingBytes = 262_144;
 /** Bytes that one read may request. */
 export const readBytesMax = 67_108_864;
 /** Named retention holds per log stream. */

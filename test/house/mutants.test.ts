@@ -1,16 +1,23 @@
-/** Mistakes that the simulations must find are put back into lines of the sources, which move: none may be left behind. */
+/** Mutants and variants name members and limits of the sources. Tests are not type-checked, so this finds those that are gone. */
 import { expect, test } from 'vitest';
+import { explorerMutants } from '../sim/explore/mutants.ts';
 import { allMutants } from '../sim/mutants.ts';
-import { staleChanges } from '../sim/mutation.ts';
+import { applyPatches } from '../sim/patch.ts';
 import { variants } from '../sim/variants.ts';
 
-test.each(allMutants.map(([swarm, { mistake, changes }]) => ({ swarm, mistake, changes })))(
-  'of swarm $swarm, "$mistake" can be put back',
-  ({ changes }) => {
-    expect(staleChanges(changes)).toEqual([]);
-  },
-);
+test('the patches of every mutant can be applied', () => {
+  for (const { mistake, patches } of [...allMutants, ...explorerMutants])
+    expect.soft(() => applyPatches(patches)(), mistake).not.toThrow();
+});
 
-test.each(Object.entries(variants))('the limits of "%s" can be set', (_, changes) => {
-  expect(staleChanges(changes)).toEqual([]);
+test('the name of a mutant selects no other', () => {
+  const names = allMutants.map(({ mistake }) => mistake);
+  expect(names.filter(name => names.filter(other => other.includes(name)).length > 1)).toEqual([]);
+});
+
+test.for(Object.entries(variants))('the limits of the variant %s exist', async ([, { limits }]) => {
+  for (const [folder, values] of Object.entries(limits)) {
+    const names = Object.keys(await import(`../../src/${folder}/limits.ts`));
+    expect(names).toEqual(expect.arrayContaining(Object.keys(values)));
+  }
 });

@@ -3,7 +3,7 @@
  *
  *   npm run sim -- --seed 7            one seed, with the trace of what happens
  *   npm run sim -- --seeds 1..1000     or --hours 4 (from `--from`, default 1)
- *   npm run sim -- --mutants           re-proves that known mistakes are found
+ *   npm run sim -- --mutants           tries the mutants: all, or those of `--swarm`, or whose name contains `--only`
  *   npm run sim -- --explore           all states of a small group with an arbiter (`explore/main.ts`)
  *   npm run sim -- --variant tiny …    the same program with other limits (`variants.ts`)
  *   npm run sim -- --unmuffled …       no messages are lost by their kind (`group/muffling.ts`)
@@ -22,15 +22,8 @@
 import { fork } from 'node:child_process';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { LogStream } from '../../src/logstream/log-stream.ts';
-import { GroupWorld } from './group/world.ts';
-import { proveMutants } from './mutants.ts';
-import { runVariant, type SwarmName } from './mutation.ts';
-import { runOverrides } from './role/override-run.ts';
-import { runProtection } from './role/protection-run.ts';
-import { runRandom } from './role/random-run.ts';
-import { LogWorld } from './sites/world.ts';
-import { variants } from './variants.ts';
+import { type Counts, simulators, type SwarmName } from './simulators.ts';
+import { setLimits, variants } from './variants.ts';
 
 const { values } = parseArgs({
   options: {
@@ -66,47 +59,30 @@ const { values } = parseArgs({
 
 type Totals = Record<string, number>;
 
-type Swarm = SwarmName | 'harsh' | 'switchovers' | 'failovers' | 'overrides' | 'protection';
+function chosen<Name extends string>(option: string, name: string, table: Record<Name, unknown>): Name {
+  if (Object.hasOwn(table, name)) return name as Name;
+  throw new Error(`${option} is one of ${Object.keys(table).join(', ')}, not ${name}`);
+}
 
-const isOfRoles = (swarm: Swarm) =>
-  swarm === 'switchovers' || swarm === 'failovers' || swarm === 'overrides' || swarm === 'protection';
-const hasMutants = (swarm: Swarm): swarm is SwarmName => !isOfRoles(swarm) && swarm !== 'harsh';
-
-const swarms: readonly Swarm[] = (() => {
-  switch (values.swarm) {
-    case undefined:
-      return ['group', 'sites', 'arbitration'];
-    case 'group':
-    case 'sites':
-    case 'arbitration':
-    case 'harsh':
-    case 'crowded':
-    case 'clusters':
-    case 'quiet':
-    case 'idle-archives':
-    case 'switchovers':
-    case 'failovers':
-    case 'overrides':
-    case 'protection':
-      return [values.swarm];
-    default:
-      throw new Error(
-        `--swarm is group, sites, arbitration, harsh, crowded, clusters, quiet, idle-archives, switchovers, failovers, overrides or protection, not ${values.swarm}`,
-      );
-  }
-})();
+const swarms: readonly SwarmName[] =
+  values.swarm === undefined
+    ? ['group', 'sites', 'arbitration']
+    : [chosen('--swarm', values.swarm, simulators)];
 const jobs = Number(values.jobs);
+const variant =
+  values.variant === undefined ? undefined : variants[chosen('--variant', values.variant, variants)];
+/** what a replay and a further process need too */
+const conditions = [
+  ...(values.variant === undefined ? [] : ['--variant', values.variant]),
+  ...(values.unmuffled ? ['--unmuffled'] : []),
+  ...(values.awake ? ['--awake'] : []),
+];
 
+if (variant !== undefined) await setLimits(variant);
 if (values.mutants) {
-  if (!swarms.every(hasMutants))
-    throw new Error('harsh has no mutants; those of roles are proved by role-random.test.ts');
-  const chosen =
-    values.swarm === undefined
-      ? [...swarms, 'crowded' as const, 'clusters' as const, 'quiet' as const, 'idle-archives' as const]
-      : swarms;
-  process.exitCode = (await proveMutants({ only: values.only, swarms: chosen }, Math.max(2, jobs))) ? 0 : 1;
+  const { proveMutants } = await import('./mutants.ts');
+  process.exitCode = (await proveMutants(values.swarm, values.only)) ? 0 : 1;
 } else if (values.explore) process.exitCode = await explore();
-else if (values.variant !== undefined) await runOther(values.variant);
 else if (jobs > 1) await share();
 else await runSeeds();
 
@@ -123,18 +99,6 @@ function explore(): Promise<number> {
   return new Promise(resolve => {
     fork(join(import.meta.dirname, 'explore/main.ts'), options).on('exit', code => resolve(code ?? 1));
   });
-}
-
-/** Everything but the name of the variant is passed on. */
-async function runOther(name: string): Promise<void> {
-  const changes = variants[name];
-  if (changes === undefined) throw new Error(`--variant is one of ${Object.keys(variants).join(', ')}`);
-  const options = process.argv.slice(2);
-  const at = options.findIndex(option => option.startsWith('--variant'));
-  options.splice(at, options[at] === '--variant' ? 2 : 1);
-  const { output, isRight } = await runVariant(changes, options);
-  console.log(output.replaceAll('replay: npm run sim --', `replay: npm run sim -- --variant ${name}`));
-  process.exitCode = isRight ? 0 : 1;
 }
 
 async function runSeeds(): Promise<void> {
@@ -161,7 +125,7 @@ async function runSeeds(): Promise<void> {
         violations += 1;
         console.error(`seed ${seed} FAILED ${error instanceof Error ? error.message : String(error)}`);
         console.error(error instanceof Error && 'story' in error ? error.story : error);
-        console.error(`replay: npm run sim -- --swarm ${swarm} --seed ${seed}`);
+        console.error([`replay: npm run sim -- --swarm ${swarm} --seed ${seed}`, ...conditions].join(' '));
         if (values['until-failure']) break run;
       }
       totals['seeds'] = (totals['seeds'] ?? 0) + 1;
@@ -181,34 +145,18 @@ function range(): readonly [number, number] {
   return [from ?? 1, to ?? from ?? 1];
 }
 
-async function runOne(swarm: Swarm, seed: number, isTraced: boolean): Promise<Totals> {
-  const trace = isTraced ? (line: string) => console.log(line) : undefined;
-  if (swarm === 'protection') return runProtection({ seed, trace });
-  if (swarm === 'overrides') return runOverrides({ seed, trace });
-  if (isOfRoles(swarm)) {
-    runRandom({ seed, failover: swarm === 'failovers', trace });
-    return {};
-  }
-  // Loaded on demand: it imports the whole server, and the copies made for the other swarms' mutants do not contain it.
-  if (swarm === 'clusters') return new (await import('./clusters/world.ts')).ClusterWorld(seed, trace).run();
-  if (swarm === 'quiet') return new (await import('./quiet/world.ts')).QuietWorld(seed, trace).run();
-  if (swarm === 'idle-archives')
-    return new (await import('./idle-archives/world.ts')).IdleArchiveWorld(seed, trace).run();
-  if (swarm === 'sites') {
-    if (isTraced) process.env['OBSTANDBY_SIM_TRACE'] = '1';
-    const { hash: _, seed: __, ...counts } = await new LogWorld(seed, LogStream.open).run(seed);
-    return counts;
-  }
-  const alter = {
-    ...(values.unmuffled ? { muffling: null } : {}),
-    ...(values.awake ? { quiescence: null } : {}),
-  };
-  const world = new GroupWorld(seed, trace, alter, swarm);
-  const { hash: _, seed: __, ...counts } = await world.run();
-  return { ...counts, ...world.faults.harsh?.counts, ...world.quiescence.crowd?.counts };
+function runOne(swarm: SwarmName, seed: number, isTraced: boolean): Promise<Counts> {
+  return simulators[swarm](seed, {
+    trace: isTraced ? line => console.log(line) : undefined,
+    alter: () => ({
+      ...variant?.options,
+      ...(values.unmuffled ? { muffling: null } : {}),
+      ...(values.awake ? { quiescence: null } : {}),
+    }),
+  });
 }
 
-function add(totals: Totals, counts: Totals): void {
+function add(totals: Totals, counts: Counts): void {
   for (const [name, count] of Object.entries(counts)) totals[name] = (totals[name] ?? 0) + count;
 }
 
@@ -222,8 +170,7 @@ async function share(): Promise<void> {
     if (values.hours !== undefined) options.push('--hours', values.hours, '--from', String(first + index));
     else options.push('--seeds', `${first + index}..${last}`);
     if (values['until-failure']) options.push('--until-failure');
-    if (values.unmuffled) options.push('--unmuffled');
-    if (values.awake) options.push('--awake');
+    options.push(...conditions);
     return new Promise<Totals>(resolve => {
       const child = fork(import.meta.filename, options, { stdio: ['ignore', 'pipe', 'inherit', 'ipc'] });
       let lastLine = '{}';

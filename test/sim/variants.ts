@@ -1,40 +1,72 @@
-/**
- * Right programs with other limits: small ones make rare paths common (windows of a few groups, writes of one, log that is
- * hardly kept in memory). Nothing may fail under any of them.
- */
-import type { TextChange } from './mutation.ts';
+/** The right program with other limits. Small ones make rare paths common. Nothing may fail under any of them. */
+import { registerHooks } from 'node:module';
+import type * as base from '../../src/base/limits.ts';
+import type * as logstream from '../../src/logstream/limits.ts';
+import type * as palf from '../../src/palf/limits.ts';
+import type { SwarmOptions } from './group/swarm.ts';
 
-const limit = (folder: string, name: string, value: string, other: number): TextChange => [
-  `${folder}/limits.ts`,
-  `export const ${name} = ${value};`,
-  `export const ${name} = ${other};`,
-];
+type Limits<Module> = { readonly [Name in keyof Module]?: number };
 
-export const variants: Readonly<Record<string, readonly TextChange[]>> = {
-  /** two groups in a window, one in a write, one on its way to a replica */
-  tiny: [
-    limit('palf', 'windowGroupsMax', '2_048', 2),
-    limit('base', 'flushBytesMax', '4_194_304', 1),
-    limit('palf', 'pushGroupsMax', '1_024', 1),
-    limit('palf', 'pushBytesMax', '1_048_576', 1),
-  ],
-  /** replicas that remember next to nothing of what they committed, and read their disks for it */
-  forgetful: [
-    limit('palf', 'committedEndsMax', '64', 1),
-    limit('logstream', 'tailBytesMax', '2_097_152', 1),
-    limit('logstream', 'tailBytesIdle', '4_096', 1),
-    limit('logstream', 'readPositionsMax', '32', 1),
-    ['logstream/known-positions.ts', 'landmarkSpacingBytes = 262_144', 'landmarkSpacingBytes = 3_000'],
-    limit('logstream', 'repairChunkBytes', '262_144', 1),
-  ],
+interface Variant {
+  /** by the folder of `src` whose `limits.ts` has them */
+  readonly limits: {
+    readonly base?: Limits<typeof base>;
+    readonly palf?: Limits<typeof palf>;
+    readonly logstream?: Limits<typeof logstream>;
+  };
+  readonly options?: Partial<SwarmOptions>;
+}
+
+export const variants: Readonly<Record<string, Variant>> = {
+  /** two groups in a window, one in a write, one in flight to a replica */
+  tiny: {
+    limits: { base: { flushBytesMax: 1 }, palf: { windowGroupsMax: 2, pushGroupsMax: 1, pushBytesMax: 1 } },
+  },
+  /** replicas that cache next to nothing of what they committed, and read their disks for it */
+  forgetful: {
+    limits: {
+      palf: { committedEndsMax: 1 },
+      logstream: {
+        tailBytesMax: 1,
+        tailBytesIdle: 1,
+        readPositionsMax: 1,
+        landmarkSpacingBytes: 3_000,
+        repairChunkBytes: 1,
+      },
+    },
+  },
   /** entries in many parts, and log in small messages */
-  split: [
-    limit('base', 'groupBytesMax', '1_048_576', 2_300),
-    limit('palf', 'splitBytesMin', '2_048', 64),
-    limit('base', 'flushBytesMax', '4_194_304', 5_000),
-    limit('palf', 'pushBytesMax', '1_048_576', 5_000),
-    limit('palf', 'pushBytesInFlightMax', '33_554_432', 12_000),
-  ],
+  split: {
+    limits: {
+      base: { groupBytesMax: 2_300, flushBytesMax: 5_000 },
+      palf: { splitBytesMin: 64, pushBytesMax: 5_000, pushBytesInFlightMax: 12_000 },
+    },
+  },
   /** renewals at as few moments as a server makes them */
-  coarse: [['palf/settings.ts', 'renewMs / renewalParts', 'renewMs / palfSettingsDefault.renewalParts']],
+  coarse: { limits: {}, options: { hasServerRenewals: true } },
 };
+
+const urlOf = (folder: string): string => new URL(`../../src/${folder}/limits.ts`, import.meta.url).href;
+
+/** Substitutes the limits modules of this process. Throws if one was loaded before, or has no such limit. */
+export async function setLimits({ limits }: Variant): Promise<void> {
+  const modules = new Map(
+    Object.entries(limits).map(([folder, values]) => [urlOf(folder), Object.entries(values)]),
+  );
+  registerHooks({
+    load(url, context, nextLoad) {
+      const overrides = modules.get(url)?.map(([name, value]) => `export const ${name} = ${value};`);
+      if (overrides === undefined) return nextLoad(url, context);
+      return {
+        format: 'module',
+        shortCircuit: true,
+        source: [`export * from '${url}?real';`, ...overrides].join('\n'),
+      };
+    },
+  });
+  for (const [url, values] of modules) {
+    const [real, substituted] = [await import(`${url}?real`), await import(url)];
+    for (const [name, value] of values)
+      if (!(name in real) || substituted[name] !== value) throw new Error(`${name} of ${url} cannot be set`);
+  }
+}

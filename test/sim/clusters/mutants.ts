@@ -1,41 +1,106 @@
-/** Bugs that were once released, in the code between the cores. Each is put back into a copy of the sources. */
+/** Bugs that were once released, in the code between the cores. */
+import { isObError } from '../../../src/base/errors.ts';
+import { LogStream } from '../../../src/logstream/log-stream.ts';
+import { Admission } from '../../../src/replica/admission.ts';
+import { isArchiveFailure } from '../../../src/role/archive-failure.ts';
+import { RoleCore } from '../../../src/role/core.ts';
+import { RoleDriver } from '../../../src/role/driver.ts';
+import type { RoleRow } from '../../../src/role/row.ts';
 import type { Mutant } from '../mutation.ts';
+import { during, pretend, substitute, wrap } from '../patch.ts';
 
 const seedsMax = 300;
 
+let isStandby = false;
+
+/** Every copy of a core's operation that its procedures may hold. */
+const operations = new WeakMap<RoleCore, Set<NonNullable<RoleRow['operation']>>>();
+
 export const clusterMutants: readonly Mutant[] = [
   {
-    mistake: 'admits a strong read by the local access mode',
-    changes: [
-      [
-        'replica/admission.ts',
-        '    const began = clock.now();',
-        "    if (replica.log.state().accessMode !== 'APPEND') return;\n    const began = clock.now();",
-      ],
+    mistake: 'a strong read is admitted by the local access mode',
+    patches: [
+      during(
+        Admission.prototype,
+        it => it.wait,
+        wrap(
+          LogStream.prototype,
+          it => it.state,
+          real => {
+            const state = real();
+            isStandby = state.accessMode !== 'APPEND';
+            return state;
+          },
+        ),
+      ),
+      wrap(
+        Admission.prototype,
+        it => it.wait,
+        async real => {
+          const admitted = real();
+          if (!isStandby) return admitted;
+          admitted.catch(() => {});
+        },
+      ),
     ],
+    caughtBy: /^stale read/,
+    seed: 1,
     seedsMax,
-    caughtBy: /stale read/,
   },
   {
-    mistake: 'waits for the dead primary when a failover is resumed',
-    changes: [
-      ['role/restart-check.ts', "if (problem === null || waiver === 'none') return false;", 'return false;'],
+    mistake: 'a resumed failover waits for the dead primary',
+    patches: [
+      wrap(
+        RoleDriver,
+        it => it.start,
+        async (real, { ports, ...options }) => {
+          const control: typeof ports.peers.control = async (address, request) => {
+            for (;;) {
+              try {
+                return await ports.peers.control(address, request);
+              } catch (error) {
+                const isAwaited = request.op === 'vouch' && (await starting).view().row.operation !== null;
+                if (!isAwaited || !isObError(error)) throw error;
+                await ports.timer.sleep(options.settings.fenceRetryMs);
+              }
+            }
+          };
+          const starting = real({
+            ...options,
+            ports: { ...ports, peers: substitute(ports.peers, { control }) },
+          });
+          return starting;
+        },
+      ),
     ],
     // It takes a switchover, the loss of the new primary, and a kill late in the failover: about one seed in 300.
-    fromSeed: 272,
+    caughtBy: /^no way forward[^]*reaches F[5-7]/,
+    seed: 272,
     seedsMax,
-    caughtBy: /no way forward[^]*reaches F[5-7][^]*OBS_ROLE_FENCE_PENDING/,
   },
   {
-    mistake: 'stops a forced failover at an archive that refuses',
-    changes: [
-      [
-        'role/failover.ts',
-        "if (!skips(operation, 'archive')) throw blocksFailover(error, tenant);",
-        "if (!skips(operation, 'archive') || error.kind !== 'unavailable') throw blocksFailover(error, tenant);",
-      ],
+    mistake: 'a forced failover stops at an archive that refuses',
+    patches: [
+      wrap(
+        RoleCore.prototype,
+        it => it.step,
+        function (real, input, now) {
+          const { operation, step } = this.view().row;
+          const copies = operations.get(this) ?? new Set();
+          if (operation !== null) operations.set(this, copies.add(operation));
+          const error = input.kind === 'done' && input.outcome.kind === 'failed' ? input.outcome.error : null;
+          let run = () => real(input, now);
+          if (step === 'F4' && isArchiveFailure(error) && error.kind !== 'unavailable')
+            for (const copy of copies) {
+              const inner = run;
+              run = () => pretend(copy, { forced: false }, inner);
+            }
+          return run();
+        },
+      ),
     ],
+    caughtBy: /^no way forward[^]*--force[^]*F4[^]*OBS_ARCHIVE_/,
+    seed: 1,
     seedsMax,
-    caughtBy: /no way forward[^]*--force[^]*F4[^]*OBS_ARCHIVE_/,
   },
 ];

@@ -3,13 +3,15 @@
  * all know, with one write, a degrade, an upgrade and two deaths. `--boot` begins with the start of all processes instead; `--crashes`, `--writes`,
  * `--losses`, `--partings`, `--changes`, `--proposals` and `--states` set other bounds, `--fine` lets messages arrive while a write is under way, `--early`
  * lets a process come back while messages are under way. To compare with: `--unreduced` tries everything in every order, `--exact` tells
- * apart what behaves alike.
+ * apart what behaves alike. `--mutant` names one of `mutants.ts`.
  *
  * The last line is the verdict in JSON, with the bounds it holds for; before it is the way to what is broken. The process
  * fails if an invariant broke, or if the states were not all.
  */
 import './open-fields.ts';
 import { parseArgs } from 'node:util';
+import { must } from '../../../src/base/assert.ts';
+import { applyPatches } from '../patch.ts';
 
 const { values } = parseArgs({
   options: {
@@ -24,9 +26,19 @@ const { values } = parseArgs({
     early: { type: 'boolean', default: false },
     unreduced: { type: 'boolean', default: false },
     exact: { type: 'boolean', default: false },
+    mutant: { type: 'string' },
     states: { type: 'string', default: '60000000' },
   },
 });
+if (values.mutant !== undefined) {
+  const { explorerMutants } = await import('./mutants.ts');
+  applyPatches(
+    must(
+      explorerMutants.find(({ mistake }) => mistake === values.mutant),
+      'the mutant',
+    ).patches,
+  );
+}
 const { Explorer } = await import('./explorer.ts');
 const startedAt = performance.now();
 const { path, ...verdict } = new Explorer({

@@ -29,10 +29,10 @@ interface Tapped {
   view: PalfView;
 }
 
-const realStep = PalfCore.prototype.step;
-
 /** From now on the watcher sees every core of this process. Returns the end of it. */
 export function tapCores(watcher: CoreWatcher): () => void {
+  // It may be a mutant's.
+  const realStep = PalfCore.prototype.step;
   const tapped = new WeakMap<PalfCore, Tapped>();
   PalfCore.prototype.step = function step(this: PalfCore, input, now, grants) {
     const effects = realStep.call(this, input, now, grants);

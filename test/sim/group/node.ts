@@ -11,6 +11,7 @@ import type { ConfigRecord } from '../../../src/codec/config-record.ts';
 import { EntryAssembler, type LogEntry } from '../../../src/codec/entry-assembler.ts';
 import type { LogStream } from '../../../src/logstream/log-stream.ts';
 import type { LogStreamOptions } from '../../../src/logstream/log-stream-options.ts';
+import { palfSettingsDefault } from '../../../src/palf/settings.ts';
 import type { PalfView } from '../../../src/palf/view.ts';
 import type { Clock } from '../../../src/platform/clock.ts';
 import { codeOf, type Disk } from '../../../src/platform/disk.ts';
@@ -235,7 +236,7 @@ export class GroupNode {
           leaseMs: isShort ? shortLeaseMs(this.#options) : leaseMs,
           renewMs,
           // The kept seeds and the mutants' were found with this; the variant `coarse` has the servers' own.
-          renewalParts: 6,
+          renewalParts: this.#options.hasServerRenewals === true ? palfSettingsDefault.renewalParts : 6,
           canvassMs: leaseMs / 30,
           ...(arbitration === null
             ? {}

@@ -35,6 +35,8 @@ export interface SwarmOptions {
   /** some processes are configured with a shorter one */
   readonly hasShortLeases: boolean;
   readonly renewMs: number;
+  /** never drawn: renewals are made at as few moments as a server makes them */
+  readonly hasServerRenewals?: boolean;
   readonly blockBytes: number;
   /** simulated milliseconds of faults */
   readonly chaosMs: number;
@@ -47,6 +49,8 @@ export interface SwarmOptions {
     readonly hasFailing: boolean;
     readonly hasStalls: boolean;
     readonly hasRot: boolean;
+    /** never drawn: rot comes once a lease, and always at the end of a log */
+    readonly rotsTailsOften?: boolean;
   };
   readonly process: {
     /** mean time between crashes of a node; 0: none */
@@ -103,6 +107,9 @@ export interface SwarmOptions {
     readonly slowApply: boolean;
   };
 }
+
+/** What is to be other than the seed has drawn it. */
+export type Alteration = (drawn: SwarmOptions) => Partial<SwarmOptions>;
 
 /** What makes changes of roles and members hard: somebody does not hear of them, or hears of them late. */
 export interface Upheaval {

@@ -42,7 +42,7 @@ import { Operator } from './operator.ts';
 import { Outages } from './outages.ts';
 import { Quiescence } from './quiescence.ts';
 import { Rebuilds } from './rebuilds.ts';
-import { type SwarmOptions, swarmDraws } from './swarm.ts';
+import { type Alteration, type SwarmOptions, swarmDraws } from './swarm.ts';
 import { type GroupResult, noCounts } from './tally.ts';
 import { Trace } from './trace.ts';
 import { type Branch, Truth } from './truth.ts';
@@ -90,14 +90,14 @@ export class GroupWorld implements NodeWatcher {
   constructor(
     seed: number,
     write?: (line: string) => void,
-    alter: Partial<SwarmOptions> = {},
+    alter?: Alteration,
     swarm: keyof typeof swarmDraws = 'group',
   ) {
     this.seed = seed;
     this.#trace = new Trace(this.loop, write);
     this.#random = new SimRandom(seed);
-    const draw = swarmDraws[swarm];
-    this.options = { ...draw(this.#random.fork()), ...alter };
+    const drawn = swarmDraws[swarm](this.#random.fork());
+    this.options = { ...drawn, ...alter?.(drawn) };
     const netRandom = this.#random.fork();
     this.net = new SimMemberNet(this.loop, netRandom.fork());
     this.net.faults = this.options.net;

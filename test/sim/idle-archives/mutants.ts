@@ -1,52 +1,140 @@
 /** Mistakes in how an archive vouches for idle tenants. */
-import type { Mutant, TextChange } from '../mutation.ts';
+import { AsyncLocalStorage } from 'node:async_hooks';
+import { QuietPeriod } from '../../../src/archive/archiver/quiet-period.ts';
+import { ManifestChain } from '../../../src/archive/chain/manifest-chain.ts';
+import { ArchiveReader } from '../../../src/archive/restore-reader.ts';
+import { type QuietEvidence, TicketBook } from '../../../src/archive/watermark/core.ts';
+import { QuietMarkers } from '../../../src/archive/watermark/quiet-markers.ts';
+import type { Mutant } from '../mutation.ts';
+import { type Patch, together, wrap } from '../patch.ts';
 
-const mutant = (mistake: string, caughtBy: RegExp, ...changes: TextChange[]): Mutant => ({
-  mistake,
-  changes,
-  caughtBy,
-  seedsMax: 200,
-});
+type Head = Awaited<ReturnType<ArchiveReader['head']>>;
 
-export const idleArchiveMutants: readonly Mutant[] = [
-  mutant('believes a marker of a fenced epoch', /R6/, [
-    'archive/watermark/core.ts',
-    'if (epoch !== headEpochOf(state)) return false;',
-    '',
-  ]),
-  mutant('believes a marker of another log end', /R6/, [
-    'archive/watermark/core.ts',
-    'state.end !== null && samePosition(end, state.end)',
-    'state.end !== null',
-  ]),
-  mutant('applies the watermark to a closed ticket', /R6/, [
-    'archive/watermark/core.ts',
-    'if (openTickets(watermark)(number)) return',
-    'if (number >= 0) return',
-  ]),
-  mutant('reads the chain before the watermark', /R6/, [
-    'archive/restore-reader.ts',
-    'return { ...headOf(tenant, state, quiet), quiet };',
-    'const late = await new QuietMarkers(this.#store, tenant.incarnation).evidence();\n    return { ...headOf(tenant, state, late), quiet };',
-  ]),
-  mutant('sends no notice of a claim', /R6|R7/, [
-    'archive/watermark/quiet-markers.ts',
-    'for (const key of keys) await this.#notify(key, epoch);',
-    '',
-  ]),
-  mutant('does not read the chain after it stored a marker', /R6|R7/, [
-    'archive/archiver/driver.ts',
-    'const { hash } = await this.#chain.reload(head);',
-    'const { hash } = head;',
-  ]),
-  mutant(
-    'keeps a deposed leader in the watermark',
-    /V9/,
-    [
-      'archive/watermark/writer.ts',
-      'else this.#expel(ticket, false);\n    }\n    return samples;',
-      '}\n    return samples;',
+/** Inside `completeHead`: what the chain said just before. */
+const earlierHead = new AsyncLocalStorage<Head>();
+
+const readsChainFirst = wrap(
+  ArchiveReader.prototype,
+  it => it.completeHead,
+  async function (real) {
+    return earlierHead.run(await this.head(), real);
+  },
+);
+
+const misreadsEvidence = (change: (evidence: QuietEvidence, head: Head) => Partial<QuietEvidence>): Patch =>
+  together(
+    readsChainFirst,
+    wrap(
+      QuietMarkers.prototype,
+      it => it.evidence,
+      async real => {
+        const head = earlierHead.getStore();
+        return (await real()).map(evidence => ({ ...evidence, ...(head && change(evidence, head)) }));
+      },
+    ),
+  );
+
+const skipsReload = (isSkipped: () => boolean): Patch =>
+  wrap(
+    ManifestChain.prototype,
+    it => it.reload,
+    async (real, known) => (isSkipped() && known !== null ? known : real(known)),
+  );
+
+let hasJustMarked = false;
+
+/** By ticket: its last closed SCN, and whether that was the same as the one before. */
+const renewals = new WeakMap<
+  TicketBook,
+  Map<number, { readonly closedScn: number; readonly isStill: boolean }>
+>();
+
+const mutants: readonly Mutant[] = [
+  {
+    mistake: 'a reader believes a marker of a fenced epoch',
+    patches: [misreadsEvidence(({ marker }, { epoch }) => ({ marker: { ...marker, epoch } }))],
+    caughtBy: /^R6:/,
+    seed: 1,
+  },
+  {
+    mistake: 'a reader believes a marker of another log end',
+    patches: [misreadsEvidence(({ marker }, { end }) => ({ marker: { ...marker, end: end ?? marker.end } }))],
+    caughtBy: /^R6:/,
+    seed: 1,
+  },
+  {
+    mistake: 'a reader applies the watermark to a closed ticket',
+    patches: [
+      misreadsEvidence(({ watermark }) => ({
+        watermark: watermark && { ...watermark, open: [0, Infinity] },
+      })),
     ],
-    ['test/sim/idle-archives/world.ts', 'else this.#world.time.after(60_000, () => archiver?.close());', ''],
-  ),
+    caughtBy: /^R6:/,
+    seed: 1,
+  },
+  {
+    mistake: 'a reader reads the chain before the watermark',
+    patches: [readsChainFirst, skipsReload(() => earlierHead.getStore() !== undefined)],
+    caughtBy: /^R6:/,
+    seed: 1,
+  },
+  {
+    mistake: 'a claim sends no notice to idle archivers',
+    patches: [
+      wrap(
+        QuietMarkers.prototype,
+        it => it.announceClaim,
+        async function () {
+          return (await this.evidence()).length > 0;
+        },
+      ),
+    ],
+    caughtBy: /^R[67]:/,
+    seed: 1,
+  },
+  {
+    mistake: 'an archiver does not read the chain after it stored a marker',
+    patches: [
+      wrap(
+        QuietPeriod.prototype,
+        it => it.begin,
+        async real => (hasJustMarked = await real()),
+      ),
+      skipsReload(() => {
+        const isSkipped = hasJustMarked;
+        hasJustMarked = false;
+        return isSkipped;
+      }),
+    ],
+    caughtBy: /^R[67]:/,
+    seed: 7,
+  },
+  {
+    mistake: 'a deposed leader stays in the watermark',
+    patches: [
+      wrap(
+        TicketBook.prototype,
+        it => it.renew,
+        function (real, ticket, closedScn) {
+          const known = renewals.get(this) ?? new Map();
+          renewals.set(
+            this,
+            known.set(ticket, { closedScn, isStill: known.get(ticket)?.closedScn === closedScn }),
+          );
+          real(ticket, closedScn);
+        },
+      ),
+      wrap(
+        TicketBook.prototype,
+        it => it.close,
+        function (real, ticket) {
+          if (renewals.get(this)?.get(ticket)?.isStill !== true) real(ticket);
+        },
+      ),
+    ],
+    caughtBy: /^V9:/,
+    seed: 22,
+  },
 ];
+
+export const idleArchiveMutants = mutants.map(mutant => ({ ...mutant, seedsMax: 200 }));

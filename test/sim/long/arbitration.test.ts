@@ -5,11 +5,10 @@ import { expect, test } from 'vitest';
 import { explorerMutants } from '../explore/mutants.ts';
 import type { GroupResult } from '../group/tally.ts';
 import { GroupWorld } from '../group/world.ts';
-import { runVariant } from '../mutation.ts';
 import { longSeeds, seedCounts } from '../seeds.ts';
 
 const run = (seed: number): Promise<GroupResult> =>
-  new GroupWorld(seed, undefined, {}, 'arbitration').run().catch((error: unknown) => {
+  new GroupWorld(seed, undefined, undefined, 'arbitration').run().catch((error: unknown) => {
     throw new Error(`replay: npm run sim -- --swarm arbitration --seed ${seed}`, { cause: error });
   });
 
@@ -87,8 +86,8 @@ test('states that were not all are not called so', async () => {
   expect(await explore(['--states', '1000'])).toMatchObject({ code: 1, isComplete: false });
 });
 
-test.for(explorerMutants)('the explorer notices that $mistake', async mutant => {
-  const { output, isRight } = await runVariant(mutant.changes, ['--explore', ...mutant.options]);
-  expect(isRight).toBe(false);
-  expect(verdictOf(output).problem).toMatch(mutant.caughtBy);
+test.for(explorerMutants)('the explorer notices that $mistake', async ({ mistake, options, caughtBy }) => {
+  const { code, problem } = await explore(['--mutant', mistake, ...options]);
+  expect(code).toBe(1);
+  expect(problem).toMatch(caughtBy);
 });

@@ -1,12 +1,12 @@
 /** Two whole sites under seeded faults, and a check that the seeds reach the role changes. */
 import { expect, test } from 'vitest';
-import { runSeedRange } from '../clusters/seed-range.ts';
+import { runSeedRange } from '../command.ts';
 import { longSeeds, seedCounts } from '../seeds.ts';
 
 const seeds = seedCounts.clusters.long;
 
 test(`${seeds} seeds of two whole sites keep every guarantee`, async () => {
-  const counts = await runSeedRange(longSeeds('clusters'));
+  const counts = await runSeedRange('clusters', longSeeds('clusters'));
   expect(counts).toMatchObject({ seeds, violations: 0 });
   for (const what of ['switchover', 'failover', 'traps', 'lost sites', 'operator commands'])
     expect(counts[what], what).toBeGreaterThan(0);

@@ -6,7 +6,7 @@ import { longSeeds, seedCounts } from '../seeds.ts';
 test(`${seedCounts.harsh.long} harsh seeds keep every invariant, and each of their faults happens`, async () => {
   const totals: Record<string, number> = {};
   for (const seed of longSeeds('harsh')) {
-    const world = new GroupWorld(seed, undefined, {}, 'harsh');
+    const world = new GroupWorld(seed, undefined, undefined, 'harsh');
     const { commits, reads } = await world.run().catch((error: unknown) => {
       throw new Error(`replay: npm run sim -- --swarm harsh --seed ${seed}`, { cause: error });
     });

@@ -1,56 +1,152 @@
-/** Mistakes in the rules for idle tenants' standbys. Each is put into a copy of the sources. */
-import type { Mutant, TextChange } from '../mutation.ts';
+/** Mistakes in the rules for idle tenants' standbys. */
+import { must } from '../../../src/base/assert.ts';
+import { lsn, scn } from '../../../src/base/scalars.ts';
+import type { LinkBeat, QuietStatement } from '../../../src/codec/peer-message.ts';
+import type { Clock } from '../../../src/platform/clock.ts';
+import { ClosedEnds } from '../../../src/standby/closed-scn.ts';
+import { PullStream } from '../../../src/standby/network/pull-stream.ts';
+import { type HeardBeat, SourceLink } from '../../../src/standby/network/source-link.ts';
+import { Subscription } from '../../../src/standby/network/subscription.ts';
+import { BeatBuilder } from '../../../src/standby/quiet-rule.ts';
+import type { Mutant } from '../mutation.ts';
+import { during, misreport, wrap } from '../patch.ts';
+import { QuietWorld } from './world.ts';
 
-const mutant = (mistake: string, caughtBy: RegExp, ...changes: TextChange[]): Mutant => ({
-  mistake,
-  changes,
-  seedsMax: 60,
-  caughtBy,
-});
+let clock: Clock | undefined;
+const redated = new WeakMap<HeardBeat, HeardBeat>();
+const latestScns = new WeakMap<BeatBuilder, Partial<Record<keyof LinkBeat, number>>>();
 
-export const quietMutants: readonly Mutant[] = [
-  mutant('a beat covers a tenant that has lost its lease', /S8/, [
-    'standby/network/subscription.ts',
-    'beat.cover(quiet.source, quiet);',
-    'beat.cover(quiet.source, quiet) ?? quiet.closedScn;',
-  ]),
-  mutant('a beat covers a tenant whose description has changed', /V9.*not told/, [
-    'standby/quiet-rule.ts',
-    'if (source.revision() !== promise.revision) return null;',
-    '',
-  ]),
-  mutant('a beat states the closed SCN of the most current tenant', /S8/, [
-    'standby/quiet-rule.ts',
-    'Math.min(worst.closedScn, closedScn)',
-    'Math.max(Number.isFinite(worst.closedScn) ? worst.closedScn : 0, closedScn)',
-  ]),
-  mutant('a beat leaves out how stale a relaying standby is', /S8/, [
-    'standby/quiet-rule.ts',
-    'Math.max(worst.staleMicros, staleMicros)',
-    '0',
-  ]),
-  mutant(
-    'a quiet standby is dated by the clock, not by the last beat',
-    /S8/,
-    [
-      'standby/network/pull-stream.ts',
-      'stated.staleMicros, beat.wall',
-      'stated.staleMicros, this.#clock.wall()',
+const restate = (statement: QuietStatement | null, change: Partial<QuietStatement>) =>
+  statement && { ...statement, ...change };
+
+const mutants: readonly Mutant[] = [
+  {
+    mistake: 'a beat covers a tenant that has lost its lease',
+    patches: [
+      during(
+        Subscription.prototype,
+        it => it.joinBeat,
+        wrap(
+          BeatBuilder.prototype,
+          it => it.cover,
+          (real, source, promise) => real(source, promise) ?? source.closedScn(),
+        ),
+      ),
     ],
-    [
-      'standby/network/pull-stream.ts',
-      ' || beat === quiet.seen) return;\n    quiet.seen = beat;',
-      ' || beat === quiet.seen) return;\n    queueMicrotask(() => (quiet.seen = null));\n    quiet.seen = beat;',
+    caughtBy: /S8/,
+    seed: 6,
+  },
+  {
+    mistake: 'a beat covers a tenant whose description has changed',
+    patches: [
+      wrap(
+        BeatBuilder.prototype,
+        it => it.cover,
+        (real, source, promise) => real(source, { ...promise, revision: source.revision() }),
+      ),
     ],
-  ),
-  mutant('a closed SCN counts for a copy that lacks the log before it', /S8/, [
-    'standby/closed-scn.ts',
-    'closed !== null && closed.lsn <= lsn && ',
-    'closed !== null && ',
-  ]),
-  mutant('an idle subscription never goes quiet', /V9.*cost/, [
-    'standby/network/subscription.ts',
-    'if (refusal() !== null) return false;',
-    'return false;',
-  ]),
+    caughtBy: /V9.*not told/,
+    seed: 2,
+  },
+  {
+    mistake: 'a beat states the closed SCN of the most current tenant',
+    patches: [
+      wrap(
+        BeatBuilder.prototype,
+        it => it.cover,
+        function (real, source, promise) {
+          const closedScn = real(source, promise);
+          const latest = latestScns.get(this) ?? {};
+          const kind = promise.isRelayed ? 'relayed' : 'direct';
+          latestScns.set(this, { ...latest, [kind]: Math.max(latest[kind] ?? 0, closedScn ?? 0) });
+          return closedScn;
+        },
+      ),
+      wrap(
+        BeatBuilder.prototype,
+        it => it.beat,
+        function (real) {
+          const beat = real();
+          const { direct = 0, relayed = 0 } = latestScns.get(this) ?? {};
+          return {
+            direct: restate(beat.direct, { closedScn: scn(direct) }),
+            relayed: restate(beat.relayed, { closedScn: scn(relayed) }),
+          };
+        },
+      ),
+    ],
+    caughtBy: /S8/,
+    seed: 7,
+  },
+  {
+    mistake: 'a beat leaves out how stale a relaying standby is',
+    patches: [
+      wrap(
+        BeatBuilder.prototype,
+        it => it.beat,
+        real => {
+          const beat = real();
+          return { ...beat, relayed: restate(beat.relayed, { staleMicros: 0 }) };
+        },
+      ),
+    ],
+    caughtBy: /S8/,
+    seed: 1,
+  },
+  {
+    mistake: 'a quiet standby is dated by the clock, not by the last beat',
+    patches: [
+      // Every beat is heard again, with the present time, whenever a subscription looks at it.
+      wrap(
+        QuietWorld.prototype,
+        it => it.run,
+        function (real) {
+          clock = this.clock;
+          return real();
+        },
+      ),
+      during(
+        PullStream.prototype,
+        it => it.refresh,
+        misreport(
+          SourceLink.prototype,
+          it => it.beat,
+          beat => {
+            const wall = must(clock, 'a clock').wall();
+            if (beat === null || beat.wall === wall) return beat;
+            if (redated.get(beat)?.wall !== wall) redated.set(beat, { ...beat, wall });
+            return must(redated.get(beat), 'a beat');
+          },
+        ),
+      ),
+    ],
+    caughtBy: /S8/,
+    seed: 1,
+  },
+  {
+    mistake: 'a closed SCN counts for a copy that lacks the log before it',
+    patches: [
+      wrap(
+        ClosedEnds.prototype,
+        it => it.at,
+        (real, position) => real({ ...position, lsn: lsn(Number.MAX_SAFE_INTEGER) }),
+      ),
+    ],
+    caughtBy: /S8/,
+    seed: 1,
+  },
+  {
+    mistake: 'an idle subscription never goes quiet',
+    patches: [
+      wrap(
+        BeatBuilder.prototype,
+        it => it.cover,
+        () => null,
+      ),
+    ],
+    caughtBy: /V9.*cost/,
+    seed: 1,
+  },
 ];
+
+export const quietMutants = mutants.map(mutant => ({ ...mutant, seedsMax: 60 }));

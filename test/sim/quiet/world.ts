@@ -23,7 +23,7 @@ interface Commit {
 
 export class QuietWorld {
   readonly #scheduler = new Scheduler();
-  readonly #clock = simClock(this.#scheduler.loop);
+  readonly clock = simClock(this.#scheduler.loop);
   readonly #network = new Network(this.#scheduler);
   readonly #traffic = { connections: 0, frames: 0, timers: 0 };
   readonly #random: SimRandom;
@@ -125,7 +125,7 @@ export class QuietWorld {
     if (copy.isDropped) return;
     const commits = this.#truth[index];
     commits.push({
-      scn: Math.max(this.#clock.wall(), (commits.at(-1)?.scn ?? 0) + 1),
+      scn: Math.max(this.clock.wall(), (commits.at(-1)?.scn ?? 0) + 1),
       body: new Uint8Array(bytes),
     });
     if (primary.isUp && copy.holdsLease) this.#catchUp(index);
@@ -168,7 +168,7 @@ export class QuietWorld {
 
   /** S8: a standby never reports itself current as of a commit that it lacks, nor a lag below the age of that commit. */
   #checkLag(name: string, copy: Copy, commits: readonly Commit[]): void {
-    const now = this.#clock.wall();
+    const now = this.clock.wall();
     const { lag, sync, applied } = copy.puller.status();
     for (const [stage, position] of [
       ['flush', sync],
@@ -197,7 +197,7 @@ export class QuietWorld {
     const living = this.#standbys().filter(([, , index]) => !primary.copies[index].isDropped);
     for (const [name, copy, index] of this.#standbys()) {
       const { lag, applied } = copy.puller.status();
-      const age = this.#clock.wall() - copy.puller.closed(applied).scn;
+      const age = this.clock.wall() - copy.puller.closed(applied).scn;
       const { isDropped, archive } = primary.copies[index];
       if (isDropped && age < 15_000_000)
         throw new Error(`S8: ${name} is current, and its primary was dropped`);

@@ -1,128 +1,282 @@
 /** Mistakes of logs with one member, for the simulation of two sites. */
+import { isObError } from '../../../src/base/errors.ts';
+import { metaImageBytesMax } from '../../../src/base/limits.ts';
+import { lsn, scn } from '../../../src/base/scalars.ts';
+import { chainRange } from '../../../src/codec/checksum.ts';
+import {
+  decodeGroupHeader,
+  encodeGroupHeader,
+  groupHeaderBytes,
+  isProblem,
+} from '../../../src/codec/clog.ts';
+import { BlockReader } from '../../../src/logstream/block-reader.ts';
+import { BlockStore } from '../../../src/logstream/block-store.ts';
+import { LogHolds } from '../../../src/logstream/log-holds.ts';
+import { LogStream } from '../../../src/logstream/log-stream.ts';
+import { MetaFile } from '../../../src/logstream/meta-file.ts';
+import { StreamDriver } from '../../../src/logstream/stream-driver.ts';
+import { PalfCore } from '../../../src/palf/core.ts';
+import { LeaderRequests } from '../../../src/palf/leader-requests.ts';
+import { Leadership } from '../../../src/palf/leadership.ts';
+import { SlidingWindow } from '../../../src/palf/window.ts';
+import type { DiskFile } from '../../../src/platform/disk.ts';
+import { silentLogger } from '../../../src/platform/logger.ts';
+import { keepsCommittedEnds, misreportWanted, replica, trackParts } from '../group/mutants/parts.ts';
 import type { Mutant } from '../mutation.ts';
+import { during, misreport, substitute, wrap } from '../patch.ts';
+
+const lastAppends = new WeakMap<BlockStore, Promise<void>>();
+
+const skipsRewrite = wrap(
+  BlockStore.prototype,
+  it => it.rewrite,
+  async () => {},
+);
+
+/** A copy of log in which every whole group after the first has the checksum that its payload needs. */
+function withMatchingChecksums(log: Uint8Array, from: number): Uint8Array {
+  const bytes = new Uint8Array(log);
+  for (let offset = 0, before: number | undefined; ; ) {
+    const header = decodeGroupHeader(bytes, offset, lsn(from + offset));
+    if (isProblem(header)) return bytes;
+    const end = offset + groupHeaderBytes + header.payloadBytes;
+    if (end > bytes.length) return bytes;
+    const payload = bytes.subarray(offset + groupHeaderBytes, end);
+    before =
+      before === undefined || header.padding
+        ? header.checksum
+        : chainRange(before, payload, 0, payload.length);
+    encodeGroupHeader(bytes.subarray(offset), lsn(from + offset), { ...header, checksum: before });
+    offset = end;
+  }
+}
+
+/** A meta file that gets both copies of an image in one write. */
+const writingBothCopies = (file: DiskFile): DiskFile =>
+  substitute(file, {
+    async writeDurable(position, parts) {
+      const copy = Buffer.concat(parts);
+      if (position === 0) await file.writeDurable(0, [Buffer.concat([copy], metaImageBytesMax), copy]);
+    },
+  });
 
 export const logMutants: readonly Mutant[] = [
   {
-    mistake: 'acknowledges before the flush',
-    changes: [
-      [
-        'logstream/block-store.ts',
-        'await block.file.writeDurable(position, parts);',
-        'block.file.writeDurable(position, parts).catch(() => {});',
-      ],
+    mistake: 'a log acknowledges before the flush',
+    patches: [
+      wrap(
+        BlockStore.prototype,
+        it => it.append,
+        async function (real, ...rest) {
+          await lastAppends.get(this);
+          lastAppends.set(
+            this,
+            real(...rest).catch(() => {}),
+          );
+        },
+      ),
     ],
-    caughtBy: /L4|L8/,
+    caughtBy: /^L[48]:/,
+    seed: 1,
   },
   {
-    mistake: 'cuts the log below what the database holds',
-    changes: [
-      ['palf/leader-requests.ts', 'if (cut.lsn < base) return', 'if (cut.lsn < 0) return'],
-      ['logstream/log-stream.ts', 'if (base.scn > to) throw', 'if (base.scn < 0) throw'],
+    mistake: 'a log is truncated below what the database holds',
+    patches: [
+      during(
+        LeaderRequests.prototype,
+        it => it.flashback,
+        misreportWanted(() => ({ checkpointLsn: lsn(0) })),
+      ),
+      during(
+        LogStream.prototype,
+        it => it.flashback,
+        misreport(
+          StreamDriver.prototype,
+          it => it.view,
+          view => ({ ...view, base: { ...view.base, scn: scn(0) } }),
+        ),
+      ),
     ],
-    caughtBy: /L7|L2/,
+    caughtBy: /^L[27]:/,
+    seed: 10,
   },
   {
-    mistake: 'takes entries in RAW_WRITE',
-    changes: [
-      [
-        'palf/access-mode.ts',
-        "takesEntries = (mode: AccessMode): boolean => mode === 'APPEND'",
-        "takesEntries = (mode: AccessMode): boolean => mode === 'APPEND' || mode === 'RAW_WRITE'",
-      ],
+    mistake: 'a log takes entries in RAW_WRITE',
+    patches: [
+      during(
+        LeaderRequests.prototype,
+        it => it.propose,
+        misreport(
+          Leadership.prototype,
+          it => it.agreed,
+          record =>
+            record.accessMode === 'RAW_WRITE' ? { ...record, accessMode: 'APPEND' as const } : record,
+        ),
+      ),
     ],
-    caughtBy: /M1|DIVERGED/,
+    caughtBy: /^M1:|diverged/,
+    seed: 1,
   },
   {
-    mistake: 'accepts a torn tail',
-    fromSeed: 13,
-    changes: [
-      ['codec/clog.ts', 'if (expected !== header.checksum)', 'if (expected !== header.checksum && false)'],
+    mistake: 'a log accepts a torn tail',
+    patches: [
+      wrap(
+        BlockStore.prototype,
+        it => it.read,
+        async (real, from, length) => withMatchingChecksums(await real(from, length), from),
+      ),
     ],
-    caughtBy: /L1|L4|L6|S1|S3|without its beginning|malformed|damaged|cannot read/,
+    caughtBy: /^(L[146]|S[13]):|without its beginning|malformed|damaged|cannot read/,
+    seed: 13,
   },
   {
-    mistake: 'takes damage for "never had"',
-    changes: [
-      [
-        'logstream/log-scanner.ts',
-        'if (!rest.isZero && !(await hasHole(store, walk.end)))',
-        'if (rest.isZero && !(await hasHole(store, walk.end)))',
-      ],
-      ['logstream/log-scanner.ts', 'if (rest.provenBy !== undefined)', 'if (rest.provenBy === lsn(1))'],
-      ['logstream/log-scanner.ts', 'if (blockId < last) return', 'if (blockId < 0) return'],
+    mistake: 'a log takes damage for its end',
+    patches: [
+      wrap(
+        LogStream,
+        it => it.open,
+        (real, options) =>
+          real(options).catch(async (error: unknown) => {
+            if (!isObError(error, 'OBS_LOG_CORRUPT')) throw error;
+            const store = new BlockStore({
+              ...options,
+              blockBytes: options.limits.blockBytes,
+              logger: silentLogger,
+            });
+            await store.truncate({ lsn: lsn(Number(error.details['lsn'])), scn: scn(0), checksum: 0 });
+            return real(options);
+          }),
+      ),
     ],
-    caughtBy: /L5|L8|S1|damaged|missing|invariant broken/,
+    caughtBy: /^(L[58]|S1):/,
+    seed: 1,
   },
   {
-    mistake: 'lets a mode act before it is durable',
-    changes: [
-      [
-        'palf/view.ts',
-        'const governing = leadership?.agreed ?? meta.durable.config;',
-        'const governing = meta.wanted.config;',
-      ],
+    mistake: 'an access mode acts before it is durable',
+    patches: [
+      wrap(
+        PalfCore.prototype,
+        it => it.view,
+        real => {
+          const view = real();
+          const governing = replica().config;
+          const { accessMode, modeVersion, sealed } = governing;
+          return { ...view, governing, accessMode, modeVersion, sealed };
+        },
+      ),
+      trackParts,
     ],
-    caughtBy: /M2/,
+    caughtBy: /^M2:/,
+    seed: 1,
   },
   {
-    mistake: 'recycles above the base',
-    changes: [['logstream/log-room.ts', 'end > this.holds.lowest(base.lsn) || end', 'end']],
-    caughtBy: /L7|RECYCLED/,
-  },
-  {
-    mistake: 'keeps the padding of a history that was cut',
-    changes: [['logstream/block-reader.ts', 'if (!group.header.padding || position.lsn <= kept) cut', 'cut']],
-    caughtBy: /L2|L1|DIVERGED/,
-  },
-  {
-    mistake: 'forgets a cut that a crash interrupted',
-    fromSeed: 2_300,
-    changes: [
-      ['logstream/recovery.ts', 'if (meta.truncateTo !== null) await store.truncate(meta.truncateTo);', ''],
+    mistake: 'a log is recycled above its base',
+    patches: [
+      wrap(
+        LogHolds.prototype,
+        it => it.lowest,
+        () => lsn(Number.MAX_SAFE_INTEGER),
+      ),
     ],
-    caughtBy: /CORRUPT|M3|L1|S1|invariant broken/,
+    caughtBy: /^L7:|recycled/,
+    seed: 4,
   },
   {
-    mistake: 'trusts the page cache after a killed process',
-    changes: [
-      ['logstream/recovery.ts', 'await store.sync(meta.base.lsn, end.lsn);', ''],
-      ['logstream/recovery.ts', 'await store.rewrite(end.lsn, scan.last);', ''],
+    mistake: 'a flashback keeps the padding of the truncated history',
+    patches: [
+      wrap(
+        BlockReader.prototype,
+        it => it.cutPosition,
+        (real, to, from, end) => real(to, from, end, end),
+      ),
     ],
-    caughtBy: /L4|L5|L8/,
+    caughtBy: /^L[12]:|diverged/,
+    seed: 11,
   },
   {
-    mistake: 'trusts a sync after a write that failed',
-    changes: [['logstream/recovery.ts', 'await store.rewrite(end.lsn, scan.last);', '']],
-    caughtBy: /L4|L5|L8/,
-  },
-  {
-    mistake: 'keeps another site’s committed end in raw groups',
-    fromSeed: 135,
-    changes: [
-      ['palf/window.ts', 'adoptGroup(group, committedEnd)', 'group.bytes.slice()'],
-      [
-        'palf/window.ts',
-        'committedEndOf(group.bytes) <= first.start.lsn',
-        'committedEndOf(group.bytes) >= 0',
-      ],
+    mistake: 'recovery forgets a truncation that a crash interrupted',
+    patches: [
+      wrap(
+        MetaFile.prototype,
+        it => it.read,
+        async real => {
+          const found = await real();
+          return found.kind === 'found' ? { ...found, image: { ...found.image, truncateTo: null } } : found;
+        },
+      ),
     ],
-    caughtBy: /CORRUPT/,
+    caughtBy: /^(M3|L1|S1):|is damaged/,
+    seed: 2_336,
   },
   {
-    mistake: 'forgets the eras of a snapshot’s source',
-    fromSeed: 480,
-    changes: [['logstream/log-stream-options.ts', 'history: options.initialHistory ?? []', 'history: []']],
-    caughtBy: /DIVERGED/,
-  },
-  {
-    mistake: 'overwrites the only good meta copy first',
-    changes: [
-      [
-        'logstream/meta-file.ts',
-        'await file.writeDurable(copy * metaImageBytesMax, [bytes]);',
-        'if (copy === 0) await file.writeDurable(0, [bytes, bytes]);',
-      ],
+    mistake: 'recovery trusts the page cache after a killed process',
+    patches: [
+      wrap(
+        BlockStore.prototype,
+        it => it.sync,
+        async () => {},
+      ),
+      skipsRewrite,
     ],
-    caughtBy: /meta image|M2|CORRUPT/,
+    caughtBy: /^L[458]:/,
+    seed: 10,
+  },
+  {
+    mistake: 'recovery trusts a sync after a write that failed',
+    patches: [skipsRewrite],
+    caughtBy: /^L[458]:/,
+    seed: 1,
+  },
+  {
+    mistake: 'raw groups keep another site’s committed end',
+    patches: [
+      wrap(
+        SlidingWindow.prototype,
+        it => it.adopt,
+        function (_, groups) {
+          this.receive(
+            groups.map(({ start, end, header, bytes }) => ({
+              start,
+              end,
+              proposalId: header.proposalId,
+              bytes: bytes.slice(),
+            })),
+          );
+        },
+      ),
+      keepsCommittedEnds,
+    ],
+    caughtBy: /is damaged/,
+    seed: 135,
+  },
+  {
+    mistake: 'a log forgets the eras of a snapshot’s source',
+    patches: [
+      wrap(
+        LogStream,
+        it => it.open,
+        (real, options) => real({ ...options, initialHistory: [] }),
+      ),
+    ],
+    caughtBy: /diverged/,
+    seed: 560,
+  },
+  {
+    mistake: 'both copies of the meta image are overwritten at once',
+    patches: [
+      wrap(
+        LogStream,
+        it => it.open,
+        (real, { disk, ...options }) => {
+          const open: typeof disk.open = async (path, ...rest) => {
+            const file = await disk.open(path, ...rest);
+            return path.endsWith('/meta') ? writingBothCopies(file) : file;
+          };
+          return real({ ...options, disk: substitute(disk, { open }) });
+        },
+      ),
+    ],
+    caughtBy: /^M2:|meta image/,
+    seed: 16,
   },
 ];

@@ -3,8 +3,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import type { LogPosition } from '../../../src/base/log-access.ts';
 import { lsn, scn } from '../../../src/base/scalars.ts';
-import { landmarkSpacingBytes } from '../../../src/logstream/known-positions.ts';
-import { tailKeepMs } from '../../../src/logstream/limits.ts';
+import { landmarkSpacingBytes, tailKeepMs } from '../../../src/logstream/limits.ts';
 import type { LogStream } from '../../../src/logstream/log-stream.ts';
 import { commit, LogPlace, redo } from '../../support/log-place.ts';
 

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { lsn, scn } from '../../../src/base/scalars.ts';
-import { KnownPositions, landmarkSpacingBytes } from '../../../src/logstream/known-positions.ts';
+import { KnownPositions } from '../../../src/logstream/known-positions.ts';
+import { landmarkSpacingBytes } from '../../../src/logstream/limits.ts';
 
 const landmark = (index: number) => ({
   lsn: lsn(index * landmarkSpacingBytes),

@@ -1,0 +1,145 @@
+/** Mistakes of replicas that have lost log: damaged, rebuilt or recreated ones. */
+import { lsn, proposalId } from '../../../../src/base/scalars.ts';
+import { noVersion } from '../../../../src/codec/config-record.ts';
+import { RangeRepair } from '../../../../src/logstream/range-repair.ts';
+import { StreamDriver } from '../../../../src/logstream/stream-driver.ts';
+import { Candidacy } from '../../../../src/palf/candidacy.ts';
+import { Elector } from '../../../../src/palf/elector.ts';
+import { LogReplacement } from '../../../../src/palf/log-replacement.ts';
+import { MetaWriter } from '../../../../src/palf/meta-writer.ts';
+import { PeerProgress } from '../../../../src/palf/peer-progress.ts';
+import { Receiver } from '../../../../src/palf/receiver.ts';
+import { RecordAcceptor } from '../../../../src/palf/record-acceptor.ts';
+import { Replica } from '../../../../src/palf/replica.ts';
+import { during, misreport, skip, wrap } from '../../patch.ts';
+import { calm, combined, frequentFlashbacks, outageOnly, rottingTails, stormy } from './conditions.ts';
+import { misreportDurable, misreportWanted, ofCore, replica, rewriteInputs } from './parts.ts';
+
+/** To a damaged replica, the leader that it has accepted seems new. */
+const forgetsAccepted = misreportWanted(({ impaired, accepted }) =>
+  impaired === 'damaged' && accepted > 0 ? { accepted: proposalId(accepted - 1) } : {},
+);
+
+export const repairMutants = ofCore([
+  {
+    mistake: 'a rebuilt replica acknowledges its new base before that is durable',
+    patches: [
+      during(
+        Receiver.prototype,
+        it => [it.onPush, it.promise, it.flushed],
+        misreportDurable(({ impaired }) => ({ impaired })),
+      ),
+    ],
+    caughtBy: /^L8:/,
+    seed: 10_025,
+  },
+  {
+    mistake: 'an interrupted rebuild waits for a leader',
+    patches: [skip(LogReplacement.prototype, it => it.onCanvass)],
+    alter: outageOnly,
+    caughtBy: /^V8:/,
+    seed: 1,
+  },
+  {
+    mistake: 'a restart forgets where the replaced log ended',
+    patches: [
+      rewriteInputs(input =>
+        input.kind === 'boot' ? { ...input, meta: { ...input.meta, replacedEnd: undefined } } : input,
+      ),
+    ],
+    alter: outageOnly,
+    caughtBy: /^V8:/,
+    seed: 1,
+  },
+  {
+    mistake: 'a replica reports a loss of log that a crash can undo',
+    patches: [
+      misreport(
+        Replica.prototype,
+        it => it.health,
+        (health, { meta }) => ({ ...health, mendings: meta.wanted.mendings }),
+      ),
+    ],
+    alter: outageOnly,
+    caughtBy: /^V8:/,
+    seed: 2,
+  },
+  {
+    mistake: 'a leader ignores a learner that was recreated',
+    patches: [skip(PeerProgress.prototype, it => it.noticeRecreation)],
+    alter: combined(calm, () => ({ learners: 1 })),
+    caughtBy: /^V8:/,
+    seed: 1,
+  },
+  {
+    mistake: 'a damaged replica votes and leads',
+    patches: [
+      wrap(
+        MetaWriter.prototype,
+        it => it.change,
+        (real, change) => {
+          const { impaired, ...others } = change;
+          real(impaired === 'damaged' && change.mendings !== undefined ? others : change);
+        },
+      ),
+    ],
+    caughtBy: /^(L[137]|L10):/,
+    seed: 5,
+  },
+  {
+    mistake: 'a voter that lost log counts for any candidate',
+    patches: [
+      during(Elector.prototype, it => it.onCanvass, forgetsAccepted),
+      wrap(
+        Candidacy.prototype,
+        it => it.onPromise,
+        (real, from, vote) => {
+          const isLevel = vote.impaired && vote.accepted === replica().meta.durable.accepted;
+          real(from, isLevel ? { ...vote, accepted: proposalId(0) } : vote);
+        },
+      ),
+    ],
+    alter: combined(stormy, rottingTails),
+    caughtBy: /^(L[137]|L10|K2):/,
+    seed: 19,
+  },
+  {
+    mistake: 'a replica that lost log is whole as soon as it has the record of its leader again',
+    patches: [during(RecordAcceptor.prototype, it => it.onConfig, forgetsAccepted)],
+    alter: combined(stormy, rottingTails),
+    caughtBy: /^(L[138]|L10):/,
+    seed: 1,
+  },
+  {
+    mistake: 'a repaired replica is whole before it has what it acknowledged',
+    patches: [
+      wrap(
+        Receiver.prototype,
+        it => it.onMend,
+        (real, mend) => real({ ...mend, end: lsn(0) }),
+      ),
+    ],
+    alter: combined(stormy, rottingTails),
+    caughtBy: /^(L[34]|L10|K1):/,
+    seed: 1,
+  },
+  {
+    mistake: 'damaged log is repaired with what a flashback truncated',
+    patches: [
+      misreport(
+        StreamDriver.prototype,
+        it => it.view,
+        view => ({ ...view, lastCut: view.lastCut && noVersion }),
+      ),
+      wrap(
+        RangeRepair.prototype,
+        it => it.fetch,
+        (real, at, who) => real(at, who && { ...who, lastCut: noVersion }),
+      ),
+    ],
+    alter: combined(rottingTails, frequentFlashbacks),
+    // Rot after a truncation that another replica has missed is rare unless there is much of both.
+    caughtBy: /^(M3: \S+ shows LSN|L4: \S+ starts and calls|L1:)/,
+    seed: 3,
+  },
+]);

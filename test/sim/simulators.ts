@@ -1,0 +1,57 @@
+/** Runs one seed of any simulator. Each is loaded on demand, so that a variant can set its limits first. */
+import type { Alteration } from './group/swarm.ts';
+
+export type Counts = Readonly<Record<string, number>>;
+
+export interface RunOptions {
+  readonly trace?: ((line: string) => void) | undefined;
+  /** for the swarms of one log stream: what is to be other than the seed draws it */
+  readonly alter?: Alteration | undefined;
+}
+
+/** Resolves with counts of what happened. Rejects when an invariant breaks. */
+type Simulator = (seed: number, options?: RunOptions) => Promise<Counts>;
+
+const logStream =
+  (swarm: 'group' | 'arbitration' | 'harsh' | 'crowded'): Simulator =>
+  async (seed, { trace, alter } = {}) => {
+    const { GroupWorld } = await import('./group/world.ts');
+    const world = new GroupWorld(seed, trace, alter, swarm);
+    const { hash: _, seed: __, ...counts } = await world.run();
+    return { ...counts, ...world.faults.harsh?.counts, ...world.quiescence.crowd?.counts };
+  };
+
+const roleChanges =
+  (failover: boolean): Simulator =>
+  async (seed, { trace } = {}) => {
+    (await import('./role/random-run.ts')).runRandom({ seed, failover, trace });
+    return {};
+  };
+
+export const simulators = {
+  group: logStream('group'),
+  arbitration: logStream('arbitration'),
+  harsh: logStream('harsh'),
+  crowded: logStream('crowded'),
+  async sites(seed, { trace } = {}) {
+    const { LogStream } = await import('../../src/logstream/log-stream.ts');
+    const { LogWorld } = await import('./sites/world.ts');
+    if (trace !== undefined) process.env['OBSTANDBY_SIM_TRACE'] = '1';
+    const { hash: _, seed: __, ...counts } = await new LogWorld(seed, LogStream.open).run(seed);
+    return counts;
+  },
+  switchovers: roleChanges(false),
+  failovers: roleChanges(true),
+  overrides: async (seed, { trace } = {}) =>
+    (await import('./role/override-run.ts')).runOverrides({ seed, trace }),
+  protection: async (seed, { trace } = {}) =>
+    (await import('./role/protection-run.ts')).runProtection({ seed, trace }),
+  quiet: async (seed, { trace } = {}) => new (await import('./quiet/world.ts')).QuietWorld(seed, trace).run(),
+  'idle-archives': async (seed, { trace } = {}) =>
+    new (await import('./idle-archives/world.ts')).IdleArchiveWorld(seed, trace).run(),
+  /** Needs a process of its own: it takes over the console, the exit code and all file archives, and watches every pending immediate. */
+  clusters: async (seed, { trace } = {}) =>
+    new (await import('./clusters/world.ts')).ClusterWorld(seed, trace).run(),
+} satisfies Record<string, Simulator>;
+
+export type SwarmName = keyof typeof simulators;
