@@ -46,6 +46,8 @@ export interface NodeLinksOptions {
   readonly clusterName?: string;
   /** a message for a stream that nobody here has asked for; default: it is dropped and counted */
   readonly onStray?: (from: NodeId, message: StreamMessage) => void;
+  /** Returns whether the server has yet to register some of its handlers. */
+  readonly isStarting?: () => boolean;
   readonly tls?: { readonly server: ServerTls; readonly client: ClientTls };
   /** a broken invariant or a failed disk came up in a handler: the process must end */
   readonly onFatal: (error: unknown) => void;
@@ -73,8 +75,8 @@ export class NodeLinks implements MemberNet {
   readonly #ports: NodePorts;
   readonly #links = new Map<NodeId, NodeLink>();
   readonly #streams = new Map<TenantId, Map<LogStreamId, MessageHandler>>();
-  readonly #requests = new HandlerTable<RequestHandler>();
-  readonly #streamHandlers = new HandlerTable<StreamHandler>();
+  readonly #requests: HandlerTable<RequestHandler>;
+  readonly #streamHandlers: HandlerTable<StreamHandler>;
   readonly #watch: ChannelWatch;
   readonly #boot: string;
   readonly #listener: NodeListener;
@@ -86,6 +88,8 @@ export class NodeLinks implements MemberNet {
   constructor(options: NodeLinksOptions) {
     const { net, clock, random, logger, self, tls, listen, clusterName = null } = options;
     this.#options = options;
+    this.#requests = new HandlerTable(options);
+    this.#streamHandlers = new HandlerTable(options);
     this.#boot = random.uuid();
     this.#watch = new ChannelWatch(clock);
     this.#ports = {

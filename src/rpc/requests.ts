@@ -36,25 +36,33 @@ export type RequestHandler = (
 /** Words of progress are left out while this much waits for the other node. */
 const progressBacklogBytes = 1_048_576;
 
-/** Who answers what, by the name of the request. */
+/**
+ * Maps request names to handlers. Callers take OBS_NODE_BAD_REQUEST for an earlier release and do not retry, so a handler that
+ * is missing only because this server is starting or stopping gives OBS_NODE_CLOSED, which every release retries elsewhere.
+ */
 export class HandlerTable<Handler> {
-  readonly #handlers = new Map<string, Handler>();
+  /** A removed handler leaves null. */
+  readonly #handlers = new Map<string, Handler | null>();
+  readonly #server: { readonly self: NodeId; readonly isStarting?: () => boolean };
 
-  /** One handler a name, until the returned function is called. */
-  add(op: string, handler: Handler): () => void {
-    assert(isOpName(op) && !this.#handlers.has(op), `'${op}' is a free name of a request`);
-    this.#handlers.set(op, handler);
-    return () => {
-      this.#handlers.delete(op);
-    };
+  constructor(server: { readonly self: NodeId; readonly isStarting?: () => boolean }) {
+    this.#server = server;
   }
 
-  /** Throws OBS_NODE_BAD_REQUEST. */
+  /** Returns the function that removes the handler. */
+  add(op: string, handler: Handler): () => void {
+    assert(isOpName(op) && !this.#handlers.get(op), `'${op}' is a free name of a request`);
+    this.#handlers.set(op, handler);
+    return () => void this.#handlers.set(op, null);
+  }
+
   get(op: string): Handler {
     const handler = this.#handlers.get(op);
-    if (handler === undefined)
-      throw new ObError('OBS_NODE_BAD_REQUEST', { what: `unknown operation '${op}'` });
-    return handler;
+    if (handler) return handler;
+    const { self: node, isStarting } = this.#server;
+    if (handler === null) throw new ObError('OBS_NODE_CLOSED', { node, why: 'it is shutting down' });
+    if (isStarting?.() === true) throw new ObError('OBS_NODE_CLOSED', { node, why: 'it is still starting' });
+    throw new ObError('OBS_NODE_BAD_REQUEST', { what: `unknown operation '${op}'` });
   }
 }
 

@@ -103,6 +103,7 @@ interface Context {
   /** Tenants open before some listeners do, so each listener is entered here once it exists. */
   readonly listeners: { peer?: LogServer; sql?: MysqlFrontEnd };
   readonly addresses: Record<keyof ServerAddresses, string | null>;
+  isStarting: boolean;
 }
 
 interface Cluster {
@@ -167,6 +168,7 @@ async function start(
   // This listener is bound first, because tenants send its address to the sites that they contact.
   const peerAddress = await listenForSites(context, tenants, cluster);
   await openTenants(context, tenants);
+  context.isStarting = false;
   const { sqlAddress, sysPassword } = await listenForSql(context, tenants, cluster);
   const backend = await createHttpBackend(context, tenants, sysPassword);
   const { api, httpAddress } = joined?.http ?? (await listenForHttp(context, backend));
@@ -223,6 +225,7 @@ async function openContext(
     metrics,
     instruments: new Instruments(metrics, nodeClock),
     listeners: {},
+    isStarting: true,
     addresses: { sqlAddress: null, peerAddress: null, httpAddress: null },
   };
 }
@@ -243,6 +246,7 @@ async function openLinks(context: Context): Promise<Cluster | null> {
     advertise: () => identity.address,
     cluster: () => directory.cluster?.clusterId ?? null,
     secret: identity.secret,
+    isStarting: () => context.isStarting,
     clusterName: config.clusterName,
     ...(certificates.cluster === null ? {} : { tls: certificates.cluster }),
     onFatal,

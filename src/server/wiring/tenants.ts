@@ -116,12 +116,7 @@ export class TenantComponents {
       sourceContacts: new SourceContacts({ ...options.host, dataDirectory: config.dataDirectory }),
       store: new SysClient({
         local: () => this.replicas.sys?.store ?? null,
-        remote: (body, timeoutMs) =>
-          this.control.node.leaders.ask(sysTenantId, 'the root service', 'sys.store', body, {
-            findMs: Math.min(timeoutMs, sysFindMs),
-            timeoutMs,
-            repeatable: false,
-          }),
+        remote: (body, timeoutMs) => this.#askSysStore(body, timeoutMs),
         box: this.box,
         clock: options.host.clock,
         onRoleRow: (before, after) => {
@@ -194,12 +189,13 @@ export class TenantComponents {
       box: this.box,
     });
     this.#rejoin = composeRejoin(this, calls);
+    // These handlers stay until the links close. The new leaders of a stopping server's tenants need its sys tenant.
+    calls.onRequest('sys.store', body => this.#serveSysStore(body));
+    calls.onRequest(sysReadOp, body => this.#serveSysRead(body));
+    calls.onRequest(protectionProbeOp, () => Promise.resolve({}));
+    calls.onRequest(guideOp, body => Promise.resolve(serveGuide(id => this.#replica(id), body)));
+    calls.onRequest(closedEndsOp, () => Promise.resolve(serveClosedEnds(this.registry)));
     this.#stops.push(
-      calls.onRequest('sys.store', body => this.#serveSysStore(body)),
-      calls.onRequest(sysReadOp, body => this.#serveSysRead(body)),
-      calls.onRequest(protectionProbeOp, () => Promise.resolve({})),
-      calls.onRequest(guideOp, body => Promise.resolve(serveGuide(id => this.#replica(id), body))),
-      calls.onRequest(closedEndsOp, () => Promise.resolve(serveClosedEnds(this.registry))),
       calls.onRequest(verifyReplicaOp, body =>
         this.local.verifier.serveReplica(id => this.#replica(id), body),
       ),
@@ -355,6 +351,17 @@ export class TenantComponents {
       endpointsOf: node => this.control.node.endpointsOf(node),
       replicasOf: name => this.control.node.replicasOf(name),
     };
+  }
+
+  async #askSysStore(body: object, timeoutMs: number): Promise<unknown> {
+    const options = { findMs: Math.min(timeoutMs, sysFindMs), timeoutMs, repeatable: false };
+    try {
+      return await this.control.node.leaders.ask(sysTenantId, 'the root service', 'sys.store', body, options);
+    } catch (error) {
+      // Every release has this operation, but 0.1.0 and 0.2.0 report it as unknown while they start or stop.
+      const isMissing = isObError(error, 'OBS_NODE_BAD_REQUEST') && error.message.includes("'sys.store'");
+      throw isMissing ? this.#sysElsewhere() : error;
+    }
   }
 
   async #serveSysStore(body: unknown): Promise<unknown> {

@@ -160,6 +160,26 @@ test('errors cross with their code, kind and details', async () => {
   expect(unknown).toMatchObject({ code: 'OBS_NODE_BAD_REQUEST', kind: 'invalid' });
 });
 
+test('a handler that is missing during a start or a stop is not reported as unknown', async () => {
+  let isStarting = true;
+  const a = await startNode('a');
+  const b = await startNode('b', { isStarting: () => isStarting });
+  await introduce(a, b);
+  const errors = () =>
+    Promise.all([
+      failure(a.links.request(b.id, 'echo', null)),
+      failure(a.links.openStream(b.id, 'copy', null)),
+    ]);
+  const closed = (why: string) =>
+    Array(2).fill({ code: 'OBS_NODE_CLOSED', kind: 'unavailable', details: { why } });
+  expect(await errors()).toMatchObject(closed('it is still starting'));
+  isStarting = false;
+  expect(await errors()).toMatchObject(Array(2).fill({ code: 'OBS_NODE_BAD_REQUEST' }));
+  b.links.onRequest('echo', async body => body)();
+  b.links.onStream('copy', async () => {})();
+  expect(await errors()).toMatchObject(closed('it is shutting down'));
+});
+
 test("another node's broken invariant ends that node, not the one who asked", async () => {
   const a = await startNode('a');
   const b = await startNode('b');
