@@ -38,7 +38,7 @@ export class Periodic {
   #run(): void {
     this.#isRunning = true;
     const result = this.#task();
-    if (result instanceof Promise) result.then(() => this.#schedule(), this.#onError);
+    if (result instanceof Promise) void result.then(() => this.#schedule(), this.#onError);
     else this.#schedule();
   }
 

@@ -47,7 +47,7 @@ test.each(schemes)('%s', (_, quote, isTrusted) => {
       const text = `SELECT ${items.map(([before, each]) => `${before}, ${quote(each)}`).join(', ')}, ${last}`;
       if (misreadValue(text, isTrusted) !== undefined) return;
       // A zero byte that is not escaped ends the text inside its literal.
-      if (text.includes('\0')) return void expect(() => database.prepare(text)).toThrow(/unrecognized token/);
+      if (text.includes('\0')) return expect(() => database.prepare(text)).toThrow(/unrecognized token/);
       const row = database.prepare(text).raw(true).get() as unknown[];
       expect(row.filter((_cell, at) => at % 2 === 1)).toEqual(items.map(([, each]) => each));
       accepted++;
