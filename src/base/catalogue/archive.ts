@@ -54,7 +54,7 @@ export const archiveErrors = {
   },
   OBS_RESTORE_NO_SPACE: {
     kind: 'invalid',
-    message: 'the restore of tenant {tenant} does not fit on the disk: {why}',
+    message: 'the copy of tenant {tenant} does not fit on the disk: {why}',
     hint: 'Free disk space or raise the limit that is named, then run the command again. A newer base backup needs less log.',
   },
   OBS_ARCHIVE_NO_DESTINATION: {
