@@ -84,6 +84,7 @@ export interface ReplicaHost {
   /** These bound the work when a server fails or returns, and thousands of leaders move. Without them there is no bound. */
   readonly takeovers?: TaskLimiter;
   readonly returns?: TaskLimiter;
+  readonly forkCopies?: TaskLimiter;
   readonly checkLogins?: LoginLimiter;
   readonly roleRetries?: RetryQueue;
   readonly settings: TenantSettings;

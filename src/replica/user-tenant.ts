@@ -11,6 +11,7 @@ import type { StoredTenant } from '../sys/sys-store.ts';
 import type { TenantEngine } from '../tenant/engine.ts';
 import type { TenantHost } from './host.ts';
 import { TenantLeader } from './leader/tenant-leader.ts';
+import { ForkState } from './rejoin/fork-state.ts';
 import { type ReplicaBirth, userLogStream } from './replica-log.ts';
 import { leadsElsewhere, TenantReplica } from './tenant-replica.ts';
 
@@ -18,10 +19,12 @@ export class UserTenant {
   readonly record: StoredTenant;
   readonly replica: TenantReplica;
   readonly #host: TenantHost;
+  readonly #forkState: ForkState;
   #closed = false;
 
-  private constructor(host: TenantHost, record: StoredTenant, replica: TenantReplica) {
+  private constructor(host: TenantHost, record: StoredTenant, replica: TenantReplica, forkState: ForkState) {
     this.#host = host;
+    this.#forkState = forkState;
     this.record = record;
     this.replica = replica;
   }
@@ -33,6 +36,7 @@ export class UserTenant {
   static async open(host: TenantHost, record: StoredTenant, birth?: ReplicaBirth): Promise<UserTenant> {
     // Alone, nobody else can say it.
     const delayMs = host.cluster === null ? await delayOf(host, record) : null;
+    const forkState = new ForkState(host, record);
     const replica = await TenantReplica.open({
       host,
       tenant: record,
@@ -43,7 +47,7 @@ export class UserTenant {
       lead: (led, term) => {
         const begin = (): Promise<TenantLeader> => {
           term.mustLast();
-          return TenantLeader.begin({ host, record, replica: led, term });
+          return TenantLeader.begin({ host, record, replica: led, term, forkState });
         };
         const leading = host.takeovers?.run(begin, record.id) ?? begin();
         // An open database has had clients or writes lately.
@@ -51,7 +55,8 @@ export class UserTenant {
         return leading;
       },
     });
-    return new UserTenant(host, record, replica);
+    forkState.start();
+    return new UserTenant(host, record, replica, forkState);
   }
 
   get log(): LogStream {
@@ -120,6 +125,7 @@ export class UserTenant {
     if (this.#closed) return;
     this.#closed = true;
     this.#host.forgetFollowers(this.record.incarnation);
+    await this.#forkState.close();
     await this.replica.close();
   }
 }

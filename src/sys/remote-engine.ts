@@ -68,6 +68,7 @@ export function remoteSysEngine(options: RemoteSysOptions): TenantEngine {
     leadershipEnded: () => {},
     demote: refuse,
     checkpoint: refuse,
+    deferCheckpoints: () => () => {},
     snapshot: refuse,
     checkPages: refuse,
     close: () => Promise.resolve(),

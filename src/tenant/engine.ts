@@ -228,6 +228,8 @@ export interface TenantEngine {
   keepAwake(): () => void;
   /** Copies committed pages into the database file and makes it durable. Returns the new checkpoint LSN. */
   checkpoint(): Promise<Lsn>;
+  /** Until the returned function is called, only a request or a WAL at its limit starts a checkpoint. */
+  deferCheckpoints(): () => void;
   /** `from`: the file offset of the first chunk, a page boundary; default 0. */
   snapshot(from?: number): Promise<EngineSnapshot>;
   /** Verifies every page against its checksum while the tenant runs. Throws OBS_TENANT_PAGE_DAMAGED. */

@@ -1,5 +1,5 @@
 /** `drill` and `reinstate` between real sites. */
-import { globSync, readdirSync, readFileSync } from 'node:fs';
+import { globSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import Database from 'better-sqlite3';
 import { expect, test } from 'vitest';
 import { must } from '../../src/base/assert.ts';
@@ -112,10 +112,10 @@ test('a standby is drilled; after its failover, the old primary and a third stan
     }
   }));
 
-test(
-  'a cluster whose old log is gone is reinstated by its job, and keeps three replicas',
+test.for([true, false])(
+  'a cluster whose old log is gone is reinstated by its job, and keeps three replicas (fork state kept: %s)',
   { tags: 'shard4' },
-  () =>
+  isKept =>
     withTwoSites({ withoutStandby: true }, async ({ a, directory, sourceTo }) => {
       const cluster = await LocalCluster.make('cluster', directory);
       try {
@@ -131,7 +131,12 @@ test(
         await a.start();
         await a.api.call('failover', { name, force: true });
         await query(a, "INSERT INTO item VALUES (2, 'new'), (3, 'new')");
+        const copies = () => globSync(`${a.dataDirectory}/tenants/*/fork/*.db`);
+        await expect.poll(copies, { timeout: 30_000 }).toHaveLength(1);
         await a.api.call('tenant-checkpoint', { name });
+        await a.stop();
+        if (!isKept) rmSync(copies()[0]);
+        await a.start();
         await cluster.start();
         await until(
           'the cluster is fenced',
@@ -153,7 +158,7 @@ test(
         const reports = globSync(`${directory}/cluster-*/data/diverged/*.sql`);
         expect(reports).toHaveLength(1);
         expect(readFileSync(must(reports[0], 'a report'), 'utf8')).toContain(
-          "-- INSERT INTO `item` (`id`, `v`) VALUES (1, 'lost');",
+          `\n${isKept ? '' : '-- '}INSERT INTO \`item\` (\`id\`, \`v\`) VALUES (1, 'lost');`,
         );
       } finally {
         await Promise.all(cluster.servers.map(server => server.kill()));

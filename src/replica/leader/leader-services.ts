@@ -12,6 +12,7 @@ import type { KnownFollower, StoredTenant, TenantStartState } from '../../sys/sy
 import type { TenantHost } from '../host.ts';
 import type { LeaderTerm } from '../leader-term.ts';
 import { userLogStream } from '../replica-log.ts';
+import type { ForkState } from '../rejoin/fork-state.ts';
 import type { TenantReplica } from '../tenant-replica.ts';
 import { SiteArchives } from './known-archives.ts';
 import { MemberReleases } from './member-releases.ts';
@@ -29,6 +30,7 @@ export interface TenantLeaderOptions {
   readonly record: StoredTenant;
   readonly replica: TenantReplica;
   readonly term: LeaderTerm;
+  readonly forkState: ForkState;
 }
 
 export class LeaderServices {

@@ -5,6 +5,7 @@ import { controlTextLengthMax } from '../../base/limits.ts';
 import { wroteHistory } from '../../role/fence.ts';
 import type { PeerIdentity, PeerTenant } from '../../standby/network/peer-tenant.ts';
 import type { PeerRoute } from '../../sys/peer-route.ts';
+import { forkPagesOp } from '../rejoin/fork-state.ts';
 import { isOfOwnHistory, type TenantLeaderOptions } from './leader-services.ts';
 import { archiveBefore } from './next-step.ts';
 import { addressesOf } from './peer-link.ts';
@@ -68,6 +69,7 @@ export function peerAdapter(leader: TenantLeader, options: TenantLeaderOptions):
     closedAt: (peer, position) => connections.closedAt(peer, position),
     control: async (op, body, peer) => {
       if (op === protectionOp) return connections.poll(peer, body);
+      if (op === forkPagesOp) return options.forkState.serve(body, pageBytes);
       // A standby forwards the notice with the credential that it pulls with. Only a switchover may originate one.
       const isForwarded = op === 'heir-notice' && !wroteHistory(role.view().row);
       if (!openOps.has(op) && !isForwarded && !(await host.mayChangeRoles(replica.engine, peer.user))) {

@@ -158,6 +158,7 @@ export class TenantLeader extends LeaderServices implements Leadership {
     this.#revision += 1;
     this.keepAwake.refresh();
     this.protection.observe(row);
+    this.#options.forkState.observe(row, this.#options.replica);
     this.#options.host.routeChanged?.(this.#options.record.id);
     this.#stay(running !== null);
     this.retries.setPaced(running === null);

@@ -86,7 +86,8 @@ export class Reinstater {
         const divergence = await findDivergence(this.#host, tenant, sourceText);
         if (divergence.plan.action !== 'rewind') throw failed(order.record, 'its state changed meanwhile');
         await this.#mustHaveSpace(tenant, divergence.plan);
-        const context = { host: this.#host, tenant, scratch, signal };
+        const primary = must(divergence.source, 'the source of a rewind').service;
+        const context = { host: this.#host, tenant, primary, scratch, signal };
         const outcome = await this.#replace(context, divergence, order, progress);
         return { outcome, revision: divergence.row.revision };
       });

@@ -6,23 +6,30 @@ import { once } from 'node:events';
 import { constants, copyFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { SavedState } from '../../api/rejoin-types.ts';
+import { abortable } from '../../base/abortable.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import type { LogPosition, LogReader } from '../../base/log-access.ts';
-import type { Lsn } from '../../base/scalars.ts';
+import { type Lsn, roleEpoch } from '../../base/scalars.ts';
 import { decodeCheckpointFile } from '../../codec/checkpoint-record.ts';
 import type { LogStream } from '../../logstream/log-stream.ts';
 import { startThread } from '../../platform/thread.ts';
+import type { PeerConnection } from '../../standby/network/peer-connection.ts';
+import type { PeerRoute } from '../../sys/peer-route.ts';
 import type { TenantHost } from '../host.ts';
 import { passesThrough } from '../leader/log-suffix.ts';
+import { PeerLink } from '../leader/peer-link.ts';
 import { type CopyBound, createFromArchive } from '../standby-creation.ts';
 import { type TenantPaths, tenantPaths } from '../tenant-paths.ts';
 import { type CopyTarget, copyCommitted, emptyDatabase, redoFromLog } from '../transfer/database-copy.ts';
 import type { UserTenant } from '../user-tenant.ts';
+import { fetchForkState } from './fork-state.ts';
 
 export interface SaveContext {
   readonly host: TenantHost;
   readonly tenant: UserTenant;
-  /** for intermediate files; the caller removes it */
+  /** The route to the new primary. */
+  readonly primary: PeerRoute;
+  /** A directory for intermediate files, which the caller removes. */
   readonly scratch: string;
   readonly signal: AbortSignal;
 }
@@ -78,7 +85,7 @@ export async function saveReport(
 ): Promise<SavedState> {
   const { host, signal } = context;
   const base = scratchFile(context, 'base.db');
-  const isExact = fork !== null && (await writeForkState(context, base, fork, copy));
+  const isExact = fork !== null && (await writeForkState(context, base, database, fork, copy));
   if (!isExact) await writeCopyState(host, base, copy.paths, copy.log, copy.log.state().end.lsn);
   await leaveWalMode(host, base);
   const comparedWith = isExact ? 'fork' : 'primary';
@@ -96,12 +103,13 @@ export async function saveReport(
 }
 
 /**
- * Redo has no undo, so the state is rebuilt from an older one: the primary's last checkpoint, the start of the local log, or a
- * base backup. False if there is none.
+ * Redo has no undo, so the state is rebuilt from an older one (the primary's last checkpoint, the start of the local log or a base
+ * backup), or fetched from the copy that the primary keeps. False if there is none.
  */
 async function writeForkState(
   context: SaveContext,
   target: CopyTarget,
+  database: string,
   fork: LogPosition,
   copy: Copy,
 ): Promise<boolean> {
@@ -112,12 +120,38 @@ async function writeForkState(
     if (copy.log.kept().checkpointLsn <= fork.lsn && (await passesThrough(copy.log, fork)))
       await writeCopyState(host, target, copy.paths, copy.log, fork.lsn);
     else if (log.state().beginLsn === 0) await redoFromLog(target, log, emptyDatabase, fork.lsn);
-    else return location !== null && (await writeArchivedState(context, target, fork, location));
+    else if (!(await writeKeptState(context, target, database, fork)))
+      return location !== null && (await writeArchivedState(context, target, fork, location));
     return true;
   } catch (error) {
     if (!isObError(error) || signal.aborted) throw error;
     host.logger.warn({ tenant: record.name, code: error.code }, 'cannot rebuild the state at the fork point');
     return false;
+  }
+}
+
+/** Starts from the diverged `database`, so that only the pages that the lost transactions changed are transferred. */
+async function writeKeptState(
+  { host, tenant, primary, signal }: SaveContext,
+  target: CopyTarget,
+  database: string,
+  fork: LogPosition,
+): Promise<boolean> {
+  const { name: localTenant, incarnation } = tenant.record;
+  const link = new PeerLink({ host, localTenant, incarnation, isUnlisted: true });
+  await copyFile(database, target.path, constants.COPYFILE_FICLONE);
+  const file = await host.disk.open(target.path, { create: false });
+  let connection: PeerConnection | undefined;
+  try {
+    connection = await link.connect(primary, roleEpoch(0));
+    return await abortable(fetchForkState(connection, fork, file), signal);
+  } catch (error) {
+    // An earlier release does not know the request.
+    if (!isObError(error) || signal.aborted) throw error;
+    return false;
+  } finally {
+    connection?.close();
+    await file.close();
   }
 }
 

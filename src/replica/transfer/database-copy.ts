@@ -69,6 +69,14 @@ export function copyCommitted(replica: RunningReplica, target: CopyTarget): Prom
   });
 }
 
+/** Copies the state at an earlier LSN. Throws a RangeError if the database file has passed it. */
+export function copyAt({ engine, log }: RunningReplica, target: CopyTarget, endLsn: number): Promise<void> {
+  return withHotCopy(engine, target, async (checkpoint, minimumLsn) => {
+    if (minimumLsn > endLsn) throw new RangeError(`the database file has changes after LSN ${endLsn}`);
+    await redoFromLog(target, log, checkpoint, endLsn);
+  });
+}
+
 /** The log from the checkpoint on is retained while `complete` runs. */
 async function withHotCopy<Value>(
   engine: TenantEngine,

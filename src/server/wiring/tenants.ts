@@ -107,6 +107,7 @@ export class TenantComponents {
       dataDirectory: config.dataDirectory,
       takeovers: new TaskLimiter(takeoversAtOnceMax),
       returns: new TaskLimiter(returnsAtOnceMax),
+      forkCopies: new TaskLimiter(1),
       checkLogins: new LoginLimiter(),
       roleRetries: new RetryQueue(options.host.clock),
       settings,

@@ -18,6 +18,11 @@ const batchSchema = z.object({ hashes: z.base64() });
 
 const hashOf = (page: Uint8Array): Buffer => hash('sha256', page, 'buffer').subarray(0, hashBytes);
 
+export const pageHashes = (bytes: Uint8Array, pageBytes: number): Buffer[] =>
+  Array.from({ length: Math.ceil(bytes.length / pageBytes) }, (_, index) =>
+    hashOf(bytes.subarray(index * pageBytes, (index + 1) * pageBytes)),
+  );
+
 /** Sends the hashes of `file`, and returns their size on the wire. An earlier release refuses them and then sends every page. */
 export async function offerPages(connection: PeerConnection, file: DiskFile): Promise<number> {
   const { pageBytes } = connection.peer;
@@ -25,9 +30,7 @@ export async function offerPages(connection: PeerConnection, file: DiskFile): Pr
   let sentBytes = 0;
   let batch: Buffer[] = [];
   for (let position = 0; position < end; position += snapshotPieceBytesMax) {
-    const bytes = await file.read(position, snapshotPieceBytesMax);
-    for (let at = 0; at < bytes.length; at += pageBytes)
-      batch.push(hashOf(bytes.subarray(at, at + pageBytes)));
+    batch.push(...pageHashes(await file.read(position, snapshotPieceBytesMax), pageBytes));
     if (batch.length < deltaBatchPages && position + snapshotPieceBytesMax < end) continue;
     const hashes = Buffer.concat(batch).toString('base64');
     batch = [];

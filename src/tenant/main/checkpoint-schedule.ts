@@ -64,6 +64,7 @@ export class CheckpointSchedule {
   #taken = false;
   #running: Promise<LogPosition> | undefined;
   #paused = false;
+  #deferrals = 0;
   /** The start times of the last attempt and of the last flushing attempt. */
   #copiedMs: number;
   #checkpointMs: number;
@@ -111,7 +112,8 @@ export class CheckpointSchedule {
     if (bytes >= limits.walBytesMax) {
       if (mayTry)
         this.#background({ waitsForReaders: spaced || this.#heldBack, flushes: true, verifiesWal: spaced });
-    } else if (bytes >= limits.checkpointWalBytes && spaced) this.#background(checkpoint);
+    } else if (this.#deferrals > 0) return;
+    else if (bytes >= limits.checkpointWalBytes && spaced) this.#background(checkpoint);
     else if (walBytes >= limits.copyWalBytes && sinceCopyMs >= limits.copySpacingMs && mayTry)
       this.#background({ waitsForReaders: false, flushes: false, verifiesWal: false });
   }
@@ -119,7 +121,7 @@ export class CheckpointSchedule {
   /** Starts a checkpoint if the last one is old and there are pages to copy or much log to release. */
   tick(): void {
     const { clock, end, limits } = this.#options;
-    if (clock.now() - this.#checkpointMs < limits.checkpointIntervalMs) return;
+    if (this.#deferrals > 0 || clock.now() - this.#checkpointMs < limits.checkpointIntervalMs) return;
     if (this.#dirty || end() - this.#position.lsn >= limits.checkpointLogBytes) this.#background(checkpoint);
   }
 
@@ -139,7 +141,14 @@ export class CheckpointSchedule {
 
   /** Tries one checkpoint, unless they are paused or one is running. */
   async attempt(): Promise<void> {
-    if (!this.#paused && this.#running === undefined) await this.#start(checkpoint);
+    if (!this.#paused && this.#deferrals === 0 && this.#running === undefined) await this.#start(checkpoint);
+  }
+
+  defer(): () => void {
+    this.#deferrals += 1;
+    return () => {
+      this.#deferrals -= 1;
+    };
   }
 
   /** Tries one checkpoint, unless they are paused, and runs `work` while the file still has every change. */

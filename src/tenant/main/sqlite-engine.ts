@@ -318,6 +318,10 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
     return (await this.#checkpoints.run()).lsn;
   }
 
+  deferCheckpoints(): () => void {
+    return this.#checkpoints.defer();
+  }
+
   async snapshot(from = 0): Promise<EngineSnapshot> {
     this.refuseAll();
     if (!this.#checkpoints.taken) await this.#checkpoints.run();

@@ -23,3 +23,17 @@ test('a requested checkpoint does not fail with the short lock timeout of a move
   await session.commit();
   expect(await checkpoint).toBe('done');
 });
+
+test('a checkpoint that is due waits while checkpoints are deferred', async () => {
+  const limits = { checkpointWalBytes: 1, checkpointSpacingMs: 0, checkpointIntervalMs: 0 };
+  site = await TenantSite.open({ engine: { limits } });
+  await site.engine.checkpoint();
+  const { checkpointLsn } = site.engine.state();
+  const resume = site.engine.deferCheckpoints();
+  await runOnce(site, 'CREATE TABLE t(a)');
+  for (let row = 0; row < 20; row++) await runOnce(site, 'INSERT INTO t VALUES (1)');
+  expect(site.engine.state().checkpointLsn).toBe(checkpointLsn);
+  resume();
+  await runOnce(site, 'INSERT INTO t VALUES (2)');
+  await expect.poll(() => site.engine.state().checkpointLsn).toBeGreaterThan(checkpointLsn);
+});

@@ -1,0 +1,11 @@
+/** Fixed limits of the copy that a new primary keeps of its state at a failover. */
+
+/** A larger database is not copied. */
+export const forkBytesMax = 268_435_456;
+/** The copy is neither made nor kept while less disk space than this is free. */
+export const forkReserveBytes = 2_147_483_648;
+export const forkKeepMs = 7 * 86_400_000;
+/** The interval of the checks for whether the copy is still needed. */
+export const forkCheckMs = 600_000;
+/** The bytes of the file that one request covers. In base64 they must fit a control response. */
+export const forkChunkBytes = 262_144;
