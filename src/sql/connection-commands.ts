@@ -23,7 +23,7 @@ import type { RowStream } from '../tenant/engine.ts';
 import { toLocal } from '../builtins/values/time-zones.ts';
 import { statementsPerTurn } from './limits.ts';
 import type { EnginePlan, Plan, RowsAnswer } from './plan.ts';
-import { type PreparedStatement, PreparedStatements } from './prepared-statements.ts';
+import type { PreparedStatement, PreparedStatements } from './prepared-statements.ts';
 import type { Session, StatementAnswer } from './session.ts';
 import type { StatementText } from './statement-translator.ts';
 
@@ -51,8 +51,7 @@ export class ConnectionCommands {
   readonly #capabilities: number;
   readonly #resultBytesMax: number;
   readonly #statistics: () => string;
-  readonly prepared = new PreparedStatements();
-  multiStatements: boolean;
+  readonly #prepared: PreparedStatements;
   #hasOpenedCursor = false;
 
   constructor(options: CommandOptions) {
@@ -62,7 +61,8 @@ export class ConnectionCommands {
     this.#capabilities = options.capabilities;
     this.#resultBytesMax = options.resultBytesMax;
     this.#statistics = options.statistics;
-    this.multiStatements = (options.capabilities & capability.multiStatements) !== 0;
+    this.#prepared = options.session.parts.prepared;
+    options.session.parts.multiStatements = (options.capabilities & capability.multiStatements) !== 0;
   }
 
   /** Serves one command but COM_QUIT and COM_CHANGE_USER, which are the connection's. Throws what to tell the client. */
@@ -79,7 +79,7 @@ export class ConnectionCommands {
       case command.statementPrepare:
         return this.#prepare(payload, sequence);
       case command.statementClose:
-        this.prepared.remove(new ByteReader(payload, 1).u32('statement id'));
+        this.#prepared.remove(new ByteReader(payload, 1).u32('statement id'));
         return;
       case command.statementSendLongData:
         return this.#longData(payload);
@@ -98,12 +98,11 @@ export class ConnectionCommands {
         this.#writer.start(sequence).begin().text(this.#statistics()).end();
         return this.#channel.send(this.#writer.take());
       case command.setOption:
-        this.multiStatements = new ByteReader(payload, 1).u16('option') === 0;
+        this.#session.parts.multiStatements = new ByteReader(payload, 1).u16('option') === 0;
         encodeEnd(this.#writer.start(sequence), this.#capabilities, this.#frame());
         return this.#channel.send(this.#writer.take());
       case command.resetConnection:
         await this.#session.reset();
-        this.prepared.clear();
         return this.#ok(sequence);
       default:
         throw new ObError('OBS_SQL_UNKNOWN_COMMAND', { command: payload[0] ?? 'none' });
@@ -144,7 +143,7 @@ export class ConnectionCommands {
       this.#encode(answer, 'text', sequence);
       return this.#send();
     }
-    if (!this.multiStatements) {
+    if (!this.#session.parts.multiStatements) {
       throw new ObError('OBS_SQL_SYNTAX', {
         message: 'multiple statements in one query require CLIENT_MULTI_STATEMENTS',
       });
@@ -241,7 +240,7 @@ export class ConnectionCommands {
       throw new ObError('OBS_SQL_MULTIPLE_IN_PREPARE');
     const plans = await this.#session.translator.translate(source);
     const columns = await this.#session.describe(plans);
-    const statement = this.prepared.add(
+    const statement = this.#prepared.add(
       source,
       await this.#session.translator.countParameters(source),
       keptPlan(plans),
@@ -259,7 +258,7 @@ export class ConnectionCommands {
     } catch (error) {
       if (!isSurvivable(error)) throw error;
     }
-    this.prepared.define(
+    this.#prepared.define(
       id,
       source,
       await this.#session.translator.countParameters(source),
@@ -292,7 +291,7 @@ export class ConnectionCommands {
 
   async #execute(payload: Buffer, sequence: number): Promise<void> {
     const reader = new ByteReader(payload, 1);
-    const statement = this.prepared.get(reader.u32('statement id'), 'mysqld_stmt_execute');
+    const statement = this.#prepared.get(reader.u32('statement id'), 'mysqld_stmt_execute');
     const wantsCursor = (reader.u8('cursor flags') & 1) !== 0;
     reader.skip(4, 'iteration count');
     this.#hasOpenedCursor ||= wantsCursor;
@@ -306,7 +305,7 @@ export class ConnectionCommands {
         from === undefined ? decoded.values : convertParameters(decoded.values, decoded.types, from);
       parameters = withDoubles(values, decoded.types);
     } finally {
-      this.prepared.dropLongData(statement);
+      this.#prepared.dropLongData(statement);
     }
     const answer =
       // A kept plan was made for UTC.
@@ -352,12 +351,12 @@ export class ConnectionCommands {
     const reader = new ByteReader(payload, 1);
     const id = reader.u32('statement id');
     const position = reader.u16('parameter number');
-    this.prepared.addLongData(id, position, reader.rest());
+    this.#prepared.addLongData(id, position, reader.rest());
   }
 
   #resetStatement(payload: Buffer, sequence: number): Promise<void> | undefined {
     const id = new ByteReader(payload, 1).u32('statement id');
-    this.prepared.dropLongData(this.prepared.get(id, 'mysqld_stmt_reset'));
+    this.#prepared.dropLongData(this.#prepared.get(id, 'mysqld_stmt_reset'));
     return this.#ok(sequence);
   }
 

@@ -27,6 +27,13 @@ import { command, packetPartBytes, status } from '../mysql/wire-constants.ts';
 import type { ConnectionCommands, NumberedError, ResponseChannel } from './connection-commands.ts';
 import { entryScnOf, type TenantAccess } from './directory.ts';
 import type { Session } from './session.ts';
+import {
+  noteChanges,
+  restoreCounters,
+  restoreSnapshot,
+  saveCounters,
+  saveSnapshot,
+} from './session-items.ts';
 import { decodeSnapshot, encodeSnapshot } from './session-snapshot.ts';
 
 /** A statement that fails with one of these has had no effect, and may succeed on the tenant's next leader. */
@@ -67,7 +74,7 @@ export class ProxyConnection implements ResponseChannel {
   readonly #claim: ProxyClaim;
   #served: { readonly session: Session; readonly commands: ConnectionCommands } | undefined;
   readonly #counters = Buffer.alloc(countersBytes);
-  #reportedVersion = -1;
+  readonly #reportedVersions: (number | boolean)[] = [];
   /** as the proxy was last told */
   #wasBound = false;
   /** a read must see this SCN */
@@ -160,18 +167,11 @@ export class ProxyConnection implements ResponseChannel {
   }
 
   async #restore(reader: ByteReader): Promise<void> {
-    const { session, commands } = must(this.#served, 'a session');
+    const { parts } = must(this.#served, 'a session').session;
     this.#scnMin = reader.double('SCN');
-    const saved = {
-      lastInsertId: reader.i64('last insert id'),
-      rowCount: reader.double('row count'),
-      foundRows: reader.double('found rows'),
-    };
-    commands.prepared.lastId = reader.u32('statement id');
-    commands.multiStatements = reader.u8('option') === 1;
-    if (reader.remaining > 0) await session.restore(decodeSnapshot(reader.rest()));
-    Object.assign(session.counters, saved);
-    this.#reportedVersion = session.snapshotVersion;
+    restoreCounters(parts, reader);
+    if (reader.remaining > 0) await restoreSnapshot(parts, decodeSnapshot(reader.rest()));
+    noteChanges(parts, this.#reportedVersions);
   }
 
   #define(reader: ByteReader): Promise<void> {
@@ -187,17 +187,10 @@ export class ProxyConnection implements ResponseChannel {
 
   #respond(kind: number, body: Buffer): Promise<void> | undefined {
     if (this.#served === undefined) return this.#write(kind, noBytes, body);
-    const { session, commands } = this.#served;
-    const { lastInsertId, rowCount, foundRows } = session.counters;
-    const counters = this.#counters;
-    counters.writeBigInt64LE(BigInt.asIntN(64, BigInt(lastInsertId)), 0);
-    counters.writeDoubleLE(rowCount, 8);
-    counters.writeDoubleLE(foundRows, 16);
-    counters.writeUInt32LE(commands.prepared.lastId, 24);
-    counters.writeUInt8(Number(commands.multiStatements), 28);
-    const version = session.snapshotVersion;
-    const note = version === this.#reportedVersion ? noBytes : encodeSnapshot(session.snapshot());
-    this.#reportedVersion = version;
+    const { session } = this.#served;
+    const { parts } = session;
+    saveCounters(parts, this.#counters);
+    const note = noteChanges(parts, this.#reportedVersions) ? encodeSnapshot(saveSnapshot(parts)) : noBytes;
     this.#wasBound = session.isBound;
     session.progress = 'none';
     const flags =

@@ -17,7 +17,6 @@ type SettingChange =
   /** it was the other way before: setting what holds already commits nothing */
   | { readonly kind: 'autocommit'; readonly on: boolean }
   | { readonly kind: 'foreign-keys'; readonly on: boolean }
-  | { readonly kind: 'idle-limit'; readonly seconds: number }
   | { readonly kind: 'none' };
 
 const switchValues: ReadonlyMap<string, boolean> = new Map([
@@ -62,6 +61,8 @@ export class SessionSettings {
   #loginCharacterSet: string | undefined;
   /** of `innodb_lock_wait_timeout` or `PRAGMA busy_timeout`; undefined: the server's limit */
   lockWaitMs: number | undefined;
+  /** of `wait_timeout`; undefined: the server's limit */
+  idleMs: number | undefined;
   /** of `ob_query_timeout` */
   #timeoutMs: number | undefined;
   /** of `max_execution_time`; 0: no limit of its own */
@@ -106,31 +107,13 @@ export class SessionSettings {
     ];
   }
 
-  /** As on a new connection. */
-  reset(): void {
-    this.version++;
-    this.#variables.clear();
-    this.#userVariables.clear();
-    this.#bytes = 0;
-    this.noBackslashEscapes = false;
-    this.ansiQuotes = false;
-    this.pipesAsConcat = false;
-    this.noAutoValueOnZero = false;
-    this.timeZone = undefined;
-    this.autocommit = true;
-    this.dialect = 'mysql';
-    this.#readOnlyTransactions = false;
-    this.queryOnly = false;
-    this.pragmas = 0;
-    this.weakReads = false;
-    this.clientCharacterSet = undefined;
-    this.resultsCharacterSet = undefined;
-    this.lockWaitMs = undefined;
-    this.#timeoutMs = undefined;
-    this.#executionMs = 0;
-    this.#isolation = 'SERIALIZABLE';
-    this.dropNextTransaction();
-    this.useLoginCharacterSet(this.#loginCharacterSet);
+  /** The settings of a new connection with the same login. */
+  cleared(): SessionSettings {
+    const settings = new SessionSettings();
+    settings.version = this.version + 1;
+    settings.tenantIsolation = this.tenantIsolation;
+    settings.useLoginCharacterSet(this.#loginCharacterSet);
+    return settings;
   }
 
   /** As SET NAMES, and again after every reset. Throws OBS_SQL_CHARACTER_SET. */
@@ -295,7 +278,8 @@ export class SessionSettings {
         if (!Number.isInteger(seconds) || seconds < 1 || seconds > waitTimeoutSecondsMax) {
           throw new ObError('OBS_SQL_VARIABLE', { name, value: shown(value) });
         }
-        return { kind: 'idle-limit', seconds };
+        this.idleMs = seconds * 1_000;
+        return { kind: 'none' };
       }
       default:
         return { kind: 'none' };

@@ -9,7 +9,7 @@ import type { SavedDatabaseNames } from './database-names.ts';
 import type { Assignment } from './plan.ts';
 import type { Warning } from './session-state.ts';
 
-/** What changes rarely. */
+/** `session-items.ts` saves and restores each field. */
 export interface SessionSnapshot {
   readonly assignments: readonly Assignment[];
   readonly names: SavedDatabaseNames;
@@ -19,13 +19,6 @@ export interface SessionSnapshot {
   readonly locksTables: boolean;
   /** of GET_LOCK; the locks themselves cannot move */
   readonly holdsLocks?: boolean | undefined;
-}
-
-/** What nearly every statement changes. */
-export interface SessionCounters {
-  lastInsertId: number | bigint;
-  rowCount: number;
-  foundRows: number;
 }
 
 /** JSON has no big integers, infinities or bytes, so a value is a text after a letter for its type. */

@@ -44,7 +44,7 @@ const expression = (name: string): Column => ({ name, declaredType: null, table:
 
 export class SessionState implements DialectContext {
   owner: SessionOwner;
-  readonly settings = new SessionSettings();
+  settings = new SessionSettings();
   readonly shapes: TableShapes;
   readonly databases: DatabaseNames;
   readonly #clock: Clock;
@@ -251,14 +251,5 @@ export class SessionState implements DialectContext {
       columns: [expression('Level'), expression('Code'), expression('Message')],
       rows: shown.slice(0, warningsMax).map(warning => [warning.level, warning.number, warning.message]),
     };
-  }
-
-  /** As after a new login, but for the schema, which COM_RESET_CONNECTION leaves. */
-  reset(): void {
-    this.settings.reset();
-    this.lastInsertId = 0;
-    this.rowCount = 0;
-    this.foundRows = 0;
-    this.warnings = [];
   }
 }

@@ -29,6 +29,7 @@ import type {
 } from './plan.ts';
 import { bind, bindTyped, type ClientParameters, unconvertedPositions } from './plan-parameters.ts';
 import { commitsFirst, mayWrite } from './plan-writes.ts';
+import { PreparedStatements } from './prepared-statements.ts';
 import { holds, privilegeOf } from './privileges.ts';
 import { withTypes } from './result-types.ts';
 import { mayNameTable } from '../tenant/statement-guard.ts';
@@ -40,8 +41,8 @@ import {
 } from './isolation.ts';
 import { takesWriter } from './running-read.ts';
 import type { SessionHost } from './session-host.ts';
+import { resetSession, type SessionParts } from './session-items.ts';
 import type { SessionSettings } from './session-settings.ts';
-import type { SessionCounters, SessionSnapshot } from './session-snapshot.ts';
 import { type SessionOwner, SessionState } from './session-state.ts';
 import { type Progress, SessionTransaction } from './session-transaction.ts';
 import { type StatementText, StatementTranslator } from './statement-translator.ts';
@@ -66,7 +67,7 @@ export class Session {
   readonly translator: StatementTranslator;
   readonly #locks: NamedLocks;
   #transaction: SessionTransaction;
-  #idleSeconds: number | undefined;
+  readonly parts: SessionParts;
   /** of the running `AlterPlan` */
   #altering: EngineSession | undefined;
   constructor(host: SessionHost, owner: SessionOwner) {
@@ -80,6 +81,19 @@ export class Session {
     );
     this.#locks = new NamedLocks(owner, host.clock);
     this.#transaction = new SessionTransaction(host, this.#state);
+    this.parts = {
+      state: this.#state,
+      locks: this.#locks,
+      translator: this.translator,
+      prepared: new PreparedStatements(),
+      multiStatements: false,
+      transaction: () => this.#transaction,
+      replaceTransaction: async () => {
+        await this.#transaction.engine.close();
+        this.#transaction = new SessionTransaction(host, this.#state);
+      },
+      assign: assignment => this.#assign(assignment),
+    };
   }
 
   get owner(): SessionOwner {
@@ -108,7 +122,7 @@ export class Session {
 
   /** The client's own wait_timeout, if it set one. */
   get idleMs(): number {
-    return this.#idleSeconds === undefined ? this.#host.limits.idleMs : this.#idleSeconds * 1_000;
+    return this.settings.idleMs ?? this.#host.limits.idleMs;
   }
 
   /** Status flags of OK and EOF packets. */
@@ -136,54 +150,12 @@ export class Session {
     return this.#state.settings;
   }
 
-  get counters(): SessionCounters {
-    return this.#state;
-  }
-
-  /** Differs whenever `snapshot` does. */
-  get snapshotVersion(): number {
-    const changes = this.#state.version + this.#state.settings.version;
-    return (
-      changes * 8 +
-      (this.#locks.holdsAny ? 4 : 0) +
-      (this.#transaction.isMovable ? 2 : 0) +
-      (this.#transaction.locksTables ? 1 : 0)
-    );
-  }
-
-  snapshot(): SessionSnapshot {
-    const { settings, databases, warnings } = this.#state;
-    const locksTables = this.#transaction.locksTables;
-    const names = databases.save();
-    return {
-      assignments: settings.assignments(),
-      names,
-      warnings,
-      deferred: this.#transaction.isMovable,
-      locksTables,
-      holdsLocks: this.#locks.holdsAny,
-    };
-  }
-
   /** Call at login. */
   async useTenantDefaults(): Promise<void> {
     const reading = readTenantIsolation(this.owner.tenant.engine);
     const [level] = await Promise.all([reading, this.translator.useTenantDialect()]);
     this.settings.tenantIsolation = level;
     this.settings.useTenantIsolation();
-  }
-
-  /** Continues a session of another server. */
-  async restore(snapshot: SessionSnapshot): Promise<void> {
-    await this.#clear();
-    this.#locks.restore(snapshot.holdsLocks === true);
-    // The snapshot names the session's dialect and isolation level, whatever the tenant's defaults are by now.
-    this.#state.settings.reset();
-    for (const assignment of snapshot.assignments) await this.#assign(assignment);
-    this.#state.databases.restore(snapshot.names);
-    this.#state.warnings = snapshot.warnings;
-    if (snapshot.deferred) this.#transaction.resume();
-    this.#transaction.locksTables = snapshot.locksTables;
   }
 
   /** Runs one statement. Throws `ObError`; the error is then the session's only warning. */
@@ -315,17 +287,7 @@ export class Session {
 
   /** COM_RESET_CONNECTION: rolls back and forgets, as after a new login. */
   reset(): Promise<void> {
-    this.#locks.releaseAll();
-    return this.#clear();
-  }
-
-  async #clear(): Promise<void> {
-    await this.#transaction.engine.close();
-    this.#transaction = new SessionTransaction(this.#host, this.#state);
-    this.#state.reset();
-    this.translator.resetDialect();
-    this.settings.useTenantIsolation();
-    this.#idleSeconds = undefined;
+    return resetSession(this.parts);
   }
 
   /** KILL QUERY, from another session. False: no read is under way. */
@@ -634,9 +596,6 @@ export class Session {
           throw error;
         }
         return this.#transaction.settleForeignKeys();
-      case 'idle-limit':
-        this.#idleSeconds = change.seconds;
-        return;
       case 'none':
         return;
       default:

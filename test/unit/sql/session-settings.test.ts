@@ -22,9 +22,9 @@ test('the variables of a session are bounded in bytes together, whatever they ho
   set(settings, 'a', null);
   set(settings, 'b', new Uint8Array(half));
   expect(settings.userVariable('b')).toHaveLength(half);
-  settings.reset();
-  set(settings, 'c', 'x'.repeat(2 * half - 1));
-  expect(() => set(settings, 'd', null)).toThrow(/limit of 16777216 bytes/);
+  const cleared = settings.cleared();
+  set(cleared, 'c', 'x'.repeat(2 * half - 1));
+  expect(() => set(cleared, 'd', null)).toThrow(/limit of 16777216 bytes/);
 });
 
 test('a system variable for which there is no room has no effect either', () => {
