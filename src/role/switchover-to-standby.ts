@@ -100,9 +100,9 @@ export function* drainAndSeal(context: RoleContext, row: RoleRow): Procedure<Rol
   const { operation } = current(row);
   const seal = must(operation.seal, 'seal under way');
   refuseUnconfirmed(context);
-  const why = `switchover ${operation.id}`;
-  yield* call('local', 'drainWrites', why, context.settings.drainMs);
+  // Ending the lease takes a stored change at each site. Writes go on meanwhile, and still wait for the standby (P4).
   yield* awaitLeaseEnd(context);
+  yield* call('local', 'drainWrites', `switchover ${operation.id}`, context.settings.drainMs);
   const { accessMode, end } = yield* call('local', 'observe');
   if (accessMode !== 'APPEND') return yield* advance(context, row, 'S4', each => each, `at LSN ${end.lsn}`);
   refuseFenced(context, context.row());

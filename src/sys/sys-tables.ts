@@ -40,11 +40,14 @@ const firstUserTenant = 1002;
 
 export class SysTables implements SysStore {
   readonly #session: SysSession;
+  /** Every request to another site first reads its credentials, and must not queue behind other tenants' role changes. */
+  readonly #followerReads: SysSession;
   readonly #box: SecretBox;
   /** Caches the stored routes, so that not every login of a standby causes a write. */
   readonly #knownFollowers = new Map<string, string>();
 
-  private constructor(session: SysSession, box: SecretBox) {
+  private constructor(session: SysSession, followerReads: SysSession, box: SecretBox) {
+    this.#followerReads = followerReads;
     this.#session = session;
     this.#box = box;
   }
@@ -69,11 +72,11 @@ export class SysTables implements SysStore {
       });
     }
     for (const sql of sysAdditions) await session.run(sql);
-    return new SysTables(session, box);
+    return new SysTables(session, new SysSession(engine), box);
   }
 
-  close(): Promise<void> {
-    return this.#session.close();
+  async close(): Promise<void> {
+    await Promise.all([this.#session.close(), this.#followerReads.close()]);
   }
 
   // --- tenants ---
@@ -212,7 +215,7 @@ export class SysTables implements SysStore {
   }
 
   async followers(id: TenantId): Promise<KnownFollower[]> {
-    const rows = await this.#session.rowsOf('__obs_follower', id);
+    const rows = await this.#followerReads.rowsOf('__obs_follower', id);
     return rows.map(row => {
       const site = String(row['site']);
       const json: unknown = JSON.parse(this.#box.open(bytesOf(row), `follower ${id} ${site}`));

@@ -12,6 +12,7 @@ test(`${seedCounts.protection.long} runs keep the invariants, and reach every ve
     new Set([
       'acknowledged',
       'degrades',
+      'seals that wait for a lease',
       'certified',
       'conditional',
       'conditional without a lease',
@@ -23,7 +24,7 @@ test(`${seedCounts.protection.long} runs keep the invariants, and reach every ve
 test.for(Object.entries(protectionMutants))('the simulation notices when %s', ([, mutant]) => {
   expect(() => {
     for (const seed of longSeeds('protection', 3_000)) runProtection({ seed, mutant });
-  }).toThrow(/^P[1-3]: /);
+  }).toThrow(/^P[1-4]: /);
 });
 
 test('a failover forced at a site that is stuck in a switchover takes the archived rest of its epoch', () => {

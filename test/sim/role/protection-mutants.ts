@@ -71,6 +71,15 @@ export const protectionMutants: Readonly<Record<string, ProtectionMutant>> = {
     },
   },
 
+  'a switchover stops writes before the lease has ended': {
+    effects: (site, effect) => {
+      if (effect.kind !== 'store.compareAndSet') return undefined;
+      const [expected, next] = effect.parameters;
+      if (expected.revision === site.row.revision && next.step === 'S3') site.refused = true;
+      return undefined;
+    },
+  },
+
   'the standby ignores the floor of its lease': { lease: lease => ({ ...lease, floorLsn: 0 }) },
 
   'the standby stays recorded as synchronized when the mode is lowered': {

@@ -1,6 +1,6 @@
 /**
  * One random run with protection modes: an operator changes the mode at any moment, leaders change, sites crash and are cut
- * off, switchovers go to any site, and one site may fail over. Checks P1 to P3 beside the role invariants.
+ * off, switchovers go to any site, and one site may fail over. Checks P1 to P4 beside the role invariants.
  */
 import { must } from '../../../src/base/assert.ts';
 import { type ProtectionMode, protectionOf } from '../../../src/role/protection/record.ts';
@@ -47,7 +47,13 @@ export function runProtection({ seed, mutant, trace }: ProtectionRun): Record<st
     traceWorld?.(each);
     checkAll(each);
   };
-  const world = new World({ sites: 3, transport: pick(['network', 'network', 'both']), random, check });
+  const world = new World({
+    sites: 3,
+    transport: pick(['network', 'network', 'both']),
+    random,
+    check,
+    mutant: mutant?.effects,
+  });
   const model = new ProtectionModel(world, random, mutant);
   const invariants = new ProtectionInvariants(world, model);
   const step = (): void => {

@@ -13,10 +13,11 @@ import {
 import type { HeldLease } from '../../../src/role/protection/verdict.ts';
 import { holdsWrites, type RoleRow } from '../../../src/role/row.ts';
 import type { ModelSite } from './site.ts';
-import type { Acknowledged, World } from './world.ts';
+import type { Acknowledged, Mutant, World } from './world.ts';
 
 /** A known bug put back: another core, another view of the standby's lease, or another record of it. */
 export interface ProtectionMutant {
+  readonly effects?: Mutant;
   readonly core?: typeof PrimaryCore;
   readonly lease?: (lease: HeldLease) => HeldLease;
   readonly copy?: typeof copyOfReply;

@@ -1,4 +1,7 @@
-/** P1 to P3: a failover's verdict is true, each mode keeps its rule, and the mode is in force again after faults heal. */
+/**
+ * P1 to P4: a failover's verdict is true, each mode keeps its rule, the mode is in force again after faults heal, and a switchover
+ * ends the lease before it stops writes.
+ */
 import {
   isDegraded,
   isSynchronous,
@@ -45,6 +48,7 @@ export class ProtectionInvariants {
     for (const site of this.#world.sites) {
       this.#noteChange(site);
       this.#checkVerdict(site);
+      this.#checkSeal(site);
     }
   }
 
@@ -71,6 +75,13 @@ export class ProtectionInvariants {
     const standby = this.#world.site(record.standby.site);
     if (has(standby, write)) return true;
     return record.maxLagMs !== null && write.scn - standby.end.scn <= record.maxLagMs * 1_000;
+  }
+
+  #checkSeal({ name, row, core, refused }: ModelSite): void {
+    const isSealing = row.step === 'S3' && core?.view().writesRefused?.code === 'OBS_ROLE_SEALED';
+    if (!isSealing || protectionOf(row).lease === null) return;
+    this.#counts['seals that wait for a lease'] = 1;
+    if (refused) throw new InvariantBroken(`P4: ${name} has stopped writes and still waits for the lease`);
   }
 
   #noteChange(site: ModelSite): void {
