@@ -1,5 +1,4 @@
 /** The command line of an action on many tenants: `TENANT|GLOB|--all`, a progress bar, one result table and the exit code. */
-import type { Command } from 'commander';
 import {
   type ActionResult,
   batchParallelDefault,
@@ -11,9 +10,9 @@ import {
   type TenantOutcome,
 } from '../api/tenant-batch.ts';
 import type { TenantInfo } from '../api/tenant-types.ts';
-import { ObError, reviveError } from '../base/errors.ts';
-import type { CommandContext } from './command.ts';
-import { exitCodeOf, exitCodes } from './exit-codes.ts';
+import { reviveError } from '../base/errors.ts';
+import type { CommandContext, ServerCommand } from './command.ts';
+import { exitCodeOf, exitCodes, usageError } from './exit-codes.ts';
 import { type Output, table } from './output.ts';
 
 export interface SelectionOptions {
@@ -30,7 +29,7 @@ export interface ManyTenants {
 export type Selection = { readonly kind: 'one'; readonly name: string } | ManyTenants;
 
 /** Adds the argument `[tenant]` and the options `--all` and `--parallel`. */
-export const withSelection = (command: Command): Command =>
+export const withSelection = (command: ServerCommand): ServerCommand =>
   command
     .argument('[tenant]', "a tenant, or a quoted pattern such as 'shop-*'")
     .option('--all', 'every tenant of this site')
@@ -39,11 +38,11 @@ export const withSelection = (command: Command): Command =>
 /** Throws OBS_CLI_USAGE. */
 export function selectionOf(tenant: string | undefined, options: SelectionOptions): Selection {
   if ((tenant === undefined) !== (options.all === true))
-    throw new ObError('OBS_CLI_USAGE', { what: 'specify exactly one of a tenant, a pattern and --all' });
+    throw usageError('specify exactly one of a tenant, a pattern and --all');
   const { parallel: text = String(batchParallelDefault) } = options;
   const parallel = /^\d+$/.test(text) ? Number(text) : 0;
   if (parallel < 1 || parallel > batchParallelMax)
-    throw new ObError('OBS_CLI_USAGE', { what: `--parallel takes a number from 1 to ${batchParallelMax}` });
+    throw usageError(`--parallel takes a number from 1 to ${batchParallelMax}`);
   if (tenant !== undefined && !isGlob(tenant)) return { kind: 'one', name: tenant };
   return { kind: 'many', pattern: tenant ?? '*', parallel };
 }

@@ -1,23 +1,20 @@
-/**
- * Shared by all commands that call a server: target options, `--json`, and the mapping of errors to exit codes. A
- * command body receives an API client and an output, and returns its exit code (0 by default).
- */
+/** Shared by all commands that call a server: the target options, the connection and passwords. */
 import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Command } from 'commander';
 import { isObError, ObError } from '../base/errors.ts';
 import { decodeTextFile } from '../base/text-file.ts';
 import type { ApiClient } from '../client/api-client.ts';
-import { runLocal } from './local.ts';
+import type { CliCommand, Exit } from './cli-command.ts';
+import { usageError } from './exit-codes.ts';
 import type { Output } from './output.ts';
 import { connectTarget, type TargetOptions } from './target.ts';
 import { durationMs } from './times.ts';
 
 const serverPollMs = 50;
+const startingErrors = ['OBS_CLI_NOT_RUNNING', 'OBS_API_UNREACHABLE', 'OBS_SERVER_STARTING'] as const;
 
 export interface CommonOptions extends TargetOptions {
   readonly json?: boolean;
-  /** first wait for the server, at most this long */
   readonly wait?: string;
 }
 
@@ -26,9 +23,21 @@ export interface CommandContext {
   readonly output: Output;
 }
 
+export interface ServerCommand extends CliCommand {
+  /** Like `run`, with a client for the server that the options name. */
+  runOnServer<Rest extends unknown[]>(body: (context: CommandContext, ...rest: Rest) => Exit): void;
+}
+
 /** Adds the options that name a server, and `--json`. */
-export function withTarget(command: Command): Command {
-  return command
+export function withTarget(command: CliCommand): ServerCommand {
+  const runOnServer = <Rest extends unknown[]>(
+    body: (context: CommandContext, ...rest: Rest) => Exit,
+  ): void => {
+    command.run(async (output, ...rest: Rest) =>
+      body({ api: await connect(command.opts()), output }, ...rest),
+    );
+  };
+  return Object.assign(command, { runOnServer })
     .option('-c, --config <file>', 'configuration file of a local server (default: $OBSTANDBY_CONFIG)')
     .option('--data <dir>', 'data directory of a local server')
     .option('--server <url>', 'API address of a server (token: --token-file or $OBSTANDBY_TOKEN)')
@@ -37,31 +46,17 @@ export function withTarget(command: Command): Command {
     .option('--json', 'print the result as one line of JSON');
 }
 
-/** Runs a command body against a server; prints errors and sets the exit code. */
-export async function runOnServer(
-  options: CommonOptions,
-  body: (context: CommandContext) => Promise<number | undefined>,
-): Promise<void> {
-  await runLocal(options, async output => {
-    if (options.wait !== undefined) await waitForServer(options, durationMs(options.wait));
-    return body({ api: connectTarget(options), output });
-  });
-}
-
-/** Resolves when the server responds; rejects with the last error after `waitMs`. */
-async function waitForServer(options: TargetOptions, waitMs: number): Promise<void> {
-  const deadline = performance.now() + waitMs;
+/** With `--wait`, first waits until the server responds, and rejects with the last error if it does not. */
+async function connect(options: CommonOptions): Promise<ApiClient> {
+  if (options.wait === undefined) return connectTarget(options);
+  const deadline = performance.now() + durationMs(options.wait);
   for (;;) {
     try {
-      const { state } = await connectTarget(options).about();
-      if (state === 'STARTING') throw new ObError('OBS_SERVER_STARTING');
-      return;
+      const api = connectTarget(options);
+      if ((await api.about()).state === 'STARTING') throw new ObError('OBS_SERVER_STARTING');
+      return api;
     } catch (error) {
-      const isStarting =
-        isObError(error, 'OBS_CLI_NOT_RUNNING') ||
-        isObError(error, 'OBS_API_UNREACHABLE') ||
-        isObError(error, 'OBS_SERVER_STARTING');
-      if (!isStarting || performance.now() > deadline) throw error;
+      if (!startingErrors.some(code => isObError(error, code)) || performance.now() > deadline) throw error;
     }
     await sleep(serverPollMs);
   }
@@ -75,14 +70,17 @@ export function passwordFrom(options: { readonly passwordFile?: string | undefin
   try {
     text = decodeTextFile(readFileSync(path));
   } catch (error) {
-    throw new ObError('OBS_CLI_USAGE', { what: `cannot read ${path}` }, error);
+    throw usageError(`cannot read ${path}`, error);
   }
   // Spaces may belong to a password, so only blank lines are dropped.
   const lines = text.split(/\r\n?|\n/);
   const [password = lines[0], ...others] = lines.filter(line => line.trim() !== '');
-  if (others.length > 0)
-    throw new ObError('OBS_CLI_USAGE', {
-      what: `${path} has several lines; it must contain only the password`,
-    });
+  if (others.length > 0) throw usageError(`${path} has several lines; it must contain only the password`);
   return password;
+}
+
+/** For a call whose result a command can do without. */
+export function nullOnObError(error: unknown): null {
+  if (isObError(error)) return null;
+  throw error;
 }

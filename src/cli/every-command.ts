@@ -1,6 +1,6 @@
 /** Registers all commands, in the order in which `--help` lists them. */
 
-import type { Command } from 'commander';
+import type { CliCommand } from './cli-command.ts';
 import { addArbiter } from './commands/arbiter.ts';
 import { addArchive } from './commands/archive.ts';
 import { addBackup } from './commands/backup.ts';
@@ -26,7 +26,7 @@ import { addTenant } from './commands/tenant.ts';
 import { addToken } from './commands/token.ts';
 import { addVerify } from './commands/verify.ts';
 
-export function addEveryCommand(program: Command): void {
+export function addEveryCommand(program: CliCommand): void {
   addServer(program);
   addArbiter(program);
   addProxy(program);

@@ -1,5 +1,5 @@
 /** Exit codes. They are the same for every command, so that scripts need not parse text. */
-import { isObError } from '../base/errors.ts';
+import { isObError, ObError } from '../base/errors.ts';
 
 export const exitCodes = {
   done: 0,
@@ -50,6 +50,9 @@ const usageErrors: ReadonlySet<string> = new Set([
   'OBS_JOB_SCHEDULE_INVALID',
   'OBS_FLEET_PARAMETER',
 ]);
+
+export const usageError = (what: string, cause?: unknown): ObError =>
+  new ObError('OBS_CLI_USAGE', { what }, cause);
 
 export function exitCodeOf(error: unknown): number {
   if (!isObError(error)) return exitCodes.failed;

@@ -1,14 +1,16 @@
 /** Entry point of the command line. Commands are defined in `commands/` and registered by `every-command.ts`. */
 import { readFileSync } from 'node:fs';
-import { Command, CommanderError } from 'commander';
-import { exitCodes } from './exit-codes.ts';
+import { type Command, CommanderError } from 'commander';
+import { CliCommand } from './cli-command.ts';
+import { exitCodes, usageError } from './exit-codes.ts';
 import { applyValueRules } from './option-values.ts';
+import { createOutput } from './output.ts';
 
 const { version } = JSON.parse(readFileSync(new URL('../../package.json', import.meta.url), 'utf8')) as {
   version: string;
 };
 
-const program = new Command('obstandby')
+const program = new CliCommand('obstandby')
   .description('Physical standby replication for SQLite tenants')
   .version(version)
   .showHelpAfterError()
@@ -37,11 +39,7 @@ try {
   process.exitCode = error.exitCode === 0 ? exitCodes.done : exitCodes.usage;
   // With --json, usage errors are printed as a JSON line too.
   if (isJson && error.exitCode !== 0) {
-    const [{ ObError }, { createOutput }] = await Promise.all([
-      import('../base/errors.ts'),
-      import('./output.ts'),
-    ]);
     const what = error.code === 'commander.help' ? 'no command was given' : error.message;
-    createOutput(true).error(new ObError('OBS_CLI_USAGE', { what: what.replace(/^error: /, '') }));
+    createOutput(true).error(usageError(what.replace(/^error: /, '')));
   }
 }

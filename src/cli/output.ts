@@ -10,8 +10,8 @@ export interface Output {
   readonly json: boolean;
   /** the command's result: `value` as JSON, or `text` for people */
   result(value: unknown, text: string): void;
-  progress(report: StepReport): void;
-  note(text: string): void;
+  readonly progress: (report: StepReport) => void;
+  readonly note: (text: string) => void;
   error(error: unknown): void;
   /** From now on, text output shows these sites by name instead of id; JSON keeps the ids. */
   nameSites(names: NamesOf): void;

@@ -1,8 +1,8 @@
 /** The placement options of the commands that create a tenant. */
-import type { Command } from 'commander';
 import type { TenantPlacement } from '../api/cluster-types.ts';
+import type { ServerCommand } from './command.ts';
 
-export const withPlacement = (command: Command): Command =>
+export const withPlacement = (command: ServerCommand): ServerCommand =>
   command
     .option(
       '--locality <text>',

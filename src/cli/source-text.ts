@@ -2,6 +2,7 @@
 import { ObError } from '../base/errors.ts';
 import { publicLocation, restoreSourceItem } from '../server/entry.ts';
 import { passwordFrom } from './command.ts';
+import { usageError } from './exit-codes.ts';
 import { durationMs } from './times.ts';
 
 export interface SourceGiven {
@@ -19,11 +20,10 @@ export function sourceText(options: SourceGiven): string {
   const parts: string[] = [];
   if (options.from !== undefined) {
     if (options.from.includes('://'))
-      throw new ObError('OBS_CLI_USAGE', {
-        what: `--from takes a server address; for an archive, use --location ${publicLocation(options.from)}`,
-      });
-    if (options.user === undefined)
-      throw new ObError('OBS_CLI_USAGE', { what: '--from requires --user user@tenant' });
+      throw usageError(
+        `--from takes a server address; for an archive, use --location ${publicLocation(options.from)}`,
+      );
+    if (options.user === undefined) throw usageError('--from requires --user user@tenant');
     const password = passwordFrom(options);
     // Defaulting to an empty password would overwrite a valid stored one.
     if (password === undefined) throw new ObError('OBS_CLI_NO_PASSWORD', { user: options.user });
@@ -35,9 +35,7 @@ export function sourceText(options: SourceGiven): string {
   }
   if (options.location !== undefined) parts.push(restoreSourceItem('LOCATION', options.location));
   if (parts.length === 0)
-    throw new ObError('OBS_CLI_USAGE', {
-      what: 'specify a source: --from HOST:PORT --user USER@TENANT, or --location URI',
-    });
+    throw usageError('specify a source: --from HOST:PORT --user USER@TENANT, or --location URI');
   if (options.delay !== undefined) parts.push(restoreSourceItem('DELAY', `${durationMs(options.delay)}ms`));
   return parts.join(' ');
 }

@@ -12,6 +12,7 @@ import { decodeTextFile } from '../base/text-file.ts';
 import { ApiClient } from '../client/api-client.ts';
 import { readAuthorities } from '../server/authorities.ts';
 import { readConfig } from '../server/config/server-config.ts';
+import { usageError } from './exit-codes.ts';
 
 export interface TargetOptions {
   readonly config?: string | undefined;
@@ -36,9 +37,9 @@ export function connectTarget(options: TargetOptions, hasOtherTls = false): ApiC
     options.server === undefined
       ? localServer(options, givenToken)
       : remoteServer(options.server, givenToken ?? process.env['OBSTANDBY_TOKEN'], caFile !== undefined);
-  if (!/^[ -~]+$/.test(token.trim())) throw usage('a token must be one line of ASCII text');
+  if (!/^[ -~]+$/.test(token.trim())) throw usageError('a token must be one line of ASCII text');
   if (hasOtherTls || /^https:/i.test(url)) trustAuthorities(options, httpCaFile);
-  else if (options.caFile !== undefined) throw usage(`--ca-file was given, but ${url} does not use TLS`);
+  else if (options.caFile !== undefined) throw usageError(`--ca-file was given, but ${url} does not use TLS`);
   return new ApiClient({ url, token: token.trim() });
 }
 
@@ -75,14 +76,12 @@ function dataDirectoryOf(configPath: string | undefined): string {
   return readConfig(configPath).dataDirectory;
 }
 
-const usage = (what: string, cause?: unknown): ObError => new ObError('OBS_CLI_USAGE', { what }, cause);
-
 /** The message leaves out the path, in case it is the token itself. */
 function readToken(path: string): string {
   try {
     return decodeTextFile(readFileSync(path));
   } catch (error) {
-    throw usage(`cannot read the file of --token-file: ${(error as NodeJS.ErrnoException).code}`);
+    throw usageError(`cannot read the file of --token-file: ${(error as NodeJS.ErrnoException).code}`);
   }
 }
 
@@ -97,6 +96,6 @@ export function trustAuthorities(options: TargetOptions, serverCaFile?: string):
   try {
     setDefaultCACertificates([...(given === undefined ? getCACertificates() : []), ...readAuthorities(path)]);
   } catch (error) {
-    throw usage(`cannot read PEM certificates from ${path}`, error);
+    throw usageError(`cannot read PEM certificates from ${path}`, error);
   }
 }

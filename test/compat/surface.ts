@@ -3,10 +3,11 @@ import { execFileSync } from 'node:child_process';
 import { appendFileSync, existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { Command } from 'commander';
+import type { Command } from 'commander';
 import { parse, stringify } from 'yaml';
 import type { ZodObject } from 'zod';
 import type { CatalogueRow } from '../../src/base/error-kind.ts';
+import { CliCommand } from '../../src/cli/cli-command.ts';
 import { freePort } from '../../src/lab/free-port.ts';
 import type { ViewTable } from '../../src/sql/views/view-types.ts';
 import { Deployment, password } from './deployment.ts';
@@ -25,7 +26,7 @@ const routes = [
 
 export async function surfaceOf(checkout: string): Promise<string[]> {
   const load = (path: string) => import(join(checkout, 'src', path));
-  const program = new Command('obstandby');
+  const program = new CliCommand('obstandby');
   (await load('cli/every-command.ts')).addEveryCommand(program);
   const errors = Object.entries<CatalogueRow>((await load('base/catalogue.ts')).catalogue);
   const views: ViewTable[] = [...(await load('sql/views/view-definitions.ts')).viewTables.values()];

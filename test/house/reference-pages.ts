@@ -1,7 +1,8 @@
 /** Generates the pages of docs/reference from the command tree, the configuration schemas and the error catalogue. */
-import { Command } from 'commander';
+import type { Command } from 'commander';
 import { catalogue } from '../../src/base/catalogue.ts';
 import type { CatalogueRow, ErrorKind } from '../../src/base/error-kind.ts';
+import { CliCommand } from '../../src/cli/cli-command.ts';
 import { addEveryCommand } from '../../src/cli/every-command.ts';
 import { exitCodes } from '../../src/cli/exit-codes.ts';
 import { sampleArbiterConfig } from '../../src/server/arbiter/config.ts';
@@ -49,7 +50,7 @@ const commandSections = (parent: Command, path: readonly string[]): string[] =>
   });
 
 export function cliReference(): string {
-  const program = new Command('obstandby');
+  const program = new CliCommand('obstandby');
   addEveryCommand(program);
   const names = Object.keys(exitCodes) as (keyof typeof exitCodes)[];
   return page('Command reference', 'src/cli', [

@@ -5,9 +5,9 @@ import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { createConnection, type RowDataPacket } from 'mysql2/promise';
-import { Command } from 'commander';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { parse, stringify } from 'yaml';
+import { CliCommand } from '../../src/cli/cli-command.ts';
 import { addEveryCommand } from '../../src/cli/every-command.ts';
 import { operations } from '../../src/api/operations.ts';
 import type { LocalSite } from '../../src/lab/local-site.ts';
@@ -79,7 +79,7 @@ describe('help', () => {
     const { output } = await run(['--help']);
     expect(output).toContain('Exit codes:\n  0  success\n  1  failed');
     // In this process: one process for each command would starve the servers of other tests.
-    const program = new Command('obstandby');
+    const program = new CliCommand('obstandby');
     addEveryCommand(program);
     expect(commandsIn(output)).toEqual(program.commands.map(command => command.name()));
     const helpsBelow = (command, path) => {

@@ -1,20 +1,19 @@
 /** `obstandby archive dest|start|stop|defer|enable|status|list|verify|purge`: log archiving. */
-import type { Command } from 'commander';
 import type { OperationResult } from '../../api/operations.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
-import { must } from '../../base/assert.ts';
 import { ObError } from '../../base/errors.ts';
 import { momentText } from '../../base/moment.ts';
 import { bytesText } from '../../base/quantities.ts';
 import type { ApiClient } from '../../client/api-client.ts';
 import { publicLocation, verifyLocation } from '../../server/entry.ts';
-import { type CommonOptions, runOnServer, withTarget } from '../command.ts';
-import { exitCodeOf } from '../exit-codes.ts';
-import { runLocal } from '../local.ts';
+import type { CliCommand } from '../cli-command.ts';
+import { type CommonOptions, withTarget } from '../command.ts';
+import { exitCodeOf, usageError } from '../exit-codes.ts';
 import { type Output, table } from '../output.ts';
+import { connectTarget } from '../target.ts';
 import { durationMs } from '../times.ts';
 
-export function addArchive(program: Command): void {
+export function addArchive(program: CliCommand): void {
   const archive = program
     .command('archive')
     .description('Archive the log of a tenant to a directory or an S3 bucket');
@@ -29,30 +28,26 @@ export function addArchive(program: Command): void {
     )
     .option('--piece-switch-interval <time>', 'time span of one archive piece', '1d')
     .description('Set the archive destination (LOG_ARCHIVE_DEST)')
-    .addHelpText(
-      'after',
-      '\nExample:\n  obstandby archive dest orders file:///mnt/archive/orders --config site-a.yaml',
-    )
-    .action(
+    .examples('archive dest orders file:///mnt/archive/orders --config site-a.yaml')
+    .runOnServer(
       async (
+        { api, output },
         name: string,
         uri: string,
-        options: CommonOptions & { binding: string; pieceSwitchInterval: string },
-      ) =>
-        runOnServer(options, async ({ api, output }) => {
-          const destAt = (location: string): string =>
-            uri === ''
-              ? ''
-              : `LOCATION=${location} BINDING=${options.binding} PIECE_SWITCH_INTERVAL=${options.pieceSwitchInterval}`;
-          await api.call('archive-dest', { name, dest: destAt(uri) });
-          output.result(
-            { ok: true, tenant: name, dest: destAt(publicLocation(uri)) },
-            uri === ''
-              ? `Archive destination of ${name} cleared`
-              : `Archive destination of ${name} set. To start archiving: obstandby archive start ${name}`,
-          );
-          return 0;
-        }),
+        options: { binding: string; pieceSwitchInterval: string },
+      ) => {
+        const destAt = (location: string): string =>
+          uri === ''
+            ? ''
+            : `LOCATION=${location} BINDING=${options.binding} PIECE_SWITCH_INTERVAL=${options.pieceSwitchInterval}`;
+        await api.call('archive-dest', { name, dest: destAt(uri) });
+        output.result(
+          { ok: true, tenant: name, dest: destAt(publicLocation(uri)) },
+          uri === ''
+            ? `Archive destination of ${name} cleared`
+            : `Archive destination of ${name} set. To start archiving: obstandby archive start ${name}`,
+        );
+      },
     );
 
   const simple = (
@@ -64,14 +59,11 @@ export function addArchive(program: Command): void {
     withTarget(archive.command(command))
       .argument('<tenant>')
       .description(description)
-      .addHelpText('after', `\nExample:\n  obstandby archive ${command} orders --config site-a.yaml`)
-      .action(async (name: string, options: CommonOptions) =>
-        runOnServer(options, async ({ api, output }) => {
-          await run(api, name);
-          output.result({ ok: true, tenant: name }, `${name}: ${done.replace('TENANT', name)}`);
-          return 0;
-        }),
-      );
+      .examples(`archive ${command} orders --config site-a.yaml`)
+      .runOnServer(async ({ api, output }, name: string) => {
+        await run(api, name);
+        output.result({ ok: true, tenant: name }, `${name}: ${done.replace('TENANT', name)}`);
+      });
   };
   simple(
     'start',
@@ -101,55 +93,40 @@ export function addArchive(program: Command): void {
   withTarget(archive.command('status'))
     .argument('<tenant>')
     .description('Show the archive state, round, piece and lag')
-    .addHelpText('after', '\nExample:\n  obstandby archive status orders --config site-a.yaml')
-    .action(async (name: string, options: CommonOptions) =>
-      runOnServer(options, async ({ api, output }) => {
-        const info = await api.call('tenant-show', { name });
-        output.result(info.archive, archiveText(info));
-        return 0;
-      }),
-    );
+    .examples('archive status orders --config site-a.yaml')
+    .runOnServer(async ({ api, output }, name: string) => {
+      const info = await api.call('tenant-show', { name });
+      output.result(info.archive, archiveText(info));
+    });
 
   withTarget(archive.command('list'))
     .argument('<tenant>')
     .description('Show the base backups and the time ranges that can be restored')
-    .addHelpText('after', '\nExample:\n  obstandby archive list orders --config site-a.yaml')
-    .action(async (name: string, options: CommonOptions) =>
-      runOnServer(options, async ({ api, output }) => {
-        output.nameSites(await api.about());
-        const listing = await api.call('archive-list', { name });
-        output.result({ tenant: name, ...listing }, listingText(name, listing));
-        return 0;
-      }),
-    );
+    .examples('archive list orders --config site-a.yaml')
+    .runOnServer(async ({ api, output }, name: string) => {
+      output.nameSites(await api.about());
+      const listing = await api.call('archive-list', { name });
+      output.result({ tenant: name, ...listing }, listingText(name, listing));
+    });
 
   withTarget(archive.command('verify'))
     .argument('[tenant]')
     .option('--from <uri>', 'verify this archive without a server: file:///dir or s3://bucket/prefix')
     .description('Read a whole archive and report gaps and damage')
-    .addHelpText(
-      'after',
-      '\nExamples:\n  obstandby archive verify orders --config site-a.yaml\n  obstandby archive verify --from file:///mnt/archive/orders',
+    .examples(
+      'archive verify orders --config site-a.yaml',
+      'archive verify --from file:///mnt/archive/orders',
     )
-    .action(async (name: string | undefined, options: CommonOptions & { from?: string }) => {
+    .run(async (output, name: string | undefined, options: CommonOptions & { from?: string }) => {
       const { from } = options;
-      if ((name === undefined) === (from === undefined))
-        await runLocal(options, () =>
-          Promise.reject(new ObError('OBS_CLI_USAGE', { what: 'specify either a tenant or --from URI' })),
+      if (name !== undefined && from === undefined)
+        return printAudit(
+          output,
+          await connectTarget(options).call('archive-verify', { name }, output.progress),
         );
-      else if (from !== undefined)
-        await runLocal(options, async output =>
-          printAudit(output, await verifyLocation(from, line => output.note(line))),
-        );
-      else
-        await runOnServer(options, async ({ api, output }) =>
-          printAudit(
-            output,
-            await api.call('archive-verify', { name: must(name, 'the tenant') }, report =>
-              output.progress(report),
-            ),
-          ),
-        );
+      if (name === undefined && from !== undefined)
+        return printAudit(output, await verifyLocation(from, output.note));
+      throw usageError('specify either a tenant or --from URI');
     });
 
   withTarget(archive.command('purge'))
@@ -157,19 +134,13 @@ export function addArchive(program: Command): void {
     .requiredOption('--keep <time>', 'retention window: any point within it stays restorable, e.g. 7d')
     .option('--plan', 'show what would be deleted without deleting it')
     .description('Delete base backups and log outside the retention window')
-    .addHelpText(
-      'after',
-      '\nExample:\n  obstandby archive purge orders --keep 7d --plan --config site-a.yaml',
-    )
-    .action(async (name: string, options: CommonOptions & { keep: string; plan?: boolean }) =>
-      runOnServer(options, async ({ api, output }) => {
-        const planOnly = options.plan === true;
-        const value = { name, keepMs: durationMs(options.keep), planOnly };
-        const purge = await api.call('archive-purge', value);
-        output.result({ ok: true, tenant: name, planOnly, ...purge }, purgeText(name, purge, planOnly));
-        return 0;
-      }),
-    );
+    .examples('archive purge orders --keep 7d --plan --config site-a.yaml')
+    .runOnServer(async ({ api, output }, name: string, options: { keep: string; plan?: boolean }) => {
+      const planOnly = options.plan === true;
+      const value = { name, keepMs: durationMs(options.keep), planOnly };
+      const purge = await api.call('archive-purge', value);
+      output.result({ ok: true, tenant: name, planOnly, ...purge }, purgeText(name, purge, planOnly));
+    });
 }
 
 /** Prints an audit. Damage is reported as OBS_ARCHIVE_UNSOUND, on the same line in JSON. */
@@ -181,19 +152,10 @@ function printAudit(output: Output, audit: OperationResult<'archive-verify'>): n
     first === undefined
       ? null
       : new ObError('OBS_ARCHIVE_UNSOUND', { tenant, count: problems.length, first });
-  const summary = {
-    tenant,
-    begin: head.begin,
-    end: head.end,
-    manifests,
-    segments,
-    logBytes,
-    holes,
-    backups,
-    problems,
-  };
+  const { begin, end } = head;
+  const summary = { tenant, begin, end, manifests, segments, logBytes, holes, backups, problems };
   const lines = [
-    `${tenant}: ${manifests} manifests, ${segments} segments, ${bytesText(logBytes)} of log from LSN ${head.begin?.lsn ?? 0} to ${head.end?.lsn ?? 0}${backups === undefined ? '' : `, ${backups} intact base backups`}`,
+    `${tenant}: ${manifests} manifests, ${segments} segments, ${bytesText(logBytes)} of log from LSN ${begin?.lsn ?? 0} to ${end?.lsn ?? 0}${backups === undefined ? '' : `, ${backups} intact base backups`}`,
     ...holes.map(({ from, to }) => `  no log from LSN ${from.lsn} to ${to.lsn}`),
     ...problems.map(problem => `  damaged: ${problem}`),
   ];

@@ -1,27 +1,24 @@
 /** `obstandby backup|restore`: base backups and point-in-time restore. */
-import type { Command } from 'commander';
 import type { TenantPlacement } from '../../api/cluster-types.ts';
-import { type CommonOptions, runOnServer, withTarget } from '../command.ts';
+import type { CliCommand } from '../cli-command.ts';
+import { withTarget } from '../command.ts';
 import { placementOf, withPlacement } from '../placement.ts';
-import { untilReport, untilScnOf } from '../times.ts';
+import { type UntilOptions, untilReport, untilScnOf } from '../times.ts';
 
-export function addBackup(program: Command): void {
+export function addBackup(program: CliCommand): void {
   withTarget(program.command('backup'))
     .argument('<tenant>')
     .option('--to <uri>', "backup location (default: the tenant's archive destination)")
     .description('Take a base backup of a running tenant')
-    .addHelpText('after', '\nExample:\n  obstandby backup orders --config site-a.yaml')
-    .action(async (name: string, options: CommonOptions & { to?: string }) =>
-      runOnServer(options, async ({ api, output }) => {
-        const value = { name, ...(options.to === undefined ? {} : { dest: options.to }) };
-        const backup = await api.call('backup', value, report => output.progress(report));
-        output.result(
-          { ok: true, tenant: name, ...backup },
-          `Backup ${backup.backupId} completed; restorable from SCN ${backup.minimumScn}`,
-        );
-        return 0;
-      }),
-    );
+    .examples('backup orders --config site-a.yaml')
+    .runOnServer(async ({ api, output }, name: string, options: { to?: string }) => {
+      const value = { name, ...(options.to === undefined ? {} : { dest: options.to }) };
+      const backup = await api.call('backup', value, output.progress);
+      output.result(
+        { ok: true, tenant: name, ...backup },
+        `Backup ${backup.backupId} completed; restorable from SCN ${backup.minimumScn}`,
+      );
+    });
 
   withPlacement(withTarget(program.command('restore')))
     .argument('<tenant>', 'name of the new tenant')
@@ -34,30 +31,24 @@ export function addBackup(program: Command): void {
     .description(
       'Restore a base backup and archived log into a new standby tenant; obstandby failover makes it writable',
     )
-    .addHelpText(
-      'after',
-      '\nExample:\n  obstandby restore orders_copy --from file:///mnt/archive/orders --until-time 2026-12-18T15:13:00Z --config site-b.yaml',
+    .examples(
+      'restore orders_copy --from file:///mnt/archive/orders --until-time 2026-12-18T15:13:00Z --config site-b.yaml',
     )
-    .action(
-      async (
-        name: string,
-        options: CommonOptions & TenantPlacement & { from: string; untilScn?: string; untilTime?: string },
-      ) =>
-        runOnServer(options, async ({ api, output }) => {
-          const untilScn = untilScnOf(options);
-          const value = {
-            name,
-            from: options.from,
-            ...placementOf(options),
-            ...(untilScn === undefined ? {} : { untilScn }),
-          };
-          await api.call('restore', value, report => output.progress(report));
-          const bound = untilScn === undefined ? undefined : untilReport(untilScn);
-          output.result(
-            { ok: true, tenant: name, untilScn, untilTime: bound?.untilTime },
-            `Tenant ${name} restored as a standby${bound === undefined ? '' : `, up to ${bound.text}`}. To make it writable: obstandby failover ${name}`,
-          );
-          return 0;
-        }),
+    .runOnServer(
+      async ({ api, output }, name: string, options: TenantPlacement & UntilOptions & { from: string }) => {
+        const untilScn = untilScnOf(options);
+        const value = {
+          name,
+          from: options.from,
+          ...placementOf(options),
+          ...(untilScn === undefined ? {} : { untilScn }),
+        };
+        await api.call('restore', value, output.progress);
+        const bound = untilScn === undefined ? undefined : untilReport(untilScn);
+        output.result(
+          { ok: true, tenant: name, untilScn, untilTime: bound?.untilTime },
+          `Tenant ${name} restored as a standby${bound === undefined ? '' : `, up to ${bound.text}`}. To make it writable: obstandby failover ${name}`,
+        );
+      },
     );
 }

@@ -1,9 +1,7 @@
 /** `obstandby bench <name>`: runs one benchmark. Progress goes to standard error, and the report is one line of JSON. */
 import { tmpdir } from 'node:os';
-import type { Command } from 'commander';
-import { ObError } from '../../base/errors.ts';
-import { exitCodes } from '../exit-codes.ts';
-import { runLocal } from '../local.ts';
+import type { CliCommand } from '../cli-command.ts';
+import { exitCodes, usageError } from '../exit-codes.ts';
 import { table } from '../output.ts';
 
 const roundsMin = 5;
@@ -15,16 +13,15 @@ interface BenchOptions {
   readonly small?: boolean;
   readonly minutes?: string;
   readonly tenants?: string;
-  readonly json?: boolean;
 }
 
 function numberOf(flag: string, text: string): number {
   const value = Number(text);
   if (Number.isFinite(value) && value >= 0) return value;
-  throw new ObError('OBS_CLI_USAGE', { what: `${flag} must be a non-negative number, not '${text}'` });
+  throw usageError(`${flag} must be a non-negative number, not '${text}'`);
 }
 
-export function addBench(program: Command): void {
+export function addBench(program: CliCommand): void {
   program
     .command('bench')
     .argument('[name]', 'benchmark to run; omit it to list the benchmarks')
@@ -47,47 +44,40 @@ export function addBench(program: Command): void {
     .description(
       'run a benchmark on this machine: capture, commit, oltp, protection, apply, lag, switchover, site, memory, fleet, neighbours, rto, streams, arbitration, observe, proxy, client, adopt, archive, restore, reinstate',
     )
-    .addHelpText(
-      'after',
-      '\nExamples:\n  obstandby bench commit --json\n  obstandby bench commit --small\n  obstandby bench rto --long',
-    )
-    .action(async (name: string | undefined, options: BenchOptions) =>
-      runLocal(options, async output => {
-        const { benches } = await import('../../lab/bench/registry.ts');
-        const { runBench } = await import('../../lab/bench/bench.ts');
-        if (name === undefined) {
-          const rows = benches.map(bench => [bench.name, bench.description, JSON.stringify(bench.goals)]);
-          output.result(
-            benches.map(({ name: bench, goals }) => ({ bench, goals })),
-            table(['BENCH', 'DESCRIPTION', 'GOALS'], rows),
-          );
-          return exitCodes.done;
-        }
-        const bench = benches.find(candidate => candidate.name === name);
-        if (bench === undefined) throw new ObError('OBS_CLI_USAGE', { what: `unknown benchmark '${name}'` });
-        const long = options.long === true;
-        const defaultRounds = long ? roundsMin : (bench.shortRounds ?? roundsMin);
-        const rounds =
-          options.rounds === undefined
-            ? defaultRounds
-            : Math.max(roundsMin, numberOf('--rounds', options.rounds));
-        const minutes = options.minutes === undefined ? null : numberOf('--minutes', options.minutes);
-        const tenants = options.tenants === undefined ? null : Number(options.tenants);
-        if (tenants !== null && !(Number.isInteger(tenants) && tenants > 0))
-          throw new ObError('OBS_CLI_USAGE', {
-            what: `--tenants must be a positive integer, not '${options.tenants}'`,
-          });
-        const report = await runBench(bench, {
-          note: text => console.error(text),
-          rounds,
-          directory: options.directory ?? tmpdir(),
-          small: options.small === true,
-          long,
-          minutes,
-          tenants,
-        });
-        console.log(JSON.stringify(report));
-        return report.ok ? exitCodes.done : exitCodes.failed;
-      }),
-    );
+    .examples('bench commit --json', 'bench commit --small', 'bench rto --long')
+    .run(async (output, name: string | undefined, options: BenchOptions) => {
+      const { benches } = await import('../../lab/bench/registry.ts');
+      const { runBench } = await import('../../lab/bench/bench.ts');
+      if (name === undefined) {
+        const rows = benches.map(bench => [bench.name, bench.description, JSON.stringify(bench.goals)]);
+        output.result(
+          benches.map(({ name: bench, goals }) => ({ bench, goals })),
+          table(['BENCH', 'DESCRIPTION', 'GOALS'], rows),
+        );
+        return exitCodes.done;
+      }
+      const bench = benches.find(candidate => candidate.name === name);
+      if (bench === undefined) throw usageError(`unknown benchmark '${name}'`);
+      const long = options.long === true;
+      const defaultRounds = long ? roundsMin : (bench.shortRounds ?? roundsMin);
+      const rounds =
+        options.rounds === undefined
+          ? defaultRounds
+          : Math.max(roundsMin, numberOf('--rounds', options.rounds));
+      const minutes = options.minutes === undefined ? null : numberOf('--minutes', options.minutes);
+      const tenants = options.tenants === undefined ? null : Number(options.tenants);
+      if (tenants !== null && !(Number.isInteger(tenants) && tenants > 0))
+        throw usageError(`--tenants must be a positive integer, not '${options.tenants}'`);
+      const report = await runBench(bench, {
+        note: text => console.error(text),
+        rounds,
+        directory: options.directory ?? tmpdir(),
+        small: options.small === true,
+        long,
+        minutes,
+        tenants,
+      });
+      console.log(JSON.stringify(report));
+      return report.ok ? exitCodes.done : exitCodes.failed;
+    });
 }

@@ -1,13 +1,13 @@
 /** `obstandby cluster arbiter add|replace|remove|status`: manages the arbitration service of a cluster. */
-import type { Command } from 'commander';
 import type { ArbitrationInfo, ServerEventInfo } from '../../api/cluster-types.ts';
-import { type CommonOptions, runOnServer, withTarget } from '../command.ts';
+import type { CliCommand } from '../cli-command.ts';
+import { withTarget } from '../command.ts';
 import { exitCodes } from '../exit-codes.ts';
 import { table } from '../output.ts';
 
 const eventsShown = 10;
 
-export function addArbiterOf(cluster: Command): void {
+export function addArbiterOf(cluster: CliCommand): void {
   const arbiter = cluster
     .command('arbiter')
     .description('Manage the arbiter that votes for tenants with 2 or 4 full replicas');
@@ -15,17 +15,14 @@ export function addArbiterOf(cluster: Command): void {
   withTarget(arbiter.command('add'))
     .argument('<host:port>', 'address of a process started with obstandby arbiter')
     .description('Register an arbiter with this cluster; the sys tenant uses it immediately')
-    .addHelpText('after', '\nExample:\n  obstandby cluster arbiter add 10.0.9.1:2887 --config server-1.yaml')
-    .action(async (server: string, options: CommonOptions) =>
-      runOnServer(options, async ({ api, output }) => {
-        await api.call('cluster-arbiter-add', { server }, step => output.progress(step));
-        output.result(
-          { ok: true, arbiter: server },
-          `Arbiter ${server} added. To enable it for a tenant: obstandby tenant alter TENANT --arbitration on`,
-        );
-        return exitCodes.done;
-      }),
-    );
+    .examples('cluster arbiter add 10.0.9.1:2887 --config server-1.yaml')
+    .runOnServer(async ({ api, output }, server: string) => {
+      await api.call('cluster-arbiter-add', { server }, output.progress);
+      output.result(
+        { ok: true, arbiter: server },
+        `Arbiter ${server} added. To enable it for a tenant: obstandby tenant alter TENANT --arbitration on`,
+      );
+    });
 
   withTarget(arbiter.command('replace'))
     .argument('<old>', 'address of the current arbiter')
@@ -34,48 +31,31 @@ export function addArbiterOf(cluster: Command): void {
       'address of the new arbiter; repeat the old address if the arbiter lost its data directory',
     )
     .description('Replace the arbiter for every tenant that uses it')
-    .addHelpText(
-      'after',
-      '\nExample:\n  obstandby cluster arbiter replace 10.0.9.1:2887 10.0.9.2:2887 --config server-1.yaml',
-    )
-    .action(async (old: string, server: string, options: CommonOptions) =>
-      runOnServer(options, async ({ api, output }) => {
-        const { left } = await api.call('cluster-arbiter-replace', { old, server }, step =>
-          output.progress(step),
-        );
-        output.result({ ok: true, arbiter: server, left }, left ?? `Arbiter replaced by ${server}`);
-        return left === null ? exitCodes.done : exitCodes.incomplete;
-      }),
-    );
+    .examples('cluster arbiter replace 10.0.9.1:2887 10.0.9.2:2887 --config server-1.yaml')
+    .runOnServer(async ({ api, output }, old: string, server: string) => {
+      const { left } = await api.call('cluster-arbiter-replace', { old, server }, output.progress);
+      output.result({ ok: true, arbiter: server, left }, left ?? `Arbiter replaced by ${server}`);
+      return left === null ? exitCodes.done : exitCodes.incomplete;
+    });
 
   withTarget(arbiter.command('remove'))
     .argument('<host:port>')
     .description('Remove the arbiter from this cluster; refused while a user tenant uses it')
-    .addHelpText(
-      'after',
-      '\nExample:\n  obstandby cluster arbiter remove 10.0.9.1:2887 --config server-1.yaml',
-    )
-    .action(async (server: string, options: CommonOptions) =>
-      runOnServer(options, async ({ api, output }) => {
-        const { left } = await api.call('cluster-arbiter-remove', { server }, step => output.progress(step));
-        output.result({ ok: true, left }, left ?? 'Arbiter removed');
-        return left === null ? exitCodes.done : exitCodes.incomplete;
-      }),
-    );
+    .examples('cluster arbiter remove 10.0.9.1:2887 --config server-1.yaml')
+    .runOnServer(async ({ api, output }, server: string) => {
+      const { left } = await api.call('cluster-arbiter-remove', { server }, output.progress);
+      output.result({ ok: true, left }, left ?? 'Arbiter removed');
+      return left === null ? exitCodes.done : exitCodes.incomplete;
+    });
 
   withTarget(arbiter.command('status'))
     .description('Show arbiter connectivity, the tenants that use it, and recent degradations')
-    .addHelpText('after', '\nExample:\n  obstandby cluster arbiter status --config server-1.yaml')
-    .action(async (options: CommonOptions) =>
-      runOnServer(options, async ({ api, output }) => {
-        const info = await api.call('cluster-arbiter-status', {});
-        const events = (await api.call('cluster-events', {})).filter(
-          ({ module }) => module === 'ARBITRATION',
-        );
-        output.result({ ...info, events }, statusText(info, events));
-        return exitCodes.done;
-      }),
-    );
+    .examples('cluster arbiter status --config server-1.yaml')
+    .runOnServer(async ({ api, output }) => {
+      const info = await api.call('cluster-arbiter-status', {});
+      const events = (await api.call('cluster-events', {})).filter(({ module }) => module === 'ARBITRATION');
+      output.result({ ...info, events }, statusText(info, events));
+    });
 }
 
 function statusText(info: ArbitrationInfo, events: readonly ServerEventInfo[]): string {

@@ -1,9 +1,9 @@
 /** `obstandby demo`: runs a failure scenario on this machine and checks that no acknowledged commit is unaccounted for. */
-import { type Command, Option } from 'commander';
+import { Option } from 'commander';
 import type { ArbitratedShape } from '../../lab/arbitrated-cluster.ts';
+import type { CliCommand } from '../cli-command.ts';
 import type { TransportKind } from '../demo/transport.ts';
 import { exitCodes } from '../exit-codes.ts';
-import { runLocal } from '../local.ts';
 import type { Output } from '../output.ts';
 
 interface DemoCommandOptions {
@@ -12,7 +12,6 @@ interface DemoCommandOptions {
   readonly small?: boolean;
   readonly database?: string;
   readonly keep?: boolean;
-  readonly json?: boolean;
 }
 
 async function playArbitration(shape: ArbitratedShape, output: Output): Promise<number> {
@@ -31,7 +30,7 @@ async function playArbitration(shape: ArbitratedShape, output: Output): Promise<
   return result.ok ? exitCodes.done : exitCodes.failed;
 }
 
-export function addDemo(program: Command): void {
+export function addDemo(program: CliCommand): void {
   program
     .command('demo')
     .addOption(
@@ -63,37 +62,34 @@ export function addDemo(program: Command): void {
       'after',
       '\nExamples:\n  obstandby demo\n  obstandby demo --small\n  obstandby demo --shape 2F1A --json\n  obstandby demo --archive file --json\n  AWS_ENDPOINT_URL_S3=http://127.0.0.1:9000 AWS_ACCESS_KEY_ID=… AWS_SECRET_ACCESS_KEY=… obstandby demo --archive s3',
     )
-    .action(async (options: DemoCommandOptions) =>
-      runLocal(options, async output => {
-        if (options.shape !== undefined) return playArbitration(options.shape, output);
-        const { runDemo } = await import('../demo/run.ts');
-        const { clientText, errorsText } = await import('../demo/verdict.ts');
-        const result = await runDemo(
-          {
-            transport: options.archive ?? 'tcp',
-            small: options.small === true,
-            keep: options.keep === true,
-            database: options.database,
-          },
-          output,
-        );
-        const { commits, lostCommits, leaderKill, switchover, failover, lag, sitesEqual, proxyClient } =
-          result;
-        const text = [
-          `${commits} acknowledged commits, ${lostCommits} unaccounted for, ${failover.certifiedLost} lost and listed in the loss certificate`,
-          `Write downtime: leader killed ${leaderKill.gapMs} ms, switchover ${switchover.gapMs} ms, failover ${failover.gapMs} ms; apply lag p50 ${lag.p50Ms} ms, p99 ${lag.p99Ms} ms`,
-          `A client without retries, through the proxy: ${proxyClient.commits} commits; it ${proxyClient.connectionLost ? 'LOST' : 'kept'} its one connection`,
-          `  leader killed:   ${clientText(proxyClient.leaderKill)}`,
-          `  switchover:      ${clientText(proxyClient.switchover)}`,
-          `  switchover back: ${clientText(proxyClient.switchoverBack)}`,
-          `  failover:        ${clientText(proxyClient.failover)}`,
-          `  between these:   ${errorsText(proxyClient.otherErrors)}`,
-          '  Error 4012 is expected when a leader is killed. Any other error, or any in a switchover, fails the demo.',
-          `Sites identical: ${sitesEqual}; certificate exact: ${failover.certificateExact}`,
-          result.ok ? 'VERDICT: PASSED' : 'VERDICT: FAILED',
-        ].join('\n');
-        output.result(result, text);
-        return result.ok ? exitCodes.done : exitCodes.failed;
-      }),
-    );
+    .run(async (output, options: DemoCommandOptions) => {
+      if (options.shape !== undefined) return playArbitration(options.shape, output);
+      const { runDemo } = await import('../demo/run.ts');
+      const { clientText, errorsText } = await import('../demo/verdict.ts');
+      const result = await runDemo(
+        {
+          transport: options.archive ?? 'tcp',
+          small: options.small === true,
+          keep: options.keep === true,
+          database: options.database,
+        },
+        output,
+      );
+      const { commits, lostCommits, leaderKill, switchover, failover, lag, sitesEqual, proxyClient } = result;
+      const text = [
+        `${commits} acknowledged commits, ${lostCommits} unaccounted for, ${failover.certifiedLost} lost and listed in the loss certificate`,
+        `Write downtime: leader killed ${leaderKill.gapMs} ms, switchover ${switchover.gapMs} ms, failover ${failover.gapMs} ms; apply lag p50 ${lag.p50Ms} ms, p99 ${lag.p99Ms} ms`,
+        `A client without retries, through the proxy: ${proxyClient.commits} commits; it ${proxyClient.connectionLost ? 'LOST' : 'kept'} its one connection`,
+        `  leader killed:   ${clientText(proxyClient.leaderKill)}`,
+        `  switchover:      ${clientText(proxyClient.switchover)}`,
+        `  switchover back: ${clientText(proxyClient.switchoverBack)}`,
+        `  failover:        ${clientText(proxyClient.failover)}`,
+        `  between these:   ${errorsText(proxyClient.otherErrors)}`,
+        '  Error 4012 is expected when a leader is killed. Any other error, or any in a switchover, fails the demo.',
+        `Sites identical: ${sitesEqual}; certificate exact: ${failover.certificateExact}`,
+        result.ok ? 'VERDICT: PASSED' : 'VERDICT: FAILED',
+      ].join('\n');
+      output.result(result, text);
+      return result.ok ? exitCodes.done : exitCodes.failed;
+    });
 }

@@ -1,10 +1,9 @@
 /** `obstandby doctor`: checks whether this machine is fit to run a server, and says what to fix. */
-import type { Command } from 'commander';
-import { ObError } from '../../base/errors.ts';
 import { readConfig } from '../../server/config/server-config.ts';
 import type { Diagnosis } from '../../server/doctor/checks.ts';
+import type { CliCommand } from '../cli-command.ts';
 import { exitCodes } from '../exit-codes.ts';
-import { runLocal } from '../local.ts';
+import { configPath } from '../program-options.ts';
 import { connectTarget } from '../target.ts';
 
 const exitGraceMs = 1_000;
@@ -12,10 +11,9 @@ const exitGraceMs = 1_000;
 interface DoctorOptions {
   readonly config?: string;
   readonly archive?: readonly string[];
-  readonly json?: boolean;
 }
 
-export function addDoctor(program: Command): void {
+export function addDoctor(program: CliCommand): void {
   program
     .command('doctor')
     .option('-c, --config <file>', 'configuration file of a local server (default: $OBSTANDBY_CONFIG)')
@@ -27,31 +25,27 @@ export function addDoctor(program: Command): void {
       '\nThe server may be running or stopped. Exits with 1 if a check fails, and with 4 if there are only warnings.' +
         '\n\nExample:\n  obstandby doctor --config site-a.yaml --archive file:///mnt/archive/orders',
     )
-    .action(async (options: DoctorOptions) =>
-      runLocal(options, async output => {
-        const path = options.config ?? process.env['OBSTANDBY_CONFIG'];
-        if (path === undefined)
-          throw new ObError('OBS_CLI_USAGE', { what: 'specify a configuration file with --config FILE' });
-        const { diagnose } = await import('../../server/doctor/checks.ts');
-        const diagnosis = await diagnose({
-          config: readConfig(path),
-          archives: options.archive ?? [],
-          server: {
-            async addresses() {
-              const { state, sqlAddress, peerAddress } = await connectTarget({ config: path }).about();
-              return state === 'SERVING' ? [sqlAddress, peerAddress] : [];
-            },
-            tenants: async () => connectTarget({ config: path }).call('tenant-list', {}),
+    .run(async (output, options: DoctorOptions) => {
+      const path = configPath(options, 'OBSTANDBY_CONFIG');
+      const { diagnose } = await import('../../server/doctor/checks.ts');
+      const diagnosis = await diagnose({
+        config: readConfig(path),
+        archives: options.archive ?? [],
+        server: {
+          async addresses() {
+            const { state, sqlAddress, peerAddress } = await connectTarget({ config: path }).about();
+            return state === 'SERVING' ? [sqlAddress, peerAddress] : [];
           },
-        });
-        const has = (wanted: string): boolean => diagnosis.checks.some(({ grade }) => grade === wanted);
-        output.result({ ok: !has('failed'), ...diagnosis }, diagnosisText(diagnosis));
-        // A request to a hung server would keep the process alive.
-        setTimeout(() => process.exit(), exitGraceMs).unref();
-        if (has('failed')) return exitCodes.failed;
-        return has('warning') ? exitCodes.incomplete : exitCodes.done;
-      }),
-    );
+          tenants: async () => connectTarget({ config: path }).call('tenant-list', {}),
+        },
+      });
+      const has = (wanted: string): boolean => diagnosis.checks.some(({ grade }) => grade === wanted);
+      output.result({ ok: !has('failed'), ...diagnosis }, diagnosisText(diagnosis));
+      // A request to a hung server would keep the process alive.
+      setTimeout(() => process.exit(), exitGraceMs).unref();
+      if (has('failed')) return exitCodes.failed;
+      return has('warning') ? exitCodes.incomplete : exitCodes.done;
+    });
 }
 
 function diagnosisText({ running, checks }: Diagnosis): string {

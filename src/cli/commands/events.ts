@@ -1,10 +1,10 @@
 /** `obstandby events`: shows the cluster's event history and audit records. */
-import { type Command, Option } from 'commander';
+import { Option } from 'commander';
 import { type ClusterEvent, eventModules } from '../../api/event-types.ts';
 import { eventText } from '../../client/event-text.ts';
 import { timeText } from '../../client/time-text.ts';
-import { type CommonOptions, runOnServer, withTarget } from '../command.ts';
-import { exitCodes } from '../exit-codes.ts';
+import type { CliCommand } from '../cli-command.ts';
+import { type CommonOptions, withTarget } from '../command.ts';
 import { table } from '../output.ts';
 
 interface EventsOptions extends CommonOptions {
@@ -12,7 +12,7 @@ interface EventsOptions extends CommonOptions {
   readonly limit: string;
 }
 
-export function addEvents(program: Command): void {
+export function addEvents(program: CliCommand): void {
   withTarget(program.command('events'))
     .argument('[tenant]', 'show only the events of this tenant')
     .description('Show who ran which operation, role changes, leader changes, degrades and server starts')
@@ -22,22 +22,19 @@ export function addEvents(program: Command): void {
       ),
     )
     .option('--limit <count>', 'number of events, counted from the newest', '50')
-    .addHelpText('after', '\nExample:\n  obstandby events shop --module audit --config site-a.yaml')
-    .action(async (tenant: string | undefined, options: EventsOptions) =>
-      runOnServer(options, async ({ api, output }) => {
-        const module = eventModules.find(each => each.toLowerCase() === options.module) ?? null;
-        const events = await api.call('event-list', {
-          module,
-          tenant: tenant ?? null,
-          limit: Number(options.limit),
-        });
-        if (!output.json) output.nameSites(await api.about());
-        const text =
-          events.length === 0 ? 'No events.' : table(['TIME', 'SERVER', 'TENANT', 'EVENT'], events.map(row));
-        output.result({ ok: true, events }, text);
-        return exitCodes.done;
-      }),
-    );
+    .examples('events shop --module audit --config site-a.yaml')
+    .runOnServer(async ({ api, output }, tenant: string | undefined, options: EventsOptions) => {
+      const module = eventModules.find(each => each.toLowerCase() === options.module) ?? null;
+      const events = await api.call('event-list', {
+        module,
+        tenant: tenant ?? null,
+        limit: Number(options.limit),
+      });
+      if (!output.json) output.nameSites(await api.about());
+      const text =
+        events.length === 0 ? 'No events.' : table(['TIME', 'SERVER', 'TENANT', 'EVENT'], events.map(row));
+      output.result({ ok: true, events }, text);
+    });
 }
 
 function row(event: ClusterEvent): string[] {

@@ -1,6 +1,6 @@
 /** `obstandby jobs list|schedule|run|pause|resume|history`: background jobs. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Argument, type Command, Option } from 'commander';
+import { Argument, Option } from 'commander';
 import { jobSteps } from '../../api/job-attention.ts';
 import {
   type JobInfo,
@@ -10,13 +10,13 @@ import {
   type JobSchedule,
   jobKinds,
 } from '../../api/job-types.ts';
-import { ObError } from '../../base/errors.ts';
 import { secondsText } from '../../base/quantities.ts';
 import type { ApiClient } from '../../client/api-client.ts';
 import { scheduleText } from '../../client/schedule-text.ts';
 import { timeText } from '../../client/time-text.ts';
-import { type CommonOptions, runOnServer, withTarget } from '../command.ts';
-import { exitCodes } from '../exit-codes.ts';
+import type { CliCommand } from '../cli-command.ts';
+import { type CommonOptions, withTarget } from '../command.ts';
+import { exitCodes, usageError } from '../exit-codes.ts';
 import { type Output, table } from '../output.ts';
 import { durationMs } from '../times.ts';
 
@@ -32,11 +32,9 @@ interface ScheduleOptions extends CommonOptions {
   readonly keep?: string;
 }
 
-const examples = (...lines: string[]): string =>
-  `\nExample${lines.length > 1 ? 's' : ''}:\n${lines.map(line => `  obstandby jobs ${line} --config site-a.yaml`).join('\n')}`;
 const kindArgument = (): Argument => new Argument('<kind>', 'kind of job').choices(jobKinds);
 
-export function addJobs(program: Command): void {
+export function addJobs(program: CliCommand): void {
   const jobs = program
     .command('jobs')
     .description('Schedule and inspect backups, retention, verification and restore tests');
@@ -44,14 +42,11 @@ export function addJobs(program: Command): void {
   withTarget(jobs.command('list'))
     .argument('[tenant]', 'show only the jobs of this tenant')
     .description('Show the schedule, last run and next run of each job')
-    .addHelpText('after', examples('list'))
-    .action(async (tenant: string | undefined, options: CommonOptions) =>
-      runOnServer(options, async ({ api, output }) => {
-        const list = await api.call('jobs', { tenant: tenant ?? null });
-        output.result(list, listText(list));
-        return exitCodes.done;
-      }),
-    );
+    .examples('jobs list --config site-a.yaml')
+    .runOnServer(async ({ api, output }, tenant: string | undefined) => {
+      const list = await api.call('jobs', { tenant: tenant ?? null });
+      output.result(list, listText(list));
+    });
 
   withTarget(jobs.command('schedule'))
     .addArgument(kindArgument())
@@ -75,15 +70,12 @@ export function addJobs(program: Command): void {
     .option('--jitter <time>', 'spread the tenants over this time after each occurrence')
     .option('--keep <time>', 'retention window of the retention job, e.g. 7d')
     .description('Set the schedule of a job for one tenant or for the site')
-    .addHelpText(
-      'after',
-      examples(
-        "schedule backup --cron '30 2 * * *' --time-zone Europe/Rome --jitter 30m",
-        'schedule retention orders --every 1d --keep 14d',
-      ),
+    .examples(
+      "jobs schedule backup --cron '30 2 * * *' --time-zone Europe/Rome --jitter 30m --config site-a.yaml",
+      'jobs schedule retention orders --every 1d --keep 14d --config site-a.yaml',
     )
-    .action(async (kind: JobKind, tenant: string | undefined, options: ScheduleOptions) =>
-      runOnServer(options, async ({ api, output }) => {
+    .runOnServer(
+      async ({ api, output }, kind: JobKind, tenant: string | undefined, options: ScheduleOptions) => {
         const change = { kind, tenant: tenant ?? null, schedule: scheduleOf(options) };
         await api.call('job-schedule', change);
         const text = change.schedule === null ? 'the default' : scheduleText(change.schedule);
@@ -91,8 +83,7 @@ export function addJobs(program: Command): void {
           { ok: true, ...change },
           `Schedule of the ${kind} job for ${tenant ?? 'the site'}: ${text}`,
         );
-        return exitCodes.done;
-      }),
+      },
     );
 
   withTarget(jobs.command('run'))
@@ -100,17 +91,15 @@ export function addJobs(program: Command): void {
     .argument('<tenant>')
     .option('--detach', 'return when the run is queued')
     .description('Run a job now, and wait for its result')
-    .addHelpText('after', examples('run restore-test orders'))
-    .action(async (kind: JobKind, tenant: string, options: CommonOptions & { detach?: boolean }) =>
-      runOnServer(options, async ({ api, output }) => {
-        const queued = await api.call('job-run', { kind, tenant });
-        const run = options.detach === true ? queued : await untilFinished(api, output, queued);
-        const ok = run.state !== 'failed';
-        const hint = ok || run.error === null ? '' : `\n  → ${run.error.hint}`;
-        output.result({ ok, ...run }, `${tenant}: ${kind} run ${run.id} ${resultText(run)}${hint}`);
-        return ok ? exitCodes.done : exitCodes.failed;
-      }),
-    );
+    .examples('jobs run restore-test orders --config site-a.yaml')
+    .runOnServer(async ({ api, output }, kind: JobKind, tenant: string, options: { detach?: boolean }) => {
+      const queued = await api.call('job-run', { kind, tenant });
+      const run = options.detach === true ? queued : await untilFinished(api, output, queued);
+      const ok = run.state !== 'failed';
+      const hint = ok || run.error === null ? '' : `\n  → ${run.error.hint}`;
+      output.result({ ok, ...run }, `${tenant}: ${kind} run ${run.id} ${resultText(run)}${hint}`);
+      return ok ? exitCodes.done : exitCodes.failed;
+    });
 
   for (const [command, description, done] of [
     ['pause', 'Stop starting scheduled runs; a running one finishes', 'paused'],
@@ -120,15 +109,15 @@ export function addJobs(program: Command): void {
       .addArgument(new Argument('<kind>', 'kind of job').choices([...jobKinds, 'all']))
       .argument('[tenant]', 'only for this tenant (default: the whole site)')
       .description(description)
-      .addHelpText('after', examples(`${command} all`, `${command} backup orders`))
-      .action(async (kind: JobKind | 'all', tenant: string | undefined, options: CommonOptions) =>
-        runOnServer(options, async ({ api, output }) => {
-          const selection = { kind: kind === 'all' ? null : kind, tenant: tenant ?? null };
-          await api.call(`job-${command}`, selection);
-          output.result({ ok: true, ...selection }, `${tenant ?? 'Site'}: ${kind} jobs ${done}`);
-          return exitCodes.done;
-        }),
-      );
+      .examples(
+        `jobs ${command} all --config site-a.yaml`,
+        `jobs ${command} backup orders --config site-a.yaml`,
+      )
+      .runOnServer(async ({ api, output }, kind: JobKind | 'all', tenant: string | undefined) => {
+        const selection = { kind: kind === 'all' ? null : kind, tenant: tenant ?? null };
+        await api.call(`job-${command}`, selection);
+        output.result({ ok: true, ...selection }, `${tenant ?? 'Site'}: ${kind} jobs ${done}`);
+      });
 
   withTarget(jobs.command('history'))
     .argument('[tenant]', 'show only the runs of this tenant')
@@ -136,38 +125,35 @@ export function addJobs(program: Command): void {
     .option('--limit <count>', 'number of runs, at most 200', '20')
     .option('--before <run>', 'show only runs with a lower id')
     .description('Show recent runs, newest first')
-    .addHelpText('after', examples('history orders --kind backup'))
-    .action(
+    .examples('jobs history orders --kind backup --config site-a.yaml')
+    .runOnServer(
       async (
+        { api, output },
         tenant: string | undefined,
-        options: CommonOptions & { kind?: JobKind; limit: string; before?: string },
-      ) =>
-        runOnServer(options, async ({ api, output }) => {
-          const { kind = null, limit, before } = options;
-          const filter = {
-            tenant: tenant ?? null,
-            kind,
-            limit: count(limit),
-            before: before === undefined ? null : count(before),
-          };
-          const runs = await api.call('job-history', filter);
-          output.result({ runs }, historyText(runs));
-          return exitCodes.done;
-        }),
+        options: { kind?: JobKind; limit: string; before?: string },
+      ) => {
+        const { kind = null, limit, before } = options;
+        const filter = {
+          tenant: tenant ?? null,
+          kind,
+          limit: count(limit),
+          before: before === undefined ? null : count(before),
+        };
+        const runs = await api.call('job-history', filter);
+        output.result({ runs }, historyText(runs));
+      },
     );
 }
 
 function count(text: string): number {
-  if (!/^\d+$/.test(text)) throw new ObError('OBS_CLI_USAGE', { what: `'${text}' is not a whole number` });
+  if (!/^\d+$/.test(text)) throw usageError(`'${text}' is not a whole number`);
   return Number(text);
 }
 
 function scheduleOf(options: ScheduleOptions): JobSchedule | null {
   const { every, cron, off, timeZone = 'UTC', jitter, keep } = options;
   if ([every, cron, off, options.default].filter(given => given !== undefined).length !== 1)
-    throw new ObError('OBS_CLI_USAGE', {
-      what: 'specify exactly one of --every, --cron, --off and --default',
-    });
+    throw usageError('specify exactly one of --every, --cron, --off and --default');
   if (options.default === true) return null;
   if (every !== undefined) durationMs(every);
   return {

@@ -1,11 +1,12 @@
 /** `obstandby protection`: shows or sets a tenant's protection mode. */
-import { Argument, type Command } from 'commander';
+import { Argument } from 'commander';
 import { type ProtectionInfo, type ProtectionOrder, protectionModes } from '../../api/protection-types.ts';
-import { ObError } from '../../base/errors.ts';
 import { protectionText } from '../../client/protection-text.ts';
 import { siteIdOf } from '../../client/site-names.ts';
 import { timeText } from '../../client/time-text.ts';
-import { type CommonOptions, runOnServer, withTarget } from '../command.ts';
+import type { CliCommand } from '../cli-command.ts';
+import { type CommonOptions, withTarget } from '../command.ts';
+import { usageError } from '../exit-codes.ts';
 import { durationMs } from '../times.ts';
 
 interface ProtectionOptions extends CommonOptions {
@@ -26,7 +27,7 @@ function report(name: string, info: ProtectionInfo | undefined): string {
   ].join('\n');
 }
 
-export function addProtection(program: Command): void {
+export function addProtection(program: CliCommand): void {
   withTarget(program.command('protection'))
     .argument('<tenant>')
     .addArgument(new Argument('[mode]', 'omit it to show the mode and the level').choices(protectionModes))
@@ -34,12 +35,17 @@ export function addProtection(program: Command): void {
     .option('--standby-timeout <duration>', 'when maximum availability degrades (initially 10s)')
     .option('--standby <site>', 'the standby site to wait for, if several qualify')
     .description('Show or set how far commits wait for a standby')
-    .addHelpText(
-      'after',
-      '\nExamples:\n  obstandby protection orders maximum-protection --config site-a.yaml\n  obstandby protection orders bounded-rpo --max-lag 2s --config site-a.yaml',
+    .examples(
+      'protection orders maximum-protection --config site-a.yaml',
+      'protection orders bounded-rpo --max-lag 2s --config site-a.yaml',
     )
-    .action(async (name: string, given: ProtectionOrder['mode'] | undefined, options: ProtectionOptions) =>
-      runOnServer(options, async ({ api, output }) => {
+    .runOnServer(
+      async (
+        { api, output },
+        name: string,
+        given: ProtectionOrder['mode'] | undefined,
+        options: ProtectionOptions,
+      ) => {
         const about = await api.about();
         output.nameSites(about);
         const maxLagMs = options.maxLag === undefined ? undefined : durationMs(options.maxLag);
@@ -48,13 +54,12 @@ export function addProtection(program: Command): void {
         const standby = options.standby === undefined ? undefined : siteIdOf(about, options.standby);
         const mode = given ?? (maxLagMs === undefined ? undefined : 'bounded-rpo');
         if (mode === undefined && (timeoutMs ?? standby) !== undefined)
-          throw new ObError('OBS_CLI_USAGE', { what: '--standby and --standby-timeout need a mode' });
+          throw usageError('--standby and --standby-timeout need a mode');
         const info =
           mode === undefined
             ? (await api.call('tenant-show', { name })).protection
             : await api.call('tenant-protection', { name, mode, maxLagMs, timeoutMs, standby });
         output.result({ ok: true, tenant: name, ...info }, report(name, info));
-        return 0;
-      }),
+      },
     );
 }

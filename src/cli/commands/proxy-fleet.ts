@@ -1,9 +1,8 @@
 /** The `obstandby proxy` commands that manage fleets of proxies through a site's API. */
-import { Argument, type Command } from 'commander';
+import { Argument } from 'commander';
 import type { CheckLogin } from '../../api/fleet-protocol.ts';
 import type { FleetChange } from '../../api/fleet-types.ts';
 import { type ProxyParameterName, proxyParameterNames } from '../../api/proxy-parameters.ts';
-import { ObError } from '../../base/errors.ts';
 import {
   parameterTables,
   performanceTables,
@@ -11,14 +10,15 @@ import {
   requestTables,
   type TextTable,
 } from '../../client/fleet-tables.ts';
+import type { CliCommand, Exit } from '../cli-command.ts';
 import {
   type CommandContext,
   type CommonOptions,
   passwordFrom,
-  runOnServer,
+  type ServerCommand,
   withTarget,
 } from '../command.ts';
-import { exitCodes } from '../exit-codes.ts';
+import { exitCodes, usageError } from '../exit-codes.ts';
 import { table } from '../output.ts';
 import { durationMs } from '../times.ts';
 
@@ -50,22 +50,17 @@ interface Change {
   readonly planOnly: boolean;
 }
 
-const usage = (what: string): ObError => new ObError('OBS_CLI_USAGE', { what });
-
-function define(parent: Command, syntax: string, description: string, example: string): Command {
+function define(parent: CliCommand, syntax: string, description: string, example: string): ServerCommand {
   return withTarget(parent.command(syntax))
     .description(description)
-    .addHelpText('after', `\nExample:\n  obstandby proxy ${example} --config site-a.yaml`);
+    .examples(`proxy ${example} --config site-a.yaml`);
 }
 
-function act(command: Command, body: (call: Call) => Promise<number | undefined>): void {
-  command.action(() => {
-    const options = command.opts<Options>();
-    return runOnServer(options, context => body({ ...context, options, words: command.args }));
-  });
+function act(command: ServerCommand, body: (call: Call) => Exit): void {
+  command.runOnServer(context => body({ ...context, options: command.opts<Options>(), words: command.args }));
 }
 
-function change(command: Command, request: (change: Change, call: Call) => Promise<FleetChange>): void {
+function change(command: ServerCommand, request: (change: Change, call: Call) => Promise<FleetChange>): void {
   act(
     command.option('--plan', 'check the request and print its steps, without changing anything'),
     async call => {
@@ -102,7 +97,7 @@ function tablesText(tables: readonly TextTable[], limit = rowsMax): string {
   return tables.map(textOf).join('\n\n');
 }
 
-export function addProxyFleet(proxy: Command): void {
+export function addProxyFleet(proxy: CliCommand): void {
   act(define(proxy, 'list', 'List the fleets and their proxies, with versions and drift', 'list'), list);
   addFleetCommands(proxy.command('fleet').description('Create and delete fleets, and choose their clusters'));
   addMemberCommands(proxy);
@@ -124,7 +119,7 @@ async function list({ api, output }: Call): Promise<undefined> {
   output.result({ ok: true, fleets, unmanaged }, tablesText(tables, Number.POSITIVE_INFINITY) || none);
 }
 
-function addFleetCommands(fleet: Command): void {
+function addFleetCommands(fleet: CliCommand): void {
   change(
     define(fleet, 'create <fleet>', 'Create an empty fleet that serves this cluster', 'fleet create web'),
     (request, { api }) => api.call('proxy-fleet-create', request),
@@ -160,7 +155,7 @@ function addFleetCommands(fleet: Command): void {
       .option('--url-token-file <file>', 'admin token of that cluster; it is used once and not stored'),
     (request, { api, options: { url, urlTokenFile } }) => {
       if ((url === undefined) !== (urlTokenFile === undefined))
-        throw usage('give --url and --url-token-file together');
+        throw usageError('give --url and --url-token-file together');
       const site =
         url === undefined
           ? null
@@ -180,7 +175,7 @@ function addFleetCommands(fleet: Command): void {
   );
 }
 
-function addMemberCommands(parent: Command): void {
+function addMemberCommands(parent: CliCommand): void {
   change(
     define(parent, 'add <fleet> <proxy>', 'Add a proxy to a fleet, and print its join token', 'add web app3'),
     (request, { api, words: [, proxy = ''] }) => api.call('proxy-add', { ...request, proxy }),
@@ -201,7 +196,7 @@ function addMemberCommands(parent: Command): void {
   );
 }
 
-function addParameterCommands(parent: Command): void {
+function addParameterCommands(parent: CliCommand): void {
   act(
     define(
       parent,
@@ -212,7 +207,6 @@ function addParameterCommands(parent: Command): void {
     async ({ api, output, words: [fleet = ''] }) => {
       const result = await api.call('proxy-parameters', { fleet });
       output.result({ ok: true, ...result }, tablesText(parameterTables(result)));
-      return exitCodes.done;
     },
   );
   change(
@@ -233,8 +227,8 @@ function addParameterCommands(parent: Command): void {
   );
 }
 
-function addRollingCommands(parent: Command): void {
-  const rolling = (name: string, description: string, example: string): Command =>
+function addRollingCommands(parent: CliCommand): void {
+  const rolling = (name: string, description: string, example: string): ServerCommand =>
     define(parent, `${name} <fleet> [proxy]`, description, example)
       .option('--all', 'every proxy of the fleet, one at a time')
       .option('--user <user@tenant>', 'also check each proxy by logging in as this user and running a query')
@@ -246,9 +240,7 @@ function addRollingCommands(parent: Command): void {
       'restart web --all',
     ),
     (request, call) =>
-      call.api.call('proxy-restart', { ...request, ...rollingOf(call) }, report =>
-        call.output.progress(report),
-      ),
+      call.api.call('proxy-restart', { ...request, ...rollingOf(call) }, call.output.progress),
   );
   change(
     rolling(
@@ -257,20 +249,22 @@ function addRollingCommands(parent: Command): void {
       'upgrade web --all --to 0.3.0',
     ).requiredOption('--to <version>', "a subdirectory of each proxy's versionsDirectory"),
     (request, call) =>
-      call.api.call('proxy-upgrade', { ...request, ...rollingOf(call), version: call.options.to }, report =>
-        call.output.progress(report),
+      call.api.call(
+        'proxy-upgrade',
+        { ...request, ...rollingOf(call), version: call.options.to },
+        call.output.progress,
       ),
   );
 }
 
 function rollingOf({ options, words: [, proxy] }: Call): { proxy: string | null; login: CheckLogin | null } {
   const { all = false, user } = options;
-  if (all === (proxy !== undefined)) throw usage('name one proxy, or give --all');
+  if (all === (proxy !== undefined)) throw usageError('name one proxy, or give --all');
   const login = user === undefined ? null : { user, password: passwordFrom(options) ?? '' };
   return { proxy: proxy ?? null, login };
 }
 
-function addReportCommands(parent: Command): void {
+function addReportCommands(parent: CliCommand): void {
   const selectionOf = ({ options, words: [fleet = '', proxy] }: Call) => ({
     fleet,
     proxy: proxy ?? null,

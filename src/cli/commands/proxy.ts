@@ -3,9 +3,8 @@ import { spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { chmodSync, chownSync, existsSync, rmSync, writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { type Command, InvalidArgumentError } from 'commander';
+import { InvalidArgumentError } from 'commander';
 import { fleetJoinPath, joinResponseSchema } from '../../api/fleet-protocol.ts';
-import { ObError } from '../../base/errors.ts';
 import type { ApiClient } from '../../client/api-client.ts';
 import { askConfigServer } from '../../client/route-request.ts';
 import { describeSite } from '../../client/site-description.ts';
@@ -17,9 +16,11 @@ import {
   runProxy,
   sampleProxyConfig,
 } from '../../server/proxy/entry.ts';
+import type { CliCommand } from '../cli-command.ts';
 import { passwordFrom } from '../command.ts';
-import { runLocal } from '../local.ts';
+import { usageError } from '../exit-codes.ts';
 import type { Output } from '../output.ts';
+import { configPath, type ProgramOptions, withProgramOptions } from '../program-options.ts';
 import { connectTarget } from '../target.ts';
 import { addProxyFleet } from './proxy-fleet.ts';
 
@@ -35,7 +36,6 @@ interface FileOptions {
   readonly httpPort?: number;
   readonly versionsDir?: string;
   readonly out: string;
-  readonly json?: boolean;
 }
 
 interface InitOptions extends FileOptions {
@@ -48,14 +48,6 @@ interface JoinOptions extends FileOptions {
   readonly tokenFile: string;
 }
 
-interface RunOptions {
-  readonly config?: string;
-  readonly check?: boolean;
-  readonly sample?: boolean;
-  readonly json?: boolean;
-}
-
-const usage = (what: string, cause?: unknown): ObError => new ObError('OBS_CLI_USAGE', { what }, cause);
 const append = (value: string, earlier: readonly string[] = []): string[] => [...earlier, value];
 
 function portNumber(text: string): number {
@@ -63,7 +55,7 @@ function portNumber(text: string): number {
   throw new InvalidArgumentError('It must be a port from 0 to 65535.');
 }
 
-const withFileOptions = (command: Command): Command =>
+const withFileOptions = (command: CliCommand): CliCommand =>
   command
     .option('--ca-file <file>', 'PEM CA certificates to verify the servers')
     .option('--host <address>', 'listen address for MySQL clients', '127.0.0.1')
@@ -77,7 +69,7 @@ const withFileOptions = (command: Command): Command =>
     .option('--out <file>', 'configuration file to create', 'proxy.yaml')
     .option('--json', 'print the result as one line of JSON');
 
-export function addProxy(program: Command): void {
+export function addProxy(program: CliCommand): void {
   const proxy = program
     .command('proxy')
     .description('Give applications one address that follows every leader and role change');
@@ -95,41 +87,30 @@ export function addProxy(program: Command): void {
     );
   withFileOptions(initCommand)
     .description('Create a read token at each site and write the configuration of a proxy')
-    .addHelpText(
-      'after',
-      '\nExample:\n  obstandby proxy init --site rome-1.yaml --site oslo.yaml --out proxy.yaml',
-    )
-    .action(async (options: InitOptions) => runLocal(options, output => init(options, output)));
+    .examples('proxy init --site rome-1.yaml --site oslo.yaml --out proxy.yaml')
+    .run(init);
   const joinCommand = proxy
     .command('join')
     .requiredOption('--server <url>', 'API address of a server of the site that manages the fleet')
     .requiredOption('--token-file <file>', 'file that contains the join token from proxy add');
   withFileOptions(joinCommand)
     .description('Exchange a join token for the configuration of a proxy in a fleet')
-    .addHelpText(
-      'after',
-      '\nExample:\n  obstandby proxy join --server http://rome-1:2886 --token-file join.token --out proxy.yaml',
-    )
-    .action(async (options: JoinOptions) => runLocal(options, output => join(options, output)));
-  proxy
-    .command('run')
-    .option('-c, --config <file>', 'configuration file (default: $OBSTANDBY_PROXY_CONFIG)')
-    .option('--check', 'validate the configuration and exit')
-    .option('--sample', 'print a sample configuration with every key')
+    .examples('proxy join --server http://rome-1:2886 --token-file join.token --out proxy.yaml')
+    .run(join);
+  withProgramOptions(proxy.command('run'), 'OBSTANDBY_PROXY_CONFIG')
     .option('--json', 'print one line of JSON when ready')
     .description('Run a proxy in the foreground')
     .addHelpText(
       'after',
       '\nExample:\n  obstandby proxy run --config proxy.yaml\n  mysql -h 127.0.0.1 -P 2883 -u root@orders -p',
     )
-    .action(async (options: RunOptions) => runLocal(options, output => run(options, output)));
+    .run(run);
   addProxyFleet(proxy);
 }
 
-async function run(options: RunOptions, output: Output): Promise<undefined> {
+async function run(output: Output, options: ProgramOptions): Promise<undefined> {
   if (options.sample === true) return void process.stdout.write(sampleProxyConfig());
-  const path = options.config ?? process.env['OBSTANDBY_PROXY_CONFIG'];
-  if (path === undefined) throw usage('specify a configuration file with --config FILE');
+  const path = configPath(options, 'OBSTANDBY_PROXY_CONFIG');
   const config = readProxyConfig(path);
   if (options.check === true) {
     await checkProxyFiles(config);
@@ -148,7 +129,7 @@ async function run(options: RunOptions, output: Output): Promise<undefined> {
 function localSettings(options: FileOptions): Omit<Parameters<typeof proxyConfigText>[0], 'sites'> {
   const { host, port, caFile, versionsDir } = options;
   const httpPort = options.httpPort ?? (port === defaultPort ? defaultHttpPort : 0);
-  if (port !== 0 && port === httpPort) throw usage('--port and --http-port must differ');
+  if (port !== 0 && port === httpPort) throw usageError('--port and --http-port must differ');
   return {
     sql: { host, port },
     http: { port: httpPort },
@@ -157,7 +138,7 @@ function localSettings(options: FileOptions): Omit<Parameters<typeof proxyConfig
   };
 }
 
-async function join(options: JoinOptions, output: Output): Promise<undefined> {
+async function join(output: Output, options: JoinOptions): Promise<undefined> {
   const { out, server, tokenFile, caFile } = options;
   const settings = localSettings(options);
   const { url } = connectTarget({ server, tokenFile, caFile });
@@ -180,7 +161,7 @@ async function join(options: JoinOptions, output: Output): Promise<undefined> {
   }
 }
 
-async function init(options: InitOptions, output: Output): Promise<undefined> {
+async function init(output: Output, options: InitOptions): Promise<undefined> {
   const { out, caFile } = options;
   const settings = localSettings(options);
   const tokenFiles = [...(options.tokenFile ?? [])];
@@ -231,7 +212,7 @@ function create(path: string, text: string, flag: 'w' | 'wx'): void {
     if (flag === 'wx') shareWithService(path);
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
-    throw usage(
+    throw usageError(
       code === 'EEXIST'
         ? `${path} exists; remove it or choose another --out`
         : `cannot write ${path}: ${code}`,

@@ -1,40 +1,39 @@
 /** `obstandby reinstate` and `obstandby drill`, for one tenant or for all that the command applies to. */
-import type { Command } from 'commander';
 import type { DrillOutcome, ReinstateOutcome } from '../../api/rejoin-types.ts';
-import { ObError } from '../../base/errors.ts';
 import { bytesText } from '../../base/quantities.ts';
 import { forEachTenant, type SelectionOptions, selectionOf, withSelection } from '../batch.ts';
-import { type CommonOptions, runOnServer, withTarget } from '../command.ts';
-import { exitCodes } from '../exit-codes.ts';
+import type { CliCommand } from '../cli-command.ts';
+import { type CommonOptions, withTarget } from '../command.ts';
+import { exitCodes, usageError } from '../exit-codes.ts';
 import { type SourceGiven, sourceText } from '../source-text.ts';
 
 type Options = CommonOptions & SelectionOptions;
 
-export function addRejoin(program: Command): void {
+export function addRejoin(program: CliCommand): void {
   withSelection(withTarget(program.command('reinstate')))
     .option('--plan', 'compare the logs and report, without changing anything')
     .option('--from <host:port>', 'peer address of the primary, if this site does not know it')
     .option('--user <user@tenant>', 'user to log in to the primary as')
     .option('--password-file <file>', 'file containing that user’s password (default: $OBSTANDBY_PASSWORD)')
     .description('Save the diverged data of an old primary or standby, rewind it and follow the primary')
-    .addHelpText(
-      'after',
-      '\nExamples:\n  obstandby reinstate orders --plan --config site-a.yaml\n  obstandby reinstate --all --config site-a.yaml',
-    )
-    .action(async (tenant: string | undefined, options: Options & SourceGiven & { plan?: boolean }) =>
-      runOnServer(options, async ({ api, output }) => {
+    .examples('reinstate orders --plan --config site-a.yaml', 'reinstate --all --config site-a.yaml')
+    .runOnServer(
+      async (
+        { api, output },
+        tenant: string | undefined,
+        options: Options & SourceGiven & { plan?: boolean },
+      ) => {
         const selection = selectionOf(tenant, options);
         const isGiven = [options.from, options.user, options.passwordFile].some(each => each !== undefined);
         const input = { source: isGiven ? sourceText(options) : '', planOnly: options.plan === true };
         if (selection.kind === 'one') {
           const { name } = selection;
-          const outcome = await api.call('reinstate', { name, ...input }, report => output.progress(report));
+          const outcome = await api.call('reinstate', { name, ...input }, output.progress);
           const text = `${name} ${reinstateLines(outcome, input.planOnly).join('\n  ')}`;
           output.result({ ok: true, tenant: name, ...outcome }, text);
           return exitCodes.done;
         }
-        if (isGiven)
-          throw new ObError('OBS_CLI_USAGE', { what: '--from names the primary of one tenant only' });
+        if (isGiven) throw usageError('--from names the primary of one tenant only');
         return forEachTenant({ api, output }, selection, async ({ name, role, writesRefused, settling }) => {
           // An old primary that has just restarted does not know yet that it was replaced.
           if (role === 'PRIMARY' && writesRefused === null && !settling)
@@ -43,7 +42,7 @@ export function addRejoin(program: Command): void {
           const state = outcome.action === 'none' ? 'skipped' : input.planOnly ? 'planned' : 'done';
           return { state, detail: reinstateLines(outcome, input.planOnly).join('; '), ...outcome };
         });
-      }),
+      },
     );
 
   withSelection(withTarget(program.command('drill')))
@@ -53,8 +52,8 @@ export function addRejoin(program: Command): void {
       'after',
       "\nExits with 4 if a check fails.\n\nExample:\n  obstandby drill orders --check 'SELECT count(*) FROM invoice' --config site-b.yaml",
     )
-    .action(async (tenant: string | undefined, options: Options & { check?: string[] }) =>
-      runOnServer(options, async ({ api, output }) => {
+    .runOnServer(
+      async ({ api, output }, tenant: string | undefined, options: Options & { check?: string[] }) => {
         const selection = selectionOf(tenant, options);
         const checks = options.check ?? [];
         if (selection.kind === 'one') {
@@ -72,7 +71,7 @@ export function addRejoin(program: Command): void {
           const detail = [drillText(outcome), ...failures].join('; ');
           return { state: hasPassed(outcome) ? 'done' : 'incomplete', detail, ...outcome };
         });
-      }),
+      },
     );
 }
 

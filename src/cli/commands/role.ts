@@ -2,7 +2,6 @@
  * `obstandby switchover|failover|resume|rollback`: role changes. Each step is shown as it runs, and an interrupted
  * change can be resumed.
  */
-import type { Command } from 'commander';
 import type { OperationInput, OperationName, OperationResult } from '../../api/operations.ts';
 import type { BatchReport } from '../../api/site-types.ts';
 import type { StepReport } from '../../api/tenant-types.ts';
@@ -20,8 +19,9 @@ import {
   showProgress,
   withSelection,
 } from '../batch.ts';
-import { type CommandContext, type CommonOptions, runOnServer, withTarget } from '../command.ts';
-import { exitCodes } from '../exit-codes.ts';
+import type { CliCommand } from '../cli-command.ts';
+import { type CommandContext, type CommonOptions, nullOnObError, withTarget } from '../command.ts';
+import { exitCodes, usageError } from '../exit-codes.ts';
 import { stepText } from '../output.ts';
 import { durationMs } from '../times.ts';
 
@@ -93,7 +93,7 @@ function overridesOf({ primaryDown, skipArchive, discardUnapplied }: FailoverFla
   return overrides.length === 0 ? {} : { overrides };
 }
 
-export function addRoleChanges(program: Command): void {
+export function addRoleChanges(program: CliCommand): void {
   withSelection(withTarget(program.command('switchover')))
     .option('--plan', 'run the checks and list the steps without changing anything')
     .option('--to-standby', 'only demote the primary; run at its site (archive transport)')
@@ -103,66 +103,57 @@ export function addRoleChanges(program: Command): void {
       'after',
       '\nExamples:\n  obstandby switchover orders --plan --config site-b.yaml\n  obstandby switchover orders --config site-b.yaml\n  obstandby switchover --all --config site-b.yaml\n\nIf the sites share only an archive, run these in order:\n  obstandby switchover orders --to-standby --config site-a.yaml\n  obstandby switchover orders --to-primary --config site-b.yaml',
     )
-    .action(
+    .runOnServer(
       async (
+        { api, output },
         tenant: string | undefined,
         options: RoleOptions & { toStandby?: boolean; toPrimary?: boolean },
-      ) =>
-        runOnServer(options, async ({ api, output }) => {
-          const selection = selectionOf(tenant, options);
-          output.nameSites(await api.about());
-          if (selection.kind === 'many') {
-            const planOnly = options.plan === true;
-            if (options.toStandby !== true && options.toPrimary !== true)
-              return changeRoles({ api, output }, selection, { kind: 'switchover', planOnly });
-            const [operation, from] =
-              options.toStandby === true
-                ? (['switchover-to-standby', 'PRIMARY'] as const)
-                : (['switchover-to-primary', 'STANDBY'] as const);
-            return forEachTenant({ api, output }, selection, async ({ name, role, switchoverStatus }) => {
-              if (role !== from && switchoverStatus === 'NORMAL')
-                return { state: 'skipped', detail: `already ${role}` };
-              const steps = await changeRole(api, operation, { name, verify: planOnly }, () => {});
-              const failed = failedSteps(steps).map(stepText);
-              return {
-                state: planOnly ? 'planned' : failed.length > 0 ? 'incomplete' : 'done',
-                detail: failed.join('; '),
-              };
-            });
-          }
-          const { name } = selection;
-          const show = (report: StepReport): void => output.progress(report);
-          if (options.toStandby === true || options.toPrimary === true) {
-            const operation = options.toStandby === true ? 'switchover-to-standby' : 'switchover-to-primary';
-            const steps = await changeRole(api, operation, { name, verify: options.plan === true }, show);
-            const done =
-              options.toStandby === true
-                ? `Tenant ${name} is now a standby at this site. Next, run at the other site: obstandby switchover ${name} --to-primary`
-                : `Tenant ${name} is now primary at this site`;
-            output.result(
-              { ok: true, tenant: name, steps },
-              options.plan === true ? stepsText(steps) : endText(steps, done),
-            );
-            const isDamaged =
-              options.plan !== true &&
-              options.toPrimary === true &&
-              (await noteNextStep({ api, output }, name));
-            return isDamaged || incompleteSteps(steps) ? exitCodes.incomplete : exitCodes.done;
-          }
-          const outcome = await changeRole(
-            api,
-            'switchover',
-            { name, planOnly: options.plan === true },
-            show,
+      ) => {
+        const selection = selectionOf(tenant, options);
+        const planOnly = options.plan === true;
+        output.nameSites(await api.about());
+        if (selection.kind === 'many') {
+          if (options.toStandby !== true && options.toPrimary !== true)
+            return changeRoles({ api, output }, selection, { kind: 'switchover', planOnly });
+          const [operation, from] =
+            options.toStandby === true
+              ? (['switchover-to-standby', 'PRIMARY'] as const)
+              : (['switchover-to-primary', 'STANDBY'] as const);
+          return forEachTenant({ api, output }, selection, async ({ name, role, switchoverStatus }) => {
+            if (role !== from && switchoverStatus === 'NORMAL')
+              return { state: 'skipped', detail: `already ${role}` };
+            const steps = await changeRole(api, operation, { name, verify: planOnly }, () => {});
+            const failed = failedSteps(steps).map(stepText);
+            return {
+              state: planOnly ? 'planned' : failed.length > 0 ? 'incomplete' : 'done',
+              detail: failed.join('; '),
+            };
+          });
+        }
+        const { name } = selection;
+        if (options.toStandby === true || options.toPrimary === true) {
+          const operation = options.toStandby === true ? 'switchover-to-standby' : 'switchover-to-primary';
+          const steps = await changeRole(api, operation, { name, verify: planOnly }, output.progress);
+          const done =
+            options.toStandby === true
+              ? `Tenant ${name} is now a standby at this site. Next, run at the other site: obstandby switchover ${name} --to-primary`
+              : `Tenant ${name} is now primary at this site`;
+          output.result(
+            { ok: true, tenant: name, steps },
+            planOnly ? stepsText(steps) : endText(steps, done),
           );
-          const text =
-            options.plan === true
-              ? stepsText(outcome.steps)
-              : `Tenant ${name} is now primary at this site, epoch ${outcome.newEpoch}; log sealed at LSN ${outcome.sealedLsn}`;
-          output.result({ ok: true, tenant: name, ...outcome }, text);
-          const isDamaged = options.plan !== true && (await noteNextStep({ api, output }, name));
-          return isDamaged || incompleteSteps(outcome.steps) ? exitCodes.incomplete : exitCodes.done;
-        }),
+          const isDamaged =
+            !planOnly && options.toPrimary === true && (await noteNextStep({ api, output }, name));
+          return isDamaged || incompleteSteps(steps) ? exitCodes.incomplete : exitCodes.done;
+        }
+        const outcome = await changeRole(api, 'switchover', { name, planOnly }, output.progress);
+        const text = planOnly
+          ? stepsText(outcome.steps)
+          : `Tenant ${name} is now primary at this site, epoch ${outcome.newEpoch}; log sealed at LSN ${outcome.sealedLsn}`;
+        output.result({ ok: true, tenant: name, ...outcome }, text);
+        const isDamaged = !planOnly && (await noteNextStep({ api, output }, name));
+        return isDamaged || incompleteSteps(outcome.steps) ? exitCodes.incomplete : exitCodes.done;
+      },
     );
 
   withSelection(withTarget(program.command('failover')))
@@ -177,63 +168,45 @@ export function addRoleChanges(program: Command): void {
     .option('--plan', 'run the checks, list the steps and show the possible loss without changing anything')
     .option('--certificate', 'print the loss certificate of the last failover')
     .description('Promote this standby after the primary has failed, and report what was lost')
-    .addHelpText(
-      'after',
-      '\nExamples:\n  obstandby failover orders --max-lag 2s --config site-b.yaml\n  obstandby failover --all --plan --config site-b.yaml',
+    .examples(
+      'failover orders --max-lag 2s --config site-b.yaml',
+      'failover --all --plan --config site-b.yaml',
     )
-    .action(async (tenant: string | undefined, options: FailoverFlags) =>
-      runOnServer(options, async ({ api, output }) => {
-        const selection = selectionOf(tenant, options);
-        output.nameSites(await api.about());
-        if (selection.kind === 'many') {
-          if (options.certificate === true)
-            throw new ObError('OBS_CLI_USAGE', { what: '--certificate takes a single tenant' });
-          const request = {
-            kind: 'failover',
-            planOnly: options.plan === true,
-            ...guardsOf(options),
-          } as const;
-          return changeRoles({ api, output }, selection, request);
-        }
-        const { name } = selection;
-        if (options.certificate === true) {
-          const certificate = await api.call('certificate', { name });
-          output.result({ ok: true, tenant: name, certificate }, certificateText(certificate));
-          return exitCodes.done;
-        }
-        const outcome = await changeRole(
-          api,
-          'failover',
-          {
-            name,
-            ...guardsOf(options),
-            verify: options.plan === true,
-          },
-          report => output.progress(report),
-        );
-        const text = options.plan === true ? stepsText(outcome.steps) : certificateText(outcome.certificate);
-        output.result({ ok: true, tenant: name, ...outcome }, text);
-        const isDamaged = options.plan !== true && (await noteNextStep({ api, output }, name));
-        return isDamaged || outcome.damage !== undefined ? exitCodes.incomplete : exitCodes.done;
-      }),
-    );
+    .runOnServer(async ({ api, output }, tenant: string | undefined, options: FailoverFlags) => {
+      const selection = selectionOf(tenant, options);
+      const planOnly = options.plan === true;
+      output.nameSites(await api.about());
+      if (selection.kind === 'many') {
+        if (options.certificate === true) throw usageError('--certificate takes a single tenant');
+        return changeRoles({ api, output }, selection, { kind: 'failover', planOnly, ...guardsOf(options) });
+      }
+      const { name } = selection;
+      if (options.certificate === true) {
+        const certificate = await api.call('certificate', { name });
+        output.result({ ok: true, tenant: name, certificate }, certificateText(certificate));
+        return exitCodes.done;
+      }
+      const request = { name, ...guardsOf(options), verify: planOnly };
+      const outcome = await changeRole(api, 'failover', request, output.progress);
+      const text = planOnly ? stepsText(outcome.steps) : certificateText(outcome.certificate);
+      output.result({ ok: true, tenant: name, ...outcome }, text);
+      const isDamaged = !planOnly && (await noteNextStep({ api, output }, name));
+      return isDamaged || outcome.damage !== undefined ? exitCodes.incomplete : exitCodes.done;
+    });
 
   withTarget(program.command('history'))
     .argument('<tenant>')
     .description('Show the latest role changes at this site, with their steps')
-    .addHelpText('after', '\nExample:\n  obstandby history orders --config site-b.yaml')
-    .action(async (name: string, options: CommonOptions) =>
-      runOnServer(options, async ({ api, output }) => {
-        output.nameSites(await api.about());
-        const changes = await api.call('role-history', { name });
-        const texts = changes.map(
-          ({ startTime, kind, state, steps }) =>
-            `${timeText(startTime)} ${kind}: ${state}\n${stepsText(steps)}`,
-        );
-        output.result({ ok: true, tenant: name, changes }, texts.join('\n\n') || 'No role changes yet');
-        return exitCodes.done;
-      }),
-    );
+    .examples('history orders --config site-b.yaml')
+    .runOnServer(async ({ api, output }, name: string) => {
+      output.nameSites(await api.about());
+      const changes = await api.call('role-history', { name });
+      const texts = changes.map(
+        ({ startTime, kind, state, steps }) =>
+          `${timeText(startTime)} ${kind}: ${state}\n${stepsText(steps)}`,
+      );
+      output.result({ ok: true, tenant: name, changes }, texts.join('\n\n') || 'No role changes yet');
+    });
 
   for (const operation of ['resume', 'rollback'] as const) {
     withSelection(withTarget(program.command(operation)))
@@ -243,31 +216,29 @@ export function addRoleChanges(program: Command): void {
           ? 'Finish an interrupted role change'
           : 'Undo a switchover whose new primary has not opened yet',
       )
-      .addHelpText('after', `\nExample:\n  obstandby ${operation} orders --config site-b.yaml`)
-      .action(async (tenant: string | undefined, options: RoleOptions) =>
-        runOnServer(options, async ({ api, output }) => {
-          const selection = selectionOf(tenant, options);
-          const planOnly = options.plan === true;
-          output.nameSites(await api.about());
-          if (selection.kind === 'many')
-            return changeRoles({ api, output }, selection, { kind: operation, planOnly });
-          if (planOnly) throw new ObError('OBS_CLI_USAGE', { what: '--plan requires --all or a pattern' });
-          const { name } = selection;
-          const steps = await changeRole(api, operation, { name }, report => output.progress(report));
-          output.result(
-            { ok: true, tenant: name, steps },
-            steps.length === 0
-              ? 'Nothing to do'
-              : endText(
-                  steps,
-                  `Role change of ${name} ${operation === 'resume' ? 'completed' : 'rolled back'}`,
-                ),
-          );
-          const isDamaged =
-            operation === 'resume' && steps.length > 0 && (await noteNextStep({ api, output }, name));
-          return isDamaged || incompleteSteps(steps) ? exitCodes.incomplete : exitCodes.done;
-        }),
-      );
+      .examples(`${operation} orders --config site-b.yaml`)
+      .runOnServer(async ({ api, output }, tenant: string | undefined, options: RoleOptions) => {
+        const selection = selectionOf(tenant, options);
+        const planOnly = options.plan === true;
+        output.nameSites(await api.about());
+        if (selection.kind === 'many')
+          return changeRoles({ api, output }, selection, { kind: operation, planOnly });
+        if (planOnly) throw usageError('--plan requires --all or a pattern');
+        const { name } = selection;
+        const steps = await changeRole(api, operation, { name }, output.progress);
+        output.result(
+          { ok: true, tenant: name, steps },
+          steps.length === 0
+            ? 'Nothing to do'
+            : endText(
+                steps,
+                `Role change of ${name} ${operation === 'resume' ? 'completed' : 'rolled back'}`,
+              ),
+        );
+        const isDamaged =
+          operation === 'resume' && steps.length > 0 && (await noteNextStep({ api, output }, name));
+        return isDamaged || incompleteSteps(steps) ? exitCodes.incomplete : exitCodes.done;
+      });
   }
 }
 
@@ -284,10 +255,7 @@ function endText(steps: readonly StepReport[], done: string): string {
  * promotion has succeeded, so API errors are ignored.
  */
 async function noteNextStep({ api, output }: CommandContext, name: string): Promise<boolean> {
-  const info = await api.call('tenant-show', { name }).catch((error: unknown) => {
-    if (isObError(error)) return null;
-    throw error;
-  });
+  const info = await api.call('tenant-show', { name }).catch(nullOnObError);
   if (info === null) return false;
   if (info.damage !== undefined) output.note(`${name}: ${info.damage.message}`);
   if (!info.settling && info.nextStep !== null) output.note(`${name}: ${info.nextStep}`);

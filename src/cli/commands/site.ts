@@ -1,13 +1,11 @@
 /** `obstandby standby follow|credential|unfollow` and `obstandby archive default`: protection for every tenant of a site. */
 import { readFileSync } from 'node:fs';
-import type { Command } from 'commander';
-import { must } from '../../base/assert.ts';
-import { ObError } from '../../base/errors.ts';
 import { countText } from '../../base/quantities.ts';
 import type { ApiClient } from '../../client/api-client.ts';
 import { publicLocation } from '../../server/entry.ts';
-import { type CommonOptions, runOnServer, withTarget } from '../command.ts';
-import { exitCodes } from '../exit-codes.ts';
+import type { CliCommand } from '../cli-command.ts';
+import { type CommonOptions, withTarget } from '../command.ts';
+import { usageError } from '../exit-codes.ts';
 import { connectTarget } from '../target.ts';
 
 interface FollowOptions extends CommonOptions {
@@ -19,33 +17,27 @@ interface FollowOptions extends CommonOptions {
 }
 
 /** Extends the commands `standby` and `archive`. */
-export function addSiteCommands(program: Command): void {
-  const parent = (name: string): Command =>
-    must(
-      program.commands.find(command => command.name() === name),
-      'a parent command',
-    );
+export function addSiteCommands(program: CliCommand): void {
+  const parent = (name: string): CliCommand =>
+    program.commands.find(command => command.name() === name) as CliCommand;
   addPairing(parent('standby'));
 
   withTarget(parent('archive').command('default'))
     .argument('<uri>', "file:///dir or s3://bucket/prefix; '' clears the default")
     .description('Give every primary without an archive, now and in future, this one and a first base backup')
-    .addHelpText('after', '\nExample:\n  obstandby archive default file:///mnt/archive --config site-a.yaml')
-    .action(async (uri: string, options: CommonOptions) =>
-      runOnServer(options, async ({ api, output }) => {
-        await api.call('archive-default', { dest: uri === '' ? null : uri });
-        output.result(
-          { ok: true, dest: uri === '' ? null : publicLocation(uri) },
-          uri === ''
-            ? 'Default archive cleared. Tenants that archive continue to do so.'
-            : 'Default archive set. Archiving starts in the background; to watch it: obstandby status',
-        );
-        return exitCodes.done;
-      }),
-    );
+    .examples('archive default file:///mnt/archive --config site-a.yaml')
+    .runOnServer(async ({ api, output }, uri: string) => {
+      await api.call('archive-default', { dest: uri === '' ? null : uri });
+      output.result(
+        { ok: true, dest: uri === '' ? null : publicLocation(uri) },
+        uri === ''
+          ? 'Default archive cleared. Tenants that archive continue to do so.'
+          : 'Default archive set. Archiving starts in the background; to watch it: obstandby status',
+      );
+    });
 }
 
-function addPairing(standby: Command): void {
+function addPairing(standby: CliCommand): void {
   withTarget(standby.command('follow'))
     .option('--from <host:port>', 'peer address of the primary site; separate several with ";"')
     .option('--credential-file <file>', 'file containing the output of standby credential at that site')
@@ -56,89 +48,78 @@ function addPairing(standby: Command): void {
     .option('--match <pattern>', 'follow only the tenants that match', '*')
     .option('--archive <uri>', 'archive of that site: the fallback, or the only source')
     .description('Make this site the standby of every matching tenant of another site, now and in future')
-    .addHelpText(
-      'after',
-      "\nExamples:\n  obstandby standby follow --from-config site-a.yaml --config site-b.yaml\n  obstandby standby follow --from 10.0.0.1:2882 --credential-file site-b.credential --match 'shop-*' --config site-b.yaml\n  obstandby standby follow --archive file:///mnt/archive --config site-b.yaml",
+    .examples(
+      'standby follow --from-config site-a.yaml --config site-b.yaml',
+      "standby follow --from 10.0.0.1:2882 --credential-file site-b.credential --match 'shop-*' --config site-b.yaml",
+      'standby follow --archive file:///mnt/archive --config site-b.yaml',
     )
-    .action(async (options: FollowOptions) =>
-      runOnServer(options, async ({ api, output }) => {
-        const request = {
-          ...(await loginOf(api, options)),
-          pattern: options.match,
-          archive: options.archive ?? null,
-        };
-        const { site, tenants } = await api.call('standby-follow', request);
-        output.result(
-          { ok: true, site, tenants },
-          `Following ${site}, which has ${countText(tenants.length, 'matching tenant')}. Standbys are created in the background; to watch them: obstandby status`,
-        );
-        return exitCodes.done;
-      }),
-    );
+    .runOnServer(async ({ api, output }, options: FollowOptions) => {
+      const request = {
+        ...(await loginOf(api, options)),
+        pattern: options.match,
+        archive: options.archive ?? null,
+      };
+      const { site, tenants } = await api.call('standby-follow', request);
+      output.result(
+        { ok: true, site, tenants },
+        `Following ${site}, which has ${countText(tenants.length, 'matching tenant')}. Standbys are created in the background; to watch them: obstandby status`,
+      );
+    });
 
   withTarget(standby.command('credential'))
     .argument('<site>', 'name of the site that will follow this one')
     .description(
       'Print the secret with which another site can follow, and take over, every tenant of this site',
     )
-    .addHelpText(
-      'after',
-      '\nExample:\n  obstandby standby credential site-b --config site-a.yaml > site-b.credential',
-    )
-    .action(async (site: string, options: CommonOptions) =>
-      runOnServer(options, async ({ api, output }) => {
-        const { secret, from } = await api.call('standby-credential', { site });
-        output.result({ ok: true, site, secret, from }, secret);
-        output.note(
-          `At ${site}: obstandby standby follow --from '${from ?? 'HOST:PORT'}' --credential-file FILE`,
-        );
-        return exitCodes.done;
-      }),
-    );
+    .examples('standby credential site-b --config site-a.yaml > site-b.credential')
+    .runOnServer(async ({ api, output }, site: string) => {
+      const { secret, from } = await api.call('standby-credential', { site });
+      output.result({ ok: true, site, secret, from }, secret);
+      output.note(
+        `At ${site}: obstandby standby follow --from '${from ?? 'HOST:PORT'}' --credential-file FILE`,
+      );
+    });
 
   withTarget(standby.command('unfollow'))
     .alias('revoke')
     .argument('<site>', 'the paired site, as obstandby status names it')
     .description('End a pairing and revoke its credential at this site; no tenant is dropped')
-    .addHelpText('after', '\nExample:\n  obstandby standby unfollow site-b --config site-a.yaml')
-    .action(async (site: string, options: CommonOptions) =>
-      runOnServer(options, async ({ api, output }) => {
-        await api.call('standby-unfollow', { site });
-        output.result(
-          { ok: true, site },
-          `Pairing with ${site} ended; this site no longer accepts its credential`,
-        );
-        return exitCodes.done;
-      }),
-    );
+    .examples('standby unfollow site-b --config site-a.yaml')
+    .runOnServer(async ({ api, output }, site: string) => {
+      await api.call('standby-unfollow', { site });
+      output.result(
+        { ok: true, site },
+        `Pairing with ${site} ended; this site no longer accepts its credential`,
+      );
+    });
 }
-
-const usage = (what: string): ObError => new ObError('OBS_CLI_USAGE', { what });
 
 async function loginOf(
   api: ApiClient,
   { from, fromConfig, credentialFile, archive }: FollowOptions,
 ): Promise<{ from: string | null; secret: string | null }> {
   if (fromConfig !== undefined) {
-    if (credentialFile !== undefined) throw usage('specify only one of --from-config and --credential-file');
+    if (credentialFile !== undefined)
+      throw usageError('specify only one of --from-config and --credential-file');
     const own = await api.about();
     const primary = connectTarget({ config: fromConfig });
-    if ((await primary.about()).siteId === own.siteId) throw usage('--from-config names this site itself');
+    if ((await primary.about()).siteId === own.siteId)
+      throw usageError('--from-config names this site itself');
     const issued = await primary.call('standby-credential', { site: own.clusterName });
     return { secret: issued.secret, from: from ?? issued.from };
   }
   if (from === undefined) {
-    if (archive === undefined) throw usage('specify --from, --from-config or --archive');
+    if (archive === undefined) throw usageError('specify --from, --from-config or --archive');
     return { from: null, secret: null };
   }
   if (credentialFile === undefined)
-    throw usage(
+    throw usageError(
       '--from requires --credential-file; create the file with obstandby standby credential at that site',
     );
   try {
     return { from, secret: readFileSync(credentialFile, 'utf8').trim() };
   } catch (error) {
     // The message leaves out the path, in case it is the credential itself.
-    throw usage(`cannot read the file of --credential-file: ${(error as NodeJS.ErrnoException).code}`);
+    throw usageError(`cannot read the file of --credential-file: ${(error as NodeJS.ErrnoException).code}`);
   }
 }

@@ -1,14 +1,13 @@
 /** `obstandby sql`: a small SQL shell, so that the first steps need no MySQL client. */
 import { createInterface } from 'node:readline';
-import type { Command } from 'commander';
 import type { Connection } from 'mysql2/promise';
 import { isWildcardHost, type NetAddress, netAddress, parseAddress } from '../../base/address.ts';
 import { ObError } from '../../base/errors.ts';
 import { firstToken, splitScript } from '../../base/sqlite-script.ts';
 import { openMysqlSocket } from '../../client/mysql-socket.ts';
+import type { CliCommand } from '../cli-command.ts';
 import { type CommonOptions, passwordFrom, withTarget } from '../command.ts';
-import { exitCodes } from '../exit-codes.ts';
-import { runLocal } from '../local.ts';
+import { exitCodes, usageError } from '../exit-codes.ts';
 import { type Output, table } from '../output.ts';
 import { connectTarget, trustAuthorities } from '../target.ts';
 
@@ -85,7 +84,7 @@ async function endpointOf(
 ): Promise<NetAddress & { readonly tls: boolean }> {
   if (options.address !== undefined) {
     const address = parseAddress(options.address);
-    if (address === undefined) throw new ObError('OBS_CLI_USAGE', { what: '--address must be host:port' });
+    if (address === undefined) throw usageError('--address must be host:port');
     const tls = options.tls === true;
     if (tls) trustAuthorities(options);
     return { ...address, tls };
@@ -101,7 +100,7 @@ async function endpointOf(
   };
 }
 
-export function addSql(program: Command): void {
+export function addSql(program: CliCommand): void {
   withTarget(program.command('sql'))
     .argument('<tenant>')
     .option('-e, --execute <sql>', 'run these statements instead of reading standard input')
@@ -111,30 +110,28 @@ export function addSql(program: Command): void {
     .option('--user <name>', 'user of the tenant', 'root')
     .option('--password-file <file>', "file containing the user's password (default: $OBSTANDBY_PASSWORD)")
     .description('Run SQL statements on a tenant')
-    .addHelpText('after', "\nExample:\n  obstandby sql orders -e 'SELECT 1' --config site-a.yaml")
-    .action(async (name: string, options: SqlOptions) =>
-      runLocal(options, async output => {
-        const { createConnection } = await import('mysql2/promise');
-        const { tls, ...address } = await endpointOf(name, options);
-        const password = passwordFrom(options) ?? '';
-        const connection = await createConnection({
-          ...openMysqlSocket(address, tls ? {} : undefined),
-          user: `${options.user}@${name}`,
-          password,
-          // Tells the server that no driver has escaped anything in the text.
-          connectAttributes: { _client_name: 'obstandby' },
-          dateStrings: true,
-          jsonStrings: true,
-          supportBigNumbers: true,
-        }).catch((error: unknown) => report(error, output));
-        if (connection === undefined) return exitCodes.failed;
-        // The next statement reports a lost connection.
-        connection.on('error', () => {});
-        try {
-          return await shell(connection, `${name}> `, options.execute, output);
-        } finally {
-          connection.destroy();
-        }
-      }),
-    );
+    .examples("sql orders -e 'SELECT 1' --config site-a.yaml")
+    .run(async (output, name: string, options: SqlOptions) => {
+      const { createConnection } = await import('mysql2/promise');
+      const { tls, ...address } = await endpointOf(name, options);
+      const password = passwordFrom(options) ?? '';
+      const connection = await createConnection({
+        ...openMysqlSocket(address, tls ? {} : undefined),
+        user: `${options.user}@${name}`,
+        password,
+        // Tells the server that no driver has escaped anything in the text.
+        connectAttributes: { _client_name: 'obstandby' },
+        dateStrings: true,
+        jsonStrings: true,
+        supportBigNumbers: true,
+      }).catch((error: unknown) => report(error, output));
+      if (connection === undefined) return exitCodes.failed;
+      // The next statement reports a lost connection.
+      connection.on('error', () => {});
+      try {
+        return await shell(connection, `${name}> `, options.execute, output);
+      } finally {
+        connection.destroy();
+      }
+    });
 }

@@ -1,19 +1,18 @@
 /** `obstandby standby create|source|recover|forget`: manages standby tenants. */
-import type { Command } from 'commander';
-import { ObError } from '../../base/errors.ts';
+import type { TenantPlacement } from '../../api/cluster-types.ts';
 import { siteIdOf } from '../../client/site-names.ts';
-import { type CommonOptions, runOnServer, withTarget } from '../command.ts';
+import type { CliCommand } from '../cli-command.ts';
+import { type CommonOptions, type ServerCommand, withTarget } from '../command.ts';
+import { usageError } from '../exit-codes.ts';
 import { placementOf, withPlacement } from '../placement.ts';
 import { type SourceGiven, sourceText } from '../source-text.ts';
-import { untilReport, untilScnOf } from '../times.ts';
+import { type UntilOptions, untilReport, untilScnOf } from '../times.ts';
 
-interface SourceOptions extends CommonOptions, SourceGiven {
+interface SourceOptions extends CommonOptions, SourceGiven, TenantPlacement {
   readonly ifNotExists?: boolean;
-  readonly locality?: string;
-  readonly primaryZone?: string;
 }
 
-const withSource = (command: Command): Command =>
+const withSource = (command: ServerCommand): ServerCommand =>
   command
     .option('--from <addresses>', 'peer addresses of the source site: host:port,…')
     .option('--user <user@tenant>', 'user to log in to the source tenant as')
@@ -21,7 +20,7 @@ const withSource = (command: Command): Command =>
     .option('--location <uri>', 'archive of the source: file:///dir or s3://bucket/prefix')
     .option('--delay <duration>', 'apply log only after this delay, e.g. 30m; persists until changed');
 
-export function addStandby(program: Command): void {
+export function addStandby(program: CliCommand): void {
   const standby = program.command('standby').description('Create and manage standby tenants');
 
   withPlacement(withSource(withTarget(standby.command('create'))))
@@ -32,22 +31,19 @@ export function addStandby(program: Command): void {
       'after',
       '\nExamples:\n  OBSTANDBY_PASSWORD=… obstandby standby create orders --from 10.0.0.1:2882 --user root@orders --config site-b.yaml\n  obstandby standby create orders --location file:///mnt/archive/orders --config site-b.yaml',
     )
-    .action(async (name: string, options: SourceOptions) =>
-      runOnServer(options, async ({ api, output }) => {
-        const value = {
-          name,
-          source: sourceText(options),
-          ifNotExists: options.ifNotExists === true,
-          ...placementOf(options),
-        };
-        await api.call('standby-create', value, report => output.progress(report));
-        output.result(
-          { ok: true, tenant: name },
-          `Standby ${name} created. To see its lag: obstandby status ${name}`,
-        );
-        return 0;
-      }),
-    );
+    .runOnServer(async ({ api, output }, name: string, options: SourceOptions) => {
+      const value = {
+        name,
+        source: sourceText(options),
+        ifNotExists: options.ifNotExists === true,
+        ...placementOf(options),
+      };
+      await api.call('standby-create', value, output.progress);
+      output.result(
+        { ok: true, tenant: name },
+        `Standby ${name} created. To see its lag: obstandby status ${name}`,
+      );
+    });
 
   withSource(withTarget(standby.command('source')))
     .argument('<name>')
@@ -57,13 +53,10 @@ export function addStandby(program: Command): void {
       'after',
       '\nExample:\n  OBSTANDBY_PASSWORD=… obstandby standby source orders --from 10.0.0.2:2882 --user root@orders --config site-b.yaml',
     )
-    .action(async (name: string, options: SourceOptions) =>
-      runOnServer(options, async ({ api, output }) => {
-        await api.call('standby-source', { name, source: sourceText(options) });
-        output.result({ ok: true, tenant: name }, `Log restore source of ${name} updated`);
-        return 0;
-      }),
-    );
+    .runOnServer(async ({ api, output }, name: string, options: SourceOptions) => {
+      await api.call('standby-source', { name, source: sourceText(options) });
+      output.result({ ok: true, tenant: name }, `Log restore source of ${name} updated`);
+    });
 
   withTarget(standby.command('recover'))
     .argument('<name>')
@@ -72,38 +65,30 @@ export function addStandby(program: Command): void {
     .option('--until-time <time>', 'stop at this time, e.g. 2026-12-18T15:13:00Z')
     .option('--cancel', 'stop at the current position')
     .description('Set the point up to which a standby applies log')
-    .addHelpText('after', '\nExample:\n  obstandby standby recover orders --cancel --config site-b.yaml')
-    .action(
+    .examples('standby recover orders --cancel --config site-b.yaml')
+    .runOnServer(
       async (
+        { api, output },
         name: string,
-        options: CommonOptions & {
-          unlimited?: boolean;
-          untilScn?: string;
-          untilTime?: string;
-          cancel?: boolean;
-        },
-      ) =>
-        runOnServer(options, async ({ api, output }) => {
-          const untilScn = untilScnOf(options);
-          const chosen = [
-            ...(options.unlimited === true ? ['unlimited' as const] : []),
-            ...(options.cancel === true ? ['cancel' as const] : []),
-            ...(untilScn === undefined ? [] : [untilScn]),
-          ];
-          const [until] = chosen;
-          if (chosen.length !== 1 || until === undefined) {
-            throw new ObError('OBS_CLI_USAGE', {
-              what: 'specify exactly one of --unlimited, --until-scn, --until-time, --cancel',
-            });
-          }
-          await api.call('standby-recover', { name, until });
-          const bound = untilScn === undefined ? undefined : untilReport(untilScn);
-          output.result(
-            { ok: true, tenant: name, until, untilTime: bound?.untilTime },
-            `Recovery target of ${name} set to ${bound?.text ?? until}`,
-          );
-          return 0;
-        }),
+        options: UntilOptions & { unlimited?: boolean; cancel?: boolean },
+      ) => {
+        const untilScn = untilScnOf(options);
+        const chosen = [
+          ...(options.unlimited === true ? ['unlimited' as const] : []),
+          ...(options.cancel === true ? ['cancel' as const] : []),
+          ...(untilScn === undefined ? [] : [untilScn]),
+        ];
+        const [until] = chosen;
+        if (chosen.length !== 1 || until === undefined) {
+          throw usageError('specify exactly one of --unlimited, --until-scn, --until-time, --cancel');
+        }
+        await api.call('standby-recover', { name, until });
+        const bound = untilScn === undefined ? undefined : untilReport(untilScn);
+        output.result(
+          { ok: true, tenant: name, until, untilTime: bound?.untilTime },
+          `Recovery target of ${name} set to ${bound?.text ?? until}`,
+        );
+      },
     );
 
   withTarget(standby.command('forget'))
@@ -114,15 +99,12 @@ export function addStandby(program: Command): void {
       'after',
       '\nExample:\n  obstandby standby forget orders --site site-b --config site-a.yaml\n  obstandby standby forget orders --site 8f6c1f0e-0000-4000-8000-000000000001 --config site-a.yaml',
     )
-    .action(async (name: string, options: CommonOptions & { site: string }) =>
-      runOnServer(options, async ({ api, output }) => {
-        const site = siteIdOf(await api.about(), options.site);
-        await api.call('standby-forget', { name, site });
-        output.result(
-          { ok: true, tenant: name, site },
-          `Site ${options.site} unregistered from tenant ${name}`,
-        );
-        return 0;
-      }),
-    );
+    .runOnServer(async ({ api, output }, name: string, options: { site: string }) => {
+      const site = siteIdOf(await api.about(), options.site);
+      await api.call('standby-forget', { name, site });
+      output.result(
+        { ok: true, tenant: name, site },
+        `Site ${options.site} unregistered from tenant ${name}`,
+      );
+    });
 }

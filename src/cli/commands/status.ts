@@ -1,6 +1,5 @@
 /** `obstandby status`: shows each tenant's role, standbys, lag and required actions. */
 
-import type { Command } from 'commander';
 import type { ClusterInfo } from '../../api/cluster-types.ts';
 import { jobSteps } from '../../api/job-attention.ts';
 import { isUnprotected, siteSteps, unprotectedText } from '../../api/site-attention.ts';
@@ -8,15 +7,15 @@ import type { SiteInfo } from '../../api/site-types.ts';
 import { attention } from '../../api/tenant-attention.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import { must } from '../../base/assert.ts';
-import { isObError, ObError } from '../../base/errors.ts';
 import { bytesText } from '../../base/quantities.ts';
 import type { ApiClient } from '../../client/api-client.ts';
 import { protectionText } from '../../client/protection-text.ts';
 import { timeText } from '../../client/time-text.ts';
 import { nextSteps } from '../../server/entry.ts';
+import type { CliCommand } from '../cli-command.ts';
 import { serversText } from '../cluster-text.ts';
-import { type CommonOptions, runOnServer, withTarget } from '../command.ts';
-import { exitCodes } from '../exit-codes.ts';
+import { type CommonOptions, nullOnObError, withTarget } from '../command.ts';
+import { exitCodes, usageError } from '../exit-codes.ts';
 import { lagText, stageText } from '../lag-text.ts';
 import { table } from '../output.ts';
 import { settledTenants } from '../settled-tenants.ts';
@@ -24,7 +23,7 @@ import { watchStatus } from '../status-watch.ts';
 import { connectTarget } from '../target.ts';
 import { durationMs } from '../times.ts';
 
-export function addStatus(program: Command): void {
+export function addStatus(program: CliCommand): void {
   withTarget(program.command('status'))
     .argument('[tenant]', 'show this tenant in detail')
     .option(
@@ -33,15 +32,15 @@ export function addStatus(program: Command): void {
     )
     .option('--watch', 'show the data at risk of all tenants, worst first, until interrupted')
     .description('Show the role, log position and lag of each tenant')
-    .addHelpText(
-      'after',
-      '\nExamples:\n  obstandby status --config site-a.yaml\n  obstandby status orders --config site-a.yaml --json\n  obstandby status --wait 30s --config site-a.yaml',
+    .examples(
+      'status --config site-a.yaml',
+      'status orders --config site-a.yaml --json',
+      'status --wait 30s --config site-a.yaml',
     )
-    .action(async (tenant: string | undefined, options: CommonOptions & { watch?: boolean }) =>
-      runOnServer(options, async ({ api, output }) => {
+    .runOnServer(
+      async ({ api, output }, tenant: string | undefined, options: CommonOptions & { watch?: boolean }) => {
         if (options.watch === true) {
-          if (tenant !== undefined)
-            throw new ObError('OBS_CLI_USAGE', { what: '--watch shows all tenants; leave out the name' });
+          if (tenant !== undefined) throw usageError('--watch shows all tenants; leave out the name');
           return watchStatus(() => connectTarget(options), output);
         }
         const server = await api.about();
@@ -70,29 +69,19 @@ export function addStatus(program: Command): void {
         // Cluster problems count even if every tenant is available: one more failure could stop them.
         const isWhole = steps.length === 0 && tenants.every(info => attention(info) === '');
         return isWhole ? exitCodes.done : exitCodes.incomplete;
-      }),
+      },
     );
 }
 
 /** The rest of the status matters more: it is shown even if the scheduler is unreachable, or is of a release without jobs. */
 async function jobProblems(api: ApiClient, tenant: string | null): Promise<string[]> {
-  try {
-    return jobSteps(await api.call('jobs', { tenant, problemsOnly: true }));
-  } catch (error) {
-    if (!isObError(error)) throw error;
-    return [];
-  }
+  const jobs = await api.call('jobs', { tenant, problemsOnly: true }).catch(nullOnObError);
+  return jobs === null ? [] : jobSteps(jobs);
 }
 
 /** Null if the root service is unreachable, or is of a release without pairings. */
-async function siteInfo(api: ApiClient): Promise<SiteInfo | null> {
-  try {
-    return await api.call('site-status', {});
-  } catch (error) {
-    if (!isObError(error)) throw error;
-    return null;
-  }
-}
+const siteInfo = (api: ApiClient): Promise<SiteInfo | null> =>
+  api.call('site-status', {}).catch(nullOnObError);
 
 const siteLines = (site: SiteInfo | null, unprotected: readonly string[]): string[] => [
   ...(site?.pairings ?? []).map(

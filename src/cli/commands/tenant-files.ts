@@ -1,15 +1,14 @@
 /** `obstandby tenant create --from-sqlite` and `obstandby tenant export`: SQLite files in and out. */
 import { statSync } from 'node:fs';
 import { parse } from 'node:path';
-import type { Command } from 'commander';
 import type { TenantPlacement } from '../../api/cluster-types.ts';
 import { isObError, ObError } from '../../base/errors.ts';
+import type { CliCommand } from '../cli-command.ts';
 import { type CommandContext, type CommonOptions, passwordFrom, withTarget } from '../command.ts';
 import { exitCodes } from '../exit-codes.ts';
-import { runLocal } from '../local.ts';
 import { placementOf } from '../placement.ts';
 import { connectTarget } from '../target.ts';
-import { untilScnOf } from '../times.ts';
+import { type UntilOptions, untilScnOf } from '../times.ts';
 
 interface AdoptOptions extends TenantPlacement {
   readonly dialect?: 'mysql' | 'sqlite';
@@ -17,11 +16,9 @@ interface AdoptOptions extends TenantPlacement {
   readonly passwordFile?: string;
 }
 
-interface ExportOptions extends CommonOptions {
+interface ExportOptions extends CommonOptions, UntilOptions {
   readonly to: string;
   readonly from?: string;
-  readonly untilScn?: string;
-  readonly untilTime?: string;
 }
 
 const nameOf = (path: string): string => parse(path).name.replaceAll(/[^\w-]/g, '_');
@@ -42,7 +39,7 @@ export async function adoptFiles(
     if (existing.has(name) && options.ifNotExists === true) return `Tenant ${name} already exists`;
     if (existing.has(name)) throw new ObError('OBS_SERVER_TENANT_EXISTS', { tenant: name });
     const tenant = { name, rootPassword, dialect: options.dialect ?? 'sqlite', ...placementOf(options) };
-    const found = await adopt(api, path, tenant, report => output.progress(report));
+    const found = await adopt(api, path, tenant, output.progress);
     warnings.push(...found.map(warning => `${path}: ${warning}`));
     return `Tenant ${name} is ready. To connect: obstandby sql ${name}`;
   };
@@ -71,7 +68,7 @@ export async function adoptFiles(
   return tenants.some(each => each.ok) ? exitCodes.incomplete : exitCodes.failed;
 }
 
-export function addExport(tenant: Command): void {
+export function addExport(tenant: CliCommand): void {
   withTarget(tenant.command('export'))
     .argument('<name>')
     .requiredOption('--to <file>', 'the SQLite file to create')
@@ -82,23 +79,20 @@ export function addExport(tenant: Command): void {
       'export the state at this time, e.g. 2026-12-18T15:13:00Z; needs an archive',
     )
     .description('Write a tenant to a plain SQLite file')
-    .addHelpText('after', '\nExample:\n  obstandby tenant export orders --to orders.db --config site-a.yaml')
-    .action(async (name: string, options: ExportOptions) =>
-      runLocal(options, async output => {
-        const { exportTenant } = await import('../transfer.ts');
-        const { to: file } = options;
-        const warnings = await exportTenant(
-          options.from ?? connectTarget(options),
-          name,
-          untilScnOf(options),
-          file,
-        );
-        const bytes = statSync(file).size;
-        output.result(
-          { ok: true, tenant: name, file, bytes, warnings },
-          `Exported ${name} to ${file} (${bytes} bytes)`,
-        );
-        return exitCodes.done;
-      }),
-    );
+    .examples('tenant export orders --to orders.db --config site-a.yaml')
+    .run(async (output, name: string, options: ExportOptions) => {
+      const { exportTenant } = await import('../transfer.ts');
+      const { to: file } = options;
+      const warnings = await exportTenant(
+        options.from ?? connectTarget(options),
+        name,
+        untilScnOf(options),
+        file,
+      );
+      const bytes = statSync(file).size;
+      output.result(
+        { ok: true, tenant: name, file, bytes, warnings },
+        `Exported ${name} to ${file} (${bytes} bytes)`,
+      );
+    });
 }

@@ -1,14 +1,13 @@
 /** `obstandby verify`: compares the pages of all replicas and standbys of a tenant. */
-import type { Command } from 'commander';
-import { ObError } from '../../base/errors.ts';
 import { verifyRateDefault, verifyRateMin } from '../../base/limits.ts';
-import { type CommonOptions, runOnServer, withTarget } from '../command.ts';
-import { exitCodes } from '../exit-codes.ts';
+import type { CliCommand } from '../cli-command.ts';
+import { withTarget } from '../command.ts';
+import { exitCodes, usageError } from '../exit-codes.ts';
 import { verificationSteps, verificationText } from '../verify-text.ts';
 
 const mebibyte = 1_048_576;
 
-export function addVerify(program: Command): void {
+export function addVerify(program: CliCommand): void {
   withTarget(program.command('verify'))
     .argument('<tenant>')
     .option(
@@ -21,26 +20,24 @@ export function addVerify(program: Command): void {
       'after',
       '\nExits with 0 if every known copy was compared and is equal, and with 4 otherwise.\n\nExample:\n  obstandby verify orders --rate 100 --config site-a.yaml',
     )
-    .action(async (name: string, options: CommonOptions & { rate: string }) =>
-      runOnServer(options, async ({ api, output }) => {
-        const input = { name, bytesPerSecond: bytesPerSecond(options.rate) };
-        const verification = await api.call('verify', input, report => output.progress(report));
-        const { copies } = verification;
-        const ok = copies.every(({ state }) => state === 'equal');
-        // The result is printed even if the cluster's placement cannot be read.
-        const cluster = copies.some(({ state }) => state === 'different')
-          ? await api.call('cluster-status', {}).catch(() => null)
-          : null;
-        const nextSteps = verificationSteps(verification, cluster);
-        output.result({ ok, ...verification, nextSteps }, verificationText(verification, nextSteps));
-        return ok ? exitCodes.done : exitCodes.incomplete;
-      }),
-    );
+    .runOnServer(async ({ api, output }, name: string, options: { rate: string }) => {
+      const input = { name, bytesPerSecond: bytesPerSecond(options.rate) };
+      const verification = await api.call('verify', input, output.progress);
+      const { copies } = verification;
+      const ok = copies.every(({ state }) => state === 'equal');
+      // The result is printed even if the cluster's placement cannot be read.
+      const cluster = copies.some(({ state }) => state === 'different')
+        ? await api.call('cluster-status', {}).catch(() => null)
+        : null;
+      const nextSteps = verificationSteps(verification, cluster);
+      output.result({ ok, ...verification, nextSteps }, verificationText(verification, nextSteps));
+      return ok ? exitCodes.done : exitCodes.incomplete;
+    });
 }
 
 function bytesPerSecond(text: string): number {
   const rate = Math.round(Number(text) * mebibyte);
   if (Number.isSafeInteger(rate) && rate >= verifyRateMin) return rate;
   const what = `--rate must be a number of MiB per second, at least ${verifyRateMin / mebibyte}, not '${text}'`;
-  throw new ObError('OBS_CLI_USAGE', { what });
+  throw usageError(what);
 }

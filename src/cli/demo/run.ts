@@ -100,7 +100,7 @@ async function play(
   const tenant = options.database === undefined ? 'chinook' : 'demo';
   const password = randomBytes(12).toString('hex');
   const credentials = { user: `root@${tenant}`, password };
-  const progress = output.progress.bind(output);
+  const { progress } = output;
   const transport = createTransport({ kind: options.transport, tenant, password, directory, progress });
 
   const size = options.small ? 'one server each' : `${a.servers.length} servers each`;

@@ -4,13 +4,13 @@
  */
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
-import { ObError } from '../../base/errors.ts';
+import type { Progress } from '../../api/tenant-types.ts';
 import type { LocalCluster } from '../../lab/local-cluster.ts';
+import { usageError } from '../exit-codes.ts';
 
 export type TransportKind = 'tcp' | 'file' | 's3';
 
 export interface DemoTransport {
-  readonly kind: TransportKind;
   /** before the standby exists: what the primary must do */
   preparePrimary(primary: LocalCluster): Promise<void>;
   createStandby(standby: LocalCluster, primary: LocalCluster): Promise<void>;
@@ -22,13 +22,7 @@ export interface TransportOptions {
   readonly tenant: string;
   readonly password: string;
   readonly directory: string;
-  readonly progress: (report: {
-    step: string;
-    site: string;
-    state: 'planned' | 'running' | 'done' | 'failed';
-    detail: string;
-    ms: number;
-  }) => void;
+  readonly progress: Progress;
 }
 
 export function createTransport(options: TransportOptions): DemoTransport {
@@ -37,7 +31,6 @@ export function createTransport(options: TransportOptions): DemoTransport {
 
 function tcpTransport({ tenant, password, progress }: TransportOptions): DemoTransport {
   return {
-    kind: 'tcp',
     async preparePrimary() {},
     async createStandby(standby, primary) {
       const source = `SERVICE=${primary.peerAddresses} USER=root@${tenant} PASSWORD=${password}`;
@@ -53,7 +46,6 @@ function archiveTransport({ kind, tenant, directory, progress }: TransportOption
   const uri = kind === 'file' ? `file://${join(directory, 'archive')}?create=true` : s3Uri();
   const dest = `LOCATION=${uri}`;
   return {
-    kind,
     async preparePrimary(primary) {
       await primary.call('archive-dest', { name: tenant, dest });
       await primary.call('archive-start', { name: tenant });
@@ -76,9 +68,9 @@ function archiveTransport({ kind, tenant, directory, progress }: TransportOption
 /** The endpoint and keys are AWS's standard variables, which the servers inherit. */
 function s3Uri(): string {
   if (process.env['AWS_ACCESS_KEY_ID'] === undefined) {
-    throw new ObError('OBS_CLI_USAGE', {
-      what: '--archive s3 requires AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and, for stores other than AWS, AWS_ENDPOINT_URL_S3',
-    });
+    throw usageError(
+      '--archive s3 requires AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and, for stores other than AWS, AWS_ENDPOINT_URL_S3',
+    );
   }
   return `s3://obstandby-demo-${randomUUID().slice(0, 8)}/demo?create=true`;
 }

@@ -2,10 +2,10 @@
  * Runs the real command line against a simulated server. Only the HTTP exchange is replaced. The command line uses the console
  * and the exit code of the process, so commands must run one at a time.
  */
-import { Command } from 'commander';
 import { type OperationName, operations, runOperation } from '../../../src/api/operations.ts';
 import type { Progress } from '../../../src/api/tenant-types.ts';
 import { isObError, ObError, reviveError } from '../../../src/base/errors.ts';
+import { CliCommand } from '../../../src/cli/cli-command.ts';
 import { addEveryCommand } from '../../../src/cli/every-command.ts';
 import { ApiClient } from '../../../src/client/api-client.ts';
 import type { Serving } from './server.ts';
@@ -24,7 +24,7 @@ export async function runCommand(serving: Serving, words: readonly string[]): Pr
     call: (name: OperationName, input: unknown, progress?: Progress) => call(serving, name, input, progress),
   });
   Object.assign(process.env, { OBSTANDBY_TOKEN: 'unused', OBSTANDBY_PASSWORD: 'secret' });
-  const program = new Command('obstandby').exitOverride();
+  const program = new CliCommand('obstandby').exitOverride();
   addEveryCommand(program);
   const lines: string[] = [];
   const { log, error } = console;

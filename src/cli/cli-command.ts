@@ -1,0 +1,32 @@
+/** A command of the command line: adds examples to the help, and runs a body with `--json`, error output and exit codes. */
+import { Command } from 'commander';
+import { exitCodeOf, exitCodes } from './exit-codes.ts';
+import { createOutput, type Output } from './output.ts';
+
+/** The exit code of a command. A body that returns nothing has succeeded. */
+export type Exit = Promise<number | void>;
+
+export class CliCommand extends Command {
+  override createCommand(name?: string): CliCommand {
+    return new CliCommand(name);
+  }
+
+  /** Each line is what follows `obstandby`. */
+  examples(...lines: string[]): this {
+    const text = lines.map(line => `\n  obstandby ${line}`).join('');
+    return this.addHelpText('after', `\nExample${lines.length > 1 ? 's' : ''}:${text}`);
+  }
+
+  /** Sets the action. After the output, `body` receives the command's arguments and its options. */
+  run<Rest extends unknown[]>(body: (output: Output, ...rest: Rest) => Exit): this {
+    return this.action(async (...rest) => {
+      const output = createOutput(this.opts()['json'] === true);
+      try {
+        process.exitCode = (await body(output, ...(rest as Rest))) ?? exitCodes.done;
+      } catch (error) {
+        output.error(error);
+        process.exitCode = exitCodeOf(error);
+      }
+    });
+  }
+}
