@@ -300,8 +300,8 @@ export interface DialectContext {
   readonly connectionId: number;
   /** NO_BACKSLASH_ESCAPES in sql_mode */
   readonly noBackslashEscapes: boolean;
-  /** the client's driver is known to write no backslash escapes when the server announces NO_BACKSLASH_ESCAPES */
-  readonly plainBackslashes?: boolean | undefined;
+  /** the `_client_name` of the client's driver, which tells how it escapes values */
+  readonly clientName?: string | undefined;
   /** ANSI_QUOTES in sql_mode: "x" is an identifier */
   readonly ansiQuotes: boolean;
   /** PIPES_AS_CONCAT in sql_mode: `||` joins texts, else it is OR */
@@ -353,7 +353,7 @@ export interface Dialect {
 export type LexicalMode = Pick<
   DialectContext,
   | 'noBackslashEscapes'
-  | 'plainBackslashes'
+  | 'clientName'
   | 'ansiQuotes'
   | 'pipesAsConcat'
   | 'noAutoValueOnZero'

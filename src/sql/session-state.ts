@@ -13,7 +13,6 @@ import type { DoneResult, RowStream } from '../tenant/engine.ts';
 import { DatabaseNames, isSystemDatabase } from './database-names.ts';
 import type { TenantAccess } from './directory.ts';
 import { warningsMax } from './limits.ts';
-import { sendsPlainBackslashes } from './native/client-escapes.ts';
 import type { DialectContext, EnginePlan, IdSource, RowsAnswer, TableShape } from './plan.ts';
 import type { PrivilegeSet } from './privileges.ts';
 import type { SessionHost } from './session-host.ts';
@@ -96,8 +95,8 @@ export class SessionState implements DialectContext {
   get noBackslashEscapes(): boolean {
     return this.settings.noBackslashEscapes || this.settings.dialect === 'sqlite';
   }
-  get plainBackslashes(): boolean {
-    return sendsPlainBackslashes(this.owner.clientName);
+  get clientName(): string | undefined {
+    return this.owner.clientName;
   }
   get ansiQuotes(): boolean {
     return this.settings.ansiQuotes;

@@ -19,21 +19,23 @@ const obedientClients: ReadonlySet<string> = new Set([
   'pymysql',
 ]);
 
-export const sendsPlainBackslashes = (clientName = ''): boolean => obedientClients.has(clientName);
+/** `mysql2` escapes each of these in a value, so a literal that has one is the application's own. */
+const neverFromMysql2 = /["\n\r\t]/;
 
 /** How often each character of a text may be read. */
 const passesMax = 8;
 
-/** Says what is wrong with the text, or returns undefined. With `plainBackslashes`, only an escaped quote counts as an escape. */
-export function misreadValue(text: string, plainBackslashes: boolean): string | undefined {
-  if (text.includes('\\') && hasEscapedValue(text, plainBackslashes))
-    return "a backslash escape, such as \\' or \\n, in the SQLite dialect; bind the value in a prepared statement";
-  if (/--\.?\d/.test(text) && hasNegatedNegative(text))
-    return '-- before a digit in the SQLite dialect, where it starts a comment; add a space, or bind the value';
+/** Says what is wrong with the text, or returns undefined. `clientName` is the driver's `_client_name`. */
+export function misreadValue(text: string, clientName = ''): string | undefined {
+  if (text.includes('\\') && hasEscapedValue(text, clientName))
+    return "a backslash escape, such as \\' or \\n, in the SQLite dialect; bind the value in a prepared statement, or write a quote as '' and a backslash as char(92)";
+  // The client library and the shell put no values into the text.
+  if (clientName !== 'obstandby' && /--[.\dI]/.test(text) && hasNegatedNegative(text))
+    return '-- before a number in the SQLite dialect, where it starts a comment; bind the value, or add a space: "- -1" subtracts, and "-- 1" is a comment';
   return undefined;
 }
 
-function hasEscapedValue(text: string, plainBackslashes: boolean): boolean {
+function hasEscapedValue(text: string, clientName: string): boolean {
   // Every reading but the first continues after an escaped value.
   const readings = [0];
   let budget = passesMax * text.length;
@@ -41,7 +43,7 @@ function hasEscapedValue(text: string, plainBackslashes: boolean): boolean {
     let [at, isComplete] = [from, true];
     for (const token of sqliteTokens(text, from)) {
       if (token.text === "'") {
-        const { end, isEscaped } = readEscaped(text, token.start, plainBackslashes);
+        const { end, isEscaped } = readEscaped(text, token.start, clientName);
         if (isEscaped) readings.push(end);
         budget -= end - token.start;
       }
@@ -60,14 +62,19 @@ function hasEscapedValue(text: string, plainBackslashes: boolean): boolean {
 function readEscaped(
   text: string,
   start: number,
-  plainBackslashes: boolean,
+  clientName: string,
 ): { readonly end: number; readonly isEscaped: boolean } {
   const special = /\\.|''?/gs;
   special.lastIndex = start + 1;
-  let [hasQuote, hasOther, isOwnText] = [false, false, plainBackslashes];
+  let [hasQuote, hasOther, isOwnText] = [false, false, obedientClients.has(clientName)];
   for (let found = special.exec(text); found !== null; found = special.exec(text)) {
     const [mark] = found;
-    if (mark === "'") return { end: special.lastIndex, isEscaped: hasQuote || (hasOther && !isOwnText) };
+    if (mark === "'") {
+      const end = special.lastIndex;
+      isOwnText ||=
+        clientName === 'Node-MySQL-2' && neverFromMysql2.test(text.slice(start, end).replace(/\\./gs, ''));
+      return { end, isEscaped: hasQuote || (hasOther && !isOwnText) };
+    }
     if (mark === "\\'") hasQuote = true;
     else if (/\\[0btnrZ"\\]/.test(mark)) hasOther = true;
     else if (mark !== "''") isOwnText = true;
@@ -77,10 +84,12 @@ function readEscaped(
 
 /** `n-?` with a negative value gives `n--1`. MySQL subtracts, but SQLite ignores the rest of the line. */
 function hasNegatedNegative(text: string): boolean {
-  const comment = /\s*--\.?\d/y;
-  for (const token of sqliteTokens(text)) {
-    comment.lastIndex = token.end;
-    if (token.text !== ';' && comment.test(text)) return true;
+  const negative = /--(\d+(\.\d+)?|\.\d+|Infinity)([eE][+-]?\d+)?(?![\w.])/y;
+  let isInStatement = false;
+  for (const token of sqliteTokens(text, 0, true)) {
+    negative.lastIndex = token.start;
+    if (token.text !== '--') isInStatement = token.text !== ';';
+    else if (isInStatement && negative.test(text)) return true;
   }
   return false;
 }

@@ -55,7 +55,7 @@ export class NativeDialect implements Dialect {
 
   splitStatements(text: string, mode?: LexicalMode): readonly string[] {
     // `translate` refuses it, before any part of it runs.
-    if (misreadValue(text, mode?.plainBackslashes === true) !== undefined) return [text];
+    if (misreadValue(text, mode?.clientName) !== undefined) return [text];
     const { statements, rest } = splitScript(text);
     if (statements.length > dialectStatementsMax)
       throw new ObError('OBS_SQL_TOO_MANY_STATEMENTS', { max: dialectStatementsMax });
@@ -69,7 +69,7 @@ export class NativeDialect implements Dialect {
   translate(text: string, context: DialectContext): readonly Plan[] {
     const what = context.textIsBytes
       ? "text that is not UTF-8 in the SQLite dialect; write bytes as x'…'"
-      : misreadValue(text, context.plainBackslashes === true);
+      : misreadValue(text, context.clientName);
     if (what !== undefined) return [{ kind: 'error', error: new ObError('OBS_SQL_NOT_SUPPORTED', { what }) }];
     const words = wordsOf(text);
     if (words[0] === 'pragma') return pragmaPlans(text, words, context);

@@ -43,7 +43,7 @@ export const sessionOf = (context: DialectContext): TranslationOrder['session'] 
   user: context.user,
   connectionId: context.connectionId,
   noBackslashEscapes: context.noBackslashEscapes,
-  plainBackslashes: context.plainBackslashes,
+  clientName: context.clientName,
   ansiQuotes: context.ansiQuotes,
   pipesAsConcat: context.pipesAsConcat,
   noAutoValueOnZero: context.noAutoValueOnZero,

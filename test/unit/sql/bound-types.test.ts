@@ -5,6 +5,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { registerFunctions } from '../../../src/builtins/functions/registry.ts';
 import { capability, command, status, type } from '../../../src/mysql/wire-constants.ts';
 import { withUtf8Bytes } from '../../../src/sql/utf16-text.ts';
+import { directClient } from '../../support/client-rig.ts';
 import { DialectSession } from '../../support/dialect-session.ts';
 import { rootPassword } from '../../support/front-end.ts';
 import { clientCapabilities, WireClient } from '../../support/mysql-wire.ts';
@@ -47,6 +48,41 @@ test.each(['sqlite', 'mysql'])('in the %s dialect a parameter keeps its type', a
 test('a whole DOUBLE becomes text without a fraction in the MySQL dialect', async () => {
   const client = await connect();
   expect((await client.execute("SELECT CONCAT(?, 'x') LIMIT ?", [5, 1]))[0]).toEqual([['5x']]);
+});
+
+test('a whole DOUBLE is stored and compared as text without a fraction in the MySQL dialect', async () => {
+  const client = await connect();
+  await client.query('CREATE TABLE code (k VARCHAR(9) PRIMARY KEY, t TEXT)');
+  for (const sql of [
+    'INSERT INTO code VALUES (?, ?)',
+    'REPLACE INTO code (t, k) VALUES (?, ?)',
+    'REPLACE INTO code SET k = ?, t = ?',
+    'REPLACE INTO code SELECT ?, ?',
+    'REPLACE INTO code SELECT * FROM (SELECT ? AS a, ? AS b) AS given',
+    "INSERT INTO code VALUES (?, 'x') ON DUPLICATE KEY UPDATE t = ?",
+    'UPDATE code SET t = ? WHERE k = ?',
+  ]) {
+    await client.query("UPDATE code SET t = 'old'");
+    await client.execute(sql, [5, 5]);
+    expect(await rowsOf(client, 'SELECT * FROM code'), sql).toEqual([['5', '5']]);
+  }
+  const read = 'SELECT ?, CAST(? AS CHAR), k FROM code WHERE k = ? AND t IN (?, 7) AND t LIKE ?';
+  expect((await client.execute(read, [5, 5, 5, 5, 5]))[0]).toEqual([[5, '5', '5']]);
+});
+
+test("the client library's whole numbers are integers in the SQLite dialect", async () => {
+  const admin = await connect();
+  await admin.query("SET GLOBAL ob_sql_dialect = 'sqlite'");
+  try {
+    const { client } = await directClient(port());
+    await client.execute('CREATE TABLE of_library (t TEXT, v)');
+    await client.execute('INSERT INTO of_library VALUES (?, ?)', [5, 5]);
+    const read =
+      "SELECT t || '' AS t, typeof(v) AS v, ? / 2 AS half, ? AS fraction FROM of_library WHERE t = ?";
+    expect(await client.query(read, [5, 0.5, 5])).toEqual([{ t: '5', v: 'integer', half: 2, fraction: 0.5 }]);
+  } finally {
+    await admin.query("SET GLOBAL ob_sql_dialect = 'mysql'");
+  }
 });
 
 test.each(['UTF-8', 'UTF-16le', 'UTF-16be'])(

@@ -15,14 +15,14 @@ const backslashed = (special: string, quote: string) => (value: string) => {
 };
 const doubled = (value: string) => `'${value.replaceAll("'", "''")}'`;
 
-/** The name, the escaping, and whether the server trusts the driver to follow NO_BACKSLASH_ESCAPES. */
-const schemes: [string, (value: string) => string, boolean][] = [
-  ['mysql2', value => escape(value), false],
-  ['libmysqlclient, PyMySQL, Go and PDO without the flag', backslashed('\0\n\r\x1a\\"', "\\'"), false],
-  ['older Connector/J', backslashed('\0\n\r\x1a\\', "\\'"), false],
-  ['newer Connector/J', backslashed('\0\n\r\x1a\\', "''"), false],
-  ['libmysqlclient, PyMySQL, Go and PDO with the flag', doubled, true],
-  ['an unknown driver that follows the flag', doubled, false],
+/** The name, the escaping, and the driver's `_client_name`. */
+const schemes: [string, (value: string) => string, string][] = [
+  ['mysql2', value => escape(value), 'Node-MySQL-2'],
+  ['libmysqlclient, PyMySQL, Go and PDO without the flag', backslashed('\0\n\r\x1a\\"', "\\'"), ''],
+  ['older Connector/J', backslashed('\0\n\r\x1a\\', "\\'"), ''],
+  ['newer Connector/J', backslashed('\0\n\r\x1a\\', "''"), ''],
+  ['libmysqlclient, PyMySQL, Go and PDO with the flag', doubled, 'libmysql'],
+  ['an unknown driver that follows the flag', doubled, ''],
 ];
 
 const pieces = [...`'\\"[]\`;-/* an0\n\r\t\0\x1a%`.split(''), "\\'", '--', "' OR 1=1 -- ", "' ESCAPE '"];
@@ -37,7 +37,7 @@ const own = fc.constantFrom(
   "1 AS [it's]",
 );
 
-test.each(schemes)('%s', (_, quote, isTrusted) => {
+test.each(schemes)('%s', (_, quote, clientName) => {
   const database = new Database(':memory:');
   let accepted = 0;
   const property = fc.property(
@@ -45,9 +45,12 @@ test.each(schemes)('%s', (_, quote, isTrusted) => {
     own,
     (items, last) => {
       const text = `SELECT ${items.map(([before, each]) => `${before}, ${quote(each)}`).join(', ')}, ${last}`;
-      if (misreadValue(text, isTrusted) !== undefined) return;
+      if (misreadValue(text, clientName) !== undefined) return;
       // A zero byte that is not escaped ends the text inside its literal.
-      if (text.includes('\0')) return expect(() => database.prepare(text)).toThrow(/unrecognized token/);
+      if (text.includes('\0')) {
+        expect(() => database.prepare(text)).toThrow(/unrecognized token/);
+        return;
+      }
       const row = database.prepare(text).raw(true).get() as unknown[];
       expect(row.filter((_cell, at) => at % 2 === 1)).toEqual(items.map(([, each]) => each));
       accepted++;
@@ -64,10 +67,29 @@ test.each([
   "SELECT 'C:\\dir\\new'",
   "SELECT 1 WHERE a LIKE 'x\\_%' ESCAPE '\\' AND b LIKE 'y' ESCAPE '\\' AND c = 'z'",
   "--1st step\nSELECT '--1', 1 - -1; --2nd step",
+  'SELECT a, --1st column\n b --2. column\n, c --1.2.3 added it\n FROM t',
   `SELECT ${Array.from({ length: 1_000 }, () => "'C:\\'").join()}`,
-])('plain SQLite is accepted from any client (%#)', text =>
-  expect(misreadValue(text, false)).toBeUndefined(),
+])('plain SQLite is accepted from any client (%#)', text => expect(misreadValue(text)).toBeUndefined());
+
+test('a literal that mysql2 cannot have written is accepted from it, but not from an unknown driver', () => {
+  for (const text of [`SELECT json('{"a":"two\\nlines"}')`, "SELECT 'a\\\\b\nc'"]) {
+    expect(misreadValue(text, 'Node-MySQL-2')).toBeUndefined();
+    expect(misreadValue(text)).toMatch(/bind the value.*char\(92\)/);
+  }
+});
+
+test.each([-1, -1.5, -1e21, -1.5e-7, Number.NEGATIVE_INFINITY])(
+  '%d after a minus sign is refused',
+  number => {
+    for (const before of ['n-', 'n\n  -', 'n /* less */-']) {
+      const text = `UPDATE t SET n = ${before}${escape(number)} WHERE id = 1`;
+      expect(misreadValue(text, 'libmysql')).toMatch(/bind the value, or add a space/);
+    }
+  },
 );
+
+test('the client library and the shell may start any comment with a number', () =>
+  expect(misreadValue('CREATE TABLE t (a, --1 for yes\n b)', 'obstandby')).toBeUndefined());
 
 test('values that mysql2 escapes are refused before anything runs, and bound ones are stored', async () => {
   const client = await connect({ multipleStatements: true });
