@@ -1,5 +1,5 @@
 /** The mutants of the simulators, except those of the role manager (`role/`) and of the explorer. */
-import { clusterMutants } from './clusters/mutants.ts';
+import { clusterMutants, plannedMutants } from './clusters/mutants.ts';
 import { arbitrationMutants } from './group/mutants/arbitration.ts';
 import { electionMutants } from './group/mutants/election.ts';
 import { crowdMutants, quiescenceMutants } from './group/mutants/quiescence.ts';
@@ -22,8 +22,9 @@ export const allMutants = [
   ...inSwarm('sites', logMutants),
   ...inSwarm('quiet', quietMutants),
   ...inSwarm('idle-archives', idleArchiveMutants),
-  // Last, because this simulator leaves the process changed.
+  // Last, because these simulators leave the process changed.
   ...inSwarm('clusters', clusterMutants),
+  ...inSwarm('planned', plannedMutants),
 ];
 
 /** Tries the mutants of one swarm or of all, whose mistake contains `only`, and prints a table. False if one survives. */

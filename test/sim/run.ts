@@ -13,7 +13,8 @@
  * `sites` (a primary and a standby with a log of one member each); all, by turns, unless `--swarm` names one. The role manager
  * on three sites has four more, which run only when named: `switchovers`, `failovers`, `overrides` and `protection`. So does `harsh`: the group with rare
  * faults and long ones (`group/harsh.ts`). And so does `clusters`: two whole sites, composed as the server composes them
- * (`clusters/world.ts`). `quiet` is the standbys of idle tenants (`quiet/world.ts`), and `idle-archives`
+ * (`clusters/world.ts`), and `planned`: their clean stops and switchovers (`clusters/planned.ts`).
+ * `quiet` is the standbys of idle tenants (`quiet/world.ts`), and `idle-archives`
  * their archives (`idle-archives/world.ts`). `crowded` is the group on servers with many other streams (`group/crowd.ts`).
  *
  * `--until-failure` stops at the first failing seed; `--jobs 2` shares the seeds among processes.

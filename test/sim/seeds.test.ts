@@ -5,7 +5,7 @@ import { keptSeedsOf, quickSeeds, seedCounts, type Swarm } from './seeds.ts';
 import { simulators } from './simulators.ts';
 
 for (const swarm of Object.keys(seedCounts) as Swarm[]) {
-  if (swarm === 'clusters') continue;
+  if (swarm === 'clusters' || swarm === 'planned') continue;
   test(`${seedCounts[swarm].quick} seeds of ${swarm} keep every invariant`, async () => {
     for (const seed of quickSeeds(swarm))
       await expect(

@@ -13,6 +13,7 @@ export const seedCounts = {
   protection: { quick: 30, long: 300 },
   quiet: { quick: 2, long: 20 },
   clusters: { quick: 5, long: 30 },
+  planned: { quick: 0, long: 3 },
 } as const;
 
 export type Swarm = keyof typeof seedCounts;

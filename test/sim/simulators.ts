@@ -52,6 +52,9 @@ export const simulators = {
   /** Needs a process of its own: it takes over the console, the exit code and all file archives, and watches every pending immediate. */
   clusters: async (seed, { trace } = {}) =>
     new (await import('./clusters/world.ts')).ClusterWorld(seed, trace).run(),
+  /** Needs a process of its own, like `clusters`. */
+  planned: async (seed, { trace } = {}) =>
+    new (await import('./clusters/planned.ts')).PlannedWorld(seed, trace).run(),
 } satisfies Record<string, Simulator>;
 
 export type SwarmName = keyof typeof simulators;

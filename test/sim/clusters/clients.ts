@@ -11,7 +11,12 @@ import { type Server, type Serving, tenant } from './server.ts';
 export const createTable = 'CREATE TABLE list (position INTEGER PRIMARY KEY, id INTEGER NOT NULL)';
 
 /** Throws what a client would be told. */
-export function execute({ process, sql: directory }: Serving, sql: string, ...parameters: Cell[]) {
+export function executeAt(
+  { process, sql: directory }: Serving,
+  tenant: string,
+  sql: string,
+  ...parameters: Cell[]
+) {
   const run = async (): Promise<StatementResult> => {
     const access = directory.find(tenant);
     if (access === undefined) throw new ObError('OBS_SERVER_TENANT_CLOSED', { tenant });
@@ -33,7 +38,7 @@ export async function write(server: Server, history: History): Promise<boolean> 
   const call = history.call(site.name);
   const id = history.nextId();
   try {
-    const result = await execute(serving, 'INSERT INTO list (id) VALUES (?)', id);
+    const result = await executeAt(serving, tenant, 'INSERT INTO list (id) VALUES (?)', id);
     const userTenant = must(serving.parts.registry.find(tenant), 'the tenant that committed');
     const position = Number(result.kind === 'done' && result.lastInsertRowid);
     const commit = {
@@ -60,7 +65,7 @@ export async function read(server: Server, history: History): Promise<number[] |
   const epoch = server.isWritable ? server.openedEpoch : null;
   let ids: number[] = [];
   try {
-    const result = await execute(serving, 'SELECT group_concat(id ORDER BY position) FROM list');
+    const result = await executeAt(serving, tenant, 'SELECT group_concat(id ORDER BY position) FROM list');
     ids = JSON.parse(`[${String((result.kind === 'rows' && result.rows[0]?.[0]) ?? '')}]`);
   } catch (error) {
     if (!isObError(error)) throw error;

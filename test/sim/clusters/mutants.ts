@@ -1,11 +1,13 @@
 /** Bugs that were once released, in the code between the cores. */
-import { isObError } from '../../../src/base/errors.ts';
+import { isObError, ObError } from '../../../src/base/errors.ts';
 import { LogStream } from '../../../src/logstream/log-stream.ts';
 import { Admission } from '../../../src/replica/admission.ts';
 import { isArchiveFailure } from '../../../src/role/archive-failure.ts';
 import { RoleCore } from '../../../src/role/core.ts';
 import { RoleDriver } from '../../../src/role/driver.ts';
 import type { RoleRow } from '../../../src/role/row.ts';
+import { NodeLinks } from '../../../src/rpc/node-links.ts';
+import { TenantComponents } from '../../../src/server/wiring/tenants.ts';
 import type { Mutant } from '../mutation.ts';
 import { during, pretend, substitute, wrap } from '../patch.ts';
 
@@ -44,7 +46,7 @@ export const clusterMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: /^stale read/,
-    seed: 1,
+    seed: 2,
     seedsMax,
   },
   {
@@ -75,7 +77,7 @@ export const clusterMutants: readonly Mutant[] = [
     ],
     // It takes a switchover, the loss of the new primary, and a kill late in the failover: about one seed in 300.
     caughtBy: /^no way forward[^]*reaches F[5-7]/,
-    seed: 272,
+    seed: 274,
     seedsMax,
   },
   {
@@ -102,5 +104,34 @@ export const clusterMutants: readonly Mutant[] = [
     caughtBy: /^no way forward[^]*--force[^]*F4[^]*OBS_ARCHIVE_/,
     seed: 1,
     seedsMax,
+  },
+];
+
+const stopping = new Set<string>();
+
+export const plannedMutants: readonly Mutant[] = [
+  {
+    mistake: 'a stopping server removes its handlers while it still leads sys',
+    patches: [
+      wrap(
+        TenantComponents.prototype,
+        it => it.close,
+        function (real) {
+          stopping.add(this.host.self);
+          return real().finally(() => stopping.delete(this.host.self));
+        },
+      ),
+      wrap(
+        NodeLinks.prototype,
+        it => it.request,
+        (real, node, op, ...rest) =>
+          op === 'sys.store' && stopping.has(node)
+            ? Promise.reject(new ObError('OBS_NODE_BAD_REQUEST', { what: 'unknown operation' }))
+            : real(node, op, ...rest),
+      ),
+    ],
+    caughtBy: /^V10: stops paused/,
+    seed: 1,
+    seedsMax: 20,
   },
 ];

@@ -24,13 +24,15 @@ export class SimProcess {
   isAlive = true;
   readonly #scheduler: Scheduler;
   readonly #directory: string;
+  readonly #ioMs: () => number;
   readonly #running = new Set<Promise<unknown>>();
   /** what the kernel would close */
   readonly #handles = new Set<{ close(): unknown }>();
   readonly #onKill = new Set<() => void>();
 
   /** `workers` is shared by all processes: starting a thread costs more than most seeds. */
-  constructor(scheduler: Scheduler, workers: WorkerPool, directory: string) {
+  constructor(scheduler: Scheduler, workers: WorkerPool, directory: string, ioMs: () => number) {
+    this.#ioMs = ioMs;
     this.#scheduler = scheduler;
     this.#directory = directory;
     const clock = simClock(scheduler.loop);
@@ -53,7 +55,7 @@ export class SimProcess {
       const forget = () => this.#running.delete(work);
       this.#running.add(work);
       work.then(forget, forget);
-      this.#scheduler.io(work).then(
+      this.#scheduler.io(work, this.#ioMs()).then(
         value => this.isAlive && resolve(value),
         (error: unknown) => this.isAlive && reject(error),
       );

@@ -1,11 +1,9 @@
 /**
- * Virtual time for code that also does real I/O. A file operation or an SQLite request takes one virtual millisecond, and
+ * Virtual time for code that also does real I/O. A file operation or an SQLite request takes one virtual millisecond by default, and
  * time stands still until it has really finished. Leases and timeouts therefore do not depend on the speed of the machine,
  * and waiting for one costs only the events in between.
  */
 import { EventLoop } from '../../support/sim/event-loop.ts';
-
-const ioMs = 1;
 
 export class Scheduler {
   readonly loop = new EventLoop();
@@ -28,7 +26,7 @@ export class Scheduler {
   }
 
   /** The outcome of real work, delivered as an event. */
-  io<T>(work: Promise<T>): Promise<T> {
+  io<T>(work: Promise<T>, ioMs = 1): Promise<T> {
     work.catch(() => {});
     return new Promise((resolve, reject) => {
       this.loop.after(ioMs, () => this.block(work.then(resolve, reject)));
@@ -46,7 +44,7 @@ export class Scheduler {
   }
 
   /** Runs events until `work` has finished. */
-  async run(work: Promise<void>): Promise<void> {
+  async run(work: Promise<unknown>): Promise<void> {
     let isDone = false;
     work.then(
       () => (isDone = true),

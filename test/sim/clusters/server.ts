@@ -9,6 +9,7 @@ import { isObError } from '../../../src/base/errors.ts';
 import { nodeDisk } from '../../../src/platform/disk.ts';
 import type { Logger } from '../../../src/platform/logger.ts';
 import type { Random } from '../../../src/platform/random.ts';
+import { flushArchives } from '../../../src/replica/final-flush.ts';
 import { SiteNames } from '../../../src/replica/site-names.ts';
 import type { TenantLeader } from '../../../src/replica/leader/tenant-leader.ts';
 import { NodeLinks } from '../../../src/rpc/node-links.ts';
@@ -119,8 +120,11 @@ export class Server {
   readonly peerAddress: string;
   readonly clusterAddress: string;
   serving: Serving | null = null;
+  /** A file operation or an SQLite request takes between one and this many milliseconds. */
+  ioMsMax = 1;
   readonly #surroundings: Surroundings;
   #process: SimProcess | null = null;
+  #close: (() => Promise<void>) | null = null;
   #openedEpoch = 0;
 
   constructor(site: Site, number: number, secretFile: string | null, surroundings: Surroundings) {
@@ -168,8 +172,9 @@ export class Server {
   /** Does nothing if it is running. A failure to start, like any fatal error, fails the simulation. */
   start(): void {
     if (this.#process !== null) return;
-    const { scheduler, workers } = this.#surroundings;
-    const process = new SimProcess(scheduler, workers, this.config.dataDirectory);
+    const { scheduler, workers, random } = this.#surroundings;
+    const ioMs = () => (this.ioMsMax === 1 ? 1 : random.between(1, this.ioMsMax));
+    const process = new SimProcess(scheduler, workers, this.config.dataDirectory, ioMs);
     this.#process = process;
     const onFatal = (cause: unknown): void => {
       const what = isObError(cause) ? `${cause.code}: ${cause.message}` : String(cause);
@@ -179,9 +184,17 @@ export class Server {
     process.clock.after(0, () => void this.#compose(process, onFatal).catch(onFatal));
   }
 
+  /** Shuts down a serving server in the order that SIGTERM does. Clients are disconnected first. */
+  async stop(): Promise<void> {
+    this.serving = null;
+    await must(this.#close, 'a server that has started')();
+    this.kill();
+  }
+
   kill(): void {
     this.#process?.kill();
     this.#process = null;
+    this.#close = null;
     this.serving = null;
   }
 
@@ -207,6 +220,7 @@ export class Server {
         advertise: () => identity.address,
         cluster: () => directory.cluster?.clusterId ?? null,
         secret: identity.secret,
+        isStarting: () => this.#close === null,
         clusterName,
       }),
     };
@@ -254,7 +268,14 @@ export class Server {
     });
     await logServer.start();
     await parts.open();
-    if (process.isAlive) this.serving = { process, parts, sql: sqlDirectory(parts) };
+    if (!process.isAlive) return;
+    this.#close = async () => {
+      await flushArchives(parts.registry.userTenants, logger);
+      await parts.close();
+      await logServer.stop();
+      await cluster?.links.stop();
+    };
+    this.serving = { process, parts, sql: sqlDirectory(parts) };
   }
 }
 

@@ -7,48 +7,30 @@
  * guarantees allow it. Checked at the end: the operator gets one writable primary, and it has every acknowledged commit that no
  * loss certificate accounts for.
  */
-import crypto from 'node:crypto';
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { syncBuiltinESMExports } from 'node:module';
-import { tmpdir } from 'node:os';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { must, unreachable } from '../../../src/base/assert.ts';
 import { isObError } from '../../../src/base/errors.ts';
-import { WorkerPool } from '../../../src/tenant/main/worker-pool.ts';
 import { SimRandom } from '../../support/sim/random.ts';
 import { SimArchive } from './archive.ts';
 import { call, type CommandResult, runCommand } from './cli.ts';
-import { createTable, execute, read, startClients, write } from './clients.ts';
+import { createTable, executeAt, read, startClients, write } from './clients.ts';
 import { History, Violation } from './history.ts';
-import { Network } from './network.ts';
 import { Operator } from './operator.ts';
 import { drawSchedule, type Role, type Schedule, type Step, type Trap } from './schedule.ts';
-import { Scheduler } from './scheduler.ts';
-import { type Server, Site, tenant } from './server.ts';
+import { type Server, type Site, tenant } from './server.ts';
+import { SimSites } from './sites.ts';
 
 const watchMs = 10;
 const commandMsMax = 600_000;
-const startMsMax = 60_000;
 
-// Logins hash passwords on the thread pool, where virtual time would not wait for them.
-crypto.pbkdf2 = (password, salt, iterations, bytes, digest, done) =>
-  queueMicrotask(() => done(null, crypto.pbkdf2Sync(password, salt, iterations, bytes, digest)));
-syncBuiltinESMExports();
-
-export class ClusterWorld {
-  readonly scheduler = new Scheduler();
+export class ClusterWorld extends SimSites {
   readonly history = new History();
   readonly schedule: Schedule;
-  readonly sites: readonly [Site, Site];
   readonly archive: SimArchive;
   readonly passwordFile: string;
-  readonly #directory: string;
-  readonly #network = new Network(this.scheduler);
-  readonly #workers = new WorkerPool({ workers: 1, onFatal: error => this.scheduler.fail(error) });
   readonly #operator = new Operator(this);
   readonly #random: SimRandom;
-  readonly #trace: ((line: string) => void) | undefined;
-  readonly #story: string[] = [];
   readonly #counts: Record<string, number> = {};
   readonly #lastStatus = new Map<Server, string>();
   /**
@@ -63,52 +45,15 @@ export class ClusterWorld {
 
   constructor(seed: number, trace?: (line: string) => void) {
     const random = new SimRandom(seed);
-    this.schedule = drawSchedule(random.fork());
-    this.#random = random.fork();
-    this.#trace = trace;
-    // No power loss is simulated, so flushes to a real disk would only cost time.
-    this.#directory = mkdtempSync(
-      join(existsSync('/dev/shm') ? '/dev/shm' : tmpdir(), 'obstandby-clusters-'),
-    );
-    this.archive = new SimArchive(join(this.#directory, 'archive'));
-    this.passwordFile = join(this.#directory, 'password');
+    const schedule = drawSchedule(random.fork());
+    const own = random.fork();
+    super(schedule.sizes, random.fork(), trace);
+    this.schedule = schedule;
+    this.#random = own;
+    this.archive = new SimArchive(join(this.directory, 'archive'));
+    this.passwordFile = join(this.directory, 'password');
     writeFileSync(this.passwordFile, 'secret');
-    const surroundings = {
-      directory: this.#directory,
-      scheduler: this.scheduler,
-      network: this.#network,
-      workers: this.#workers,
-      random: random.fork(),
-      log: (line: string) => trace?.(`${this.#time()}     ${line}`),
-      reached: (server: Server, point: string) => this.#reached(server, point.replace('role:', '')),
-    };
-    const [a, b] = this.schedule.sizes;
-    this.sites = [new Site('a', a, surroundings), new Site('b', b, surroundings)];
     this.#primary = this.sites[0];
-  }
-
-  /** Resolves with counts of what happened. Rejects with the violation and the story that led to it. */
-  async run(): Promise<Record<string, number>> {
-    const { log, error } = console;
-    try {
-      for (const site of this.sites) await site.bootstrap();
-      await this.scheduler.run(this.#play());
-      const { commits, reads } = this.history;
-      const virtualSeconds = Math.round(this.scheduler.now / 1000);
-      return { ...this.#counts, commits: commits.length, reads, virtualSeconds };
-    } catch (cause) {
-      const what = cause instanceof Violation ? cause.message : ((cause as Error).stack ?? String(cause));
-      throw Object.assign(new Violation(`${what} (at ${this.#time().trim()} s)`), {
-        story: this.#story.join('\n'),
-      });
-    } finally {
-      // A command that never returned still holds the console.
-      Object.assign(console, { log, error });
-      for (const server of this.#servers) server.kill();
-      await this.scheduler.settle();
-      await this.#workers.close();
-      rmSync(this.#directory, { recursive: true, force: true });
-    }
   }
 
   otherThan(site: Site): Site {
@@ -136,7 +81,7 @@ export class ClusterWorld {
     const server = this.#random.pick(candidates);
     const line = `${server.name}$ obstandby ${words.join(' ')}`;
     const isStatus = words[0] === 'status';
-    if (!isStatus) this.#tell(line);
+    if (!isStatus) this.tell(line);
     this.#isForcing = words.includes('--force');
     const cancel = this.scheduler.loop.after(commandMsMax, () =>
       this.scheduler.fail(new Violation(`no way forward: ${line} does not return`)),
@@ -147,64 +92,53 @@ export class ClusterWorld {
       .split('\n')
       .filter(each => !isStatus || /^(role|ATTENTION|NEXT|OBS_| {2}→)/.test(each));
     const text = [...shown.filter(each => !each.startsWith('  ✓')), `exit ${result.exitCode}`].join('\n');
-    if (!isStatus) this.#tell(text);
-    else if (this.#lastStatus.get(server) !== text) this.#tell(`${line}\n${text}`);
+    if (!isStatus) this.tell(text);
+    else if (this.#lastStatus.get(server) !== text) this.tell(`${line}\n${text}`);
     if (isStatus) this.#lastStatus.set(server, text);
     if (result.output.includes('OBS_BUG')) throw new Violation(`internal error: ${line}`);
     if (!isStatus && result.exitCode === 0) this.#count(must(words[0], 'a command'));
     return result;
   }
 
-  get #servers(): Server[] {
-    return this.sites.flatMap(site => site.servers);
-  }
-
-  async #play(): Promise<void> {
+  protected override async play(): Promise<Record<string, number>> {
     const { scheduler, schedule, history } = this;
     await this.#setUp();
     this.#watch();
-    for (const server of this.#servers) startClients(server, history, scheduler, this.#random);
+    for (const server of this.servers) startClients(server, history, scheduler, this.#random);
     await scheduler.sleep(1_500);
     for (const step of schedule.steps) {
       await this.#take(step);
       await scheduler.sleep(step.pauseMs);
     }
-    this.#tell('the operator takes over');
+    this.tell('the operator takes over');
     await this.#take({ kind: 'heal' });
     await this.#take({ kind: 'restart', isIsolated: false });
     if (!schedule.archiveStaysDown) await this.#take({ kind: 'archive', state: 'available' });
     this.#count('operator commands', await this.#operator.recover());
     const primary = must(
-      this.#servers.find(server => server.isWritable),
+      this.servers.find(server => server.isWritable),
       'the primary',
     );
     const commits = [...history.commits];
     const ids = (await write(primary, history)) ? await read(primary, history) : null;
     if (ids === null) throw new Violation(`no way forward: ${primary.name} is writable but refuses a client`);
     this.#count('certified losses', history.checkLoss(commits, ids, primary.name));
+    return { ...this.#counts, commits: history.commits.length, reads: history.reads };
   }
 
   async #setUp(): Promise<void> {
     const [a, b] = this.sites;
     const { archive, sizes } = this.schedule;
     const { location } = this.archive;
-    const require = async (what: string, condition: () => boolean) => {
-      if (!(await this.scheduler.until(condition, startMsMax))) throw new Violation(`setup: never ${what}`);
-    };
     const run = async (site: Site, line: string) => {
       const result = await this.command(site, line.split(' '));
       if (result?.exitCode !== 0) throw new Violation(`setup: obstandby ${line} failed`);
     };
-    this.#tell(`sites of ${sizes.join(' and ')} servers, archive: ${archive}`);
-    for (const server of this.#servers) server.start();
-    await require('formed clusters', () =>
-      this.#servers.every(({ serving, site }) => {
-        const known = serving?.parts.control.node.topology?.servers ?? [];
-        return known.filter(({ status }) => status === 'ACTIVE').length === site.servers.length;
-      }));
+    this.tell(`sites of ${sizes.join(' and ')} servers, archive: ${archive}`);
+    await this.startServers();
     await run(a, `tenant create ${tenant}`);
-    await require('writable', () => a.isWritable);
-    await execute(must(a.leader?.serving, 'the leader'), createTable);
+    await this.require('the tenant is writable', () => a.isWritable);
+    await executeAt(must(a.leader?.serving, 'the leader'), tenant, createTable);
     if (archive !== 'none') {
       await run(a, `archive dest ${tenant} ${location}`);
       await run(a, `archive start ${tenant}`);
@@ -215,7 +149,7 @@ export class ClusterWorld {
       await run(b, `archive dest ${tenant} ${location}`);
       await run(b, `archive start ${tenant}`);
     }
-    this.#story.length = 1;
+    this.story.length = 1;
     for (const name of Object.keys(this.#counts)) delete this.#counts[name];
   }
 
@@ -225,7 +159,7 @@ export class ClusterWorld {
       const certificate = site.leader?.leadership?.role.view().row.certificate ?? null;
       if (certificate !== null) this.history.certified(site.name, certificate);
     }
-    const [one, other, third] = this.#servers.filter(server => server.isWritable);
+    const [one, other, third] = this.servers.filter(server => server.isWritable);
     if (one === undefined) return;
     this.#primary = (other !== undefined && other.openedEpoch > one.openedEpoch ? other : one).site;
     if (other === undefined) return;
@@ -234,10 +168,10 @@ export class ClusterWorld {
       this.scheduler.fail(new Violation(`two primaries: ${one.name} and ${other.name} accept writes`));
   }
 
-  #reached(server: Server, step: string): void {
+  protected override reached(server: Server, step: string): void {
     const other = this.otherThan(server.site);
-    this.#tell(`${server.name} reaches ${step}`);
-    const mayMissIt = this.#isForcing || this.#network.isPartitioned;
+    this.tell(`${server.name} reaches ${step}`);
+    const mayMissIt = this.#isForcing || this.network.isPartitioned;
     if (step === 'F2' && !other.isDown && mayMissIt) this.#overtaken.add(other);
     // A site that hands its role over, or receives it, knows about the other one again.
     if (step === 'S6' || step === 'O7') this.#overtaken.delete(server.site);
@@ -271,25 +205,25 @@ export class ClusterWorld {
         if (isLost || !hasTenant || site.isLost) return;
         site.isLost = true;
         this.#count('lost sites');
-        this.#tell(`site ${site.name} is lost for good`);
+        this.tell(`site ${site.name} is lost for good`);
         return this.#kill(site.servers);
       }
       case 'restart':
-        for (const server of this.#servers.filter(each => !each.isRunning && !each.site.isLost)) {
+        for (const server of this.servers.filter(each => !each.isRunning && !each.site.isLost)) {
           if (step.isIsolated) this.#partition([server.name], everywhere);
-          this.#tell(`start ${server.name}`);
+          this.tell(`start ${server.name}`);
           server.start();
         }
         return;
       case 'partition':
         return this.#partition(this.sites[0].hosts, this.sites[1].hosts);
       case 'heal':
-        if (this.#network.isPartitioned) this.#tell('heal the network');
-        return this.#network.heal();
+        if (this.network.isPartitioned) this.tell('heal the network');
+        return this.network.heal();
       case 'archive':
         if (step.state === this.archive.state) return;
         this.#count(`archive ${step.state}`);
-        this.#tell(`the archive is ${step.state}`);
+        this.tell(`the archive is ${step.state}`);
         this.scheduler.block(this.archive.become(step.state));
         return this.scheduler.sleep(0);
       case 'hand over':
@@ -311,7 +245,7 @@ export class ClusterWorld {
 
   async #handOver(from: Server, to: Server, victim: Server, afterMs: number): Promise<void> {
     this.#count('hand-overs');
-    this.#tell(`${from.name} hands the lead to ${to.name}`);
+    this.tell(`${from.name} hands the lead to ${to.name}`);
     const input = { name: tenant, server: to.clusterAddress };
     call(must(from.serving, 'the leader'), 'tenant-transfer-leader', input).catch((error: unknown) => {
       if (!isObError(error) || error.code === 'OBS_BUG') this.scheduler.fail(error);
@@ -323,7 +257,7 @@ export class ClusterWorld {
   #kill(servers: readonly Server[]): void {
     for (const server of servers.filter(({ isRunning }) => isRunning)) {
       this.#count('kills');
-      this.#tell(`kill ${server.name}${server.leadership === null ? '' : ' (leader)'}`);
+      this.tell(`kill ${server.name}${server.leadership === null ? '' : ' (leader)'}`);
       server.kill();
       if (server.site.isDown) this.#overtaken.delete(server.site);
     }
@@ -331,21 +265,11 @@ export class ClusterWorld {
 
   #partition(some: readonly string[], others: readonly string[]): void {
     this.#count('partitions');
-    this.#tell(`partition ${some.join(' ')} from ${others.filter(host => !some.includes(host)).join(' ')}`);
-    this.#network.partition(some, others);
+    this.tell(`partition ${some.join(' ')} from ${others.filter(host => !some.includes(host)).join(' ')}`);
+    this.network.partition(some, others);
   }
 
   #count(what: string, count = 1): void {
     this.#counts[what] = (this.#counts[what] ?? 0) + count;
-  }
-
-  #tell(text: string): void {
-    const line = `${this.#time()} ${text.replaceAll('\n', `\n${' '.repeat(11)}`)}`;
-    this.#story.push(line);
-    this.#trace?.(line);
-  }
-
-  #time(): string {
-    return (this.scheduler.now / 1000).toFixed(3).padStart(8);
   }
 }

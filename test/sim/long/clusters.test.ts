@@ -11,3 +11,9 @@ test(`${seeds} seeds of two whole sites keep every guarantee`, async () => {
   for (const what of ['switchover', 'failover', 'traps', 'lost sites', 'operator commands'])
     expect(counts[what], what).toBeGreaterThan(0);
 });
+
+test('clean stops, starts and switchovers pause writes only briefly', async () => {
+  const counts = await runSeedRange('planned', longSeeds('planned'));
+  expect(counts).toMatchObject({ seeds: seedCounts.planned.long, violations: 0 });
+  for (const what of ['stops', 'starts', 'switchovers']) expect(counts[what], what).toBeGreaterThan(0);
+});

@@ -1,0 +1,103 @@
+/** Two whole sites in one process under virtual time. A subclass decides what happens to them, and checks the outcome. */
+import crypto from 'node:crypto';
+import { existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { syncBuiltinESMExports } from 'node:module';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { WorkerPool } from '../../../src/tenant/main/worker-pool.ts';
+import type { SimRandom } from '../../support/sim/random.ts';
+import { Violation } from './history.ts';
+import { Network } from './network.ts';
+import { Scheduler } from './scheduler.ts';
+import { type Server, Site } from './server.ts';
+
+const waitMsMax = 60_000;
+
+// Logins hash passwords on the thread pool, where virtual time would not wait for them.
+crypto.pbkdf2 = (password, salt, iterations, bytes, digest, done) =>
+  queueMicrotask(() => done(null, crypto.pbkdf2Sync(password, salt, iterations, bytes, digest)));
+syncBuiltinESMExports();
+
+export abstract class SimSites {
+  readonly scheduler = new Scheduler();
+  readonly sites: readonly [Site, Site];
+  // No power loss is simulated, so flushes to a real disk would only cost time.
+  protected readonly directory = mkdtempSync(
+    join(existsSync('/dev/shm') ? '/dev/shm' : tmpdir(), 'obstandby-clusters-'),
+  );
+  protected readonly network = new Network(this.scheduler);
+  protected readonly story: string[] = [];
+  readonly #workers = new WorkerPool({ workers: 1, onFatal: error => this.scheduler.fail(error) });
+  readonly #trace: ((line: string) => void) | undefined;
+
+  constructor([a, b]: readonly [number, number], random: SimRandom, trace?: (line: string) => void) {
+    this.#trace = trace;
+    const surroundings = {
+      directory: this.directory,
+      scheduler: this.scheduler,
+      network: this.network,
+      workers: this.#workers,
+      random,
+      log: (line: string) => trace?.(`${this.#time()}     ${line}`),
+      reached: (server: Server, point: string) => this.reached(server, point.replace('role:', '')),
+    };
+    this.sites = [new Site('a', a, surroundings), new Site('b', b, surroundings)];
+  }
+
+  /** Resolves with counts of what happened. Rejects with the violation and the story that led to it. */
+  async run(): Promise<Record<string, number>> {
+    const { log, error } = console;
+    try {
+      for (const site of this.sites) await site.bootstrap();
+      const playing = this.play();
+      await this.scheduler.run(playing);
+      return { ...(await playing), virtualSeconds: Math.round(this.scheduler.now / 1000) };
+    } catch (cause) {
+      const what = cause instanceof Violation ? cause.message : ((cause as Error).stack ?? String(cause));
+      throw Object.assign(new Violation(`${what} (at ${this.#time().trim()} s)`), {
+        story: this.story.join('\n'),
+      });
+    } finally {
+      // A command that never returned still holds the console.
+      Object.assign(console, { log, error });
+      for (const server of this.servers) server.kill();
+      await this.scheduler.settle();
+      await this.#workers.close();
+      rmSync(this.directory, { recursive: true, force: true });
+    }
+  }
+
+  protected abstract play(): Promise<Record<string, number>>;
+
+  /** A step of a role change has become durable. */
+  protected reached(_server: Server, _step: string): void {}
+
+  protected get servers(): Server[] {
+    return this.sites.flatMap(site => site.servers);
+  }
+
+  protected async startServers(): Promise<void> {
+    for (const server of this.servers) server.start();
+    await this.require('the clusters are formed', () =>
+      this.servers.every(({ serving, site }) => {
+        const known = serving?.parts.control.node.topology?.servers ?? [];
+        return known.filter(({ status }) => status === 'ACTIVE').length === site.servers.length;
+      }),
+    );
+  }
+
+  protected async require(what: string, condition: () => boolean): Promise<void> {
+    if (!(await this.scheduler.until(condition, waitMsMax)))
+      throw new Violation(`timed out waiting until ${what}`);
+  }
+
+  protected tell(text: string): void {
+    const line = `${this.#time()} ${text.replaceAll('\n', `\n${' '.repeat(11)}`)}`;
+    this.story.push(line);
+    this.#trace?.(line);
+  }
+
+  #time(): string {
+    return (this.scheduler.now / 1000).toFixed(3).padStart(8);
+  }
+}
