@@ -8,29 +8,29 @@ import { sqliteTokens } from './sqlite-script.ts';
 
 /** The stored fields of a comment. Their names must not change. */
 export interface Declaration {
-  /** MySQL's column type in lower case, such as `enum('a','b')` */
+  /** MySQL's column type in lower case, such as `enum('a','b')`. */
   readonly type?: string | undefined;
   readonly collation?: string | undefined;
   readonly comment?: string | undefined;
-  /** MySQL's text of a computed default, such as `CURRENT_TIMESTAMP(6)` or `(uuid())` */
+  /** MySQL's text of a computed default, such as `CURRENT_TIMESTAMP(6)` or `(uuid())`. */
   readonly defaultExpression?: string | undefined;
   readonly onUpdate?: string | undefined;
-  /** SQLite's default only fills the rows that are older than the column */
+  /** SQLite's default only fills the rows that are older than the column. */
   readonly noDefault?: boolean | undefined;
-  /** of a view or an expression: its MySQL text, and a checksum of the SQLite text that was made of it */
+  /** The MySQL text of a view or an expression, and a checksum of its SQLite translation. */
   readonly source?: { readonly text: string; readonly checksum: number };
-  /** of a view: MySQL's types of its columns, by lower-case name */
+  /** The MySQL types of a view's columns, by lower-case name. */
   readonly types?: Readonly<Record<string, string>>;
   readonly trigger?: {
     readonly timing: string;
     readonly event: string;
     readonly body: string;
-    /** the lower-case columns of SET NEW.column */
+    /** The lower-case names of the columns in SET NEW.column. */
     readonly assigns: readonly string[];
   };
-  /** declared as `INTEGER PRIMARY KEY`, SQLite's idiom for a key that is filled when an INSERT omits it */
+  /** The column was declared as `INTEGER PRIMARY KEY`, which SQLite fills when an INSERT omits it. */
   readonly fillsKey?: boolean | undefined;
-  /** indexed characters of a key part */
+  /** The number of indexed characters of a key part. */
   readonly prefix?: number | undefined;
 }
 
@@ -69,7 +69,7 @@ function declarationIn(comment: string): Declaration {
   try {
     return comment.startsWith('/*mysql {') ? (JSON.parse(comment.slice(8, -2)) as Declaration) : {};
   } catch {
-    return {}; // not a declaration
+    return {}; // The comment is not a declaration.
   }
 }
 
@@ -124,21 +124,21 @@ export function partsOf(sql: string): { parts: Part[]; declaration: Declaration;
 }
 
 export interface StoredColumn extends Declaration {
-  /** the parenthesised SQLite expression of a generated column */
+  /** The parenthesised SQLite expression of a generated column. */
   readonly generated: string | undefined;
   readonly stored: boolean;
-  /** `type` was declared, and is not inferred from a check */
+  /** True if `type` was declared rather than inferred from a check. */
   readonly isDeclared: boolean;
   readonly caseless: boolean;
-  /** it names a binary collation itself */
+  /** The column names a binary collation itself. */
   readonly bytewise: boolean;
 }
 
 export interface StoredTable extends Declaration {
   readonly columns: Readonly<Record<string, StoredColumn>>;
-  /** without those that implement a column's type */
+  /** The checks, without those that implement a column's type. */
   readonly checks: readonly { readonly name: string; readonly sql: string }[];
-  /** in the order of the text, which is the reverse of `pragma_foreign_key_list` */
+  /** The keys are in the order of the text, which is the reverse of `pragma_foreign_key_list`. */
   readonly foreignKeys: readonly { readonly name: string; readonly deferred: boolean }[];
 }
 

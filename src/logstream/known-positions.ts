@@ -11,13 +11,13 @@ import type { LogPosition } from '../base/log-access.ts';
 import type { Lsn } from '../base/scalars.ts';
 import { landmarkSpacingBytes, readPositionsMax } from './limits.ts';
 
-/** Together 64 MiB of log. */
+/** The index covers 64 MiB of log. */
 const landmarksMax = 256;
 
 export class KnownPositions {
-  /** oldest first */
+  /** Oldest first. */
   #readEnds: LogPosition[] = [];
-  /** ascending */
+  /** In ascending order. */
   #landmarks: LogPosition[] = [];
 
   /** A read ended here. */
@@ -25,14 +25,14 @@ export class KnownPositions {
     this.#readEnds = [...this.#readEnds.filter(known => known.lsn !== end.lsn), end].slice(-readPositionsMax);
   }
 
-  /** A group that ends here is durable. In the order of the log. */
+  /** Call in log order when a group that ends here is durable. */
   onWritten(end: LogPosition): void {
     if (end.lsn - (this.#landmarks.at(-1)?.lsn ?? 0) < landmarkSpacingBytes) return;
     this.#landmarks.push(end);
     if (this.#landmarks.length > landmarksMax) this.#landmarks.shift();
   }
 
-  /** Forgets positions behind `to`. */
+  /** Forgets the positions after `to`. */
   cut(to: Lsn): void {
     this.#readEnds = this.#readEnds.filter(position => position.lsn <= to);
     this.#landmarks = this.#landmarks.filter(position => position.lsn <= to);

@@ -26,7 +26,7 @@ import type { PollScheduler } from './poll-scheduler.ts';
 import type { SiteNames } from './site-names.ts';
 import type { SourceContacts } from './source-contacts.ts';
 
-/** Of the running configuration: read when they are needed, since a reload may change the reloadable ones. */
+/** The running configuration. Read a value when it is needed, since a reload may change it. */
 export interface TenantSettings {
   readonly blockBytes: number;
   readonly logDiskBytesMax: number;
@@ -39,13 +39,13 @@ export interface TenantSettings {
   readonly restartFencing: 'strict' | 'off';
 }
 
-/** Where a node serves: null for a door whose address is not known here. */
+/** A node's addresses. One that is not known here is null. */
 export interface NodeEndpoints {
-  /** clients, over MySQL's protocol */
+  /** The MySQL address, for clients. */
   readonly sql: string | null;
-  /** other sites */
+  /** The address for other sites. */
   readonly peer: string | null;
-  /** the other servers of the cluster; operators name a server by it */
+  /** The address for the other servers of the cluster. Operators name a server by it. */
   readonly cluster: string;
 }
 
@@ -55,13 +55,13 @@ export interface ClusterPorts {
     openStream(to: NodeId, op: string, body: unknown): Promise<ByteStream>;
     request(to: NodeId, op: string, body: unknown, options: { readonly timeoutMs: number }): Promise<unknown>;
   };
-  /** of the log streams; the same on all nodes */
+  /** The timing of the log streams, which is the same on all nodes. */
   readonly timing: Partial<Omit<PalfSettings, 'priority'>>;
   readonly services: StreamServices;
   readonly polls: PollScheduler;
-  /** null for a node that is not known here */
+  /** Returns null for an unknown node. */
   endpointsOf(node: NodeId): NodeEndpoints | null;
-  /** nodes with a replica of that tenant, those that may lead first; empty for one that is not known here */
+  /** Returns the nodes with a replica of that tenant, full replicas first. Empty for an unknown tenant. */
   replicasOf(tenantName: string): readonly NodeId[];
 }
 
@@ -71,9 +71,9 @@ export interface ReplicaObserver {
   store(opening: Promise<ObjectStore>): Promise<ObjectStore>;
 }
 
-/** What any replica needs, the sys tenant's too. */
+/** The dependencies of any replica, including the sys tenant's. */
 export interface ReplicaHost {
-  /** this node */
+  /** This node's id. */
   readonly self: NodeId;
   readonly dataDirectory: string;
   readonly clock: Clock;
@@ -88,18 +88,18 @@ export interface ReplicaHost {
   readonly checkLogins?: LoginLimiter;
   readonly roleRetries?: RetryQueue;
   readonly settings: TenantSettings;
-  /** null in a cluster of one */
+  /** Null on a standalone server. */
   readonly cluster: ClusterPorts | null;
-  /** A tenant's engine was closed, for good or to be opened anew: its clients' sessions ended with it. */
+  /** Called when a tenant's engine closes, which ends its clients' sessions. It may be reopened. */
   engineClosed(tenantName: string): void;
-  /** the process must end */
+  /** Called on an error after which the process must exit. */
   readonly onFatal: (error: unknown) => void;
 }
 
 export interface TenantHost extends ReplicaHost {
   readonly siteId: string;
   readonly clusterName: string;
-  /** where other sites reach this one; known once the peer port is bound */
+  /** Returns this site's address for other sites, which is known once the peer port is bound. */
   advertise(): string | null;
   readonly net: Net;
   readonly peerTls: ClientTls | null;
@@ -108,16 +108,16 @@ export interface TenantHost extends ReplicaHost {
   readonly siteNames: SiteNames;
   readonly sourceServers: SourceServers;
   readonly sourceContacts?: SourceContacts;
-  /** AWS_* and the like, for object stores */
+  /** The environment variables for object stores, such as AWS_*. */
   readonly variables: Readonly<Record<string, string | undefined>>;
-  /** standbys that pull from the tenant now, or lately did */
+  /** Returns the standbys that pull from the tenant, or recently did. */
   followers(incarnation: string): readonly FollowerView[];
-  /** the tenant is closed, dropped, or led elsewhere: cuts its followers and lets go of the log kept for them */
+  /** Disconnects a tenant's standbys and releases their log, when it is closed, dropped or led elsewhere. */
   forgetFollowers(incarnation: string): void;
-  /** the tenant's leadership here has begun or ended, or its role is changing: its route may be out of date */
+  /** Called when the tenant's route may be out of date, after a change of its leader or role. */
   routeChanged?(tenant: TenantId): void;
-  /** a step of a role change is durably begun: tests stop the process here */
+  /** Called after a step of a role change has durably begun. Tests stop the process here. */
   reached(point: string): void;
-  /** whether a user of the tenant may change its role (SUPER); users are the front-end's affair */
+  /** Checks whether a user may change the tenant's role (SUPER). The SQL front-end owns the users. */
   mayChangeRoles(engine: TenantEngine, user: string): Promise<boolean>;
 }

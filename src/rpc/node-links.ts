@@ -35,21 +35,20 @@ export interface NodeLinksOptions {
   readonly random: Random;
   readonly logger: Logger;
   readonly self: NodeId;
-  /** where to listen */
   readonly listen: NetAddress;
-  /** where others reach this node, as host:port, or null for where it listens */
+  /** Returns this node's advertised host:port, or null to use the listen address. */
   readonly advertise: () => string | null;
-  /** the cluster this node belongs to, or null before it belongs to one: then single requests are all there is */
+  /** Returns this node's cluster. While that is null, only single requests are possible. */
   readonly cluster: () => string | null;
   readonly secret: string;
-  /** what people call the cluster: an arbiter finds it by that */
+  /** The cluster's name, by which an arbiter selects it. */
   readonly clusterName?: string;
-  /** a message for a stream that nobody here has asked for; default: it is dropped and counted */
+  /** Receives messages for streams without a handler. By default they are counted and dropped. */
   readonly onStray?: (from: NodeId, message: StreamMessage) => void;
   /** Returns whether the server has yet to register some of its handlers. */
   readonly isStarting?: () => boolean;
   readonly tls?: { readonly server: ServerTls; readonly client: ClientTls };
-  /** a broken invariant or a failed disk came up in a handler: the process must end */
+  /** Called on a broken invariant or a disk failure in a handler. The process must exit. */
   readonly onFatal: (error: unknown) => void;
 }
 
@@ -62,9 +61,9 @@ export interface NodeLinksStatus {
   readonly self: NodeId;
   readonly boot: string;
   readonly nodes: readonly LinkStatus[];
-  /** what went wrong, by who and what, the latest last */
+  /** The errors by node and code, the latest last. */
   readonly problems: readonly NodeProblem[];
-  /** messages for streams that are not here, and to nodes that are not known */
+  /** Counts the messages for unknown streams or to unknown nodes. */
   readonly strayMessages: number;
 }
 
@@ -120,12 +119,14 @@ export class NodeLinks implements MemberNet {
     });
   }
 
-  /** Listens. Resolves with the address bound; rejects with the system's error. Not needed behind a door that others share. */
+  /**
+   * Listens, and resolves with the bound address or rejects with the system's error. A shared listener replaces this.
+   */
   start(): Promise<NetAddress> {
     return this.#listener.open();
   }
 
-  /** For a door: what this cluster does with a connection that is for it. */
+  /** The handlers through which a listener passes connections to this cluster. */
   get host(): ListenerHost {
     return {
       ports: this.#ports,
@@ -134,7 +135,7 @@ export class NodeLinks implements MemberNet {
     };
   }
 
-  /** Stops listening and cuts every connection; what was asked ends as lost. */
+  /** Stops listening and closes every connection. Pending requests fail as lost. */
   async stop(): Promise<void> {
     this.#stopped = true;
     const closing = this.#listener.close();
@@ -143,7 +144,7 @@ export class NodeLinks implements MemberNet {
     await closing;
   }
 
-  /** The nodes of the cluster from now on. Connections with them are made and kept; others are cut. */
+  /** Sets the nodes of the cluster. Connections to them are opened and kept, and others are closed. */
   setNodes(nodes: readonly NodeAddress[]): void {
     if (this.#stopped) return;
     const listed = new Set<NodeId>();
@@ -286,7 +287,7 @@ export class NodeLinks implements MemberNet {
     return { channel, requests };
   }
 
-  /** Why a node that has proven itself is not let in, if it is not. */
+  /** Returns the reason to refuse an authenticated node, if there is one. */
   #refusal(peer: NodePeer, purpose: NodePurpose): ObError | undefined {
     const address = peer.remoteAddress;
     if (this.#stopped)
@@ -296,7 +297,7 @@ export class NodeLinks implements MemberNet {
     }
     const link = this.#links.get(peer.node);
     if (link === undefined || link.boot === null || link.boot === peer.boot) return undefined;
-    // The other may be gone without a word: then its connection is cut soon, and the newcomer gets in.
+    // If the first process has died silently, its connection times out soon and the new one is admitted.
     const error = new ObError('OBS_NODE_DUPLICATE_ID', { node: peer.node, address });
     link.note(error);
     return error;
@@ -346,7 +347,7 @@ export class NodeLinks implements MemberNet {
         handlers: this.#requests,
         deliver: (from, messages) => this.#deliver(from, messages),
         ended: ended => {
-          // One that was not told of and only connected by itself.
+          // An unlisted node that connected by itself is forgotten.
           if (ended.address === null && this.#links.get(id) === ended) this.#links.delete(id);
         },
       });

@@ -14,26 +14,26 @@ import type { NodePeer, NodePorts } from './node-ports.ts';
 import { errorHere, errorOfNode, remoteError } from './remote-error.ts';
 
 export interface RequestOptions {
-  /** for the whole of it, however much progress it tells of */
+  /** The time limit for the whole request. Progress reports do not extend it. */
   readonly timeoutMs?: number;
   readonly onProgress?: (body: unknown) => void;
 }
 
-/** Who asks. */
+/** The node that sent a request. */
 export interface RequestOrigin {
   readonly nodeId: NodeId;
-  /** where its cluster port is reached, as host:port */
+  /** Its cluster address, as host:port. */
   readonly address: string;
 }
 
-/** Bodies are JSON of up to 1 MiB, and foreign: the handler checks their shape. What it throws is the answer. */
+/** Bodies are unvalidated JSON of up to 1 MiB, which the handler must check. A thrown error becomes the response. */
 export type RequestHandler = (
   body: unknown,
   from: RequestOrigin,
   progress: (body: unknown) => void,
 ) => Promise<unknown>;
 
-/** Words of progress are left out while this much waits for the other node. */
+/** Progress reports are dropped while this many bytes are queued for the other node. */
 const progressBacklogBytes = 1_048_576;
 
 /**
@@ -167,7 +167,7 @@ export class Requests {
     return this.#lastId;
   }
 
-  /** The one who waits, no longer waiting. An answer that nobody waits for came after its time limit. */
+  /** Removes and returns the waiter. A response without one arrived after its timeout. */
   #finish(id: number): Waiting | undefined {
     const waiting = this.#waiting.get(id);
     this.#waiting.delete(id);

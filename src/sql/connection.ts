@@ -28,15 +28,15 @@ import { serveProbes } from './proxy-probes.ts';
 import { Session } from './session.ts';
 import type { SessionHost } from './session-host.ts';
 
-/** What a connection needs of the front-end. */
+/** What a connection needs from the front end. */
 export interface ConnectionHost extends SessionHost {
   readonly login: LoginOptions;
   readonly writer: PacketWriter;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** The client has proven who it is: takes one of the tenant's connections, or throws OBS_SQL_TENANT_CONNECTIONS. */
+  /** Called after authentication: takes one of the tenant's connection slots, or throws OBS_SQL_TENANT_CONNECTIONS. */
   admit(connection: Connection, tenant: TenantAccess): void;
-  /** A proxy has proven who it is. */
+  /** Called when a proxy has authenticated. */
   trust(connection: Connection): void;
   /** Makes this the connection of a proxy's session, and returns the one that it replaces. */
   replace(sessionKey: string, connection: Connection): Connection | undefined;
@@ -58,7 +58,7 @@ export class Connection {
   #proxy: ProxyConnection | undefined;
   #tenant: TenantAccess | undefined;
   #draining = false;
-  /** its session is of no use any more, and why */
+  /** set to the reason when the session can no longer be used */
   #over: ObError | undefined;
   #lastActive: MonoMs;
   #command = 'Connect';
@@ -77,7 +77,7 @@ export class Connection {
     });
   }
 
-  /** The connection's whole life. Never rejects. */
+  /** Runs the connection until it closes. Never rejects. */
   async run(): Promise<void> {
     try {
       if (await this.#login(handshake => handshake.connect(this.id))) await this.#serve();
@@ -94,7 +94,7 @@ export class Connection {
     return this.#finished.promise;
   }
 
-  /** As SHOW PROCESSLIST shows it; undefined before login. */
+  /** Returns the row for SHOW PROCESSLIST; undefined before login. */
   row(now: MonoMs): SessionRow | undefined {
     const session = this.#session;
     if (session === undefined) return undefined;
@@ -118,7 +118,7 @@ export class Connection {
     this.#endWith(new ObError('OBS_SQL_IDLE_TIMEOUT'));
   }
 
-  /** Ends when the client is between transactions: now if it is, else after the command that ends one. */
+  /** Closes the connection between transactions: now if none is open, otherwise after the command that ends it. */
   drain(): void {
     this.#draining = true;
     if (this.#channel.idle) this.#endIfDrained();
@@ -130,7 +130,7 @@ export class Connection {
     if (this.#channel.idle) this.#endWith(this.#over);
   }
 
-  /** KILL. A proxy is told, or it would move the session to a new connection. */
+  /** Implements KILL. A proxy is notified, or it would move the session to a new connection. */
   kill(): void {
     if (this.#proxy === undefined) this.destroy();
     else {
@@ -155,14 +155,14 @@ export class Connection {
     if (this.#draining && this.#betweenTransactions) this.#endWith(new ObError('OBS_SQL_SERVER_SHUTDOWN'));
   }
 
-  /** Between commands: an unasked error packet, which clients read as the answer to their next command. */
+  /** Sends an unsolicited error packet between commands. Clients read it as the response to their next command. */
   #endWith(error: ObError): void {
     if (this.#proxy !== undefined) return this.#proxy.end(error);
     encodeError(this.#host.writer.start(0), error);
     this.#channel.end(this.#host.writer.take());
   }
 
-  /** `begin` is a new connection's handshake, or that of COM_CHANGE_USER. False: the connection is to end. */
+  /** `begin` is the handshake of a new connection or of COM_CHANGE_USER. Returns false if the connection must close. */
   async #login(begin: (handshake: ServerHandshake) => Promise<LoginAttempt | undefined>): Promise<boolean> {
     const { clock, login, writer } = this.#host;
     const timer = clock.after(loginTimeoutMs, () => this.#channel.destroy());
@@ -187,7 +187,7 @@ export class Connection {
     }
   }
 
-  /** A connection for probes is served to its end here. */
+  /** A probe connection is served here until it closes. */
   async #loginProxy(attempt: LoginAttempt, sequence: number, timer: Timer): Promise<boolean> {
     const { clock, limits, login, writer } = this.#host;
     const claim = verifyClaim(
@@ -211,7 +211,8 @@ export class Connection {
     const isLeaderLink = claim.purpose !== 'replica' && !this.#channel.closed;
     const previous = isLeaderLink ? this.#host.replace(claim.challenge, this) : undefined;
     if (previous !== undefined) {
-      // The proxy gave it up, perhaps during a write. That write must not commit after the client has read back.
+      // The proxy abandoned that connection, perhaps during a write. That write must not commit after the client has
+      // read back.
       previous.destroy();
       previous.#leave();
       await previous.finished;
@@ -220,7 +221,10 @@ export class Connection {
     return true;
   }
 
-  /** Opens the session and answers the login. Counts are taken before and given back in `#leave`. */
+  /**
+   * Opens the session and responds to the login. The connection counters are incremented before, and decremented in
+   * `#leave`.
+   */
   async #enter(
     loggedIn: LoggedIn,
     attempt: LoginAttempt,
@@ -286,7 +290,7 @@ export class Connection {
     }
   }
 
-  /** Tells the client; the connection goes on. */
+  /** Sends the error to the client and keeps the connection open. */
   async #refuse(error: unknown, packet: Packet): Promise<void> {
     const numbered = error instanceof NumberedError;
     const cause = numbered ? error.cause : error;
@@ -297,19 +301,19 @@ export class Connection {
     await this.#channel.send(this.#host.writer.take());
   }
 
-  /** As a new login on the same socket; a refused one ends the connection, as MySQL does. */
+  /** Works like a new login on the same socket. A refusal closes the connection, as in MySQL. */
   #changeUser(packet: Packet): Promise<boolean> {
     const change = decodeChangeUser(packet.payload, this.#capabilities);
     this.#leave();
     return this.#login(handshake => handshake.changeUser(change, this.#capabilities, packet.sequence + 1));
   }
 
-  /** A packet that cannot be read: what follows it cannot be trusted either. */
+  /** Handles an unreadable packet. The bytes that follow it cannot be trusted either. */
   #fail(error: unknown): void {
     this.#note(error);
     if (this.#proxy !== undefined) return this.destroy();
     const { writer } = this.#host;
-    // A client that has logged in reads the answer of a command: the first packet after its own, with SQLSTATE.
+    // A logged-in client expects a command response: the first packet after its own, with SQLSTATE.
     if (this.#session === undefined) encodeEarlyError(writer.start(0), error);
     else encodeError(writer.start(1), error);
     this.#channel.end(this.#host.writer.take());

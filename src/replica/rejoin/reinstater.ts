@@ -41,7 +41,7 @@ export interface ReinstateResponse {
 
 export interface RewindResponse {
   readonly outcome: ReinstateOutcome;
-  /** of the old role row; the swap is refused if it has changed */
+  /** The revision of the old role row. The swap is refused if it has changed. */
   readonly revision: number;
 }
 

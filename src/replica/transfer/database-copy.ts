@@ -24,7 +24,7 @@ import { copyRedoBytes, transferChunkBytes } from '../limits.ts';
 /** The log to apply to a copy. */
 interface Redo {
   readonly start: LogPosition;
-  /** the size of the file at `start` */
+  /** The size of the file at `start`. */
   readonly databasePages: number;
   readonly endLsn: number;
   readonly until: Scn | null;
