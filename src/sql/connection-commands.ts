@@ -223,6 +223,7 @@ export class ConnectionCommands {
     const frame = this.#frame(moreResults);
     const writer = this.#writer.start(sequence, this.#resultBytesMax);
     if (answer.kind === 'ok') {
+      this.#session.parts.state.noteOk();
       encodeOk(writer, {
         changes: answer.changes,
         lastInsertId: answer.lastInsertId,

@@ -98,6 +98,12 @@ export const snapshotItems: {
     restore: ({ locks }, holdsAny) => locks.restore(holdsAny === true),
     reset: ({ locks }) => void locks.releaseAll(),
   },
+  hasSeenOk: {
+    version: ({ state }) => state.hasSeenOk,
+    save: ({ state }) => state.hasSeenOk,
+    restore: ({ state }, hasSeenOk) => void (state.hasSeenOk = hasSeenOk === true),
+    reset: survivesReset,
+  },
 };
 
 const countItem = (name: 'rowCount' | 'foundRows'): CounterItem => ({
@@ -134,6 +140,8 @@ const counterList = Object.values(counterItems);
 
 export async function resetSession(parts: SessionParts): Promise<void> {
   await parts.replaceTransaction();
+  // This count does not move: the counters have a fixed size, and a snapshot after every write would cost too much.
+  parts.state.totalChanges = 0;
   for (const item of [...Object.values(snapshotItems), ...counterList]) item.reset(parts);
 }
 

@@ -190,6 +190,12 @@ export class SessionSettings {
       return { kind: 'none' };
     }
     const timeZone = name === 'time_zone' ? timeZoneOf(assignment) : this.timeZone;
+    // Ignoring this would leave the client to believe that writes have stopped.
+    const stopsAll = scope === 'global' ? /^(super_|transaction_|tx_)?read_only$/ : /^(super_)?read_only$/;
+    if (isOn(value) && stopsAll.test(name))
+      throw new ObError('OBS_SQL_NOT_SUPPORTED', {
+        what: `${name} for all sessions; use SET SESSION TRANSACTION READ ONLY, or give a user only SELECT`,
+      });
     // A global value is the default of later connections in MySQL; here every connection starts the same.
     if (scope === 'global') return { kind: 'none' };
     if (scope === 'transaction') {

@@ -19,6 +19,7 @@ export interface SessionSnapshot {
   readonly locksTables: boolean;
   /** of GET_LOCK; the locks themselves cannot move */
   readonly holdsLocks?: boolean | undefined;
+  readonly hasSeenOk?: boolean | undefined;
 }
 
 /** JSON has no big integers, infinities or bytes, so a value is a text after a letter for its type. */
@@ -59,6 +60,7 @@ const snapshotSchema = z.object({
   deferred: z.boolean(),
   locksTables: z.boolean(),
   holdsLocks: z.boolean().optional(),
+  hasSeenOk: z.boolean().optional(),
 });
 
 export function encodeSnapshot(snapshot: SessionSnapshot): Buffer {

@@ -13,6 +13,7 @@ import type { DoneResult, RowStream } from '../tenant/engine.ts';
 import { DatabaseNames, isSystemDatabase } from './database-names.ts';
 import type { TenantAccess } from './directory.ts';
 import { warningsMax } from './limits.ts';
+import { obeysLate } from './native/client-escapes.ts';
 import type { DialectContext, EnginePlan, IdSource, RowsAnswer, TableShape } from './plan.ts';
 import type { PrivilegeSet } from './privileges.ts';
 import type { SessionHost } from './session-host.ts';
@@ -54,6 +55,10 @@ export class SessionState implements DialectContext {
   /** -1 after a statement with rows and after an error, as ROW_COUNT() has it */
   rowCount = 0;
   foundRows = 0;
+  /** rows that the session has changed on this server */
+  totalChanges = 0;
+  /** the client has received a statement's OK packet; tracked only for drivers that obey late */
+  hasSeenOk = false;
   /** tables loaded for the statement being translated */
   loadedTables: ReadonlyMap<string, TableShape | null> = new Map();
   /** the database's stored name was read for the statement being translated */
@@ -96,7 +101,9 @@ export class SessionState implements DialectContext {
     return this.settings.noBackslashEscapes || this.settings.dialect === 'sqlite';
   }
   get clientName(): string | undefined {
-    return this.owner.clientName;
+    const { clientName } = this.owner;
+    // Until its first OK packet, such a driver escapes values as an unknown one may.
+    return obeysLate(clientName) && !this.hasSeenOk ? undefined : clientName;
   }
   get ansiQuotes(): boolean {
     return this.settings.ansiQuotes;
@@ -136,6 +143,7 @@ export class SessionState implements DialectContext {
   }
 
   variable(name: string): Cell | undefined {
+    if (name === 'sqlite.total_changes') return this.totalChanges;
     if (name === 'pragma.busy_timeout') return this.settings.lockWaitMs ?? this.#limits.lockWaitMs;
     const msMax = this.#limits.statementMsMax;
     if (name === 'global.ob_write_timeout') return msMax * 1_000;
@@ -170,6 +178,10 @@ export class SessionState implements DialectContext {
       return { level: 'Warning', number, message };
     });
     if (added.length > 0) this.warnings = [...this.#warnings, ...added].slice(0, warningsMax);
+  }
+
+  noteOk(): void {
+    this.hasSeenOk ||= obeysLate(this.owner.clientName);
   }
 
   noteRows(count: number): void {

@@ -522,6 +522,7 @@ export class Session {
   #done(plan: EnginePlan, result: DoneResult, parameters: readonly Cell[]): DoneAnswer {
     const counts = plan.class === 'insert' || plan.class === 'update' || plan.class === 'delete';
     const changes = counts ? result.changes : 0;
+    this.#state.totalChanges += changes;
     this.#state.rowCount = changes;
     const lastInsertId = this.#state.noteIds(plan.ids, result, parameters);
     return { kind: 'ok', changes, lastInsertId, info: '' };

@@ -19,6 +19,10 @@ const obedientClients: ReadonlySet<string> = new Set([
   'pymysql',
 ]);
 
+/** These may ignore the announcement at login, and use backslash escapes until a statement has returned an OK packet. */
+export const obeysLate = (clientName: string | undefined): boolean =>
+  clientName === 'pymysql' || clientName === 'mysqlnd';
+
 /** `mysql2` escapes each of these in a value, so a literal that has one is the application's own. */
 const neverFromMysql2 = /["\n\r\t]/;
 
@@ -41,9 +45,16 @@ function hasEscapedValue(text: string, clientName: string): boolean {
   let budget = passesMax * text.length;
   for (let from = readings.pop(); from !== undefined; from = readings.pop()) {
     let [at, isComplete] = [from, true];
+    let [previous, listDepth] = ['', 0];
     for (const token of sqliteTokens(text, from)) {
+      if (token.text === '(' && (previous === 'in' || listDepth > 0)) listDepth++;
+      else if (token.text === ')' && listDepth > 0) listDepth--;
+      else if (token.text === 'select') listDepth = 0;
+      previous = token.text;
       if (token.text === "'") {
-        const { end, isEscaped } = readEscaped(text, token.start, clientName);
+        // PyMySQL always uses backslash escapes for the items of a sequence, as in `IN %s`.
+        const writer = clientName === 'pymysql' && listDepth > 0 ? '' : clientName;
+        const { end, isEscaped } = readEscaped(text, token.start, writer);
         if (isEscaped) readings.push(end);
         budget -= end - token.start;
       }

@@ -116,12 +116,13 @@ function planOf(sql: string, words: readonly string[], context: DialectContext):
   }
 }
 
-/** Sessions share SQLite's connections, where last_insert_rowid() and changes() would report another client's write. */
+/** Sessions share SQLite's connections, whose counters would report another client's writes. */
 function withSessionCounters(sql: string, words: readonly string[], context: DialectContext): string {
-  if (!words.includes('last_insert_rowid') && !words.includes('changes')) return sql;
+  if (!/last_insert_rowid|changes/i.test(sql)) return sql;
   const counters = new Map([
     ['last_insert_rowid', context.lastInsertId],
     ['changes', Math.max(context.rowCount, 0)],
+    ['total_changes', Number(context.variable('sqlite.total_changes') ?? 0)],
   ]);
   const tokens = [...sqliteTokens(sql)];
   let [text, from, depth] = ['', 0, 0];

@@ -2,7 +2,7 @@
  * The PRAGMAs that SQLite keeps for each connection. Sessions share SQLite's connections, so these never reach the engine as
  * statements. They are session variables named `pragma.NAME`, which move and reset with the other variables.
  */
-import type { Cell } from '../../base/cell.ts';
+import type { Cell, Column } from '../../base/cell.ts';
 import { ObError } from '../../base/errors.ts';
 import { writePragmas } from '../../tenant/write-pragmas.ts';
 import type { DialectContext, Plan } from '../plan.ts';
@@ -23,8 +23,11 @@ const flag = (text: string): number =>
     : /^(off|no|false)$/.test(text)
       ? 0
       : Math.sign(Math.max(0, integer(text)));
-const storage = (text: string): number =>
-  integer(text.replace('default', '0').replace('file', '1').replace('memory', '2'));
+const oneOf =
+  (...names: string[]): SessionPragma['parse'] =>
+  text =>
+    names.includes(text) ? names.indexOf(text) : flagOrInteger(text);
+const flagOrInteger = (text: string): number => (/\d/.test(text) ? integer(text) : flag(text));
 const ignored = (parse: SessionPragma['parse'], initial: number): SessionPragma => ({
   parse,
   initial,
@@ -40,12 +43,23 @@ const sessionPragmas: ReadonlyMap<string, SessionPragma> = new Map<string, Sessi
   ['cache_size', ignored(integer, -2000)],
   ['cache_spill', ignored(flag, 1)],
   ['cell_size_check', ignored(flag, 0)],
+  ['checkpoint_fullfsync', ignored(flag, 0)],
+  ['fullfsync', ignored(flag, 0)],
+  ['journal_size_limit', ignored(integer, -1)],
+  ['mmap_size', ignored(integer, 0)],
   ['read_uncommitted', ignored(flag, 0)],
   ['reverse_unordered_selects', ignored(flag, 0)],
-  ['temp_store', ignored(storage, 0)],
+  ['synchronous', ignored(oneOf('off', 'normal', 'full', 'extra'), 2)],
+  ['temp_store', ignored(oneOf('default', 'file', 'memory'), 0)],
   ['threads', ignored(integer, 0)],
   ['trusted_schema', ignored(flag, 1)],
+  ['wal_autocheckpoint', ignored(integer, 1_000)],
 ]);
+
+/** Setting one of these returns its new value. */
+const echoing = /^(busy_timeout|analysis_limit|threads|journal_size_limit|mmap_size|wal_autocheckpoint)$/;
+/** These are off for every tenant, so turning one off changes nothing. */
+const alwaysOff = /^(case_sensitive_like|count_changes|full_column_names|secure_delete|writable_schema)$/;
 
 /** The session's value, and the name of its result column. Undefined for a PRAGMA that is not the session's. */
 export function readPragma(name: string, context: DialectContext): readonly [string, Cell] | undefined {
@@ -63,7 +77,12 @@ export function planSessionPragma(
 ): readonly Plan[] | undefined {
   // Applications set these when they connect, and every tenant has these values.
   if (name === 'journal_mode' && argument === 'wal') return [row(name, argument)];
-  if (name === 'case_sensitive_like' && flag(argument ?? '') === 0) return [{ kind: 'ok' }];
+  if (name === 'locking_mode' && (argument ?? 'normal') === 'normal') return [row(name, 'normal')];
+  if (name === 'shrink_memory' || (alwaysOff.test(name) && flag(argument ?? '') === 0))
+    return [{ kind: 'ok' }];
+  // SQLite's own response has the path of the file on the server.
+  if (name === 'database_list')
+    return [{ kind: 'rows', columns: ['seq', 'name', 'file'].map(column), rows: [[0, 'main', '']] }];
   const [pragma, current] = [sessionPragmas.get(name), readPragma(name, context)];
   if (pragma === undefined || current === undefined) return undefined;
   if (argument === undefined) return [row(...current)];
@@ -77,11 +96,8 @@ export function planSessionPragma(
     assignments: [{ scope: 'session', name: `pragma.${name}`, value }],
     warnings: pragma.isIgnored ? [new ObError('OBS_SQL_SETTING_IGNORED', { name })] : [],
   };
-  return /^(busy_timeout|analysis_limit|threads)$/.test(name) ? [set, row(current[0], value)] : [set];
+  return echoing.test(name) ? [set, row(current[0], value)] : [set];
 }
 
-const row = (name: string, value: Cell): Plan => ({
-  kind: 'rows',
-  columns: [{ name, declaredType: null, table: null, originColumn: null }],
-  rows: [[value]],
-});
+const column = (name: string): Column => ({ name, declaredType: null, table: null, originColumn: null });
+const row = (name: string, value: Cell): Plan => ({ kind: 'rows', columns: [column(name)], rows: [[value]] });

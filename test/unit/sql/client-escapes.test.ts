@@ -116,3 +116,16 @@ test('a driver that is known to follow the flag may send any backslash, also aft
   await client.query("SET ob_sql_dialect = 'sqlite'");
   expect(await rowsOf(client, "SELECT 'C:\\new'")).toEqual([['C:\\new']]);
 });
+
+test('PyMySQL is trusted once it has had an OK packet, except in the list of an IN', async () => {
+  const admin = await connect();
+  await admin.query("SET GLOBAL ob_sql_dialect = 'sqlite'");
+  const client = await connect({ connectAttributes: { _client_name: 'pymysql' } });
+  await admin.query("SET GLOBAL ob_sql_dialect = 'mysql'");
+  await client.query('SELECT 1');
+  await expect(client.query("SELECT 'a\\nb'")).rejects.toThrow(/backslash escape/);
+  await client.query('SET autocommit = 1');
+  expect(await rowsOf(client, "SELECT 1 IN (1), 'a\\nb', 1 IN (SELECT 'a\\nb')")).toEqual([[1, 'a\\nb', 0]]);
+  for (const test of ["1 IN ('a','a\\nb')", "(1, 2) IN ((1,2),(1,'a\\nb'))"])
+    await expect(client.query(`SELECT ${test}`)).rejects.toThrow(/backslash escape/);
+});

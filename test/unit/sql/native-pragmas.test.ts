@@ -24,6 +24,9 @@ test.each([
   ['query_only', '= 1', 1, 0],
   ['cache_size', '= -64000', -64_000, -2_000],
   ['temp_store', '= MEMORY', 2, 0],
+  ['synchronous', '= NORMAL', 1, 2],
+  ['mmap_size', '= 134217728', 134_217_728, 0],
+  ['journal_size_limit', '= 4096', 4_096, -1],
 ])('PRAGMA %s %s belongs to the session until it is reset', async (name, argument, set, initial) => {
   const [own, other] = [await native(`PRAGMA main.${name} ${argument};`), await native()];
   expect(await own.value(`PRAGMA ${name}`)).toBe(set);
@@ -40,6 +43,23 @@ test('an invalid value and a storage setting are refused', async () => {
   await expect(client.query('PRAGMA foreign_keys = maybe')).rejects.toMatchObject({ errno: 1231 });
   await expect(client.query('PRAGMA journal_mode = DELETE')).rejects.toThrow(/PRAGMA journal_mode/);
   expect(await client.value('PRAGMA journal_mode = WAL')).toBe('wal');
+});
+
+test('a PRAGMA that asks for what every tenant has is accepted, and no other value', async () => {
+  const client = await native('PRAGMA writable_schema = OFF; PRAGMA locking_mode = NORMAL');
+  expect(await rowsOf(client, 'PRAGMA database_list')).toEqual([[0, 'main', '']]);
+  for (const setting of ['writable_schema = ON', 'locking_mode = EXCLUSIVE'])
+    await expect(client.query(`PRAGMA ${setting}`)).rejects.toThrow(/not allowed/);
+});
+
+test("total_changes() counts the session's own rows, until it is reset", async () => {
+  const own = await native('CREATE TABLE counted (n); INSERT INTO counted VALUES (1), (2)');
+  const other = await native('UPDATE counted SET n = 0 WHERE n = 1');
+  expect(await own.value('SELECT total_changes()')).toBe(2);
+  expect(await other.value('SELECT total_changes()')).toBe(1);
+  await own.reset();
+  await own.query("SET ob_sql_dialect = 'sqlite'");
+  expect(await own.value('SELECT total_changes()')).toBe(0);
 });
 
 test('defer_foreign_keys moves the check to COMMIT, for one transaction', async () => {

@@ -92,6 +92,17 @@ test.each(ways)('after %s, every write is refused', async way => {
   await expectRefused(client, 1792);
 });
 
+test.each([
+  'SET GLOBAL read_only = ON',
+  'SET @@global.super_read_only = 1',
+  'SET read_only = 1',
+  'SET GLOBAL TRANSACTION READ ONLY',
+])('%s is refused, because it would stop no write', async sql => {
+  const client = await connect();
+  expect(await errorOf(client.query(sql))).toBe(1235);
+  expect(await errorOf(client.query('SET GLOBAL read_only = OFF'))).toBe(0);
+});
+
 test('a user who may only SELECT writes nothing', async () => {
   const client = await connect({ multipleStatements: true, user: 'viewer@acme', password: 'secret' });
   await expectRefused(client, 1227);

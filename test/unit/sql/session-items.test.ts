@@ -140,7 +140,7 @@ const cases: readonly Case[] = [
 ];
 
 test('every item and every variable that has an effect is tested', () => {
-  expect(new Set([...cases.map(({ item }) => item), 'multiStatements'])).toEqual(
+  expect(new Set([...cases.map(({ item }) => item), 'multiStatements', 'hasSeenOk'])).toEqual(
     new Set(Object.keys({ ...snapshotItems, ...counterItems })),
   );
   expect(new Set(Object.keys(variables))).toEqual(effectiveVariables);
@@ -215,6 +215,17 @@ test('multiStatements: COM_SET_OPTION survives a split read, a reset and a move,
   client.send(scrambleOf('mysql_native_password', challenge, rootPassword), 2);
   expect(isOk(await client.next())).toBe(true);
   expect(await runsSeveral()).toBe(false);
+});
+
+test('hasSeenOk: a driver that obeys late stays trusted after a split read and a move', async () => {
+  const proxy = await startProxyFor(a, b);
+  const client = await proxy.root({ connectAttributes: { _client_name: 'pymysql' } });
+  await proxy.untilSplit(client);
+  await client.query(inSqlite);
+  const text = "SELECT name || '\\n' FROM server";
+  expect(await valueOf(client, text)).toBe('b\\n');
+  await proxy.changeLeader();
+  expect(await valueOf(client, "SELECT '\\n'")).toBe('\\n');
 });
 
 describe.each(['server', 'proxy'])('COM_CHANGE_USER at the %s', where => {
