@@ -27,6 +27,8 @@ export interface ProtectionInfo {
   readonly timeoutMs: number;
   /** at a primary: the site that commits wait for */
   readonly standby: string | null;
+  /** Present at a primary whose commits wait for a connected standby: the user as which that has logged in. */
+  readonly standbyUser?: string;
   /** Present at a standby that is connected to a primary whose commits wait for it. */
   readonly isAwaited?: true;
   readonly degraded: readonly DegradedInterval[];

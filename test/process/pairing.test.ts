@@ -84,6 +84,12 @@ test('one refusing tenant does not stop a switchover, and pairing and archiving 
   await Promise.all([untilFollowing(a, 2), isArchived(b, 'shop-1'), isArchived(b, 'shop-3')]);
 });
 
+test('a credential is not revoked while commits wait for a standby that uses it', async () => {
+  await b.api.call('tenant-protection', { name: 'shop-3', mode: 'maximum-protection' });
+  expect(await refusal(b, 'standby', 'unfollow', 'a')).toBe('OBS_PROTECTION_STANDBY_IN_USE');
+  await b.api.call('tenant-protection', { name: 'shop-3', mode: 'maximum-performance' });
+});
+
 test('a revoked credential ends replication, and a new one restores it', async () => {
   await b.api.call('standby-unfollow', { site: 'a' });
   const status = async () => (await a.api.call('tenant-show', { name: 'shop-3' })).standby.syncStatus;

@@ -167,12 +167,19 @@ export class SiteControl implements SiteOperations {
   }
 
   async unpair({ site }: { site: string }): Promise<void> {
-    const { store, ports } = this.#options;
+    const { store, ports, operations } = this.#options;
     const pairing = store.state.pairings.find(each => each.site === site);
     if (pairing === undefined) throw new ObError('OBS_SITE_NOT_PAIRED', { site: publicLocation(site) });
+    const user = pairing.secret === null ? null : userOf(pairing.secret);
+    const waiting = (await operations.tenants()).find(({ protection }) => protection?.standbyUser === user);
+    if (waiting !== undefined)
+      throw new ObError('OBS_PROTECTION_STANDBY_IN_USE', {
+        tenant: waiting.name,
+        what: 'lose its credential',
+      });
     await store.update(({ pairings }) => ({ pairings: pairings.filter(each => each.site !== site) }));
     this.#reconciler.restart();
-    if (pairing.secret !== null) await ports.disconnect(userOf(pairing.secret));
+    if (user !== null) await ports.disconnect(user);
   }
 
   async setDefaultArchive({ dest }: { dest: string | null }): Promise<void> {

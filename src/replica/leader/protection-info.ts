@@ -31,12 +31,12 @@ export function protectionInfo(parts: ProtectionParts, followers: readonly Follo
       : { ...info, level: 'maximum-performance' };
   }
   const standby = record.standby?.site ?? null;
-  const isConnected = followers.some(({ site, connected }) => site === standby && connected);
+  const follower = followers.find(({ site, connected }) => site === standby && connected);
   const obstacle = polls.find(poll => poll.standby.site === standby)?.request.obstacle ?? null;
   let problem = parts.releases.outdated;
   if (isDegraded(record)) problem ??= `degraded: commits do not wait for standby site ${standby}`;
-  else if (!isConnected || waitedMs > protectionRenewMs)
+  else if (follower === undefined || waitedMs > protectionRenewMs)
     problem ??= `commits wait for standby site ${standby}`;
   else if (obstacle !== null) problem ??= `standby site ${standby} no longer qualifies: ${obstacle}`;
-  return { ...info, standby, problem };
+  return { ...info, standby, problem, ...(follower && { standbyUser: follower.user }) };
 }
