@@ -47,6 +47,7 @@ import { type SessionOwner, SessionState } from './session-state.ts';
 import { type Progress, SessionTransaction } from './session-transaction.ts';
 import { type StatementText, StatementTranslator } from './statement-translator.ts';
 import { executeUserStatement } from './user-statements.ts';
+import { withUtf8Conversions } from './utf16-text.ts';
 
 interface DoneAnswer {
   readonly kind: 'ok';
@@ -627,7 +628,10 @@ export class Session {
     try {
       await engine.setForeignKeys(false);
       await engine.begin('write', { lockWaitMs });
-      await plan.apply(async (sql, parameters = []) => {
+      const encoding = await engine.execute({ sql: 'PRAGMA encoding', parameters: [], rowsMax });
+      const isUtf16 = encoding.kind === 'rows' && encoding.rows[0]?.[0] !== 'UTF-8';
+      await plan.apply(async (text, parameters = []) => {
+        const sql = isUtf16 ? withUtf8Conversions(text) : text;
         const result = await engine.execute({ sql, parameters, rowsMax, timeoutMs });
         return result.kind === 'rows' ? result : { kind: 'rows', columns: [], rows: [] };
       });

@@ -54,6 +54,21 @@ test.each([
   expect(await exported(site, name)).toEqual(contentOf(source.name));
 });
 
+test('schema changes in the MySQL dialect copy bytes as UTF-8 in a UTF-16 database', async () => {
+  await adoptAt(site, 'wide', sample("PRAGMA encoding = 'UTF-16le'").name);
+  const client = await connect(site, 'wide');
+  for (const sql of [
+    "SET ob_sql_dialect = 'mysql'",
+    'CREATE TABLE words (w VARCHAR(9))',
+    "INSERT INTO words VALUES ('é')",
+    "CREATE TABLE sizes AS SELECT LENGTH('é') AS n, TRIM(w) FROM words",
+    'ALTER TABLE words MODIFY w VARBINARY(9)',
+  ])
+    await client.query(sql);
+  const [rows] = await client.query({ sql: 'SELECT * FROM words, sizes', rowsAsArray: false });
+  expect(rows).toEqual([{ w: Buffer.from('é'), n: 2, 'TRIM(w)': 'é' }]);
+});
+
 test('a cluster adopts a file, which survives a switchover and comes out of the archive at any time', {
   tags: 'shard2',
 }, async () => {
