@@ -5,7 +5,7 @@
 import type { OperationInput, OperationName, OperationResult } from '../api/operations.ts';
 import type { HistoryRange, Overview, TenantDetail } from '../api/overview-types.ts';
 import type { Progress, StepReport } from '../api/tenant-types.ts';
-import { ObError, reviveError } from '../base/errors.ts';
+import { isObError, ObError, reviveError } from '../base/errors.ts';
 import { apiLineBytesMax } from '../base/limits.ts';
 
 export interface ApiTarget {
@@ -231,5 +231,16 @@ async function* linesOf(response: Response): AsyncGenerator<ApiLine> {
       pending = pending.slice(end + 1);
       end = pending.indexOf('\n');
     }
+  }
+}
+
+/** Whether the root service has a majority and every server is active. */
+export async function isClusterActive(api: Pick<ApiClient, 'call'>): Promise<boolean> {
+  try {
+    const { problem, servers } = await api.call('cluster-status', {});
+    return problem === null && servers.every(({ status }) => status === 'ACTIVE');
+  } catch (error) {
+    if (isObError(error) && error.kind === 'unavailable') return false;
+    throw error;
   }
 }

@@ -2,25 +2,17 @@
  * A local cluster whose tenants have an even number of full replicas and an arbiter: 2F1A, or 4F1A (two data centres of two
  * servers each, with the arbiter in a third location).
  */
-import { setTimeout as sleep } from 'node:timers/promises';
+import type { ReplicaInfo, ServerEventInfo } from '../api/cluster-types.ts';
 import { must } from '../base/assert.ts';
 import { LocalArbiter } from './local-arbiter.ts';
-import { LocalCluster, type LocalClusterOptions, type ReplicaSummary } from './local-cluster.ts';
+import { LocalCluster, type LocalClusterOptions } from './local-cluster.ts';
 import type { LocalSite } from './local-site.ts';
+import { waitFor } from './wait.ts';
 
 export type ArbitratedShape = '2F1A' | '4F1A';
 
 const serversOf = { '2F1A': 2, '4F1A': 4 } as const;
 const upgradeMs = 60_000;
-const pollMs = 20;
-
-export interface ServerEvent {
-  readonly time: number;
-  readonly address: string;
-  readonly tenantId: number;
-  readonly event: string;
-  readonly detail: { readonly replica?: string; readonly verdict?: string };
-}
 
 export class ArbitratedCluster {
   readonly cluster: LocalCluster;
@@ -39,7 +31,7 @@ export class ArbitratedCluster {
     parent: string,
     shape: ArbitratedShape,
     options: Omit<LocalClusterOptions, 'servers'> & {
-      /** what the arbiter's configuration says of its door */
+      /** further keys of the arbiter's `listen` section */
       readonly arbiterListen?: Readonly<Record<string, unknown>>;
     } = {},
   ): Promise<ArbitratedCluster> {
@@ -75,8 +67,8 @@ export class ArbitratedCluster {
     });
   }
 
-  /** The replica that leads, as it tells of itself. */
-  async leading(tenant: string): Promise<ReplicaSummary | undefined> {
+  /** The leader, as reported by its own server. */
+  async leading(tenant: string): Promise<ReplicaInfo | undefined> {
     const asked = this.cluster.running.map(server => server.api.call('cluster-status', {}));
     const told = await Promise.allSettled(asked);
     const leaders = told.flatMap(answer => {
@@ -90,22 +82,19 @@ export class ArbitratedCluster {
     return leaders.sort((one, other) => other.proposalId - one.proposalId)[0];
   }
 
-  /** Resolves when nobody of the tenant, and of the sys tenant, is degraded; with how long that took. */
+  /** Waits until no replica of these tenants or of the sys tenant is degraded, and returns how long that took. */
   async upgraded(...tenants: readonly string[]): Promise<number> {
     const since = performance.now();
     for (const tenant of [...tenants, 'sys'])
-      for (;;) {
+      await waitFor(`the upgrade of tenant ${tenant}`, upgradeMs, async () => {
         const leader = await this.leading(tenant).catch(() => undefined);
-        if (leader?.degraded.length === 0 && leader.members.length === this.cluster.servers.length) break;
-        if (performance.now() - since > upgradeMs)
-          throw new Error(`tenant ${tenant} still has a degraded replica after ${upgradeMs} ms`);
-        await sleep(pollMs);
-      }
+        return leader?.degraded.length === 0 && leader.members.length === this.cluster.servers.length;
+      });
     return performance.now() - since;
   }
 
   /** The degrades and upgrades. */
-  async events(): Promise<readonly ServerEvent[]> {
+  async events(): Promise<readonly ServerEventInfo[]> {
     return (await this.cluster.call('cluster-events', {})).filter(({ module }) => module === 'ARBITRATION');
   }
 
@@ -118,5 +107,9 @@ export class ArbitratedCluster {
 
   async kill(): Promise<void> {
     await Promise.all([this.cluster.kill(), this.arbiter.kill()]);
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.kill();
   }
 }

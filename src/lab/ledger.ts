@@ -8,6 +8,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Connection, createConnection } from 'mysql2/promise';
 import { isElsewhere, leaderPortOf } from '../mysql/leader-hint.ts';
+import { waitFor } from './wait.ts';
 
 /** A server where writers may find the primary; the port may change when it restarts. */
 export interface LedgerSite {
@@ -32,9 +33,8 @@ export interface SiteService {
 const pageRows = 100_000;
 const pollMs = 5;
 const connectTimeoutMs = 1000;
-/** Longest a client waits for an answer before it asks elsewhere. */
+/** After this time without a response, a writer tries another server. */
 const answerTimeoutMs = 5000;
-/** Longest that somebody who asks for the leader's rows waits for one. */
 const findLeaderMs = 30_000;
 
 export class Ledger {
@@ -107,7 +107,6 @@ export class Ledger {
     return longest;
   }
 
-  /** What a site acknowledged; undefined when it was nothing. */
   serviceOf(site: string): SiteService | undefined {
     return this.#services.get(site);
   }
@@ -118,11 +117,15 @@ export class Ledger {
    */
   async nextAcknowledgement(timeoutMs: number): Promise<void> {
     const calledMs = performance.now();
-    while (![...this.#services.values()].some(({ lastSentMs }) => lastSentMs > calledMs)) {
-      if (performance.now() > calledMs + timeoutMs)
-        throw new Error(`no commit was acknowledged within ${timeoutMs} ms`);
-      await sleep(pollMs);
-    }
+    const isAcknowledged = (): boolean =>
+      [...this.#services.values()].some(({ lastSentMs }) => lastSentMs > calledMs);
+    await waitFor('an acknowledged commit', timeoutMs, isAcknowledged, pollMs);
+  }
+
+  /** The write downtime that began at `sinceMs`. Waits until it has ended. */
+  async downtimeSince(sinceMs: number, timeoutMs: number): Promise<number> {
+    await this.nextAcknowledgement(timeoutMs);
+    return this.gapSince(sinceMs)?.gapMs ?? Number.NaN;
   }
 
   /** The rows that the leader has. */
@@ -140,7 +143,7 @@ export class Ledger {
     return [...this.acknowledged].filter(n => !rows.has(n));
   }
 
-  /** Rows among these that nobody sent, or that were refused for certain. */
+  /** Rows among these that no writer sent, or that were certainly refused. */
   inventedIn(rows: ReadonlySet<number>): number[] {
     return [...rows].filter(n => !this.acknowledged.has(n) && !this.unknown.has(n));
   }
@@ -252,8 +255,7 @@ export class Ledger {
     return createConnection({
       host: '127.0.0.1',
       port,
-      user: this.#credentials.user,
-      password: this.#credentials.password,
+      ...this.#credentials,
       connectTimeout: connectTimeoutMs,
       supportBigNumbers: true,
     });

@@ -5,18 +5,20 @@
 import { randomBytes } from 'node:crypto';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
+import type { ClusterInfo, ReplicaInfo } from '../api/cluster-types.ts';
 import type { OperationInput, OperationName, OperationResult } from '../api/operations.ts';
 import type { Progress } from '../api/tenant-types.ts';
+import { abortable } from '../base/abortable.ts';
 import { must } from '../base/assert.ts';
 import { isObError, ObError } from '../base/errors.ts';
+import { isClusterActive } from '../client/api-client.ts';
 import { freePort } from './free-port.ts';
 import { LocalSite } from './local-site.ts';
+import { holdsWithin } from './wait.ts';
 
 const secretBytes = 36;
 const leaderMs = 30_000;
-const pollMs = 20;
-/** For the servers that are asked who leads: some may be cut off. */
+/** How long to wait for a server's status; some may be disconnected. */
 const answerMs = 3000;
 
 export interface LocalClusterOptions {
@@ -29,32 +31,8 @@ export interface LocalClusterOptions {
   readonly advertise?: (server: string, port: number) => Promise<string>;
 }
 
-/** A replica as its server tells of it: of `cluster-status`, what is needed here. */
-export interface ReplicaSummary {
-  readonly tenantId: number;
-  readonly nodeId: string;
-  readonly role: 'LEADER' | 'FOLLOWER';
-  readonly type: 'FULL' | 'READONLY';
-  /** grows with every election, and with every opening of a leader's */
-  readonly proposalId: number;
-  readonly isImpaired: boolean;
-  readonly endLsn: number;
-  readonly members: readonly string[];
-  readonly degraded: readonly string[];
-  readonly arbiter: string | null;
-}
-
-export interface Topology {
-  readonly clusterId: string;
-  readonly servers: readonly { readonly nodeId: string; readonly address: string; readonly status: string }[];
-  readonly tenants: readonly { readonly tenantId: number; readonly name: string }[];
-  readonly replicas: readonly ReplicaSummary[];
-  /** why it may be old, or null */
-  readonly problem: string | null;
-}
-
 export class LocalCluster {
-  /** what proves that a server, or an arbiter, is of this cluster; null: a cluster of one */
+  /** null for a cluster of one */
   readonly secretFile: string | null;
   readonly name: string;
   readonly servers: readonly LocalSite[];
@@ -109,29 +87,14 @@ export class LocalCluster {
     await this.call('cluster-bootstrap', { servers: this.#addresses });
     this.#isMade = true;
     await Promise.all(this.servers.map(server => server.serving()));
-    await this.#settled();
+    await this.#until(this.name, () => isClusterActive(this));
   }
 
-  /** Resolves when the cluster has heard all its servers. */
-  async #settled(): Promise<void> {
-    const deadline = performance.now() + leaderMs;
-    for (;;) {
-      try {
-        const { problem, servers } = await this.call('cluster-status', {});
-        if (problem === null && servers.every(({ status }) => status === 'ACTIVE')) return;
-      } catch (error) {
-        if (!isObError(error) || error.kind !== 'unavailable') throw error;
-      }
-      if (performance.now() > deadline)
-        throw new ObError('OBS_CLUSTER_NO_LEADER', {
-          what: this.name,
-          why: `none was elected within ${leaderMs} ms`,
-        });
-      await sleep(pollMs);
-    }
+  async #until(what: string, holds: () => Promise<boolean>): Promise<void> {
+    if (!(await holdsWithin(leaderMs, holds)))
+      throw new ObError('OBS_CLUSTER_NO_LEADER', { what, why: `none was elected within ${leaderMs} ms` });
   }
 
-  /** The servers that can be asked. */
   get running(): readonly LocalSite[] {
     return this.servers.filter(server => server.isRunning && !server.isPaused);
   }
@@ -146,7 +109,7 @@ export class LocalCluster {
     return this.servers.map(server => server.addresses.peerAddress).join(';');
   }
 
-  /** Asks one server after another until one can be asked. Rejects with what it answers. */
+  /** Calls the first server that is reachable. */
   async call<Name extends OperationName>(
     name: Name,
     input: OperationInput<Name>,
@@ -167,46 +130,47 @@ export class LocalCluster {
   /** The server that leads a tenant, once there is one. */
   async leaderOf(tenant: string): Promise<LocalSite> {
     if (this.servers.length === 1) return must(this.servers[0], 'the server');
-    const deadline = performance.now() + leaderMs;
-    for (;;) {
-      const leader = await this.#findLeader(tenant).catch((error: unknown) => {
-        if (performance.now() > deadline) throw error;
-        return undefined;
-      });
-      if (leader !== undefined) return leader;
-      if (performance.now() > deadline)
-        throw new ObError('OBS_CLUSTER_NO_LEADER', {
-          what: tenant,
-          why: `none was elected within ${leaderMs} ms`,
-        });
-      await sleep(pollMs);
-    }
+    let leader: LocalSite | undefined;
+    await this.#until(tenant, async () => {
+      leader = await this.#findLeader(tenant).catch(() => undefined);
+      return leader !== undefined;
+    });
+    return must(leader, 'a leader');
   }
 
-  /** What the servers that answer say of their replicas of a tenant, by server. */
-  async replicasOf(tenant: string): Promise<Map<LocalSite, ReplicaSummary>> {
+  /** The sum of the tenants' highest proposal ids, the sys tenant included. Every election raises it. */
+  async proposals(tenants: readonly string[]): Promise<number> {
+    let sum = 0;
+    for (const tenant of ['sys', ...tenants]) {
+      const replicas = [...(await this.replicasOf(tenant)).values()];
+      sum += Math.max(...replicas.map(({ proposalId }) => proposalId));
+    }
+    return sum;
+  }
+
+  /** The replicas of a tenant on the servers that respond. */
+  async replicasOf(tenant: string): Promise<Map<LocalSite, ReplicaInfo>> {
     return this.#replicasIn(await this.call('cluster-status', {}), tenant);
   }
 
-  #replicasIn({ tenants, replicas, servers }: Topology, tenant: string): Map<LocalSite, ReplicaSummary> {
+  #replicasIn({ tenants, replicas, servers }: ClusterInfo, tenant: string): Map<LocalSite, ReplicaInfo> {
     const id = tenants.find(({ name }) => name === tenant)?.tenantId;
-    const byServer = new Map<LocalSite, ReplicaSummary>();
+    const byServer = new Map<LocalSite, ReplicaInfo>();
     for (const replica of replicas) {
-      // One that is gone may have left its address to another.
-      const isIts = ({ nodeId, status }: Topology['servers'][number]): boolean =>
-        nodeId === replica.nodeId && status !== 'DELETING';
-      const address = servers.find(isIts)?.address;
-      const index = address === undefined ? -1 : this.#addresses.indexOf(address);
-      const server = this.servers[index];
+      // A new server may have the address of a removed one.
+      const host = servers.find(({ nodeId, status }) => nodeId === replica.nodeId && status !== 'DELETING');
+      const server = this.servers[this.#addresses.indexOf(host?.address ?? '')];
       if (replica.tenantId === id && server !== undefined) byServer.set(server, replica);
     }
     return byServer;
   }
 
-  /** Asks all: a server that is cut off knows nothing of who leads beyond it, and one that was replaced says so of itself still. */
+  /** Queries all servers: a disconnected one does not know the current leader, and a deposed leader may not know it yet. */
   async #findLeader(tenant: string): Promise<LocalSite | undefined> {
     const told = await Promise.allSettled(
-      this.running.map(server => inTime(server.api.call('cluster-status', {}))),
+      this.running.map(server =>
+        abortable(server.api.call('cluster-status', {}), AbortSignal.timeout(answerMs)),
+      ),
     );
     const [newest] = told
       .flatMap(answer => (answer.status === 'fulfilled' ? [...this.#replicasIn(answer.value, tenant)] : []))
@@ -223,19 +187,12 @@ export class LocalCluster {
     await Promise.all(this.servers.map(server => server.stop()));
   }
 
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.kill();
+  }
+
   /** Leaves the servers running when this process ends. */
   detach(): void {
     for (const server of this.servers) server.detach();
-  }
-}
-
-async function inTime<Value>(answer: Promise<Value>): Promise<Value> {
-  const late = Promise.withResolvers<never>();
-  const timer = setTimeout(() => late.reject(new Error(`no response within ${answerMs} ms`)), answerMs);
-  answer.catch(() => {});
-  try {
-    return await Promise.race([answer, late.promise]);
-  } finally {
-    clearTimeout(timer);
   }
 }

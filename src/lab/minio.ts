@@ -2,11 +2,12 @@
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { ObError } from '../base/errors.ts';
 import { freePort } from './free-port.ts';
+import { endProcess } from './local-process.ts';
+import { holdsWithin } from './wait.ts';
 
-export interface Minio {
+export interface Minio extends AsyncDisposable {
   readonly endpoint: string;
   readonly credentials: { readonly accessKeyId: string; readonly secretAccessKey: string };
   /** with its keys; the bucket is created at first use */
@@ -37,19 +38,21 @@ export async function startMinio(directory: string): Promise<Minio> {
       MINIO_ROOT_PASSWORD: secretAccessKey,
     },
   });
-  const exited = once(child, 'exit');
-  const stop = async (): Promise<void> => {
-    child.kill('SIGKILL');
-    await exited;
-  };
-  const giveUpAt = performance.now() + startMs;
-  while ((await fetch(`${endpoint}/minio/health/cluster`).catch(() => null))?.ok !== true) {
-    if (child.exitCode !== null || performance.now() > giveUpAt) {
-      await stop();
-      throw new ObError('OBS_ARCHIVE_UNAVAILABLE', { dest: endpoint, why: 'minio did not start' });
-    }
-    await sleep(100);
+  const stop = (): Promise<void> => endProcess(child);
+  const isHealthy = async (): Promise<boolean> =>
+    (await fetch(`${endpoint}/minio/health/cluster`).catch(() => null))?.ok === true;
+  await once(child, 'spawn');
+  const hasSettled = await holdsWithin(startMs, () => child.exitCode !== null || isHealthy(), 100);
+  if (!hasSettled || child.exitCode !== null) {
+    await stop();
+    throw new ObError('OBS_ARCHIVE_UNAVAILABLE', { dest: endpoint, why: 'minio did not start' });
   }
   const query = `endpoint=${endpoint}&access_id=${accessKeyId}&access_key=${secretAccessKey}&create=true`;
-  return { endpoint, credentials, location: path => `s3://${path}?${query}`, stop };
+  return {
+    endpoint,
+    credentials,
+    location: path => `s3://${path}?${query}`,
+    stop,
+    [Symbol.asyncDispose]: stop,
+  };
 }

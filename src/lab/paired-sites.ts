@@ -1,10 +1,10 @@
 /** Two paired sites with many tenants, for the site benchmark and the site tests. */
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { RoleChangeOutcome } from '../api/site-types.ts';
 import { runBatch } from '../api/tenant-batch.ts';
 import type { TenantInfo } from '../api/tenant-types.ts';
 import { ObError, reviveError } from '../base/errors.ts';
 import type { LocalSite } from './local-site.ts';
+import { holdsWithin } from './wait.ts';
 
 const pollMs = 250;
 const waitMs = 600_000;
@@ -40,15 +40,12 @@ const isFollowing = ({ status, switchoverStatus, standby }: TenantInfo): boolean
   status === 'NORMAL' && switchoverStatus === 'NORMAL' && standby?.syncStatus === 'NORMAL';
 
 export async function untilFollowing(standby: LocalSite, count: number): Promise<void> {
-  const deadline = performance.now() + waitMs;
-  for (;;) {
-    const following = (await standby.api.call('tenant-list', {})).filter(isFollowing).length;
-    if (following >= count) return;
-    if (performance.now() > deadline)
-      throw new ObError('OBS_BENCH_TOOL_FAILED', {
-        tool: 'standby follow',
-        what: `${following} of ${count} standbys follow`,
-      });
-    await sleep(pollMs);
-  }
+  let following = 0;
+  const allFollow = async (): Promise<boolean> => {
+    following = (await standby.api.call('tenant-list', {})).filter(isFollowing).length;
+    return following >= count;
+  };
+  if (await holdsWithin(waitMs, allFollow, pollMs)) return;
+  const what = `${following} of ${count} standbys follow`;
+  throw new ObError('OBS_BENCH_TOOL_FAILED', { tool: 'standby follow', what });
 }

@@ -2,8 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { splitAddresses } from '../../base/address.ts';
 import type { ParameterName } from '../../api/parameters.ts';
-import { ObError } from '../../base/errors.ts';
-import type { ApiClient } from '../../client/api-client.ts';
+import { type ApiClient, isClusterActive } from '../../client/api-client.ts';
 import { clusterSecret, nextSteps } from '../../server/entry.ts';
 import type { CliCommand } from '../cli-command.ts';
 import { clusterText, serversText } from '../cluster-text.ts';
@@ -131,17 +130,11 @@ function addSet(cluster: CliCommand): void {
     );
 }
 
-/** Waits until the root service has a majority and every server is active. */
 async function untilServes(api: ApiClient, waitMs: number): Promise<boolean> {
   const deadline = performance.now() + waitMs;
-  for (;;) {
-    try {
-      const { problem, servers } = await api.call('cluster-status', {});
-      if (problem === null && servers.every(({ status }) => status === 'ACTIVE')) return true;
-    } catch (error) {
-      if (!(error instanceof ObError) || error.kind !== 'unavailable') throw error;
-    }
+  while (!(await isClusterActive(api))) {
     if (performance.now() > deadline) return false;
     await sleep(pollMs);
   }
+  return true;
 }

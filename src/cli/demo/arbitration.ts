@@ -7,6 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { ArbitratedCluster, type ArbitratedShape } from '../../lab/arbitrated-cluster.ts';
 import { Ledger } from '../../lab/ledger.ts';
 import type { LocalSite } from '../../lab/local-site.ts';
+import { waitFor } from '../../lab/wait.ts';
 import type { Output } from '../output.ts';
 import { onStage } from './stage.ts';
 
@@ -31,7 +32,6 @@ const tenant = 'shop';
 const writers = 8;
 const phaseMs = 2_000;
 const settleMs = 30_000;
-const pollMs = 50;
 const gapMsMax = 8_000;
 
 export function runArbitrationDemo(shape: ArbitratedShape, output: Output): Promise<ArbitrationDemoResult> {
@@ -56,12 +56,9 @@ async function play(made: ArbitratedCluster, output: Output): Promise<Arbitratio
   ledger.start(writers);
   const events: ArbitrationDemoEvent[] = [];
   const startedMs = performance.now();
-  const tell = (event: ArbitrationDemoEvent['event'], servers: readonly LocalSite[]): void => {
-    events.push({
-      event,
-      atMs: Math.round(performance.now() - startedMs),
-      servers: servers.map(({ name }) => name),
-    });
+  const record = (event: ArbitrationDemoEvent['event'], servers: readonly LocalSite[]): void => {
+    const atMs = Math.round(performance.now() - startedMs);
+    events.push({ event, atMs, servers: servers.map(({ name }) => name) });
   };
   try {
     await ledger.nextAcknowledgement(settleMs);
@@ -69,11 +66,11 @@ async function play(made: ArbitratedCluster, output: Output): Promise<Arbitratio
     const leader = await cluster.leaderOf(tenant);
     const others = cluster.servers.filter(server => !made.siteOf(leader).includes(server));
     output.note(`Killing follower${others.length === 1 ? '' : 's'} ${namesOf(others)} (SIGKILL)`);
-    const followerKill = await killAndRestore(made, ledger, output, others, tell);
+    const followerKill = await killAndRestore(made, ledger, output, others, record);
     await sleep(phaseMs);
     const led = made.siteOf(await cluster.leaderOf(tenant));
     output.note(`Killing ${namesOf(led)}, including the leader (SIGKILL)`);
-    const leaderKill = await killAndRestore(made, ledger, output, led, tell);
+    const leaderKill = await killAndRestore(made, ledger, output, led, record);
     await ledger.nextAcknowledgement(settleMs);
     await ledger.stop();
     const lostCommits = ledger.missingFrom(await ledger.rows()).length;
@@ -97,33 +94,26 @@ async function killAndRestore(
   ledger: Ledger,
   output: Output,
   victims: readonly LocalSite[],
-  tell: (event: ArbitrationDemoEvent['event'], servers: readonly LocalSite[]) => void,
+  record: (event: ArbitrationDemoEvent['event'], servers: readonly LocalSite[]) => void,
 ): Promise<{ readonly gapMs: number; readonly upgradeMs: number }> {
-  tell('killed', victims);
+  record('killed', victims);
   const killedAtMs = performance.now();
   await Promise.all(victims.map(server => server.kill()));
-  await degraded(made, victims.length);
-  tell('degraded', victims);
+  await waitFor('the degrade of the killed replicas', settleMs, async () => {
+    const leader = await made.leading(tenant).catch(() => undefined);
+    return leader?.degraded.length === victims.length;
+  });
+  record('degraded', victims);
   await ledger.nextAcknowledgement(settleMs);
   const gapMs = Math.round(ledger.gapSince(killedAtMs)?.gapMs ?? 0);
   output.note(`  Degraded: the remaining replicas continue; writes were unavailable for ${gapMs} ms`);
   await sleep(phaseMs);
   await Promise.all(victims.map(server => server.start()));
-  tell('restored', victims);
+  record('restored', victims);
   const upgradeMs = Math.round(await made.upgraded(tenant));
-  tell('upgraded', victims);
+  record('upgraded', victims);
   output.note(`  Upgraded: ${namesOf(victims)} rejoined the quorum ${upgradeMs} ms after restarting`);
   return { gapMs, upgradeMs };
-}
-
-async function degraded(made: ArbitratedCluster, count: number): Promise<void> {
-  const deadline = performance.now() + settleMs;
-  for (;;) {
-    const leader = await made.leading(tenant).catch(() => undefined);
-    if (leader?.degraded.length === count) return;
-    if (performance.now() > deadline) throw new Error('the killed replicas were not degraded in time');
-    await sleep(pollMs);
-  }
 }
 
 const namesOf = (servers: readonly LocalSite[]): string => servers.map(({ name }) => name).join(' and ');

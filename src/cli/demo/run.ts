@@ -14,6 +14,7 @@ import { Ledger } from '../../lab/ledger.ts';
 import { LocalCluster } from '../../lab/local-cluster.ts';
 import { LocalProxy } from '../../lab/local-proxy.ts';
 import { type ClientView, PlainClient } from '../../lab/plain-client.ts';
+import { holdsWithin } from '../../lab/wait.ts';
 import type { Output } from '../output.ts';
 import { adopt } from '../transfer.ts';
 import { loadChinook } from './chinook.ts';
@@ -287,14 +288,8 @@ async function changeRoles(
 }
 
 /** True when the databases in all data directories become byte-identical. Writes must be paused. */
-async function areEqual(dataDirectories: readonly string[]): Promise<boolean> {
-  const deadline = performance.now() + settleMs;
-  while (performance.now() < deadline) {
-    if (new Set(dataDirectories.map(databaseDigest)).size === 1) return true;
-    await sleep(pollMs);
-  }
-  return false;
-}
+const areEqual = (dataDirectories: readonly string[]): Promise<boolean> =>
+  holdsWithin(settleMs, () => new Set(dataDirectories.map(databaseDigest)).size === 1, pollMs);
 
 /** Waits until the old primary was fenced and its lost suffix counted. */
 async function completedCertificate(

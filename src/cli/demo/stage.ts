@@ -5,20 +5,16 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-
-interface Actor {
-  readonly isRunning: boolean;
-  kill(): Promise<void>;
-}
+import type { LocalProcess } from '../../lab/local-process.ts';
 
 const interruptedExitCode = 130;
 
 export class Stage {
   readonly directory = mkdtempSync(join(tmpdir(), 'obstandby-demo-'));
-  readonly #actors: Actor[] = [];
+  readonly #actors: LocalProcess[] = [];
   #stays = false;
 
-  add(actors: readonly Actor[]): void {
+  add(actors: readonly LocalProcess[]): void {
     this.#actors.push(...actors);
   }
 
@@ -39,7 +35,7 @@ export class Stage {
     if (exitCode !== undefined) process.exit(exitCode);
   }
 
-  get #running(): readonly Actor[] {
+  get #running(): readonly LocalProcess[] {
     return this.#actors.filter(actor => actor.isRunning);
   }
 }

@@ -2,13 +2,12 @@
 import { execFile } from 'node:child_process';
 import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import Database from 'better-sqlite3';
+import { program } from '../local-process.ts';
 import { LocalSite } from '../local-site.ts';
-import { type Bench, type BenchContext, median } from './bench.ts';
+import { type Bench, type BenchContext, type Figures, measureRounds } from './bench.ts';
 
-const program = fileURLToPath(new URL('../../../bin/obstandby.js', import.meta.url));
 const samplingMs = 50;
 
 /** 0 for a process that has ended. */
@@ -42,28 +41,21 @@ function generate(path: string, mebibytes: number): void {
 async function measure(context: BenchContext, mebibytes: number) {
   const [source, copy] = [join(context.directory, 'source.db'), join(context.directory, 'copy.db')];
   generate(source, mebibytes);
-  const rounds: { adopt: number; backup: number; command: number; server: number }[] = [];
-  for (let round = 0; round < context.rounds; round += 1) {
-    context.note(`${mebibytes} MiB, round ${round + 1}`);
+  const medians = await measureRounds(context, `${mebibytes} MiB`, async () => {
     const backup = await timed('sqlite3', [source, `.backup '${copy}'`]);
     rmSync(copy);
-    const site = new LocalSite('adopt', context.directory, process.env);
+    await using site = new LocalSite('adopt', context.directory);
+    site.wipe();
     await site.start();
-    try {
-      const words = ['tenant', 'create', 'bench', '--from-sqlite', source, '--config', site.configFile];
-      const { seconds, peak } = await timed(process.execPath, [program, ...words]);
-      rounds.push({ adopt: seconds, backup: backup.seconds, command: peak, server: peakMiB(site.pid) });
-    } finally {
-      await site.kill();
-      site.wipe();
-    }
-  }
+    const words = ['tenant', 'create', 'bench', '--from-sqlite', source, '--config', site.configFile];
+    const { seconds, peak } = await timed(process.execPath, [program, ...words]);
+    return { adopt: seconds, backup: backup.seconds, command: peak, server: peakMiB(site.pid) };
+  });
   rmSync(source);
-  const of = (key: keyof (typeof rounds)[number]): number => median(rounds.map(round => round[key]));
-  return { adopt: of('adopt'), backup: of('backup'), command: of('command'), server: of('server') };
+  return medians;
 }
 
-async function run(context: BenchContext): Promise<Record<string, number>> {
+async function run(context: BenchContext): Promise<Figures> {
   const [smallMiB, largeMiB] = context.small ? [8, 32] : [100, context.long ? 1024 : 256];
   const small = await measure(context, smallMiB);
   const large = await measure(context, largeMiB);

@@ -3,18 +3,23 @@
  * `oltp_update_non_index` on a table ten times the size of replay's page cache. Each standby receives nothing while its primary
  * commits the backlog. The time runs from the command that lets it continue until a query there sees the last commit.
  */
-import { setTimeout as sleep } from 'node:timers/promises';
-import { createConnection, type RowDataPacket } from 'mysql2/promise';
+import type { RowDataPacket } from 'mysql2/promise';
 import { must } from '../../base/assert.ts';
 import { ObError } from '../../base/errors.ts';
 import type { LocalSite } from '../local-site.ts';
-import { type Bench, type BenchContext, median } from './bench.ts';
-import { startPostgres } from './postgres.ts';
-import { benchTenant as name, startBenchPrimary, startBenchStandby } from './primary-site.ts';
+import { holdsWithin } from '../wait.ts';
+import { type Bench, type BenchContext, type Figures, measureRounds } from './bench.ts';
+import { type Query, startPostgres } from './postgres.ts';
+import {
+  connectTo,
+  benchTenant as name,
+  startBenchPrimary,
+  startBenchStandby,
+  targetAt,
+} from './primary-site.ts';
 import { measureReplay } from './replay.ts';
-import { type SysbenchTarget, sysbench } from './sysbench.ts';
+import { fillTable, sysbench, type SysbenchTarget, updateScript } from './sysbench.ts';
 
-const script = 'oltp_update_non_index';
 /** About 330 MiB here, against a cache of 32 MiB on both sides. */
 const tableRows = 1_500_000;
 /** sysbench inserts these, and the server copies them to fill the table. */
@@ -25,9 +30,6 @@ const clients = 32;
 const roundsMax = 3;
 const pollMs = 5;
 const catchUpMsMax = 600_000;
-
-/** Resolves with the first value of the result, as text. */
-type Query = (sql: string) => Promise<string>;
 
 /** A primary and its standby. */
 interface Pair {
@@ -43,7 +45,7 @@ interface Pair {
 type Stops = (() => unknown)[];
 
 async function fill({ target, primary }: Pick<Pair, 'target' | 'primary'>, rows: number): Promise<void> {
-  await sysbench(target, { script, command: 'prepare', threads: 1, seconds: 0, rows: seedRows });
+  await fillTable(target, seedRows);
   for (let from = seedRows; from < rows; from += seedRows)
     await primary(
       `INSERT INTO sbtest1 SELECT id + ${from}, k + ${from}, c, pad FROM sbtest1 WHERE id <= ${seedRows}`,
@@ -53,14 +55,14 @@ async function fill({ target, primary }: Pick<Pair, 'target' | 'primary'>, rows:
 }
 
 async function startOurs(directory: string, rows: number, stops: Stops): Promise<Pair> {
-  const { site, api, target } = await startBenchPrimary(directory, 0);
+  const site = await startBenchPrimary(directory, 0);
   stops.push(() => site.kill());
-  if (target.driver !== 'mysql') throw new TypeError('the benchmark tenant must use the MySQL driver');
-  const { user, password } = target;
-  const connect = async ({ sqlPort: port }: LocalSite): Promise<Query> => {
-    const connection = await createConnection({ host: '127.0.0.1', port, user, password, rowsAsArray: true });
+  const [api, target] = [site.api, targetAt(site)];
+  const connect = async (server: LocalSite): Promise<Query> => {
+    const connection = await connectTo(server);
     stops.push(() => connection.destroy());
-    return async sql => String((await connection.query<RowDataPacket[]>(sql))[0][0]?.[0]);
+    return async sql =>
+      String((await connection.query<RowDataPacket[]>({ sql, rowsAsArray: true }))[0][0]?.[0]);
   };
   const primary = await connect(site);
   await fill({ target, primary }, rows);
@@ -86,9 +88,9 @@ async function startPeer(directory: string, rows: number, stops: Stops): Promise
     'wal_retrieve_retry_interval=10ms',
     'autovacuum=off',
   ]);
-  stops.push(() => postgres.stop());
+  stops.push(() => postgres[Symbol.asyncDispose]());
   const [primary, standby] = [postgres.connect(0), postgres.connect(1)];
-  const target = { driver: 'pgsql', port: postgres.port } as const;
+  const { target } = postgres;
   await fill({ target, primary }, rows);
   await primary('VACUUM FREEZE');
   await primary('CHECKPOINT');
@@ -113,26 +115,32 @@ async function startPeer(directory: string, rows: number, stops: Stops): Promise
 
 /** A standby that is far behind may refuse the query, or lack the table. */
 async function untilAnswer(query: Query, sql: string, expected: string): Promise<void> {
-  const deadline = performance.now() + catchUpMsMax;
-  for (;;) {
-    const answer = await query(sql).catch(String);
-    if (answer === expected) return;
-    if (performance.now() > deadline)
-      throw new ObError('OBS_BENCH_TOOL_FAILED', { tool: 'the standby', what: `${sql} returns ${answer}` });
-    await sleep(pollMs);
-  }
+  let answer = '';
+  if (
+    await holdsWithin(
+      catchUpMsMax,
+      async () => (answer = await query(sql).catch(String)) === expected,
+      pollMs,
+    )
+  )
+    return;
+  throw new ObError('OBS_BENCH_TOOL_FAILED', { tool: 'the standby', what: `${sql} returns ${answer}` });
 }
 
-interface CatchUp {
-  readonly perSecond: number;
-  readonly megabytesPerSecond: number;
-}
+type CatchUp = Record<'perSecond' | 'megabytesPerSecond', number>;
 
 async function catchUp(pair: Pair, rows: number, events: number, round: number): Promise<CatchUp> {
   await untilAnswer(pair.standby, 'SELECT n FROM mark', String(round));
   await pair.disconnect();
   const before = await pair.logBytes();
-  await sysbench(pair.target, { script, command: 'run', threads: clients, seconds: 0, events, rows });
+  await sysbench(pair.target, {
+    script: updateScript,
+    command: 'run',
+    threads: clients,
+    seconds: 0,
+    events,
+    rows,
+  });
   await pair.primary(`UPDATE mark SET n = ${round + 1}`);
   const bytes = (await pair.logBytes()) - before;
   const started = performance.now();
@@ -142,7 +150,7 @@ async function catchUp(pair: Pair, rows: number, events: number, round: number):
   return { perSecond: events / seconds, megabytesPerSecond: bytes / 1e6 / seconds };
 }
 
-async function measureCatchUp(context: BenchContext): Promise<Record<string, number>> {
+async function measureCatchUp(context: BenchContext): Promise<Figures> {
   const { directory, long, small } = context;
   const rows = small ? 10 * seedRows : tableRows;
   const backlog = Math.round((context.minutes ?? (long ? 10 : small ? 0.1 : 1)) * 60 * commitsPerSecond);
@@ -152,26 +160,19 @@ async function measureCatchUp(context: BenchContext): Promise<Record<string, num
     const peer = await startPeer(directory, rows, stops);
     const ours = await startOurs(directory, rows, stops);
     await untilAnswer(peer.standby, 'SELECT n FROM mark', '0');
-    const results: { readonly ours: CatchUp; readonly peer: CatchUp }[] = [];
-    for (let round = 0; round < Math.min(context.rounds, roundsMax); round += 1) {
-      const result = {
-        ours: await catchUp(ours, rows, backlog, round),
-        peer: await catchUp(peer, rows, backlog, round),
+    const round = async (index: number): Promise<Figures> => {
+      const own = await catchUp(ours, rows, backlog, index);
+      const other = await catchUp(peer, rows, backlog, index);
+      return {
+        ratio: own.perSecond / other.perSecond,
+        transactionsPerSecond: own.perSecond,
+        peerPerSecond: other.perSecond,
+        MBps: own.megabytesPerSecond,
+        peerMBps: other.megabytesPerSecond,
+        backlog,
       };
-      results.push(result);
-      const [own, other] = [result.ours, result.peer].map(({ perSecond }) => Math.round(perSecond));
-      context.note(
-        `${backlog} commits behind, round ${round + 1}: obstandby ${own}/s, PostgreSQL ${other}/s`,
-      );
-    }
-    return {
-      ratio: median(results.map(each => each.ours.perSecond / each.peer.perSecond)),
-      transactionsPerSecond: median(results.map(each => each.ours.perSecond)),
-      peerPerSecond: median(results.map(each => each.peer.perSecond)),
-      MBps: median(results.map(each => each.ours.megabytesPerSecond)),
-      peerMBps: median(results.map(each => each.peer.megabytesPerSecond)),
-      backlog,
     };
+    return await measureRounds(context, 'Catch-up', round, Math.min(context.rounds, roundsMax));
   } finally {
     for (const stop of stops.toReversed()) await stop();
   }

@@ -5,16 +5,22 @@
  */
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { must } from '../../base/assert.ts';
 import { ArbitratedCluster, type ArbitratedShape } from '../arbitrated-cluster.ts';
 import { Ledger } from '../ledger.ts';
-import { LocalCluster } from '../local-cluster.ts';
 import type { LocalSite } from '../local-site.ts';
-import { type Bench, type BenchContext, median, percentile } from './bench.ts';
+import {
+  type Bench,
+  type BenchContext,
+  type Figures,
+  measureRounds,
+  median,
+  percentile,
+  secondsOf,
+} from './bench.ts';
+import { benchTenant, credentialsOf, query, rootPassword, startBenchCluster } from './primary-site.ts';
 
-const tenant = 'bench';
-const password = 'bench-password';
-const credentials = { user: `root@${tenant}`, password };
+const tenant = benchTenant;
+const credentials = credentialsOf();
 const writers = 8;
 /** A kill takes about 13 s with its recovery. `kills` applies to followers and again to leaders. */
 const lengths = {
@@ -33,61 +39,50 @@ interface Killing {
   readonly upgradesMs: number[];
 }
 
-async function run(context: BenchContext): Promise<Record<string, number>> {
+async function run(context: BenchContext): Promise<Figures> {
   const { kills, siteKills, rateMs } =
     lengths[context.long ? (context.small ? 'longSmall' : 'long') : 'short'];
-  const two = await start(context, '2F1A');
-  let figures: Record<string, number>;
-  try {
-    const rates = await compare(context, two, rateMs);
-    const ledger = await begin(two);
-    const follower = await killRepeatedly(context, two, ledger, kills, 'follower');
-    const leader = await killRepeatedly(context, two, ledger, kills, 'leader');
-    const lost = await end(ledger);
-    figures = {
-      followerKillP99Ms: percentile(follower.gapsMs, 0.99),
-      followerKillP50Ms: median(follower.gapsMs),
-      leaderKillP99Ms: percentile(leader.gapsMs, 0.99),
-      leaderKillP50Ms: median(leader.gapsMs),
-      kills: follower.gapsMs.length + leader.gapsMs.length,
-      lostCommits: lost,
-      commits: ledger.acknowledged.size,
-      ratioTo3F: rates.ratio,
-      commitsPerSecond2F1A: rates.two,
-      commitsPerSecond3F: rates.three,
-      upgradeMs: median([...follower.upgradesMs, ...leader.upgradesMs]),
-      upgradeP99Ms: percentile([...follower.upgradesMs, ...leader.upgradesMs], 0.99),
-      arbiterRssMiB: (await arbiterRss(two)) / 1_048_576,
-    };
-  } finally {
-    await two.kill();
-  }
-  const four = await start(context, '4F1A');
-  try {
-    const ledger = await begin(four);
-    const site = await killRepeatedly(context, four, ledger, siteKills, 'site');
-    return {
-      ...figures,
-      siteKillP99Ms: percentile(site.gapsMs, 0.99),
-      siteKills: site.gapsMs.length,
-      siteLostCommits: await end(ledger),
-      siteUpgradeMs: median(site.upgradesMs),
-    };
-  } finally {
-    await four.kill();
-  }
+  await using two = await make(context, '2F1A');
+  await start(two);
+  const rates = await compare(context, two, rateMs);
+  const ledger = await begin(two);
+  const follower = await killRepeatedly(context, two, ledger, kills, 'follower');
+  const leader = await killRepeatedly(context, two, ledger, kills, 'leader');
+  const lostCommits = await end(ledger);
+  const arbiterRssMiB = (await arbiterRss(two)) / 1_048_576;
+  await two.kill();
+
+  await using four = await make(context, '4F1A');
+  await start(four);
+  const siteLedger = await begin(four);
+  const site = await killRepeatedly(context, four, siteLedger, siteKills, 'site');
+  return {
+    followerKillP99Ms: percentile(follower.gapsMs, 0.99),
+    followerKillP50Ms: median(follower.gapsMs),
+    leaderKillP99Ms: percentile(leader.gapsMs, 0.99),
+    leaderKillP50Ms: median(leader.gapsMs),
+    kills: follower.gapsMs.length + leader.gapsMs.length,
+    lostCommits,
+    commits: ledger.acknowledged.size,
+    ratioTo3F: rates.two / rates.three,
+    commitsPerSecond2F1A: rates.two,
+    commitsPerSecond3F: rates.three,
+    upgradeMs: median([...follower.upgradesMs, ...leader.upgradesMs]),
+    upgradeP99Ms: percentile([...follower.upgradesMs, ...leader.upgradesMs], 0.99),
+    arbiterRssMiB,
+    siteKillP99Ms: percentile(site.gapsMs, 0.99),
+    siteKills: site.gapsMs.length,
+    siteLostCommits: await end(siteLedger),
+    siteUpgradeMs: median(site.upgradesMs),
+  };
 }
 
-async function start(context: BenchContext, shape: ArbitratedShape): Promise<ArbitratedCluster> {
-  const made = await ArbitratedCluster.make(shape.toLowerCase(), join(context.directory, shape), shape);
-  try {
-    await made.start();
-    await made.createTenant(tenant, password);
-    return made;
-  } catch (error) {
-    await made.kill();
-    throw error;
-  }
+const make = (context: BenchContext, shape: ArbitratedShape): Promise<ArbitratedCluster> =>
+  ArbitratedCluster.make(shape.toLowerCase(), join(context.directory, shape), shape);
+
+async function start(made: ArbitratedCluster): Promise<void> {
+  await made.start();
+  await made.createTenant(tenant, rootPassword);
 }
 
 async function begin({ cluster }: ArbitratedCluster): Promise<Ledger> {
@@ -118,10 +113,9 @@ async function killRepeatedly(
     const victims = await victimsOf(made, what);
     const killedAtMs = performance.now();
     await Promise.all(victims.map(server => server.kill()));
-    await ledger.nextAcknowledgement(settleMs);
-    killing.gapsMs.push(ledger.gapSince(killedAtMs)?.gapMs ?? Number.NaN);
+    killing.gapsMs.push(await ledger.downtimeSince(killedAtMs, settleMs));
     await sleep(loadMs);
-    // From when it serves again: how long a process takes to start is another figure.
+    // The upgrade is timed from when the servers are ready, without the start of their processes.
     await Promise.all(victims.map(server => server.start()));
     killing.upgradesMs.push(await made.upgraded(tenant));
     const [gap, upgrade] = [killing.gapsMs.at(-1) ?? 0, killing.upgradesMs.at(-1) ?? 0];
@@ -138,64 +132,34 @@ async function victimsOf(
 ): Promise<readonly LocalSite[]> {
   const leader = await made.cluster.leaderOf(tenant);
   if (what === 'leader') return [leader];
-  // The data centre of the leader: what is left elects one, and goes on alone.
   if (what === 'site') return made.siteOf(leader);
-  return [
-    must(
-      made.cluster.servers.find(server => server !== leader),
-      'a follower',
-    ),
-  ];
+  return made.cluster.servers.filter(server => server !== leader);
 }
 
-/** Commits a second of the same load, in turns, on 2F1A and on three full replicas. */
+/** Commits per second of the same load on 2F1A and on three full replicas, in turns. */
 async function compare(
   context: BenchContext,
-  two: ArbitratedCluster,
+  { cluster }: ArbitratedCluster,
   rateMs: number,
-): Promise<{ readonly two: number; readonly three: number; readonly ratio: number }> {
-  const three = await LocalCluster.make('3f', join(context.directory, '3F'), { servers: 3 });
-  try {
-    await three.start();
-    await three.call('tenant-create', { name: tenant, rootPassword: password });
-    const ledgers = [new Ledger(two.cluster.servers, credentials), new Ledger(three.servers, credentials)];
-    for (const ledger of ledgers) await ledger.prepare();
-    const rates: [number[], number[]] = [[], []];
-    for (let round = 0; round < rateRounds; round += 1)
-      for (const [index, ledger] of ledgers.entries()) {
-        ledger.start(writers);
-        await ledger.nextAcknowledgement(settleMs);
-        const [before, since] = [ledger.acknowledged.size, performance.now()];
-        await sleep(rateMs);
-        const rate = ((ledger.acknowledged.size - before) * 1000) / (performance.now() - since);
-        await ledger.stop();
-        rates[index]?.push(rate);
-      }
-    const [own, peer] = [median(rates[0]), median(rates[1])];
-    context.note(`2F1A ${Math.round(own)} commits/s, 3F ${Math.round(peer)} commits/s`);
-    await two.cluster.call('tenant-checkpoint', { name: tenant });
-    // Its table makes room for that of the kills.
-    await dropLedger(two);
-    return { two: own, three: peer, ratio: own / peer };
-  } finally {
-    await three.kill();
-  }
-}
-
-async function dropLedger({ cluster }: ArbitratedCluster): Promise<void> {
-  const { createConnection } = await import('mysql2/promise');
-  const { sqlPort } = await cluster.leaderOf(tenant);
-  const connection = await createConnection({
-    host: '127.0.0.1',
-    port: sqlPort,
-    ...credentials,
-    database: tenant,
-  });
-  try {
-    await connection.query('DROP TABLE client_ledger');
-  } finally {
-    await connection.end();
-  }
+): Promise<Record<'two' | 'three', number>> {
+  await using full = await startBenchCluster(join(context.directory, '3F'), { rows: 0 });
+  const [two, three] = [new Ledger(cluster.servers, credentials), new Ledger(full.servers, credentials)];
+  for (const ledger of [two, three]) await ledger.prepare();
+  const rateOf = async (ledger: Ledger): Promise<number> => {
+    ledger.start(writers);
+    await ledger.nextAcknowledgement(settleMs);
+    const before = ledger.acknowledged.size;
+    const seconds = await secondsOf(() => sleep(rateMs));
+    const rate = (ledger.acknowledged.size - before) / seconds;
+    await ledger.stop();
+    return rate;
+  };
+  const round = async () => ({ two: await rateOf(two), three: await rateOf(three) });
+  const rates = await measureRounds(context, 'Commits per second by full replicas', round, rateRounds);
+  await cluster.call('tenant-checkpoint', { name: tenant });
+  // The kills use a new ledger.
+  await query(await cluster.leaderOf(tenant), ['DROP TABLE client_ledger']);
+  return rates;
 }
 
 async function arbiterRss({ arbiter }: ArbitratedCluster): Promise<number> {

@@ -4,7 +4,14 @@ import { mkdtemp } from 'node:fs/promises';
 import { join } from 'node:path';
 import { segmentsInFlightMax, segmentTargetBytes } from '../../archive/limits.ts';
 import { isOnPath, type Minio, startMinio } from '../minio.ts';
-import { type Bench, type BenchContext, keepOnlyLogs, median } from './bench.ts';
+import {
+  type Bench,
+  type BenchContext,
+  type Figures,
+  keepOnlyLogs,
+  measureRounds,
+  secondsOf,
+} from './bench.ts';
 import { benchTenant } from './primary-site.ts';
 import {
   archiveLog,
@@ -12,63 +19,51 @@ import {
   measure,
   mebibyte,
   runProgram,
-  secondsOf,
   sizesMiB,
-  startSite,
+  startLargeSite,
   writeRandomFile,
 } from './random-tenant.ts';
-
-type Figures = Record<string, number>;
 
 async function run(context: BenchContext): Promise<Figures> {
   const { full, base } = sizesMiB(context);
   const hasMinio = isOnPath('minio');
   if (!hasMinio) context.note('minio is not installed: the S3 figures are left out');
-  const rounds: Figures[] = [];
-  for (let round = 1; round <= context.rounds; round += 1) {
-    rounds.push(await runRound(context.directory, full, hasMinio));
-    context.note(`Round ${round} of ${context.rounds}`);
-  }
-  const names = Object.keys(rounds[0] ?? {});
-  const figures = Object.fromEntries(names.map(name => [name, median(rounds.map(each => each[name] ?? 0))]));
-  const { peakMiB: basePeakMiB = 0 } = await runRound(context.directory, base, false);
+  const round = async (sizeMiB: number, withMinio: boolean): Promise<Figures> => {
+    const directory = await mkdtemp(join(context.directory, 'round-'));
+    return runRound(directory, sizeMiB, withMinio).finally(() => keepOnlyLogs(directory));
+  };
+  const figures = await measureRounds(context, `${full} MiB`, () => round(full, hasMinio));
+  const { peakMiB: basePeakMiB = 0 } = await round(base, false);
   return { sizeMiB: full, ...figures, basePeakMiB, memoryRatio: (figures['peakMiB'] ?? 0) / basePeakMiB };
 }
 
-async function runRound(parent: string, sizeMiB: number, hasMinio: boolean): Promise<Figures> {
-  const directory = await mkdtemp(join(parent, 'round-'));
-  const site = await startSite('archive', directory);
-  let minio: Minio | undefined;
+async function runRound(directory: string, sizeMiB: number, hasMinio: boolean): Promise<Figures> {
+  await using site = await startLargeSite('archive', directory);
   const archiveTo = async (location: string): ReturnType<typeof measure> => {
     await site.api.call('archive-dest', { name: benchTenant, dest: `LOCATION=${location}` });
     const measured = await measure(site, () => archiveLog(site));
     await site.api.call('archive-stop', { name: benchTenant });
     return measured;
   };
-  try {
-    await fillTenant(site, sizeMiB);
-    const { seconds, peakMiB } = await archiveTo(`file://${directory}/objects?create=true`);
-    const cpSeconds = await copySeconds(directory, sizeMiB);
-    const figures = {
-      directoryMiBPerSecond: sizeMiB / seconds,
-      cpMiBPerSecond: sizeMiB / cpSeconds,
-      directoryToCp: cpSeconds / seconds,
-      peakMiB,
-    };
-    if (!hasMinio) return figures;
-    minio = await startMinio(directory);
-    const s3 = await archiveTo(minio.location('bench/archive'));
-    const sdkSeconds = await putSeconds(minio, sizeMiB);
-    return {
-      ...figures,
-      s3MiBPerSecond: sizeMiB / s3.seconds,
-      sdkMiBPerSecond: sizeMiB / sdkSeconds,
-      s3ToSdk: sdkSeconds / s3.seconds,
-    };
-  } finally {
-    await Promise.all([site.stop(), minio?.stop()]);
-    keepOnlyLogs(directory);
-  }
+  await fillTenant(site, sizeMiB);
+  const { seconds, peakMiB } = await archiveTo(`file://${directory}/objects?create=true`);
+  const cpSeconds = await copySeconds(directory, sizeMiB);
+  const figures = {
+    directoryMiBPerSecond: sizeMiB / seconds,
+    cpMiBPerSecond: sizeMiB / cpSeconds,
+    directoryToCp: cpSeconds / seconds,
+    peakMiB,
+  };
+  if (!hasMinio) return figures;
+  await using minio = await startMinio(directory);
+  const s3 = await archiveTo(minio.location('bench/archive'));
+  const sdkSeconds = await putSeconds(minio, sizeMiB);
+  return {
+    ...figures,
+    s3MiBPerSecond: sizeMiB / s3.seconds,
+    sdkMiBPerSecond: sizeMiB / sdkSeconds,
+    s3ToSdk: sdkSeconds / s3.seconds,
+  };
 }
 
 /** The copy is flushed, as the archive is. */

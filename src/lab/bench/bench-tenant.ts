@@ -69,6 +69,7 @@ export class BenchTenant {
   readonly core: TenantCore;
   readonly path: string;
   readonly groups: Uint8Array[] = [];
+  readonly positions: LogPosition[] = [];
   #position = logStart;
   #scn = 1;
 
@@ -76,10 +77,6 @@ export class BenchTenant {
     this.core = TenantCore.recover(directory, 'bench', 'bench');
     this.path = join(directory, 'db', 'tenant.db');
     this.core.start(mode, benchPageBytes);
-  }
-
-  get position(): LogPosition {
-    return this.#position;
   }
 
   /** Runs one write, captures it, and puts it in a group of its own. Returns the group's bytes, 0 for no change. */
@@ -117,9 +114,9 @@ export class BenchTenant {
   }
 
   /** Groups from number `from` on as chunks of about `bytes`. */
-  chunks(from: number, start: LogPosition, bytes: number, positions: readonly LogPosition[]): LogChunk[] {
+  chunks(from: number, bytes: number): LogChunk[] {
     const chunks: LogChunk[] = [];
-    let at = start;
+    let at = this.positions[from - 1] ?? logStart;
     for (let first = from; first < this.groups.length; ) {
       const parts: Uint8Array[] = [];
       let size = 0;
@@ -129,7 +126,7 @@ export class BenchTenant {
         parts.push(group);
         size += group.length;
       }
-      const end = must(positions[next - 1], 'the position behind a group');
+      const end = must(this.positions[next - 1], 'the end of a group');
       // not as a Buffer: what comes from another thread is none either
       chunks.push({ start: at, end, bytes: new Uint8Array(Buffer.concat(parts)) });
       at = end;
@@ -137,8 +134,6 @@ export class BenchTenant {
     }
     return chunks;
   }
-
-  readonly positions: LogPosition[] = [];
 
   #append(): number {
     const captured = this.core.capture(1);

@@ -6,6 +6,8 @@ import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Machine, measureMachine } from './machine.ts';
 
+export type Figures = Record<string, number>;
+
 interface Goal {
   readonly atLeast?: number;
   readonly atMost?: number;
@@ -18,7 +20,6 @@ interface Goal {
 export interface BenchContext {
   /** writes a progress line to standard error */
   note(text: string): void;
-  /** rounds per figure */
   readonly rounds: number;
   /** take more and longer samples; otherwise the benchmark must finish within 3 minutes */
   readonly long: boolean;
@@ -40,7 +41,7 @@ export interface Bench {
   readonly smallGoals?: Readonly<Record<string, Goal>>;
   /** rounds without `--long` or `--rounds`, if the usual number would take too long */
   readonly shortRounds?: number;
-  readonly run: (context: BenchContext) => Promise<Record<string, number>>;
+  readonly run: (context: BenchContext) => Promise<Figures>;
 }
 
 export interface BenchReport {
@@ -105,4 +106,29 @@ export function median(values: readonly number[]): number {
 export function percentile(values: readonly number[], share: number): number {
   const sorted = values.toSorted((a, b) => a - b);
   return sorted[Math.min(sorted.length - 1, Math.floor(share * sorted.length))] ?? Number.NaN;
+}
+
+/** Runs the rounds, reports each one, and returns the median of every figure. */
+export async function measureRounds<Round extends Figures>(
+  context: BenchContext,
+  title: string,
+  measure: (round: number) => Round | Promise<Round>,
+  count = context.rounds,
+): Promise<Round> {
+  const rounds: Figures[] = [];
+  while (rounds.length < count) {
+    const figures = await measure(rounds.length);
+    rounds.push(figures);
+    const texts = Object.entries(figures).map(([name, value]) => `${name} ${rounded(value)}`);
+    context.note(`${title}, round ${rounds.length}: ${texts.join(', ')}`);
+  }
+  return Object.fromEntries(
+    Object.keys(rounds[0] ?? {}).map(name => [name, median(rounds.map(round => round[name] ?? Number.NaN))]),
+  ) as Round;
+}
+
+export async function secondsOf(work: () => Promise<unknown>): Promise<number> {
+  const started = performance.now();
+  await work();
+  return (performance.now() - started) / 1_000;
 }

@@ -6,7 +6,7 @@
 import { closeSync, openSync, writeSync, writevSync } from 'node:fs';
 import { join } from 'node:path';
 import Database from 'better-sqlite3';
-import { type Bench, type BenchContext, median } from './bench.ts';
+import { type Bench, type BenchContext, type Figures, measureRounds } from './bench.ts';
 import {
   BenchLoad,
   BenchTenant,
@@ -32,23 +32,16 @@ const groupsPerWrite = 16;
 /** The log is written over zeros that were put there ahead of it, as a block's is; a round begins at the start again. */
 const blockBytes = 8_388_608;
 
-async function run(context: BenchContext): Promise<Record<string, number>> {
+async function run(context: BenchContext): Promise<Figures> {
   const bare = openBare(join(context.directory, 'bare.db'));
   const tenant = new BenchTenant(join(context.directory, 'tenant'), 'leader');
   tenant.fill(new BenchLoad(7));
   const clog = openSync(join(context.directory, 'clog'), 'w');
   try {
     writeSync(clog, new Uint8Array(blockBytes));
-    const text = measure(context, { bare, tenant, clog }, 'text');
-    const index = measure(context, { bare, tenant, clog }, 'index');
-    return {
-      ratio: text.ratio,
-      bytesPerUpdate: text.bytesPerUpdate,
-      perSecond: text.perSecond,
-      barePerSecond: text.barePerSecond,
-      indexRatio: index.ratio,
-      indexBytesPerUpdate: index.bytesPerUpdate,
-    };
+    const text = await measure(context, { bare, tenant, clog }, 'text');
+    const index = await measure(context, { bare, tenant, clog }, 'index');
+    return { ...text, indexRatio: index.ratio, indexBytesPerUpdate: index.bytesPerUpdate };
   } finally {
     closeSync(clog);
     bare.close();
@@ -96,31 +89,20 @@ function measure(context: BenchContext, { bare, tenant, clog }: Sides, load: Loa
       if (slice % 2 === 1) runOurs();
     }
     return {
-      ours: (slicesPerRound * countedPerSlice * 1000) / oursMs,
-      bare: (slicesPerRound * countedPerSlice * 1000) / bareMs,
-      bytes: bytes / (slicesPerRound * (freshPerSlice + countedPerSlice)),
+      ratio: bareMs / oursMs,
+      bytesPerUpdate: bytes / (slicesPerRound * (freshPerSlice + countedPerSlice)),
+      perSecond: (slicesPerRound * countedPerSlice * 1000) / oursMs,
+      barePerSecond: (slicesPerRound * countedPerSlice * 1000) / bareMs,
     };
   };
   for (let warmUp = 0; warmUp < warmUpRounds; warmUp++) round();
-  const rounds = Array.from({ length: context.rounds }, (_, index) => {
-    const rates = round();
-    context.note(
-      `${load}, round ${index + 1}: obstandby ${Math.round(rates.ours)}/s, bare SQLite ${Math.round(rates.bare)}/s`,
-    );
-    return rates;
-  });
-  return {
-    ratio: median(rounds.map(({ ours, bare }) => ours / bare)),
-    bytesPerUpdate: median(rounds.map(({ bytes }) => bytes)),
-    perSecond: median(rounds.map(({ ours }) => ours)),
-    barePerSecond: median(rounds.map(({ bare }) => bare)),
-  };
+  return measureRounds(context, `Updates of ${load}`, round);
 }
 
 const parametersOf = (from: BenchLoad, load: Load) =>
   Array.from({ length: freshPerSlice + countedPerSlice }, () => from.parameters(load));
 
-/** Runs all, and tells how long those took that count. */
+/** Runs all the updates, and returns the time of those that count. */
 function countedMs<Values>(all: readonly Values[], run: (values: Values) => void): number {
   for (const values of all.slice(0, freshPerSlice)) run(values);
   const counted = all.slice(freshPerSlice);

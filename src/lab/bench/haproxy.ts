@@ -4,16 +4,15 @@ import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { delimiter, join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { ObError } from '../../base/errors.ts';
 import { freePort } from '../free-port.ts';
+import { endProcess } from '../local-process.ts';
+import { holdsWithin } from '../wait.ts';
 
 const startMs = 20_000;
-const pollMs = 50;
 
-export interface Haproxy {
-  readonly port: number;
-  stop(): Promise<void>;
+export interface Haproxy extends AsyncDisposable {
+  readonly sqlPort: number;
 }
 
 /** Returns null if HAProxy is not installed. Throws OBS_BENCH_TOOL_FAILED if it does not start. */
@@ -42,20 +41,11 @@ listen mysql
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return null;
     throw error;
   }
-  const ended = once(child, 'exit');
-  const stop = async (): Promise<void> => {
-    child.kill('SIGKILL');
-    await ended;
-  };
-  const deadline = performance.now() + startMs;
-  while (!(await isListening(port))) {
-    if (child.exitCode !== null || performance.now() > deadline) {
-      await stop();
-      throw new ObError('OBS_BENCH_TOOL_FAILED', { tool: 'haproxy', what: 'it did not start to listen' });
-    }
-    await sleep(pollMs);
-  }
-  return { port, stop };
+  const hasSettled = await holdsWithin(startMs, () => child.exitCode !== null || isListening(port));
+  if (hasSettled && child.exitCode === null)
+    return { sqlPort: port, [Symbol.asyncDispose]: () => endProcess(child) };
+  await endProcess(child);
+  throw new ObError('OBS_BENCH_TOOL_FAILED', { tool: 'haproxy', what: 'it did not start to listen' });
 }
 
 function isListening(port: number): Promise<boolean> {

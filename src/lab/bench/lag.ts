@@ -5,12 +5,19 @@
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { engineLimitsDefault } from '../../tenant/engine-limits.ts';
-import { LocalSite } from '../local-site.ts';
-import { type Bench, type BenchContext, median, percentile } from './bench.ts';
-import { benchRows, benchTenant, startBenchPrimary, startBenchStandby } from './primary-site.ts';
-import { sysbench } from './sysbench.ts';
+import type { LocalSite } from '../local-site.ts';
+import { holdsWithin } from '../wait.ts';
+import { type Bench, type BenchContext, type Figures, measureRounds, median, percentile } from './bench.ts';
+import {
+  benchRows,
+  benchTenant,
+  startBenchPrimary,
+  startBenchStandby,
+  startSite,
+  targetAt,
+} from './primary-site.ts';
+import { sysbench, updateScript } from './sysbench.ts';
 
-const script = 'oltp_update_non_index';
 const threads = 16;
 /** Each round spans a checkpoint at both sites; a median of shorter rounds would hide its cost. */
 const secondsPerRound = engineLimitsDefault.checkpointSpacingMs / 1000 + 2;
@@ -21,89 +28,51 @@ const warmUpMs = 500;
 const caughtUpLagMs = 3_000;
 const catchUpMs = 60_000;
 
-async function run(context: BenchContext): Promise<Record<string, number>> {
-  const primary = await startBenchPrimary(context.directory, benchRows);
-  try {
-    const tcp = await startBenchStandby(context.directory, primary.site);
-    let tcpRounds: LagRound[];
-    try {
-      tcpRounds = await rounds(context, 'tcp', primary.target, tcp);
-    } finally {
-      await tcp.stop();
-    }
-    const uri = `file://${join(context.directory, 'archive')}?create=true`;
-    await primary.api.call('archive-dest', { name: benchTenant, dest: `LOCATION=${uri}` });
-    await primary.api.call('archive-start', { name: benchTenant });
-    await primary.api.call('backup', { name: benchTenant });
-    const archived = new LocalSite('bench-c', context.directory, process.env);
-    await archived.start();
-    try {
-      await archived.api.call('standby-create', { name: benchTenant, source: `LOCATION=${uri}` });
-      const archiveRounds = await rounds(context, 'archive', primary.target, archived);
-      return {
-        tcpP99Ms: median(tcpRounds.map(round => round.p99Ms)),
-        tcpP50Ms: median(tcpRounds.map(round => round.p50Ms)),
-        tcpMaxMs: Math.max(...tcpRounds.map(round => round.maxMs)),
-        tcpPerSecond: median(tcpRounds.map(round => round.perSecond)),
-        archiveP99Ms: median(archiveRounds.map(round => round.p99Ms)),
-        archiveP50Ms: median(archiveRounds.map(round => round.p50Ms)),
-        archivePerSecond: median(archiveRounds.map(round => round.perSecond)),
-      };
-    } finally {
-      await archived.stop();
-    }
-  } finally {
-    await primary.site.stop();
-  }
+async function run(context: BenchContext): Promise<Figures> {
+  await using primary = await startBenchPrimary(context.directory, benchRows);
+  await using standby = await startBenchStandby(context.directory, primary);
+  const tcp = await measureLag(context, 'tcp', primary, standby);
+  await standby.stop();
+  const location = `LOCATION=file://${join(context.directory, 'archive')}?create=true`;
+  await primary.api.call('archive-dest', { name: benchTenant, dest: location });
+  await primary.api.call('archive-start', { name: benchTenant });
+  await primary.api.call('backup', { name: benchTenant });
+  await using archived = await startSite('bench-c', context.directory);
+  await archived.api.call('standby-create', { name: benchTenant, source: location });
+  const archive = await measureLag(context, 'archive', primary, archived);
+  return {
+    tcpP99Ms: tcp.p99Ms,
+    tcpP50Ms: tcp.p50Ms,
+    tcpMaxMs: tcp.maxMs,
+    tcpPerSecond: tcp.perSecond,
+    archiveP99Ms: archive.p99Ms,
+    archiveP50Ms: archive.p50Ms,
+    archivePerSecond: archive.perSecond,
+  };
 }
 
-interface LagRound {
-  readonly p50Ms: number;
-  readonly p99Ms: number;
-  readonly maxMs: number;
-  readonly perSecond: number;
-}
-
-async function rounds(
-  context: BenchContext,
-  transport: string,
-  target: Parameters<typeof sysbench>[0],
-  standby: LocalSite,
-): Promise<LagRound[]> {
-  const results: LagRound[] = [];
-  await caughtUp(standby);
-  for (let round = 0; round < context.rounds; round += 1) {
-    const load = sysbench(target, {
-      script,
-      command: 'run',
-      threads,
-      seconds: secondsPerRound,
-      rows: benchRows,
-    });
+async function measureLag(context: BenchContext, transport: string, primary: LocalSite, standby: LocalSite) {
+  // A new standby must first catch up with the table.
+  await holdsWithin(catchUpMs, async () => {
+    const { readableScn } = await standby.api.call('tenant-show', { name: benchTenant });
+    return Date.now() - readableScn / 1000 < caughtUpLagMs;
+  });
+  const load = {
+    script: updateScript,
+    command: 'run',
+    threads,
+    seconds: secondsPerRound,
+    rows: benchRows,
+  } as const;
+  let maxMs = 0;
+  const medians = await measureRounds(context, transport, async () => {
+    const loading = sysbench(targetAt(primary), load);
     const samplesMs = await sampleLag(standby, secondsPerRound * 1000 - warmUpMs);
-    const { transactionsPerSecond } = await load;
-    const result = {
-      p50Ms: percentile(samplesMs, 0.5),
-      p99Ms: percentile(samplesMs, 0.99),
-      maxMs: Math.max(...samplesMs),
-      perSecond: transactionsPerSecond,
-    };
-    context.note(
-      `${transport}, round ${round + 1}: ${Math.round(result.perSecond)} commits/s, apply lag p50 ${result.p50Ms.toFixed(1)} ms, p99 ${result.p99Ms.toFixed(1)} ms, max ${result.maxMs.toFixed(1)} ms`,
-    );
-    results.push(result);
-  }
-  return results;
-}
-
-/** A new standby has a table to catch up with first; the lag to be measured is that of one that follows. */
-async function caughtUp({ api }: LocalSite): Promise<void> {
-  const deadlineMs = performance.now() + catchUpMs;
-  for (;;) {
-    const { readableScn } = await api.call('tenant-show', { name: benchTenant });
-    if (Date.now() - readableScn / 1000 < caughtUpLagMs || performance.now() > deadlineMs) return;
-    await sleep(sampleMs);
-  }
+    maxMs = Math.max(maxMs, ...samplesMs);
+    const perSecond = (await loading).transactionsPerSecond;
+    return { p50Ms: median(samplesMs), p99Ms: percentile(samplesMs, 0.99), perSecond };
+  });
+  return { ...medians, maxMs };
 }
 
 async function sampleLag(standby: LocalSite, forMs: number): Promise<number[]> {

@@ -3,15 +3,16 @@
  * alone, then beside a bulk load, then beside an endless write. Last, many busy tenants are compared with one.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type Connection, createConnection } from 'mysql2/promise';
+import type { Connection } from 'mysql2/promise';
+import { must } from '../../base/assert.ts';
 import { LocalCluster } from '../local-cluster.ts';
 import type { LocalSite } from '../local-site.ts';
-import { type Bench, type BenchContext, median, percentile } from './bench.ts';
+import { waitFor } from '../wait.ts';
+import { type Bench, type BenchContext, type Figures, measureRounds, percentile } from './bench.ts';
 import { cpuTicks } from './machine.ts';
-import { type SysbenchTarget, sysbench } from './sysbench.ts';
+import { connectTo, rootPassword, targetAt } from './primary-site.ts';
+import { fillTable, sysbench, updateScript } from './sysbench.ts';
 
-const password = 'bench-password';
-const script = 'oltp_update_non_index';
 /** Enough that some share a worker with the noisy tenant, wherever it is placed. */
 const neighbours = ['small1', 'small2', 'small3'];
 const noisy = 'noisy';
@@ -25,84 +26,44 @@ const busyRows = 1_000;
 const busyClients = 16;
 const leaderWaitMs = 60_000;
 
-type Figures = Record<string, number>;
-
-class Site {
-  readonly cluster: LocalCluster;
-  readonly leader: LocalSite;
-
-  constructor(cluster: LocalCluster) {
-    this.cluster = cluster;
-    this.leader = cluster.servers[0] as LocalSite;
-  }
-
-  async create(names: readonly string[]): Promise<void> {
-    for (const name of names)
-      await this.cluster.call('tenant-create', { name, rootPassword: password, primaryZone: 'zone1' });
-    const deadline = performance.now() + leaderWaitMs;
-    for (const name of names) {
-      while ((await this.cluster.leaderOf(name)) !== this.leader) {
-        if (performance.now() > deadline) throw new Error(`${this.leader.name} does not lead tenant ${name}`);
-        await sleep(100);
-      }
-    }
-  }
-
-  connect(tenant: string): Promise<Connection> {
-    return createConnection({
-      host: '127.0.0.1',
-      port: this.leader.sqlPort,
-      user: `root@${tenant}`,
-      password,
-    });
-  }
-
-  target(tenant: string): SysbenchTarget {
-    return { driver: 'mysql', port: this.leader.sqlPort, user: `root@${tenant}`, password };
-  }
-
-  /** Every election raises it. */
-  async proposals(tenants: readonly string[]): Promise<number> {
-    let sum = 0;
-    for (const tenant of ['sys', ...tenants]) {
-      const replicas = [...(await this.cluster.replicasOf(tenant)).values()];
-      sum += Math.max(...replicas.map(({ proposalId }) => proposalId));
-    }
-    return sum;
-  }
-
-  get cpuMs(): number {
-    return this.cluster.servers.reduce((sum, { pid }) => sum + cpuTicks(pid ?? 0) * 10, 0);
-  }
+/** Creates the tenants, and returns the server that leads all of them. */
+async function createTenants(cluster: LocalCluster, names: readonly string[]): Promise<LocalSite> {
+  const leader = must(cluster.servers[0], 'a server');
+  for (const name of names) await cluster.call('tenant-create', { name, rootPassword, primaryZone: 'zone1' });
+  for (const name of names)
+    await waitFor(
+      `the leader of ${name}`,
+      leaderWaitMs,
+      async () => (await cluster.leaderOf(name)) === leader,
+    );
+  return leader;
 }
 
 async function run(context: BenchContext): Promise<Figures> {
-  const cluster = await LocalCluster.make('bench', context.directory);
-  try {
-    await cluster.start();
-    const site = new Site(cluster);
-    const seconds = context.small ? 2 : context.long ? 15 : 5;
-    const { leaderChanges: besideNoise = 0, ...latency } = await measureLatency(context, site, seconds);
-    const { leaderChanges: whileBusy = 0, ...throughput } = await measureThroughput(context, site, seconds);
-    return { ...latency, ...throughput, leaderChanges: besideNoise + whileBusy };
-  } finally {
-    await cluster.stop();
-  }
+  await using cluster = await LocalCluster.make('bench', context.directory);
+  await cluster.start();
+  const seconds = context.small ? 2 : context.long ? 15 : 5;
+  const { leaderChanges: besideNoise = 0, ...latency } = await measureLatency(context, cluster, seconds);
+  const { leaderChanges: whileBusy = 0, ...throughput } = await measureThroughput(context, cluster, seconds);
+  return { ...latency, ...throughput, leaderChanges: besideNoise + whileBusy };
 }
 
-async function measureLatency(context: BenchContext, site: Site, seconds: number): Promise<Figures> {
+async function measureLatency(
+  context: BenchContext,
+  cluster: LocalCluster,
+  seconds: number,
+): Promise<Figures> {
   const tenants = [...neighbours, noisy];
-  await site.create(tenants);
-  const small = await Promise.all(neighbours.map(name => site.connect(name)));
-  const [loader, killer] = [await site.connect(noisy), await site.connect(noisy)];
+  const leader = await createTenants(cluster, tenants);
+  const small = await Promise.all(neighbours.map(name => connectTo(leader, name)));
+  const [loader, killer] = [await connectTo(leader, noisy), await connectTo(leader, noisy)];
   try {
     for (const client of [...small, loader]) await client.query('CREATE TABLE notes (id INT, note TEXT)');
     const probe = async () =>
       (await Promise.all(small.map(client => commitSteadily(client, seconds)))).flat();
     await probe();
-    const before = await site.proposals(tenants);
-    const rounds: Figures[] = [];
-    for (let round = 1; round <= context.rounds; round++) {
+    const before = await cluster.proposals(tenants);
+    const latency = await measureRounds(context, 'Latency', async () => {
       const quietP99Ms = percentile(await probe(), 0.99);
       const loading = probe();
       const bulkMiBPerSecond = (await loadUntil(loader, loading)) / seconds;
@@ -112,7 +73,7 @@ async function measureLatency(context: BenchContext, site: Site, seconds: number
       const killedAtMs = performance.now();
       await killer.query(`KILL QUERY ${loader.threadId}`);
       await endless;
-      const figures = {
+      return {
         bulkP99Ratio: percentile(besideBulk, 0.99) / quietP99Ms,
         runawayP99Ratio: percentile(besideRunaway, 0.99) / quietP99Ms,
         quietP99Ms,
@@ -121,10 +82,8 @@ async function measureLatency(context: BenchContext, site: Site, seconds: number
         bulkMiBPerSecond,
         killMs: performance.now() - killedAtMs,
       };
-      rounds.push(figures);
-      context.note(`Round ${round}: ${summary(figures)}`);
-    }
-    return { ...medians(rounds), leaderChanges: (await site.proposals(tenants)) - before };
+    });
+    return { ...latency, leaderChanges: (await cluster.proposals(tenants)) - before };
   } finally {
     for (const client of [...small, loader, killer]) client.destroy();
   }
@@ -158,50 +117,47 @@ async function loadUntil(client: Connection, end: Promise<unknown>): Promise<num
   return bytes / 2 ** 20;
 }
 
-async function measureThroughput(context: BenchContext, site: Site, seconds: number): Promise<Figures> {
+async function measureThroughput(
+  context: BenchContext,
+  cluster: LocalCluster,
+  seconds: number,
+): Promise<Figures> {
   const count = context.tenants ?? (context.small ? 10 : 100);
   const tenants = Array.from({ length: count }, (_, index) => `busy${index + 1}`);
-  await site.create(tenants);
-  for (const name of tenants)
-    await sysbench(site.target(name), { script, command: 'prepare', threads: 1, seconds: 0, rows: busyRows });
+  const leader = await createTenants(cluster, tenants);
+  for (const name of tenants) await fillTable(targetAt(leader, name), busyRows);
+  const cpuMs = (): number => cluster.servers.reduce((sum, { pid }) => sum + cpuTicks(pid ?? 0) * 10, 0);
   /** The time includes starting the clients, so that the rates of many are never added up beyond their overlap. */
   const load = async (names: readonly string[], threads: number) => {
-    const [startMs, startCpuMs] = [performance.now(), site.cpuMs];
-    const options = { script, command: 'run', threads, seconds: 2 * seconds, rows: busyRows } as const;
-    const results = await Promise.all(names.map(name => sysbench(site.target(name), options)));
+    const [startMs, startCpuMs] = [performance.now(), cpuMs()];
+    const options = {
+      script: updateScript,
+      command: 'run',
+      threads,
+      seconds: 2 * seconds,
+      rows: busyRows,
+    } as const;
+    const results = await Promise.all(names.map(name => sysbench(targetAt(leader, name), options)));
     const commits = results.reduce((sum, result) => sum + result.transactionsPerSecond * options.seconds, 0);
     return {
       perSecond: (commits * 1_000) / (performance.now() - startMs),
-      cpuMicros: ((site.cpuMs - startCpuMs) * 1_000) / commits,
+      cpuMicros: ((cpuMs() - startCpuMs) * 1_000) / commits,
     };
   };
-  const before = await site.proposals(tenants);
-  const rounds: Figures[] = [];
-  for (let round = 1; round <= context.rounds; round++) {
+  const before = await cluster.proposals(tenants);
+  const throughput = await measureRounds(context, 'Throughput', async () => {
     const one = await load(tenants.slice(0, 1), busyClients);
     const many = await load(tenants, 1);
-    const figures = {
+    return {
       manyBusyRatio: many.perSecond / one.perSecond,
       oneBusyPerSecond: one.perSecond,
       manyBusyPerSecond: many.perSecond,
       oneBusyCpuMicrosPerCommit: one.cpuMicros,
       manyBusyCpuMicrosPerCommit: many.cpuMicros,
     };
-    rounds.push(figures);
-    context.note(`Round ${round}: ${summary(figures)}`);
-  }
-  return { tenants: count, ...medians(rounds), leaderChanges: (await site.proposals(tenants)) - before };
+  });
+  return { tenants: count, ...throughput, leaderChanges: (await cluster.proposals(tenants)) - before };
 }
-
-const medians = (rounds: readonly Figures[]): Figures =>
-  Object.fromEntries(
-    Object.keys(rounds[0] ?? {}).map(name => [name, median(rounds.map(round => round[name] ?? Number.NaN))]),
-  );
-
-const summary = (figures: Figures): string =>
-  Object.entries(figures)
-    .map(([name, value]) => `${name} ${value.toFixed(value < 100 ? 2 : 0)}`)
-    .join(', ');
 
 export const neighboursBench: Bench = {
   name: 'neighbours',

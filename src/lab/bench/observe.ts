@@ -1,39 +1,34 @@
 /** The cost of watching a server with 1,000 tenants: a scrape, loading the dashboard, and keeping it open. */
-import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { gzipSync } from 'node:zlib';
 import { must } from '../../base/assert.ts';
 import { sampleMsWithoutViewers } from '../../ops/limits.ts';
-import { LocalSite } from '../local-site.ts';
-import { type Bench, type BenchContext, median } from './bench.ts';
+import type { LocalSite } from '../local-site.ts';
+import { type Bench, type BenchContext, type Figures, measureRounds, median } from './bench.ts';
 import { cpuTicks } from './machine.ts';
+import { rootPassword, startSite } from './primary-site.ts';
 
 const scrapesPerRound = 5;
 const parallelCreates = 4;
 
-async function run(context: BenchContext): Promise<Record<string, number>> {
+async function run(context: BenchContext): Promise<Figures> {
   const tenants = context.small ? 10 : 1_000;
   // The CPU time of the tenants' keep-alives varies by more than the 2 % to be measured, so they are off for that figure.
-  let site = new LocalSite('observe', context.directory, process.env, { log: { keepAliveMs: 60_000 } });
-  try {
-    await site.start();
-    await createTenants(site, tenants, context);
-    const dashboardCpuPercent = await measureDashboardCpu(site, tenants, context);
-    await site.stop();
-    context.note('Restarting with the default configuration');
-    site = new LocalSite('observe', context.directory, process.env);
-    await site.start();
-    return {
-      tenants,
-      dashboardCpuPercent,
-      ...(await measureScrapes(site, context)),
-      pageKB: await measurePageKB(site),
-      ...(await measureInteractive(site, context)),
-    };
-  } finally {
-    await site.kill();
-  }
+  await using quiet = await startSite('observe', context.directory, process.env, {
+    log: { keepAliveMs: 60_000 },
+  });
+  await createTenants(quiet, tenants, context);
+  const dashboardCpuPercent = await measureDashboardCpu(quiet, tenants, context);
+  await quiet.stop();
+  context.note('Restarting with the default configuration');
+  await using site = await startSite('observe', context.directory);
+  return {
+    tenants,
+    dashboardCpuPercent,
+    ...(await measureScrapes(site, context)),
+    pageKB: await measurePageKB(site),
+    ...(await measureInteractive(site, context)),
+  };
 }
 
 async function createTenants({ api }: LocalSite, count: number, context: BenchContext): Promise<void> {
@@ -41,7 +36,7 @@ async function createTenants({ api }: LocalSite, count: number, context: BenchCo
   const create = async (): Promise<void> => {
     while (next < count) {
       const number = (next += 1);
-      await api.call('tenant-create', { name: `tenant${number}`, rootPassword: 'bench-password' });
+      await api.call('tenant-create', { name: `tenant${number}`, rootPassword });
       if (number % 200 === 0) context.note(`Created ${number} of ${count} tenants`);
     }
   };
@@ -49,9 +44,8 @@ async function createTenants({ api }: LocalSite, count: number, context: BenchCo
 }
 
 async function get(site: LocalSite, path: string, signal: AbortSignal | null = null): Promise<Response> {
-  const token = readFileSync(join(site.dataDirectory, 'http.token'), 'utf8').trim();
   const response = await fetch(new URL(path, `http://${site.addresses.httpAddress}`), {
-    headers: { authorization: `Bearer ${token}` },
+    headers: { authorization: `Bearer ${site.token}` },
     signal,
   });
   if (!response.ok) throw new Error(`GET ${path} returned ${response.status}`);
@@ -68,23 +62,19 @@ async function measureDashboardCpu(site: LocalSite, tenants: number, context: Be
     await sleep(windowMs);
     return (cpuTicks(pid) - before) / (windowMs / 1_000);
   };
-  const costs: number[] = [];
-  for (let round = 1; round <= context.rounds; round += 1) {
+  const { cost } = await measureRounds(context, 'Percent of a core', async () => {
     const closed = await percentOfCore();
     const closing = new AbortController();
     const { body } = await get(site, '/dashboard/events', closing.signal);
     const reading = must(body, 'an event stream').pipeTo(new WritableStream());
     const open = await Promise.race([percentOfCore(), reading.then(() => Number.NaN)]);
     closing.abort();
-    context.note(
-      `Round ${round}: ${closed.toFixed(1)} % of a core without a dashboard, ${open.toFixed(1)} % with one`,
-    );
-    costs.push(open - closed);
-  }
-  return median(costs);
+    return { closed, open, cost: open - closed };
+  });
+  return cost;
 }
 
-async function measureScrapes({ api }: LocalSite, context: BenchContext): Promise<Record<string, number>> {
+async function measureScrapes({ api }: LocalSite, context: BenchContext): Promise<Figures> {
   const times: number[] = [];
   let text = '';
   while (times.length < context.rounds * scrapesPerRound) {
@@ -119,11 +109,8 @@ const firstTableMs = `new Promise((resolve, reject) => {
 })`;
 
 /** From opening a login URL with an empty cache until the table of tenants is painted and the page takes the next event. */
-async function measureInteractive(
-  { api }: LocalSite,
-  context: BenchContext,
-): Promise<Record<string, number>> {
-  const browser = await import('../browser.ts')
+async function measureInteractive({ api }: LocalSite, context: BenchContext): Promise<Figures> {
+  await using browser = await import('../browser.ts')
     .then(({ launchBrowser }) => launchBrowser())
     .catch((error: unknown) => {
       const [why] = String(error).split('\n');
@@ -131,18 +118,11 @@ async function measureInteractive(
       return null;
     });
   if (browser === null) return {};
-  try {
-    const times: number[] = [];
-    while (times.length < context.rounds) {
-      const page = await browser.newPage();
-      await page.goto((await api.loginUrl()).url, { waitUntil: 'commit' });
-      times.push(await page.evaluate<number>(firstTableMs));
-      await page.close();
-    }
-    return { interactiveMs: median(times) };
-  } finally {
-    await browser.close();
-  }
+  return await measureRounds(context, 'Dashboard', async () => {
+    await using page = await browser.newPage();
+    await page.goto((await api.loginUrl()).url, { waitUntil: 'commit' });
+    return { interactiveMs: await page.evaluate<number>(firstTableMs) };
+  });
 }
 
 export const observeBench: Bench = {

@@ -3,9 +3,14 @@
  * runs alone, or with streaming standbys of which one must flush each commit (`ANY 1`). It uses Debian's binaries, listens
  * on loopback and keeps its data in the benchmark's directory.
  */
-import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { chownSync, existsSync, mkdirSync, readdirSync } from 'node:fs';
+import {
+  type ChildProcess,
+  type ChildProcessByStdio,
+  execFileSync,
+  spawn,
+  spawnSync,
+} from 'node:child_process';
+import { chmodSync, chownSync, existsSync, mkdirSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import type { Readable, Writable } from 'node:stream';
@@ -13,16 +18,19 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { must } from '../../base/assert.ts';
 import { ObError } from '../../base/errors.ts';
 import { freePort } from '../free-port.ts';
+import { endProcess } from '../local-process.ts';
+import type { SysbenchTarget } from './sysbench.ts';
 
 const binariesRoot = '/usr/lib/postgresql';
 const startMs = 20_000;
 const pollMs = 100;
 
-export interface Postgres {
-  readonly port: number;
+export type Query = (sql: string) => Promise<string>;
+
+export interface Postgres extends AsyncDisposable {
+  readonly target: SysbenchTarget;
   /** A session at the primary (0) or at a standby, which runs one statement at a time and resolves with what it printed. */
-  connect(server: number): (sql: string) => Promise<string>;
-  stop(): Promise<void>;
+  connect(server: number): Query;
 }
 
 interface Installation {
@@ -44,7 +52,8 @@ export async function startPostgres(
 ): Promise<Postgres> {
   const installation = findInstallation();
   const { binary, identity } = installation;
-  if (identity !== undefined) allowPassing(directory);
+  // PostgreSQL's user must be able to reach its directory inside this one.
+  if (identity !== undefined) chmodSync(directory, 0o711);
   const options = { ...identity, cwd: '/', stdio: 'ignore' as const };
   const primaryDirectory = makeDirectory(directory, 'postgres', identity);
   execFileSync(
@@ -56,7 +65,7 @@ export async function startPostgres(
   const sessions: ChildProcess[] = [];
   const stop = async (): Promise<void> => {
     for (const session of sessions) session.kill();
-    for (const { child } of started.toReversed()) await end(child);
+    for (const { child } of started.toReversed()) await endProcess(child, 'SIGINT');
   };
   try {
     const primary = await run(installation, primaryDirectory, settings);
@@ -97,7 +106,7 @@ export async function startPostgres(
       sessions.push(session);
       return queriesOf(session);
     };
-    return { port: primary.port, connect, stop };
+    return { target: { driver: 'pgsql', port: primary.port }, connect, [Symbol.asyncDispose]: stop };
   } catch (error) {
     await stop();
     throw error;
@@ -105,13 +114,7 @@ export async function startPostgres(
 }
 
 /** After each statement, psql prints a line that says whether it failed. */
-function queriesOf({
-  stdin,
-  stdout,
-}: {
-  stdin: Writable;
-  stdout: Readable;
-}): (sql: string) => Promise<string> {
+function queriesOf({ stdin, stdout }: ChildProcessByStdio<Writable, Readable, null>): Query {
   const lines = createInterface({ input: stdout })[Symbol.asyncIterator]();
   return async sql => {
     stdin.write(`${sql};\n\\echo failed: :ERROR :LAST_ERROR_MESSAGE\n`);
@@ -156,21 +159,10 @@ async function run(
     ['-D', data, '-p', String(port), '-h', '127.0.0.1', '-k', data, ...settings.flatMap(one => ['-c', one])],
     { ...identity, cwd: '/', stdio: 'ignore' },
   );
-  await until(() => {
-    execFileSync(binary('pg_isready'), ['-h', '127.0.0.1', '-p', String(port), '-q'], {
-      stdio: 'ignore',
-      cwd: '/',
-    });
-    return true;
-  }, child);
+  const isReady = (): boolean =>
+    spawnSync(binary('pg_isready'), ['-h', '127.0.0.1', '-p', String(port)], { cwd: '/' }).status === 0;
+  await until(isReady, child);
   return { port, child };
-}
-
-async function end(child: ChildProcess): Promise<void> {
-  if (child.exitCode !== null || child.signalCode !== null) return;
-  const gone = once(child, 'exit');
-  child.kill('SIGINT');
-  await gone;
 }
 
 function identityOf(user: string): { uid: number; gid: number } {
@@ -178,12 +170,7 @@ function identityOf(user: string): { uid: number; gid: number } {
   return { uid: id('-u'), gid: id('-g') };
 }
 
-/** The peer's user must be able to reach its directory inside ours. */
-function allowPassing(directory: string): void {
-  execFileSync('chmod', ['711', directory]);
-}
-
-/** Asks again until it holds; an error of asking is "not yet". Throws OBS_BENCH_PEER_MISSING when it never does. */
+/** Polls until the condition holds; an error counts as false. Throws OBS_BENCH_PEER_MISSING after the time limit. */
 async function until(holds: () => boolean, child: ChildProcess): Promise<void> {
   const deadline = performance.now() + startMs;
   for (;;) {

@@ -1,67 +1,78 @@
 /** Starts the servers for a benchmark: a primary tenant with a sysbench table, on one server or a cluster, and its standby. */
-import type { ApiClient } from '../../client/api-client.ts';
+import { type Connection, createConnection } from 'mysql2/promise';
 import { LocalCluster, type LocalClusterOptions } from '../local-cluster.ts';
 import { LocalSite } from '../local-site.ts';
-import { type SysbenchTarget, sysbench } from './sysbench.ts';
+import { fillTable, type SysbenchTarget } from './sysbench.ts';
 
 export const benchTenant = 'bench';
-const password = 'bench-password';
 export const benchRows = 100_000;
+export const rootPassword = 'bench-password';
 
-export interface BenchSite {
-  readonly site: LocalSite;
-  readonly api: ApiClient;
-  readonly target: SysbenchTarget;
+export const credentialsOf = (tenant = benchTenant): { user: string; password: string } => ({
+  user: `root@${tenant}`,
+  password: rootPassword,
+});
+
+/** The LOG_RESTORE_SOURCE of a standby that follows these peer addresses. */
+export const sourceAt = (addresses: string, tenant = benchTenant): string =>
+  `SERVICE=${addresses} USER=root@${tenant} PASSWORD=${rootPassword}`;
+
+export const targetAt = (
+  { sqlPort }: { readonly sqlPort: number },
+  tenant = benchTenant,
+): SysbenchTarget => ({
+  driver: 'mysql',
+  port: sqlPort,
+  ...credentialsOf(tenant),
+});
+
+export const connectTo = ({ sqlPort }: LocalSite, tenant = benchTenant): Promise<Connection> =>
+  createConnection({ host: '127.0.0.1', port: sqlPort, ...credentialsOf(tenant) });
+
+/** Runs the statements on a new connection, and returns the first value of the last one. */
+export async function query(site: LocalSite, statements: readonly string[]): Promise<unknown> {
+  await using connection = await connectTo(site);
+  let rows: unknown;
+  for (const sql of statements) [rows] = await connection.query({ sql, rowsAsArray: true });
+  return (rows as unknown[][])[0]?.[0];
+}
+
+export async function startSite(...parameters: ConstructorParameters<typeof LocalSite>): Promise<LocalSite> {
+  const site = new LocalSite(...parameters);
+  await site.start();
+  return site;
 }
 
 /** Starts a server with one tenant and fills the table (`rows` 0: no table). */
-export async function startBenchPrimary(directory: string, rows: number): Promise<BenchSite> {
-  const site = new LocalSite('bench-a', directory, process.env);
-  await site.start();
-  await site.api.call('tenant-create', { name: benchTenant, rootPassword: password });
-  const target = targetAt(site);
-  await fillTable(target, rows);
-  return { site, api: site.api, target };
-}
-
-export interface BenchCluster {
-  readonly cluster: LocalCluster;
-  readonly credentials: { readonly user: string; readonly password: string };
-  /** where sysbench goes: the server that leads the tenant now */
-  target(): Promise<SysbenchTarget>;
+export async function startBenchPrimary(directory: string, rows: number): Promise<LocalSite> {
+  const site = await startSite('bench-a', directory);
+  await site.api.call('tenant-create', { name: benchTenant, rootPassword });
+  if (rows > 0) await fillTable(targetAt(site), rows);
+  return site;
 }
 
 /** Starts a cluster with one tenant that has a full replica on each server, and fills the table (`rows` 0: no table). */
 export async function startBenchCluster(
   directory: string,
   options: LocalClusterOptions & { readonly rows: number },
-): Promise<BenchCluster> {
+): Promise<LocalCluster> {
   const cluster = await LocalCluster.make('bench', directory, options);
   await cluster.start();
-  await cluster.call('tenant-create', { name: benchTenant, rootPassword: password });
-  const target = async (): Promise<SysbenchTarget> => targetAt(await cluster.leaderOf(benchTenant));
-  await fillTable(await target(), options.rows);
-  return { cluster, credentials: { user: `root@${benchTenant}`, password }, target };
+  await cluster.call('tenant-create', { name: benchTenant, rootPassword });
+  const target = await leaderTarget(cluster);
+  if (options.rows > 0) await fillTable(target, options.rows);
+  return cluster;
 }
 
-const targetAt = (site: LocalSite): SysbenchTarget => ({
-  driver: 'mysql',
-  port: site.sqlPort,
-  user: `root@${benchTenant}`,
-  password,
-});
-
-async function fillTable(target: SysbenchTarget, rows: number): Promise<void> {
-  if (rows === 0) return;
-  const prepare = { command: 'prepare', threads: 1, seconds: 0, rows } as const;
-  await sysbench(target, { script: 'oltp_update_non_index', ...prepare });
-}
+export const leaderTarget = async (cluster: LocalCluster): Promise<SysbenchTarget> =>
+  targetAt(await cluster.leaderOf(benchTenant));
 
 /** A second server that follows the first one over TCP. */
 export async function startBenchStandby(directory: string, primary: LocalSite): Promise<LocalSite> {
-  const site = new LocalSite('bench-b', directory, process.env);
-  await site.start();
-  const source = `SERVICE=${primary.addresses.peerAddress} USER=root@${benchTenant} PASSWORD=${password}`;
-  await site.api.call('standby-create', { name: benchTenant, source });
+  const site = await startSite('bench-b', directory);
+  await site.api.call('standby-create', {
+    name: benchTenant,
+    source: sourceAt(primary.addresses.peerAddress),
+  });
   return site;
 }

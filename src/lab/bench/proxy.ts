@@ -8,14 +8,19 @@ import { Ledger } from '../ledger.ts';
 import { LocalCluster } from '../local-cluster.ts';
 import { LocalProxy } from '../local-proxy.ts';
 import { isInFlight, PlainClient } from '../plain-client.ts';
-import { type Bench, type BenchContext, median } from './bench.ts';
+import { type Bench, type BenchContext, type Figures, measureRounds, median } from './bench.ts';
 import { startHaproxy } from './haproxy.ts';
 import { residentMiB } from './machine.ts';
-import { type BenchCluster, benchRows, benchTenant, startBenchCluster } from './primary-site.ts';
+import {
+  benchRows,
+  benchTenant,
+  credentialsOf,
+  sourceAt,
+  startBenchCluster,
+  targetAt,
+} from './primary-site.ts';
 import { caughtUp } from './rto.ts';
 import { sysbench } from './sysbench.ts';
-
-type Figures = Record<string, number>;
 
 /** `repeats`: leader kills, and pairs of switchovers. */
 const sizes = {
@@ -30,7 +35,10 @@ const idleMs = 3_000;
 const settleMs = 60_000;
 const settings = { sql: { connectionsPerTenantMax: 5_000 } };
 
-interface Setup extends BenchCluster {
+const credentials = credentialsOf();
+
+interface Setup {
+  readonly cluster: LocalCluster;
   readonly context: BenchContext;
   readonly size: (typeof sizes)['short'];
   readonly standby: LocalCluster;
@@ -39,24 +47,18 @@ interface Setup extends BenchCluster {
 
 async function run(context: BenchContext): Promise<Figures> {
   const size = sizes[context.small ? 'small' : context.long ? 'long' : 'short'];
-  const standby = await LocalCluster.make('standby', context.directory, { servers: 1, settings });
-  const proxy = new LocalProxy(context.directory);
-  const primary = await startBenchCluster(context.directory, { servers: 3, rows: size.rows, settings });
-  const { cluster, credentials } = primary;
-  try {
-    await standby.start();
-    const source = `SERVICE=${cluster.peerAddresses} USER=${credentials.user} PASSWORD=${credentials.password}`;
-    await standby.call('standby-create', { name: benchTenant, source });
-    await proxy.start([cluster, standby]);
-    const setup = { ...primary, context, size, standby, proxy };
-    // Memory first: a heap that load has grown would hide part of it.
-    return { ...(await idleMemory(setup)), ...(await pointSelects(setup)), ...(await pauses(setup)) };
-  } finally {
-    await Promise.all([proxy.kill(), cluster.kill(), standby.kill()]);
-  }
+  await using standby = await LocalCluster.make('standby', context.directory, { servers: 1, settings });
+  await using cluster = await startBenchCluster(context.directory, { rows: size.rows, settings });
+  await using proxy = new LocalProxy(context.directory);
+  await standby.start();
+  await standby.call('standby-create', { name: benchTenant, source: sourceAt(cluster.peerAddresses) });
+  await proxy.start([cluster, standby]);
+  const setup = { cluster, context, size, standby, proxy };
+  // Memory first: a heap that load has grown would hide part of it.
+  return { ...(await idleMemory(setup)), ...(await pointSelects(setup)), ...(await pauses(setup)) };
 }
 
-async function idleMemory({ context, size, credentials, standby, proxy }: Setup): Promise<Figures> {
+async function idleMemory({ context, size, standby, proxy }: Setup): Promise<Figures> {
   const open: Connection[] = [];
   // Each session has a connection to a server, which accepts 5,000 in all. Half therefore log in to the standby.
   const users = [credentials.user, `${credentials.user}#${standby.name}`];
@@ -85,46 +87,31 @@ async function idleMemory({ context, size, credentials, standby, proxy }: Setup)
   }
 }
 
-async function pointSelects({ context, size, cluster, credentials, proxy }: Setup): Promise<Figures> {
-  const { sqlPort } = await cluster.leaderOf(benchTenant);
-  const haproxy = await startHaproxy(context.directory, sqlPort);
+async function pointSelects({ context, size, cluster, proxy }: Setup): Promise<Figures> {
+  const leader = await cluster.leaderOf(benchTenant);
+  await using haproxy = await startHaproxy(context.directory, leader.sqlPort);
   if (haproxy === null)
     context.note(
       'Skipping the comparison with HAProxy, which is not installed (Debian: apt-get install haproxy)',
     );
-  const rateAt = async (port: number, seconds = size.seconds): Promise<number> => {
-    const load = { script: 'oltp_point_select', command: 'run', threads: clients, rows: size.rows } as const;
-    return (await sysbench({ driver: 'mysql', port, ...credentials }, { ...load, seconds }))
-      .transactionsPerSecond;
+  const { rows, seconds } = size;
+  const load = { script: 'oltp_point_select', command: 'run', threads: clients, rows, seconds } as const;
+  const rateAt = async (server: { readonly sqlPort: number }): Promise<number> =>
+    (await sysbench(targetAt(server), load)).transactionsPerSecond;
+  const round = async (): Promise<Figures> => {
+    const directPerSecond = await rateAt(leader);
+    const proxyPerSecond = await rateAt(proxy);
+    const figures = { directPerSecond, proxyPerSecond, ratioToDirect: proxyPerSecond / directPerSecond };
+    if (haproxy === null) return figures;
+    const haproxyPerSecond = await rateAt(haproxy);
+    return { ...figures, haproxyPerSecond, ratioToHaproxy: proxyPerSecond / haproxyPerSecond };
   };
-  const rounds: Figures[] = [];
-  try {
-    // Warms up the proxy and the server.
-    await rateAt(proxy.sqlPort);
-    for (let round = 1; round <= (context.small ? 1 : context.rounds); round += 1) {
-      const directPerSecond = await rateAt(sqlPort);
-      const proxyPerSecond = await rateAt(proxy.sqlPort);
-      const haproxyPerSecond = haproxy && (await rateAt(haproxy.port));
-      rounds.push({
-        directPerSecond,
-        proxyPerSecond,
-        ratioToDirect: proxyPerSecond / directPerSecond,
-        ...(haproxyPerSecond !== null && {
-          haproxyPerSecond,
-          ratioToHaproxy: proxyPerSecond / haproxyPerSecond,
-        }),
-      });
-      context.note(
-        `Round ${round}, point selects/s: direct ${directPerSecond}, proxy ${proxyPerSecond}, HAProxy ${haproxyPerSecond ?? 'skipped'}`,
-      );
-    }
-  } finally {
-    await haproxy?.stop();
-  }
-  return medians(rounds);
+  // Warms up the proxy and the server.
+  await rateAt(proxy);
+  return await measureRounds(context, 'Point selects', round, context.small ? 1 : context.rounds);
 }
 
-async function pauses({ context, size, cluster, standby, credentials, proxy }: Setup): Promise<Figures> {
+async function pauses({ context, size, cluster, standby, proxy }: Setup): Promise<Figures> {
   const ledger = new Ledger([...cluster.servers, ...standby.servers], credentials);
   await ledger.prepare();
   const plain = await Promise.all(
@@ -151,8 +138,7 @@ async function pauses({ context, size, cluster, standby, credentials, proxy }: S
     // A direct writer that retries every 5 ms measures the election of the same kill.
     ledger.start(1);
     await ledger.nextAcknowledgement(settleMs);
-    const kills: Figures[] = [];
-    for (let kill = 1; kill <= size.repeats; kill += 1) {
+    const killLeader = async (): Promise<Figures> => {
       const leader = await cluster.leaderOf(benchTenant);
       let killedAtMs = 0;
       const killPauseMs = await pauseDuring(async () => {
@@ -161,16 +147,16 @@ async function pauses({ context, size, cluster, standby, credentials, proxy }: S
         await ledger.nextAcknowledgement(settleMs);
       });
       const electionMs = Math.round(ledger.gapSince(killedAtMs)?.gapMs ?? Number.NaN);
-      kills.push({ killPauseMs, electionMs, killPauseOverElectionMs: killPauseMs - electionMs });
-      context.note(`Kill ${kill}: a pause of ${killPauseMs} ms; the election took ${electionMs} ms`);
       await leader.start();
       await caughtUp(cluster, leader);
-    }
+      return { killPauseMs, electionMs, killPauseOverElectionMs: killPauseMs - electionMs };
+    };
+    const kills = await measureRounds(context, 'Leader kill', killLeader, size.repeats);
     await Promise.all([ledger.stop(), ...plain.map(client => client.stop())]);
     return {
       switchoverPauseMs: median(switchovers),
       switchoverErrors,
-      ...medians(kills),
+      ...kills,
       errorsNotInFlight: errors().filter(error => !isInFlight(error)).length,
       lostCommits: ledger.missingFrom(await ledger.rows()).length,
       commits: ledger.acknowledged.size,
@@ -180,11 +166,6 @@ async function pauses({ context, size, cluster, standby, credentials, proxy }: S
     await ledger.stop();
   }
 }
-
-const medians = (rounds: readonly Figures[]): Figures =>
-  Object.fromEntries(
-    Object.keys(rounds[0] ?? {}).map(name => [name, median(rounds.map(round => round[name] ?? Number.NaN))]),
-  );
 
 const counts = {
   switchoverErrors: { atMost: 0 },

@@ -4,19 +4,17 @@ import { randomBytes } from 'node:crypto';
 import { open } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
-import { createConnection } from 'mysql2/promise';
 import { ObError } from '../../base/errors.ts';
-import { LocalSite } from '../local-site.ts';
-import type { BenchContext } from './bench.ts';
+import type { LocalSite } from '../local-site.ts';
+import { type BenchContext, secondsOf } from './bench.ts';
 import { residentMiB } from './machine.ts';
-import { benchTenant } from './primary-site.ts';
+import { benchTenant, query, rootPassword, startSite } from './primary-site.ts';
 
 export const mebibyte = 1_048_576;
 export const rowsPerMiB = 32;
 export const createRows = 'CREATE TABLE blobs (id INTEGER PRIMARY KEY, v LONGBLOB)';
 /** Adds 4 MiB. */
 export const insertRows = `WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ${4 * rowsPerMiB}) INSERT INTO blobs (v) SELECT randomblob(${mebibyte / rowsPerMiB}) FROM n`;
-const password = 'bench-password';
 
 export const runProgram = promisify(execFile);
 
@@ -24,33 +22,11 @@ export const runProgram = promisify(execFile);
 export const sizesMiB = ({ long, small }: BenchContext): { full: number; base: number } =>
   small ? { full: 16, base: 8 } : { full: long ? 1_024 : 256, base: 100 };
 
-export async function startSite(name: string, directory: string): Promise<LocalSite> {
-  const site = new LocalSite(name, directory, process.env, { log: { diskBytesMax: 4_096 * mebibyte } });
-  await site.start();
-  return site;
-}
-
-/** Returns the first value of the last statement. */
-export async function query(site: LocalSite, statements: readonly string[]): Promise<unknown> {
-  const user = `root@${benchTenant}`;
-  const connection = await createConnection({
-    host: '127.0.0.1',
-    port: site.sqlPort,
-    user,
-    password,
-    rowsAsArray: true,
-  });
-  try {
-    let rows: unknown;
-    for (const sql of statements) [rows] = await connection.query(sql);
-    return (rows as unknown[][])[0]?.[0];
-  } finally {
-    await connection.end();
-  }
-}
+export const startLargeSite = (name: string, directory: string): Promise<LocalSite> =>
+  startSite(name, directory, process.env, { log: { diskBytesMax: 4_096 * mebibyte } });
 
 export async function fillTenant(site: LocalSite, sizeMiB: number): Promise<void> {
-  await site.api.call('tenant-create', { name: benchTenant, rootPassword: password });
+  await site.api.call('tenant-create', { name: benchTenant, rootPassword });
   await query(site, [createRows, ...Array.from({ length: sizeMiB / 4 }, () => insertRows)]);
 }
 
@@ -66,12 +42,6 @@ export async function archiveLog({ api }: LocalSite): Promise<void> {
       throw new ObError('OBS_ARCHIVE_UNAVAILABLE', { dest: archive.dest, why: archive.comment });
     await sleep(20);
   }
-}
-
-export async function secondsOf(work: () => Promise<unknown>): Promise<number> {
-  const started = performance.now();
-  await work();
-  return (performance.now() - started) / 1_000;
 }
 
 /** Also samples the memory of the server process. */

@@ -2,28 +2,12 @@
  * Bytes that `reinstate` transfers for a 1 GB tenant (`--small`: 50 MB) with 1 MB of divergence: 1,000 lost updates of 1 KB,
  * each in a different page.
  */
-import { createConnection } from 'mysql2/promise';
-import type { LocalSite } from '../local-site.ts';
-import type { Bench, BenchContext } from './bench.ts';
-import { benchTenant as name, startBenchPrimary, startBenchStandby } from './primary-site.ts';
+import type { Bench, BenchContext, Figures } from './bench.ts';
+import { benchTenant as name, query, startBenchPrimary, startBenchStandby } from './primary-site.ts';
 
 const megabyte = 1_000_000;
 const rowBytes = 1_000;
 const rowsPerMegabyte = megabyte / rowBytes;
-
-async function runAll(site: LocalSite, user: Credentials, statements: readonly string[]): Promise<void> {
-  const connection = await createConnection({ host: '127.0.0.1', port: site.sqlPort, ...user });
-  try {
-    for (const sql of statements) await connection.query(sql);
-  } finally {
-    connection.destroy();
-  }
-}
-
-interface Credentials {
-  readonly user: string;
-  readonly password: string;
-}
 
 /** A table of `megabytes` MB with dense ids. */
 const fill = (megabytes: number): string[] => [
@@ -43,33 +27,26 @@ const scatter = (megabytes: number): string[] =>
     (_, index) => `UPDATE data SET v = '${'y'.repeat(rowBytes)}' WHERE id = ${index * megabytes}`,
   );
 
-async function run(context: BenchContext): Promise<Record<string, number>> {
-  const { site: old, target } = await startBenchPrimary(context.directory, 0);
-  let standby: LocalSite | undefined;
-  try {
-    if (target.driver !== 'mysql') throw new TypeError('the benchmark tenant must use the MySQL driver');
-    const user = { user: target.user, password: target.password };
-    const megabytes = context.small ? 50 : 1_000;
-    await runAll(old, user, fill(megabytes));
-    await old.api.call('tenant-checkpoint', { name });
-    standby = await startBenchStandby(context.directory, old);
-    await standby.stop();
-    await runAll(old, user, scatter(megabytes));
-    await old.kill();
-    await standby.start();
-    await standby.api.call('failover', { name, force: true });
-    await old.start();
-    const startedMs = performance.now();
-    const { transferredBytes, databaseBytes, saved } = await old.api.call('reinstate', { name });
-    return {
-      transferredMB: transferredBytes / megabyte,
-      databaseMB: databaseBytes / megabyte,
-      lostRows: saved?.changedRows ?? 0,
-      reinstateMs: performance.now() - startedMs,
-    };
-  } finally {
-    await Promise.all([old.stop(), standby?.stop()]);
-  }
+async function run(context: BenchContext): Promise<Figures> {
+  await using old = await startBenchPrimary(context.directory, 0);
+  const megabytes = context.small ? 50 : 1_000;
+  await query(old, fill(megabytes));
+  await old.api.call('tenant-checkpoint', { name });
+  await using standby = await startBenchStandby(context.directory, old);
+  await standby.stop();
+  await query(old, scatter(megabytes));
+  await old.kill();
+  await standby.start();
+  await standby.api.call('failover', { name, force: true });
+  await old.start();
+  const startedMs = performance.now();
+  const { transferredBytes, databaseBytes, saved } = await old.api.call('reinstate', { name });
+  return {
+    transferredMB: transferredBytes / megabyte,
+    databaseMB: databaseBytes / megabyte,
+    lostRows: saved?.changedRows ?? 0,
+    reinstateMs: performance.now() - startedMs,
+  };
 }
 
 export const reinstateBench: Bench = {

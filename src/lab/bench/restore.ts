@@ -4,44 +4,44 @@ import { join } from 'node:path';
 import Database from 'better-sqlite3';
 import { assert } from '../../base/assert.ts';
 import { isOnPath } from '../minio.ts';
-import { type Bench, type BenchContext, keepOnlyLogs, median } from './bench.ts';
-import { benchTenant } from './primary-site.ts';
+import {
+  type Bench,
+  type BenchContext,
+  type Figures,
+  keepOnlyLogs,
+  measureRounds,
+  secondsOf,
+} from './bench.ts';
+import { benchTenant, query } from './primary-site.ts';
 import {
   archiveLog,
   createRows,
   fillTenant,
   insertRows,
   measure,
-  query,
   rowsPerMiB,
   runProgram,
-  secondsOf,
   sizesMiB,
-  startSite,
+  startLargeSite,
 } from './random-tenant.ts';
 
-async function run(context: BenchContext): Promise<Record<string, number>> {
+async function run(context: BenchContext): Promise<Figures> {
   const { directory } = context;
   const { full, base } = sizesMiB(context);
   const location = await archiveOf(directory, full);
   const replica = isOnPath('litestream') ? await litestreamReplica(directory, full) : null;
   if (replica === null) context.note('litestream is not installed: its figures are left out');
-  const ours = [];
-  const theirs = [];
-  for (let round = 1; round <= context.rounds; round += 1) {
-    ours.push(await restore(directory, location, full));
-    if (replica !== null) theirs.push(await litestreamSeconds(directory, replica));
-    context.note(`Round ${round} of ${context.rounds}`);
-  }
-  const seconds = median(ours.map(each => each.seconds));
-  const peakMiB = median(ours.map(each => each.peakMiB));
+  const { seconds, peakMiB, theirSeconds } = await measureRounds(context, `${full} MiB`, async () => ({
+    ...(await restore(directory, location, full)),
+    theirSeconds: replica === null ? Number.NaN : await litestreamSeconds(directory, replica),
+  }));
   const { peakMiB: basePeakMiB } = await restore(directory, await archiveOf(directory, base), base);
   return {
     sizeMiB: full,
     restoreMiBPerSecond: full / seconds,
     ...(replica === null
       ? {}
-      : { litestreamMiBPerSecond: full / median(theirs), restoreToLitestream: median(theirs) / seconds }),
+      : { litestreamMiBPerSecond: full / theirSeconds, restoreToLitestream: theirSeconds / seconds }),
     peakMiB,
     basePeakMiB,
     memoryRatio: peakMiB / basePeakMiB,
@@ -50,7 +50,7 @@ async function run(context: BenchContext): Promise<Record<string, number>> {
 
 /** The location of an archive with a base backup of that size. */
 async function archiveOf(directory: string, sizeMiB: number): Promise<string> {
-  const site = await startSite(`source-${sizeMiB}`, directory);
+  const site = await startLargeSite(`source-${sizeMiB}`, directory);
   const location = `file://${directory}/archive-${sizeMiB}`;
   try {
     await fillTenant(site, sizeMiB);
@@ -66,7 +66,7 @@ async function archiveOf(directory: string, sizeMiB: number): Promise<string> {
 
 async function restore(parent: string, from: string, sizeMiB: number): ReturnType<typeof measure> {
   const directory = await mkdtemp(join(parent, 'round-'));
-  const site = await startSite('target', directory);
+  const site = await startLargeSite('target', directory);
   try {
     return await measure(site, async () => {
       await site.api.call('restore', { name: benchTenant, from });

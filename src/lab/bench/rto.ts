@@ -10,11 +10,11 @@ import { isObError } from '../../base/errors.ts';
 import { Ledger } from '../ledger.ts';
 import type { LocalCluster } from '../local-cluster.ts';
 import type { LocalSite } from '../local-site.ts';
-import { type Bench, type BenchContext, median, percentile } from './bench.ts';
-import { type BenchCluster, benchRows, benchTenant, startBenchCluster } from './primary-site.ts';
-import { sysbench } from './sysbench.ts';
+import { waitFor } from '../wait.ts';
+import { type Bench, type BenchContext, type Figures, median, percentile } from './bench.ts';
+import { benchRows, benchTenant, credentialsOf, leaderTarget, startBenchCluster } from './primary-site.ts';
+import { sysbench, updateScript } from './sysbench.ts';
 
-const servers = 3;
 /** A kill takes about 5 s with its recovery. */
 const lengths = { short: { kills: 10, quietMinutes: 1 }, long: { kills: 30, quietMinutes: 10 } };
 const clients = 16;
@@ -25,13 +25,11 @@ const pollMs = 50;
 const fullLoadThreads = 64;
 const fullLoadSeconds = 30;
 const ledgerClientsUnderFullLoad = 2;
-const watched = ['sys', benchTenant] as const;
 
-async function run(context: BenchContext): Promise<Record<string, number>> {
+async function run(context: BenchContext): Promise<Figures> {
   const { kills, quietMinutes } = lengths[context.long ? 'long' : 'short'];
-  const bench = await startBenchCluster(context.directory, { servers, rows: benchRows });
-  const { cluster } = bench;
-  const ledger = new Ledger(cluster.servers, bench.credentials);
+  await using cluster = await startBenchCluster(context.directory, { rows: benchRows });
+  const ledger = new Ledger(cluster.servers, credentialsOf());
   try {
     await ledger.prepare();
     ledger.start(clients);
@@ -44,7 +42,7 @@ async function run(context: BenchContext): Promise<Record<string, number>> {
 
     const minutes = context.minutes ?? quietMinutes;
     ledger.start(ledgerClientsUnderFullLoad);
-    const quiet = await loadFully(context, bench, minutes * 60_000);
+    const quiet = await loadFully(context, cluster, minutes * 60_000);
     await ledger.stop();
     const kept = await ledger.rows();
     return {
@@ -61,7 +59,6 @@ async function run(context: BenchContext): Promise<Record<string, number>> {
     };
   } finally {
     await ledger.stop();
-    await cluster.stop();
   }
 }
 
@@ -71,8 +68,7 @@ async function killLeader(cluster: LocalCluster, ledger: Ledger): Promise<number
   const leader = await cluster.leaderOf(benchTenant);
   const killedAtMs = performance.now();
   await leader.kill();
-  await ledger.nextAcknowledgement(settleMs);
-  const gapMs = ledger.gapSince(killedAtMs)?.gapMs ?? Number.NaN;
+  const gapMs = await ledger.downtimeSince(killedAtMs, settleMs);
   await leader.start();
   await caughtUp(cluster, leader);
   return gapMs;
@@ -80,36 +76,37 @@ async function killLeader(cluster: LocalCluster, ledger: Ledger): Promise<number
 
 /** Resolves when the server's replicas have all that their leaders had at the call. */
 export async function caughtUp(cluster: LocalCluster, server: LocalSite): Promise<void> {
-  for (const tenant of watched) {
+  for (const tenant of ['sys', benchTenant]) {
     const wanted = Math.max(...[...(await cluster.replicasOf(tenant)).values()].map(({ endLsn }) => endLsn));
-    const deadline = performance.now() + settleMs;
-    for (;;) {
+    const hasCaughtUp = async (): Promise<boolean> => {
       const own = (await cluster.replicasOf(tenant)).get(server);
-      if (own !== undefined && !own.isImpaired && own.endLsn >= wanted) break;
-      if (performance.now() > deadline)
-        throw new Error(`server ${server.name} did not catch up on tenant ${tenant} within ${settleMs} ms`);
-      await sleep(pollMs);
-    }
+      return own !== undefined && !own.isImpaired && own.endLsn >= wanted;
+    };
+    await waitFor(`${server.name} to catch up on tenant ${tenant}`, settleMs, hasCaughtUp, pollMs);
   }
 }
 
 interface QuietTime {
   readonly elections: number;
   readonly perSecond: number;
-  /** runs of the load that an error ended: their time counts as minutes, and nothing says that it was loaded */
+  /** Runs of the load that ended with an error. Their time counts, although the cluster may not have been under load. */
   readonly broken: number;
 }
 
-async function loadFully(context: BenchContext, bench: BenchCluster, ms: number): Promise<QuietTime> {
-  const before = await proposals(bench.cluster);
+async function loadFully(context: BenchContext, cluster: LocalCluster, ms: number): Promise<QuietTime> {
+  const before = await cluster.proposals([benchTenant]);
   const rates: number[] = [];
   let broken = 0;
   const deadline = performance.now() + ms;
   while (performance.now() < deadline) {
     const seconds = Math.min(fullLoadSeconds, Math.ceil((deadline - performance.now()) / 1000));
     try {
-      const load = { script: 'oltp_update_non_index', command: 'run', rows: benchRows } as const;
-      const result = await sysbench(await bench.target(), { ...load, threads: fullLoadThreads, seconds });
+      const load = { script: updateScript, command: 'run', rows: benchRows } as const;
+      const result = await sysbench(await leaderTarget(cluster), {
+        ...load,
+        threads: fullLoadThreads,
+        seconds,
+      });
       rates.push(result.transactionsPerSecond);
     } catch (error) {
       if (!isObError(error, 'OBS_BENCH_TOOL_FAILED')) throw error;
@@ -117,17 +114,7 @@ async function loadFully(context: BenchContext, bench: BenchCluster, ms: number)
       context.note(error.message);
     }
   }
-  return { elections: (await proposals(bench.cluster)) - before, perSecond: median(rates), broken };
-}
-
-/** Highest proposal ids of the logs, added up: each election takes one at least. */
-async function proposals(cluster: LocalCluster): Promise<number> {
-  let sum = 0;
-  for (const tenant of watched) {
-    const replicas = [...(await cluster.replicasOf(tenant)).values()];
-    sum += Math.max(...replicas.map(({ proposalId }) => proposalId));
-  }
-  return sum;
+  return { elections: (await cluster.proposals([benchTenant])) - before, perSecond: median(rates), broken };
 }
 
 export const rtoBench: Bench = {

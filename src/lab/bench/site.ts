@@ -2,19 +2,14 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Connection, createConnection } from 'mysql2/promise';
 import { isElsewhere } from '../../mysql/leader-hint.ts';
-import { LocalSite } from '../local-site.ts';
+import type { LocalSite } from '../local-site.ts';
 import { mustSucceed, pairSites, sitePassword, untilFollowing } from '../paired-sites.ts';
-import type { Bench, BenchContext } from './bench.ts';
+import { type Bench, type BenchContext, type Figures, secondsOf } from './bench.ts';
+import { startSite } from './primary-site.ts';
 
 /** Tenants that have a writer, spread over the order in which tenants are switched. */
 const writersMax = 20;
 const writeEveryMs = 50;
-
-async function secondsOf(work: () => Promise<unknown>): Promise<number> {
-  const started = performance.now();
-  await work();
-  return (performance.now() - started) / 1000;
-}
 
 /** Writes to whichever site accepts it until `signal` is aborted, and resolves with the longest time between two commits. */
 async function longestPauseMs(
@@ -52,41 +47,33 @@ async function longestPauseMs(
   return longest;
 }
 
-async function run(context: BenchContext): Promise<Record<string, number>> {
+async function run(context: BenchContext): Promise<Figures> {
   const { directory, long, small } = context;
   const tenants = long ? 200 : small ? 4 : 20;
-  const sites = [
-    new LocalSite('site-a', directory, process.env),
-    new LocalSite('site-b', directory, process.env),
-  ] as const;
-  const [first, second] = sites;
-  try {
-    await Promise.all(sites.map(site => site.start()));
-    context.note(`Creating and pairing ${tenants} tenants`);
-    const names = await pairSites(first, second, tenants);
+  await using first = await startSite('site-a', directory);
+  await using second = await startSite('site-b', directory);
+  context.note(`Creating and pairing ${tenants} tenants`);
+  const names = await pairSites(first, second, tenants);
 
-    const stop = new AbortController();
-    const written = names.filter((_, index) => index % Math.ceil(tenants / writersMax) === 0);
-    const pauses = Promise.allSettled(written.map(name => longestPauseMs(sites, name, stop.signal)));
-    await sleep(2_000);
-    const switchoverSeconds = await secondsOf(async () =>
-      mustSucceed(await second.api.call('site-role-change', { kind: 'switchover' })),
-    ).finally(() => stop.abort());
-    const pauseMsMax = Math.max(
-      ...(await pauses).map(pause => (pause.status === 'fulfilled' ? pause.value : Number.NaN)),
-    );
+  const stop = new AbortController();
+  const written = names.filter((_, index) => index % Math.ceil(tenants / writersMax) === 0);
+  const pauses = Promise.allSettled(written.map(name => longestPauseMs([first, second], name, stop.signal)));
+  await sleep(2_000);
+  const switchoverSeconds = await secondsOf(async () =>
+    mustSucceed(await second.api.call('site-role-change', { kind: 'switchover' })),
+  ).finally(() => stop.abort());
+  const pauseMsMax = Math.max(
+    ...(await pauses).map(pause => (pause.status === 'fulfilled' ? pause.value : Number.NaN)),
+  );
 
-    await untilFollowing(first, tenants);
-    await sleep(2_000);
-    // A hung site is the slow case: its probe ends by a timeout, not by a refused connection.
-    second.pause();
-    const failoverSeconds = await secondsOf(async () =>
-      mustSucceed(await first.api.call('site-role-change', { kind: 'failover' })),
-    );
-    return { tenants, switchoverSeconds, pauseMsMax, failoverSeconds };
-  } finally {
-    await Promise.all(sites.map(site => site.kill()));
-  }
+  await untilFollowing(first, tenants);
+  await sleep(2_000);
+  // A hung site is the slow case: its probe ends by a timeout, not by a refused connection.
+  second.pause();
+  const failoverSeconds = await secondsOf(async () =>
+    mustSucceed(await first.api.call('site-role-change', { kind: 'failover' })),
+  );
+  return { tenants, switchoverSeconds, pauseMsMax, failoverSeconds };
 }
 
 export const siteBench: Bench = {

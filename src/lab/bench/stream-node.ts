@@ -15,14 +15,14 @@ import { silentLogger } from '../../platform/logger.ts';
 import { nodeNet } from '../../platform/net.ts';
 import { nodeRandom } from '../../platform/random.ts';
 import { NodeLinks } from '../../rpc/node-links.ts';
+import { waitFor } from '../wait.ts';
 
-/** What the parent says, once every node listens. */
+/** Sent by the parent once every node listens. */
 export interface StreamNodeOrder {
   readonly nodes: readonly { readonly id: string; readonly port: number }[];
   readonly streams: number;
 }
 
-/** What a node says. */
 export type StreamNodeReport =
   | { readonly kind: 'listening'; readonly port: number }
   /** each stream has its leader and is quiet; `led` of them are led here; `heapMiB`: what they hold after a collection */
@@ -74,7 +74,6 @@ const services = streamServices({
 process.once('message', (order: StreamNodeOrder) => {
   serve(order).catch(fatal);
 });
-// The parent is gone: nobody measures any more.
 process.once('disconnect', () => process.exit(0));
 tell({ kind: 'listening', port: (await links.start()).port });
 
@@ -140,9 +139,6 @@ function open(index: number, members: readonly NodeId[]): Promise<LogStream> {
   });
 }
 
-async function until(what: string, holds: () => boolean): Promise<void> {
-  for (let waitedMs = 0; !holds(); waitedMs += pollMs) {
-    if (waitedMs >= waitMsMax) throw new Error(`${self} timed out after ${waitMsMax} ms waiting for ${what}`);
-    await sleep(pollMs);
-  }
+function until(what: string, holds: () => boolean): Promise<void> {
+  return waitFor(`${what} at ${self}`, waitMsMax, holds, pollMs);
 }

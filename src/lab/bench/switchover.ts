@@ -6,13 +6,13 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
 import { Ledger } from '../ledger.ts';
-import { LocalSite } from '../local-site.ts';
-import { type Bench, type BenchContext, median } from './bench.ts';
+import type { LocalSite } from '../local-site.ts';
+import { type Bench, type BenchContext, type Figures, median } from './bench.ts';
+import { credentialsOf, rootPassword, sourceAt, startSite } from './primary-site.ts';
 
 const clients = 16;
 const settleMs = 30_000;
 const loadMs = 1000;
-const password = 'bench-password';
 
 type Sites = readonly [LocalSite, LocalSite];
 
@@ -24,15 +24,13 @@ interface Subject {
 
 async function createSubject(sites: Sites, name: string, archive: string | null): Promise<Subject> {
   const [first, second] = sites;
-  const user = `root@${name}`;
-  await first.api.call('tenant-create', { name, rootPassword: password });
-  const source = `SERVICE=${first.addresses.peerAddress} USER=${user} PASSWORD=${password}`;
-  await second.api.call('standby-create', { name, source });
+  await first.api.call('tenant-create', { name, rootPassword });
+  await second.api.call('standby-create', { name, source: sourceAt(first.addresses.peerAddress, name) });
   for (const { api } of archive === null ? [] : sites) {
     await api.call('archive-dest', { name, dest: `LOCATION=${archive}?create=true` });
     await api.call('archive-start', { name });
   }
-  const ledger = new Ledger(sites, { user, password });
+  const ledger = new Ledger(sites, credentialsOf(name));
   await ledger.prepare(first.sqlPort);
   return { name, ledger, gapsMs: [] };
 }
@@ -50,8 +48,7 @@ async function switchTwice(
       await sleep(loadMs);
       const startedMs = performance.now();
       const { steps } = await standby.api.call('switchover', { name });
-      await ledger.nextAcknowledgement(settleMs);
-      const gapMs = ledger.gapSince(startedMs)?.gapMs ?? Number.NaN;
+      const gapMs = await ledger.downtimeSince(startedMs, settleMs);
       gapsMs.push(gapMs);
       const times = steps.map(({ step, ms }) => `${step} ${ms}`).join(', ');
       context.note(
@@ -63,32 +60,26 @@ async function switchTwice(
   }
 }
 
-async function run(context: BenchContext): Promise<Record<string, number>> {
+async function run(context: BenchContext): Promise<Figures> {
   const { directory } = context;
-  const sites: Sites = [
-    new LocalSite('bench-a', directory, process.env),
-    new LocalSite('bench-b', directory, process.env),
-  ];
-  try {
-    await Promise.all(sites.map(site => site.start()));
-    const plain = await createSubject(sites, 'plain', null);
-    const archived = await createSubject(sites, 'archived', pathToFileURL(join(directory, 'archive')).href);
-    for (let round = 0; round < context.rounds; round += 1)
-      for (const subject of [plain, archived]) await switchTwice(context, sites, subject);
-    let lostCommits = 0;
-    for (const { ledger } of [plain, archived])
-      lostCommits += ledger.missingFrom(await ledger.rowsAt(sites[0].sqlPort)).length;
-    return {
-      gapMsMedian: median(plain.gapsMs),
-      gapMsMax: Math.max(...plain.gapsMs),
-      archiveGapMsMedian: median(archived.gapsMs),
-      archiveGapMsMax: Math.max(...archived.gapsMs),
-      lostCommits,
-      commits: plain.ledger.acknowledged.size + archived.ledger.acknowledged.size,
-    };
-  } finally {
-    await Promise.all(sites.map(site => site.stop()));
-  }
+  await using first = await startSite('bench-a', directory);
+  await using second = await startSite('bench-b', directory);
+  const sites: Sites = [first, second];
+  const plain = await createSubject(sites, 'plain', null);
+  const archived = await createSubject(sites, 'archived', pathToFileURL(join(directory, 'archive')).href);
+  for (let round = 0; round < context.rounds; round += 1)
+    for (const subject of [plain, archived]) await switchTwice(context, sites, subject);
+  let lostCommits = 0;
+  for (const { ledger } of [plain, archived])
+    lostCommits += ledger.missingFrom(await ledger.rowsAt(sites[0].sqlPort)).length;
+  return {
+    gapMsMedian: median(plain.gapsMs),
+    gapMsMax: Math.max(...plain.gapsMs),
+    archiveGapMsMedian: median(archived.gapsMs),
+    archiveGapMsMax: Math.max(...archived.gapsMs),
+    lostCommits,
+    commits: plain.ledger.acknowledged.size + archived.ledger.acknowledged.size,
+  };
 }
 
 export const switchoverBench: Bench = {

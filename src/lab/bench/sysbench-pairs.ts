@@ -1,8 +1,16 @@
 /** Runs one sysbench workload against a cluster and against PostgreSQL, in interleaved rounds. */
 import { isObError } from '../../base/errors.ts';
-import type { BenchContext } from './bench.ts';
-import { type BenchCluster, benchRows } from './primary-site.ts';
-import { type SysbenchResult, type SysbenchRun, type SysbenchTarget, sysbench } from './sysbench.ts';
+import type { LocalCluster } from '../local-cluster.ts';
+import { type BenchContext, type Figures, measureRounds } from './bench.ts';
+import { startPostgres } from './postgres.ts';
+import { benchRows, leaderTarget, startBenchCluster } from './primary-site.ts';
+import {
+  fillTable,
+  sysbench,
+  type SysbenchResult,
+  type SysbenchRun,
+  type SysbenchTarget,
+} from './sysbench.ts';
 
 /** Per side and workload. The warm-up keeps JIT compilation out of the figures. */
 const lengths = {
@@ -11,54 +19,64 @@ const lengths = {
 };
 const attempts = 3;
 
-export interface Pair {
-  readonly ours: SysbenchResult;
-  readonly peer: SysbenchResult;
+/** Medians of the rounds, except `errors`, which is the total. Latencies and errors are obstandby's. */
+type Comparison = Record<'ratio' | 'perSecond' | 'peerPerSecond' | 'p50Ms' | 'p95Ms' | 'errors', number>;
+
+interface Sides {
+  /** The server that leads the tenant now. */
+  readonly ours: () => Promise<SysbenchTarget>;
+  readonly peer: SysbenchTarget;
 }
 
-/** One warm-up each, then pairs, each side first in turn. */
-export async function measurePairs(
+/** Starts three replicas and PostgreSQL with two quorum standbys, or one server of each with `--small`. */
+export async function withBothClusters(
   context: BenchContext,
-  { ours, peer }: { readonly ours: BenchCluster; readonly peer: SysbenchTarget },
-  { script, clients }: { readonly script: string; readonly clients: number },
-): Promise<Pair[]> {
-  const { secondsPerRound, warmUpSeconds } = lengths[context.long ? 'long' : 'short'];
-  const load = {
-    script,
-    command: 'run' as const,
-    threads: clients,
-    seconds: secondsPerRound,
-    rows: benchRows,
+  measure: (sides: Sides, cluster: LocalCluster) => Promise<Figures>,
+): Promise<Figures> {
+  const servers = context.small ? 1 : 3;
+  await using postgres = await startPostgres(context.directory, servers - 1);
+  await using cluster = await startBenchCluster(context.directory, { servers, rows: benchRows });
+  await fillTable(postgres.target, benchRows);
+  return {
+    servers,
+    ...(await measure({ ours: () => leaderTarget(cluster), peer: postgres.target }, cluster)),
   };
-  const loadPeer = (seconds: number): Promise<SysbenchResult> => sysbench(peer, { ...load, seconds });
-  const loadOurs = (seconds: number): Promise<SysbenchResult> =>
-    atLeader(context, ours, { ...load, seconds });
-  await loadPeer(warmUpSeconds);
-  await loadOurs(warmUpSeconds);
-  const pairs: Pair[] = [];
-  for (let round = 0; round < context.rounds; round += 1) {
-    const isPeerFirst = round % 2 === 0;
-    const [first, second] = isPeerFirst ? [loadPeer, loadOurs] : [loadOurs, loadPeer];
-    const one = await first(secondsPerRound);
-    const two = await second(secondsPerRound);
-    const pair = isPeerFirst ? { peer: one, ours: two } : { ours: one, peer: two };
-    pairs.push(pair);
-    context.note(
-      `${script}, ${clients} clients, round ${round + 1}: obstandby ${Math.round(pair.ours.transactionsPerSecond)}/s, PostgreSQL ${Math.round(pair.peer.transactionsPerSecond)}/s`,
-    );
-  }
-  return pairs;
 }
 
-/** A machine that is overloaded by others may change the leader in the middle of a run: that run is measured again. */
-async function atLeader(
+/** Warms up each side, then measures both in every round. They take turns going first. */
+export async function compare(
   context: BenchContext,
-  ours: BenchCluster,
-  load: SysbenchRun,
-): Promise<SysbenchResult> {
+  sides: Sides,
+  script: string,
+  threads: number,
+): Promise<Comparison> {
+  const { secondsPerRound: seconds, warmUpSeconds } = lengths[context.long ? 'long' : 'short'];
+  const load = { script, command: 'run', threads, seconds, rows: benchRows } as const;
+  await sysbench(sides.peer, { ...load, seconds: warmUpSeconds });
+  await atLeader(context, sides, { ...load, seconds: warmUpSeconds });
+  let errors = 0;
+  const medians = await measureRounds(context, `${script}, ${threads} clients`, async round => {
+    const before = round % 2 === 0 ? await sysbench(sides.peer, load) : null;
+    const ours = await atLeader(context, sides, load);
+    const peer = before ?? (await sysbench(sides.peer, load));
+    const [perSecond, peerPerSecond] = [ours.transactionsPerSecond, peer.transactionsPerSecond];
+    errors += ours.errors;
+    return {
+      ratio: perSecond / peerPerSecond,
+      perSecond,
+      peerPerSecond,
+      p50Ms: ours.p50Ms,
+      p95Ms: ours.p95Ms,
+    };
+  });
+  return { ...medians, errors };
+}
+
+/** On an overloaded machine, the leader may change during a run. That run is repeated. */
+async function atLeader(context: BenchContext, sides: Sides, load: SysbenchRun): Promise<SysbenchResult> {
   for (let attempt = 1; ; attempt += 1) {
     try {
-      return await sysbench(await ours.target(), load);
+      return await sysbench(await sides.ours(), load);
     } catch (error) {
       if (!isObError(error, 'OBS_BENCH_TOOL_FAILED') || attempt === attempts) throw error;
       context.note(`Retrying: ${error.message}`);

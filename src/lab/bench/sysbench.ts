@@ -5,6 +5,7 @@ import { ObError } from '../../base/errors.ts';
 
 const run = promisify(execFile);
 const outputBytesMax = 16_777_216;
+export const updateScript = 'oltp_update_non_index';
 
 export type SysbenchTarget =
   | { readonly driver: 'mysql'; readonly port: number; readonly user: string; readonly password: string }
@@ -20,7 +21,7 @@ export interface SysbenchRun {
   readonly events?: number;
   /** server-side prepared statements; off sends text */
   readonly prepared?: boolean;
-  /** numbers of errors that it tries the transaction again after; a lost connection ends it, for it cannot make another one */
+  /** error numbers after which sysbench retries the transaction; it cannot reconnect, so a lost connection ends the run */
   readonly ignoredErrors?: readonly number[];
 }
 
@@ -87,6 +88,10 @@ export async function sysbench(target: SysbenchTarget, options: SysbenchRun): Pr
     errors: number(/ignored errors:\s+(\d+)/),
   };
 }
+
+/** Creates the table that all the OLTP scripts use. */
+export const fillTable = (target: SysbenchTarget, rows: number): Promise<unknown> =>
+  sysbench(target, { script: updateScript, command: 'prepare', threads: 1, seconds: 0, rows });
 
 /** From the histogram: lines of a latency in milliseconds, a bar, and a count. NaN without one. */
 function percentileIn(output: string, share: number): number {
