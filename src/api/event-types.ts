@@ -17,7 +17,6 @@ export interface EventFilter {
   readonly limit: number;
 }
 
-/** Who asks for an operation. */
 export interface Caller {
   readonly via: 'token' | 'dashboard' | 'sql';
   /** the name of the token, or user@tenant */

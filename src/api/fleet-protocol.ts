@@ -20,7 +20,6 @@ const text = z.string().min(1).max(300);
 const count = z.int().min(0);
 const parameters = z.record(text, z.unknown());
 
-/** What a proxy needs to serve a cluster. */
 export const clusterAccessSchema = z.object({
   id: text,
   urls: z.array(text).min(1).max(128),
@@ -61,7 +60,6 @@ export type CheckLogin = z.output<typeof checkLoginSchema>;
 const statusSchema = z.object({
   name: text,
   address: text,
-  /** of its workers */
   version: text,
   installed: z.array(text).max(proxyVersionsMax),
   workers: count,

@@ -26,15 +26,12 @@ export interface FleetInfo {
 
 export interface FleetList {
   readonly fleets: readonly FleetInfo[];
-  /** running proxies that are in no fleet */
   readonly unmanaged: readonly ProxyInfo[];
 }
 
 export interface FleetChange {
-  /** true: nothing was changed */
   readonly planned: boolean;
   readonly steps: readonly string[];
-  /** proxies that did not confirm the change */
   readonly unconfirmed: readonly string[];
   /** from `proxy-add`; a secret that is shown once */
   readonly joinToken?: string;

@@ -1,7 +1,6 @@
 /** What is wrong with the background jobs, as `status` and the dashboard both report it. */
 import type { JobInfo, JobList } from './job-types.ts';
 
-/** Each line names a problem and the next step. */
 export function jobSteps({ queue, jobs }: Pick<JobList, 'queue' | 'jobs'>): string[] {
   const { problem } = queue;
   return [

@@ -54,7 +54,6 @@ export interface JobRun {
   readonly error: JobError | null;
 }
 
-/** One kind of job for one tenant. */
 export interface JobInfo {
   readonly tenant: string;
   readonly kind: JobKind;
@@ -74,7 +73,6 @@ export interface JobInfo {
 
 export interface JobFilter {
   readonly tenant: string | null;
-  /** only failed and overdue jobs */
   readonly problemsOnly: boolean;
 }
 
@@ -116,7 +114,6 @@ const schedule = z.strictObject({
   keepMs: z.int().min(1).nullable().default(null),
 });
 
-/** The request bodies of the job operations. */
 export const jobInputs = {
   list: z.strictObject({ tenant, problemsOnly: z.boolean().default(false) }),
   history: z.strictObject({
@@ -151,7 +148,6 @@ export interface ArchiveListing {
   /** oldest first */
   readonly backups: readonly {
     readonly backupId: string;
-    /** when it was completed */
     readonly time: WallMicros;
     readonly site: string;
     readonly fileBytes: number;

@@ -5,7 +5,6 @@ import type { ServerOperations } from './server-operations.ts';
 
 type Method = keyof ServerOperations;
 
-/** The parameters of a method without its trailing progress callback. */
 type ParametersOf<M extends Method> =
   Required<Parameters<ServerOperations[M]>> extends [...infer Leading, Progress]
     ? Leading
@@ -15,7 +14,6 @@ type ParametersOf<M extends Method> =
 export interface ForwardedRoute<Arity extends number = number> {
   /** The leader of the root service, or the leader of the tenant that the first parameter names. */
   readonly runsAt: 'root' | 'tenant-leader';
-  /** The number of parameters before the progress callback. */
   readonly arity: Arity;
   /**
    * Whether the next leader may run the call again if leadership was lost while it ran. True only where a second run changes
@@ -30,12 +28,9 @@ type Route<M extends Method> = ForwardedRoute<ParametersOf<M>['length']> | { rea
 type Operation<Input extends z.ZodType, M extends Method, R extends Route<M>> = {
   /** One sentence for API documentation. */
   readonly summary: string;
-  /** The JSON request body. */
   readonly input: Input;
-  /** False if the operation only reads. */
   readonly changes: boolean;
   readonly method: M;
-  /** Maps the validated request body to the method's parameters. */
   readonly parameters: (input: z.output<Input>) => NoInfer<ParametersOf<M>>;
   readonly route: R;
 };

@@ -657,16 +657,13 @@ export type OperationResult<Name extends OperationName> = Awaited<
   ReturnType<ServerOperations[Rows[Name]['method']]>
 >;
 
-/** The methods whose row runs at `Place`. */
 export type OperationsAt<Place> = Pick<
   ServerOperations,
   Extract<Rows[OperationName], { route: { runsAt: Place } }>['method']
 >;
 
-/** What the leader of the root service implements. */
 export type RootOperations = OperationsAt<'root'> &
   Pick<InternalCalls, 'jobPage' | 'arbitrationFacts' | 'serverEvents'>;
-/** What the leader of a tenant implements. */
 export type LeaderOperations = OperationsAt<'tenant-leader'> & Pick<InternalCalls, 'openTenant'>;
 
 export const isOperationName = (text: string): text is OperationName => Object.hasOwn(operations, text);

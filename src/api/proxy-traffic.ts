@@ -1,7 +1,6 @@
 /** What proxies record about their traffic, and how records of several workers, minutes or proxies are added up. Pure. */
 import { z } from 'zod';
 
-/** Entries in each list of a `Traffic`. */
 export const trafficEntriesMax = 200;
 
 const text = z.string().max(1_000);
@@ -69,7 +68,6 @@ export const addLoad = (one: Load, other: Load): Load => ({
   connections: one.connections + other.connections,
 });
 
-/** The points of several proxies as one series, oldest first. */
 export const mergeLoad = (points: readonly LoadPoint[]): LoadPoint[] =>
   combine(
     points,

@@ -38,7 +38,6 @@ export class SiteRoutes {
   #compactedLength = 0;
   #version = 0;
 
-  /** Increases with every change. It has no meaning outside this object. */
   get version(): number {
     return this.#version;
   }

@@ -10,7 +10,6 @@ export const ticketWatchPath = '/api/v1/routes/watch-linked';
 const watchWaitMsMax = 30_000;
 /** One for each tenant that a cluster can hold. They fit one request body. */
 const watchTicketsMax = 10_000;
-/** Remote sites remembered for one tenant. */
 export const linksPerTenantMax = 16;
 
 const text = z.string().min(1).max(300);
@@ -95,7 +94,6 @@ export type WatchResponse = Readonly<z.output<typeof watchResponseSchema>>;
 
 /** POST with a `read` token. Reports are only displayed. */
 export const proxyReportPath = '/api/v1/routes/proxies';
-/** Entries in each list of a report. */
 export const reportEntriesMax = 32;
 
 export const proxyReportSchema = z.object({

@@ -37,7 +37,6 @@ interface RouteReplica {
   readonly lagMs: number | null;
 }
 
-/** One tenant at one site. */
 export interface TenantRoute {
   /** the id of the site */
   readonly site: string;
@@ -72,7 +71,6 @@ export interface RouteTable {
   readonly tenants: readonly TenantRoute[];
 }
 
-/** How a proxy or a client gets routes. */
 export interface RouteSource {
   /** The current table; empty until a config server has responded or the cache was read. */
   table(): RouteTable;

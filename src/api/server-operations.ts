@@ -54,7 +54,6 @@ export interface ServerOperations extends SiteOperations, FleetOperations {
       name: string;
       ifNotExists: boolean;
       pageBytes?: number;
-      /** Shrink the database file on each commit that frees pages. */
       autoVacuum?: boolean;
       rootPassword?: string;
       /** Set by the router, and used as the tenant's incarnation: a retry recognises a tenant that it created itself. */

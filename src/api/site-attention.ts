@@ -3,7 +3,6 @@ import { countText } from '../base/quantities.ts';
 import type { SiteInfo } from './site-types.ts';
 import type { TenantInfo } from './tenant-types.ts';
 
-/** A primary whose new commits reach neither a standby nor an archive. */
 export const isUnprotected = ({ role, roleEpoch, followers, archive }: TenantInfo): boolean =>
   role === 'PRIMARY' &&
   roleEpoch > 0 &&

@@ -55,7 +55,6 @@ interface PairingInfo {
   readonly archive: string | null;
 }
 
-/** Something that the reconciler cannot do by itself. */
 export interface SiteFinding {
   /** a tenant, or a paired site */
   readonly subject: string;

@@ -13,10 +13,8 @@ export interface TenantOutcome {
   readonly tenant: string;
   /** `incomplete`: the main work is done and `detail` says what remains. `skipped`: there was nothing to do. */
   readonly state: 'done' | 'planned' | 'skipped' | 'incomplete' | 'failed';
-  /** one line for the result table */
   readonly detail: string;
   readonly ms: number;
-  /** present if the state is `failed` */
   readonly error?: ErrorJson;
 }
 
@@ -56,7 +54,6 @@ export interface BatchOptions {
   readonly parallel: number;
   /** milliseconds on a monotonic clock */
   readonly now: () => number;
-  /** Called as each tenant ends. `ended` includes this one. */
   readonly onOutcome?: (outcome: TenantOutcome, ended: number, total: number) => void;
 }
 
@@ -90,7 +87,6 @@ function failure(error: unknown): ActionResult & { readonly error: ErrorJson } {
   return { state: 'failed', detail: `${error.code}: ${error.message}`, error: error.toJSON() };
 }
 
-/** `3 done, 1 failed`. */
 export const outcomeSummary = (outcomes: readonly TenantOutcome[]): string =>
   [...Map.groupBy(outcomes, ({ state }) => state)]
     .map(([state, group]) => `${group.length} ${state}`)

@@ -22,7 +22,6 @@ export interface ArchivedTenant {
   readonly stream: LogStreamId;
 }
 
-/** What a reader knows of the tenant it wants; with neither, the archive must hold exactly one. */
 export interface WantedTenant {
   readonly incarnation?: string;
   /** or its incarnation, as people give it where several tenants had the name */

@@ -21,7 +21,6 @@ export interface DestinationPoolOptions {
   readonly onFatal: (error: unknown) => void;
 }
 
-/** One use of a destination. */
 export interface Destination {
   /** shared: call `release`, never `store.close` */
   readonly store: ObjectStore;
@@ -45,7 +44,6 @@ export class DestinationPool {
     this.#options = options;
   }
 
-  /** Throws what `open` throws. */
   acquire(location: string, access: Exclude<StoreAccess, 'begin'>): Promise<Destination> {
     const key = `${access} ${location.replaceAll(/[?&]tenant=[^&]*/g, '')}`;
     const caller = Promise.withResolvers<Destination>();

@@ -26,7 +26,6 @@ const sqliteStart = Buffer.from('SQLite format 3\0');
 const pieceBytesMax = backupPieceBytes + snapshotPieceBytesMax;
 const textBytesMax = 65_536;
 
-/** What an archive object says, JSON-ready; undefined if the bytes are none of the archive's. */
 export function dumpArchiveObject(bytes: Uint8Array, key?: ArchiveKey): Dumped | undefined {
   if (zstdStart.equals(bytes.subarray(0, zstdStart.length))) return dumpPiece(bytes);
   switch (new TextDecoder().decode(bytes.subarray(0, 4))) {
@@ -65,7 +64,6 @@ function dumpText(bytes: Uint8Array): Dumped | undefined {
   return headPattern.test(text) ? { kind: 'head', manifest: Number(text) } : undefined;
 }
 
-/** A part of a database file; the record of its backup says which. */
 function dumpPiece(bytes: Uint8Array): Dumped {
   const stored = { kind: 'backup-piece', storedBytes: bytes.length, sha256: sha256(bytes) };
   try {

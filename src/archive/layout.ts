@@ -54,7 +54,6 @@ export const tenantsPrefix = 'tenants/';
 export const tenantPointerKey = (name: string, incarnation: string): string =>
   `${tenantsPrefix}${keyPart(name)}/${keyPart(incarnation)}`;
 
-/** True for segments and backup pieces. */
 export const holdsData = (key: string): boolean => /^tenant-[^/]+\/(round-|backup\/[^/]+\/piece-)/.test(key);
 
 export const markersPrefix = 'quiet/';
@@ -68,7 +67,6 @@ export function parseMarkerKey(key: string): { readonly epoch: number; readonly 
 
 export const writerOfKey = (key: string): string => key.slice(watermarksPrefix.length).split('.')[0] ?? '';
 
-/** Keys of one watermark writer. */
 export class WriterLayout {
   readonly watermark: string;
   /** of its anchors and notices */
@@ -93,7 +91,6 @@ export class WriterLayout {
   }
 }
 
-/** Keys of one tenant's archive. */
 export class TenantLayout {
   readonly directory: string;
   readonly markers: string;

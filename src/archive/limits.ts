@@ -3,17 +3,13 @@
 // --- archive ---
 /** A segment is uploaded once it has this many log bytes, without waiting for the lag target. */
 export const segmentTargetBytes = 8_388_608;
-/** Concurrent segment uploads; one manifest then lists them all. */
 export const segmentsInFlightMax = 4;
 /** Log bytes in flight on the slowest link; a single group may be this large. */
 export const flightBytesMin = 1_048_576;
-/** Minimum number of adjacent small segments to merge. */
 export const compactionRunMin = 32;
-/** Log bytes in a merged segment. */
 export const compactedBytesMax = 16_777_216;
 /** How long segments stay readable under their old names after a merge. */
 export const retiredKeepMs = 600_000;
-/** Objects deleted in one batch. */
 export const deletionsMax = 256;
 /** Range for the number of manifests that a reader replays after the last full state. */
 export const manifestWalkMin = 64;
@@ -24,23 +20,19 @@ export const preparedHeadMs = 60_000;
 export const manifestMilestone = 2_048;
 /** How long obsolete manifests are kept, so that slow readers still find them. */
 export const oldManifestKeepMs = 600_000;
-/** Old manifests deleted in one batch. Archiving waits for the batch. */
 export const manifestDeletionsMax = 64;
 /** Attempts to create the next manifest before the store is reported as unavailable. */
 export const manifestRaceMax = 64;
-/** Round, epoch and gap records kept in a state. */
 export const archiveRoundsMax = 128;
 export const archiveEpochsMax = 128;
 /** Segments of abandoned histories kept for inspection. */
 export const forkedSegmentsMax = 65_536;
-/** Backup pieces that are transferred at the same time. */
 export const piecesInFlightMax = 4;
 /** An upload is handed to the socket in slices of this size, each of which counts as progress. */
 export const uploadSliceBytes = 262_144;
 /** The most that a socket buffers, and the slowest rate at which that is expected to drain. */
 export const socketBufferBytes = 4_194_304;
 export const uploadBytesPerSecondMin = 65_536;
-/** Concurrent writers in the probe for conditional writes. */
 export const probeWriters = 4;
 export const keyFileBytesMax = 1_024;
 /** Timeouts of one store request that makes no progress, and of the retries of one operation. */
@@ -51,13 +43,10 @@ export const storeObjectBytesMax = 268_435_456;
 /** Concurrent calls in the media process of one mount, each on its own thread, and their total size. */
 export const mediaCallsMax = 32;
 export const mediaBytesMax = 134_217_728;
-/** Media processes per server; further mounts share one. */
 export const mediaProcessesMax = 8;
-/** A media process exits after being idle for this long. */
 export const mediaIdleMs = 60_000;
 /** How long log that contains only keep-alives may stay unarchived. */
 export const idleArchiveMsDefault = 10_000;
-/** Backoff range of an archiver whose store is failing. */
 export const archiverRetryMsMin = 200;
 export const archiverRetryMsMax = 10_000;
 /** A failing archiver is shown as INTERRUPTED after this long. */
@@ -70,7 +59,6 @@ export const inspectionMsMin = 5_000;
 export const inspectionMsMax = 60_000;
 /** Interval at which all segments and the newest base backup are inspected. */
 export const fullInspectionMs = 3_600_000;
-/** Callers waiting for one archiver. */
 export const archiverWaitersMax = 1_024;
 /** How long STOP and DEFER wait for their record to be stored. */
 export const archiverStopMs = 5_000;
@@ -96,9 +84,7 @@ export const watermarkLateMs = 10_000;
 export const closedScnStaleMs = 5_000;
 /** Interval between the requests with which a server audits its idle tenants at a destination, one after another. */
 export const quietAuditMs = 60_000;
-/** Notices that are deleted in one round. */
 export const deletedNoticesMax = 256;
-/** Newest markers of a tenant that a reader considers. */
 export const markersReadMax = 4;
 /** Range of the intervals at which a standby at the archived end looks for a marker. */
 export const markerLookMsMin = 2_000;
@@ -108,17 +94,14 @@ export const watermarkSweepMs = 86_400_000;
 export const deadWriterMs = 600_000;
 
 // --- listing ---
-/** Default number of keys in one store listing. */
 export const listedKeysMaxDefault = 1_000;
 /** A listing fails after this many consecutive pages without a new key. */
 export const emptyListPagesMax = 1_000;
 
 // --- notification and polling ---
-/** Minimum interval between commit notifications to an archiver. */
 export const archiverNoticeMs = 5;
 /** Interval at which a polling reader checks that the store still has the head it follows. */
 export const readerRecheckMs = 5_000;
-/** Interval at which a reader polls for the next manifest. */
 export const archivePollMs = 250;
 
 /** Log that a restore reads at a time while it looks for the end of an adoption. */

@@ -30,7 +30,6 @@ export interface PurgeOptions {
   readonly windowStart: Scn;
   /** log from here on is wanted by somebody who is known; null: by nobody */
   readonly neededFrom: Lsn | null;
-  /** change nothing */
   readonly planOnly: boolean;
   readonly clock: Clock;
   readonly random: Random;

@@ -23,7 +23,6 @@ export const sha256InThread = async (bytes: Uint8Array): Promise<string> =>
     ? sha256(bytes)
     : Buffer.from(await subtle.digest('SHA-256', bytes as Uint8Array<ArrayBuffer>)).toString('hex');
 
-/** The log an archive is of. */
 export interface ArchivedLog {
   readonly incarnation: string;
   readonly stream: LogStreamId;
@@ -34,7 +33,6 @@ export interface PackedSegment {
   readonly sha256: string;
 }
 
-/** One object for a run of whole groups. Stored plain where compression does not help. */
 export async function packSegment(log: ArchivedLog, epoch: RoleEpoch, run: LogChunk): Promise<PackedSegment> {
   const packed = isCompressible(run.bytes) ? await compress(run.bytes) : run.bytes;
   const helps = packed.length < run.bytes.length;

@@ -24,7 +24,6 @@ export class SegmentShelf {
     this.#log = log;
   }
 
-  /** Stores a run of whole groups; the record is for a manifest to name. */
   async store(
     run: LogChunk,
     where: { readonly roundId: number; readonly pieceId: number; readonly epoch: RoleEpoch },
@@ -50,7 +49,6 @@ export class SegmentShelf {
     return unpackSegment(dest, this.#log, record, bytes);
   }
 
-  /** One segment with the content of a run of neighbours. */
   async merge(segments: readonly SegmentRecord[], epoch: RoleEpoch): Promise<SegmentRecord> {
     const [first, last] = [must(segments[0], 'a first segment'), must(segments.at(-1), 'a last segment')];
     const parts: Uint8Array[] = [];

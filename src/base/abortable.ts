@@ -1,6 +1,5 @@
 /** Waits for work that cannot itself be cancelled. */
 
-/** Settles as `work` does, or rejects with the signal's reason if that comes first. */
 export function abortable<Value>(work: Promise<Value>, signal: AbortSignal): Promise<Value> {
   const { promise, resolve, reject } = Promise.withResolvers<Value>();
   const abort = (): void => reject(signal.reason);

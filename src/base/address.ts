@@ -7,11 +7,9 @@ export interface NetAddress {
   readonly port: number;
 }
 
-/** An address as people write it; IPv6 in brackets. */
 export const addressText = (address: NetAddress): string =>
   `${address.host.includes(':') ? `[${address.host}]` : address.host}:${address.port}`;
 
-/** Reads `host:port` or `[v6]:port`; undefined if it is neither. */
 export function parseAddress(text: string): NetAddress | undefined {
   const match = /^(?:\[([0-9A-Fa-f:.%\w]+)\]|([A-Za-z0-9._-]+)):(\d{1,5})$/.exec(text);
   if (match === null) return undefined;

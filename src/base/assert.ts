@@ -13,7 +13,6 @@ export function assert(condition: boolean, invariant: string): asserts condition
   if (!condition) throw new AssertionError(`invariant broken: ${invariant}`);
 }
 
-/** Asserts that a value is neither undefined nor null, and returns it. */
 export function must<T>(value: T | undefined | null, what: string): T {
   if (value === undefined || value === null) throw new AssertionError(`missing: ${what}`);
   return value;

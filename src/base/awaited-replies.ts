@@ -40,7 +40,6 @@ export class AwaitedReplies<Asker> {
     return asker;
   }
 
-  /** Removes and returns all pending entries, oldest first. */
   takeAll(): Asker[] {
     const askers = [...this.#askers.values()];
     this.#askers.clear();

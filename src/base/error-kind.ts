@@ -1,6 +1,5 @@
 /** Error kinds, and the type of an error catalogue entry. */
 
-/** How a caller reacts. */
 export type ErrorKind =
   /** An argument, the configuration or the state is wrong for the command. Report it. */
   | 'invalid'
@@ -21,10 +20,8 @@ export type ErrorKind =
   /** An invariant is broken. The process exits. */
   | 'bug';
 
-/** One row of the catalogue. `message` and `hint` may name details as `{name}`. */
 export interface CatalogueRow {
   readonly kind: ErrorKind;
-  /** What happened. */
   readonly message: string;
   /** What to do next, as an instruction to the operator. */
   readonly hint: string;

@@ -4,11 +4,8 @@
  */
 
 // --- server ---
-/** Size of a configuration file. */
 export const configBytesMax = 1_048_576;
-/** One request of a database upload. */
 export const uploadChunkBytesMax = 2_097_152;
-/** One line of an admin API response. */
 export const apiLineBytesMax = 67_108_864;
 
 // --- MySQL front-end ---
@@ -35,7 +32,6 @@ export const backupPieceBytes = 8_388_608;
 export const backupPiecesMax = 1_048_576;
 
 // --- pages: capture, redo, WAL injection (all per worker thread, shared by its tenants) ---
-/** One chunk of a database snapshot. */
 export const snapshotPieceBytesMax = 1_048_576;
 /** Bytes per second that each copy reads for `verify`. */
 export const verifyRateMin = 1_048_576;
@@ -60,11 +56,9 @@ export const tlsHandshakesMax = 64;
 export const tlsHandshakeMs = 3_000;
 
 // --- cluster members ---
-/** One log stream message to a member. */
 export const nodeMessageBytesMax = 4_194_304;
 /** Messages are batched into frames of up to this size. A larger message gets its own frame. */
 export const nodeFrameBytes = 1_048_576;
-/** Messages per frame. */
 export const nodeFrameMessagesMax = 16_384;
 /** A JSON request, response or progress report. */
 export const nodeJsonBytesMax = 1_048_576;
@@ -75,14 +69,12 @@ export const nodeCreditBytes = 8_388_608;
 // --- clog: entries, groups, blocks, streams ---
 /** The whole body of one entry (a transaction's redo). It may span many groups. */
 export const entryBodyBytesMax = 268_435_456;
-/** One group, including its header. */
 export const groupBytesMax = 1_048_576;
 /** Size of a block file. The lower bound is for tests; the server configuration has a higher minimum. */
 export const blockBytesMin = 16_384;
 export const blockBytesMax = 1_073_741_824;
 /** The longest lease that a leader may request. */
 export const leaseMsMax = 4_000;
-/** Bytes of one durable write. */
 export const flushBytesMax = 4_194_304;
 /** Buffers in one vectored write (the kernel accepts 1024). */
 export const writeFragmentsMax = 1_000;
@@ -93,7 +85,6 @@ export const recycleAtShare = 0.8;
 export const refuseAtShare = 0.95;
 /** Delay before retrying an open that failed for lack of file descriptors. */
 export const descriptorRetryMs = 100;
-/** One meta image of a log stream. Two copies are stored on disk. */
 export const metaImageBytesMax = 16_384;
 /** Full (F) and read-only (R) replicas of one log stream. */
 export const configMembersMax = 9;
@@ -106,18 +97,15 @@ export const configCutsMax = 8;
 // --- role manager and sys store ---
 /** How far a remote site's role epoch may be ahead of the local one. */
 export const roleEpochLeapMax = 1_000_000;
-/** Characters in one text field of a control request. */
 export const controlTextLengthMax = 1_024;
 /** How long a sys store call is retried during a leader change, and the delay between attempts. */
 export const sysCallMs = 10_000;
 export const sysCallRetryMs = 100;
-/** Role operation journals retained per tenant. */
 export const roleJournalsMax = 100;
 /** How many of them the role history shows. */
 export const roleHistoryMax = 20;
 
 // --- cluster ---
-/** Characters in LOG_ARCHIVE_DEST. */
 export const archiveDestLengthMax = 4_096;
 /** The largest archive lag target: two hours, as in OceanBase. */
 export const archiveLagTargetMsMax = 7_200_000;
@@ -128,19 +116,15 @@ export const admitWaitMs = 5_000;
 export const admitPollMs = 5;
 
 // --- sql dialect and views ---
-/** Rows in one query result from the sys tenant. */
 export const sysRowsMax = 100_000;
-/** Events kept for DBA_OB_TENANT_EVENT_HISTORY. */
 export const sysEventsMax = 10_000;
 /** Events that the history keeps of each module, such as audit records. */
 export const historyPerModuleMax = 10_000;
 /** Degrades of one server within this time are listed as one event. */
 export const degradeFoldMicros = 10_000_000;
-/** Named API tokens in a cluster. */
 export const apiTokensMax = 256;
 /** How long a new tenant may take to open for writes. */
 export const tenantOpenMs = 30_000;
-/** Size of a file that `dump` reads into memory. */
 export const dumpFileBytesMax = 2_147_483_647;
 
 // --- root service: servers, locality, bootstrap ---
@@ -151,7 +135,6 @@ export const rootOrderMs = 30_000;
 export const routedVerbMs = 86_400_000;
 /** How long an operation searches for the server that must run it, to allow for an election. */
 export const routedFindMs = 10_000;
-/** Characters in LOCALITY and in PRIMARY_ZONE. */
 export const localityLengthMax = 4_096;
 /** Finished tasks and server events retained for the views. */
 export const arbitrationTasksMax = 200;
@@ -161,7 +144,6 @@ export const serverEventsWaitingMax = 1_000;
 export const serverEventsReportMax = 100;
 
 // --- arbiter ---
-/** Clusters and log streams that one arbiter serves. */
 export const arbiterClustersMax = 256;
 export const arbiterStreamsMax = 100_000;
 /** A leader's closed SCN trails its wall clock by this much: the wall clock of a later leader may be so far behind. */

@@ -21,7 +21,6 @@ export const secondsText = (seconds: number): string => {
 export const lagBytesText = ({ seconds, bytes }: { seconds: number; bytes: number }): string =>
   bytes === 0 && seconds >= 1 ? '? B' : bytesText(bytes);
 
-/** `1 tenant`, `2 tenants`. */
 export const countText = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? '' : 's'}`;
 
 /** `5 min ago`, in the largest unit of which there are at least two. */

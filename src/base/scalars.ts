@@ -15,7 +15,6 @@ export type Lsn = Branded<number, 'Lsn'>;
 export type Scn = Branded<number, 'Scn'>;
 /** Paxos ballot of a log stream. 0 is "none yet". */
 export type ProposalId = Branded<number, 'ProposalId'>;
-/** A server of a cluster. */
 export type NodeId = Branded<string, 'NodeId'>;
 /** A log stream inside a tenant: 1 is the sys tenant's, user tenants have 1001. */
 export type LogStreamId = Branded<number, 'LogStreamId'>;

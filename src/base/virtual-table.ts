@@ -22,7 +22,6 @@ const storingModules: ReadonlySet<string> = new Set([
   'geopoly',
 ]);
 
-/** Null for any other object. */
 export function virtualTableOf(sql: string): VirtualTable | null {
   const [head, module] = headPattern.exec(sql) ?? [];
   if (head === undefined || module === undefined) return null;

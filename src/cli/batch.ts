@@ -28,7 +28,6 @@ export interface ManyTenants {
 
 export type Selection = { readonly kind: 'one'; readonly name: string } | ManyTenants;
 
-/** Adds the argument `[tenant]` and the options `--all` and `--parallel`. */
 export const withSelection = (command: ServerCommand): ServerCommand =>
   command
     .argument('[tenant]', "a tenant, or a quoted pattern such as 'shop-*'")
@@ -47,7 +46,6 @@ export function selectionOf(tenant: string | undefined, options: SelectionOption
   return { kind: 'many', pattern: tenant ?? '*', parallel };
 }
 
-/** Runs `action` on each selected tenant, prints the result table, and returns the exit code. */
 export async function forEachTenant(
   { api, output }: CommandContext,
   { pattern, parallel }: ManyTenants,

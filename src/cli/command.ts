@@ -28,7 +28,6 @@ export interface ServerCommand extends CliCommand {
   runOnServer<Rest extends unknown[]>(body: (context: CommandContext, ...rest: Rest) => Exit): void;
 }
 
-/** Adds the options that name a server, and `--json`. */
 export function withTarget(command: CliCommand): ServerCommand {
   const runOnServer = <Rest extends unknown[]>(
     body: (context: CommandContext, ...rest: Rest) => Exit,

@@ -6,7 +6,6 @@ import { createInterface } from 'node:readline/promises';
 import type { TenantInfo } from '../api/tenant-types.ts';
 import { ObError } from '../base/errors.ts';
 
-/** Why the tenant may be the only copy, or null if it is not. */
 export function lastCopy({ role, standby, name }: TenantInfo): string | null {
   if (role === 'PRIMARY') return `tenant '${name}' is primary here`;
   if (standby?.syncStatus === 'NORMAL') return null;

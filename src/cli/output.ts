@@ -8,7 +8,6 @@ import { type NamesOf, withSiteNames } from '../client/site-names.ts';
 
 export interface Output {
   readonly json: boolean;
-  /** the command's result: `value` as JSON, or `text` for people */
   result(value: unknown, text: string): void;
   readonly progress: (report: StepReport) => void;
   readonly note: (text: string) => void;
@@ -67,7 +66,6 @@ export const stepText = ({ step, title, detail }: Pick<StepReport, 'step' | 'tit
 const bigintText = (_key: string, value: unknown): unknown =>
   typeof value === 'bigint' ? value.toString() : value;
 
-/** A plain table: header row, columns as wide as their widest cell. */
 export function table(header: readonly string[], rows: readonly (readonly string[])[]): string {
   const widths = header.map((title, column) =>
     Math.max(title.length, ...rows.map(row => (row[column] ?? '').length)),

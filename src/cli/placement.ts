@@ -10,7 +10,6 @@ export const withPlacement = (command: ServerCommand): ServerCommand =>
     )
     .option('--primary-zone <text>', 'preferred leader zones, e.g. zone1;zone2,zone3');
 
-/** Only the options that were given. */
 export const placementOf = ({ locality, primaryZone, arbitration }: TenantPlacement): TenantPlacement => ({
   ...(arbitration === undefined ? {} : { arbitration }),
   ...(locality === undefined ? {} : { locality }),

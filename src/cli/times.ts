@@ -48,7 +48,6 @@ function timeMicros(text: string): number {
   );
 }
 
-/** The bound of a recovery as the commands report it: a field for `--json`, and a phrase. */
 export function untilReport(untilScn: number): { readonly untilTime: string; readonly text: string } {
   const untilTime = momentText(untilScn);
   return { untilTime, text: `${untilTime} (SCN ${untilScn})` };

@@ -26,7 +26,6 @@ interface ApiLine {
   };
 }
 
-/** The response of `GET /api/v1`. */
 export interface AboutServer {
   /** WAITING: not in a cluster yet. STARTING: in a cluster, and opening its replicas */
   readonly state: 'SERVING' | 'WAITING' | 'STARTING';
@@ -93,7 +92,6 @@ export class ApiClient {
     return this.#get(`/dashboard/tenants/${encodeURIComponent(name)}?range=${range}`);
   }
 
-  /** A URL that logs one browser in to the dashboard. */
   async loginUrl(): Promise<{ url: string; validMs: number }> {
     const response = await this.#post('/dashboard/logins', {});
     const { code, validMs } = (await response.json()) as { code: string; validMs: number };
@@ -105,7 +103,6 @@ export class ApiClient {
     await this.#post('/dashboard/session', { code });
   }
 
-  /** Starts the upload of a database for `tenant-adopt`. */
   async beginUpload(bytes: number): Promise<{ id: string; node: string }> {
     return (await (await this.#post('/api/v1/files/uploads', { bytes })).json()) as {
       id: string;
@@ -125,7 +122,6 @@ export class ApiClient {
     }
   }
 
-  /** A consistent copy of a tenant's database file. */
   async download(
     name: string,
     untilScn: number | undefined,

@@ -23,7 +23,6 @@ export interface Classification {
   readonly kill?: Kill;
 }
 
-/** KILL or KILL QUERY */
 export interface Kill {
   readonly connectionId: number;
   readonly isQuery: boolean;

@@ -248,7 +248,6 @@ export class RouteWatcher implements RouteSource {
     if (!response.more && site.routes.site !== null) site.settled.resolve();
   }
 
-  /** Logs each change of a config server's state once. */
   #note(watch: Watch, error: ObError | null): void {
     const { logger } = this.#options;
     const { url, site } = watch;

@@ -40,7 +40,6 @@ export function findTarget(
   return isOne ? { identity: first.identity, copy: null } : 'ambiguous';
 }
 
-/** A replica of a tenant, as a client reaches it. */
 export interface Member {
   /** unique */
   readonly key: string;
@@ -99,7 +98,6 @@ export interface RoutingSettings {
   readonly readWeights: Readonly<Record<string, number>>;
 }
 
-/** The result of the last probe. */
 export type Observation = ReplicaReport | 'dead' | 'hung';
 export type BlockReason = 'dead' | 'hung' | 'stopped' | 'lagging';
 
@@ -112,16 +110,13 @@ export interface Leader {
 
 export interface Routing {
   readonly primary: Leader | null;
-  /** by copy */
   readonly leaders: ReadonlyMap<string, Leader>;
   /** replicas that are fit for weak reads, without the primary's leader */
   readonly readers: readonly Member[];
-  /** by member key */
   readonly blocked: ReadonlyMap<string, BlockReason>;
   readonly lagMs: ReadonlyMap<string, number>;
   /** the highest role epoch seen so far, by copy */
   readonly epochs: ReadonlyMap<string, number>;
-  /** more than one site accepts writes */
   readonly twoPrimaries: boolean;
 }
 

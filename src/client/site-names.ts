@@ -7,7 +7,6 @@ import type { AboutServer } from './api-client.ts';
 
 export type NamesOf = Pick<AboutServer, 'siteNames'>;
 
-/** Replaces every known site id in a text by the site's name. */
 export function withSiteNames({ siteNames }: NamesOf, text: string): string {
   let named = text;
   for (const [site, name] of Object.entries(siteNames))

@@ -54,7 +54,6 @@ export interface ArbiterImageProblem {
   readonly what: string;
 }
 
-/** An arbiter that has heard of nothing yet. */
 export const newArbiterImage = (self: NodeId): ArbiterImage => ({
   self,
   promised: proposalId(0),

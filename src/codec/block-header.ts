@@ -29,22 +29,18 @@ export interface BlockHeader {
   readonly start: LogPosition;
 }
 
-/** Log bytes a block holds. */
 export const blockRoom = (blockBytes: number): number => blockBytes - blockHeaderBytes;
 
 export const blockIdOf = (at: Lsn, blockBytes: number): number => Math.floor(at / blockRoom(blockBytes));
 
-/** The first LSN of a block. */
 export const blockStart = (blockId: number, blockBytes: number): Lsn => lsn(blockId * blockRoom(blockBytes));
 
-/** Where the byte at `at` lies in its block's file. */
 export const positionInBlock = (at: Lsn, blockBytes: number): number =>
   blockHeaderBytes + (at % blockRoom(blockBytes));
 
 /** Fixed width, so that names sort as the log runs. */
 export const blockFileName = (blockId: number): string => `${String(blockId).padStart(12, '0')}.clog`;
 
-/** The block a file name stands for, or undefined. */
 export function blockIdOfFileName(name: string): number | undefined {
   const match = /^(\d{12})\.clog$/.exec(name);
   return match === null ? undefined : Number(match[1]);
@@ -73,7 +69,6 @@ export function encodeBlockHeader(header: BlockHeader): Uint8Array {
   return bytes;
 }
 
-/** Decodes a block's first 4 KiB. */
 export function decodeBlockHeader(bytes: Uint8Array): BlockHeader | ClogProblem {
   const bad = (what: string) => problem(lsn(0), what);
   if (bytes.length < blockHeaderBytes) return problem(lsn(0), 'a block header is truncated', true);

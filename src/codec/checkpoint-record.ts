@@ -44,7 +44,6 @@ const incarnationBytesMax = 64;
 const checkpointSlotBytes = 4_096;
 export const checkpointFileBytes = 2 * checkpointSlotBytes;
 
-/** Where the record with this sequence number goes. */
 export const checkpointSlotPosition = (sequence: number): number => (sequence % 2) * checkpointSlotBytes;
 
 /** One slot, to be written at `checkpointSlotPosition(sequence)`. */
@@ -75,7 +74,6 @@ export function encodeCheckpointFile(record: CheckpointRecord): Uint8Array<Array
   return file;
 }
 
-/** The newer whole slot of a file. */
 export function decodeCheckpointFile(file: Uint8Array): StoredCheckpoint | CheckpointProblem {
   const slots = [0, checkpointSlotBytes].map(at => decodeSlot(file.subarray(at, at + checkpointSlotBytes)));
   const [first, second] = slots;

@@ -23,7 +23,6 @@ const flagLast = 2;
 /** More bytes than any entry head takes. */
 export const entryHeadBytesMax = 17;
 
-/** One part of an entry, as it stands in a group. */
 export interface EntryPart {
   readonly kind: EntryKind;
   readonly first: boolean;
@@ -46,7 +45,6 @@ export interface EntryHead {
 export const entryHeadBytes = (head: EntryHead): number =>
   varintBytes(head.bodyBytes * 8) + 1 + varintBytes(head.scnStep);
 
-/** Writes an entry's head at `offset`; returns where its body begins. */
 export function writeEntryHead(target: Uint8Array, offset: number, head: EntryHead): number {
   const flags = (head.first ? flagFirst : 0) | (head.last ? flagLast : 0);
   const stepAt = writeVarint(target, offset, head.bodyBytes * 8 + flags);
@@ -55,7 +53,6 @@ export function writeEntryHead(target: Uint8Array, offset: number, head: EntryHe
   return kindAt + 1;
 }
 
-/** The entries of a group, in order. */
 export function decodeEntries(group: Group): readonly EntryPart[] | ClogProblem {
   if (group.header.padding) return [];
   const { payload, start, header } = group;

@@ -39,7 +39,6 @@ export interface GroupHeader {
   readonly checksum: number;
 }
 
-/** A group that passed every check. */
 export interface Group {
   readonly kind: 'group';
   readonly header: GroupHeader;
@@ -50,7 +49,6 @@ export interface Group {
   readonly payload: Uint8Array;
 }
 
-/** Why bytes are not what they should be. */
 export interface ClogProblem {
   readonly kind: 'problem';
   readonly lsn: Lsn;
@@ -83,7 +81,6 @@ function placedChecksum(at: Lsn): number {
   return chainRange(0, placed, 0, placed.length - uncheckedBytes);
 }
 
-/** Writes the header of a group that starts at `at` into the first 40 bytes of `target`. */
 export function encodeGroupHeader(target: Uint8Array, at: Lsn, header: GroupHeader): void {
   assert(header.payloadBytes <= groupBytesMax - groupHeaderBytes, 'a group keeps to its size limit');
   assert(header.committedEnd <= at, 'a group knows commits before itself only');
@@ -178,7 +175,6 @@ export function decodeGroups(bytes: Uint8Array, start: LogPosition): readonly Gr
   return groups;
 }
 
-/** True for the answer of a decoder that found something wrong. */
 export const isProblem = (value: object): value is ClogProblem => 'kind' in value && value.kind === 'problem';
 
 /** Checks a chunk against itself: every group, and that it ends where it says. Returns its groups. */
@@ -204,7 +200,6 @@ export function adoptGroup(group: Group, committedEnd: Lsn): Uint8Array {
   return bytes;
 }
 
-/** The committed end a whole group's header names. */
 export const committedEndOf = (group: Uint8Array): number => readU64(viewOf(group), 16);
 
 /** A copy of a whole group that starts at `at`, with another committed end. Everything else stays. */

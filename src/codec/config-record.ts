@@ -79,7 +79,6 @@ export function need(condition: boolean, what: string): asserts condition {
   if (!condition) throw new Malformed(what);
 }
 
-/** Whether two records have the same voters, and the same replicas degraded. */
 export const haveSameVoters = (a: ConfigRecord, b: ConfigRecord): boolean =>
   a.arbiter === b.arbiter && sameNodes(a.members, b.members) && sameNodes(a.degraded, b.degraded);
 

@@ -37,7 +37,6 @@ export class FrameSeal {
     }
   }
 
-  /** The seal of the next frame of this direction. */
   next(type: number, payload: readonly Uint8Array[]): Buffer {
     this.#head.writeUInt32LE(this.#next >>> 0, 0);
     this.#head.writeUInt32LE(Math.floor(this.#next / 0x1_0000_0000), 4);

@@ -63,7 +63,6 @@ export class FrameReader {
     else this.#pending.push(arrived);
   }
 
-  /** The next whole frame, a problem, or undefined when more bytes are needed. */
   next(): Frame | FrameProblem | undefined {
     if (this.#problem !== undefined) return this.#problem;
     if (this.#pendingBytes < frameHeaderBytes) return undefined;

@@ -9,7 +9,6 @@ import { chainRange } from './checksum.ts';
 import { encodeGroupHeader, groupHeaderBytes } from './clog.ts';
 import { entryHeadBytesMax, writeEntryHead } from './clog-entry.ts';
 
-/** A body handed in as fragments, taken out piece by piece. */
 export class EntryBody {
   readonly #fragments: readonly Uint8Array[];
   #fragment = 0;
@@ -21,7 +20,6 @@ export class EntryBody {
     this.#left = fragments.reduce((sum, fragment) => sum + fragment.length, 0);
   }
 
-  /** Bytes not taken yet. */
   get left(): number {
     return this.#left;
   }
@@ -56,7 +54,6 @@ export interface ClosedGroup {
   readonly bytes: Uint8Array;
 }
 
-/** A group's first buffer. */
 const bufferBytesMin = 256;
 /** A buffer over this that is less than half used is not kept. */
 const generousBytesMin = 4_096;

@@ -9,7 +9,6 @@ export const handshakeNonceBytes = 24;
 export const drawNonce = (random: { bytes(count: number): Uint8Array }): string =>
   Buffer.from(random.bytes(handshakeNonceBytes)).toString('base64');
 
-/** Both payloads with their lengths. */
 export function transcriptOf(helloPayload: Uint8Array, challengePayload: Uint8Array): Uint8Array {
   const head = Buffer.alloc(8);
   head.writeUInt32LE(helloPayload.length, 0);

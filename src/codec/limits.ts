@@ -2,19 +2,14 @@
 
 /** Log bytes in one segment: the target size plus one maximum-size group that did not fit, or a compacted block. */
 export const segmentRawBytesMax = 134_217_728;
-/** Size of a decompressed manifest. */
 export const manifestBytesMax = 268_435_456;
 /** Bytes in one part of a redo body; a larger body has several parts. */
 export const redoPartBytesMax = 1_048_576;
-/** Size of a frame from a remote site that is not yet authenticated. */
 export const peerHandshakeFrameBytesMax = 4_096;
 /** Size of a log or snapshot chunk on the wire: one read or one group, plus its header. */
 export const peerChunkFrameBytesMax = 2_097_152;
-/** Eras of a proposal history on the wire. */
 export const peerErasMax = 4_096;
-/** Size of a frame from a cluster node that is not yet authenticated. */
 export const nodeHandshakeFrameBytesMax = 4_096;
-/** Size of the body of a role entry. */
 export const roleEntryBytesMax = 65_536;
 /** Size of an arbiter's state for one log stream. With short names and few replicas it is about 1 KiB. */
 export const arbiterImageBytesMax = 16_384;

@@ -102,7 +102,6 @@ interface RetiredObject {
   readonly wall: WallMicros;
 }
 
-/** What a chain says as of one manifest. */
 export interface ArchiveState {
   readonly number: number;
   readonly wall: WallMicros;

@@ -85,7 +85,6 @@ export interface MetaImage {
   readonly mendings: number;
 }
 
-/** One copy as it goes to disk. */
 export function encodeMeta(image: MetaImage, sequence: number): Uint8Array {
   assert(image.history.length <= proposalErasMax, 'the proposal history is bounded');
   const body = Buffer.from(JSON.stringify(image), 'utf8');

@@ -31,7 +31,6 @@ const version = z.int().min(1).max(255);
 const nonce = z.base64().min(32).max(256);
 const proofText = z.base64().length(44);
 
-/** What a connection is for. */
 const purpose = z.enum([
   /** log messages and requests both ways, for as long as both live */
   'link',
@@ -98,7 +97,6 @@ type HandshakeMessages = {
   >;
 };
 
-/** One log message of a batch. */
 export interface StreamMessage {
   readonly tenantId: TenantId;
   readonly stream: LogStreamId;
@@ -150,10 +148,8 @@ const opBytesMax = 64;
 const idBytes = 4;
 const errorBytesMax = 65_536;
 
-/** Bytes before a message in a batch, at most. */
 export const batchHeadBytesMax = 3 * varintBytesMax;
 
-/** The largest payload a frame of this type may have, or undefined for an unknown type. */
 export function nodePayloadBytesMax(type: number): number | undefined {
   switch (type) {
     case batchType:
@@ -334,7 +330,6 @@ function asked(
   return withJson(what, payload, end, body => made(id, op, body));
 }
 
-/** A number, and the name of what is asked if there is one. */
 function headOf(id: number, op?: string): Uint8Array {
   const text = op === undefined ? undefined : Buffer.from(op, 'latin1');
   const head = new Uint8Array(text === undefined ? idBytes : idBytes + 1 + text.length);
@@ -346,7 +341,6 @@ function headOf(id: number, op?: string): Uint8Array {
   return head;
 }
 
-/** True for the name of a request that can be sent. */
 export const isOpName = (op: string): boolean => /^[\x21-\x7e]{1,64}$/.test(op);
 
 const jsonOf = (value: unknown): Uint8Array => Buffer.from(JSON.stringify(value) ?? 'null');

@@ -173,7 +173,6 @@ const headBytesOf = fieldsOf.map(fields => fields.reduce((sum, [, type]) => sum 
 const headScratch = new Uint8Array(Math.max(...headBytesOf));
 const headView = viewOf(headScratch);
 
-/** The message as parts to be sent one after the other; log is not copied. */
 export function encodePalfMessage(message: PalfMessage): Uint8Array[] {
   const code = codes.get(message.kind) ?? 0;
   const fields = fieldsOf[code - 1] ?? [];
@@ -199,7 +198,6 @@ export function encodePalfMessage(message: PalfMessage): Uint8Array[] {
   }
 }
 
-/** The message in `bytes`, which hold exactly one. */
 export function decodePalfMessage(bytes: Uint8Array): PalfMessage | PalfMessageProblem {
   if (bytes.length > palfMessageBytesMax) return problem('an oversized message');
   const code = bytes[0] ?? 0;

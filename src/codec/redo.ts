@@ -101,7 +101,6 @@ export function decodeRedo(body: Uint8Array): DecodedRedo | RedoProblem {
   return { kind: 'redo', pageBytes, transactions, databasePages, pageCount, body, pagesAt };
 }
 
-/** Calls the visitor for each page and range, in the order of the record. */
 export function visitRedoPages(redo: DecodedRedo, visitor: RedoVisitor): void {
   let at = redo.pagesAt;
   for (let page = 0; page < redo.pageCount; page++) at = visitRedoPage(redo, at, visitor);

@@ -35,7 +35,6 @@ export type RepairMessage =
 
 const kinds = ['ask', 'log', 'none'] as const;
 
-/** The message's bytes, in parts: groups are not copied. */
 export function encodeRepair(message: RepairMessage): readonly Uint8Array[] {
   const head = new Uint8Array(headBytes);
   const view = viewOf(head);

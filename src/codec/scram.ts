@@ -13,7 +13,6 @@ export const scramIterationsMin = 4_096;
 /** More would let a peer burn our processor. */
 export const scramIterationsMax = 1_000_000;
 
-/** What the checking side stores of a password. */
 export interface ScramVerifier {
   readonly salt: Uint8Array;
   readonly iterations: number;
@@ -66,7 +65,6 @@ export const scramVerifierOf = (keys: ScramKeys): ScramVerifier => ({
   serverKey: keys.serverKey,
 });
 
-/** The client's proof for an exchange whose transcript is `authMessage`. */
 export const clientProof = (clientKey: Uint8Array, authMessage: Uint8Array): Buffer =>
   xor(clientKey, hmac(storedKeyOf(clientKey), authMessage));
 
@@ -81,7 +79,6 @@ export function recoverClientKey(
   return timingSafeEqual(storedKeyOf(clientKey), verifier.storedKey) ? clientKey : undefined;
 }
 
-/** The server's proof that it holds the verifier. */
 export const serverSignature = (serverKey: Uint8Array, authMessage: Uint8Array): Buffer =>
   hmac(serverKey, authMessage);
 

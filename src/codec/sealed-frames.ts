@@ -39,7 +39,6 @@ export class SealedFrames {
     });
   }
 
-  /** Whether what is sent from now on carries seals. */
   get sealsSent(): boolean {
     return this.#sending !== undefined;
   }

@@ -35,7 +35,6 @@ export type SegmentDecoding =
   | { readonly kind: 'newer'; readonly version: number }
   | { readonly kind: 'problem'; readonly why: string };
 
-/** Header and stored body as one object. */
 export function encodeSegment(header: SegmentHeader, body: Uint8Array): Uint8Array {
   assert(header.end.lsn - header.start.lsn === header.rawBytes, 'a segment holds exactly its LSN range');
   assert(header.rawBytes <= segmentRawBytesMax, 'a segment is bounded');

@@ -6,7 +6,6 @@ import { assert } from '../base/assert.ts';
 
 const two32 = 4_294_967_296;
 
-/** Writes a whole number of 0 to 2^53 − 1 at `offset`. */
 export function writeU64(view: DataView, offset: number, value: number): void {
   assert(Number.isSafeInteger(value) && value >= 0, 'a 64-bit field holds a whole number up to 2^53');
   view.setUint32(offset, value >>> 0, true);
@@ -19,6 +18,5 @@ export function readU64(view: DataView, offset: number): number {
   return high > 0x1f_ff_ff ? -1 : high * two32 + view.getUint32(offset, true);
 }
 
-/** A view of exactly these bytes. */
 export const viewOf = (bytes: Uint8Array): DataView =>
   new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);

@@ -6,7 +6,6 @@ import { assert } from '../base/assert.ts';
 
 export const varintBytesMax = 8;
 
-/** Bytes `value` takes. */
 export function varintBytes(value: number): number {
   let bytes = 1;
   for (let rest = value; rest >= 128; rest = Math.floor(rest / 128)) bytes += 1;

@@ -9,7 +9,6 @@ export interface WordBuffer {
   readonly view: DataView<ArrayBuffer>;
 }
 
-/** `bytes` of zeros; a multiple of 4. */
 export function wordBuffer(bytes: number): WordBuffer {
   const memory = new ArrayBuffer(bytes);
   return {

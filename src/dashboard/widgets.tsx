@@ -8,7 +8,6 @@ import { withSiteNames } from '../client/site-names.ts';
 
 export const SiteNames = createContext<Overview['siteNames']>({});
 
-/** A text from the server, with site names in place of site ids. */
 export const Named = ({ text }: { text: string }): JSX.Element => (
   <>{withSiteNames({ siteNames: useContext(SiteNames) }, text)}</>
 );

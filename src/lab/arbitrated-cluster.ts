@@ -93,7 +93,6 @@ export class ArbitratedCluster {
     return performance.now() - since;
   }
 
-  /** The degrades and upgrades. */
   async events(): Promise<readonly ServerEventInfo[]> {
     return (await this.cluster.call('cluster-events', {})).filter(({ module }) => module === 'ARBITRATION');
   }

@@ -14,7 +14,6 @@ const { port, user, password } = JSON.parse(
 ) as BackgroundLoad;
 let reachedAt = performance.now();
 
-/** Rejects when the server refuses a write or goes away. */
 async function write(connection: Connection): Promise<never> {
   await connection.query(
     'CREATE TABLE IF NOT EXISTS demo_load (id INT PRIMARY KEY, written DATETIME(3) NOT NULL)',

@@ -10,7 +10,6 @@ export interface BackgroundLoad {
   readonly password: string;
 }
 
-/** Returns the process id. */
 export function startBackgroundLoad(load: BackgroundLoad): number | undefined {
   const child = spawn(
     process.execPath,

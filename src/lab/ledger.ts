@@ -16,7 +16,6 @@ export interface LedgerSite {
   readonly sqlPort: number;
 }
 
-/** The longest time without an acknowledged commit inside a window. */
 export interface WriteGap {
   readonly fromMs: number;
   readonly toMs: number;
@@ -68,7 +67,6 @@ export class Ledger {
     );
   }
 
-  /** Each writer waits `thinkMs` before each attempt. */
   start(writers: number, thinkMs = 0): void {
     this.#running = true;
     this.#writers = Array.from({ length: writers }, (_, writer) => this.#write(writer, thinkMs));
@@ -128,7 +126,6 @@ export class Ledger {
     return this.gapSince(sinceMs)?.gapMs ?? Number.NaN;
   }
 
-  /** The rows that the leader has. */
   async rows(): Promise<Set<number>> {
     return this.#read();
   }
@@ -138,7 +135,6 @@ export class Ledger {
     return this.#read(port);
   }
 
-  /** Acknowledged rows that are not among these. */
   missingFrom(rows: ReadonlySet<number>): number[] {
     return [...this.acknowledged].filter(n => !rows.has(n));
   }

@@ -55,7 +55,6 @@ export class LocalArbiter extends LocalProcess {
     return must(this.#ready, 'an arbiter that was started').nodeId;
   }
 
-  /** From the start of the process to its line that says it is ready. */
   get startMs(): number {
     return this.#startMs;
   }

@@ -25,7 +25,6 @@ export interface LocalClusterOptions {
   /** how many servers; one is a cluster of its own, without a secret (default: 3) */
   readonly servers?: number;
   readonly environment?: NodeJS.ProcessEnv;
-  /** configuration sections of every server */
   readonly settings?: Readonly<Record<string, object | string>>;
   /** where the other servers reach the one whose cluster port this is, if not there: tests put relays in between */
   readonly advertise?: (server: string, port: number) => Promise<string>;
@@ -104,7 +103,6 @@ export class LocalCluster {
     return must(this.#addresses[this.servers.indexOf(server)], 'an address of the server');
   }
 
-  /** SERVICE list of the addresses at which another site reaches this one. */
   get peerAddresses(): string {
     return this.servers.map(server => server.addresses.peerAddress).join(';');
   }
@@ -127,7 +125,6 @@ export class LocalCluster {
     throw failure;
   }
 
-  /** The server that leads a tenant, once there is one. */
   async leaderOf(tenant: string): Promise<LocalSite> {
     if (this.servers.length === 1) return must(this.servers[0], 'the server');
     let leader: LocalSite | undefined;
@@ -191,7 +188,6 @@ export class LocalCluster {
     return this.kill();
   }
 
-  /** Leaves the servers running when this process ends. */
   detach(): void {
     for (const server of this.servers) server.detach();
   }

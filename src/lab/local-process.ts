@@ -75,7 +75,6 @@ export class LocalProcess {
     this.#child?.kill('SIGCONT');
   }
 
-  /** Leaves the process running when this one ends. */
   detach(): void {
     this.#child?.unref();
     (this.#child?.stdout as { unref?: () => void } | null)?.unref?.();

@@ -24,7 +24,6 @@ export class LocalProxy extends LocalProcess {
     return must(this.#sqlPort, 'the port of a started proxy');
   }
 
-  /** Every worker that has become ready, from the log. */
   get workerPids(): number[] {
     return readFileSync(this.logFile, 'utf8')
       .split('\n')

@@ -90,7 +90,6 @@ export class LocalSite extends LocalProcess {
     else this.#serving.catch(() => {});
   }
 
-  /** Resolves when a server that waited to join a cluster serves. */
   async serving(): Promise<void> {
     if (this.#serving !== undefined) this.#takeAddresses(await this.#serving);
   }

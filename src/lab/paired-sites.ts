@@ -11,7 +11,6 @@ const waitMs = 600_000;
 
 export const sitePassword = 'paired-sites';
 
-/** Throws the first tenant's error. */
 export function mustSucceed(outcomes: readonly RoleChangeOutcome[]): void {
   for (const { error } of outcomes) if (error !== undefined) throw reviveError(error);
 }

@@ -12,10 +12,8 @@ export interface ClientError {
   readonly message: string;
 }
 
-/** What the client saw during one event. */
 export interface ClientView {
   readonly errors: readonly ClientError[];
-  /** the longest time between two acknowledged writes */
   readonly pauseMs: number;
 }
 

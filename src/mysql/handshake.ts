@@ -14,7 +14,6 @@ export const authenticationPlugins: readonly AuthenticationPlugin[] = [
   'caching_sha2_password',
 ];
 
-/** Bytes of the random challenge in a greeting or AuthSwitch. */
 export const challengeBytes = 20;
 
 interface Greeting {
@@ -124,7 +123,6 @@ export interface ChangeUserPacket {
   readonly collation: number | undefined;
 }
 
-/** COM_CHANGE_USER, its command byte included. */
 export function decodeChangeUser(payload: Buffer, capabilities: number): ChangeUserPacket {
   const reader = new ByteReader(payload, 1);
   const user = reader.nulTerminated('user');

@@ -19,7 +19,6 @@ export function isElsewhere(error: unknown): boolean {
   return errno === notLeader || errno === readOnly;
 }
 
-/** The port at which the leader serves clients, if the error names one. */
 export function leaderPortOf(error: unknown): number | undefined {
   const { errno, message } = error as SqlError;
   if (errno !== notLeader) return undefined;

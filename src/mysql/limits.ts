@@ -1,10 +1,7 @@
 /** Limits of the MySQL protocol that the server and the proxy both enforce. */
 
-/** Bytes a client may send before it has logged in. */
 export const loginBytesMax = 131_072;
-/** Time from connecting to a completed login. */
 export const loginTimeoutMs = 10_000;
-/** Prepared statements a connection may hold. */
 export const preparedStatementsMax = 16_384;
 /** Total length of their original and translated texts, at one byte per character. A single statement may exceed it. */
 export const preparedBytesMax = 67_108_864;

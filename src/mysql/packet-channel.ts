@@ -61,7 +61,6 @@ export class PacketChannel {
     return this.#closed || this.#ended;
   }
 
-  /** All bytes received, for the bound before login. */
   get receivedBytes(): number {
     return this.#receivedBytes;
   }
@@ -101,7 +100,6 @@ export class PacketChannel {
     return this.#socket.writableLength > answerBacklogBytesMax ? this.#drained() : undefined;
   }
 
-  /** Writes the last bytes and closes. */
   end(bytes?: Buffer): void {
     if (this.closed) return;
     this.#ended = true;

@@ -53,7 +53,6 @@ export class PacketWriter {
     return this;
   }
 
-  /** A copy of what the open packet holds so far. */
   payload(): Uint8Array {
     return new Uint8Array(this.#memory.subarray(this.#packetStart + 4, this.#position));
   }
@@ -172,7 +171,6 @@ export class PacketWriter {
     return this.text(value.replaceAll('\0', ' ')).u8(0);
   }
 
-  /** Length-encoded integer. */
   length(value: number | bigint): this {
     if (value < 0xfb) return this.u8(Number(value));
     if (value <= 0xffff) return this.u8(0xfc).u16(Number(value));
@@ -204,7 +202,6 @@ export class PacketWriter {
     return this;
   }
 
-  /** Length-encoded decimal text of an integer. */
   lengthEncodedInteger(value: number): this {
     if (value < 0 || value > 0x7fff_ffff) return this.lengthEncodedText(String(value));
     this.#reserve(11);

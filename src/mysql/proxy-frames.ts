@@ -51,7 +51,6 @@ export interface Frame {
   readonly bodyBytes: number;
 }
 
-/** Everything but the body. */
 export function encodeFrame(frame: Frame): Buffer {
   const bytes = Buffer.allocUnsafe(frameHeadBytes + frame.note.length);
   bytes.writeUInt32LE(frame.note.length, 0);
@@ -70,9 +69,7 @@ export interface FrameSink {
    * whole. The buffers are views of received chunks.
    */
   frame(frame: Frame, body: Buffer): void;
-  /** The next bytes of a long body. */
   body(bytes: Buffer): void;
-  /** The frame is complete. */
   end(frame: Frame): void;
 }
 
@@ -93,7 +90,6 @@ export class FrameReader {
     this.#sink = sink;
   }
 
-  /** Part of a body has been delivered. */
   get isInBody(): boolean {
     return this.#streaming !== undefined;
   }

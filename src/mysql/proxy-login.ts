@@ -45,7 +45,6 @@ const proxyClaim = z.union([sessionClaim, anyClaim.extend({ purpose: z.literal('
 
 export type SessionClaim = z.infer<typeof sessionClaim>;
 export type ProxyClaim = z.infer<typeof proxyClaim>;
-/** What the proxy says of its client. */
 export type ClientClaim = Omit<SessionClaim, keyof z.infer<typeof anyClaim>>;
 export type SessionPurpose = SessionClaim['purpose'];
 

@@ -115,7 +115,6 @@ const converted = (row: readonly Cell[], types: readonly ColumnType[], to: Chara
     typeof value === 'string' && types[position]?.charset !== charset.binary ? to.encode(value) : value,
   );
 
-/** Column definitions alone, by their declared types (PREPARE, FIELD_LIST). */
 export function encodeDeclaredColumns(
   writer: PacketWriter,
   columns: readonly Column[],
@@ -125,7 +124,6 @@ export function encodeDeclaredColumns(
   encodeColumns(writer, columns, columns.map(declaredColumnType), frame, options.withDefault);
 }
 
-/** Definitions of `count` unnamed parameters, as a PREPARE announces them. */
 export function encodeParameters(writer: PacketWriter, count: number, frame: ResultFrame): void {
   const parameter: Column = { name: '?', declaredType: null, table: null, originColumn: null };
   for (let index = 0; index < count; index++) {

@@ -26,7 +26,6 @@ export function doubleHash(plugin: AuthenticationPlugin, password: string): Buff
   return digest(algorithm, digest(algorithm, Buffer.from(password, 'utf8')));
 }
 
-/** Whether the client's answer to `challenge` proves the password behind `stored`. */
 export function scrambleProves(
   plugin: AuthenticationPlugin,
   challenge: Uint8Array,
@@ -45,7 +44,6 @@ export function scrambleProves(
   return equal && scramble.length === mask.length && stored.length === mask.length;
 }
 
-/** The client's side: what proves `password` for `challenge`. */
 export function scrambleOf(plugin: AuthenticationPlugin, challenge: Uint8Array, password: string): Buffer {
   if (password === '') return Buffer.alloc(0);
   const algorithm = algorithmOf(plugin);

@@ -100,7 +100,6 @@ export class ServerHandshake {
     this.#options = options;
   }
 
-  /** The number of the next packet to the client, also after a refusal. */
   get nextSequence(): number {
     return this.#sequence;
   }

@@ -3,7 +3,6 @@
 /** A text that looks like MariaDB's would switch clients to MariaDB-only behaviour. */
 export const serverVersion = '8.0.40-obstandby';
 
-/** First byte of a command packet. */
 export const command = {
   quit: 0x01,
   initDb: 0x02,
@@ -66,7 +65,6 @@ export const serverCapabilities =
   capability.pluginAuthLenencData |
   capability.deprecateEof;
 
-/** Status flags of OK and EOF packets. */
 export const status = {
   inTransaction: 0x0001,
   autocommit: 0x0002,
@@ -77,7 +75,6 @@ export const status = {
   inReadOnlyTransaction: 0x2000,
 } as const;
 
-/** Column and parameter types. */
 export const type = {
   decimal: 0,
   tiny: 1,

@@ -27,7 +27,6 @@ export const nodeClock: Clock = {
   afterEvents: callback => void setImmediate(callback),
 };
 
-/** `Clock.afterEvents`, on any clock. */
 export function afterEvents(clock: Clock, callback: () => void): void {
   if (clock.afterEvents === undefined) clock.after(0, callback);
   else clock.afterEvents(callback);

@@ -35,7 +35,6 @@ export function readDirectly(accepted: Socket, listener: (chunk: Buffer) => void
   return new Socket(options);
 }
 
-/** The same for an outgoing connection. */
 export const connectDirectly = (options: TcpNetConnectOpts, listener: (chunk: Buffer) => void): Socket =>
   connect({ ...options, onread: copyingTo(listener) });
 

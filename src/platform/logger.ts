@@ -15,7 +15,6 @@ export interface Logger {
 
 export type LogLevel = 'debug' | 'info' | 'warn' | 'error' | 'silent';
 
-/** The logger of a whole process. */
 export interface ProcessLogger extends Logger {
   /** for itself and all its children */
   setLevel(level: LogLevel): void;

@@ -32,7 +32,6 @@ export const tlsNames = (host: string): { readonly host: string; readonly server
 export interface Connection {
   /** the other end as `host:port` */
   readonly remoteAddress: string;
-  /** the other end has a loopback address */
   readonly loopback: boolean;
   /** the other end is on this machine, whatever address it was reached at */
   readonly sameMachine: boolean;

@@ -82,7 +82,6 @@ class StandardError {
   }
 }
 
-/** When a process that ends now stops waiting for the reader. */
 export const lastMoment = (): MonoMs => monoMs(nodeClock.now() + lastMs);
 
 export const standardError = new StandardError();

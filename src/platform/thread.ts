@@ -16,7 +16,6 @@ let isBudgetSet = false;
 export const moduleBeside = (module: string, beside: string): URL =>
   new URL(`${module}${beside.endsWith('.ts') ? '.ts' : '.js'}`, beside);
 
-/** The module is named as for `moduleBeside`. */
 export function startThread(module: string, beside: string, options: WorkerOptions = {}): Worker {
   if (!isBudgetSet) {
     setFlagsFromString('--wasm-wrapper-tiering-budget=2147483647');

@@ -65,7 +65,6 @@ export function translateStatement(dialect: Dialect, text: string, context: Dial
 const isDataPlan = (plan: Plan): plan is EnginePlan =>
   plan.kind === 'engine' && plan.class !== 'ddl' && plan.class !== 'savepoint';
 
-/** Parses `count` integers joined by dots. */
 function numbersOf(value: Cell | undefined, count: number): number[] {
   const numbers =
     typeof value === 'string' && /^\d+(\.\d+)*$/.test(value) ? value.split('.').map(Number) : [];

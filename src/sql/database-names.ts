@@ -7,12 +7,10 @@
  */
 import { ObError } from '../base/errors.ts';
 
-/** What the tenant holds at the time of a statement. */
 export interface DatabaseInfo {
   /** the default collation of new tables; null: none was chosen */
   readonly collation: string | null;
   readonly storedName: string | null;
-  /** it has no tables or views */
   readonly empty: boolean;
 }
 

@@ -13,9 +13,7 @@ export const namedLocksMax = 1_024;
 export const lockNameLengthMax = 64;
 /** The longest wait for a lock: below the longest delay that a timer takes. */
 export const lockWaitSecondsMax = 2_000_000;
-/** Warnings kept for SHOW WARNINGS (MySQL's max_error_count). */
 export const warningsMax = 1_024;
-/** Session and user variables a client may set. */
 export const sessionVariablesMax = 1_024;
 /** Total size of their names and values, at one byte per character. */
 export const sessionVariableBytesMax = 16_777_216;
@@ -23,14 +21,12 @@ export const sessionVariableBytesMax = 16_777_216;
 export const replacedPieceBytes = 64;
 /** Character comparisons charged as one byte of that budget. A search can take the product of both lengths. */
 export const searchStepsPerByte = 64;
-/** Users per tenant. */
 export const usersMax = 10_000;
 /** Characters in a user name. OceanBase allows 64, but some drivers send 96. */
 export const userNameLengthMax = 96;
 export const passwordLengthMax = 256;
 /** Times that the dialect may request table metadata for one statement before the statement fails. */
 export const tableRequestsMax = 5;
-/** Tables whose metadata is cached, per tenant. */
 export const tableShapesMax = 4_096;
 /** Savepoints that a transaction may have without taking the writer, and the length of each statement. */
 export const pendingSavepointsMax = 64;
@@ -41,13 +37,11 @@ export const scramIterations = 4_096;
 // --- sql dialect and views ---
 /** Tokens in one query text. A bulk INSERT of 64 MiB has fewer. */
 export const dialectTokensMax = 8_388_608;
-/** Nesting depth of parentheses in one statement. */
 export const dialectNestingMax = 200;
 /** Steps of one rewrite, and pieces of its text. Some constructs repeat their operands, so nesting them multiplies both. */
 export const rewriteStepsMax = (tokens: number): number => 200_000 + 20 * tokens;
 /** Characters that a SET clause may grow by when assigned columns are replaced by their expressions. */
 export const assignedTextMax = 1_048_576;
-/** Statements in one multi-statement query. */
 export const dialectStatementsMax = 10_000;
 /** Entries in the translation cache, and the longest cached text. Longer statements are translated each time. */
 export const dialectTemplatesMax = 2_048;
@@ -55,15 +49,11 @@ export const dialectTemplateTextMax = 8_192;
 /** Texts from this length on are lexed and translated in a thread. A shorter one takes the event loop a few milliseconds. */
 export const largeTextMin = 16_384;
 export const translationThreadsMax = 4;
-/** Large texts of one tenant that wait for a thread. */
 export const translationsWaitingMax = 1_024;
-/** A translation thread ends after being idle for this long. */
 export const translationIdleMs = 30_000;
 /** Added to the nice value of a translation thread, so that commits get a processor first. */
 export const translationNiceness = 5;
 /** A multi-statement query lets other connections run after this many statements. */
 export const statementsPerTurn = 16;
-/** Queries queued for the view process. */
 export const viewQueriesWaitingMax = 256;
-/** The view process is stopped after being idle for this long. */
 export const viewIdleMs = 60_000;

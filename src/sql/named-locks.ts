@@ -34,7 +34,6 @@ function tableOf(engine: TenantEngine): LockTable {
   return table;
 }
 
-/** The locks of one session. */
 export class NamedLocks {
   readonly #owner: SessionOwner;
   readonly #clock: Clock;

@@ -31,7 +31,6 @@ export class PendingSavepoints {
     return true;
   }
 
-  /** Returns their statements, and forgets them. */
   take(): readonly string[] {
     const statements = this.#statements;
     this.#statements = [];

@@ -14,7 +14,6 @@ import type { DialectContext, EnginePlan, PlanParameter } from './plan.ts';
 /** `doubles` lists the positions that the client sent as FLOAT or DOUBLE. */
 export type ClientParameters = readonly Cell[] & { readonly doubles?: ReadonlySet<number> };
 
-/** The SQLite statement's parameters, from the client's and the plan's own. */
 export function bind(wanted: readonly PlanParameter[] | undefined, given: readonly Cell[]): readonly Cell[] {
   if (wanted === undefined) return given;
   return wanted.map(parameter => {

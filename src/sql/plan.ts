@@ -13,7 +13,6 @@ import type { RowStream } from '../tenant/engine.ts';
 import type { AdminStatement } from './admin/statement.ts';
 import type { TranslationThreads } from './translation/translation-threads.ts';
 
-/** Which privilege a statement needs, and how the session treats it. */
 export type StatementClass =
   | 'select'
   | 'insert'
@@ -26,7 +25,6 @@ export type StatementClass =
   /** SHOW, EXPLAIN and the like over the tenant's own schema: any logged-in user */
   | 'show';
 
-/** Where a parameter of the SQLite statement comes from. */
 export type PlanParameter =
   /** the client's n-th `?`, from 0 */
   { readonly kind: 'client'; readonly index: number } | { readonly kind: 'value'; readonly value: Cell };
@@ -144,7 +142,6 @@ export type UserStatement =
   /** `name` null: the current user */
   | { readonly kind: 'show-grants'; readonly name: string | null };
 
-/** Rows with their columns; types are widened by the values. */
 export interface RowsAnswer {
   readonly kind: 'rows';
   readonly columns: readonly Column[];
@@ -159,7 +156,6 @@ export interface OkAnswer {
   readonly changes?: number;
 }
 
-/** What a statement that is not the engine's answers with. */
 export type PlanAnswer = RowsAnswer | OkAnswer;
 
 export interface BeginPlan {
@@ -175,7 +171,6 @@ export interface BeginPlan {
   readonly snapshot?: boolean;
 }
 
-/** CREATE, ALTER or DROP DATABASE. */
 export interface DatabasePlan {
   readonly kind: 'database';
   readonly action: 'create' | 'alter' | 'drop';
@@ -235,10 +230,8 @@ export interface TableColumn {
   readonly bytewise?: boolean;
   /** declared with a `_ci` collation, or in a table that has one */
   readonly caseless?: boolean;
-  /** see `Declaration` */
   readonly fillsKey?: boolean;
   readonly notNull: boolean;
-  /** SQL text of the default, or null */
   readonly defaultSql: string | null;
   readonly autoIncrement: boolean;
   /** GENERATED ALWAYS AS */
@@ -246,9 +239,7 @@ export interface TableColumn {
 }
 
 export interface TableKey {
-  /** SQLite's name of the index */
   readonly index: string;
-  /** MySQL's name of the key */
   readonly name: string;
   readonly unique: boolean;
   /** `name` null: an expression */
@@ -261,7 +252,6 @@ export interface TableShape {
   readonly view: boolean;
   /** the statement will be stored in the schema, so it may use only SQLite's own functions on this table */
   readonly portable?: boolean;
-  /** a virtual table of FTS5 */
   readonly fullText?: boolean;
   /** the CREATE text SQLite keeps */
   readonly sql: string;
@@ -288,10 +278,8 @@ export interface TableShape {
 /** Reads the tenant's schema for the dialect and the views: an internal, read-only engine call. */
 export type SchemaQuery = (sql: string, parameters?: readonly Cell[]) => Promise<RowsAnswer>;
 
-/** What the dialect may know about the session it translates for. */
 export interface DialectContext {
   readonly tenant: string;
-  /** the sys tenant, which may name other tenants */
   readonly sys: boolean;
   /** the database the client chose, or null */
   readonly schema: string | null;
@@ -327,7 +315,6 @@ export interface DialectContext {
   readonly wall: WallMicros;
   /** a session variable the client has set (lower case name); undefined: the default holds */
   variable(name: string): Cell | undefined;
-  /** an `@name` variable; null when never set */
   userVariable(name: string): Cell;
   /** undefined: not loaded (answer with a `tables` plan); null: no such table */
   table(name: string): TableShape | null | undefined;
@@ -361,7 +348,6 @@ export type LexicalMode = Pick<
   | 'timeZone'
 >;
 
-/** One connection as SHOW PROCESSLIST and GV$OB_PROCESSLIST show it. */
 export interface SessionRow {
   readonly connectionId: number;
   readonly user: string;
@@ -386,7 +372,6 @@ export interface ViewContext {
   sessions(): readonly SessionRow[];
 }
 
-/** What `executeAdmin` may see; privileges were checked before. */
 export interface AdminContext {
   readonly tenant: string;
   readonly sys: boolean;

@@ -22,7 +22,6 @@ const known: ReadonlySet<string> = new Set<string>(['ALL', ...everyPrivilege]);
 export const holds = (held: PrivilegeSet, wanted: Privilege): boolean =>
   held.has('ALL') || (wanted !== 'ALL' && held.has(wanted));
 
-/** Whether `held` includes all of `wanted`. */
 export const covers = (held: PrivilegeSet, wanted: Iterable<Privilege>): boolean => {
   for (const privilege of wanted) if (!holds(held, privilege)) return false;
   return true;
@@ -57,7 +56,6 @@ export function revoked(held: PrivilegeSet, less: readonly Privilege[]): Privile
   return new Set(base.filter(privilege => !less.includes(privilege)));
 }
 
-/** The stored form: names joined by commas, in the catalogue's order. */
 export const privilegesText = (held: PrivilegeSet): string =>
   held.has('ALL') ? 'ALL' : everyPrivilege.filter(privilege => held.has(privilege)).join(',');
 
@@ -65,7 +63,6 @@ export const privilegesText = (held: PrivilegeSet): string =>
 export const parsePrivileges = (text: string): PrivilegeSet =>
   new Set(text.split(',').filter((name): name is Privilege => known.has(name)));
 
-/** As SHOW GRANTS prints them. */
 export function grantsText(user: string, held: PrivilegeSet): string {
   const list = held.has('ALL') ? 'ALL PRIVILEGES' : privilegesText(held).replaceAll(',', ', ');
   const quoted = `\`${user.replaceAll('`', '``')}\`@\`%\``;

@@ -51,7 +51,6 @@ const leaderChanges: ReadonlySet<ErrorCode> = new Set([
   'OBS_SERVER_TENANT_CLOSED',
 ] as const);
 
-/** The leader's SQL address, if the error has one. */
 export function leaderOf({ code, details }: ObError): string | null {
   const leader = String(details['leader']);
   return code === 'OBS_TENANT_NOT_LEADER' && parseAddress(leader) !== undefined ? leader : null;

@@ -18,7 +18,6 @@ const namesSchema = z.array(z.string());
 /** When the running probe query of an engine began. All proxies share it. */
 const querying = new WeakMap<TenantEngine, MonoMs>();
 
-/** Resolves when the proxy has left. */
 export async function serveProbes(
   channel: PacketChannel,
   proxy: ProxyConnection,

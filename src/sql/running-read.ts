@@ -7,7 +7,6 @@
 import { ObError } from '../base/errors.ts';
 import type { EnginePlan } from './plan.ts';
 
-/** What may write, or locks as if it did. */
 export const takesWriter = (plan: EnginePlan): boolean =>
   plan.locking === true || (plan.class !== 'select' && plan.class !== 'show');
 

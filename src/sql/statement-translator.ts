@@ -43,7 +43,6 @@ export class StatementTranslator {
     this.#hasOwnSchema = hasOwnSchema;
   }
 
-  /** The statements of a client's text. */
   split(source: StatementText): readonly string[] | Promise<readonly string[]> {
     // Nearly every text is one statement, and then there is nothing to read.
     if (!source.text.includes(';')) return [source.text];
@@ -54,7 +53,6 @@ export class StatementTranslator {
     );
   }
 
-  /** Parameter markers of one statement. */
   countParameters(source: StatementText): number | Promise<number> {
     this.#state.textIsBytes = source.textIsBytes;
     return (

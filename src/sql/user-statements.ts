@@ -27,7 +27,6 @@ interface UserStatementContext {
   /** internal, outside a transaction */
   readonly session: EngineSession;
   readonly random: Random;
-  /** who asks */
   readonly user: string;
 }
 
@@ -54,7 +53,6 @@ export async function executeUserStatement(
 
 const done: PlanAnswer = { kind: 'ok' };
 
-/** What the one who asks holds now. */
 async function heldBy({ session, user }: UserStatementContext): Promise<PrivilegeSet> {
   const asker = await findUser(session, user);
   if (asker === undefined || asker.locked)

@@ -100,7 +100,6 @@ export async function findUser(session: EngineSession, name: string): Promise<St
   return row === undefined ? undefined : userOfRow(row);
 }
 
-/** Creates the user or replaces the stored row. */
 export async function storeUser(session: EngineSession, user: StoredUser): Promise<void> {
   if (user.name === '' || user.name.length > userNameLengthMax) {
     throw new ObError('OBS_SQL_USER_INVALID', {
@@ -138,7 +137,6 @@ export async function verifierFor(engine: TenantEngine, name: string): Promise<S
   return holds(user.privileges, 'REPLICATION SLAVE') ? user.scram : undefined;
 }
 
-/** Reads one user in an internal session of its own. */
 export async function readUser(engine: TenantEngine, name: string): Promise<StoredUser | undefined> {
   const session = engine.openSession({ internal: true, weak: true });
   try {

@@ -71,7 +71,6 @@ export interface ArchiverOptions {
   readonly onFatal: (error: Error) => void;
 }
 
-/** What DBA_OB_ARCHIVELOG shows. */
 export interface ArchiverStatus {
   readonly dest: string;
   readonly state: RoundState;

@@ -9,12 +9,10 @@ const flightBytesMax = segmentsInFlightMax * segmentTargetBytes;
 export class Flight {
   #bytesMax = flightBytesMax;
 
-  /** of all segments together */
   get bytesMax(): number {
     return this.#bytesMax;
   }
 
-  /** of one segment */
   get runBytesMax(): number {
     return Math.min(segmentTargetBytes, this.#bytesMax);
   }

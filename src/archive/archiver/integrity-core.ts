@@ -61,7 +61,6 @@ export class Integrity {
   /** the log no longer has these */
   #lost: Damage[] = [];
 
-  /** This chain has been compared with the log. */
   get isKnown(): boolean {
     return this.#isKnown;
   }

@@ -24,7 +24,6 @@ export type RoundState =
   | 'STOPPING'
   | 'STOP';
 
-/** Why an archive needs an operator. */
 export type ArchiveFault =
   /** the archive holds log that the local log does not have */
   | 'diverged'
@@ -56,7 +55,6 @@ export interface ArchiverSettings {
   readonly optionalHoldBytes: number;
 }
 
-/** Both clocks, as the driver reads them before a step. */
 export interface ArchiverTime {
   readonly mono: MonoMs;
   readonly wall: WallMicros;
@@ -113,7 +111,6 @@ export type ArchiverInput =
   | { readonly kind: 'forget'; readonly token: number }
   | { readonly kind: 'done'; readonly generation: number; readonly result: ActivityResult };
 
-/** What a waiting caller is told. The driver turns refusals into errors. */
 export type Outcome =
   | { readonly kind: 'ok' }
   | { readonly kind: 'fenced'; readonly epoch: RoleEpoch }

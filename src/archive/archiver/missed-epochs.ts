@@ -12,14 +12,12 @@ import { samePosition } from '../../codec/clog.ts';
 import type { ArchiveHead } from '../chain/archive-head.ts';
 import type { ArchiveReader } from '../restore-reader.ts';
 
-/** An epoch of a log: who opened it, and where it began. */
 export interface OpenedEpoch {
   readonly epoch: RoleEpoch;
   readonly site: string;
   readonly cut: LogPosition;
 }
 
-/** A log that an archive shall continue with. */
 export interface OwnHistory {
   readonly log: LogReader;
   /** its epochs, oldest first, as far as they are known */
@@ -75,7 +73,6 @@ async function isArchived(reader: ArchiveReader, position: LogPosition): Promise
   }
 }
 
-/** Whether the log passes through the archived end. That is unknown if the log begins after it. */
 export async function compareHistory(
   log: LogReader,
   archived: LogPosition,

@@ -15,7 +15,6 @@ export class Quiescence {
     return this.#isOn;
   }
 
-  /** When to go quiet; null if that is done, or never happens. */
   get dueAt(): MonoMs | null {
     return this.#isOn || !Number.isFinite(this.#afterMs) ? null : monoMs(this.#stillSince + this.#afterMs);
   }
@@ -28,7 +27,6 @@ export class Quiescence {
     this.#stillSince = now;
   }
 
-  /** Goes quiet if that is due. */
   begin(now: MonoMs): boolean {
     if (this.#isOn || !this.hasStoodStill(now)) return false;
     this.#isOn = true;

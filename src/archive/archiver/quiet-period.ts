@@ -31,7 +31,6 @@ export class QuietPeriod implements WatermarkMember {
     return this.#options.end;
   }
 
-  /** The SCN up to which a reader finds the archive complete. */
   get completeScn(): Scn {
     if (this.#ticket === null || this.#markedScn === 0) return this.#markedScn;
     return scn(Math.max(this.#markedScn, this.#options.writer.publishedScn(this.#ticket)));

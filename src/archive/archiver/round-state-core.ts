@@ -8,7 +8,6 @@ import { headEpochOf, openRoundOf, ownerOf } from '../chain/chain-core.ts';
 import type { Integrity } from './integrity-core.ts';
 import { archiverInterruptedMs, archiverStalledMs } from '../limits.ts';
 
-/** What the operator, or the chain, wants of the archiver. */
 export type Mode =
   | { readonly kind: 'new' }
   | { readonly kind: 'running' }
@@ -17,7 +16,6 @@ export type Mode =
   | { readonly kind: 'stopped' }
   | { readonly kind: 'fenced'; readonly epoch: RoleEpoch };
 
-/** Since when, how often and why nothing works. */
 export interface Failing {
   readonly since: MonoMs;
   readonly attempts: number;

@@ -20,7 +20,6 @@ interface Waiting {
 export class RunBudget {
   #free: number;
   readonly #bytesMax: number;
-  /** in the order they came */
   readonly #waiting = new Set<Waiting>();
 
   constructor(bytesMax: number) {

@@ -26,7 +26,6 @@ import { pipelined } from '../store/pipeline.ts';
 import type { ArchiveReader } from '../restore-reader.ts';
 import { sha256InThread } from '../segment-file.ts';
 
-/** What a tenant's engine gives for a backup. */
 export interface SnapshotSource {
   readonly startLsn: Lsn;
   readonly startScn: Scn;
@@ -53,7 +52,6 @@ export interface BackupOptions {
   readonly onProgress?: (doneBytes: number) => void;
 }
 
-/** Takes one; the snapshot stays the caller's to close. Throws what the store throws. */
 export async function writeBaseBackup(options: BackupOptions): Promise<BackupRecord> {
   const { store, tenant, snapshot, random } = options;
   const layout = new TenantLayout(tenant.incarnation);
@@ -138,7 +136,6 @@ export async function listBaseBackups(
   return records;
 }
 
-/** The ids of complete and of interrupted backups. */
 export async function* backupIds(store: ObjectStore, incarnation: string): AsyncGenerator<string> {
   const layout = new TenantLayout(incarnation);
   let after = '';
@@ -344,7 +341,6 @@ async function* piecesOf(
   }
 }
 
-/** SCN and checksum of a group boundary. */
 async function positionAt(log: LogReader, at: Lsn): Promise<LogPosition> {
   const { end } = log.state();
   if (end.lsn === at) return end;

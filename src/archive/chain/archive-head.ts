@@ -86,7 +86,6 @@ export type Place =
   /** above the archived end */
   | { readonly kind: 'ahead' };
 
-/** Where log from `from` on lies. */
 export function locate(state: ArchiveState, from: Lsn): Place {
   const { segments, end } = state;
   if (end === null || from === end.lsn) return { kind: end === null && from > 0 ? 'ahead' : 'end' };

@@ -22,7 +22,6 @@ export type MediaRequest =
   | { readonly kind: 'unwatch'; readonly id: number };
 
 export type MediaAnswer =
-  /** the process has started */
   | { readonly kind: 'ready' }
   /** a value that is bytes is the frame's body */
   | { readonly kind: 'done'; readonly id: number; readonly value?: unknown }
@@ -47,7 +46,6 @@ export function writeFrame(to: Writable, head: MediaRequest | MediaAnswer, body?
   if (body !== undefined && body.length > 0) to.write(body);
 }
 
-/** Calls `take` for each frame, in order. */
 export function readFrames<Head extends MediaRequest | MediaAnswer>(
   from: Readable,
   take: (head: Head, body: Uint8Array | undefined) => void,
@@ -76,7 +74,6 @@ export function readFrames<Head extends MediaRequest | MediaAnswer>(
   });
 }
 
-/** Bytes that arrive piece by piece. */
 class Part {
   readonly bytes: Buffer;
   #filled = 0;

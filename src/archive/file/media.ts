@@ -47,7 +47,6 @@ interface Pending {
 export class Media {
   static readonly #known = new Map<string, Media>();
 
-  /** The media that this directory is on. Many mounts share a process in the end. */
   static of(directory: string): Media {
     const mountPoint = mountPointOf(directory);
     const place = this.#known.has(mountPoint) || this.#known.size < mediaProcessesMax ? mountPoint : '';

@@ -26,7 +26,6 @@ const knownDirectoriesMax = 1_024;
 const stagingKeepMs = 86_400_000;
 
 export class ObjectDirectory {
-  /** as people know it */
   readonly name: string;
   /** absolute */
   readonly #directory: string;
@@ -177,7 +176,6 @@ export class ObjectDirectory {
     if (found?.isDirectory() !== true) throw new ObError('OBS_ARCHIVE_NO_DESTINATION', { dest: this.name });
   }
 
-  /** Permissions of new directories. */
   async #mode(): Promise<number> {
     if (this.#givenMode !== undefined) return this.#givenMode;
     this.#inheritedMode ??= sharedMode((await stat(this.#directory)).mode);

@@ -21,7 +21,6 @@ export const defaultStoreTiming: StoreTiming = {
   operationMs: storeOperationMsDefault,
 };
 
-/** What a store needs of the world. */
 export interface StoreSurroundings {
   readonly clock: Clock;
   readonly random: Random;

@@ -2,7 +2,6 @@
 import type { ObjectStore } from '../../platform/object-store.ts';
 import { listedKeysMaxDefault } from '../limits.ts';
 
-/** Yields the result of each request. */
 export async function* listPages(store: ObjectStore, prefix: string): AsyncGenerator<readonly string[]> {
   for (let after = ''; ; ) {
     const page = await store.list(prefix, { after, max: listedKeysMaxDefault });

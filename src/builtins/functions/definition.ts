@@ -27,7 +27,6 @@ export const functionPrefix = 'obs_mysql_';
 let warnings: ObError[] | undefined;
 let extraChanges = 0;
 
-/** Adds a warning to the result of the running statement. */
 export function warn(...warning: ConstructorParameters<typeof ObError>): void {
   warnings ??= [];
   if (warnings.length < statementWarningsMax) warnings.push(new ObError(...warning));
@@ -45,7 +44,6 @@ const failingWarnings: ReadonlySet<string> = new Set([
   'OBS_SQL_FUNCTION_VALUE',
 ]);
 
-/** Adds to the affected rows of the running statement. */
 export function countChanges(count: number): void {
   if (Number.isSafeInteger(count) && count > 0) extraChanges += count;
 }

@@ -117,7 +117,6 @@ export const jsonFunctions: ClientFunctions = {
   json_array_append: editing('json_array_append', (old, value) => old && [...[old].flat(), value]),
 };
 
-/** See `server-versions.ts`. */
 export const jsonVersions: ClientFunctions = {
   json: strict(text => formatJson(parse('cast_as_json', text))),
   json_extract: strict((text, first, ...others) => {

@@ -136,7 +136,6 @@ export const momentFunctions: ClientFunctions = {
   period_diff: strict((a, b) => BigInt(monthsOfPeriod(a) - monthsOfPeriod(b))),
 };
 
-/** See `server-versions.ts`. */
 export const momentVersions: ClientFunctions = {
   date_add: strict(addInterval),
   timestampdiff: strict(difference),

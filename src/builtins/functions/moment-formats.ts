@@ -56,7 +56,6 @@ export const formatFunctions: ClientFunctions = {
   time_format: strict((value, format) => formatted(readTime(value), format)),
 };
 
-/** See `server-versions.ts`. */
 export const formatVersions: ClientFunctions = {
   date_format: strict((value, format) => formatted(readMoment(value), format)),
 };

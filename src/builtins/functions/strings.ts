@@ -80,7 +80,6 @@ function inBase(value: Value, from: number, to: number): string | null {
   return unsigned(limited).toString(to).toUpperCase();
 }
 
-/** See `server-versions.ts`. */
 export const stringVersions: ClientFunctions = {
   upper: inCase(text => text.toUpperCase()),
   lower: inCase(text => text.toLowerCase()),

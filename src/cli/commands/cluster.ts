@@ -110,7 +110,6 @@ export function addCluster(program: CliCommand): void {
   }
 }
 
-/** Parameters that are stored in the cluster rather than in each server's configuration file. */
 function addSet(cluster: CliCommand): void {
   withTarget(cluster.command('set'))
     .argument('<parameter>', 'arbitration_timeout or arbitration_degradation_policy')

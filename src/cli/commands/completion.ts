@@ -23,7 +23,6 @@ interface Node {
   readonly options: readonly Option[];
 }
 
-/** Each command path with what may follow it. */
 function nodesOf(command: Command, path: string): Node[] {
   const choices = command.registeredArguments.flatMap(argument => argument.argChoices ?? []);
   const words = [...command.commands.map(child => child.name()), ...choices];

@@ -44,7 +44,6 @@ interface Call extends CommandContext {
   readonly words: readonly string[];
 }
 
-/** What every request for a change has. */
 interface Change {
   readonly fleet: string;
   readonly planOnly: boolean;

@@ -28,7 +28,6 @@ const defaultPort = 2883;
 const defaultHttpPort = 2884;
 const joinMs = 60_000;
 
-/** Of the commands that write a configuration file. */
 interface FileOptions {
   readonly caFile?: string;
   readonly host: string;
@@ -125,7 +124,6 @@ async function run(output: Output, options: ProgramOptions): Promise<undefined> 
   );
 }
 
-/** The part of a configuration that comes from the options. */
 function localSettings(options: FileOptions): Omit<Parameters<typeof proxyConfigText>[0], 'sites'> {
   const { host, port, caFile, versionsDir } = options;
   const httpPort = options.httpPort ?? (port === defaultPort ? defaultHttpPort : 0);

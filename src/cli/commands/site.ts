@@ -16,7 +16,6 @@ interface FollowOptions extends CommonOptions {
   readonly archive?: string;
 }
 
-/** Extends the commands `standby` and `archive`. */
 export function addSiteCommands(program: CliCommand): void {
   const parent = (name: string): CliCommand =>
     program.commands.find(command => command.name() === name) as CliCommand;

@@ -29,7 +29,6 @@ function report(error: unknown, output: Output): void {
   output.error(new ObError('OBS_CLI_SQL', { number: errno, why: message }, error));
 }
 
-/** Returns whether the statement succeeded. */
 async function run(connection: Connection, sql: string, output: Output): Promise<boolean> {
   try {
     const [result, fields] = await connection.query({ sql, rowsAsArray: true });

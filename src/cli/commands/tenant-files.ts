@@ -23,7 +23,6 @@ interface ExportOptions extends CommonOptions, UntilOptions {
 
 const nameOf = (path: string): string => parse(path).name.replaceAll(/[^\w-]/g, '_');
 
-/** Adopts a file, or every database of a directory. Returns the exit code. */
 export async function adoptFiles(
   { api, output }: CommandContext,
   given: string | undefined,

@@ -4,7 +4,6 @@ import { createConnection } from 'mysql2/promise';
 
 const file = new URL('../../../config/demo/chinook.sql', import.meta.url);
 
-/** Resolves with the number of statements that ran. */
 export async function loadChinook(
   port: number,
   credentials: { user: string; password: string },

@@ -25,7 +25,6 @@ import { type ClientReport, clientText, databaseDigest, isClientUnharmed, judge 
 
 export interface DemoOptions {
   readonly transport: TransportKind;
-  /** one server a site */
   readonly small: boolean;
   readonly keep: boolean;
   /** the user's own SQLite file, instead of the sample */
@@ -235,7 +234,6 @@ async function play(
   }
 }
 
-/** Runs an event, waits until all clients write again, and reports what they saw. */
 async function measure(
   { ledger, plain }: Clients,
   output: Output,
@@ -311,7 +309,6 @@ async function completedCertificate(
   }
 }
 
-/** Starts a small load, and returns how to connect. */
 async function leaveRunning(
   a: LocalCluster,
   b: LocalCluster,

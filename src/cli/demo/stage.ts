@@ -18,7 +18,6 @@ export class Stage {
     this.#actors.push(...actors);
   }
 
-  /** Leaves the servers running after the demo. */
   keep(): void {
     this.#stays = true;
   }

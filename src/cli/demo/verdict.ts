@@ -43,7 +43,6 @@ export function judge(
   };
 }
 
-/** What the retry-free client saw through the proxy. */
 export interface ClientReport {
   readonly commits: number;
   readonly connectionLost: boolean;

@@ -31,12 +31,10 @@ const roundsMax = 3;
 const pollMs = 5;
 const catchUpMsMax = 600_000;
 
-/** A primary and its standby. */
 interface Pair {
   readonly target: SysbenchTarget;
   readonly primary: Query;
   readonly standby: Query;
-  /** the end of the primary's log */
   logBytes(): Promise<number>;
   disconnect(): Promise<unknown>;
   reconnect(): Promise<unknown>;

@@ -93,7 +93,6 @@ async function begin({ cluster }: ArbitratedCluster): Promise<Ledger> {
   return ledger;
 }
 
-/** Acknowledged rows that are not there. */
 async function end(ledger: Ledger): Promise<number> {
   await ledger.nextAcknowledgement(settleMs);
   await ledger.stop();

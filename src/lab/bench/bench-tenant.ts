@@ -89,7 +89,6 @@ export class BenchTenant {
     return this.#append();
   }
 
-  /** The table, filled in one transaction. */
   fill(load: BenchLoad): void {
     for (const sql of createTable) this.write(sql, []);
     const { runner } = this.core;
@@ -113,7 +112,6 @@ export class BenchTenant {
     if (this.core.storage().walBytes > engineLimitsDefault.walBytesMax) this.copy();
   }
 
-  /** Groups from number `from` on as chunks of about `bytes`. */
   chunks(from: number, bytes: number): LogChunk[] {
     const chunks: LogChunk[] = [];
     let at = this.positions[from - 1] ?? logStart;

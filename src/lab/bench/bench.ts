@@ -18,18 +18,14 @@ interface Goal {
 }
 
 export interface BenchContext {
-  /** writes a progress line to standard error */
   note(text: string): void;
   readonly rounds: number;
   /** take more and longer samples; otherwise the benchmark must finish within 3 minutes */
   readonly long: boolean;
-  /** a directory on the disk to be measured */
   readonly directory: string;
-  /** the smaller variant, where the benchmark has one */
   readonly small: boolean;
   /** length of the timed phase; null selects the benchmark's default */
   readonly minutes: number | null;
-  /** null selects the benchmark's default */
   readonly tenants: number | null;
 }
 
@@ -108,7 +104,6 @@ export function percentile(values: readonly number[], share: number): number {
   return sorted[Math.min(sorted.length - 1, Math.floor(share * sorted.length))] ?? Number.NaN;
 }
 
-/** Runs the rounds, reports each one, and returns the median of every figure. */
 export async function measureRounds<Round extends Figures>(
   context: BenchContext,
   title: string,

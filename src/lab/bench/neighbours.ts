@@ -26,7 +26,6 @@ const busyRows = 1_000;
 const busyClients = 16;
 const leaderWaitMs = 60_000;
 
-/** Creates the tenants, and returns the server that leads all of them. */
 async function createTenants(cluster: LocalCluster, names: readonly string[]): Promise<LocalSite> {
   const leader = must(cluster.servers[0], 'a server');
   for (const name of names) await cluster.call('tenant-create', { name, rootPassword, primaryZone: 'zone1' });

@@ -52,7 +52,6 @@ async function get(site: LocalSite, path: string, signal: AbortSignal | null = n
   return response;
 }
 
-/** The server's CPU use with the page's event stream open, less its use without. */
 async function measureDashboardCpu(site: LocalSite, tenants: number, context: BenchContext): Promise<number> {
   // Whole periods of the sampling that goes on while no dashboard is open.
   const windowMs = sampleMsWithoutViewers(tenants) * (context.long ? 3 : 1);

@@ -13,7 +13,6 @@ export const credentialsOf = (tenant = benchTenant): { user: string; password: s
   password: rootPassword,
 });
 
-/** The LOG_RESTORE_SOURCE of a standby that follows these peer addresses. */
 export const sourceAt = (addresses: string, tenant = benchTenant): string =>
   `SERVICE=${addresses} USER=root@${tenant} PASSWORD=${rootPassword}`;
 
@@ -67,7 +66,6 @@ export async function startBenchCluster(
 export const leaderTarget = async (cluster: LocalCluster): Promise<SysbenchTarget> =>
   targetAt(await cluster.leaderOf(benchTenant));
 
-/** A second server that follows the first one over TCP. */
 export async function startBenchStandby(directory: string, primary: LocalSite): Promise<LocalSite> {
   const site = await startSite('bench-b', directory);
   await site.api.call('standby-create', {

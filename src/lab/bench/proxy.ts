@@ -106,7 +106,6 @@ async function pointSelects({ context, size, cluster, proxy }: Setup): Promise<F
     const haproxyPerSecond = await rateAt(haproxy);
     return { ...figures, haproxyPerSecond, ratioToHaproxy: proxyPerSecond / haproxyPerSecond };
   };
-  // Warms up the proxy and the server.
   await rateAt(proxy);
   return await measureRounds(context, 'Point selects', round, context.small ? 1 : context.rounds);
 }

@@ -30,7 +30,6 @@ export async function fillTenant(site: LocalSite, sizeMiB: number): Promise<void
   await query(site, [createRows, ...Array.from({ length: sizeMiB / 4 }, () => insertRows)]);
 }
 
-/** Starts archiving, and resolves when all the log is there. */
 export async function archiveLog({ api }: LocalSite): Promise<void> {
   const name = benchTenant;
   const { log } = await api.call('tenant-show', { name });

@@ -48,7 +48,6 @@ async function run(context: BenchContext): Promise<Figures> {
   };
 }
 
-/** The location of an archive with a base backup of that size. */
 async function archiveOf(directory: string, sizeMiB: number): Promise<string> {
   const site = await startLargeSite(`source-${sizeMiB}`, directory);
   const location = `file://${directory}/archive-${sizeMiB}`;

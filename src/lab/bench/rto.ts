@@ -18,7 +18,6 @@ import { sysbench, updateScript } from './sysbench.ts';
 /** A kill takes about 5 s with its recovery. */
 const lengths = { short: { kills: 10, quietMinutes: 1 }, long: { kills: 30, quietMinutes: 10 } };
 const clients = 16;
-/** between two kills */
 const loadMs = 1000;
 const settleMs = 60_000;
 const pollMs = 50;

@@ -17,7 +17,6 @@ import { nodeRandom } from '../../platform/random.ts';
 import { NodeLinks } from '../../rpc/node-links.ts';
 import { waitFor } from '../wait.ts';
 
-/** Sent by the parent once every node listens. */
 export interface StreamNodeOrder {
   readonly nodes: readonly { readonly id: string; readonly port: number }[];
   readonly streams: number;

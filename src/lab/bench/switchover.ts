@@ -35,7 +35,6 @@ async function createSubject(sites: Sites, name: string, archive: string | null)
   return { name, ledger, gapsMs: [] };
 }
 
-/** There and back, under load. */
 async function switchTwice(
   context: BenchContext,
   sites: Sites,

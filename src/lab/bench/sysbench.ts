@@ -89,7 +89,6 @@ export async function sysbench(target: SysbenchTarget, options: SysbenchRun): Pr
   };
 }
 
-/** Creates the table that all the OLTP scripts use. */
 export const fillTable = (target: SysbenchTarget, rows: number): Promise<unknown> =>
   sysbench(target, { script: updateScript, command: 'prepare', threads: 1, seconds: 0, rows });
 

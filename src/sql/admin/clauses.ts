@@ -28,7 +28,6 @@ export class TenantClauses {
     return this.#userTenant(this.#cursor.nameOrString());
   }
 
-  /** Handles a statement that has no TENANT clause. */
   none(): null {
     if (this.#sys)
       throw new ObError('OBS_SQL_TENANT_CLAUSE', {

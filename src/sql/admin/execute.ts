@@ -19,7 +19,6 @@ const ok = (info = ''): OkAnswer => (info === '' ? { kind: 'ok' } : { kind: 'ok'
 
 const untilText = (scn: number): string => `Until ${momentText(scn)} (SCN ${scn})`;
 
-/** Resolves when the operation has finished. Throws what the operation throws. */
 export async function executeAdmin(statement: AdminStatement, context: AdminContext): Promise<PlanAnswer> {
   const { operations } = context;
   const own = (tenant: string | null): string => tenant ?? context.tenant;

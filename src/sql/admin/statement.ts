@@ -7,7 +7,6 @@ import type { ParameterName } from '../../api/parameters.ts';
 import type { ProtectionOrder } from '../../api/protection-types.ts';
 import type { Scn } from '../../base/scalars.ts';
 
-/** Recovery bound of a standby, as `Operations.recoverStandby` takes it. */
 export type RecoveryBound =
   | { readonly kind: 'unlimited' }
   | { readonly kind: 'cancel' }

@@ -20,7 +20,6 @@ export const summedScaleMax = 6;
 const exactOperandsMax = 100;
 const splitOperandsMax = 16;
 
-/** Whether a number literal has more digits than SQLite keeps. */
 export function losesDigits(text: string): boolean {
   const written = text.length > 16 && /^\d*\.\d+$/.test(text) ? parseDecimal(text) : null;
   return written !== null && fixedText(Number(text), written.scale, false) !== formatDecimal(written);

@@ -13,7 +13,6 @@ const literals = /'(?:[^']|'')*'/g;
 /** Evaluating these twice would give two different values, or store a value twice. */
 const changing = new RegExp(`\\b(?:random|randomblob|${rememberingFunction})\\(`, 'i');
 
-/** The columns one SET has assigned so far. */
 export class AssignedColumns {
   /** the row's name in the statement, in lower case */
   readonly #row: string;

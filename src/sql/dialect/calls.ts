@@ -102,7 +102,6 @@ const collatedCalls: ReadonlySet<string> = new Set(
     ' ',
   ),
 );
-/** Functions that search for one text in another. */
 const searchingCalls = /^(locate|instr|find_in_set)$/;
 
 /** Whether the tokens [from, to) are text with the `_ci` collation of a declared column. */
@@ -149,7 +148,6 @@ function ordinaryCall(rewriter: Rewriter, at: number, close: number): Fragment |
   return value ?? (isNoFunction(name) ? null : sql`${written}(${joined(args, ', ')})`);
 }
 
-/** The call whose name is at `at`; null if the word before the bracket is a keyword. */
 export function rewriteCall(rewriter: Rewriter, at: number): Fragment | null {
   const { statement, zone } = rewriter;
   const [name, close] = [statement.word(at), statement.partner(at + 1)];

@@ -6,7 +6,6 @@ import type { StatementText } from './statement-text.ts';
 const asciiOnlyWarning = (collation: string): ObError =>
   new ObError('OBS_SQL_COLLATION_ASCII', { collation });
 
-/** One warning for each `_ci` collation that a statement names. */
 export function warnOfNamedCollations({ tokens, warnings }: StatementText): void {
   const named = tokens.flatMap((token, at) => {
     const name =

@@ -119,7 +119,6 @@ export function addPatternSubject(
   }
 }
 
-/** The column that the tokens [from, to) name, without its database. */
 const pathText = ({ statement }: ColumnScope, from: number, to: number): string =>
   statement.tokens
     .slice(Math.max(from, to - 3), to)

@@ -22,7 +22,6 @@ import { hasFraction } from './written-values.ts';
 
 export interface ColumnDefinition {
   readonly name: string;
-  /** SQLite's type text */
   readonly type: string;
   readonly declared: Declaration;
   /** an integer type, which can be the table's row id */
@@ -31,7 +30,6 @@ export interface ColumnDefinition {
   readonly primaryKey: boolean;
   readonly unique: boolean;
   readonly notNull: boolean;
-  /** SQL text of the default */
   readonly defaultSql: string | null;
   readonly onUpdateNow: boolean;
   readonly collation: string | null;
@@ -91,7 +89,6 @@ const typeNames: ReadonlyMap<string, string> = new Map(
   }),
 );
 
-/** The type as MySQL reports it. */
 function reportedType(word: string, size: string, choices: readonly string[], unsigned: boolean): string {
   const name = typeNames.get(word) ?? word;
   if (choices.length > 0) return `${name}(${choices.map(mysqlString).join(',')})`;
@@ -115,7 +112,6 @@ interface ColumnType {
 const stringsIn = (cursor: TokenCursor, from: number, to: number): string[] =>
   cursor.statement.tokens.slice(from, to).flatMap(token => (token.kind === 'string' ? [token.text] : []));
 
-/** Reads a type with its length and its UNSIGNED, CHARACTER SET and the like. */
 function columnType(cursor: TokenCursor): ColumnType {
   let word = cursor.word();
   if (word === '') throw cursor.error();
@@ -189,7 +185,6 @@ function generatedExpression(cursor: TokenCursor, from: number, to: number, type
   return storedExpression(cursor, from, to, textOf(toDigits('round', value, scale, guardDigits)));
 }
 
-/** Parses the value after DEFAULT. */
 function defaultValue(cursor: TokenCursor): string {
   const from = cursor.at;
   const token = cursor.peek();
@@ -210,7 +205,6 @@ function defaultValue(cursor: TokenCursor): string {
   return isCall ? `(${text})` : text;
 }
 
-/** Translates the actions after REFERENCES p (a). */
 export function referenceClause(cursor: TokenCursor): string {
   cursor.expect('references');
   let text = `REFERENCES ${quoteName(cursor.qualifiedName().name)}`;
@@ -288,7 +282,6 @@ function digitsClause(name: string, type: string): string | null {
   );
 }
 
-/** Reads one column up to the comma or the end. */
 export function columnDefinition(cursor: TokenCursor): ColumnDefinition {
   const name = cursor.name();
   const typeAt = cursor.at;
@@ -402,7 +395,6 @@ function columnOption(cursor: TokenCursor, clauses: string[], type: string): boo
   return true;
 }
 
-/** Parses the condition after CHECK. */
 export function checkClause(cursor: TokenCursor): string {
   const from = cursor.at;
   cursor.brackets();

@@ -15,7 +15,6 @@ import { tableReferences } from './table-references.ts';
 
 export class ColumnScope {
   readonly statement: StatementText;
-  /** see `ShapeLookup` */
   readonly isPortable: boolean;
   /** by token: the select item that a name in HAVING stands for, whatever column has that name */
   readonly aliases = new Map<number, readonly [number, number]>();
@@ -74,7 +73,6 @@ export class ColumnScope {
     return all.filter(isClear).map(([, typed]) => typed);
   }
 
-  /** The tables that the statement reads within the tokens [from, to). */
   tablesIn(from: number, to: number): readonly TableShape[] {
     return this.#loadedTables().flatMap(({ at, shape }) =>
       shape !== null && at >= from && at < to ? [shape] : [],
@@ -113,7 +111,6 @@ export class ColumnScope {
     });
   }
 
-  /** The SQLite text of the tables' indexes on expressions. */
   expressionIndexes(): readonly string[] {
     return this.tablesIn(0, this.statement.tokens.length).flatMap(({ keys, attached }) =>
       keys

@@ -25,7 +25,6 @@ export interface TypedColumn {
   readonly typeText: string;
   /** every stored value has the canonical form of `type`; a column of an earlier release may hold anything */
   readonly strict: boolean;
-  /** see `TableShape` */
   readonly portable: boolean;
   /** under IGNORE: an invalid value is replaced by the nearest valid one, with a warning */
   readonly adjusts?: boolean;
@@ -35,7 +34,6 @@ export interface TypedColumn {
 
 const typedByShape = new WeakMap<TableShape, ReadonlyMap<string, TypedColumn>>();
 
-/** By lower-case name. */
 export function typedColumns(shape: TableShape): ReadonlyMap<string, TypedColumn> {
   const known = typedByShape.get(shape);
   if (known !== undefined) return known;

@@ -78,7 +78,6 @@ const numeric = /^\s*[-+]?(\d+\.?\d*|\.\d+)(e[-+]?\d+)?\s*$/i;
 /** Converts a value for its comparison with a column in strict mode; false if the operand is none. */
 type Convert = (column: Operand, value: Pick<Operand, 'from' | 'end'>, isEquality: boolean) => boolean;
 
-/** Adds the changes that the comparison after `left` needs. */
 export function addChanges(
   changes: Map<number, Change>,
   statement: StatementText,

@@ -144,7 +144,6 @@ export function rewriteCreateTable(
   return known === null ? statements : statements.slice(0, 1);
 }
 
-/** The table after LIKE; null for any other form. */
 function likedTable(cursor: TokenCursor): string | null {
   const isBracketed = cursor.symbol() === '(' && cursor.word(1) === 'like';
   if (isBracketed) cursor.at++;
@@ -161,7 +160,6 @@ function copyOf(shape: TableShape): TableDefinition {
   return { ...definition, constraints: definition.constraints.map(check => ({ ...check, name: null })) };
 }
 
-/** The COLLATE and COMMENT among the table options from the cursor on. */
 export function tableOptions({ statement, at, end }: TokenCursor): Declaration {
   const valueOf = (word: string): string | undefined => {
     const option = new TokenCursor(statement, statement.find(at, end, new Set([word])), end);
@@ -209,7 +207,6 @@ export function newSequenceSql(table: string, last: string): string {
 
 export const isText = (type: string): boolean => /^(?!JSON).*(CHAR|TEXT)/i.test(type);
 
-/** A text column without a collation of its own takes the table's. */
 export function withCollation(column: ColumnDefinition, collation: string | undefined): ColumnDefinition {
   if (column.collation !== null || !isText(column.type) || collation === undefined) return column;
   const declared = { ...column.declared, collation };

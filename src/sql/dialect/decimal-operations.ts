@@ -18,6 +18,5 @@ export const toDigits = (how: 'round' | 'trunc', value: Fragment, digits: number
 export const remainder = (left: Fragment, right: Fragment, scale: number): Fragment =>
   sql`(${scaled(left, scale, 0)} % ${scaled(right, scale, 0)} / 1e${String(scale)})`;
 
-/** With trailing zeros, as MySQL converts a DECIMAL to a string. */
 export const decimalText = (value: Fragment, scale: number): Fragment =>
   sql`iif(${value} IS NULL, NULL, printf('%.${String(scale)}f', ${value}))`;

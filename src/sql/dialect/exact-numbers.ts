@@ -25,7 +25,6 @@ const divisionDigits = 4;
 const ofScale = (scale: number): ExactNumber => ({ scale, computed: false, divided: false });
 const whole = ofScale(0);
 
-/** Marks a number as already rounded where it was computed. */
 const settled = (number: ExactNumber | null): ExactNumber | null => number && { ...number, computed: false };
 
 function widest(numbers: readonly (ExactNumber | null)[]): ExactNumber | null {
@@ -198,7 +197,6 @@ function isComparison(statement: StatementText, from: number, to: number): boole
   );
 }
 
-/** The scale of a CAST's type; null unless it is DECIMAL. */
 export function castScale(type: string): number | null {
   const found = /^(?:decimal|dec)\s*(?:\(\s*\d+\s*(?:,\s*(\d+)\s*)?\))?$/i.exec(type);
   return found === null ? null : Math.min(Number(found[1] ?? 0), scaleMax);

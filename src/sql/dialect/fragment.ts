@@ -36,7 +36,6 @@ export function sql(parts: TemplateStringsArray, ...values: readonly (string | F
   return pieces;
 }
 
-/** Joins fragments with a separator. */
 export function joined(fragments: readonly Fragment[], between: string): Fragment {
   const pieces: Piece[] = [];
   fragments.forEach((fragment, index) => {
@@ -73,18 +72,15 @@ export function quoteText(value: string): string {
 
 export const quoteBytes = (bytes: Uint8Array): string => `x'${Buffer.from(bytes).toString('hex')}'`;
 
-/** A name as an SQLite identifier. */
 export const quoteName = (name: string): string =>
   name.includes('"') ? `"${name.replaceAll('"', '""')}"` : `"${name}"`;
 
-/** A value as SQLite text. */
 export function quoteCell(value: Cell): string {
   if (value === null) return 'NULL';
   if (typeof value === 'number' || typeof value === 'bigint') return String(value);
   return typeof value === 'string' ? quoteText(value) : quoteBytes(value);
 }
 
-/** Parameters of a template for one run. */
 export function bindTemplate(
   template: Template,
   resolve: (value: SessionValue) => Cell,
@@ -94,5 +90,4 @@ export function bindTemplate(
   );
 }
 
-/** Removes a leading space. */
 export const trimmed = (fragment: Fragment): Fragment => (fragment[0] === ' ' ? fragment.slice(1) : fragment);

@@ -30,7 +30,6 @@ const renamed =
   args =>
     args.length < least ? null : sql`${name}(${joined(args, ', ')})`;
 
-/** A rewrite for a function with exactly one argument. */
 const unary =
   (build: (argument: Fragment) => Fragment | null): FunctionRewrite =>
   ([only, ...rest]) =>
@@ -98,7 +97,6 @@ const modulo: FunctionRewrite = ([a, b, ...rest]) => {
   return sql`(CASE WHEN typeof(${a}) = 'integer' AND typeof(${b}) = 'integer' THEN ${a} % ${b} ELSE mod((${a} + 0.0), (${b} + 0.0)) END)`;
 };
 
-/** The difference between two datetimes or two times of day, as hh:mm:ss. */
 const timeDifference = binary((a, b) => {
   const seconds = sql`(unixepoch(${a}) - unixepoch(${b}))`;
   return sql`(CASE WHEN ${seconds} < 0 THEN '-' ELSE '' END || printf('%02d:%02d:%02d', abs(${seconds}) / 3600, abs(${seconds}) / 60 % 60, abs(${seconds}) % 60))`;
@@ -359,7 +357,6 @@ const castTypes: Readonly<Record<string, (value: Fragment) => Fragment>> = {
   json: value => sql`json(${value})`,
 };
 
-/** CAST(value AS type), CONVERT(value, type). */
 export function castTo(value: Fragment, type: string, length: Fragment | null): Fragment {
   const build = castTypes[type];
   if (build === undefined)
@@ -368,7 +365,6 @@ export function castTo(value: Fragment, type: string, length: Fragment | null): 
   return build(value);
 }
 
-/** GROUP_CONCAT's parts in SQLite's order. */
 export function groupConcat(options: {
   readonly distinct: boolean;
   readonly values: readonly Fragment[];

@@ -12,7 +12,6 @@ import { assigningTable, isFullTextSql, isNoShadowSql, prefixIndexSuffix } from 
 
 const schema: Fragment = [{ kind: 'session', value: { kind: 'schema-name' } }];
 
-/** A condition for the tables and views that clients may see. */
 const visible = (name: string): string =>
   `${name} NOT GLOB 'sqlite_*' AND ${name} NOT GLOB '[_][_]obs[_]*' AND ${name} <> '${assigningTable}'`;
 

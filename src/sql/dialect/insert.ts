@@ -266,7 +266,6 @@ export function rewriteInsert(statement: StatementText, shapeOf: ShapeLookup, fr
   return sql`${head}${columnText} ${query}${leavesOut ? firstUsedId(statement, shapeOf) : []}`;
 }
 
-/** VALUES and the clauses after them. */
 function listedRows(rows: Fragment, tail: Fragment, target: Target, shapeOf: ShapeLookup): Fragment {
   const values = sql`VALUES ${rows}`;
   return sql`${tail.length === 0 ? countedRows(values, target, shapeOf) : values}${tail}`;
@@ -427,7 +426,6 @@ function lenientValue(
   return special === null ? written : valueFor(special, written, index, target, shapeOf);
 }
 
-/** Whether the tokens are a single literal other than NULL. */
 const isLiteral = (statement: StatementText, from: number, to: number): boolean =>
   to - from === 1 && /^(string|number|blob)$/.test(statement.tokens[from]?.kind ?? '');
 

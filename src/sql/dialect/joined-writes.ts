@@ -29,7 +29,6 @@ const sameName = (a: string, b: string): boolean => a.toLowerCase() === b.toLowe
 const severalTargets = (): ObError =>
   new ObError('OBS_SQL_NOT_SUPPORTED', { what: 'changing several tables in one statement' });
 
-/** Whether the table references of an UPDATE, which start at `from`, are more than one table. */
 export function updatesJoin(statement: StatementText, from: number): boolean {
   const set = statement.find(from, statement.tokens.length, setWord);
   return statement.find(from, set, joinWords) < set || statement.list(from, set).length > 1;

@@ -27,7 +27,6 @@ const valuePositions: ReadonlyMap<string, (position: number) => boolean> = new M
 /** wildcards and `last`, which SQLite's paths lack */
 const isExtendedPath = (path: Fragment): boolean => /^'.*(\*|\[\s*last)/s.test(textOf(path));
 
-/** The JSON text at the paths of a document. */
 export function extracted(document: Fragment, paths: readonly Fragment[]): Fragment {
   const [path = []] = paths;
   if (paths.length === 1 && !isExtendedPath(path)) return sql`(${document} -> ${path})`;
@@ -84,7 +83,6 @@ function markedAsJson(rewriter: Rewriter, from: number, to: number): Fragment | 
   return rewriter.typeOf(from, to)?.kind === 'json' ? sql`json(${rewriter.argument(from, to)})` : null;
 }
 
-/** Any value as JSON text. */
 export const valueAsJson = (rewriter: Rewriter, from: number, to: number): Fragment =>
   sql`json_quote(${markedAsJson(rewriter, from, to) ?? rewriter.argument(from, to)})`;
 

@@ -35,7 +35,6 @@ export interface Token {
   readonly text: string;
   /** lower case of a word; '' for every other kind, so that keywords are never mistaken for quoted names */
   readonly lower: string;
-  /** value of a blob literal, else null */
   readonly bytes: Uint8Array | null;
   /** whitespace or a comment precedes it */
   readonly spaced: boolean;
@@ -49,7 +48,6 @@ export interface LexError {
 
 export interface LexResult {
   readonly tokens: readonly Token[];
-  /** token indexes of the top-level semicolons */
   readonly semicolons: readonly number[];
   readonly error: LexError | null;
   /** a hint asks for READ_CONSISTENCY(WEAK) */
@@ -72,7 +70,6 @@ const isHex = (code: number): boolean =>
 const symbols3 = new Set(['<=>', '->>']);
 const symbols2 = new Set(['<=', '>=', '<>', '!=', '&&', '||', '<<', '>>', ':=', '->']);
 const symbols1 = new Set('()[],.;+-*/%<>=!&|^~{}:');
-/** characters a longer symbol may start with */
 const longSymbolStarts = new Set('<>!&|:-');
 const strictUtf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
@@ -108,7 +105,6 @@ function unescaped(character: string): string {
   }
 }
 
-/** One pass over a text. `lex` is the entry point; the class only holds the position. */
 class Lexer {
   readonly #text: string;
   readonly #mode: LexicalMode;

@@ -4,7 +4,6 @@ import { type Fragment, quoteText, sql } from './fragment.ts';
 import { isNoFunction } from './rewrite-words.ts';
 import type { StatementText } from './statement-text.ts';
 
-/** Converts a LIKE pattern, whose escape is the backslash, to a GLOB pattern. */
 function globOf(pattern: string): string {
   return pattern.replaceAll(/\\([^])|[%_*?[]/g, (found: string, escaped: string | undefined) => {
     if (found === '%') return '*';
@@ -38,7 +37,6 @@ const globSteps = [
   ['\u{10fff2}', '_'],
 ] as const;
 
-/** Whether BINARY precedes the operand that ends at `end`. */
 function isBinaryOperand(statement: StatementText, end: number): boolean {
   let at = end - 1;
   if (statement.symbol(at) === ')') {

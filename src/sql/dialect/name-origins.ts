@@ -137,7 +137,6 @@ export class NameOrigins {
     return isPassedOn ? this.of(from, to) : [[from, expressionEnd(statement, from, to)]];
   }
 
-  /** The SELECTs of the query in the bracket at `open`. */
   #members(open: number): readonly Range[] {
     const statement = this.#statement;
     const close = statement.partner(open);

@@ -49,7 +49,6 @@ export function nativeTableClause(shape: TableShape): string {
 const sqliteSyntax =
   /[[|/%]|==|\b(notnull|isnull|glob|like|is(?!( not)? null)|collate|indexed|materialized|nulls|values|filter)\b|\b(?!(count|sum|avg|min|max|coalesce|ifnull)\()\w+\(/i;
 
-/** Whether a view was written for SQLite and needs its SQLite text. */
 export const isNativeView = ({ sql }: TableShape): boolean =>
   !sql.includes('/*mysql ') &&
   !sql.includes(functionPrefix) &&

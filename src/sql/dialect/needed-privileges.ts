@@ -6,7 +6,6 @@ import type { Privilege } from '../plan.ts';
 import { updatesJoin } from './joined-writes.ts';
 import type { StatementText } from './statement-text.ts';
 
-/** The privileges of a statement that also reads tables. */
 export const reading: readonly Privilege[] = ['SELECT'];
 
 /** Whether the tokens [from, to) have a query in them, or SQLite's short form of one: `x IN table`. */

@@ -103,7 +103,6 @@ export function readOperand(
   return { from, end: at, kind };
 }
 
-/** One value, without any operator. */
 export function readValue(
   statement: StatementText,
   from: number,

@@ -24,7 +24,6 @@ export function afterSigns(statement: StatementText, from: number): number {
   return at;
 }
 
-/** Null unless the tokens [from, to) are values with arithmetic operators between them. */
 export function readChain(statement: StatementText, from: number, to: number): Chain | null {
   const [values, operators]: [Range[], string[]] = [[], []];
   for (let at = from; ; ) {

@@ -99,7 +99,6 @@ export function rewriteLike(
   return pattern.end;
 }
 
-/** Whether the name that ends at `end` is a column with a binary collation of its own. */
 function isBytewise(rewriter: Rewriter, end: number): boolean {
   const from = rewriter.statement.symbol(end - 2) === '.' ? end - 3 : end - 1;
   const typed = rewriter.scope?.column(from, end);

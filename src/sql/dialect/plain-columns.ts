@@ -21,7 +21,6 @@ const literal = /^(?:'[^']*'|\d{1,18})$/;
 const convertedKinds = /^(decimal|date|datetime|timestamp|time|enum|set|blob)$/;
 const convertedByShape = new WeakMap<TableShape, RegExp | null>();
 
-/** Whether the text may name a column whose values the full translation converts. */
 function namesConvertedColumn(text: string, shape: TableShape): boolean {
   let names = convertedByShape.get(shape);
   if (names === undefined) {

@@ -33,7 +33,6 @@ const isDigit = (code: number): boolean => code >= 48 && code <= 57;
 const isWordPart = (code: number): boolean => isLetter(code) || isDigit(code) || code === 95;
 const isSpace = (code: number): boolean => code === 32 || (code >= 9 && code <= 13);
 
-/** One pass over one text. */
 class Look {
   readonly #text: string;
   #at = 0;

@@ -28,7 +28,6 @@ export const selectListEnds = new Set([
   'lock',
   'window',
 ]);
-/** words behind which a table name comes */
 export const tableIntroducers = new Set([
   'from',
   'join',
@@ -98,7 +97,6 @@ export const tableAliasBreakers = new Set([
   'into',
 ]);
 
-/** words before a bracket that are not calls */
 const noFunctions = new Set([
   'in',
   'and',

@@ -69,7 +69,6 @@ const assignmentEnds = new Set(['where', 'from', 'returning', 'order', 'limit'])
 
 const notSupported = (what: string): ObError => new ObError('OBS_SQL_NOT_SUPPORTED', { what });
 
-/** What a rewrite found besides the text. */
 export interface RewriteNotes {
   /** FOR UPDATE or LOCK IN SHARE MODE stood there */
   locking: boolean;
@@ -93,7 +92,6 @@ export class Rewriter {
   #itemNames: ItemNames | null = null;
   /** what comparisons need of tokens to come */
   readonly #changes = new Map<number, Change>();
-  /** brackets around what is rewritten */
   #depth = 0;
   #steps = 0;
   #tableStarts: ReadonlySet<number> | undefined;
@@ -124,12 +122,10 @@ export class Rewriter {
     this.#exact = this.scope === null ? null : new ExactNumbers(this.scope);
   }
 
-  /** brackets around what is being rewritten */
   get depth(): number {
     return this.#depth;
   }
 
-  /** Runs a rewrite of what stands inside brackets. */
   nested(rewrite: () => Fragment): Fragment {
     const [names, { assigns }] = [this.#itemNames, this];
     this.#depth++;
@@ -139,7 +135,6 @@ export class Rewriter {
     return inner;
   }
 
-  /** Runs a rewrite with SQLite's own functions. */
   portably(rewrite: () => Fragment): Fragment {
     const { isPortable } = this;
     this.isPortable = true;
@@ -156,7 +151,6 @@ export class Rewriter {
     return this.range(0, this.statement.tokens.length);
   }
 
-  /** The tokens [from, to) rewritten. */
   range(from: number, to: number): Fragment {
     const output = new Output();
     const itemOf: ItemOf = name =>
@@ -208,7 +202,6 @@ export class Rewriter {
     return number?.open === true ? 0 : (number?.scale ?? 0);
   }
 
-  /** Whether they are a DECIMAL with a fraction, of whatever scale. */
   hasFraction(from: number, to: number): boolean {
     return (this.#exact?.of(from, to)?.scale ?? 0) > 0;
   }
@@ -541,7 +534,6 @@ export class Rewriter {
     return this.#tableStarts.has(at);
   }
 
-  /** The values between commas, each fit to stand in any expression. */
   arguments(from: number, to: number): Fragment[] {
     return this.statement.list(from, to).map(([start, end]) => this.argument(start, end));
   }

@@ -64,7 +64,6 @@ export function hasAlias(statement: StatementText, start: number, end: number): 
   return before !== undefined && (before.kind !== 'word' || !aliasBreakers.has(before.lower));
 }
 
-/** Where the expression of the select item [from, end) ends, before any alias. */
 export function expressionEnd(statement: StatementText, from: number, end: number): number {
   if (!hasAlias(statement, from, end)) return end;
   return statement.word(end - 2) === 'as' ? end - 2 : end - 1;

@@ -21,7 +21,6 @@ export function planSessionQuery(statement: StatementText, translate: Translate)
   return planLock(statement, translate);
 }
 
-/** The text of the tokens [from, to). */
 const source = ({ text, tokens }: StatementText, from: number, to: number): string =>
   from < to ? text.slice(tokens[from]?.start, tokens[to - 1]?.end) : '';
 

@@ -244,7 +244,6 @@ function replaced(text: string, from: string, to: string, room: VariableRoom): s
   return text.replaceAll(from, () => to);
 }
 
-/** SET PASSWORD [FOR user] = 'secret'. */
 function setPassword(cursor: TokenCursor): UserStatement {
   cursor.expect('password');
   let name: string | null = null;

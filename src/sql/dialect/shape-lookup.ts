@@ -17,7 +17,6 @@ export interface ShapeLookup {
   readonly portable?: true;
 }
 
-/** For the statements of a view or a trigger. */
 export const portableLookup = (shapeOf: ShapeLookup): ShapeLookup =>
   Object.assign(
     (name: string) => {

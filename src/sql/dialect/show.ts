@@ -441,7 +441,6 @@ class ShowPlanner {
   }
 }
 
-/** Variables that SHOW VARIABLES shows as ON and OFF. */
 const switches = new Set([
   'autocommit',
   'big_tables',

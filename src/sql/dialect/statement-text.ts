@@ -35,9 +35,7 @@ function nearOf(token: Token | undefined): string {
 export class StatementText {
   readonly text: string;
   readonly tokens: readonly Token[];
-  /** by bracket, and by CASE */
   readonly #partners = new Map<number, number>();
-  /** by parameter */
   readonly #parameterNumbers = new Map<number, number>();
   readonly parameterCount: number;
   /** a hint says that what it reads may be a little old */
@@ -130,7 +128,6 @@ export class StatementText {
     return token?.kind === 'symbol' ? token.text : '';
   }
 
-  /** The client's own text of the tokens [from, to). */
   source(from: number, to: number): string {
     const first = this.tokens[from];
     const last = this.tokens[to - 1];

@@ -70,7 +70,6 @@ export function dropColumn(draft: TableDefinition, name: string): void {
   );
 }
 
-/** A primary key, foreign key or check. */
 export function addConstraint(draft: TableDefinition, cursor: TokenCursor): void {
   const { primaryKey } = draft;
   const names = draft.constraints.map(({ name }) => name);

@@ -26,7 +26,6 @@ import { TokenCursor } from './token-cursor.ts';
 
 export const sameName = (a: string | null, b: string): boolean => a?.toLowerCase() === b.toLowerCase();
 
-/** The table as it is now. */
 export function draftOf(shape: TableShape, withForeignKeys = true): TableDefinition {
   if (!shape.sql.startsWith('CREATE TABLE') || isNativeTable(shape))
     throw new ObError('OBS_SQL_NOT_SUPPORTED', {
@@ -62,7 +61,6 @@ function converted(value: string, old: TableColumn, type: string): string {
   return textOf(storingAs(text, type, old.name));
 }
 
-/** The value of a new NOT NULL column without a default. */
 export const zeroOf = (column: ColumnDefinition): string =>
   /^enum\(('(?:[^']|'')*')/.exec(column.declared.type ?? '')?.[1] ??
   storedConstant(implicitDefault(column.type), column.declared.type, column.name);

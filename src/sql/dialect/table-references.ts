@@ -7,7 +7,6 @@ export interface TableReference {
   readonly table: string;
   /** `create`: the name of a new table or view. `column`: the qualifier of a three-part column name. */
   readonly use: 'read' | 'change' | 'create' | 'drop' | 'column';
-  /** the tokens [from, to) */
   readonly from: number;
   readonly to: number;
 }
@@ -46,7 +45,6 @@ const nameAt = (statement: StatementText, at: number): string | null => {
   return token?.kind === 'word' || token?.kind === 'quoted' ? token.text : null;
 };
 
-/** The end of the dotted name at `at`, which may end in `*`. */
 function pathEnd(statement: StatementText, at: number): number {
   let end = at + 1;
   while (
@@ -98,7 +96,6 @@ function showSubject(statement: StatementText): number {
   return at;
 }
 
-/** The tables that DDL, maintenance, LOCK, SHOW and DESCRIBE are about. */
 function subjects(statement: StatementText): TableReference[] {
   const end = statement.tokens.length;
   const one = (start: number, use: Use): TableReference[] => {

@@ -107,7 +107,6 @@ export async function existingShape(query: SchemaQuery, table: string): Promise<
 const staleCodes =
   /^OBS_SQL_(NO_SUCH_COLUMN|NO_SUCH_TABLE|COLUMN_COUNT|NO_DEFAULT|NOT_SUPPORTED|DATA_T\w+|OUT_OF_RANGE|INCORRECT_\w+)$/;
 
-/** Whether an error says that a view or a trigger no longer fits its tables. */
 export function isStaleDefinition(error: unknown): boolean {
   const known = statementError(error, '');
   return known instanceof ObError && staleCodes.test(known.code);
@@ -202,7 +201,6 @@ function foreignKeys(rows: readonly (readonly Cell[])[]): TableShape['foreignKey
   return [...keys.values()];
 }
 
-/** SQLite's index of a key of the table; undefined when it has none of that name. */
 export const findKey = (shape: TableShape, name: string): TableKey | undefined =>
   shape.keys.find(key => key.name.toLowerCase() === name.toLowerCase());
 

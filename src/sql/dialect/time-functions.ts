@@ -118,7 +118,6 @@ const formatSpecifiers: Readonly<Record<string, string>> = {
   '%': '%%',
 };
 
-/** Whether a format is a literal that SQLite can express. */
 export function isSqliteFormat(format: Fragment): boolean {
   const text = textOf(format);
   return (

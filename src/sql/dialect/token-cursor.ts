@@ -77,7 +77,6 @@ export class TokenCursor {
     if (!this.done) throw this.error();
   }
 
-  /** A bare or quoted name. */
   name(): string {
     const token = this.peek();
     if (token?.kind !== 'word' && token?.kind !== 'quoted') throw this.error();
@@ -103,7 +102,6 @@ export class TokenCursor {
     return this.peek()?.kind === 'string' ? this.string() : this.name();
   }
 
-  /** A whole number that JS holds exactly. */
   integer(): number {
     const token = this.peek();
     const value = Number(token?.text);

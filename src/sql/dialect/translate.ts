@@ -52,7 +52,6 @@ import { parseUserStatement } from './user-grammar.ts';
 import { VariableRoom } from './variable-room.ts';
 import { planCreateView } from './views.ts';
 
-/** A translated data statement, without the values of one session. */
 interface KeptTemplate extends Omit<DataStatement, 'fragment'> {
   readonly template: Template;
   readonly weak: boolean;

@@ -28,7 +28,6 @@ function storedSql(fragment: Fragment): string {
   return sql;
 }
 
-/** The lower-case columns that the tokens [from, to) name as NEW.column. */
 export function newColumns(statement: StatementText, from: number, to: number): readonly string[] {
   return statement.tokens
     .slice(from, to)

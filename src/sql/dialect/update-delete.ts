@@ -84,7 +84,6 @@ function dependsOnOrder(shape: TableShape, assignments: readonly Assignment[]): 
   );
 }
 
-/** One DELETE as SQLite text. */
 export function rewriteDelete(statement: StatementText, shapeOf: ShapeLookup): Fragment {
   const cursor = new TokenCursor(statement);
   const rewriter = new Rewriter(statement, shapeOf);

@@ -132,7 +132,6 @@ export const systemVariables: ReadonlyMap<string, Cell> = new Map<string, Cell>(
   ['error_count', 0],
 ]);
 
-/** The session variables that have an effect. Changing any other variable gives a warning. */
 export const effectiveVariables: ReadonlySet<string> = new Set([
   'autocommit',
   'character_set_client',
@@ -160,7 +159,6 @@ export const roleVariables: ReadonlySet<string> = new Set([
   'super_read_only',
 ]);
 
-/** Variables only the server may change. */
 export const readOnlyVariables: ReadonlySet<string> = new Set([
   'basedir',
   'character_set_system',
@@ -188,7 +186,6 @@ export const readOnlyVariables: ReadonlySet<string> = new Set([
   'warning_count',
 ]);
 
-/** `session.x`, `global.x`, `x`: the scope and the bare name. */
 export function splitVariable(name: string): {
   readonly scope: 'session' | 'global' | null;
   readonly name: string;

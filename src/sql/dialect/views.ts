@@ -24,7 +24,6 @@ const viewWord = new Set(['view']);
 const withWord = new Set(['with']);
 const optionsMax = 12;
 
-/** The SQLite text after the view's name, which ends before the token `from`. */
 function viewBody(statement: StatementText, from: number, shapeOf: ShapeLookup): string {
   const cursor = new TokenCursor(statement, from);
   const names = cursor.symbol() === '(' ? `(${statement.source(...cursor.brackets())}) ` : '';

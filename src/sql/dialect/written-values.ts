@@ -11,7 +11,6 @@ import type { Rewriter } from './rewriter.ts';
 import { knownShape, type ShapeLookup } from './shape-lookup.ts';
 import type { StatementText } from './statement-text.ts';
 
-/** The columns that a statement fills. */
 interface Filled {
   readonly table: string;
   /** null: all columns, in the table's order */
@@ -100,7 +99,6 @@ export function targetColumns(
   return columns.map(name => all.find(column => column.name.toLowerCase() === name.toLowerCase()));
 }
 
-/** The column of one value. */
 const columnAt = (
   { columns }: Pick<Filled, 'columns'>,
   index: number,
@@ -127,7 +125,6 @@ export function valueFor(
   return special === 'zero' ? ['NULL'] : sql`NULLIF(NULLIF(${value}, 0), '0')`;
 }
 
-/** A column's default as a value. */
 export const defaultOf = (column: TableColumn): Fragment =>
   column.autoIncrement || column.defaultSql === null ? ['NULL'] : [`(${column.defaultSql})`];
 

@@ -5,7 +5,6 @@ import { type ErrorMessage, errorMessage } from '../../tenant/worker-messages.ts
 import type { DialectName } from '../native/tenant-dialect.ts';
 import type { DialectContext, Plan } from '../plan.ts';
 
-/** What each job returns. */
 export interface TranslationResults {
   split: readonly string[];
   countParameters: number;

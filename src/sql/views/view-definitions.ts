@@ -42,7 +42,6 @@ const definitions: readonly ViewDefinition[] = [
   ...archiveViews,
 ];
 
-/** By lower-case name. */
 export const viewTables: ReadonlyMap<string, ViewTable> = new Map(
   definitions.flatMap(tablesOf).map(table => [table.name.toLowerCase(), table]),
 );

@@ -68,7 +68,6 @@ export class ViewEngine {
     for (const { reject } of this.#waiting.splice(0)) reject(new ObError('OBS_SQL_VIEW_BUSY'));
   }
 
-  /** Has the first one answered, if there is one. */
   #start(): void {
     this.#timer?.cancel();
     const { clock, timeoutMs } = this.#options;

@@ -16,7 +16,6 @@ export interface ServerRow {
 }
 
 export interface ViewInput {
-  /** those the session may see */
   readonly tenants: readonly TenantInfo[];
   readonly sessions: readonly SessionRow[];
   readonly server: ServerRow | null;
@@ -44,7 +43,6 @@ export interface ViewDefinition {
   readonly rows: (input: ViewInput) => readonly (readonly Cell[])[];
 }
 
-/** A view as the engine makes it. */
 export interface ViewTable {
   readonly name: string;
   readonly columns: readonly string[];

@@ -29,7 +29,6 @@ export class ApplyGate {
     return new Promise<Answer>(resolve => waiting.push(() => resolve(go())));
   }
 
-  /** Returns a function that reopens the gate. */
   shut(): () => void {
     this.#waiting = [];
     return () => {

@@ -29,9 +29,7 @@ const heldBackRetryMs = 1_000;
 
 interface Attempt {
   readonly waitsForReaders: boolean;
-  /** The attempt makes the copy durable and records it. */
   readonly flushes: boolean;
-  /** The attempt verifies the frames before it copies them. */
   readonly verifiesWal: boolean;
   /** How long the attempt waits for the writer. Defaults to a client's limit. */
   readonly lockWaitMs?: number;
@@ -52,9 +50,7 @@ export interface CheckpointScheduleOptions {
   /** The file may receive pages up to `to` once this resolves. */
   readonly beforeCopy: (to: Lsn) => Promise<void>;
   readonly onStorage: (storage: StorageState) => void;
-  /** The file is durable up to here. */
   readonly onCheckpoint: (position: LogPosition) => void;
-  /** Called when a background checkpoint fails. */
   readonly onFailure: (error: unknown) => void;
 }
 
@@ -81,17 +77,14 @@ export class CheckpointSchedule {
     this.#checkpointMs = this.#copiedMs;
   }
 
-  /** The last durable checkpoint; LSN 0 if there is none. */
   get position(): LogPosition {
     return this.#position;
   }
 
-  /** There is a durable checkpoint. */
   get taken(): boolean {
     return this.#taken;
   }
 
-  /** Initializes the schedule from the last checkpoint and the position that recovery reached. */
   opened(checkpoint: LogPosition | undefined, recovered: LogPosition): void {
     if (checkpoint !== undefined) this.#position = checkpoint;
     this.#taken = checkpoint !== undefined;
@@ -139,7 +132,6 @@ export class CheckpointSchedule {
     }
   }
 
-  /** Tries one checkpoint, unless they are paused or one is running. */
   async attempt(): Promise<void> {
     if (!this.#paused && this.#deferrals === 0 && this.#running === undefined) await this.#start(checkpoint);
   }

@@ -24,7 +24,6 @@ interface InFlight {
 interface Undo {
   readonly keep: number;
   readonly error: ObError;
-  /** The number of outstanding undo requests. */
   pending: number;
 }
 
@@ -33,24 +32,20 @@ export interface CommitPipelineOptions {
   readonly log: LogAppender;
   /** Undoes every local commit after `keep`. The owner calls `undone` when that has finished. */
   readonly undo: (keep: number) => void;
-  /** Called when the log stops accepting entries from this engine. */
   readonly onLost: (cause: ObError) => void;
   readonly hold?: (() => ReplyHold | null) | undefined;
   /** Returns a follower's applied LSN, or undefined on a leader. */
   readonly appliedEnd?: () => Lsn | undefined;
-  /** Called when the pipeline has capacity for more writes. */
   readonly onRoom: () => void;
   /** Called on an unexpected failure, after which the process must exit. */
   readonly onFatal: (error: unknown) => void;
 }
 
-/** A reply that depends on a commit. */
 export interface ReplyWaiter {
   /** The reply acknowledges no write and may be stale, so it does not wait for a standby. */
   readonly mayBeOld?: boolean;
   /** Called once the log has committed it. A `refusal` is sent to the client instead of the reply. */
   release(refusal?: ObError): void;
-  /** Called if the commit was undone. */
   undone(error: ObError): void;
 }
 
@@ -70,7 +65,6 @@ export class CommitPipeline {
   #bytes = 0;
   #appendedSequence = 0;
   #undo: Undo | undefined;
-  /** The reason why the log no longer accepts entries from this engine. */
   #lostBy: ObError | undefined;
   #resume: LogPosition;
   #lastEnd: Lsn;
@@ -130,7 +124,6 @@ export class CommitPipeline {
     if (this.#inFlight.length === 0 && this.#backlog.length > 0) this.#takeBack(this.#gate.committed, cause);
   }
 
-  /** Takes a commit of the worker, in order. */
   captured(commit: Captured): void {
     // This commit ran before the worker received the undo, which removes it too.
     if (this.#undo !== undefined && commit.sequence > this.#undo.keep) return;
@@ -139,7 +132,6 @@ export class CommitPipeline {
     else this.#append(commit);
   }
 
-  /** Notifies `waiter`, now or later, of the outcome of commit `sequence`. */
   settle(sequence: number, waiter: ReplyWaiter): void {
     const undo = this.#undo;
     if (undo === undefined || sequence <= undo.keep) this.#gate.wait(sequence, waiter);
@@ -153,7 +145,6 @@ export class CommitPipeline {
     if (this.#backlog.length > 0) queueMicrotask(() => this.#retry());
   }
 
-  /** Call when the worker has completed an `undo`. */
   undone(): void {
     const undo = this.#undo;
     if (undo === undefined) return;

@@ -28,7 +28,6 @@ import type { SessionHandle, Statement } from '../worker-messages.ts';
 
 export interface SessionHost extends TransactionHost {
   readonly tenant: string;
-  /** Marks the tenant as in use. Throws if the engine is not open. */
   beginCall(): void;
   /** Returns the current leader term, or undefined on a follower, whose replies may be stale. */
   term(): number | undefined;
@@ -57,16 +56,12 @@ export class TenantSession implements EngineSession {
   readonly #transaction: EngineTransaction;
   readonly #limit: StatementLimit;
   #foreignKeys = true;
-  /** A call is running. */
   #busy = false;
-  /** The calls that are queued after the running one. */
   readonly #waiting: (() => void)[] = [];
-  /** Cancels the wait for the writer. */
   #cancelWait: ((error: ObError) => void) | undefined;
   #longRead: LongRead | undefined;
   /** The result that is being streamed, with the reason to stop it. */
   #stream: { interruption?: Error } | undefined;
-  /** The running statement's lock wait limit. */
   #lockWaitMs: number | undefined;
   #closed = false;
 
@@ -85,7 +80,6 @@ export class TenantSession implements EngineSession {
     return this.#transaction.isOpen;
   }
 
-  /** True while the session holds the writer. */
   get writes(): boolean {
     return this.#transaction.writes;
   }
@@ -145,7 +139,6 @@ export class TenantSession implements EngineSession {
     return run();
   }
 
-  /** Throws if the statement was interrupted or the engine ended its transaction. */
   #throwIfEnded(): void {
     this.#transaction.throwNotice();
     if (this.#limit.reason !== undefined) throw this.#limit.reason;
@@ -217,7 +210,6 @@ export class TenantSession implements EngineSession {
     this.#transaction.end(notice, rolledBack);
   }
 
-  /** Runs calls one after the other. */
   #inOrder<Result>(call: () => Promise<Result>): Promise<Result> {
     if (this.#closed) return Promise.reject(this.#closedError());
     if (!this.#busy) return this.#run(call);
@@ -240,7 +232,6 @@ export class TenantSession implements EngineSession {
     }
   }
 
-  /** Finishes a call and starts the next one. */
   #ran(): void {
     this.#limit.end();
     this.#transaction.startIdleTimer();
@@ -249,7 +240,6 @@ export class TenantSession implements EngineSession {
     else queueMicrotask(next);
   }
 
-  /** True if the session has no running call, transaction or pending notice. */
   get #isFree(): boolean {
     return !this.#busy && !this.#closed && !this.inTransaction && !this.owesNotice;
   }

@@ -22,7 +22,6 @@ export interface TransactionHost extends RequestHost {
   readonly writers: WriterQueue;
   readonly clock: Clock;
   readonly limits: { readonly lockWaitMs: number; readonly idleInTransactionMs: number };
-  /** Throws if no write may begin now. */
   refuseWrites(): void;
 }
 
@@ -52,7 +51,6 @@ export class EngineTransaction {
   #notice: ObError | undefined;
   #idleTimer: Timer | undefined;
   #committing = false;
-  /** Cancels the wait for the writer. */
   #cancelWait: ((error: ObError) => void) | undefined;
   #closedBy: ObError | undefined;
 
@@ -258,7 +256,6 @@ export class EngineTransaction {
     this.#cancelWait?.(reason);
   }
 
-  /** Call when the session has nothing more to do. */
   startIdleTimer(): void {
     if (!this.isOpen || this.#closedBy !== undefined) return;
     assert(this.#idleTimer === undefined, 'one idle timer');

@@ -6,7 +6,6 @@ import type { Settler, WorkerChannel } from './worker-pool.ts';
 
 export interface RequestHost extends AnswerHost {
   readonly channel: WorkerChannel;
-  /** Throws if the engine is not open. */
   refuseAll(): void;
 }
 

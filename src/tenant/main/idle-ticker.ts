@@ -56,13 +56,11 @@ export class IdleTicker {
     this.#timer = undefined;
   }
 
-  /** The database is being used. */
   busy(): void {
     this.#used = true;
     this.wake();
   }
 
-  /** Makes sure that there is a next tick. */
   wake(): void {
     if (this.#timer !== undefined || !this.#isRunning) return;
     const { clock, limits } = this.#options;

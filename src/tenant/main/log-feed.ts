@@ -9,7 +9,6 @@ import type { WorkerChannel } from './worker-pool.ts';
 export interface RecoveryOptions {
   /** The tenant's directory, which contains `db/tenant.db`. */
   readonly directory: string;
-  /** The tenant's name, for messages. */
   readonly tenant: string;
   readonly incarnation: string;
   readonly log: LogReader;

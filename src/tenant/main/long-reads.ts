@@ -20,7 +20,6 @@ import {
 import type { ErrorMessage } from '../worker-messages.ts';
 
 export interface LongReadOrder {
-  /** The tenant's database file. */
   readonly path: string;
   readonly sql: string;
   readonly parameters: readonly Parameter[];
@@ -113,7 +112,6 @@ export class LongReads {
     job.reader?.child.kill('SIGKILL');
   }
 
-  /** Assigns waiting reads to free processes, oldest first. */
   #assign(): void {
     for (const job of this.#jobs) {
       if (job.reader !== undefined) continue;

@@ -19,7 +19,6 @@ import {
 import type { SuspendableChannel } from './suspendable-channel.ts';
 import type { WorkerPool } from './worker-pool.ts';
 
-/** Limits a byte rate. Allows a burst of one second's worth. */
 class Pace {
   readonly #bytesPerSecond: number;
   #paidUntilMs = Number.NEGATIVE_INFINITY;
@@ -52,7 +51,6 @@ class ServerScrub {
     if (!this.#hasTimer) this.#takeTurn();
   }
 
-  /** Returns false if the database was not waiting. */
   remove(scrub: PageScrub): boolean {
     return this.#suspended.delete(scrub);
   }
@@ -83,7 +81,6 @@ export class PageScrub {
   readonly #options: PageScrubOptions;
   /** Each function ends one running wait. */
   readonly #waits = new Set<() => void>();
-  /** The running fast pass, if any. */
   #urgent: Promise<void> | undefined;
   readonly #server: ServerScrub;
   #passes = 0;

@@ -15,7 +15,6 @@ interface Dependents<Waiting> {
 }
 
 export class ReplyGate<Waiting extends Waiter> {
-  /** The newest sequence that is known to be committed. */
   #committed = 0;
   /** Sorted by sequence. A Map would keep the waiters alive for too long (`base/awaited-replies.ts`). */
   readonly #waiting: Dependents<Waiting>[] = [];
@@ -42,7 +41,6 @@ export class ReplyGate<Waiting extends Waiter> {
     else this.#waiting.splice(place, 0, { sequence, waiters: [waiter] });
   }
 
-  /** Everything up to `sequence` is committed. */
   commit(sequence: number): void {
     assert(sequence >= this.#committed, 'commits do not go back');
     this.#committed = sequence;

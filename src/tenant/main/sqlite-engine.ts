@@ -91,13 +91,10 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
   /** On a follower, the end of the last group that readers see. */
   #applied: LogPosition;
   #storage: StorageState;
-  /** The reason why this leader rejects writes, if it does. */
   #refusal: ObError | undefined;
   /** Leadership ended while this engine was being promoted. */
   #outrun = false;
-  /** Counts the terms that have ended. */
   #term = 0;
-  /** Count the undos requested from the worker and those that it completed. */
   #undosBegun = 0;
   #undosEnded = 0;
   readonly #databasePath: string;
@@ -543,7 +540,6 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
     }
   }
 
-  /** Handles corruption, which any request may find. */
   #corrupt(error: ObError): void {
     if (this.#mode === 'closed' || this.damage !== null) return;
     // The checksums tell whether this replica alone is affected.

@@ -41,7 +41,6 @@ import type {
 } from '../worker-messages.ts';
 
 export interface WorkerPoolOptions {
-  /** The number of worker threads, at least 1. */
   readonly workers: number;
   /** Additional threads that may be started for heavy tenants. By default there are none, and tenants never move. */
   readonly extraWorkers?: number;
@@ -62,7 +61,6 @@ export type Settled<Value> =
       readonly transactionEnded: boolean;
     };
 
-/** Receives the outcome of a request. */
 export interface Settler<Value> {
   /** Called once, in a later turn than the request; captured commits it depends on were announced before. */
   settle(settled: Settled<Value>): void;
@@ -84,7 +82,6 @@ export interface WorkerChannel {
     request: WorkerOperations[Name]['request'],
     settler: Settler<WorkerOperations[Name]['answer']>,
   ): void;
-  /** Like `send`, but returns a promise that rejects with the failure's error. */
   ask<Name extends OperationName>(
     kind: Name,
     request: WorkerOperations[Name]['request'],
@@ -146,7 +143,6 @@ export class WorkerPool {
     });
   }
 
-  /** Tenants that are attached to a worker. */
   get tenants(): number {
     return this.#captured.size;
   }

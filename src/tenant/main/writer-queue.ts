@@ -20,7 +20,6 @@ interface Waiter {
   done: boolean;
 }
 
-/** An exclusive turn, granted or still waiting. */
 export interface WriterTurn {
   /** Ends the turn, or the wait for it. Idempotent. */
   release(): void;
@@ -45,7 +44,6 @@ export class WriterQueue {
     return this.#holder !== undefined;
   }
 
-  /** A shared turn would be granted at once. */
   get isOpen(): boolean {
     return this.#holder === undefined && this.length === 0 && this.#hasRoom();
   }
@@ -76,7 +74,6 @@ export class WriterQueue {
     return { release };
   }
 
-  /** An exclusive turn as a promise. */
   acquire(waitMs: number): Promise<WriterTurn> {
     return new Promise((resolve, reject) => {
       const turn: WriterTurn = this.exclusive(
