@@ -90,19 +90,10 @@ export interface JobList {
 /** `next`: the tenant id after which the next page starts, or null. */
 export type JobPage = JobList & { readonly next: number | null };
 
-export interface JobHistoryFilter {
-  readonly tenant: string | null;
-  readonly kind: JobKind | null;
-  /** only runs with a lower id */
-  readonly before: number | null;
-  readonly limit: number;
-}
+export type JobHistoryFilter = z.output<typeof jobInputs.history>;
 
 /** Null selects all kinds, or the whole site. */
-export interface JobSelection {
-  readonly kind: JobKind | null;
-  readonly tenant: string | null;
-}
+export type JobSelection = z.output<typeof jobInputs.selection>;
 
 const name = z.string().min(1).max(64);
 const kind = z.enum(jobKinds);
@@ -119,6 +110,7 @@ export const jobInputs = {
   history: z.strictObject({
     tenant,
     kind: kind.nullable().default(null),
+    /** only runs with a lower id */
     before: z.int().min(1).nullable().default(null),
     limit: z.int().min(1).max(200).default(20),
   }),

@@ -46,25 +46,35 @@ const placement = {
   primaryZone: z.string().min(1).max(localityLengthMax).optional(),
   arbitration: z.boolean().optional(),
 };
-const noInput = z.strictObject({});
-const tenantOnly = z.strictObject({ name });
-const serverOnly = z.strictObject({ server });
+
+// The usual pairs of `input` and `parameters`.
+const noInput = { input: z.strictObject({}), parameters: (): [] => [] };
+const tenantOnly = {
+  input: z.strictObject({ name }),
+  parameters: (body: { name: string }): [string] => [body.name],
+};
+const serverOnly = {
+  input: z.strictObject({ server }),
+  parameters: (body: { server: string }): [string] => [body.server],
+};
+const wholeBody = <Input extends z.ZodType>(input: Input) => ({
+  input,
+  parameters: (body: z.output<Input>): [z.output<Input>] => [body],
+});
 
 export const operations = {
   'tenant-list': operation({
     summary: 'List all tenants with their role, log position and lag.',
-    input: noInput,
+    ...noInput,
     changes: false,
     method: 'tenants',
-    parameters: () => [],
     route: { runsAt: 'here' },
   }),
   'tenant-show': operation({
     summary: 'Show the role, log position, lag and archive state of one tenant.',
-    input: tenantOnly,
+    ...tenantOnly,
     changes: false,
     method: 'tenant',
-    parameters: ({ name }) => [name],
     route: { runsAt: 'here' },
   }),
   'tenant-create': operation({
@@ -113,18 +123,16 @@ export const operations = {
   }),
   'tenant-jobs': operation({
     summary: 'List running and finished locality changes.',
-    input: noInput,
+    ...noInput,
     changes: false,
     method: 'tenantJobs',
-    parameters: () => [],
     route: { runsAt: 'root', arity: 0, repeatable: true },
   }),
   'cluster-status': operation({
     summary: 'Show the servers, tenants and replicas of the cluster.',
-    input: noInput,
+    ...noInput,
     changes: false,
     method: 'cluster',
-    parameters: () => [],
     route: { runsAt: 'here' },
   }),
   'cluster-bootstrap': operation({
@@ -145,34 +153,30 @@ export const operations = {
   }),
   'cluster-remove-server': operation({
     summary: 'Move all replicas off a server and remove it from the cluster.',
-    input: serverOnly,
+    ...serverOnly,
     changes: true,
     method: 'removeServer',
-    parameters: ({ server }) => [server],
     route: { runsAt: 'root', arity: 1, repeatable: false },
   }),
   'cluster-stop-server': operation({
     summary: 'Move all leaders off a server for maintenance.',
-    input: serverOnly,
+    ...serverOnly,
     changes: true,
     method: 'stopServer',
-    parameters: ({ server }) => [server],
     route: { runsAt: 'root', arity: 1, repeatable: true },
   }),
   'cluster-start-server': operation({
     summary: 'Allow a stopped server to host leaders again, or cancel its removal.',
-    input: serverOnly,
+    ...serverOnly,
     changes: true,
     method: 'startServer',
-    parameters: ({ server }) => [server],
     route: { runsAt: 'root', arity: 1, repeatable: true },
   }),
   'cluster-arbiter-add': operation({
     summary: 'Register an arbiter as the arbitration service of the cluster.',
-    input: serverOnly,
+    ...serverOnly,
     changes: true,
     method: 'addArbiter',
-    parameters: ({ server }) => [server],
     route: { runsAt: 'root', arity: 1, repeatable: false },
   }),
   'cluster-arbiter-replace': operation({
@@ -185,26 +189,23 @@ export const operations = {
   }),
   'cluster-arbiter-remove': operation({
     summary: 'Remove the arbitration service from the cluster.',
-    input: serverOnly,
+    ...serverOnly,
     changes: true,
     method: 'removeArbiter',
-    parameters: ({ server }) => [server],
     route: { runsAt: 'root', arity: 1, repeatable: false },
   }),
   'cluster-arbiter-status': operation({
     summary: 'Show the arbiter, its connectivity and the tenants that use it.',
-    input: noInput,
+    ...noInput,
     changes: false,
     method: 'arbitration',
-    parameters: () => [],
     route: { runsAt: 'here' },
   }),
   'cluster-events': operation({
     summary: 'List each degrade and upgrade, and the newest other events, oldest first.',
-    input: noInput,
+    ...noInput,
     changes: false,
     method: 'serverEvents',
-    parameters: () => [],
     route: { runsAt: 'here' },
   }),
   'event-list': operation({
@@ -221,11 +222,10 @@ export const operations = {
   }),
   'proxy-key': operation({
     summary: 'Show the secret key with which a proxy logs in to the servers of this site.',
-    input: noInput,
+    ...noInput,
     // Not for holders of a read token, and to be audited.
     changes: true,
     method: 'proxyKey',
-    parameters: () => [],
     route: { runsAt: 'here' },
   }),
   'cluster-set': operation({
@@ -242,10 +242,9 @@ export const operations = {
   }),
   'token-list': operation({
     summary: 'List the named API tokens, without their secrets.',
-    input: noInput,
+    ...noInput,
     changes: false,
     method: 'tokens',
-    parameters: () => [],
     route: { runsAt: 'here' },
   }),
   'token-create': operation({
@@ -278,10 +277,9 @@ export const operations = {
   }),
   'tenant-open': operation({
     summary: 'Retry a tenant that failed to open, or skip the restart check of a primary.',
-    input: tenantOnly,
+    ...tenantOnly,
     changes: true,
     method: 'openTenant',
-    parameters: ({ name }) => [name],
     route: { runsAt: 'here' },
   }),
   'standby-forget': operation({
@@ -308,10 +306,9 @@ export const operations = {
   }),
   'tenant-checkpoint': operation({
     summary: 'Checkpoint the WAL of a tenant into its database file.',
-    input: tenantOnly,
+    ...tenantOnly,
     changes: true,
     method: 'checkpoint',
-    parameters: ({ name }) => [name],
     route: { runsAt: 'tenant-leader', arity: 1, repeatable: true },
   }),
   verify: operation({
@@ -375,34 +372,30 @@ export const operations = {
   }),
   'archive-start': operation({
     summary: 'Start archiving the log of a tenant.',
-    input: tenantOnly,
+    ...tenantOnly,
     changes: true,
     method: 'archivelog',
-    parameters: ({ name }) => [name],
     route: { runsAt: 'tenant-leader', arity: 1, repeatable: false },
   }),
   'archive-stop': operation({
     summary: 'Stop archiving the log of a tenant.',
-    input: tenantOnly,
+    ...tenantOnly,
     changes: true,
     method: 'noarchivelog',
-    parameters: ({ name }) => [name],
     route: { runsAt: 'tenant-leader', arity: 1, repeatable: false },
   }),
   'archive-list': operation({
     summary: 'List the base backups of a tenant and the time ranges that can be restored.',
-    input: tenantOnly,
+    ...tenantOnly,
     changes: false,
     method: 'listArchive',
-    parameters: ({ name }) => [name],
     route: { runsAt: 'tenant-leader', arity: 1, repeatable: true },
   }),
   'archive-verify': operation({
     summary: 'Read the whole archive of a tenant and report gaps and damage.',
-    input: tenantOnly,
+    ...tenantOnly,
     changes: false,
     method: 'verifyArchive',
-    parameters: ({ name }) => [name],
     route: { runsAt: 'tenant-leader', arity: 1, repeatable: true },
   }),
   'archive-purge': operation({
@@ -433,34 +426,30 @@ export const operations = {
   }),
   'restore-test': operation({
     summary: 'Restore the archive of a tenant into a scratch copy, check the copy and delete it.',
-    input: tenantOnly,
+    ...tenantOnly,
     changes: true,
     method: 'restoreTest',
-    parameters: ({ name }) => [name],
     route: { runsAt: 'tenant-leader', arity: 1, repeatable: true },
   }),
   'expire-cells': operation({
     summary: "Delete the cells of the table API that exceed their family's TTL or number of versions.",
-    input: tenantOnly,
+    ...tenantOnly,
     changes: true,
     method: 'expireCells',
-    parameters: ({ name }) => [name],
     route: { runsAt: 'tenant-leader', arity: 1, repeatable: true },
   }),
   jobs: operation({
     summary: 'List the background jobs with their schedules and last runs.',
-    input: jobInputs.list,
+    ...wholeBody(jobInputs.list),
     changes: false,
     method: 'jobs',
-    parameters: filter => [filter],
     route: { runsAt: 'here' },
   }),
   'job-history': operation({
     summary: 'List the runs of background jobs, newest first.',
-    input: jobInputs.history,
+    ...wholeBody(jobInputs.history),
     changes: false,
     method: 'jobHistory',
-    parameters: filter => [filter],
     route: { runsAt: 'root', arity: 1, repeatable: true },
   }),
   'job-run': operation({
@@ -481,18 +470,16 @@ export const operations = {
   }),
   'job-pause': operation({
     summary: 'Pause scheduled runs of background jobs.',
-    input: jobInputs.selection,
+    ...wholeBody(jobInputs.selection),
     changes: true,
     method: 'pauseJobs',
-    parameters: selection => [selection],
     route: { runsAt: 'root', arity: 1, repeatable: true },
   }),
   'job-resume': operation({
     summary: 'Resume scheduled runs of background jobs.',
-    input: jobInputs.selection,
+    ...wholeBody(jobInputs.selection),
     changes: true,
     method: 'resumeJobs',
-    parameters: selection => [selection],
     route: { runsAt: 'root', arity: 1, repeatable: true },
   }),
   'switchover-to-standby': operation({
@@ -535,66 +522,58 @@ export const operations = {
   }),
   resume: operation({
     summary: 'Finish an interrupted role change.',
-    input: tenantOnly,
+    ...tenantOnly,
     changes: true,
     method: 'resume',
-    parameters: ({ name }) => [name],
     route: { runsAt: 'tenant-leader', arity: 1, repeatable: false },
   }),
   rollback: operation({
     summary: 'Undo a switchover whose new primary has not opened yet.',
-    input: tenantOnly,
+    ...tenantOnly,
     changes: true,
     method: 'rollback',
-    parameters: ({ name }) => [name],
     route: { runsAt: 'tenant-leader', arity: 1, repeatable: false },
   }),
   'site-status': operation({
     summary: 'Show the pairings and the default archive of the site, and what they still need.',
-    input: noInput,
+    ...noInput,
     changes: false,
     method: 'site',
-    parameters: () => [],
     route: { runsAt: 'root', arity: 0, repeatable: true },
   }),
   'site-role-change': operation({
     summary: 'Switch over, fail over, resume or roll back every tenant that matches a pattern.',
-    input: siteInputs.roleChange,
+    ...wholeBody(siteInputs.roleChange),
     changes: true,
     method: 'changeRoles',
-    parameters: input => [input],
     route: { runsAt: 'root', arity: 1, repeatable: false },
   }),
   'standby-credential': operation({
     summary: 'Return the secret with which another site can follow every tenant of this one.',
-    input: siteInputs.pairing,
+    ...wholeBody(siteInputs.pairing),
     changes: true,
     method: 'issueCredential',
-    parameters: input => [input],
     route: { runsAt: 'root', arity: 1, repeatable: true },
   }),
   'standby-follow': operation({
     summary: 'Make this site the standby of every matching tenant of another site or an archive.',
-    input: siteInputs.follow,
+    ...wholeBody(siteInputs.follow),
     changes: true,
     method: 'follow',
-    parameters: input => [input],
     route: { runsAt: 'root', arity: 1, repeatable: true },
   }),
   'standby-unfollow': operation({
     summary: 'End a pairing and revoke its credential at this site.',
-    input: siteInputs.pairing,
+    ...wholeBody(siteInputs.pairing),
     changes: true,
     method: 'unpair',
-    parameters: input => [input],
     route: { runsAt: 'root', arity: 1, repeatable: false },
   }),
   'archive-default': operation({
     summary: 'Set or clear the archive of every primary that has none.',
-    input: siteInputs.defaultArchive,
+    ...wholeBody(siteInputs.defaultArchive),
     changes: true,
     method: 'setDefaultArchive',
-    parameters: input => [input],
     route: { runsAt: 'root', arity: 1, repeatable: true },
   }),
   reinstate: operation({
@@ -615,18 +594,16 @@ export const operations = {
   }),
   'role-history': operation({
     summary: 'List the latest role changes of a tenant, with their steps.',
-    input: tenantOnly,
+    ...tenantOnly,
     changes: false,
     method: 'roleHistory',
-    parameters: ({ name }) => [name],
     route: { runsAt: 'tenant-leader', arity: 1, repeatable: true },
   }),
   certificate: operation({
     summary: 'Show the loss certificate of the last failover.',
-    input: tenantOnly,
+    ...tenantOnly,
     changes: false,
     method: 'lossCertificate',
-    parameters: ({ name }) => [name],
     route: { runsAt: 'tenant-leader', arity: 1, repeatable: true },
   }),
   ...fleetOperations,

@@ -6,74 +6,50 @@ import { crc32 } from 'node:zlib';
 import { z } from 'zod';
 import { assert } from '../base/assert.ts';
 import { backupPiecesMax } from '../base/limits.ts';
-import type { LogPosition, ProposalEra } from '../base/log-access.ts';
-import type { WallMicros } from '../base/scalars.ts';
+import type { Lsn, ProposalId, WallMicros } from '../base/scalars.ts';
+import { branded, hash, key, type Parsed, position, whole } from './archive-schema.ts';
 import { manifestBytesMax, peerErasMax } from './limits.ts';
 
 const backupVersion = 1;
 const magic = 0x4b42424f; // "OBBK"
 const envelopeBytes = 16;
 
-export interface BackupPiece {
-  readonly key: string;
-  /** of the stored bytes, hexadecimal */
-  readonly sha256: string;
-  /** where in the file it begins */
-  readonly position: number;
-  readonly rawBytes: number;
-  readonly storedBytes: number;
-}
+const piece = z.strictObject({
+  key,
+  /** of the stored bytes */
+  sha256: hash,
+  /** its offset in the database file */
+  position: whole,
+  rawBytes: whole.min(1).max(manifestBytesMax),
+  storedBytes: whole,
+});
+export type BackupPiece = Parsed<typeof piece>;
 
-export interface BackupRecord {
-  readonly backupId: string;
-  readonly incarnation: string;
-  readonly tenantName: string;
-  readonly siteId: string;
-  readonly wall: WallMicros;
-  readonly pageBytes: number;
-  readonly fileBytes: number;
-  /** of the log's block files: a log that takes over its groups has blocks of the same size */
-  readonly blockBytes: number;
-  /** the log's eras up to `start`: a log that goes on from there must not use a proposal id again */
-  readonly proposalHistory: readonly ProposalEra[];
-  /** replay begins here */
-  readonly start: LogPosition;
-  /** the copy is consistent from here on */
-  readonly minimum: LogPosition;
-  readonly pieces: readonly BackupPiece[];
-}
-
-export type BackupDecoding =
-  | { readonly kind: 'backup'; readonly record: BackupRecord }
-  | { readonly kind: 'newer'; readonly version: number }
-  | { readonly kind: 'problem'; readonly why: string };
-
-const whole = z.number().int().min(0).max(Number.MAX_SAFE_INTEGER);
-const position = z.strictObject({ lsn: whole, scn: whole, checksum: whole.max(0xffff_ffff) });
+const era = z.strictObject({ proposalId: branded<ProposalId>(), startLsn: branded<Lsn>() });
 const schema = z.strictObject({
   backupId: z.string().min(1).max(128),
   incarnation: z.string().min(1).max(256),
   tenantName: z.string().max(256),
   siteId: z.string().max(256),
-  wall: whole,
+  wall: branded<WallMicros>(),
   pageBytes: whole.min(512).max(65_536),
   fileBytes: whole,
+  /** A log that takes over the groups must have blocks of the same size. */
   blockBytes: whole.min(1),
-  proposalHistory: z.array(z.strictObject({ proposalId: whole, startLsn: whole })).max(peerErasMax),
+  /** The eras up to `start`. A log that continues from there must not reuse a proposal id. */
+  proposalHistory: z.array(era).max(peerErasMax),
+  /** replay begins here */
   start: position,
+  /** the copy is consistent from here on */
   minimum: position,
-  pieces: z
-    .array(
-      z.strictObject({
-        key: z.string().min(1).max(512),
-        sha256: z.string().regex(/^[0-9a-f]{64}$/),
-        position: whole,
-        rawBytes: whole.min(1).max(manifestBytesMax),
-        storedBytes: whole,
-      }),
-    )
-    .max(backupPiecesMax),
+  pieces: z.array(piece).max(backupPiecesMax),
 });
+export type BackupRecord = Parsed<typeof schema>;
+
+export type BackupDecoding =
+  | { readonly kind: 'backup'; readonly record: BackupRecord }
+  | { readonly kind: 'newer'; readonly version: number }
+  | { readonly kind: 'problem'; readonly why: string };
 
 export function encodeBackup(record: BackupRecord): Uint8Array {
   assert(record.minimum.lsn >= record.start.lsn, 'a backup becomes consistent after it began');
@@ -106,6 +82,5 @@ export function decodeBackup(bytes: Uint8Array): BackupDecoding {
   }
   const parsed = schema.safeParse(content);
   if (!parsed.success) return problem(z.prettifyError(parsed.error).slice(0, 300));
-  // the schema has checked every range that the brands stand for
-  return { kind: 'backup', record: parsed.data as unknown as BackupRecord };
+  return { kind: 'backup', record: parsed.data };
 }

@@ -8,172 +8,49 @@
 import { crc32, zstdCompressSync, zstdDecompressSync } from 'node:zlib';
 import { z } from 'zod';
 import { assert } from '../base/assert.ts';
-import type { LogPosition } from '../base/log-access.ts';
 import type { LogStreamId, Lsn, RoleEpoch, Scn, WallMicros } from '../base/scalars.ts';
+import { branded, hash, key, type Parsed, position, whole } from './archive-schema.ts';
 import { manifestBytesMax } from './limits.ts';
 
 const manifestVersion = 1;
 const magic = 0x464d424f; // "OBMF"
 const envelopeBytes = 24;
 
-/** Where a run of log lies. `end` may be below the object's own end when a later epoch cut it off. */
-export interface SegmentRecord {
-  readonly key: string;
-  /** of the whole object, hexadecimal */
-  readonly sha256: string;
-  readonly storedBytes: number;
-  readonly roundId: number;
-  readonly pieceId: number;
-  readonly epoch: RoleEpoch;
-  readonly start: LogPosition;
-  readonly end: LogPosition;
-}
-
-/** A role epoch takes the archive over. `cut`, if known, is where it begins: older history above is not its past. */
-export interface ClaimRecord {
-  readonly epoch: RoleEpoch;
-  readonly siteId: string;
-  readonly operationId: string;
-  readonly cut: LogPosition | null;
-}
-
-/** The exact end of an epoch, written by a switchover. Only a claim may follow. */
-export interface SealRecord {
-  readonly lsn: Lsn;
-  readonly scn: Scn;
-  readonly checksum: number;
-  readonly epoch: RoleEpoch;
-  readonly switchoverId: string;
-}
-
-type RoundEnd = 'STOP' | 'INTERRUPTED';
-
-export type ManifestRecord =
-  | ({ readonly kind: 'claim' } & ClaimRecord)
-  | ({ readonly kind: 'sealed' } & SealRecord)
-  | {
-      readonly kind: 'roundStarted';
-      readonly roundId: number;
-      readonly start: LogPosition;
-      /** SCN of the first group; pieces are counted from it */
-      readonly startScn: Scn;
-      readonly basePieceId: number;
-      readonly pieceSwitchMicros: number;
-    }
-  | {
-      readonly kind: 'roundEnded';
-      readonly roundId: number;
-      readonly status: RoundEnd;
-      readonly comment: string;
-    }
-  | { readonly kind: 'segmentsAdded'; readonly segments: readonly SegmentRecord[] }
-  /** one segment holds what a run of neighbours held; they may be removed later */
-  | { readonly kind: 'segmentsMerged'; readonly removed: readonly string[]; readonly by: SegmentRecord }
-  /** log that ends at `below` or before is not kept any more, nor are these objects */
-  | { readonly kind: 'purged'; readonly below: Lsn; readonly keys: readonly string[] }
-  /** retired objects that are gone */
-  | { readonly kind: 'objectsDeleted'; readonly keys: readonly string[] };
-
-export interface RoundRecord {
-  readonly roundId: number;
-  readonly status: 'BEGINNING' | 'DOING' | RoundEnd;
-  readonly start: LogPosition;
-  readonly startScn: Scn;
-  readonly startWall: WallMicros;
-  readonly basePieceId: number;
-  readonly usedPieceId: number;
-  readonly pieceSwitchMicros: number;
-  readonly end: LogPosition | null;
-  readonly inputBytes: number;
-  readonly outputBytes: number;
-  readonly comment: string;
-}
-
-export interface EpochRecord extends ClaimRecord {
-  /** the manifest that made the claim */
-  readonly number: number;
-  readonly wall: WallMicros;
-  readonly sealed: SealRecord | null;
-}
-
-/** An object that no current manifest needs; removed once readers of older manifests had their time. */
-interface RetiredObject {
-  readonly key: string;
-  readonly wall: WallMicros;
-}
-
-export interface ArchiveState {
-  readonly number: number;
-  readonly wall: WallMicros;
-  /** oldest first; the last one owns the archive */
-  readonly epochs: readonly EpochRecord[];
-  readonly rounds: readonly RoundRecord[];
-  /** ascending; holes only where a round ends */
-  readonly segments: readonly SegmentRecord[];
-  /** history that a later epoch cut off */
-  readonly forked: readonly SegmentRecord[];
-  readonly retired: readonly RetiredObject[];
-  /** archived end: everything of the last round below it is here */
-  readonly end: LogPosition | null;
-}
-
-export interface Manifest {
-  readonly number: number;
-  /** SHA-256 of the previous manifest object; zeros for number 1 */
-  readonly previousHash: string;
-  readonly incarnation: string;
-  readonly stream: LogStreamId;
-  readonly epoch: RoleEpoch;
-  readonly siteId: string;
-  /** of the writing process, so that it knows its own work again */
-  readonly nonce: string;
-  readonly wall: WallMicros;
-  /** the newest manifest up to this one that carries a full state */
-  readonly fullAt: number;
-  readonly records: readonly ManifestRecord[];
-  /** the state after this manifest, in every few ones */
-  readonly state: ArchiveState | null;
-}
-
-export const noHash = '0'.repeat(64);
-
-export type ManifestDecoding =
-  | { readonly kind: 'manifest'; readonly manifest: Manifest }
-  | { readonly kind: 'newer'; readonly version: number }
-  | { readonly kind: 'problem'; readonly why: string };
-
-const whole = z.number().int().min(0).max(Number.MAX_SAFE_INTEGER);
 const text = z.string().max(256);
-const key = z.string().min(1).max(512);
-const hash = z.string().regex(/^[0-9a-f]{64}$/);
-const position = z.strictObject({ lsn: whole, scn: whole, checksum: whole.max(0xffff_ffff) });
+const comment = z.string().max(4096);
+const epoch = branded<RoleEpoch>();
+const wall = branded<WallMicros>();
+
+/** A run of log. `end` is below the object's own end if a later epoch has truncated it. */
 const segment = z.strictObject({
   key,
   sha256: hash,
   storedBytes: whole,
   roundId: whole,
   pieceId: whole,
-  epoch: whole,
+  epoch,
   start: position,
   end: position,
 });
-const claim = { epoch: whole, siteId: text, operationId: text, cut: position.nullable() };
-const seal = {
-  lsn: whole,
-  scn: whole,
-  checksum: whole.max(0xffff_ffff),
-  epoch: whole,
-  switchoverId: text,
-};
-const comment = z.string().max(4096);
+export type SegmentRecord = Parsed<typeof segment>;
+
+/** A role epoch takes the archive over. `cut`, if known, is where it begins: older history above is not its past. */
+const claim = z.strictObject({ epoch, siteId: text, operationId: text, cut: position.nullable() });
+export type ClaimRecord = Parsed<typeof claim>;
+
+/** The exact end of an epoch, written by a switchover. Only a claim may follow. */
+const seal = position.extend({ epoch, switchoverId: text });
+export type SealRecord = Parsed<typeof seal>;
+
 const record = z.discriminatedUnion('kind', [
-  z.strictObject({ kind: z.literal('claim'), ...claim }),
-  z.strictObject({ kind: z.literal('sealed'), ...seal }),
+  z.strictObject({ kind: z.literal('claim'), ...claim.shape }),
+  z.strictObject({ kind: z.literal('sealed'), ...seal.shape }),
   z.strictObject({
     kind: z.literal('roundStarted'),
     roundId: whole,
     start: position,
-    startScn: whole,
+    /** the SCN of the first group, from which pieces are counted */
+    startScn: branded<Scn>(),
     basePieceId: whole,
     pieceSwitchMicros: whole.min(1),
   }),
@@ -184,50 +61,77 @@ const record = z.discriminatedUnion('kind', [
     comment,
   }),
   z.strictObject({ kind: z.literal('segmentsAdded'), segments: z.array(segment).min(1) }),
+  /** One segment replaces adjacent ones, which may be deleted later. */
   z.strictObject({ kind: z.literal('segmentsMerged'), removed: z.array(key).min(2), by: segment }),
-  z.strictObject({ kind: z.literal('purged'), below: whole, keys: z.array(key) }),
+  /** Log that ends at or before `below` is no longer kept, nor are these objects. */
+  z.strictObject({ kind: z.literal('purged'), below: branded<Lsn>(), keys: z.array(key) }),
   z.strictObject({ kind: z.literal('objectsDeleted'), keys: z.array(key).min(1) }),
 ]);
+export type ManifestRecord = Parsed<typeof record>;
+
+const round = z.strictObject({
+  roundId: whole,
+  status: z.enum(['BEGINNING', 'DOING', 'STOP', 'INTERRUPTED']),
+  start: position,
+  startScn: branded<Scn>(),
+  startWall: wall,
+  basePieceId: whole,
+  usedPieceId: whole,
+  pieceSwitchMicros: whole.min(1),
+  end: position.nullable(),
+  inputBytes: whole,
+  outputBytes: whole,
+  comment,
+});
+export type RoundRecord = Parsed<typeof round>;
+
+/** `number` is the manifest that made the claim. */
+const epochRecord = claim.extend({ number: whole, wall, sealed: seal.nullable() });
+export type EpochRecord = Parsed<typeof epochRecord>;
+
+/** The state of a chain as of one manifest. */
 const state = z.strictObject({
   number: whole,
-  wall: whole,
-  epochs: z.array(
-    z.strictObject({ ...claim, number: whole, wall: whole, sealed: z.strictObject(seal).nullable() }),
-  ),
-  rounds: z.array(
-    z.strictObject({
-      roundId: whole,
-      status: z.enum(['BEGINNING', 'DOING', 'STOP', 'INTERRUPTED']),
-      start: position,
-      startScn: whole,
-      startWall: whole,
-      basePieceId: whole,
-      usedPieceId: whole,
-      pieceSwitchMicros: whole.min(1),
-      end: position.nullable(),
-      inputBytes: whole,
-      outputBytes: whole,
-      comment,
-    }),
-  ),
+  wall,
+  /** oldest first; the last one owns the archive */
+  epochs: z.array(epochRecord),
+  rounds: z.array(round),
+  /** ascending; holes only where a round ends */
   segments: z.array(segment),
+  /** history that a later epoch has truncated */
   forked: z.array(segment),
-  retired: z.array(z.strictObject({ key, wall: whole })),
+  /** Objects that the chain no longer needs. They are deleted once readers of older manifests have had their time. */
+  retired: z.array(z.strictObject({ key, wall })),
+  /** the archived end: all log of the last round below it is here */
   end: position.nullable(),
 });
+export type ArchiveState = Parsed<typeof state>;
+
 const manifestSchema = z.strictObject({
   number: whole.min(1),
+  /** SHA-256 of the previous manifest object; zeros for number 1 */
   previousHash: hash,
   incarnation: text,
-  stream: whole,
-  epoch: whole,
+  stream: branded<LogStreamId>(),
+  epoch,
   siteId: text,
+  /** identifies the writing process, so that it recognises its own manifests */
   nonce: text,
-  wall: whole,
+  wall,
+  /** the newest manifest up to this one that carries a full state */
   fullAt: whole.min(1),
   records: z.array(record).max(1024),
+  /** the state after this manifest; only some manifests carry it */
   state: state.nullable(),
 });
+export type Manifest = Parsed<typeof manifestSchema>;
+
+export const noHash = '0'.repeat(64);
+
+export type ManifestDecoding =
+  | { readonly kind: 'manifest'; readonly manifest: Manifest }
+  | { readonly kind: 'newer'; readonly version: number }
+  | { readonly kind: 'problem'; readonly why: string };
 
 export function encodeManifest(manifest: Manifest): Uint8Array {
   assert(manifest.fullAt <= manifest.number, 'the last full state is not ahead');
@@ -270,6 +174,5 @@ export function decodeManifest(bytes: Uint8Array): ManifestDecoding {
   }
   const parsed = manifestSchema.safeParse(content);
   if (!parsed.success) return problem(z.prettifyError(parsed.error).slice(0, 300));
-  // the schema has checked every range that the brands stand for
-  return { kind: 'manifest', manifest: parsed.data as unknown as Manifest };
+  return { kind: 'manifest', manifest: parsed.data };
 }

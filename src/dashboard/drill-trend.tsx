@@ -2,7 +2,7 @@
 import type { JSX } from 'preact';
 import { bytesText } from '../base/quantities.ts';
 import { api, useLoaded } from './live.ts';
-import { momentText } from './widgets.tsx';
+import { momentText, Table } from './widgets.tsx';
 
 const drillsShown = 20;
 
@@ -16,30 +16,20 @@ export function DrillTrend({ tenant, time }: { tenant: string; time: number }): 
   return (
     <section class="card">
       <h2>Drills</h2>
-      <table>
-        <thead>
-          <tr>
-            <th>Time</th>
-            <th>Result</th>
-            <th>First write</th>
-            <th>Data at risk</th>
+      <Table columns={{ Time: '', Result: '', 'First write': '', 'Data at risk': '' }}>
+        {drills.toReversed().map(({ time, event, detail: { firstWriteMs, atRiskBytes, atRiskMs } }) => (
+          <tr key={time}>
+            <td>{momentText(time)}</td>
+            <td>{event.toLowerCase()}</td>
+            <td>
+              <meter max={slowestMs} value={Number(firstWriteMs)} /> {firstWriteMs} ms
+            </td>
+            <td>
+              {typeof atRiskBytes === 'number' ? `${bytesText(atRiskBytes)}, ${atRiskMs} ms` : 'unknown'}
+            </td>
           </tr>
-        </thead>
-        <tbody>
-          {drills.toReversed().map(({ time, event, detail: { firstWriteMs, atRiskBytes, atRiskMs } }) => (
-            <tr key={time}>
-              <td>{momentText(time)}</td>
-              <td>{event.toLowerCase()}</td>
-              <td>
-                <meter max={slowestMs} value={Number(firstWriteMs)} /> {firstWriteMs} ms
-              </td>
-              <td>
-                {typeof atRiskBytes === 'number' ? `${bytesText(atRiskBytes)}, ${atRiskMs} ms` : 'unknown'}
-              </td>
-            </tr>
-          ))}
-        </tbody>
-      </table>
+        ))}
+      </Table>
     </section>
   );
 }

@@ -5,7 +5,7 @@ import type { ClusterEvent, EventModule } from '../api/event-types.ts';
 import type { Overview } from '../api/overview-types.ts';
 import { eventText } from '../client/event-text.ts';
 import { api, useLoaded } from './live.ts';
-import { ErrorNotice, momentText, Named } from './widgets.tsx';
+import { ErrorNotice, momentText, Named, Table } from './widgets.tsx';
 
 const rowsMax = 200;
 const reloadMs = 5_000;
@@ -37,21 +37,11 @@ export function EventsPage({ overview }: { overview: Overview }): JSX.Element {
         </div>
       </div>
       {error !== null && <ErrorNotice error={error} />}
-      <table>
-        <thead>
-          <tr>
-            <th>Time</th>
-            <th>Tenant</th>
-            <th class="grow">Event</th>
-            <th class="wide">Server</th>
-          </tr>
-        </thead>
-        <tbody>
-          {events?.toReversed().map(event => (
-            <EventRow key={`${event.time} ${event.address} ${event.tenant} ${event.event}`} event={event} />
-          ))}
-        </tbody>
-      </table>
+      <Table columns={{ Time: '', Tenant: '', Event: 'grow', Server: 'wide' }}>
+        {events?.toReversed().map(event => (
+          <EventRow key={`${event.time} ${event.address} ${event.tenant} ${event.event}`} event={event} />
+        ))}
+      </Table>
       {events?.length === 0 && <p class="muted">No events.</p>}
       {events?.length === rowsMax && (
         <p class="muted">

@@ -19,13 +19,8 @@ const choices = [
   ['unapplied', 'Discard received log that could not be applied'],
 ] as const;
 
-export function FailoverGuards({
-  form,
-  onChange,
-}: {
-  form: GuardForm;
-  onChange: (form: GuardForm) => void;
-}): JSX.Element {
+export function FailoverGuards(props: { form: GuardForm; onChange: (form: GuardForm) => void }): JSX.Element {
+  const { form, onChange } = props;
   const { force, overrides, maxLag } = form;
   return (
     <>

@@ -1,12 +1,12 @@
 /** The dialog of a change to a proxy fleet. It shows the plan for the entered values before it lets the change run. */
 import type { JSX } from 'preact';
-import { useEffect, useRef, useState } from 'preact/hooks';
+import { useState } from 'preact/hooks';
 import type { FleetChange } from '../api/fleet-types.ts';
+import { Modal } from './dialog.tsx';
 import type { Field, FleetAction, Values } from './fleet-actions.ts';
 import { ErrorNotice } from './widgets.tsx';
 
 export function FleetDialog({ action, onClose }: { action: FleetAction; onClose: () => void }): JSX.Element {
-  const dialog = useRef<HTMLDialogElement>(null);
   const [values, setValues] = useState(
     Object.fromEntries(action.fields.map(({ name, choices }) => [name, choices?.[0] ?? ''])) as Values,
   );
@@ -14,11 +14,9 @@ export function FleetDialog({ action, onClose }: { action: FleetAction; onClose:
   const [error, setError] = useState<unknown>(null);
   /** null unless a request is running */
   const [step, setStep] = useState<string | null>(null);
-  useEffect(() => dialog.current?.showModal(), []);
   const isDone = result?.planned === false;
 
-  const submit = (event: Event): void => {
-    event.preventDefault();
+  const submit = (): void => {
     setError(null);
     setStep('Working');
     void action
@@ -57,33 +55,23 @@ export function FleetDialog({ action, onClose }: { action: FleetAction; onClose:
   };
 
   return (
-    <dialog ref={dialog} onClose={onClose} aria-labelledby="dialog-title">
-      <form onSubmit={submit}>
-        <h2 id="dialog-title">{action.label}</h2>
-        {action.fields.map(input)}
-        {result !== null && <Steps change={result} />}
-        {step !== null && <p class="status busy">{step}…</p>}
-        {error !== null && <ErrorNotice error={error} />}
-        <div class="actions">
-          <button type="button" onClick={() => dialog.current?.close()}>
-            Close
-          </button>
-          {!isDone && (
-            <button type="submit" class="primary" disabled={step !== null}>
-              {result === null ? 'Show plan' : 'Run'}
-            </button>
-          )}
-        </div>
-      </form>
-    </dialog>
+    <Modal
+      title={action.label}
+      closeLabel="Close"
+      submitLabel={!isDone && (result === null ? 'Show plan' : 'Run')}
+      canSubmit={step === null}
+      onSubmit={submit}
+      onClose={onClose}
+    >
+      {action.fields.map(input)}
+      {result !== null && <Steps {...result} />}
+      {step !== null && <p class="status busy">{step}…</p>}
+      {error !== null && <ErrorNotice error={error} />}
+    </Modal>
   );
 }
 
-const Steps = ({
-  change: { planned, steps, unconfirmed, joinToken },
-}: {
-  change: FleetChange;
-}): JSX.Element => (
+const Steps = ({ planned, steps, unconfirmed, joinToken }: FleetChange): JSX.Element => (
   <>
     <ol class="steps">
       {steps.map(text => (

@@ -6,7 +6,7 @@ import type { Overview } from '../api/overview-types.ts';
 import { secondsText } from '../base/quantities.ts';
 import { scheduleText } from '../client/schedule-text.ts';
 import { api, useLoaded } from './live.ts';
-import { Advice, ErrorNotice, momentText, sentence } from './widgets.tsx';
+import { Advice, AdviceList, ErrorNotice, momentText, Pending, sentence, Table } from './widgets.tsx';
 
 const runsMax = 100;
 const stepsMax = 10;
@@ -26,7 +26,7 @@ export function JobsPage({ overview }: { overview: Overview }): JSX.Element {
       Promise.all([api.call('jobs', { problemsOnly: true }), api.call('job-history', { limit: runsMax })]),
     String(Math.floor(overview.time / reloadMs)),
   );
-  if (value === null) return error === null ? <p class="muted">Loading…</p> : <ErrorNotice error={error} />;
+  if (value === null) return <Pending error={error} />;
   const [list, runs] = value;
   const steps = jobSteps(list).slice(0, stepsMax);
   return (
@@ -34,11 +34,7 @@ export function JobsPage({ overview }: { overview: Overview }): JSX.Element {
       {error !== null && <ErrorNotice error={error} />}
       {steps.length > 0 && (
         <section class="notice warning">
-          {steps.map(step => (
-            <p key={step}>
-              <Advice text={step} />
-            </p>
-          ))}
+          <AdviceList texts={steps} />
         </section>
       )}
       <section class="card">
@@ -59,36 +55,25 @@ export function JobsPage({ overview }: { overview: Overview }): JSX.Element {
       </section>
       <section class="card">
         <h2>Latest runs</h2>
-        <table>
-          <thead>
-            <tr>
-              <th>Job</th>
-              <th>Tenant</th>
-              <th class="wide">Started</th>
-              <th class="wide">Took</th>
-              <th class="grow">Result</th>
+        <Table columns={{ Job: '', Tenant: '', Started: 'wide', Took: 'wide', Result: 'grow' }}>
+          {runs.map(({ id, kind, tenant, state, startTime, endTime, detail, error: failure }) => (
+            <tr key={id}>
+              <th>
+                <span class={`status ${runHealth[state]}`}>{kind}</span>
+              </th>
+              <td>
+                <a href={`#/tenants/${tenant}`}>{tenant}</a>
+              </td>
+              <td class="wide">{startTime === null ? '–' : momentText(startTime)}</td>
+              <td class="wide">
+                {startTime === null || endTime === null ? '–' : secondsText((endTime - startTime) / 1e6)}
+              </td>
+              <td class="grow">
+                {sentence(state)} <span class="muted">{failure?.message ?? detail}</span>
+              </td>
             </tr>
-          </thead>
-          <tbody>
-            {runs.map(({ id, kind, tenant, state, startTime, endTime, detail, error: failure }) => (
-              <tr key={id}>
-                <th>
-                  <span class={`status ${runHealth[state]}`}>{kind}</span>
-                </th>
-                <td>
-                  <a href={`#/tenants/${tenant}`}>{tenant}</a>
-                </td>
-                <td class="wide">{startTime === null ? '–' : momentText(startTime)}</td>
-                <td class="wide">
-                  {startTime === null || endTime === null ? '–' : secondsText((endTime - startTime) / 1e6)}
-                </td>
-                <td class="grow">
-                  {sentence(state)} <span class="muted">{failure?.message ?? detail}</span>
-                </td>
-              </tr>
-            ))}
-          </tbody>
-        </table>
+          ))}
+        </Table>
         {runs.length === 0 && (
           <p class="muted">
             <Advice text="No job has run yet. To set a schedule, run obstandby jobs schedule backup --every 1d." />

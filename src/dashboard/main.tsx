@@ -1,7 +1,6 @@
 /** The dashboard's entry point: logs in, follows the server's overviews, and shows the page that the URL's fragment names. */
 import { type JSX, render } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import type { Overview } from '../api/overview-types.ts';
 import { isObError } from '../base/errors.ts';
 import { secondsText } from '../base/quantities.ts';
 import { EventsPage } from './events-page.tsx';
@@ -10,7 +9,7 @@ import { logInFromUrl, useLive } from './live.ts';
 import { OverviewPage } from './overview-page.tsx';
 import { ProxiesPage } from './proxies-page.tsx';
 import { TenantPage } from './tenant-page.tsx';
-import { ErrorNotice, SiteNames } from './widgets.tsx';
+import { ErrorNotice, type PageProps, Pending, SiteNames } from './widgets.tsx';
 
 const tenantsTab = { href: '#/', label: 'Tenants', Content: OverviewPage };
 const tabs = [
@@ -68,11 +67,7 @@ function App({ loginError }: { loginError: unknown }): JSX.Element {
         {isLoggedOut ? (
           <LoggedOut loginError={loginError} />
         ) : overview === null ? (
-          error === null ? (
-            <p class="muted">Connecting…</p>
-          ) : (
-            <ErrorNotice error={error} />
-          )
+          <Pending error={error} text="Connecting…" />
         ) : (
           <SiteNames.Provider value={overview.siteNames}>
             {staleSeconds !== null && (
@@ -91,15 +86,7 @@ function App({ loginError }: { loginError: unknown }): JSX.Element {
   );
 }
 
-function Page({
-  fragment,
-  overview,
-  isStale,
-}: {
-  fragment: string;
-  overview: Overview;
-  isStale: boolean;
-}): JSX.Element {
+function Page({ fragment, overview, isStale }: PageProps & { fragment: string }): JSX.Element {
   const name = /^#\/tenants\/([\w-]+)$/.exec(fragment)?.[1];
   if (name !== undefined) return <TenantPage key={name} name={name} overview={overview} isStale={isStale} />;
   const { Content } = tabOf(fragment);

@@ -1,15 +1,26 @@
 /** The first page: whether everything is protected, the sites, and all tenants with the worst first. */
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import type { Overview, ProxySummary, RemoteSite, TenantSummary } from '../api/overview-types.ts';
+import type { Overview, ProxySummary, RemoteSite } from '../api/overview-types.ts';
 import { ageText, countText } from '../base/quantities.ts';
 import { SitePanel } from './site-panel.tsx';
-import { Advice, healthText, LagValue, Named, RoleBadge, Sparkline, sentence } from './widgets.tsx';
+import {
+  Advice,
+  AdviceList,
+  healthText,
+  LagValue,
+  Named,
+  type PageProps,
+  RoleBadge,
+  sentence,
+  Sparkline,
+  Table,
+} from './widgets.tsx';
 
 /** Rows that are rendered at first, and added by each "Show more". */
 const pageRows = 100;
 
-export function OverviewPage({ overview, isStale }: { overview: Overview; isStale: boolean }): JSX.Element {
+export function OverviewPage({ overview, isStale }: PageProps): JSX.Element {
   return (
     <>
       {!isStale && (
@@ -17,24 +28,20 @@ export function OverviewPage({ overview, isStale }: { overview: Overview; isStal
           <h1>
             <Named text={overview.headline} />
           </h1>
-          {overview.nextSteps.map(step => (
-            <p key={step}>
-              <Advice text={step} />
-            </p>
-          ))}
+          <AdviceList texts={overview.nextSteps} />
         </section>
       )}
       <div class="sites">
         <ThisSite overview={overview} />
         {overview.remoteSites.map(site => (
-          <OtherSite key={`${site.role} ${site.name}`} site={site} />
+          <OtherSite key={`${site.role} ${site.name}`} {...site} />
         ))}
         {overview.proxies.map(proxy => (
           <ProxyCard key={proxy.name} proxy={proxy} />
         ))}
       </div>
       <SitePanel overview={overview} />
-      <TenantTable tenants={overview.tenants} isStale={isStale} />
+      <TenantTable overview={overview} isStale={isStale} />
     </>
   );
 }
@@ -66,11 +73,7 @@ function ThisSite({ overview: { site, servers, tenants } }: { overview: Overview
   );
 }
 
-function OtherSite({
-  site: { name, role, addresses, servers, tenants, connected },
-}: {
-  site: RemoteSite;
-}): JSX.Element {
+function OtherSite({ name, role, addresses, servers, tenants, connected }: RemoteSite): JSX.Element {
   const verb = role === 'primary' ? 'Receiving' : 'Sending';
   return (
     <section class="card">
@@ -127,13 +130,7 @@ function ProxyCard({ proxy }: { proxy: ProxySummary }): JSX.Element {
   );
 }
 
-function TenantTable({
-  tenants,
-  isStale,
-}: {
-  tenants: readonly TenantSummary[];
-  isStale: boolean;
-}): JSX.Element {
+function TenantTable({ overview: { tenants }, isStale }: PageProps): JSX.Element {
   const [search, setSearch] = useState('');
   const [rowsMax, setRowsMax] = useState(pageRows);
   const found = tenants.filter(({ name }) => name.toLowerCase().includes(search.trim().toLowerCase()));
@@ -151,54 +148,51 @@ function TenantTable({
           onInput={event => setSearch(event.currentTarget.value)}
         />
       </div>
-      <table>
-        <thead>
-          <tr>
-            <th>Tenant</th>
-            <th>Role</th>
-            <th class="number">Data at risk</th>
-            <th class="wide">Last 5 minutes</th>
-            <th class="number wide">Archive lag</th>
-            <th class="wide">Last backup</th>
-            <th class="wide grow">State</th>
-          </tr>
-        </thead>
-        <tbody>
-          {found
-            .slice(0, rowsMax)
-            .map(({ name, role, health, problem, atRisk, archiveLag, backupAgeSeconds, trend }) => (
-              <tr key={name}>
-                <th>
-                  <a class={`status ${health}`} href={`#/tenants/${name}`} title={healthText[health]}>
-                    {name}
-                  </a>
-                </th>
-                <td>
-                  <RoleBadge role={role} />
-                </td>
-                <td class="number">
-                  <LagValue
-                    lag={atRisk}
-                    absent={role === 'PRIMARY' ? 'no copy' : 'unknown'}
-                    isStale={isStale}
-                  />
-                </td>
-                <td class="wide">
-                  <Sparkline values={trend} />
-                </td>
-                <td class="number wide">
-                  <LagValue lag={archiveLag} absent="–" isStale={isStale} />
-                </td>
-                <td class="wide">
-                  {backupAgeSeconds === null ? <span class="muted">–</span> : ageText(backupAgeSeconds)}
-                </td>
-                <td class="wide grow">
-                  {isStale ? 'Unknown' : <Named text={sentence(problem ?? healthText.ok)} />}
-                </td>
-              </tr>
-            ))}
-        </tbody>
-      </table>
+      <Table
+        columns={{
+          Tenant: '',
+          Role: '',
+          'Data at risk': 'number',
+          'Last 5 minutes': 'wide',
+          'Archive lag': 'number wide',
+          'Last backup': 'wide',
+          State: 'wide grow',
+        }}
+      >
+        {found
+          .slice(0, rowsMax)
+          .map(({ name, role, health, problem, atRisk, archiveLag, backupAgeSeconds, trend }) => (
+            <tr key={name}>
+              <th>
+                <a class={`status ${health}`} href={`#/tenants/${name}`} title={healthText[health]}>
+                  {name}
+                </a>
+              </th>
+              <td>
+                <RoleBadge role={role} />
+              </td>
+              <td class="number">
+                <LagValue
+                  lag={atRisk}
+                  absent={role === 'PRIMARY' ? 'no copy' : 'unknown'}
+                  isStale={isStale}
+                />
+              </td>
+              <td class="wide">
+                <Sparkline values={trend} />
+              </td>
+              <td class="number wide">
+                <LagValue lag={archiveLag} absent="–" isStale={isStale} />
+              </td>
+              <td class="wide">
+                {backupAgeSeconds === null ? <span class="muted">–</span> : ageText(backupAgeSeconds)}
+              </td>
+              <td class="wide grow">
+                {isStale ? 'Unknown' : <Named text={sentence(problem ?? healthText.ok)} />}
+              </td>
+            </tr>
+          ))}
+      </Table>
       {tenants.length === 0 && (
         <p class="muted">
           <Advice text="Create one with obstandby tenant create NAME, or obstandby standby create NAME." />

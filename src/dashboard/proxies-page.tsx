@@ -13,7 +13,7 @@ import {
 import { type FleetAction, fleetActions, siteActions } from './fleet-actions.ts';
 import { FleetDialog } from './fleet-dialog.tsx';
 import { api, useLoaded } from './live.ts';
-import { ErrorNotice } from './widgets.tsx';
+import { ErrorNotice, Pending, Table } from './widgets.tsx';
 
 const reloadMs = 2_000;
 const rowsMax = 50;
@@ -29,7 +29,7 @@ export function ProxiesPage({ overview }: { overview: Overview }): JSX.Element {
   const tick = String(Math.floor(overview.time / reloadMs));
   const { value, error } = useLoaded(() => api.call('proxy-list', {}), tick);
   const [action, setAction] = useState<FleetAction | null>(null);
-  if (value === null) return error === null ? <p class="muted">Loading…</p> : <ErrorNotice error={error} />;
+  if (value === null) return <Pending error={error} />;
   const { fleets, unmanaged } = value;
   return (
     <>
@@ -38,7 +38,7 @@ export function ProxiesPage({ overview }: { overview: Overview }): JSX.Element {
         <FleetCard key={fleet.name} fleet={fleet} unmanaged={unmanaged} tick={tick} onChoose={setAction} />
       ))}
       <section class="card">
-        <Table table={proxiesTable('Proxies in no fleet', unmanaged)} />
+        <TitledTable {...proxiesTable('Proxies in no fleet', unmanaged)} />
         <Buttons actions={siteActions(unmanaged)} onChoose={setAction} />
       </section>
       {action !== null && <FleetDialog action={action} onClose={() => setAction(null)} />}
@@ -64,7 +64,7 @@ function FleetCard(props: {
         {name} <span class="muted">Fleet for {clusters.join(', ')}</span>
       </h1>
       {operation !== null && <p class="status busy">Running {operation}</p>}
-      <Table table={proxiesTable('Proxies', proxies)} limit={proxies.length} />
+      <TitledTable {...proxiesTable('Proxies', proxies)} limit={proxies.length} />
       <Buttons actions={fleetActions(fleet, unmanaged, parameters)} onChoose={onChoose} />
       <p class="segments">
         {(Object.keys(views) as View[]).map(each => (
@@ -75,7 +75,7 @@ function FleetCard(props: {
       </p>
       {tables.error !== null && <ErrorNotice error={tables.error} />}
       {tables.value?.map(table => (
-        <Table key={table.title} table={table} />
+        <TitledTable key={table.title} {...table} />
       ))}
     </section>
   );
@@ -97,43 +97,31 @@ const Buttons = (props: { actions: FleetAction[]; onChoose: (action: FleetAction
   </div>
 );
 
-const Table = ({
-  table: { title, header, rows },
+const columnClass = (heading = ''): string =>
+  ['Digest', 'Drift', 'Reason', 'Description'].includes(heading) ? 'grow' : '';
+
+const TitledTable = ({
+  title,
+  header,
+  rows,
   limit = rowsMax,
-}: {
-  table: TextTable;
-  limit?: number;
-}): JSX.Element => (
+}: TextTable & { limit?: number }): JSX.Element => (
   <>
     <h2>
       {title} {rows.length === 0 && <span class="muted">None</span>}
     </h2>
     {rows.length > 0 && (
-      <table>
-        <thead>
-          <tr>
-            {header.map(text => (
-              <th key={text}>{text}</th>
+      <Table columns={Object.fromEntries(header.map(text => [text, '']))}>
+        {rows.slice(0, limit).map((row, index) => (
+          <tr key={index}>
+            {row.map((text, column) => (
+              <td key={column} class={columnClass(header[column])}>
+                {text}
+              </td>
             ))}
           </tr>
-        </thead>
-        <tbody>
-          {rows.slice(0, limit).map((row, index) => (
-            <tr key={index}>
-              {row.map((text, column) => (
-                <td
-                  key={column}
-                  class={
-                    ['Digest', 'Drift', 'Reason', 'Description'].includes(header[column] ?? '') ? 'grow' : ''
-                  }
-                >
-                  {text}
-                </td>
-              ))}
-            </tr>
-          ))}
-        </tbody>
-      </table>
+        ))}
+      </Table>
     )}
   </>
 );

@@ -4,7 +4,7 @@ import type { ArchiveListing } from '../api/job-types.ts';
 import type { TenantInfo } from '../api/tenant-types.ts';
 import { bytesText } from '../base/quantities.ts';
 import { api, useLoaded } from './live.ts';
-import { Advice, ErrorNotice, momentText, Named } from './widgets.tsx';
+import { Advice, momentText, Named, Pending } from './widgets.tsx';
 
 /** Listing reads the archive, which may cost money. */
 const reloadMs = 60_000;
@@ -19,24 +19,16 @@ export function Restorable({ info, time }: { info: TenantInfo; time: number }): 
   return (
     <section class="card">
       <h2>Restorable</h2>
-      {error !== null ? (
-        <ErrorNotice error={error} />
-      ) : listing === null ? (
-        <p class="muted">Reading the archive…</p>
+      {error === null && listing !== null ? (
+        <Listing name={name} {...listing} />
       ) : (
-        <Listing name={name} listing={listing} />
+        <Pending error={error} text="Reading the archive…" />
       )}
     </section>
   );
 }
 
-function Listing({
-  name,
-  listing: { ranges, backups, omittedBackups },
-}: {
-  name: string;
-  listing: ArchiveListing;
-}): JSX.Element {
+function Listing({ name, ranges, backups, omittedBackups }: ArchiveListing & { name: string }): JSX.Element {
   const [from, to] = [ranges[0]?.fromScn, ranges.at(-1)?.toScn];
   if (from === undefined || to === undefined)
     return (

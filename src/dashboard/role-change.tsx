@@ -1,12 +1,13 @@
 /** Role changes from the page: the plan, confirmation by typing the tenant's name, the steps as they run, and the result. */
 import type { JSX } from 'preact';
-import { useEffect, useRef, useState } from 'preact/hooks';
+import { useState } from 'preact/hooks';
 import type { Progress, StepReport, TenantInfo } from '../api/tenant-types.ts';
 import { certificateText } from '../client/certificate-text.ts';
 import { failedSteps } from '../client/failed-steps.ts';
+import { Confirmation, Modal } from './dialog.tsx';
 import { FailoverGuards, type Guards, guardsOf, noGuards } from './failover-guards.tsx';
 import { api, useLoaded } from './live.ts';
-import { ErrorNotice, Named, sentence } from './widgets.tsx';
+import { ErrorNotice, Named, Pending, sentence } from './widgets.tsx';
 
 interface Request extends Guards {
   readonly name: string;
@@ -91,36 +92,20 @@ type Run =
   | { readonly state: 'done'; readonly outcome: Outcome }
   | { readonly state: 'failed'; readonly error: unknown };
 
-function Dialog({
-  change,
-  name,
-  site,
-  onClose,
-}: {
-  change: RoleChange;
-  name: string;
-  site: string;
-  onClose: () => void;
-}): JSX.Element {
-  const dialog = useRef<HTMLDialogElement>(null);
-  const confirmation = useRef<HTMLInputElement>(null);
+function Dialog(props: { change: RoleChange; name: string; site: string; onClose: () => void }): JSX.Element {
+  const { change, name, site, onClose } = props;
   const [typed, setTyped] = useState('');
   const [form, setForm] = useState(noGuards);
   const [run, setRun] = useState<Run>({ state: 'not started' });
   const [reports, setReports] = useState<readonly StepReport[]>([]);
-  useEffect(() => {
-    dialog.current?.showModal();
-    confirmation.current?.focus();
-  }, []);
 
   const { isValid, ...guards } = guardsOf(form);
   const request = { name, ...guards };
   const plan = useLoaded(async () => change.plan?.(request) ?? { steps: [] }, JSON.stringify(request));
-  const canStart = typed === name && isValid && plan.value !== null && plan.error === null;
+  const planned = plan.error === null ? plan.value : null;
+  const canStart = typed === name && isValid && planned !== null;
 
-  const start = (event: Event): void => {
-    event.preventDefault();
-    if (!canStart || run.state !== 'not started') return;
+  const start = (): void => {
     setRun({ state: 'running' });
     change
       .run(request, report => setReports(before => withReport(before, report)))
@@ -131,56 +116,33 @@ function Dialog({
   };
 
   return (
-    <dialog ref={dialog} onClose={onClose} aria-labelledby="dialog-title">
-      <form onSubmit={start}>
-        <h2 id="dialog-title">
-          {change.label} of {name}
-        </h2>
-        <p>{change.effect(name, site)}</p>
-        {run.state === 'not started' ? (
-          <>
-            {plan.error !== null ? (
-              <ErrorNotice error={plan.error} />
-            ) : plan.value === null ? (
-              <p class="muted">Checking…</p>
-            ) : (
-              <Steps steps={plan.value.steps} />
-            )}
-            {change === failover && <FailoverGuards form={form} onChange={setForm} />}
-            <label>
-              <span>
-                Type <strong>{name}</strong> to confirm
-              </span>
-              <input
-                ref={confirmation}
-                autocomplete="off"
-                value={typed}
-                onInput={event => setTyped(event.currentTarget.value)}
-              />
-            </label>
-          </>
-        ) : (
-          <Steps steps={reports} />
-        )}
-        {run.state === 'failed' && <ErrorNotice error={run.error} />}
-        {run.state === 'done' && <Result label={change.label} outcome={run.outcome} />}
-        <div class="actions">
-          {run.state === 'running' && <span class="muted">It continues if you close this window.</span>}
-          <button type="button" onClick={() => dialog.current?.close()}>
-            {run.state === 'not started' ? 'Cancel' : 'Close'}
-          </button>
-          {run.state === 'not started' && (
-            <button
-              type="submit"
-              class={change === failover ? 'primary danger' : 'primary'}
-              disabled={!canStart}
-            >
-              Start {change.label.toLowerCase()}
-            </button>
+    <Modal
+      title={`${change.label} of ${name}`}
+      note={run.state === 'running' && 'It continues if you close this window.'}
+      closeLabel={run.state === 'not started' ? 'Cancel' : 'Close'}
+      submitLabel={run.state === 'not started' && `Start ${change.label.toLowerCase()}`}
+      canSubmit={canStart}
+      isDangerous={change === failover}
+      onSubmit={start}
+      onClose={onClose}
+    >
+      <p>{change.effect(name, site)}</p>
+      {run.state === 'not started' ? (
+        <>
+          {planned === null ? (
+            <Pending error={plan.error} text="Checking…" />
+          ) : (
+            <Steps steps={planned.steps} />
           )}
-        </div>
-      </form>
-    </dialog>
+          {change === failover && <FailoverGuards form={form} onChange={setForm} />}
+          <Confirmation word={name} autofocus onInput={setTyped} />
+        </>
+      ) : (
+        <Steps steps={reports} />
+      )}
+      {run.state === 'failed' && <ErrorNotice error={run.error} />}
+      {run.state === 'done' && <Result label={change.label} outcome={run.outcome} />}
+    </Modal>
   );
 }
 

@@ -1,13 +1,14 @@
 /** The whole site on the first page: its pairings, what they still need, and role changes of many tenants. */
 import type { JSX } from 'preact';
-import { useEffect, useRef, useState } from 'preact/hooks';
+import { useState } from 'preact/hooks';
 import type { Overview } from '../api/overview-types.ts';
 import { siteSteps, unprotectedText } from '../api/site-attention.ts';
 import type { BatchReport, SiteRoleChange } from '../api/site-types.ts';
 import { outcomeSummary, type TenantOutcome } from '../api/tenant-batch.ts';
+import { Confirmation, Modal } from './dialog.tsx';
 import { FailoverGuards, guardsOf, noGuards } from './failover-guards.tsx';
 import { api, useLoaded } from './live.ts';
-import { Advice, ErrorNotice, Named, sentence } from './widgets.tsx';
+import { Advice, AdviceList, ErrorNotice, Named, Pending, sentence } from './widgets.tsx';
 
 type Kind = SiteRoleChange['kind'];
 
@@ -61,11 +62,7 @@ export function SitePanel({ overview }: { overview: Overview }): JSX.Element | n
           {line}
         </p>
       ))}
-      {warnings.map(text => (
-        <p key={text}>
-          <Advice text={text} />
-        </p>
-      ))}
+      <AdviceList texts={warnings} />
       {kind !== null && <Dialog kind={kind} site={overview.site} onClose={() => setKind(null)} />}
     </section>
   );
@@ -78,12 +75,10 @@ type Run =
   | { readonly state: 'failed'; readonly error: unknown };
 
 function Dialog({ kind, site, onClose }: { kind: Kind; site: string; onClose: () => void }): JSX.Element {
-  const dialog = useRef<HTMLDialogElement>(null);
   const [typed, setTyped] = useState('');
   const [pattern, setPattern] = useState('*');
   const [form, setForm] = useState(noGuards);
   const [run, setRun] = useState<Run>({ state: 'not started' });
-  useEffect(() => dialog.current?.showModal(), []);
 
   const { isValid, ...guards } = guardsOf(form);
   const request = { kind, pattern, ...guards };
@@ -96,10 +91,8 @@ function Dialog({ kind, site, onClose }: { kind: Kind; site: string; onClose: ()
   const planned = plan.error === null && plan.value?.key === key ? plan.value.outcomes : null;
   const canStart = typed === site && isValid && planned?.some(({ state }) => state !== 'failed') === true;
 
-  const start = (event: Event): void => {
-    event.preventDefault();
-    if (!canStart || run.state !== 'not started') return;
-    setRun({ state: 'running', ended: 0, total: planned.length });
+  const start = (): void => {
+    setRun({ state: 'running', ended: 0, total: planned?.length ?? 0 });
     api
       .call('site-role-change', request, report => {
         const { ended, total } = report as BatchReport;
@@ -112,62 +105,40 @@ function Dialog({ kind, site, onClose }: { kind: Kind; site: string; onClose: ()
   };
 
   return (
-    <dialog ref={dialog} onClose={onClose} aria-labelledby="dialog-title">
-      <form onSubmit={start}>
-        <h2 id="dialog-title">
-          {sentence(kind)} at {site}
-        </h2>
-        <p>{effects[kind]}</p>
-        {run.state === 'not started' && (
-          <>
-            <label>
-              Tenants that match
-              <input value={pattern} onInput={event => setPattern(event.currentTarget.value)} />
-            </label>
-            {plan.error !== null ? (
-              <ErrorNotice error={plan.error} />
-            ) : planned === null ? (
-              <p class="muted">Checking…</p>
-            ) : (
-              <Outcomes outcomes={planned} />
-            )}
-            {kind === 'failover' && <FailoverGuards form={form} onChange={setForm} />}
-            <label>
-              <span>
-                Type <strong>{site}</strong> to confirm
-              </span>
-              <input
-                autocomplete="off"
-                value={typed}
-                onInput={event => setTyped(event.currentTarget.value)}
-              />
-            </label>
-          </>
-        )}
-        {run.state === 'running' && (
+    <Modal
+      title={`${sentence(kind)} at ${site}`}
+      closeLabel={run.state === 'not started' ? 'Cancel' : 'Close'}
+      submitLabel={run.state === 'not started' && `Start ${kind}`}
+      canSubmit={canStart}
+      isDangerous={kind === 'failover'}
+      onSubmit={start}
+      onClose={onClose}
+    >
+      <p>{effects[kind]}</p>
+      {run.state === 'not started' && (
+        <>
           <label>
-            {run.ended} of {run.total} tenants. It continues if you close this window.
-            <progress value={run.ended} max={run.total} />
+            Tenants that match
+            <input value={pattern} onInput={event => setPattern(event.currentTarget.value)} />
           </label>
-        )}
-        {run.state === 'failed' && <ErrorNotice error={run.error} />}
-        {run.state === 'done' && <Outcomes outcomes={run.outcomes} />}
-        <div class="actions">
-          <button type="button" onClick={() => dialog.current?.close()}>
-            {run.state === 'not started' ? 'Cancel' : 'Close'}
-          </button>
-          {run.state === 'not started' && (
-            <button
-              type="submit"
-              class={kind === 'failover' ? 'primary danger' : 'primary'}
-              disabled={!canStart}
-            >
-              Start {kind}
-            </button>
+          {planned === null ? (
+            <Pending error={plan.error} text="Checking…" />
+          ) : (
+            <Outcomes outcomes={planned} />
           )}
-        </div>
-      </form>
-    </dialog>
+          {kind === 'failover' && <FailoverGuards form={form} onChange={setForm} />}
+          <Confirmation word={site} onInput={setTyped} />
+        </>
+      )}
+      {run.state === 'running' && (
+        <label>
+          {run.ended} of {run.total} tenants. It continues if you close this window.
+          <progress value={run.ended} max={run.total} />
+        </label>
+      )}
+      {run.state === 'failed' && <ErrorNotice error={run.error} />}
+      {run.state === 'done' && <Outcomes outcomes={run.outcomes} />}
+    </Modal>
   );
 }
 

@@ -2,7 +2,7 @@
 
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import { type HistoryRange, historyRanges, type Overview, type TenantDetail } from '../api/overview-types.ts';
+import { type HistoryRange, historyRanges, type TenantDetail } from '../api/overview-types.ts';
 import type { TenantInfo } from '../api/tenant-types.ts';
 import { bytesText } from '../base/quantities.ts';
 import { protectionText } from '../client/protection-text.ts';
@@ -12,7 +12,16 @@ import { api, useLoaded } from './live.ts';
 import { Restorable } from './restorable.tsx';
 import { RoleChanges } from './role-change.tsx';
 import { RoleHistory } from './role-history.tsx';
-import { Advice, ErrorNotice, LagValue, momentText, Named, RoleBadge, sentence } from './widgets.tsx';
+import {
+  AdviceList,
+  LagValue,
+  momentText,
+  Named,
+  type PageProps,
+  Pending,
+  RoleBadge,
+  sentence,
+} from './widgets.tsx';
 
 const rangeText: Readonly<Record<HistoryRange, string>> = {
   '5m': '5 min',
@@ -20,23 +29,14 @@ const rangeText: Readonly<Record<HistoryRange, string>> = {
   '24h': '24 hours',
 };
 
-export function TenantPage({
-  name,
-  overview,
-  isStale,
-}: {
-  name: string;
-  overview: Overview;
-  isStale: boolean;
-}): JSX.Element {
+export function TenantPage({ name, overview, isStale }: PageProps & { name: string }): JSX.Element {
   const [range, setRange] = useState<HistoryRange>('5m');
   const { value: detail, error } = useLoaded(
     () => api.tenantDetail(name, range),
     `${overview.time} ${range}`,
   );
   const summary = overview.tenants.find(tenant => tenant.name === name);
-  if (detail === null || summary === undefined)
-    return error === null ? <p class="muted">Loading…</p> : <ErrorNotice error={error} />;
+  if (detail === null || summary === undefined) return <Pending error={error} />;
   const { info, replicas, lag, lags } = detail;
   const absent = summary.role === 'PRIMARY' ? '–' : 'unknown';
   const figures = [
@@ -58,11 +58,7 @@ export function TenantPage({
           <h2>
             <Named text={sentence(summary.problem)} />
           </h2>
-          {summary.nextStep !== null && (
-            <p>
-              <Advice text={summary.nextStep} />
-            </p>
-          )}
+          {summary.nextStep !== null && <AdviceList texts={[summary.nextStep]} />}
         </section>
       )}
       <dl class="figures">
@@ -89,7 +85,7 @@ export function TenantPage({
         <LagPlot lag={lag} />
       </section>
       <div class="sites">
-        <Replication info={info} />
+        <Replication {...info} />
         <Replicas replicas={replicas} />
       </div>
       {info.archive !== null && <Restorable info={info} time={overview.time} />}
@@ -99,11 +95,7 @@ export function TenantPage({
   );
 }
 
-function Replication({
-  info: { roleEpoch, log, standby, followers, archive, protection },
-}: {
-  info: TenantInfo;
-}): JSX.Element {
+function Replication({ roleEpoch, log, standby, followers, archive, protection }: TenantInfo): JSX.Element {
   const rows: [string, string][] = [
     ['Role epoch', String(roleEpoch)],
     ['Log end', `LSN ${log.endLsn}, ${momentText(log.endScn)}`],

@@ -1,5 +1,5 @@
 /** Small components that several pages share. Server text is only ever rendered as text. */
-import { createContext, type JSX } from 'preact';
+import { type ComponentChildren, createContext, type JSX } from 'preact';
 import { useContext } from 'preact/hooks';
 import type { Health, Lag, Overview, TenantSummary } from '../api/overview-types.ts';
 import { isObError } from '../base/errors.ts';
@@ -25,6 +25,17 @@ export const Advice = ({ text }: { text: string }): JSX.Element => (
   </>
 );
 
+export const AdviceList = ({ texts }: { texts: readonly string[] }): JSX.Element[] =>
+  texts.map(text => (
+    <p key={text}>
+      <Advice text={text} />
+    </p>
+  ));
+
+/** Takes the place of a value that has not been loaded. */
+export const Pending = ({ error, text = 'Loading…' }: { error: unknown; text?: string }): JSX.Element =>
+  error === null ? <p class="muted">{text}</p> : <ErrorNotice error={error} />;
+
 export const ErrorNotice = ({ error }: { error: unknown }): JSX.Element => (
   <div class="notice critical" role="alert">
     <strong>
@@ -46,20 +57,37 @@ export const healthText: Readonly<Record<Health, string>> = {
   critical: 'Critical',
 };
 
+export interface PageProps {
+  readonly overview: Overview;
+  readonly isStale: boolean;
+}
+
+/** `columns` maps each heading to its CSS class. */
+export const Table = (props: {
+  columns: Record<string, string>;
+  children: ComponentChildren;
+}): JSX.Element => (
+  <table>
+    <thead>
+      <tr>
+        {Object.entries(props.columns).map(([text, name]) => (
+          <th key={text} class={name}>
+            {text}
+          </th>
+        ))}
+      </tr>
+    </thead>
+    <tbody>{props.children}</tbody>
+  </table>
+);
+
 export const RoleBadge = ({ role }: { role: TenantSummary['role'] }): JSX.Element => (
   <span class={`badge ${role?.toLowerCase() ?? ''}`}>{sentence(role?.toLowerCase() ?? 'unknown')}</span>
 );
 
 /** `absent` is shown if there is no lag. A stale lag is unknown, whatever it was. */
-export function LagValue({
-  lag,
-  absent,
-  isStale,
-}: {
-  lag: Lag | null;
-  absent: string;
-  isStale: boolean;
-}): JSX.Element {
+export function LagValue(props: { lag: Lag | null; absent: string; isStale: boolean }): JSX.Element {
+  const { lag, absent, isStale } = props;
   if (lag === null || isStale) return <span class="muted">{lag === null ? absent : 'unknown'}</span>;
   return (
     <>

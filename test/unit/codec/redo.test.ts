@@ -1,14 +1,8 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import {
-  type DecodedRedo,
-  decodeRedo,
-  encodeRedo,
-  RedoEncoder,
-  type RedoPage,
-  redoPages,
-} from '../../../src/codec/redo.ts';
+import { type DecodedRedo, decodeRedo, RedoEncoder } from '../../../src/codec/redo.ts';
 import { type WordBuffer, wordBuffer } from '../../../src/codec/word-buffer.ts';
+import { encodeRedo, type RedoPage, redoPages } from '../../support/plain-redo.ts';
 
 const decoded = (body: Uint8Array): DecodedRedo => {
   const redo = decodeRedo(body);

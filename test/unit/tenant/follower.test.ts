@@ -16,11 +16,11 @@ import Database from 'better-sqlite3';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import type { ObError } from '../../../src/base/errors.ts';
 import type { LogChunk } from '../../../src/base/log-access.ts';
-import { encodeRedo } from '../../../src/codec/redo.ts';
 import { databasePath } from '../../../src/tenant/database-path.ts';
 import type { EngineSession } from '../../../src/tenant/engine.ts';
 import { CheckpointMeta } from '../../../src/tenant/pages/checkpoint-meta.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
+import { encodeRedo } from '../../support/plain-redo.ts';
 import { incarnation, outcomeOf, rows, run, TenantSite } from '../../support/tenant-site.ts';
 
 const open: TenantSite[] = [];

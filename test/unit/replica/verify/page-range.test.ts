@@ -1,7 +1,8 @@
 import { expect, test } from 'vitest';
 import { assert } from '../../../../src/base/assert.ts';
-import { decodeRedo, encodeRedo } from '../../../../src/codec/redo.ts';
+import { decodeRedo } from '../../../../src/codec/redo.ts';
 import { PageRange } from '../../../../src/replica/verify/page-range.ts';
+import { encodeRedo } from '../../../support/plain-redo.ts';
 
 const pageBytes = 512;
 

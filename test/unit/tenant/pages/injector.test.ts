@@ -4,7 +4,7 @@ import { Worker } from 'node:worker_threads';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { must } from '../../../../src/base/assert.ts';
 import { ObError } from '../../../../src/base/errors.ts';
-import { type DecodedRedo, decodeRedo, encodeRedo } from '../../../../src/codec/redo.ts';
+import { type DecodedRedo, decodeRedo } from '../../../../src/codec/redo.ts';
 import { pageImageBytesMax } from '../../../../src/tenant/limits.ts';
 import type { DatabaseFiles } from '../../../../src/tenant/pages/database-files.ts';
 import { isWorthSorting } from '../../../../src/tenant/pages/page-order.ts';
@@ -19,6 +19,7 @@ import {
   Leader,
   scratchDirectory,
 } from '../../../support/page-replicas.ts';
+import { encodeRedo } from '../../../support/plain-redo.ts';
 
 let scratch: ReturnType<typeof scratchDirectory>;
 let leader: Leader;

@@ -2,9 +2,9 @@ import { expect, test } from 'vitest';
 import { must } from '../../../../src/base/assert.ts';
 import type { LogChunk } from '../../../../src/base/log-access.ts';
 import { lsn } from '../../../../src/base/scalars.ts';
-import { encodeRedo } from '../../../../src/codec/redo.ts';
 import { RedoReader } from '../../../../src/tenant/worker/redo-reader.ts';
 import { MemoryClog } from '../../../support/memory-clog.ts';
+import { encodeRedo } from '../../../support/plain-redo.ts';
 
 const redo = (pgno: number): Uint8Array =>
   encodeRedo({
