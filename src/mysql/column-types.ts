@@ -9,6 +9,8 @@ import type { Cell, Column } from '../base/cell.ts';
 import { parseTemporal } from './temporal.ts';
 import { charset, columnFlag, type } from './wire-constants.ts';
 
+type Rows = readonly (readonly Cell[])[];
+
 export interface ColumnType {
   readonly type: number;
   readonly charset: number;
@@ -21,14 +23,7 @@ export interface ColumnType {
   readonly rounds?: boolean;
 }
 
-const integer = (code: number, length: number): ColumnType => ({
-  type: code,
-  charset: charset.binary,
-  flags: columnFlag.binary,
-  length,
-  decimals: 0,
-});
-const temporal = (code: number, length: number): ColumnType => ({
+const binary = (code: number, length: number): ColumnType => ({
   type: code,
   charset: charset.binary,
   flags: columnFlag.binary,
@@ -43,39 +38,27 @@ const textual = (code: number, length: number, flags = 0): ColumnType => ({
   decimals: 31,
 });
 
-const tiny = integer(type.tiny, 4);
-const boolean = integer(type.tiny, 1);
-const short = integer(type.short, 6);
-const int24 = integer(type.int24, 9);
-const long = integer(type.long, 11);
-const longlong = integer(type.longlong, 20);
-const year = integer(type.year, 4);
-const double: ColumnType = { ...integer(type.double, 22), decimals: 31 };
-const decimal: ColumnType = integer(type.newDecimal, 65);
-const date = temporal(type.date, 10);
-const datetime = temporal(type.datetime, 26);
-const timestamp = temporal(type.timestamp, 26);
-const time = temporal(type.time, 17);
+const tiny = binary(type.tiny, 4);
+const boolean = binary(type.tiny, 1);
+const short = binary(type.short, 6);
+const int24 = binary(type.int24, 9);
+const long = binary(type.long, 11);
+const longlong = binary(type.longlong, 20);
+const year = binary(type.year, 4);
+const double: ColumnType = { ...binary(type.double, 22), decimals: 31 };
+const decimal: ColumnType = binary(type.newDecimal, 65);
+const date = binary(type.date, 10);
+const datetime = binary(type.datetime, 26);
+const timestamp = binary(type.timestamp, 26);
+const time = binary(type.time, 17);
 const varString = textual(type.varString, 262_140);
 const char = textual(type.string, 1_020);
 const text = textual(type.blob, 0xff_ff_ff_ff, columnFlag.blob);
-const json: ColumnType = {
-  type: type.json,
-  charset: charset.utf8mb4,
-  flags: columnFlag.blob | columnFlag.binary,
-  length: 0xff_ff_ff_ff,
-  decimals: 0,
-};
-const blob: ColumnType = {
-  type: type.blob,
-  charset: charset.binary,
-  flags: columnFlag.blob | columnFlag.binary,
-  length: 0xff_ff_ff_ff,
-  decimals: 0,
-};
+const blob: ColumnType = { ...binary(type.blob, 0xff_ff_ff_ff), flags: columnFlag.blob | columnFlag.binary };
+const json: ColumnType = { ...blob, type: type.json, charset: charset.utf8mb4 };
 /** For a type that MySQL lacks, such as INT8 or ANY. It gives way to the type of the values. */
 const unknown: ColumnType = { ...varString };
-const nothing: ColumnType = { ...integer(type.null, 0) };
+const nothing: ColumnType = { ...binary(type.null, 0) };
 
 const declared: ReadonlyMap<string, ColumnType> = new Map([
   ['TINYINT', tiny],
@@ -145,11 +128,7 @@ function parseDeclaredType(column: Column): ColumnType {
 }
 
 /** The declared type, widened until every value of the column fits. */
-export function columnTypeOf(
-  column: Column,
-  rows: readonly (readonly Cell[])[],
-  position: number,
-): ColumnType {
+export function columnTypeOf(column: Column, rows: Rows, position: number): ColumnType {
   if (rows.length === 0) return declaredColumnType(column);
   const seen = survey(rows, position);
   if (column.declaredType === null) return seen.any ? typeOfValues(seen) : nothing;
@@ -160,11 +139,7 @@ export function columnTypeOf(
 }
 
 /** The type for a result of which only the first rows are known. An expression gets room for the values that may follow. */
-export function streamedColumnType(
-  column: Column,
-  rows: readonly (readonly Cell[])[],
-  position: number,
-): ColumnType {
+export function streamedColumnType(column: Column, rows: Rows, position: number): ColumnType {
   const first = columnTypeOf(column, rows, position);
   if (first.type === type.null) return varString;
   return column.declaredType === null && isInteger(first) ? longlong : first;
@@ -173,7 +148,7 @@ export function streamedColumnType(
 /** Whether a client reads later rows correctly under the type that it was already sent. */
 export function stillFits(
   column: ColumnType,
-  rows: readonly (readonly Cell[])[],
+  rows: Rows,
   position: number,
   protocol: 'text' | 'binary',
 ): boolean {
@@ -197,7 +172,7 @@ interface Survey {
   maximum: number;
 }
 
-function survey(rows: readonly (readonly Cell[])[], position: number): Survey {
+function survey(rows: Rows, position: number): Survey {
   const seen: Survey = {
     any: false,
     integers: false,
@@ -229,19 +204,7 @@ function survey(rows: readonly (readonly Cell[])[], position: number): Survey {
   return seen;
 }
 
-function isInteger(column: ColumnType): boolean {
-  switch (column.type) {
-    case type.tiny:
-    case type.short:
-    case type.int24:
-    case type.long:
-    case type.longlong:
-    case type.year:
-      return true;
-    default:
-      return false;
-  }
-}
+const isInteger = (column: ColumnType): boolean => column.type === type.year || signedBits.has(column.type);
 
 const signedBits: ReadonlyMap<number, number> = new Map([
   [type.tiny, 8],
@@ -259,20 +222,9 @@ function integerFits(column: ColumnType, seen: Survey): boolean {
   return seen.minimum >= -(2 ** (bits - 1)) && seen.maximum < 2 ** (bits - 1);
 }
 
-function fits(
-  column: ColumnType,
-  seen: Survey,
-  rows: readonly (readonly Cell[])[],
-  position: number,
-): boolean {
+function fits(column: ColumnType, seen: Survey, rows: Rows, position: number): boolean {
+  if (isInteger(column)) return !seen.reals && !seen.texts && !seen.blobs && integerFits(column, seen);
   switch (column.type) {
-    case type.tiny:
-    case type.short:
-    case type.int24:
-    case type.long:
-    case type.longlong:
-    case type.year:
-      return !seen.reals && !seen.texts && !seen.blobs && integerFits(column, seen);
     case type.double:
       return !seen.texts && !seen.blobs && !seen.wide;
     case type.newDecimal:
@@ -299,11 +251,7 @@ const temporalKind = (code: number): 'date' | 'datetime' | 'time' => {
   return code === type.time ? 'time' : 'datetime';
 };
 
-function everyText(
-  rows: readonly (readonly Cell[])[],
-  position: number,
-  test: (value: string) => boolean,
-): boolean {
+function everyText(rows: Rows, position: number, test: (value: string) => boolean): boolean {
   return rows.every(row => {
     const value = row[position];
     return typeof value !== 'string' || test(value);
@@ -315,7 +263,7 @@ function isJson(value: string): boolean {
     JSON.parse(value);
     return true;
   } catch {
-    return false; // the only question asked
+    return false;
   }
 }
 

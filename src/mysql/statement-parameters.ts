@@ -53,12 +53,15 @@ export function withDoubles(
   return doubles === undefined ? values : Object.assign(values, { doubles });
 }
 
-const textTypes: ReadonlySet<number> = new Set([
-  type.varchar,
-  type.varString,
-  type.string,
-  type.enum,
-  type.set,
+const textTypes = new Set<number>([type.varchar, type.varString, type.string, type.enum, type.set]);
+const sentAsText = new Set<number>([type.decimal, type.newDecimal, type.json]);
+const blobTypes = new Set<number>([
+  type.bit,
+  type.tinyBlob,
+  type.mediumBlob,
+  type.longBlob,
+  type.blob,
+  type.geometry,
 ]);
 
 /** Decodes the text parameters again, for a client that does not send UTF-8. */
@@ -98,38 +101,14 @@ function decodeValue(reader: ByteReader, code: number, unsigned: boolean): Cell 
       return decodeDateParameter(reader, false);
     case type.time:
       return decodeTimeParameter(reader);
-    case type.decimal:
-    case type.newDecimal:
-    case type.varchar:
-    case type.varString:
-    case type.string:
-    case type.enum:
-    case type.set:
-    case type.json:
-      return reader.lengthEncodedTextOrBlob('text');
-    case type.bit:
-    case type.tinyBlob:
-    case type.mediumBlob:
-    case type.longBlob:
-    case type.blob:
-    case type.geometry:
-      return new Uint8Array(reader.lengthEncodedBytes('blob'));
     default:
+      if (blobTypes.has(code)) return new Uint8Array(reader.lengthEncodedBytes('blob'));
+      if (textTypes.has(code) || sentAsText.has(code)) return reader.lengthEncodedTextOrBlob('text');
       throw new ObError('OBS_SQL_MALFORMED_PACKET', { what: `parameter type ${code}` });
   }
 }
 
 function fromLongData(parts: readonly Uint8Array[], code: number): Cell {
   const whole = Buffer.concat(parts);
-  switch (code) {
-    case type.bit:
-    case type.tinyBlob:
-    case type.mediumBlob:
-    case type.longBlob:
-    case type.blob:
-    case type.geometry:
-      return new Uint8Array(whole);
-    default:
-      return textOrBlob(whole);
-  }
+  return blobTypes.has(code) ? new Uint8Array(whole) : textOrBlob(whole);
 }

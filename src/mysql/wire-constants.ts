@@ -44,26 +44,9 @@ export const capability = {
   deprecateEof: 1 << 24,
 } as const;
 
-/** What this server offers; `ssl` is added when it has a certificate. */
+/** The server offers all of these, but `ssl` only when it has a certificate. */
 export const serverCapabilities =
-  capability.longPassword |
-  capability.foundRows |
-  capability.longFlag |
-  capability.connectWithDb |
-  capability.odbc |
-  capability.ignoreSpace |
-  capability.protocol41 |
-  capability.interactive |
-  capability.transactions |
-  capability.reserved |
-  capability.secureConnection |
-  capability.multiStatements |
-  capability.multiResults |
-  capability.psMultiResults |
-  capability.pluginAuth |
-  capability.connectAttributes |
-  capability.pluginAuthLenencData |
-  capability.deprecateEof;
+  Object.values(capability).reduce((all, flag) => all | flag) & ~capability.ssl;
 
 export const status = {
   inTransaction: 0x0001,

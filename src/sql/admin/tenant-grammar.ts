@@ -2,6 +2,7 @@
  * Parser for CREATE TENANT, CREATE STANDBY TENANT, ALTER TENANT and DROP TENANT. Statements of OceanBase's resource model
  * are rejected by name.
  */
+import type { TenantPlacement } from '../../api/cluster-types.ts';
 import { ObError } from '../../base/errors.ts';
 import type { TokenCursor } from '../dialect/token-cursor.ts';
 import { optionalEquals } from './clauses.ts';
@@ -46,28 +47,28 @@ const laterOptions = new Set([
   'enable_extended_rowid',
 ]);
 
-interface TenantOptions {
-  pageBytes: number | null;
-  autoVacuum: boolean | null;
-  rootPassword: string | null;
-  source: string | null;
-  locality: string | null;
-  primaryZone: string | null;
-  arbitration: boolean | null;
+/** By the name of an option: parses its value. */
+const optionValues = new Map<string, (cursor: TokenCursor) => TenantOptions>([
+  ['log_restore_source', cursor => ({ source: cursor.string() })],
+  ['locality', cursor => ({ locality: cursor.string() })],
+  ['primary_zone', cursor => ({ primaryZone: cursor.nameOrString() })],
+  ['enable_arbitration_service', cursor => ({ arbitration: switchValue(cursor) })],
+  ['root_password', cursor => ({ rootPassword: cursor.string() })],
+  ['page_size', cursor => ({ pageBytes: pageSize(cursor) })],
+  ['auto_vacuum', cursor => ({ autoVacuum: switchValue(cursor) })],
+]);
+
+interface TenantOptions extends TenantPlacement {
+  readonly pageBytes?: number;
+  readonly autoVacuum?: boolean;
+  readonly rootPassword?: string;
+  readonly source?: string;
 }
 
 function tenantOptions(cursor: TokenCursor): TenantOptions {
-  const options: TenantOptions = {
-    pageBytes: null,
-    autoVacuum: null,
-    rootPassword: null,
-    source: null,
-    locality: null,
-    primaryZone: null,
-    arbitration: null,
-  };
+  const options: TenantOptions = {};
   while (!cursor.done && cursor.word() !== 'set') {
-    oneOption(cursor, options);
+    Object.assign(options, oneOption(cursor));
     cursor.takeSymbol(',');
   }
   if (cursor.take('set')) {
@@ -86,88 +87,44 @@ function tenantOptions(cursor: TokenCursor): TenantOptions {
   return options;
 }
 
-function oneOption(cursor: TokenCursor, options: TenantOptions): void {
+function oneOption(cursor: TokenCursor): TenantOptions {
   const name = cursor.word();
   if (laterOptions.has(name)) throw notYet(`the tenant option ${name.toUpperCase()}`);
-  switch (name) {
-    case 'log_restore_source':
-      cursor.at++;
-      optionalEquals(cursor);
-      options.source = cursor.string();
-      return;
-    case 'locality':
-      cursor.at++;
-      optionalEquals(cursor);
-      options.locality = cursor.string();
-      return;
-    case 'primary_zone':
-      cursor.at++;
-      optionalEquals(cursor);
-      options.primaryZone = cursor.nameOrString();
-      return;
-    case 'enable_arbitration_service':
-      cursor.at++;
-      optionalEquals(cursor);
-      options.arbitration = switchValue(cursor);
-      return;
-    case 'root_password':
-      cursor.at++;
-      optionalEquals(cursor);
-      options.rootPassword = cursor.string();
-      return;
-    case 'page_size': {
-      cursor.at++;
-      optionalEquals(cursor);
-      options.pageBytes = cursor.integer();
-      const bytes = options.pageBytes;
-      if (bytes < 512 || bytes > 65_536 || (bytes & (bytes - 1)) !== 0)
-        throw new ObError('OBS_SQL_ARGUMENT', {
-          what: 'PAGE_SIZE: expected a power of two from 512 to 65536',
-        });
-      return;
-    }
-    case 'auto_vacuum':
-      cursor.at++;
-      optionalEquals(cursor);
-      options.autoVacuum = switchValue(cursor);
-      return;
-    case 'character':
-    case 'charset':
-    case 'default':
-    case 'collate':
-    case 'comment':
-      cursor.take('default');
-      if (cursor.take('character')) cursor.expect('set');
-      else cursor.at++;
-      optionalEquals(cursor);
-      cursor.nameOrString();
-      return;
-    default:
-      throw cursor.error();
+  const parseValue = optionValues.get(name);
+  if (parseValue !== undefined) {
+    cursor.at++;
+    optionalEquals(cursor);
+    return parseValue(cursor);
   }
+  if (!['character', 'charset', 'default', 'collate', 'comment'].includes(name)) throw cursor.error();
+  cursor.take('default');
+  if (cursor.take('character')) cursor.expect('set');
+  else cursor.at++;
+  optionalEquals(cursor);
+  cursor.nameOrString();
+  return {};
+}
+
+function pageSize(cursor: TokenCursor): number {
+  const bytes = cursor.integer();
+  if (bytes >= 512 && bytes <= 65_536 && (bytes & (bytes - 1)) === 0) return bytes;
+  throw new ObError('OBS_SQL_ARGUMENT', { what: 'PAGE_SIZE: expected a power of two from 512 to 65536' });
 }
 
 function createTenant(cursor: TokenCursor): AdminStatement {
   const ifNotExists = cursor.take('if', 'not', 'exists');
   const name = cursor.nameOrString();
   const sourceAt = cursor.statement.find(cursor.at, cursor.end, new Set(['log_restore_source']));
-  const options = tenantOptions(cursor);
-  if (options.source !== null) throw cursor.statement.errorAt(sourceAt);
-  return {
-    kind: 'create-tenant',
-    name,
-    ifNotExists,
-    pageBytes: options.pageBytes,
-    ...(options.autoVacuum === null ? {} : { autoVacuum: options.autoVacuum }),
-    rootPassword: options.rootPassword,
-    placement: placementOf(options),
-  };
+  const { source, pageBytes = null, autoVacuum, rootPassword = null, ...placement } = tenantOptions(cursor);
+  if (source !== undefined) throw cursor.statement.errorAt(sourceAt);
+  const settings = { pageBytes, rootPassword, ...(autoVacuum === undefined ? {} : { autoVacuum }) };
+  return { kind: 'create-tenant', name, ifNotExists, ...settings, placement: placementOf(placement) };
 }
 
-const placementOf = ({ locality, primaryZone, arbitration }: TenantOptions): PlacementClauses => ({
-  locality,
-  primaryZone,
-  arbitration,
+const placementOf = ({ locality, primaryZone, arbitration }: TenantPlacement): PlacementClauses => ({
+  locality: locality ?? null,
+  primaryZone: primaryZone ?? null,
+  arbitration: arbitration ?? null,
 });
 
 /** Parses a boolean as OceanBase does: TRUE, FALSE, 1, 0, ON, OFF, YES or NO. */
@@ -185,30 +142,21 @@ function alterTenant(cursor: TokenCursor): AdminStatement {
   const name = cursor.nameOrString();
   cursor.take('set');
   const at = cursor.at;
-  const options = tenantOptions(cursor);
-  const { locality, primaryZone, arbitration, pageBytes, autoVacuum, rootPassword, source } = options;
-  const others = [pageBytes, autoVacuum, rootPassword, source].some(value => value !== null);
-  const isNothing = locality === null && primaryZone === null && arbitration === null;
-  if (others || isNothing) throw cursor.statement.errorAt(at);
+  const { pageBytes, autoVacuum, rootPassword, source, ...options } = tenantOptions(cursor);
+  const hasOthers = (pageBytes ?? autoVacuum ?? rootPassword ?? source) !== undefined;
+  if (hasOthers || Object.keys(options).length === 0) throw cursor.statement.errorAt(at);
   return { kind: 'alter-tenant', name, placement: placementOf(options) };
 }
 
 function createStandbyTenant(cursor: TokenCursor): AdminStatement {
   const ifNotExists = cursor.take('if', 'not', 'exists');
   const name = cursor.nameOrString();
-  const options = tenantOptions(cursor);
-  const { source } = options;
-  if (options.autoVacuum !== null)
+  const { source = '', ...options } = tenantOptions(cursor);
+  if (options.autoVacuum !== undefined)
     throw new ObError('OBS_SQL_ARGUMENT', {
       what: 'AUTO_VACUUM: a standby inherits this setting from its primary',
     });
-  return {
-    kind: 'create-standby-tenant',
-    name,
-    ifNotExists,
-    source: source ?? '',
-    placement: placementOf(options),
-  };
+  return { kind: 'create-standby-tenant', name, ifNotExists, source, placement: placementOf(options) };
 }
 
 function dropTenant(cursor: TokenCursor): AdminStatement {

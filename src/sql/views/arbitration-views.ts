@@ -2,187 +2,124 @@
  * Views of the arbitration service: the arbiter, its status as seen by each server, its stored state, tasks in progress and
  * degraded replicas.
  */
-import type { ArbitrationInfo } from '../../api/cluster-types.ts';
-import type { Cell } from '../../base/cell.ts';
-import { wallMicros } from '../../base/scalars.ts';
-import { addressCells, arbiterText, memberList, serverOf } from './cluster-views.ts';
+import type { ArbitrationInfo, ServerInfo } from '../../api/cluster-types.ts';
+import { type NodeId, wallMicros } from '../../base/scalars.ts';
+import { arbiterText, configText, memberList, serverOf } from './cluster-views.ts';
 import { timeCell } from './scn-cells.ts';
+import { streamOf } from './tenant-views.ts';
+import { addressCells, type Columns, rowPer, serverColumns, yesNo } from './view-columns.ts';
 import type { ViewDefinition, ViewInput } from './view-types.ts';
 
 type Task = ArbitrationInfo['tasks'][number];
 
-const taskColumns = [
-  'CREATE_TIME TIMESTAMP(6)',
-  'MODIFY_TIME TIMESTAMP(6)',
-  'LS_ID BIGINT',
-  'TASK_ID BIGINT',
-  'TRACE_ID VARCHAR(64)',
-  'TASK_TYPE VARCHAR(128)',
-  'ARBITRATION_SERVICE VARCHAR(256)',
-  'ARBITRATION_SERVICE_TYPE VARCHAR(64)',
-  'COMMENT VARCHAR(4096)',
-];
-const taskRow = (task: Task): readonly Cell[] => [
-  task.tenantId,
-  timeCell(task.startTime),
-  timeCell(task.modifyTime),
-  task.tenantId === 1 ? 1 : 1001,
-  task.id,
-  null,
-  task.type,
-  task.service,
-  'ADDR',
-  task.detail,
-];
+const taskColumns: Columns<Task> = {
+  'TENANT_ID BIGINT': task => task.tenantId,
+  'CREATE_TIME TIMESTAMP(6)': task => timeCell(task.startTime),
+  'MODIFY_TIME TIMESTAMP(6)': task => timeCell(task.modifyTime),
+  'LS_ID BIGINT': streamOf,
+  'TASK_ID BIGINT': task => task.id,
+  'TRACE_ID VARCHAR(64)': null,
+  'TASK_TYPE VARCHAR(128)': task => task.type,
+  'ARBITRATION_SERVICE VARCHAR(256)': task => task.service,
+  'ARBITRATION_SERVICE_TYPE VARCHAR(64)': 'ADDR',
+  'COMMENT VARCHAR(4096)': task => task.detail,
+};
 
-function parameterRows({ arbitration, cluster }: ViewInput): readonly (readonly Cell[])[] {
+const services = ({ arbitration }: ViewInput) => (arbitration?.service ? [arbitration.service] : []);
+const servers = ({ arbitration }: ViewInput) => arbitration?.servers;
+const streams = ({ arbitration }: ViewInput) => arbitration?.streams;
+const runningTasks = ({ arbitration }: ViewInput) =>
+  arbitration?.tasks.filter(task => task.status === 'INPROGRESS');
+const endedTasks = ({ arbitration }: ViewInput) =>
+  arbitration?.tasks.filter(task => task.status !== 'INPROGRESS');
+
+const policy = {
+  name: 'arbitration_degradation_policy',
+  type: 'STRING',
+  info: 'whether a leader has to reach the root service to degrade a replica',
+  byDefault: 'LS_POLICY',
+};
+const timeout = {
+  name: 'arbitration_timeout',
+  type: 'TIME',
+  info: 'how long a replica may be unresponsive before it is degraded',
+  byDefault: '5s',
+};
+
+function parameters({ arbitration, cluster }: ViewInput) {
   if (arbitration === null) return [];
-  const defaults = { timeout: '5s', policy: 'LS_POLICY' };
-  const cells = (
-    address: string,
-    zone: string,
-    tenantId: number | null,
-    name: string,
-    type: string,
-    value: string,
-    info: string,
-    byDefault: string,
-  ): readonly Cell[] => [
-    ...addressCells(address),
-    zone,
-    tenantId === null ? 'CLUSTER' : 'TENANT',
-    tenantId,
-    name,
-    type,
-    value,
-    info,
-    'ROOT_SERVICE',
-    'DYNAMIC_EFFECTIVE',
-    byDefault,
-    value === byDefault ? 'YES' : 'NO',
-  ];
-  return (cluster?.servers ?? []).flatMap(({ address, zone }) => [
-    cells(
-      address,
-      zone,
-      null,
-      'arbitration_degradation_policy',
-      'STRING',
-      arbitration.policy,
-      'whether a leader has to reach the root service to degrade a replica',
-      defaults.policy,
-    ),
-    ...arbitration.tenants.map(({ tenantId, timeoutMs }) =>
-      cells(
-        address,
-        zone,
-        tenantId,
-        'arbitration_timeout',
-        'TIME',
-        timeoutMs % 1000 === 0 ? `${timeoutMs / 1000}s` : `${timeoutMs}ms`,
-        'how long a replica may be unresponsive before it is degraded',
-        defaults.timeout,
-      ),
-    ),
+  return cluster?.servers.flatMap(server => [
+    { ...policy, server, tenantId: null, value: arbitration.policy },
+    ...arbitration.tenants.map(({ tenantId, timeoutMs }) => {
+      const value = timeoutMs % 1000 === 0 ? `${timeoutMs / 1000}s` : `${timeoutMs}ms`;
+      return { ...timeout, server, tenantId, value };
+    }),
   ]);
 }
 
 export const arbitrationViews: readonly ViewDefinition[] = [
   {
     name: 'DBA_OB_ARBITRATION_SERVICE',
-    perTenant: false,
     needs: 'cluster',
     needsArbitration: true,
     sysOnly: true,
-    columns: [
-      'CREATE_TIME TIMESTAMP(6)',
-      'MODIFY_TIME TIMESTAMP(6)',
-      'ARBITRATION_SERVICE_KEY VARCHAR(256)',
-      'ARBITRATION_SERVICE VARCHAR(256)',
-      'PREVIOUS_ARBITRATION_SERVICE VARCHAR(256)',
-      'TYPE VARCHAR(64)',
-    ],
-    rows: ({ arbitration }) => {
-      const service = arbitration?.service ?? null;
-      if (service === null) return [];
-      const { createTime, modifyTime, address, previousAddress } = service;
-      return [[timeCell(createTime), timeCell(modifyTime), 'default', address, previousAddress, 'ADDR']];
-    },
+    ...rowPer(services, {
+      'CREATE_TIME TIMESTAMP(6)': service => timeCell(service.createTime),
+      'MODIFY_TIME TIMESTAMP(6)': service => timeCell(service.modifyTime),
+      'ARBITRATION_SERVICE_KEY VARCHAR(256)': 'default',
+      'ARBITRATION_SERVICE VARCHAR(256)': service => service.address,
+      'PREVIOUS_ARBITRATION_SERVICE VARCHAR(256)': service => service.previousAddress,
+      'TYPE VARCHAR(64)': 'ADDR',
+    }),
   },
   {
     name: 'GV$OB_ARBITRATION_SERVICE_STATUS',
-    perTenant: false,
     needs: 'cluster',
     needsArbitration: true,
     sysOnly: true,
-    columns: [
-      'SVR_IP VARCHAR(46)',
-      'SVR_PORT BIGINT',
-      'ARBITRATION_SERVICE_ADDRESS VARCHAR(256)',
-      'STATUS VARCHAR(64)',
-    ],
-    rows: input =>
-      (input.arbitration?.servers ?? []).map(({ nodeId, status }) => [
-        ...addressCells(serverOf(input, nodeId)?.address),
-        input.arbitration?.service?.address ?? null,
-        status,
-      ]),
+    ...rowPer(servers, {
+      ...serverColumns<{ nodeId: NodeId }>(({ nodeId }, input) => serverOf(input, nodeId)?.address),
+      'ARBITRATION_SERVICE_ADDRESS VARCHAR(256)': (_, { arbitration }) => arbitration?.service?.address,
+      'STATUS VARCHAR(64)': server => server.status,
+    }),
   },
   {
     name: 'GV$OB_ARBITRATION_MEMBER_INFO',
-    perTenant: false,
     needs: 'cluster',
     needsArbitration: true,
-    columns: [
-      'TENANT_ID BIGINT',
-      'LS_ID BIGINT',
-      'SVR_IP VARCHAR(46)',
-      'SVR_PORT BIGINT',
-      'PROPOSAL_ID BIGINT',
-      'CONFIG_VERSION VARCHAR(128)',
-      'ACCESS_MODE VARCHAR(32)',
-      'PAXOS_MEMBER_LIST VARCHAR(1024)',
-      'PAXOS_REPLICA_NUM BIGINT',
-      'ARBITRATION_MEMBER VARCHAR(128)',
-      'DEGRADED_LIST VARCHAR(1024)',
-    ],
-    rows: input =>
-      (input.arbitration?.streams ?? []).map(stream => [
-        stream.tenantId,
-        stream.stream,
-        ...addressCells(input.arbitration?.service?.address),
-        stream.proposalId,
-        `{proposal_id:${stream.configVersion.proposalId}, config_seq:${stream.configVersion.sequence}}`,
-        stream.accessMode,
-        memberList(input, stream.members),
-        stream.members.length + stream.degraded.length,
-        arbiterText(input, stream.arbiter),
-        memberList(input, stream.degraded),
-      ]),
+    ...rowPer(streams, {
+      'TENANT_ID BIGINT': stream => stream.tenantId,
+      'LS_ID BIGINT': stream => stream.stream,
+      ...serverColumns((_, { arbitration }) => arbitration?.service?.address),
+      'PROPOSAL_ID BIGINT': stream => stream.proposalId,
+      'CONFIG_VERSION VARCHAR(128)': configText,
+      'ACCESS_MODE VARCHAR(32)': stream => stream.accessMode,
+      'PAXOS_MEMBER_LIST VARCHAR(1024)': (stream, input) => memberList(input, stream.members),
+      'PAXOS_REPLICA_NUM BIGINT': stream => stream.members.length + stream.degraded.length,
+      'ARBITRATION_MEMBER VARCHAR(128)': (stream, input) => arbiterText(input, stream.arbiter),
+      'DEGRADED_LIST VARCHAR(1024)': (stream, input) => memberList(input, stream.degraded),
+    }),
   },
   {
     name: 'DBA_OB_LS_ARB_REPLICA_TASKS',
     perTenant: true,
     needs: 'cluster',
     needsArbitration: true,
-    columns: taskColumns,
-    rows: ({ arbitration }) =>
-      (arbitration?.tasks ?? []).filter(({ status }) => status === 'INPROGRESS').map(taskRow),
+    ...rowPer(runningTasks, taskColumns),
   },
   {
     name: 'DBA_OB_LS_ARB_REPLICA_TASK_HISTORY',
     perTenant: true,
     needs: 'cluster',
     needsArbitration: true,
-    columns: [...taskColumns, 'FINISH_TIME TIMESTAMP(6)', 'RESULT VARCHAR(64)'],
-    rows: ({ arbitration }) =>
-      (arbitration?.tasks ?? [])
-        .filter(({ status }) => status !== 'INPROGRESS')
-        .map(task => [...taskRow(task), timeCell(task.modifyTime), task.status]),
+    ...rowPer(endedTasks, {
+      ...taskColumns,
+      'FINISH_TIME TIMESTAMP(6)': task => timeCell(task.modifyTime),
+      'RESULT VARCHAR(64)': task => task.status,
+    }),
   },
   {
     name: 'DBA_OB_SERVER_EVENT_HISTORY',
-    perTenant: false,
     needs: 'events',
     sysOnly: true,
     columns: [
@@ -206,24 +143,21 @@ export const arbitrationViews: readonly ViewDefinition[] = [
   },
   {
     name: 'GV$OB_PARAMETERS',
-    perTenant: false,
     needs: 'cluster',
     needsArbitration: true,
-    columns: [
-      'SVR_IP VARCHAR(46)',
-      'SVR_PORT BIGINT',
-      'ZONE VARCHAR(128)',
-      'SCOPE VARCHAR(32)',
-      'TENANT_ID BIGINT',
-      'NAME VARCHAR(256)',
-      'DATA_TYPE VARCHAR(256)',
-      'VALUE VARCHAR(4096)',
-      'INFO VARCHAR(4096)',
-      'SECTION VARCHAR(1024)',
-      'EDIT_LEVEL VARCHAR(1024)',
-      'DEFAULT_VALUE VARCHAR(4096)',
-      'ISDEFAULT VARCHAR(3)',
-    ],
-    rows: parameterRows,
+    ...rowPer(parameters, {
+      ...serverColumns<{ server: ServerInfo }>(({ server }) => server.address),
+      'ZONE VARCHAR(128)': ({ server }) => server.zone,
+      'SCOPE VARCHAR(32)': ({ tenantId }) => (tenantId === null ? 'CLUSTER' : 'TENANT'),
+      'TENANT_ID BIGINT': ({ tenantId }) => tenantId,
+      'NAME VARCHAR(256)': ({ name }) => name,
+      'DATA_TYPE VARCHAR(256)': ({ type }) => type,
+      'VALUE VARCHAR(4096)': ({ value }) => value,
+      'INFO VARCHAR(4096)': ({ info }) => info,
+      'SECTION VARCHAR(1024)': 'ROOT_SERVICE',
+      'EDIT_LEVEL VARCHAR(1024)': 'DYNAMIC_EFFECTIVE',
+      'DEFAULT_VALUE VARCHAR(4096)': ({ byDefault }) => byDefault,
+      'ISDEFAULT VARCHAR(3)': ({ value, byDefault }) => yesNo(value === byDefault),
+    }),
   },
 ];

@@ -1,17 +1,16 @@
 /** Views of the log archive: destination, round, piece and progress. A tenant has one destination, whose id is always 1001. */
-import type { TenantInfo } from '../../api/tenant-types.ts';
 import type { Cell } from '../../base/cell.ts';
 import { scnCell, timeCell } from './scn-cells.ts';
 import { streamOf } from './tenant-views.ts';
+import { rowPer, yesNo } from './view-columns.ts';
 import type { ViewDefinition, ViewInput } from './view-types.ts';
-
-type Archive = NonNullable<TenantInfo['archive']>;
 
 const destinationId = 1001;
 const incarnation = 1;
 
-const archived = (input: ViewInput): readonly (readonly [TenantInfo, Archive])[] =>
-  input.tenants.flatMap(tenant => (tenant.archive === null ? [] : [[tenant, tenant.archive] as const]));
+const archives = ({ tenants }: ViewInput) =>
+  tenants.flatMap(tenant => (tenant.archive === null ? [] : [{ tenant, ...tenant.archive }]));
+type Archive = ReturnType<typeof archives>[number];
 
 /** The attributes of a destination text, lower case: location, binding, piece_switch_interval. */
 function attributesOf(dest: string): ReadonlyMap<string, string> {
@@ -27,7 +26,7 @@ function attributesOf(dest: string): ReadonlyMap<string, string> {
 
 const pathOf = (archive: Archive): string => attributesOf(archive.dest).get('location') ?? archive.dest;
 
-function destinationRows(tenant: TenantInfo, archive: Archive): readonly (readonly Cell[])[] {
+function destinationRows({ tenant, ...archive }: Archive): readonly (readonly Cell[])[] {
   const attributes = attributesOf(archive.dest);
   const values: readonly (readonly [string, string | undefined])[] = [
     ['binding', attributes.get('binding')?.toUpperCase()],
@@ -39,182 +38,107 @@ function destinationRows(tenant: TenantInfo, archive: Archive): readonly (readon
   return values.flatMap(([name, value]) => (value === undefined ? [] : [[tenant.tenantId, 0, name, value]]));
 }
 
-const roundColumns = [
-  'DEST_ID BIGINT',
-  'ROUND_ID BIGINT',
-  'INCARNATION BIGINT',
-  'DEST_NO BIGINT',
-  'STATUS VARCHAR(64)',
-  'START_SCN BIGINT',
-  'START_SCN_DISPLAY TIMESTAMP(6)',
-  'CHECKPOINT_SCN BIGINT',
-  'CHECKPOINT_SCN_DISPLAY TIMESTAMP(6)',
-  'COMPATIBLE VARCHAR(64)',
-  'BASE_PIECE_ID BIGINT',
-  'USED_PIECE_ID BIGINT',
-  'PIECE_SWITCH_INTERVAL BIGINT',
-  'UNIT_SIZE BIGINT',
-  'COMPRESSION VARCHAR(64)',
-  'INPUT_BYTES BIGINT',
-  'INPUT_BYTES_DISPLAY VARCHAR(64)',
-  'OUTPUT_BYTES BIGINT',
-  'OUTPUT_BYTES_DISPLAY VARCHAR(64)',
-  'COMPRESSION_RATIO DOUBLE',
-  'DELETED_INPUT_BYTES BIGINT',
-  'DELETED_INPUT_BYTES_DISPLAY VARCHAR(64)',
-  'DELETED_OUTPUT_BYTES BIGINT',
-  'DELETED_OUTPUT_BYTES_DISPLAY VARCHAR(64)',
-  'COMMENT VARCHAR(4096)',
-  'PATH VARCHAR(4096)',
-];
-
-const roundRows = (input: ViewInput): readonly (readonly Cell[])[] =>
-  archived(input).map(([tenant, archive]) => [
-    tenant.tenantId,
-    destinationId,
-    archive.roundId,
-    incarnation,
-    0,
-    archive.state,
-    null,
-    null,
-    scnCell(archive.checkpointScn),
-    timeCell(archive.checkpointScn),
-    null,
-    1,
-    archive.pieceId,
-    null,
-    null,
-    'zstd',
-    ...Array<null>(9).fill(null),
-    archive.comment,
-    pathOf(archive),
-  ]);
+const rounds = rowPer(archives, {
+  'TENANT_ID BIGINT': ({ tenant }) => tenant.tenantId,
+  'DEST_ID BIGINT': destinationId,
+  'ROUND_ID BIGINT': archive => archive.roundId,
+  'INCARNATION BIGINT': incarnation,
+  'DEST_NO BIGINT': 0,
+  'STATUS VARCHAR(64)': archive => archive.state,
+  'START_SCN BIGINT': null,
+  'START_SCN_DISPLAY TIMESTAMP(6)': null,
+  'CHECKPOINT_SCN BIGINT': archive => scnCell(archive.checkpointScn),
+  'CHECKPOINT_SCN_DISPLAY TIMESTAMP(6)': archive => timeCell(archive.checkpointScn),
+  'COMPATIBLE VARCHAR(64)': null,
+  'BASE_PIECE_ID BIGINT': 1,
+  'USED_PIECE_ID BIGINT': archive => archive.pieceId,
+  'PIECE_SWITCH_INTERVAL BIGINT': null,
+  'UNIT_SIZE BIGINT': null,
+  'COMPRESSION VARCHAR(64)': 'zstd',
+  'INPUT_BYTES BIGINT': null,
+  'INPUT_BYTES_DISPLAY VARCHAR(64)': null,
+  'OUTPUT_BYTES BIGINT': null,
+  'OUTPUT_BYTES_DISPLAY VARCHAR(64)': null,
+  'COMPRESSION_RATIO DOUBLE': null,
+  'DELETED_INPUT_BYTES BIGINT': null,
+  'DELETED_INPUT_BYTES_DISPLAY VARCHAR(64)': null,
+  'DELETED_OUTPUT_BYTES BIGINT': null,
+  'DELETED_OUTPUT_BYTES_DISPLAY VARCHAR(64)': null,
+  'COMMENT VARCHAR(4096)': archive => archive.comment,
+  'PATH VARCHAR(4096)': pathOf,
+});
 
 export const archiveViews: readonly ViewDefinition[] = [
   {
     name: 'DBA_OB_ARCHIVE_DEST',
     perTenant: true,
     columns: ['DEST_NO BIGINT', 'NAME VARCHAR(128)', 'VALUE VARCHAR(4096)'],
-    rows: input => archived(input).flatMap(([tenant, archive]) => destinationRows(tenant, archive)),
+    rows: input => archives(input).flatMap(destinationRows),
   },
-  { name: 'DBA_OB_ARCHIVELOG', perTenant: true, columns: roundColumns, rows: roundRows },
-  { name: 'DBA_OB_ARCHIVELOG_SUMMARY', perTenant: true, columns: roundColumns, rows: roundRows },
+  { name: 'DBA_OB_ARCHIVELOG', perTenant: true, ...rounds },
+  { name: 'DBA_OB_ARCHIVELOG_SUMMARY', perTenant: true, ...rounds },
   {
     name: 'DBA_OB_ARCHIVELOG_PIECE_FILES',
     perTenant: true,
-    columns: [
-      'DEST_ID BIGINT',
-      'ROUND_ID BIGINT',
-      'PIECE_ID BIGINT',
-      'INCARNATION BIGINT',
-      'DEST_NO BIGINT',
-      'CREATE_TIMESTAMP TIMESTAMP(6)',
-      'STATUS VARCHAR(64)',
-      'START_SCN BIGINT',
-      'START_SCN_DISPLAY TIMESTAMP(6)',
-      'CHECKPOINT_SCN BIGINT',
-      'CHECKPOINT_SCN_DISPLAY TIMESTAMP(6)',
-      'MAX_SCN BIGINT',
-      'MAX_SCN_DISPLAY TIMESTAMP(6)',
-      'END_SCN BIGINT',
-      'END_SCN_DISPLAY TIMESTAMP(6)',
-      'COMPATIBLE VARCHAR(64)',
-      'UNIT_SIZE BIGINT',
-      'COMPRESSION VARCHAR(64)',
-      'INPUT_BYTES BIGINT',
-      'OUTPUT_BYTES BIGINT',
-      'COMPRESSION_RATIO DOUBLE',
-      'FILE_STATUS VARCHAR(64)',
-      'PATH VARCHAR(4096)',
-    ],
-    rows: input =>
-      archived(input).map(([tenant, archive]) => [
-        tenant.tenantId,
-        destinationId,
-        archive.roundId,
-        archive.pieceId,
-        incarnation,
-        0,
-        null,
-        'ACTIVE',
-        null,
-        null,
-        scnCell(archive.checkpointScn),
-        timeCell(archive.checkpointScn),
-        scnCell(archive.checkpointScn),
-        timeCell(archive.checkpointScn),
-        null,
-        null,
-        null,
-        null,
-        'zstd',
-        null,
-        null,
-        null,
-        'AVAILABLE',
-        pathOf(archive),
-      ]),
+    ...rowPer(archives, {
+      'TENANT_ID BIGINT': ({ tenant }) => tenant.tenantId,
+      'DEST_ID BIGINT': destinationId,
+      'ROUND_ID BIGINT': archive => archive.roundId,
+      'PIECE_ID BIGINT': archive => archive.pieceId,
+      'INCARNATION BIGINT': incarnation,
+      'DEST_NO BIGINT': 0,
+      'CREATE_TIMESTAMP TIMESTAMP(6)': null,
+      'STATUS VARCHAR(64)': 'ACTIVE',
+      'START_SCN BIGINT': null,
+      'START_SCN_DISPLAY TIMESTAMP(6)': null,
+      'CHECKPOINT_SCN BIGINT': archive => scnCell(archive.checkpointScn),
+      'CHECKPOINT_SCN_DISPLAY TIMESTAMP(6)': archive => timeCell(archive.checkpointScn),
+      'MAX_SCN BIGINT': archive => scnCell(archive.checkpointScn),
+      'MAX_SCN_DISPLAY TIMESTAMP(6)': archive => timeCell(archive.checkpointScn),
+      'END_SCN BIGINT': null,
+      'END_SCN_DISPLAY TIMESTAMP(6)': null,
+      'COMPATIBLE VARCHAR(64)': null,
+      'UNIT_SIZE BIGINT': null,
+      'COMPRESSION VARCHAR(64)': 'zstd',
+      'INPUT_BYTES BIGINT': null,
+      'OUTPUT_BYTES BIGINT': null,
+      'COMPRESSION_RATIO DOUBLE': null,
+      'FILE_STATUS VARCHAR(64)': 'AVAILABLE',
+      'PATH VARCHAR(4096)': pathOf,
+    }),
   },
   {
     name: 'V$OB_ARCHIVE_DEST_STATUS',
-    perTenant: false,
-    columns: [
-      'TENANT_ID BIGINT',
-      'DEST_ID BIGINT',
-      'PATH VARCHAR(4096)',
-      'STATUS VARCHAR(64)',
-      'CHECKPOINT_SCN BIGINT',
-      'SYNCHRONIZED VARCHAR(3)',
-      'COMMENT VARCHAR(4096)',
-    ],
-    rows: input =>
-      archived(input).map(([tenant, archive]) => [
-        tenant.tenantId,
-        destinationId,
-        pathOf(archive),
-        archive.state,
-        scnCell(archive.checkpointScn),
-        archive.archivedLsn !== null && archive.archivedLsn >= tenant.log.endLsn ? 'YES' : 'NO',
-        archive.comment,
-      ]),
+    ...rowPer(archives, {
+      'TENANT_ID BIGINT': ({ tenant }) => tenant.tenantId,
+      'DEST_ID BIGINT': destinationId,
+      'PATH VARCHAR(4096)': pathOf,
+      'STATUS VARCHAR(64)': archive => archive.state,
+      'CHECKPOINT_SCN BIGINT': archive => scnCell(archive.checkpointScn),
+      'SYNCHRONIZED VARCHAR(3)': ({ archivedLsn, tenant }) =>
+        yesNo(archivedLsn !== null && archivedLsn >= tenant.log.endLsn),
+      'COMMENT VARCHAR(4096)': archive => archive.comment,
+    }),
   },
   {
     name: 'DBA_OB_LS_LOG_ARCHIVE_PROGRESS',
     perTenant: true,
-    columns: [
-      'DEST_ID BIGINT',
-      'LS_ID BIGINT',
-      'ROUND_ID BIGINT',
-      'PIECE_ID BIGINT',
-      'INCARNATION BIGINT',
-      'START_SCN BIGINT',
-      'MIN_LSN BIGINT',
-      'MAX_LSN BIGINT',
-      'CHECKPOINT_SCN BIGINT',
-      'STATUS VARCHAR(64)',
-      'FILE_ID BIGINT',
-      'FILE_OFFSET BIGINT',
-      'INPUT_BYTES BIGINT',
-      'OUTPUT_BYTES BIGINT',
-    ],
-    rows: input =>
-      archived(input).map(([tenant, archive]) => [
-        tenant.tenantId,
-        destinationId,
-        streamOf(tenant),
-        archive.roundId,
-        archive.pieceId,
-        incarnation,
-        null,
-        null,
-        archive.archivedLsn,
-        scnCell(archive.checkpointScn),
-        archive.state,
-        null,
-        null,
-        null,
-        null,
-      ]),
+    ...rowPer(archives, {
+      'TENANT_ID BIGINT': ({ tenant }) => tenant.tenantId,
+      'DEST_ID BIGINT': destinationId,
+      'LS_ID BIGINT': ({ tenant }) => streamOf(tenant),
+      'ROUND_ID BIGINT': archive => archive.roundId,
+      'PIECE_ID BIGINT': archive => archive.pieceId,
+      'INCARNATION BIGINT': incarnation,
+      'START_SCN BIGINT': null,
+      'MIN_LSN BIGINT': null,
+      'MAX_LSN BIGINT': archive => archive.archivedLsn,
+      'CHECKPOINT_SCN BIGINT': archive => scnCell(archive.checkpointScn),
+      'STATUS VARCHAR(64)': archive => archive.state,
+      'FILE_ID BIGINT': null,
+      'FILE_OFFSET BIGINT': null,
+      'INPUT_BYTES BIGINT': null,
+      'OUTPUT_BYTES BIGINT': null,
+    }),
   },
 ];

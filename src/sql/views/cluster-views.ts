@@ -6,17 +6,11 @@ import type { ReplicaInfo, ServerInfo, TenantJob } from '../../api/cluster-types
 import type { Cell } from '../../base/cell.ts';
 import type { NodeId } from '../../base/scalars.ts';
 import { scnCell, timeCell } from './scn-cells.ts';
+import { addressCells, type Columns, rowPer, serverColumns, yesNo } from './view-columns.ts';
 import type { ViewDefinition, ViewInput } from './view-types.ts';
 
 /** A replica whose newest entry is older than its leader's by more is shown as not in sync. */
 const inSyncMicros = 3_000_000;
-
-/** `host:port` as the two columns that OceanBase has. */
-export function addressCells(address: string | null | undefined): readonly [Cell, Cell] {
-  if (address === null || address === undefined) return [null, null];
-  const split = address.lastIndexOf(':');
-  return [address.slice(0, split).replace(/^\[(.*)\]$/, '$1'), Number(address.slice(split + 1))];
-}
 
 const portCell = (address: string | null | undefined): Cell => addressCells(address)[1];
 
@@ -31,8 +25,9 @@ export const memberList = (input: ViewInput, nodes: readonly NodeId[]): string =
 export const arbiterText = ({ cluster }: ViewInput, node: NodeId | null): string =>
   node === null ? '' : cluster?.arbiter?.nodeId === node ? cluster.arbiter.address : node;
 
-const configText = ({ configVersion: { proposalId, sequence } }: ReplicaInfo): string =>
-  `{proposal_id:${proposalId}, config_seq:${sequence}}`;
+export const configText = ({
+  configVersion: { proposalId, sequence },
+}: Pick<ReplicaInfo, 'configVersion'>): string => `{proposal_id:${proposalId}, config_seq:${sequence}}`;
 
 function isInSync(replica: ReplicaInfo, { cluster }: ViewInput): boolean {
   if (replica.role === 'LEADER') return true;
@@ -42,89 +37,53 @@ function isInSync(replica: ReplicaInfo, { cluster }: ViewInput): boolean {
   return leader !== undefined && !replica.isImpaired && leader.endScn - replica.endScn <= inSyncMicros;
 }
 
-const logStatRow = (replica: ReplicaInfo, input: ViewInput): readonly Cell[] => [
-  replica.tenantId,
-  replica.stream,
-  ...addressCells(serverOf(input, replica.nodeId)?.address),
-  replica.role,
-  replica.proposalId,
-  configText(replica),
-  replica.accessMode,
-  memberList(input, replica.members),
-  replica.members.length + replica.degraded.length,
-  isInSync(replica, input) ? 'YES' : 'NO',
-  replica.baseLsn,
-  replica.beginLsn,
-  null,
-  replica.endLsn,
-  scnCell(replica.endScn),
-  replica.maxLsn,
-  scnCell(replica.maxScn),
-  arbiterText(input, replica.arbiter),
-  memberList(input, replica.degraded),
-  memberList(input, replica.learners),
-];
+const logStatColumns: Columns<ReplicaInfo> = {
+  'TENANT_ID BIGINT': replica => replica.tenantId,
+  'LS_ID BIGINT': replica => replica.stream,
+  ...serverColumns<ReplicaInfo>((replica, input) => serverOf(input, replica.nodeId)?.address),
+  'ROLE VARCHAR(32)': replica => replica.role,
+  'PROPOSAL_ID BIGINT': replica => replica.proposalId,
+  'CONFIG_VERSION VARCHAR(128)': configText,
+  'ACCESS_MODE VARCHAR(32)': replica => replica.accessMode,
+  'PAXOS_MEMBER_LIST VARCHAR(1024)': (replica, input) => memberList(input, replica.members),
+  'PAXOS_REPLICA_NUM BIGINT': replica => replica.members.length + replica.degraded.length,
+  'IN_SYNC VARCHAR(3)': (replica, input) => yesNo(isInSync(replica, input)),
+  'BASE_LSN BIGINT': replica => replica.baseLsn,
+  'BEGIN_LSN BIGINT': replica => replica.beginLsn,
+  'BEGIN_SCN BIGINT': null,
+  'END_LSN BIGINT': replica => replica.endLsn,
+  'END_SCN BIGINT': replica => scnCell(replica.endScn),
+  'MAX_LSN BIGINT': replica => replica.maxLsn,
+  'MAX_SCN BIGINT': replica => scnCell(replica.maxScn),
+  'ARBITRATION_MEMBER VARCHAR(128)': (replica, input) => arbiterText(input, replica.arbiter),
+  'DEGRADED_LIST VARCHAR(1024)': (replica, input) => memberList(input, replica.degraded),
+  'LEARNER_LIST VARCHAR(1024)': (replica, input) => memberList(input, replica.learners),
+};
 
-const logStatColumns = [
-  'TENANT_ID BIGINT',
-  'LS_ID BIGINT',
-  'SVR_IP VARCHAR(46)',
-  'SVR_PORT BIGINT',
-  'ROLE VARCHAR(32)',
-  'PROPOSAL_ID BIGINT',
-  'CONFIG_VERSION VARCHAR(128)',
-  'ACCESS_MODE VARCHAR(32)',
-  'PAXOS_MEMBER_LIST VARCHAR(1024)',
-  'PAXOS_REPLICA_NUM BIGINT',
-  'IN_SYNC VARCHAR(3)',
-  'BASE_LSN BIGINT',
-  'BEGIN_LSN BIGINT',
-  'BEGIN_SCN BIGINT',
-  'END_LSN BIGINT',
-  'END_SCN BIGINT',
-  'MAX_LSN BIGINT',
-  'MAX_SCN BIGINT',
-  'ARBITRATION_MEMBER VARCHAR(128)',
-  'DEGRADED_LIST VARCHAR(1024)',
-  'LEARNER_LIST VARCHAR(1024)',
-];
+const replicas = ({ cluster }: ViewInput) => cluster?.replicas;
+const ownReplicas = ({ cluster }: ViewInput) =>
+  cluster?.replicas.filter(({ nodeId }) => nodeId === cluster.self);
+const servers = ({ cluster }: ViewInput): readonly ServerInfo[] => cluster?.servers ?? [];
+const reachableServers = (input: ViewInput): ServerInfo[] =>
+  servers(input).filter(({ status }) => status !== 'INACTIVE');
 
-function zoneRows({ cluster }: ViewInput): readonly (readonly Cell[])[] {
-  const zones = new Map<string, ServerInfo>();
-  for (const server of cluster?.servers ?? []) if (!zones.has(server.zone)) zones.set(server.zone, server);
-  return [...zones]
-    .sort(([one], [other]) => (one < other ? -1 : 1))
-    .map(([zone, { createTime, region }]) => [
-      zone,
-      timeCell(createTime),
-      null,
-      'ACTIVE',
-      null,
-      region,
-      'ReadWrite',
-    ]);
-}
+const firstServerOfEachZone = (input: ViewInput): ServerInfo[] =>
+  [...Map.groupBy(servers(input), ({ zone }) => zone).values()]
+    .flatMap(inZone => inZone.slice(0, 1))
+    .sort((one, other) => (one.zone < other.zone ? -1 : 1));
 
-/** As far as it can be told: of one that runs, nothing in between. */
-const progressOf = ({ status }: TenantJob): number => (status === 'INPROGRESS' ? 0 : 100);
+const jobs = (input: ViewInput): readonly TenantJob[] => input.jobs;
 
 export const clusterViews: readonly ViewDefinition[] = [
   {
     name: 'GV$OB_LOG_STAT',
-    perTenant: false,
     needs: 'cluster',
-    columns: logStatColumns,
-    rows: input => (input.cluster?.replicas ?? []).map(replica => logStatRow(replica, input)),
+    ...rowPer(replicas, logStatColumns),
   },
   {
     name: 'V$OB_LOG_STAT',
-    perTenant: false,
     needs: 'cluster',
-    columns: logStatColumns,
-    rows: input =>
-      (input.cluster?.replicas ?? [])
-        .filter(({ nodeId }) => nodeId === input.cluster?.self)
-        .map(replica => logStatRow(replica, input)),
+    ...rowPer(ownReplicas, logStatColumns),
   },
   {
     name: 'DBA_OB_LS_LOCATIONS',
@@ -167,127 +126,81 @@ export const clusterViews: readonly ViewDefinition[] = [
   },
   {
     name: 'DBA_OB_SERVERS',
-    perTenant: false,
     needs: 'cluster',
-    columns: [
-      'SVR_IP VARCHAR(46)',
-      'SVR_PORT BIGINT',
-      'ID BIGINT',
-      'ZONE VARCHAR(128)',
-      'SQL_PORT BIGINT',
-      'WITH_ROOTSERVER VARCHAR(3)',
-      'STATUS VARCHAR(64)',
-      'START_SERVICE_TIME TIMESTAMP(6)',
-      'STOP_TIME TIMESTAMP(6)',
-      'BLOCK_MIGRATE_IN_TIME TIMESTAMP(6)',
-      'CREATE_TIME TIMESTAMP(6)',
-      'MODIFY_TIME TIMESTAMP(6)',
-      'BUILD_VERSION VARCHAR(256)',
-    ],
-    rows: ({ cluster }) =>
-      (cluster?.servers ?? []).map(server => [
-        ...addressCells(server.address),
-        server.id,
-        server.zone,
-        portCell(server.sqlAddress),
-        server.isRoot ? 'YES' : 'NO',
-        server.status,
-        timeCell(server.startTime),
-        timeCell(server.stopTime),
-        null,
-        timeCell(server.createTime),
-        null,
-        server.version,
-      ]),
+    ...rowPer(servers, {
+      ...serverColumns<ServerInfo>(server => server.address),
+      'ID BIGINT': server => server.id,
+      'ZONE VARCHAR(128)': server => server.zone,
+      'SQL_PORT BIGINT': server => portCell(server.sqlAddress),
+      'WITH_ROOTSERVER VARCHAR(3)': server => yesNo(server.isRoot),
+      'STATUS VARCHAR(64)': server => server.status,
+      'START_SERVICE_TIME TIMESTAMP(6)': server => timeCell(server.startTime),
+      'STOP_TIME TIMESTAMP(6)': server => timeCell(server.stopTime),
+      'BLOCK_MIGRATE_IN_TIME TIMESTAMP(6)': null,
+      'CREATE_TIME TIMESTAMP(6)': server => timeCell(server.createTime),
+      'MODIFY_TIME TIMESTAMP(6)': null,
+      'BUILD_VERSION VARCHAR(256)': server => server.version,
+    }),
   },
   {
     name: 'GV$OB_SERVERS',
-    perTenant: false,
     needs: 'cluster',
-    columns: [
-      'SVR_IP VARCHAR(46)',
-      'SVR_PORT BIGINT',
-      'ZONE VARCHAR(128)',
-      'SQL_PORT BIGINT',
-      'CPU_CAPACITY BIGINT',
-      'CPU_CAPACITY_MAX DOUBLE',
-      'CPU_ASSIGNED DOUBLE',
-      'CPU_ASSIGNED_MAX DOUBLE',
-      'MEM_CAPACITY BIGINT',
-      'MEM_ASSIGNED BIGINT',
-      'LOG_DISK_CAPACITY BIGINT',
-      'LOG_DISK_ASSIGNED BIGINT',
-      'LOG_DISK_IN_USE BIGINT',
-      'DATA_DISK_CAPACITY BIGINT',
-      'DATA_DISK_IN_USE BIGINT',
-      'DATA_DISK_HEALTH_STATUS VARCHAR(20)',
-      'MEMORY_LIMIT BIGINT',
-      'DATA_DISK_ALLOCATED BIGINT',
-      'DATA_DISK_ABNORMAL_TIME TIMESTAMP(6)',
-      'SSL_CERT_EXPIRED_TIME TIMESTAMP(6)',
-    ],
-    rows: ({ cluster }) =>
-      (cluster?.servers ?? [])
-        .filter(({ status }) => status !== 'INACTIVE')
-        .map(server => [
-          ...addressCells(server.address),
-          server.zone,
-          portCell(server.sqlAddress),
-          ...Array<null>(16).fill(null),
-        ]),
+    ...rowPer(reachableServers, {
+      ...serverColumns<ServerInfo>(server => server.address),
+      'ZONE VARCHAR(128)': server => server.zone,
+      'SQL_PORT BIGINT': server => portCell(server.sqlAddress),
+      'CPU_CAPACITY BIGINT': null,
+      'CPU_CAPACITY_MAX DOUBLE': null,
+      'CPU_ASSIGNED DOUBLE': null,
+      'CPU_ASSIGNED_MAX DOUBLE': null,
+      'MEM_CAPACITY BIGINT': null,
+      'MEM_ASSIGNED BIGINT': null,
+      'LOG_DISK_CAPACITY BIGINT': null,
+      'LOG_DISK_ASSIGNED BIGINT': null,
+      'LOG_DISK_IN_USE BIGINT': null,
+      'DATA_DISK_CAPACITY BIGINT': null,
+      'DATA_DISK_IN_USE BIGINT': null,
+      'DATA_DISK_HEALTH_STATUS VARCHAR(20)': null,
+      'MEMORY_LIMIT BIGINT': null,
+      'DATA_DISK_ALLOCATED BIGINT': null,
+      'DATA_DISK_ABNORMAL_TIME TIMESTAMP(6)': null,
+      'SSL_CERT_EXPIRED_TIME TIMESTAMP(6)': null,
+    }),
   },
   {
     name: 'DBA_OB_ZONES',
-    perTenant: false,
     needs: 'cluster',
-    columns: [
-      'ZONE VARCHAR(128)',
-      'CREATE_TIME TIMESTAMP(6)',
-      'MODIFY_TIME TIMESTAMP(6)',
-      'STATUS VARCHAR(64)',
-      'IDC VARCHAR(4096)',
-      'REGION VARCHAR(4096)',
-      'TYPE VARCHAR(4096)',
-    ],
-    rows: zoneRows,
+    ...rowPer(firstServerOfEachZone, {
+      'ZONE VARCHAR(128)': server => server.zone,
+      'CREATE_TIME TIMESTAMP(6)': server => timeCell(server.createTime),
+      'MODIFY_TIME TIMESTAMP(6)': null,
+      'STATUS VARCHAR(64)': 'ACTIVE',
+      'IDC VARCHAR(4096)': null,
+      'REGION VARCHAR(4096)': server => server.region,
+      'TYPE VARCHAR(4096)': 'ReadWrite',
+    }),
   },
   {
     name: 'DBA_OB_TENANT_JOBS',
-    perTenant: false,
     needs: 'jobs',
-    columns: [
-      'JOB_ID BIGINT',
-      'JOB_TYPE VARCHAR(128)',
-      'JOB_STATUS VARCHAR(128)',
-      'RESULT_CODE BIGINT',
-      'PROGRESS BIGINT',
-      'START_TIME TIMESTAMP(6)',
-      'MODIFY_TIME TIMESTAMP(6)',
-      'TENANT_ID BIGINT',
-      'SQL_TEXT VARCHAR(4096)',
-      'EXTRA_INFO VARCHAR(4096)',
-      'RS_SVR_IP VARCHAR(46)',
-      'RS_SVR_PORT BIGINT',
-    ],
-    rows: ({ jobs }) =>
-      jobs.map(job => [
-        job.id,
-        job.type,
-        job.status,
-        job.status === 'INPROGRESS' ? null : 0,
-        progressOf(job),
-        timeCell(job.startTime),
-        timeCell(job.modifyTime),
-        job.tenantId,
-        null,
+    ...rowPer(jobs, {
+      'JOB_ID BIGINT': job => job.id,
+      'JOB_TYPE VARCHAR(128)': job => job.type,
+      'JOB_STATUS VARCHAR(128)': job => job.status,
+      'RESULT_CODE BIGINT': job => (job.status === 'INPROGRESS' ? null : 0),
+      'PROGRESS BIGINT': job => (job.status === 'INPROGRESS' ? 0 : 100),
+      'START_TIME TIMESTAMP(6)': job => timeCell(job.startTime),
+      'MODIFY_TIME TIMESTAMP(6)': job => timeCell(job.modifyTime),
+      'TENANT_ID BIGINT': job => job.tenantId,
+      'SQL_TEXT VARCHAR(4096)': null,
+      'EXTRA_INFO VARCHAR(4096)': job =>
         `FROM: '${job.previousLocality}', TO: '${job.locality}'${job.detail === '' ? '' : `: ${job.detail}`}`,
-        null,
-        null,
-      ]),
+      'RS_SVR_IP VARCHAR(46)': null,
+      'RS_SVR_PORT BIGINT': null,
+    }),
   },
   {
     name: 'DBA_OB_ACCESS_POINT',
-    perTenant: false,
     needs: 'cluster',
     columns: ['TENANT_ID BIGINT', 'TENANT_NAME VARCHAR(128)', 'SVR_IP VARCHAR(46)', 'SQL_PORT BIGINT'],
     rows: input =>

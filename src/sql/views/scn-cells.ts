@@ -1,10 +1,12 @@
 /** Formats SCNs and timestamps for the views. */
+import type { Cell } from '../../base/cell.ts';
 import { type Scn, scnUnlimited } from '../../base/scalars.ts';
 
 /** What OceanBase shows for "no bound"; scripts compare with it. */
 const unlimitedShown = 4611686018427387903n;
 
-export const scnCell = (scn: Scn): number | bigint => (scn >= scnUnlimited ? unlimitedShown : scn);
+export const scnCell = (scn: Scn | null): Cell =>
+  scn !== null && scn >= scnUnlimited ? unlimitedShown : scn;
 
 /** `YYYY-MM-DD hh:mm:ss.ffffff` in UTC; null for "never". */
 export function timeCell(micros: number | null): string | null {

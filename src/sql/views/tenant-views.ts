@@ -2,156 +2,100 @@
 import { protectionName } from '../../api/protection-types.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import type { Cell } from '../../base/cell.ts';
+import type { Scn } from '../../base/scalars.ts';
 import { scnCell, timeCell } from './scn-cells.ts';
+import { rowPer, yesNo } from './view-columns.ts';
 import type { ViewDefinition, ViewInput } from './view-types.ts';
 
 const sysTenantId = 1;
-/** one log stream a tenant: 1 in sys, 1001 in the others */
-export const streamOf = (tenant: TenantInfo): number => (tenant.tenantId === sysTenantId ? 1 : 1001);
+/** Each tenant has one log stream. */
+export const streamOf = (tenant: Pick<TenantInfo, 'tenantId'>): number =>
+  tenant.tenantId === sysTenantId ? 1 : 1001;
 
-function tenantRow(tenant: TenantInfo): readonly Cell[] {
-  const sys = tenant.tenantId === sysTenantId;
-  const scns = [tenant.syncScn, tenant.replayableScn, tenant.readableScn, tenant.recoveryUntilScn];
-  return [
-    tenant.tenantId,
-    tenant.name,
-    sys ? 'SYS' : 'USER',
-    timeCell(tenant.createTime),
-    timeCell(tenant.createTime),
-    tenant.placement?.primaryZone ?? null,
-    tenant.placement?.locality ?? null,
-    tenant.placement?.previousLocality ?? null,
-    'MYSQL',
-    tenant.status,
-    'NO',
-    'NO',
-    tenant.role,
-    tenant.switchoverStatus,
-    tenant.roleEpoch,
-    ...scns.map(scn => (sys ? null : scnCell(scn))),
-    tenant.logMode,
-    tenant.placement?.arbitration ?? 'DISABLED',
-    null,
-    null,
-    sys ? 1 : 1001,
-    protectionName(tenant.protection?.mode),
-    protectionName(tenant.protection?.level),
-  ];
-}
+const isSys = (tenant: TenantInfo): boolean => tenant.tenantId === sysTenantId;
+const userScn = (tenant: TenantInfo, scn: Scn): Cell => (isSys(tenant) ? null : scnCell(scn));
+const streamStatus: Readonly<Record<string, string>> = { DROPPING: 'TENANT DROPPING', CREATING: 'CREATING' };
 
-const processColumns = [
-  'ID BIGINT',
-  'USER VARCHAR(128)',
-  'HOST VARCHAR(128)',
-  'DB VARCHAR(128)',
-  'TENANT VARCHAR(128)',
-  'COMMAND VARCHAR(64)',
-  'TIME BIGINT',
-  'STATE VARCHAR(64)',
-  'INFO VARCHAR(1024)',
-  'SVR_IP VARCHAR(46)',
-  'SQL_PORT BIGINT',
-  'IN_TRANSACTION VARCHAR(3)',
-];
-const processRows = ({ sessions, server }: ViewInput): readonly (readonly Cell[])[] =>
-  sessions.map(session => [
-    session.connectionId,
-    session.user,
-    session.host,
-    session.schema,
-    session.tenant,
-    session.command,
-    session.seconds,
-    '',
-    null,
-    server?.ip ?? null,
-    server?.sqlPort ?? null,
-    session.inTransaction ? 'YES' : 'NO',
-  ]);
+const processes = rowPer(input => input.sessions, {
+  'ID BIGINT': session => session.connectionId,
+  'USER VARCHAR(128)': session => session.user,
+  'HOST VARCHAR(128)': session => session.host,
+  'DB VARCHAR(128)': session => session.schema,
+  'TENANT VARCHAR(128)': session => session.tenant,
+  'COMMAND VARCHAR(64)': session => session.command,
+  'TIME BIGINT': session => session.seconds,
+  'STATE VARCHAR(64)': '',
+  'INFO VARCHAR(1024)': null,
+  'SVR_IP VARCHAR(46)': (_, { server }) => server?.ip,
+  'SQL_PORT BIGINT': (_, { server }) => server?.sqlPort,
+  'IN_TRANSACTION VARCHAR(3)': session => yesNo(session.inTransaction),
+});
+
+const tenants = (input: ViewInput): readonly TenantInfo[] => input.tenants;
 
 export const tenantViews: readonly ViewDefinition[] = [
   {
     name: 'DBA_OB_TENANTS',
-    perTenant: false,
-    columns: [
-      'TENANT_ID BIGINT',
-      'TENANT_NAME VARCHAR(128)',
-      'TENANT_TYPE VARCHAR(4)',
-      'CREATE_TIME TIMESTAMP(6)',
-      'MODIFY_TIME TIMESTAMP(6)',
-      'PRIMARY_ZONE VARCHAR(128)',
-      'LOCALITY VARCHAR(4096)',
-      'PREVIOUS_LOCALITY VARCHAR(4096)',
-      'COMPATIBILITY_MODE VARCHAR(6)',
-      'STATUS VARCHAR(64)',
-      'IN_RECYCLEBIN VARCHAR(3)',
-      'LOCKED VARCHAR(3)',
-      'TENANT_ROLE VARCHAR(64)',
-      'SWITCHOVER_STATUS VARCHAR(64)',
-      'SWITCHOVER_EPOCH BIGINT',
-      'SYNC_SCN BIGINT',
-      'REPLAYABLE_SCN BIGINT',
-      'READABLE_SCN BIGINT',
-      'RECOVERY_UNTIL_SCN BIGINT',
-      'LOG_MODE VARCHAR(64)',
-      'ARBITRATION_SERVICE_STATUS VARCHAR(64)',
-      'UNIT_NUM BIGINT',
-      'COMPATIBLE VARCHAR(64)',
-      'MAX_LS_ID BIGINT',
-      'PROTECTION_MODE VARCHAR(64)',
-      'PROTECTION_LEVEL VARCHAR(64)',
-    ],
-    rows: ({ tenants }) => tenants.map(tenantRow),
+    ...rowPer(tenants, {
+      'TENANT_ID BIGINT': tenant => tenant.tenantId,
+      'TENANT_NAME VARCHAR(128)': tenant => tenant.name,
+      'TENANT_TYPE VARCHAR(4)': tenant => (isSys(tenant) ? 'SYS' : 'USER'),
+      'CREATE_TIME TIMESTAMP(6)': tenant => timeCell(tenant.createTime),
+      'MODIFY_TIME TIMESTAMP(6)': tenant => timeCell(tenant.createTime),
+      'PRIMARY_ZONE VARCHAR(128)': tenant => tenant.placement?.primaryZone,
+      'LOCALITY VARCHAR(4096)': tenant => tenant.placement?.locality,
+      'PREVIOUS_LOCALITY VARCHAR(4096)': tenant => tenant.placement?.previousLocality,
+      'COMPATIBILITY_MODE VARCHAR(6)': 'MYSQL',
+      'STATUS VARCHAR(64)': tenant => tenant.status,
+      'IN_RECYCLEBIN VARCHAR(3)': 'NO',
+      'LOCKED VARCHAR(3)': 'NO',
+      'TENANT_ROLE VARCHAR(64)': tenant => tenant.role,
+      'SWITCHOVER_STATUS VARCHAR(64)': tenant => tenant.switchoverStatus,
+      'SWITCHOVER_EPOCH BIGINT': tenant => tenant.roleEpoch,
+      'SYNC_SCN BIGINT': tenant => userScn(tenant, tenant.syncScn),
+      'REPLAYABLE_SCN BIGINT': tenant => userScn(tenant, tenant.replayableScn),
+      'READABLE_SCN BIGINT': tenant => userScn(tenant, tenant.readableScn),
+      'RECOVERY_UNTIL_SCN BIGINT': tenant => userScn(tenant, tenant.recoveryUntilScn),
+      'LOG_MODE VARCHAR(64)': tenant => tenant.logMode,
+      'ARBITRATION_SERVICE_STATUS VARCHAR(64)': tenant => tenant.placement?.arbitration ?? 'DISABLED',
+      'UNIT_NUM BIGINT': null,
+      'COMPATIBLE VARCHAR(64)': null,
+      'MAX_LS_ID BIGINT': streamOf,
+      'PROTECTION_MODE VARCHAR(64)': tenant => protectionName(tenant.protection?.mode),
+      'PROTECTION_LEVEL VARCHAR(64)': tenant => protectionName(tenant.protection?.level),
+    }),
   },
   {
     name: 'DBA_OB_LS',
     perTenant: true,
-    columns: [
-      'LS_ID BIGINT',
-      'STATUS VARCHAR(100)',
-      'PRIMARY_ZONE VARCHAR(128)',
-      'UNIT_GROUP_ID BIGINT',
-      'LS_GROUP_ID BIGINT',
-      'CREATE_SCN BIGINT',
-      'DROP_SCN BIGINT',
-      'SYNC_SCN BIGINT',
-      'READABLE_SCN BIGINT',
-      'FLAG VARCHAR(2048)',
-    ],
-    rows: ({ tenants }) =>
-      tenants.map(tenant => [
-        tenant.tenantId,
-        streamOf(tenant),
-        tenant.status === 'DROPPING'
-          ? 'TENANT DROPPING'
-          : tenant.status === 'CREATING'
-            ? 'CREATING'
-            : 'NORMAL',
-        tenant.placement?.primaryZone ?? null,
-        null,
-        null,
-        null,
-        null,
-        scnCell(tenant.syncScn),
-        scnCell(tenant.readableScn),
-        '',
-      ]),
+    ...rowPer(tenants, {
+      'TENANT_ID BIGINT': tenant => tenant.tenantId,
+      'LS_ID BIGINT': streamOf,
+      'STATUS VARCHAR(100)': tenant => streamStatus[tenant.status] ?? 'NORMAL',
+      'PRIMARY_ZONE VARCHAR(128)': tenant => tenant.placement?.primaryZone,
+      'UNIT_GROUP_ID BIGINT': null,
+      'LS_GROUP_ID BIGINT': null,
+      'CREATE_SCN BIGINT': null,
+      'DROP_SCN BIGINT': null,
+      'SYNC_SCN BIGINT': tenant => scnCell(tenant.syncScn),
+      'READABLE_SCN BIGINT': tenant => scnCell(tenant.readableScn),
+      'FLAG VARCHAR(2048)': '',
+    }),
   },
   {
     name: 'DBA_OB_LS_HISTORY',
     perTenant: true,
-    columns: [
-      'LS_ID BIGINT',
-      'LS_GROUP_ID BIGINT',
-      'STATUS VARCHAR(100)',
-      'FLAG VARCHAR(2048)',
-      'CREATE_SCN BIGINT',
-    ],
-    rows: ({ tenants }) =>
-      tenants.map(tenant => [tenant.tenantId, streamOf(tenant), null, 'NORMAL', '', null]),
+    ...rowPer(tenants, {
+      'TENANT_ID BIGINT': tenant => tenant.tenantId,
+      'LS_ID BIGINT': streamOf,
+      'LS_GROUP_ID BIGINT': null,
+      'STATUS VARCHAR(100)': 'NORMAL',
+      'FLAG VARCHAR(2048)': '',
+      'CREATE_SCN BIGINT': null,
+    }),
   },
-  { name: 'GV$OB_PROCESSLIST', perTenant: false, columns: processColumns, rows: processRows },
-  { name: 'V$OB_PROCESSLIST', perTenant: false, columns: processColumns, rows: processRows },
+  { name: 'GV$OB_PROCESSLIST', ...processes },
+  { name: 'V$OB_PROCESSLIST', ...processes },
   {
     name: 'DBA_OB_TENANT_EVENT_HISTORY',
     perTenant: true,

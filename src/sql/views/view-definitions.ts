@@ -12,24 +12,21 @@ import { standbyViews } from './standby-views.ts';
 import { tenantViews } from './tenant-views.ts';
 import type { ViewDefinition, ViewTable } from './view-types.ts';
 
+const tenantColumn = 'TENANT_ID BIGINT';
+
 function tablesOf(view: ViewDefinition): readonly ViewTable[] {
   const { name, columns, rows, needs = null, needsArbitration = false, sysOnly = false } = view;
   const table = { needs, needsArbitration, ownOnly: false };
   if (!view.perTenant) return [{ ...table, name, columns, sysOnly, rows }];
-  const all: ViewTable = {
+  const ownColumns = columns.filter(column => column !== tenantColumn);
+  const ownRows: ViewTable['rows'] = input => rows(input).map(row => row.slice(1));
+  const own = { ...table, name, columns: ownColumns, sysOnly: false, ownOnly: true, rows: ownRows };
+  const all = {
     ...table,
     name: name.replace(/^DBA_/, 'CDB_'),
-    columns: ['TENANT_ID BIGINT', ...columns],
+    columns: [tenantColumn, ...ownColumns],
     sysOnly: true,
     rows,
-  };
-  const own: ViewTable = {
-    ...table,
-    name,
-    columns,
-    sysOnly: false,
-    ownOnly: true,
-    rows: input => rows(input).map(row => row.slice(1)),
   };
   return [own, all];
 }

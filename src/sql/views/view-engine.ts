@@ -138,17 +138,8 @@ async function viewInput(
   context: ViewContext,
   server: ServerRow | null,
 ): Promise<ViewInput> {
-  if (named.length === 0)
-    return {
-      tenants: [],
-      sessions: [],
-      server,
-      certificates: [],
-      cluster: null,
-      jobs: [],
-      arbitration: null,
-      events: [],
-    };
+  const nothing = { tenants: [], sessions: [], certificates: [], jobs: [], events: [] };
+  if (named.length === 0) return { ...nothing, server, cluster: null, arbitration: null };
   const { operations } = context;
   const tenants = await tenantsFor(named, context);
   const wantsCertificates = named.some(table => table.name === 'DBA_OB_LOSS_CERTIFICATES');
@@ -175,24 +166,18 @@ function ofTenant(input: ViewInput, id: TenantId | undefined): ViewInput {
   const isOwn = ({ tenantId }: { readonly tenantId: TenantId }): boolean => tenantId === id;
   return {
     ...input,
-    cluster:
-      cluster === null
-        ? null
-        : {
-            ...cluster,
-            tenants: cluster.tenants.filter(isOwn),
-            replicas: cluster.replicas.filter(isOwn),
-          },
+    cluster: cluster && {
+      ...cluster,
+      tenants: cluster.tenants.filter(isOwn),
+      replicas: cluster.replicas.filter(isOwn),
+    },
     jobs: jobs.filter(isOwn),
-    arbitration:
-      arbitration === null
-        ? null
-        : {
-            ...arbitration,
-            tenants: arbitration.tenants.filter(isOwn),
-            tasks: arbitration.tasks.filter(isOwn),
-            streams: arbitration.streams.filter(isOwn),
-          },
+    arbitration: arbitration && {
+      ...arbitration,
+      tenants: arbitration.tenants.filter(isOwn),
+      tasks: arbitration.tasks.filter(isOwn),
+      streams: arbitration.streams.filter(isOwn),
+    },
     events: events.filter(isOwn),
   };
 }

@@ -4,7 +4,7 @@ import type { LossCertificate, TenantInfo } from '../../api/tenant-types.ts';
 import type { Cell } from '../../base/cell.ts';
 import type { SessionRow } from '../plan.ts';
 
-/** The server these views are asked on; null where the front-end does not know it. */
+/** The server that runs the query. */
 export interface ServerRow {
   readonly ip: string;
   readonly sqlPort: number;
@@ -20,10 +20,10 @@ export interface ViewInput {
   readonly sessions: readonly SessionRow[];
   readonly server: ServerRow | null;
   readonly certificates: readonly LossCertificate[];
-  /** null where no view that is asked shows it */
+  /** null unless a view of the query needs it */
   readonly cluster: ClusterInfo | null;
   readonly jobs: readonly TenantJob[];
-  /** null where no view that is asked shows it */
+  /** null unless a view of the query needs it */
   readonly arbitration: ArbitrationInfo | null;
   readonly events: readonly ServerEventInfo[];
 }
@@ -32,13 +32,12 @@ export interface ViewDefinition {
   readonly name: string;
   /** `NAME type`, in OceanBase's order */
   readonly columns: readonly string[];
-  /** per tenant: also as CDB_ view; the first column of its rows is then TENANT_ID */
-  readonly perTenant: boolean;
-  /** what is gathered from the servers for it alone */
+  /** It also exists as a CDB_ view. Its rows begin with TENANT_ID, which only that view shows. */
+  readonly perTenant?: true;
+  /** data that is fetched from the servers only if a view needs it */
   readonly needs?: 'cluster' | 'jobs' | 'events';
-  /** beside that: the arbitration service; with `needs` */
+  /** in addition to `needs` */
   readonly needsArbitration?: boolean;
-  /** what the sys tenant alone may see */
   readonly sysOnly?: boolean;
   readonly rows: (input: ViewInput) => readonly (readonly Cell[])[];
 }
