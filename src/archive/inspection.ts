@@ -59,7 +59,7 @@ export async function auditArchive(
   backups: BackupObjects,
 ): Promise<{ readonly isAsExpected: boolean; readonly requests: number }> {
   const layout = new TenantLayout(tenant.incarnation);
-  const segments = head.state.segments.map(({ key }) => key);
+  const segments = keysOf(head.state.segments);
   const unseen = new Set([layout.format, ...neededManifests(layout, head), ...segments, ...backups.keys]);
   const next = layout.manifest(head.state.number + 1);
   let [requests, records, hasNext] = [0, 0, false];
@@ -125,18 +125,14 @@ async function missingSegments(
   from: Lsn,
 ): Promise<Inspection['missing']> {
   const segments = state.segments.filter(({ end }) => end.lsn >= from);
-  const missing = await missingKeys(
-    store,
-    segments.map(({ key }) => key),
-  );
+  const missing = await missingKeys(store, keysOf(segments));
   return segments.filter(({ key }) => missing.has(key));
 }
 
 const missingPieces = (store: ObjectStore, { pieces }: BackupRecord): Promise<ReadonlySet<string>> =>
-  missingKeys(
-    store,
-    pieces.map(({ key }) => key),
-  );
+  missingKeys(store, keysOf(pieces));
+
+const keysOf = (objects: readonly { readonly key: string }[]): string[] => objects.map(({ key }) => key);
 
 async function missingKeys(store: ObjectStore, keys: readonly string[]): Promise<ReadonlySet<string>> {
   const sorted = keys.toSorted();

@@ -28,7 +28,7 @@ export interface PurgeOptions {
   readonly siteId: string;
   /** every time from here on stays restorable, if it is now */
   readonly windowStart: Scn;
-  /** log from here on is wanted by somebody who is known; null: by nobody */
+  /** the oldest log that a known reader still needs, if any */
   readonly neededFrom: Lsn | null;
   readonly planOnly: boolean;
   readonly clock: Clock;
@@ -146,7 +146,7 @@ async function mustBeIntact(store: ObjectStore, backup: BackupRecord): Promise<v
   }
 }
 
-/** Has the chain let go of all log that ends at `below` or before, and of `keys`. Returns the segments. */
+/** Retires `keys` and all log that ends at or before `below`. Returns the retired segments. */
 async function retire(
   { store, tenant, siteId, planOnly, clock, random }: PurgeOptions,
   below: Lsn,

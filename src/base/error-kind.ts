@@ -28,3 +28,13 @@ export interface CatalogueRow {
   /** The MySQL or OceanBase error number and SQLSTATE, if clients know one. */
   readonly mysql?: { readonly number: number; readonly sqlState: string };
 }
+
+/** For the errors of SQL statements, whose kind is `invalid` unless the row names another. */
+export const statementErrors = <
+  const Rows extends Record<string, Omit<CatalogueRow, 'kind'> & Partial<CatalogueRow>>,
+>(
+  rows: Rows,
+) =>
+  Object.fromEntries(Object.entries(rows).map(([code, row]) => [code, { kind: 'invalid', ...row }])) as {
+    readonly [Code in keyof Rows]: Rows[Code] & Pick<CatalogueRow, 'kind'>;
+  };

@@ -69,6 +69,7 @@ export const nodeCreditBytes = 8_388_608;
 // --- clog: entries, groups, blocks, streams ---
 /** The whole body of one entry (a transaction's redo). It may span many groups. */
 export const entryBodyBytesMax = 268_435_456;
+/** One group, including its header. */
 export const groupBytesMax = 1_048_576;
 /** Size of a block file. The lower bound is for tests; the server configuration has a higher minimum. */
 export const blockBytesMin = 16_384;

@@ -8,11 +8,11 @@ import { defineFamily, listFamilies } from '../tenant/column-families.ts';
 import type { EngineSession, RequestId } from '../tenant/engine.ts';
 import { allocateSlot, resolveRequest } from '../tenant/request-slots.ts';
 import { entryScnOf } from './directory.ts';
+import { inWriteTransaction, withInternalSession } from './internal-session.ts';
 import type { Dialect, DialectContext, EnginePlan, Plan, PlanAnswer, Privilege } from './plan.ts';
 import { holds } from './privileges.ts';
 import { proxiedAccess } from './proxy-connection.ts';
 import type { SessionState } from './session-state.ts';
-import { inWriteTransaction } from './users.ts';
 
 const procedureText = /^CALL obstandby\.(\w+)\([?, ]*\)$/;
 /** Carries the request id of a COMMIT into its transaction. */
@@ -54,12 +54,8 @@ export function translateStatement(dialect: Dialect, text: string, context: Dial
   if (clause === requestIdClause && first?.kind === 'commit') return [commitRecord, first];
   if (clause === requestIdClause && plans.every(isDataPlan))
     return plans.map(plan => ({ ...plan, clause: plan === plans.at(-1) ? 'request-id' : 'unused' }));
-  return [
-    {
-      kind: 'error',
-      error: new ObError('OBS_SQL_NOT_SUPPORTED', { what: `${clause.slice(1, -2)} in this statement` }),
-    },
-  ];
+  const what = `${clause.slice(1, -2)} in this statement`;
+  return [{ kind: 'error', error: new ObError('OBS_SQL_NOT_SUPPORTED', { what }) }];
 }
 
 const isDataPlan = (plan: Plan): plan is EnginePlan =>
@@ -167,12 +163,7 @@ async function withSession<Result>(
   work: (session: EngineSession) => Promise<Result>,
 ): Promise<Result> {
   await tenant.admit();
-  const session = tenant.engine.openSession({ internal: true });
-  try {
-    return await work(session);
-  } finally {
-    await session.close();
-  }
+  return withInternalSession(tenant.engine, {}, work);
 }
 
 /** The user needs any one of `privileges`. */
@@ -183,5 +174,5 @@ function write<Result>(
 ): Promise<Result> {
   if (!privileges.some(privilege => holds(state.owner.privileges, privilege)))
     throw new ObError('OBS_SQL_PRIVILEGE', { privilege: privileges.join(' or ') });
-  return withSession(state, session => inWriteTransaction(session, () => work(session)));
+  return withSession(state, session => inWriteTransaction(session, work));
 }

@@ -3,25 +3,18 @@
  * table `__obs_database`, so that it is replicated and later connections find it. The table exists only once a name was stored.
  * The default collation is kept in the same way, in `__obs_collation`.
  */
-import type { Cell } from '../base/cell.ts';
 import { ObError } from '../base/errors.ts';
 import type { EngineSession, TenantEngine } from '../tenant/engine.ts';
 import type { DatabaseInfo, DatabaseNames } from './database-names.ts';
 import { visibleObjects } from './dialect/information-schema.ts';
+import { firstRow, withInternalSession, writeInternally } from './internal-session.ts';
 import type { DatabasePlan } from './plan.ts';
 import { holds } from './privileges.ts';
 import type { SessionOwner } from './session-state.ts';
-import { inWriteTransaction } from './users.ts';
 
 /** Reads this replica's copy, so it also works on a follower and beside the client's open transaction. */
-export async function readDatabaseInfo(engine: TenantEngine): Promise<DatabaseInfo> {
-  const session = engine.openSession({ internal: true, weak: true });
-  try {
-    return await databaseInfoOf(session);
-  } finally {
-    await session.close();
-  }
-}
+export const readDatabaseInfo = (engine: TenantEngine): Promise<DatabaseInfo> =>
+  withInternalSession(engine, { weak: true }, databaseInfoOf);
 
 /** The client's own transaction must have ended. Only a statement that changes the stored name needs a privilege and the writer. */
 export async function executeDatabaseStatement(
@@ -43,15 +36,10 @@ export async function executeDatabaseStatement(
 async function storeCollation(collation: string, { tenant, privileges }: SessionOwner): Promise<void> {
   if (!holds(privileges, 'DDL')) throw new ObError('OBS_SQL_PRIVILEGE', { privilege: 'DDL' });
   await tenant.admit();
-  const session = tenant.engine.openSession({ internal: true });
-  try {
-    await inWriteTransaction(session, async () => {
-      await firstRow(session, 'CREATE TABLE IF NOT EXISTS __obs_collation (name TEXT)');
-      await firstRow(session, 'REPLACE INTO __obs_collation (rowid, name) VALUES (1, ?)', [collation]);
-    });
-  } finally {
-    await session.close();
-  }
+  await writeInternally(tenant.engine, async session => {
+    await firstRow(session, 'CREATE TABLE IF NOT EXISTS __obs_collation (name TEXT)');
+    await firstRow(session, 'REPLACE INTO __obs_collation (rowid, name) VALUES (1, ?)', collation);
+  });
 }
 
 async function storeName(
@@ -66,19 +54,14 @@ async function storeName(
   if (!seen.empty && !(mayWrite && tenant.writable())) return;
   if (!mayWrite) throw new ObError('OBS_SQL_PRIVILEGE', { privilege: 'DDL' });
   await tenant.admit();
-  const session = tenant.engine.openSession({ internal: true });
-  try {
-    names.stored = await inWriteTransaction(session, async () => {
-      // Another client may have created a table since the first read.
-      const stored = names[action](name, conditional, await databaseInfoOf(session));
-      await firstRow(session, 'CREATE TABLE IF NOT EXISTS __obs_database (name TEXT NOT NULL)');
-      await firstRow(session, 'DELETE FROM __obs_database');
-      if (stored !== null) await firstRow(session, 'INSERT INTO __obs_database VALUES (?)', [stored]);
-      return stored;
-    });
-  } finally {
-    await session.close();
-  }
+  names.stored = await writeInternally(tenant.engine, async session => {
+    // Another client may have created a table since the first read.
+    const stored = names[action](name, conditional, await databaseInfoOf(session));
+    await firstRow(session, 'CREATE TABLE IF NOT EXISTS __obs_database (name TEXT NOT NULL)');
+    await firstRow(session, 'DELETE FROM __obs_database');
+    if (stored !== null) await firstRow(session, 'INSERT INTO __obs_database VALUES (?)', stored);
+    return stored;
+  });
 }
 
 async function databaseInfoOf(session: EngineSession): Promise<DatabaseInfo> {
@@ -94,13 +77,4 @@ async function databaseInfoOf(session: EngineSession): Promise<DatabaseInfo> {
     collation: typeof collation === 'string' ? collation : null,
     empty: Number(hasTables) === 0,
   };
-}
-
-async function firstRow(
-  session: EngineSession,
-  sql: string,
-  parameters: readonly Cell[] = [],
-): Promise<readonly Cell[]> {
-  const result = await session.execute({ sql, parameters, rowsMax: 1 });
-  return (result.kind === 'rows' ? result.rows[0] : undefined) ?? [];
 }

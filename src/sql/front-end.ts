@@ -2,6 +2,7 @@
  * The MySQL front-end: accepts and counts connections, and shuts down gracefully. `connection.ts` handles each client, and
  * the dialect interprets statements.
  */
+import { once } from 'node:events';
 import { createServer, type Server, type Socket } from 'node:net';
 import { createSecureContext, type SecureContext } from 'node:tls';
 import type { Caller } from '../api/event-types.ts';
@@ -26,12 +27,12 @@ import type { SessionRow, StatementServices } from './plan.ts';
 import type { SqlObserver } from './session-host.ts';
 
 export interface MysqlFrontEndOptions {
-  /** port 0: any free one; `start` tells which */
+  /** Port 0 selects a free one, which `start` returns. */
   readonly address: { readonly host: string; readonly port: number };
   /** clients are asked for no certificate */
   readonly tls?: Omit<ServerTls, 'authorities'> & { readonly required?: boolean };
   readonly directory: TenantDirectory;
-  /** who may be root@sys while it has no password; without it, nobody */
+  /** Without it, root@sys cannot log in while it has no password. */
   readonly owner?: DirectoryOwner;
   readonly operations: ServerOperations;
   /** `operations` with audit records */
@@ -47,7 +48,7 @@ export interface MysqlFrontEndOptions {
   readonly proxyTokens?: ProxyTokens;
   /** logins that name a cluster must name this one */
   readonly clusterName?: string;
-  /** the project's version, shown behind MySQL's */
+  /** the project's version, shown after MySQL's */
   readonly version: string;
   readonly defaultPlugin?: AuthenticationPlugin;
   readonly onFatal: (error: unknown) => void;
@@ -71,8 +72,8 @@ export class MysqlFrontEnd implements ConnectionHost {
   readonly #address: { readonly host: string; readonly port: number };
   readonly #onFatal: (error: unknown) => void;
   readonly #connections = new Map<number, Connection>();
-  /** never logged in yet, oldest first */
-  readonly #strangers = new Set<Connection>();
+  /** oldest first */
+  readonly #unauthenticated = new Set<Connection>();
   /** the newest connection of each proxied session that uses this server as its leader */
   readonly #leaderLinks = new Map<string, Connection>();
   readonly #connectionsOfTenant = new Map<string, number>();
@@ -118,20 +119,14 @@ export class MysqlFrontEnd implements ConnectionHost {
   async start(): Promise<{ readonly port: number }> {
     const server = createServer({ noDelay: true }, socket => this.#accept(socket));
     this.#server = server;
-    await new Promise<void>((resolve, reject) => {
-      server.once('error', reject);
-      server.listen(this.#address.port, this.#address.host, () => {
-        server.off('error', reject);
-        resolve();
-      });
-    });
+    await once(server.listen(this.#address.port, this.#address.host), 'listening');
     server.on('error', error => this.logger.error({ error }, 'the MySQL listener failed'));
     this.#sweepLater();
     const bound = must(server.address(), 'address of a listening server');
     return { port: typeof bound === 'string' ? 0 : bound.port };
   }
 
-  /** Takes no new connections, lets transactions end within `drainMs`, cuts the rest. */
+  /** Takes no new connections, gives transactions `drainMs` to end, and then closes all connections. */
   async stop(): Promise<void> {
     this.#sweep?.cancel();
     const server = this.#server;
@@ -192,7 +187,7 @@ export class MysqlFrontEnd implements ConnectionHost {
   }
 
   trust(connection: Connection): void {
-    this.#strangers.delete(connection);
+    this.#unauthenticated.delete(connection);
   }
 
   replace(sessionKey: string, connection: Connection): Connection | undefined {
@@ -212,7 +207,7 @@ export class MysqlFrontEnd implements ConnectionHost {
 
   closed(connection: Connection): void {
     this.#connections.delete(connection.id);
-    this.#strangers.delete(connection);
+    this.#unauthenticated.delete(connection);
     if (this.#connections.size === 0) this.#whenEmpty?.();
   }
 
@@ -238,16 +233,16 @@ export class MysqlFrontEnd implements ConnectionHost {
     this.#lastConnectionId = (this.#lastConnectionId + 1) >>> 0 || 1;
     const connection = new Connection(this.#lastConnectionId, socket, this);
     this.#connections.set(connection.id, connection);
-    this.#strangers.add(connection);
+    this.#unauthenticated.add(connection);
     void connection.run();
   }
 
   /** A login takes milliseconds: under a flood the one that has waited longest goes, and clients that log in get through. */
   #makeRoom(): boolean {
-    const [oldest] = this.#strangers;
+    const [oldest] = this.#unauthenticated;
     if (oldest === undefined) return false;
     // Its socket is gone a moment later: until then it must not make room for another one as well.
-    this.#strangers.delete(oldest);
+    this.#unauthenticated.delete(oldest);
     oldest.destroy();
     return true;
   }

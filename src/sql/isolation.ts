@@ -2,7 +2,7 @@
 import type { Cell } from '../base/cell.ts';
 import { ObError } from '../base/errors.ts';
 import type { TenantEngine } from '../tenant/engine.ts';
-import { inWriteTransaction } from './users.ts';
+import { firstRow, withInternalSession, writeInternally } from './internal-session.ts';
 
 const levels = ['READ-UNCOMMITTED', 'READ-COMMITTED', 'REPEATABLE-READ', 'SERIALIZABLE'] as const;
 
@@ -26,30 +26,15 @@ export function parseIsolation(name: string, value: Cell): IsolationLevel {
   });
 }
 
-export async function readTenantIsolation(engine: TenantEngine): Promise<IsolationLevel> {
-  const session = engine.openSession({ internal: true, weak: true });
-  const first = async (sql: string): Promise<Cell | undefined> => {
-    const result = await session.execute({ sql, parameters: [], rowsMax: 1 });
-    return result.kind === 'rows' ? result.rows[0]?.[0] : undefined;
-  };
-  try {
-    const isStored = (await first("SELECT 1 FROM sqlite_schema WHERE name = '__obs_isolation'")) === 1;
-    const stored = isStored ? await first('SELECT level FROM __obs_isolation') : undefined;
+export const readTenantIsolation = (engine: TenantEngine): Promise<IsolationLevel> =>
+  withInternalSession(engine, { weak: true }, async session => {
+    const [isStored] = await firstRow(session, "SELECT 1 FROM sqlite_schema WHERE name = '__obs_isolation'");
+    const [stored] = isStored === 1 ? await firstRow(session, 'SELECT level FROM __obs_isolation') : [];
     return levels.find(level => level === stored) ?? 'SERIALIZABLE';
-  } finally {
-    await session.close();
-  }
-}
+  });
 
-export async function storeTenantIsolation(engine: TenantEngine, level: IsolationLevel): Promise<void> {
-  const session = engine.openSession({ internal: true });
-  const run = (sql: string, ...parameters: Cell[]) => session.execute({ sql, parameters, rowsMax: 0 });
-  try {
-    await inWriteTransaction(session, async () => {
-      await run('CREATE TABLE IF NOT EXISTS __obs_isolation (level TEXT NOT NULL)');
-      await run('REPLACE INTO __obs_isolation (rowid, level) VALUES (1, ?)', level);
-    });
-  } finally {
-    await session.close();
-  }
-}
+export const storeTenantIsolation = (engine: TenantEngine, level: IsolationLevel): Promise<void> =>
+  writeInternally(engine, async session => {
+    await firstRow(session, 'CREATE TABLE IF NOT EXISTS __obs_isolation (level TEXT NOT NULL)');
+    await firstRow(session, 'REPLACE INTO __obs_isolation (rowid, level) VALUES (1, ?)', level);
+  });

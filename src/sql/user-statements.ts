@@ -10,13 +10,13 @@ import { unreachable } from '../base/assert.ts';
 import { ObError } from '../base/errors.ts';
 import type { Random } from '../platform/random.ts';
 import type { EngineSession } from '../tenant/engine.ts';
+import { inWriteTransaction } from './internal-session.ts';
 import type { PlanAnswer, UserStatement } from './plan.ts';
 import { covers, granted, grantsText, holds, type PrivilegeSet, revoked } from './privileges.ts';
 import {
   type Credentials,
   credentialsOf,
   findUser,
-  inWriteTransaction,
   removeUser,
   rootUser,
   type StoredUser,

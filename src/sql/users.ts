@@ -11,6 +11,7 @@ import { deriveScramKeys, type ScramVerifier, scramVerifierOf } from '../codec/s
 import { doubleHash } from '../mysql/scrambles.ts';
 import type { Random } from '../platform/random.ts';
 import type { EngineSession, TenantEngine } from '../tenant/engine.ts';
+import { inWriteTransaction, withInternalSession } from './internal-session.ts';
 import { passwordLengthMax, scramIterations, userNameLengthMax, usersMax } from './limits.ts';
 import { holds, type PrivilegeSet, parsePrivileges, privilegesText } from './privileges.ts';
 
@@ -137,30 +138,8 @@ export async function verifierFor(engine: TenantEngine, name: string): Promise<S
   return holds(user.privileges, 'REPLICATION SLAVE') ? user.scram : undefined;
 }
 
-export async function readUser(engine: TenantEngine, name: string): Promise<StoredUser | undefined> {
-  const session = engine.openSession({ internal: true, weak: true });
-  try {
-    return await findUser(session, name);
-  } finally {
-    await session.close();
-  }
-}
-
-/** Runs `body` in a write transaction: all of it or, if it throws, nothing. */
-export async function inWriteTransaction<Result>(
-  session: EngineSession,
-  body: () => Promise<Result>,
-): Promise<Result> {
-  await session.begin('write');
-  try {
-    const result = await body();
-    await session.commit();
-    return result;
-  } catch (error) {
-    if (session.inTransaction) await session.rollback();
-    throw error;
-  }
-}
+export const readUser = (engine: TenantEngine, name: string): Promise<StoredUser | undefined> =>
+  withInternalSession(engine, { weak: true }, session => findUser(session, name));
 
 async function rows(
   session: EngineSession,

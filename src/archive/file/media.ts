@@ -30,7 +30,7 @@ export interface MediaCall {
   /** without the bytes */
   readonly parameters: readonly unknown[];
   readonly bytes: Uint8Array | undefined;
-  /** for people: which store, doing what */
+  /** the store and the operation, for messages */
   readonly dest: string;
   readonly what: string;
   readonly withinMs: number;
@@ -140,7 +140,7 @@ export class Media {
     started.on('exit', (code, signal) => this.#ended(started, `its I/O process exited (${signal ?? code})`));
     const { stdin, stdout } = started;
     if (!(stdin instanceof Socket && stdout instanceof Socket)) throw new Error('out of file descriptors');
-    // The end of the process says what there is to say.
+    // The exit event reports these failures.
     stdin.on('error', () => {}).unref();
     stdout.on('error', () => {}).unref();
     readFrames<MediaAnswer>(stdout, (answer, body) => this.#take(answer, body));
@@ -154,20 +154,20 @@ export class Media {
       return;
     }
     this.#answers += 1;
-    // Whoever waited for a slow start learnt nothing about the media.
+    // A call that timed out during a slow start says nothing about the mount.
     this.#isReady = true;
     if (answer.kind === 'ready') return;
     const { kind, id } = answer;
     this.#isSilent = false;
     this.#sent.delete(id);
-    // One that was given up is answered late: its place is free again.
+    // A late response to a call that timed out only frees its slot.
     const pending = this.#settle(id);
     if (kind === 'done') pending?.resolve(body ?? answer.value);
     else pending?.reject(reviveError(answer.error));
     this.#sendWaiting();
   }
 
-  /** Takes a call out; whoever does it answers the caller. */
+  /** Removes a pending call, which the caller must then resolve or reject. */
   #settle(id: number): Pending | undefined {
     const pending = this.#pending.get(id);
     if (pending === undefined) return undefined;

@@ -4,7 +4,7 @@
  */
 import { readFileSync } from 'node:fs';
 
-/** `/` where there is no such list. A link on the way is not followed: that would be asking. */
+/** `/` if there is no mount table. Links are not followed, because that would access the file system. */
 export function mountPointOf(path: string): string {
   let table: string;
   try {

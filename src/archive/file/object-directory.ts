@@ -41,17 +41,14 @@ export class ObjectDirectory {
     this.name = `file://${directory}`;
   }
 
-  /** Throws OBS_ARCHIVE_IN_DATA_DIRECTORY. Makes nothing. */
+  /** Throws OBS_ARCHIVE_IN_DATA_DIRECTORY. Creates nothing. */
   apart(dataDirectory: string): Promise<void> {
     return this.#probe('realpath', this.#directory, mustBeApart(this.#directory, dataDirectory));
   }
 
-  /**
-   * Finds out that the media can do all that is needed; names the call and the path that failed. `create` makes the
-   * directory of a new archive if it is missing; else a missing mount is found out.
-   */
+  /** Checks each needed file operation, and names the call and path that failed. Only `create` creates a missing directory. */
   async preflight(access: StoreAccess, create: boolean): Promise<void> {
-    const directory = this.#directory;
+    const [dest, directory] = [this.name, this.#directory];
     if (access === 'read') {
       await this.#probe('stat', directory, this.#requireDirectory(directory));
       return;
@@ -72,26 +69,17 @@ export class ObjectDirectory {
     try {
       await this.#probe('link', final, link(draft, final));
       const second = await this.#probe('exclusive link', final, outcomeOfLink(link(draft, final)));
-      if (second === 'created') {
+      if (second === 'created')
         throw new ObError('OBS_ARCHIVE_NO_CONDITIONAL_WRITES', {
-          dest: this.name,
+          dest,
           why: 'link() replaced an existing file',
         });
-      }
       const back = await this.#probe('read', final, readWhole(final, 1_024));
       if (!sameBytes(back, bytes)) {
-        throw new ObError('OBS_ARCHIVE_PREFLIGHT_FAILED', {
-          dest: this.name,
-          call: 'read',
-          path: final,
-          why: 'the bytes read differ from the bytes written',
-        });
+        const why = 'the bytes read differ from the bytes written';
+        throw new ObError('OBS_ARCHIVE_PREFLIGHT_FAILED', { dest, call: 'read', path: final, why });
       }
-      await this.#probe(
-        'fsync of the directory',
-        join(directory, staging),
-        flushDirectory(join(directory, staging)),
-      );
+      await this.#probe('fsync of the directory', folder, flushDirectory(folder));
     } finally {
       await this.#probe('unlink', draft, removeFile(draft));
       await this.#probe('unlink', final, removeFile(final));
@@ -236,7 +224,7 @@ export class ObjectDirectory {
     }
   }
 
-  /** Drafts of processes that died long ago. */
+  /** Deletes the old temporary files of processes that have died. */
   async #sweepStaging(): Promise<void> {
     const folder = join(this.#directory, staging);
     const oldest = Date.now() - stagingKeepMs;

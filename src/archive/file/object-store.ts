@@ -13,9 +13,8 @@ export interface FileStoreOptions extends Omit<StoreSurroundings, 'random'> {
   readonly directory: string;
   /** the server's own, which no archive may share; null where there is no server */
   readonly dataDirectory: string | null;
-  /** make the directory if it is missing; else a missing mount is found out */
+  /** Create the directory if it is missing. Otherwise it counts as a missing mount. */
   readonly create: boolean;
-  /** permissions of new directories; default: see `ObjectDirectory` */
   readonly mode?: number | undefined;
 }
 
@@ -37,7 +36,6 @@ export class FileObjectStore implements ObjectStore {
     if (dataDirectory !== null) await this.#call('the location check', 'apart', [dataDirectory]);
   }
 
-  /** Finds out that the media can do all that is needed; names the call and the path that failed. */
   async preflight(access: StoreAccess): Promise<void> {
     await this.apart();
     await this.#call('the preflight check', 'preflight', [access, this.#options.create]);

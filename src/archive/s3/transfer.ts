@@ -2,6 +2,7 @@
 import { createHash } from 'node:crypto';
 import { Readable } from 'node:stream';
 import { setImmediate } from 'node:timers/promises';
+import { abortable } from '../../base/abortable.ts';
 import type { Clock, Timer } from '../../platform/clock.ts';
 import { socketBufferBytes, uploadBytesPerSecondMin, uploadSliceBytes } from '../limits.ts';
 
@@ -36,11 +37,8 @@ export class Transfer {
 
   /** Rejects when the request stalls, also in a step that ignores the signal, such as the search for credentials. */
   async run<T>(request: (transfer: Transfer) => Promise<T>): Promise<T> {
-    const { signal } = this.#abort;
-    const stalled = Promise.withResolvers<never>();
-    signal.addEventListener('abort', () => stalled.reject(signal.reason));
     try {
-      return await Promise.race([stalled.promise, request(this)]);
+      return await abortable(request(this), this.#abort.signal);
     } finally {
       this.#timer.cancel();
     }

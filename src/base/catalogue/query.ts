@@ -1,75 +1,63 @@
 /** Errors and warnings of queries: streamed results, client character sets, settings, named locks and functions. */
-import type { CatalogueRow } from '../error-kind.ts';
+import { statementErrors } from '../error-kind.ts';
 
-export const queryErrors = {
+export const queryErrors = statementErrors({
   OBS_SQL_STREAMED_TYPE: {
-    kind: 'invalid',
     message: "Column '{column}' has a value that does not fit the type that was sent for it",
     hint: 'Select the column as CAST(… AS CHAR), or correct the value.',
   },
   OBS_SQL_CHARACTER_SET: {
-    kind: 'invalid',
     message: "Unknown character set: '{name}'",
     hint: 'Convert the text to UTF-8 and use SET NAMES utf8mb4.',
     mysql: { number: 1115, sqlState: '42000' },
   },
   OBS_SQL_INVALID_TEXT: {
-    kind: 'invalid',
     message: 'Invalid {charset} character string; send binary data as a hexadecimal literal',
     hint: 'Write a dump with --hex-blob, or use SET NAMES utf8mb4.',
     mysql: { number: 1300, sqlState: 'HY000' },
   },
   OBS_SQL_SETTING_IGNORED: {
-    kind: 'invalid',
     message: "Setting '{name}' has no effect on this server",
     hint: 'Do not rely on the setting.',
     mysql: { number: 1235, sqlState: '42000' },
   },
   OBS_SQL_LOCK_NAME: {
-    kind: 'invalid',
     message: "Incorrect user-level lock name '{name}'",
     hint: 'Use a name of 1 to 64 characters.',
     mysql: { number: 3057, sqlState: '42000' },
   },
   OBS_SQL_LOCK_DEADLOCK: {
-    kind: 'invalid',
     message: 'Deadlock found when trying to get user-level lock',
     hint: 'Release the locks and take them again, in the same order in every session.',
     mysql: { number: 3058, sqlState: 'HY000' },
   },
   OBS_SQL_LOCKS_LOST: {
-    kind: 'invalid',
     message: 'The locks that this session took with GET_LOCK were lost in a leader change',
     hint: 'The statement did not run. Take the locks again.',
   },
   OBS_SQL_FUNCTION_ARGUMENTS: {
-    kind: 'invalid',
     message: "Incorrect parameter count in the call to native function '{name}'",
     hint: 'Correct the call.',
     mysql: { number: 1582, sqlState: '42000' },
   },
   OBS_SQL_FUNCTION_VALUE: {
-    kind: 'invalid',
     message: "Incorrect {type} value: '{value}' for function {name}",
     hint: 'Correct the argument.',
     mysql: { number: 1411, sqlState: 'HY000' },
   },
   OBS_SQL_JSON_ARGUMENT: {
-    kind: 'invalid',
     message: 'Invalid JSON text in an argument to function {name}: {why}',
     hint: 'Correct the argument.',
     mysql: { number: 3141, sqlState: '22032' },
   },
   OBS_SQL_TOO_MANY_PARAMETERS: {
-    kind: 'invalid',
     message: 'Prepared statement contains too many placeholders',
     hint: 'Send at most 32,766 parameters in a statement.',
     mysql: { number: 1390, sqlState: 'HY000' },
   },
   OBS_SQL_PATTERN_LIMIT: {
-    kind: 'invalid',
     message: 'Timeout exceeded in regular expression match',
     hint: 'Simplify the pattern.',
     mysql: { number: 3699, sqlState: 'HY000' },
   },
-} as const satisfies Record<string, CatalogueRow>;
+});

@@ -1,134 +1,113 @@
 /** Errors of strict mode and of expressions, and warnings about definitions. */
-import type { CatalogueRow } from '../error-kind.ts';
+import { statementErrors } from '../error-kind.ts';
 
-export const sqlValueErrors = {
+export const sqlValueErrors = statementErrors({
   OBS_SQL_OUT_OF_RANGE: {
-    kind: 'invalid',
     message: "Out of range value for column '{column}'",
     hint: 'Use a value within the range of the type, or widen the column. Integers end at 2^63 - 1, also in BIGINT UNSIGNED.',
     mysql: { number: 1264, sqlState: '22003' },
   },
   OBS_SQL_DECIMAL_DIGITS: {
-    kind: 'invalid',
     message:
       "Out of range value for column '{column}': a DECIMAL with a fraction holds 15 significant digits",
     hint: 'Round the value, or store it as text or as an integer of a smaller unit.',
     mysql: { number: 1264, sqlState: '22003' },
   },
   OBS_SQL_DATA_TOO_LONG: {
-    kind: 'invalid',
     message: "Data too long for column '{column}'",
     hint: 'Shorten the value, or widen the column.',
     mysql: { number: 1406, sqlState: '22001' },
   },
   OBS_SQL_DATA_TRUNCATED: {
-    kind: 'invalid',
     message: "Data truncated for column '{column}'",
     hint: 'Use a number without other characters, or a member of the ENUM or SET.',
     mysql: { number: 1265, sqlState: '01000' },
   },
   OBS_SQL_INCORRECT_VALUE: {
-    kind: 'invalid',
     message: "Incorrect {type} value: '{value}' for column '{column}'",
     hint: 'Use a value that matches the column type.',
     mysql: { number: 1366, sqlState: 'HY000' },
   },
   OBS_SQL_INCORRECT_TEMPORAL: {
-    kind: 'invalid',
     message: "Incorrect {type} value: '{value}' for column '{column}'",
     hint: "Use a valid value such as '2024-01-31 10:00:00'. A TIMESTAMP lies between 1970 and 2038.",
     mysql: { number: 1292, sqlState: '22007' },
   },
   OBS_SQL_INVALID_JSON_VALUE: {
-    kind: 'invalid',
     message: "Invalid JSON text in value for column '{column}'",
     hint: 'Use a valid JSON document. A JSON string needs its double quotes.',
     mysql: { number: 3140, sqlState: '22032' },
   },
   OBS_SQL_NO_DEFAULT: {
-    kind: 'invalid',
     message: "Field '{column}' doesn't have a default value",
     hint: 'Give the column a value, or declare a default for it.',
     mysql: { number: 1364, sqlState: 'HY000' },
   },
   OBS_SQL_INVALID_DEFAULT: {
-    kind: 'invalid',
     message: "Invalid default value for '{column}'",
     hint: 'Use a default that the column type can store.',
     mysql: { number: 1067, sqlState: '42000' },
   },
   OBS_SQL_INTEGER_OVERFLOW: {
-    kind: 'invalid',
     message: 'BIGINT value is out of range in an expression',
     hint: 'Multiply an operand by 1e0 to compute in floating point.',
     mysql: { number: 1690, sqlState: '22003' },
   },
   OBS_SQL_DIVISION_BY_ZERO: {
-    kind: 'invalid',
     message: 'Division by 0',
     hint: 'Divide by NULLIF(divisor, 0) to get NULL instead.',
     mysql: { number: 1365, sqlState: '22012' },
   },
   OBS_SQL_TRUNCATED_VALUE: {
-    kind: 'invalid',
     message: "Truncated incorrect {type} value: '{value}'",
     hint: 'Correct the value, or exclude its row.',
     mysql: { number: 1292, sqlState: '22007' },
   },
   OBS_SQL_DECIMAL_ROUNDED: {
-    kind: 'invalid',
     message: 'A DECIMAL value has more than 15 significant digits and was rounded',
     hint: 'Round it to fewer digits with ROUND, or compute in integers of a smaller unit.',
     mysql: { number: 1265, sqlState: '01000' },
   },
   OBS_SQL_UNGROUPED_COLUMN: {
-    kind: 'invalid',
     message:
       "Column '{column}' is neither grouped nor aggregated, so it has the value of any row of its group",
     hint: 'Add it to GROUP BY, or select ANY_VALUE of it.',
     mysql: { number: 1055, sqlState: '42000' },
   },
   OBS_SQL_KEY_REFERENCED: {
-    kind: 'invalid',
     message: "Cannot drop index '{index}': needed in a foreign key constraint of table '{child}'",
     hint: 'Drop the foreign key first, or add another unique key on the same columns.',
     mysql: { number: 1553, sqlState: 'HY000' },
   },
   OBS_SQL_DIFFERS: {
-    kind: 'invalid',
     message: 'Unlike in MySQL, {what}',
     hint: 'See "Differences from MySQL" in docs/sql-compatibility.md.',
     mysql: { number: 1235, sqlState: '42000' },
   },
   OBS_SQL_SUBQUERY_ROWS: {
-    kind: 'invalid',
     message: 'Subquery returns more than 1 row',
     hint: 'Narrow the subquery, add LIMIT 1, or compare with IN.',
     mysql: { number: 1242, sqlState: '21000' },
   },
   OBS_SQL_COLLATION_ASCII: {
-    kind: 'invalid',
     message:
       "Collation '{collation}' ignores the case of ASCII letters only; other characters and accents compare as bytes",
     hint: 'Where that matters, store a normalised copy of the text and compare that.',
     mysql: { number: 1235, sqlState: '42000' },
   },
   OBS_SQL_COLLATION_BINARY: {
-    kind: 'invalid',
     message: "Column '{column}' has no collation and compares case-sensitively, unlike in MySQL",
     hint: 'Declare a collation, or set a default first: ALTER DATABASE COLLATE utf8mb4_general_ci (or utf8mb4_bin).',
     mysql: { number: 1235, sqlState: '42000' },
   },
   OBS_SQL_NOT_KEPT: {
-    kind: 'invalid',
     message: '{what} is accepted, but not kept',
     hint: 'Remove it from the definition. SHOW CREATE TABLE shows what is kept.',
     mysql: { number: 1235, sqlState: '42000' },
   },
   OBS_SQL_SERVER_FUNCTION: {
-    kind: 'invalid',
     message: 'SQLite lacks {name}(), so other programs cannot run this view or trigger in an exported file',
     hint: 'If they need to, call the function in your statements instead.',
     mysql: { number: 1235, sqlState: '42000' },
   },
-} as const satisfies Record<string, CatalogueRow>;
+});

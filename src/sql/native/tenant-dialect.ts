@@ -2,7 +2,7 @@
 import type { Cell } from '../../base/cell.ts';
 import { ObError } from '../../base/errors.ts';
 import type { TenantEngine } from '../../tenant/engine.ts';
-import { inWriteTransaction } from '../users.ts';
+import { firstRow, withInternalSession, writeInternally } from '../internal-session.ts';
 
 export type DialectName = 'mysql' | 'sqlite';
 
@@ -21,32 +21,18 @@ export const storeDialectSql = (dialect: DialectName): readonly string[] => [
 ];
 
 /** Also reads the encoding of the database's text, which translation depends on too. */
-export async function readTenantDialect(
+export const readTenantDialect = (
   engine: TenantEngine,
-): Promise<{ readonly dialect: DialectName; readonly isUtf16: boolean }> {
-  const session = engine.openSession({ internal: true, weak: true });
-  const firstRow = async (sql: string): Promise<readonly Cell[]> => {
-    const result = await session.execute({ sql, parameters: [], rowsMax: 1 });
-    return (result.kind === 'rows' ? result.rows[0] : undefined) ?? [];
-  };
-  try {
-    const [hasTable, letterBytes] = await firstRow(
-      "SELECT count(*), length(CAST('a' AS BLOB)) FROM sqlite_schema WHERE name = '__obs_dialect'",
-    );
-    const [name] = Number(hasTable) === 0 ? [] : await firstRow('SELECT name FROM __obs_dialect LIMIT 1');
+): Promise<{ readonly dialect: DialectName; readonly isUtf16: boolean }> =>
+  withInternalSession(engine, { weak: true }, async session => {
+    const sql = "SELECT count(*), length(CAST('a' AS BLOB)) FROM sqlite_schema WHERE name = '__obs_dialect'";
+    const [hasTable, letterBytes] = await firstRow(session, sql);
+    const [name] =
+      Number(hasTable) === 0 ? [] : await firstRow(session, 'SELECT name FROM __obs_dialect LIMIT 1');
     return { dialect: name === 'sqlite' ? 'sqlite' : 'mysql', isUtf16: Number(letterBytes) === 2 };
-  } finally {
-    await session.close();
-  }
-}
+  });
 
-export async function storeTenantDialect(engine: TenantEngine, dialect: DialectName): Promise<void> {
-  const session = engine.openSession({ internal: true });
-  try {
-    await inWriteTransaction(session, async () => {
-      for (const sql of storeDialectSql(dialect)) await session.execute({ sql, parameters: [], rowsMax: 0 });
-    });
-  } finally {
-    await session.close();
-  }
-}
+export const storeTenantDialect = (engine: TenantEngine, dialect: DialectName): Promise<void> =>
+  writeInternally(engine, async session => {
+    for (const sql of storeDialectSql(dialect)) await firstRow(session, sql);
+  });

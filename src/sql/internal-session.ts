@@ -1,0 +1,48 @@
+/** Sessions in which the server runs its own statements on a tenant, beside the client's session and its transaction. */
+import type { Cell } from '../base/cell.ts';
+import type { EngineSession, TenantEngine } from '../tenant/engine.ts';
+
+type Work<Result> = (session: EngineSession) => Promise<Result>;
+
+/** A `weak` session reads this replica's copy, so it also works on a follower. */
+export async function withInternalSession<Result>(
+  engine: TenantEngine,
+  options: { weak?: true },
+  work: Work<Result>,
+): Promise<Result> {
+  const session = engine.openSession({ internal: true, ...options });
+  try {
+    return await work(session);
+  } finally {
+    await session.close();
+  }
+}
+
+/** Commits when `work` resolves, and rolls back when it rejects. */
+export async function inWriteTransaction<Result>(
+  session: EngineSession,
+  work: Work<Result>,
+): Promise<Result> {
+  await session.begin('write');
+  try {
+    const result = await work(session);
+    await session.commit();
+    return result;
+  } catch (error) {
+    if (session.inTransaction) await session.rollback();
+    throw error;
+  }
+}
+
+export const writeInternally = <Result>(engine: TenantEngine, work: Work<Result>): Promise<Result> =>
+  withInternalSession(engine, {}, session => inWriteTransaction(session, work));
+
+/** Empty if the statement returns no row. */
+export async function firstRow(
+  session: EngineSession,
+  sql: string,
+  ...parameters: Cell[]
+): Promise<readonly Cell[]> {
+  const result = await session.execute({ sql, parameters, rowsMax: 1 });
+  return (result.kind === 'rows' ? result.rows[0] : undefined) ?? [];
+}
