@@ -30,8 +30,9 @@ import { standbyErrors } from './catalogue/standby.ts';
 import { tenantErrors } from './catalogue/tenant.ts';
 import { transferErrors } from './catalogue/transfer.ts';
 import { verifyErrors } from './catalogue/verify.ts';
+import type { ErrorKind } from './error-kind.ts';
 
-export const catalogue = {
+const rows = {
   ...generalErrors,
   ...logErrors,
   ...tenantErrors,
@@ -61,4 +62,8 @@ export const catalogue = {
   ...cliErrors,
 } as const;
 
-export type ErrorCode = keyof typeof catalogue;
+export type ErrorCode = keyof typeof rows;
+
+export const catalogue = Object.fromEntries(
+  Object.entries(rows).map(([code, row]) => [code, { kind: 'invalid', ...row }]),
+) as { readonly [Code in ErrorCode]: (typeof rows)[Code] & { readonly kind: ErrorKind } };

@@ -21,20 +21,11 @@ export type ErrorKind =
   | 'bug';
 
 export interface CatalogueRow {
-  readonly kind: ErrorKind;
+  /** `invalid` if absent. Name a kind whenever the caller must do more than report the error. */
+  readonly kind?: ErrorKind;
   readonly message: string;
   /** What to do next, as an instruction to the operator. */
   readonly hint: string;
   /** The MySQL or OceanBase error number and SQLSTATE, if clients know one. */
   readonly mysql?: { readonly number: number; readonly sqlState: string };
 }
-
-/** For the errors of SQL statements, whose kind is `invalid` unless the row names another. */
-export const statementErrors = <
-  const Rows extends Record<string, Omit<CatalogueRow, 'kind'> & Partial<CatalogueRow>>,
->(
-  rows: Rows,
-) =>
-  Object.fromEntries(Object.entries(rows).map(([code, row]) => [code, { kind: 'invalid', ...row }])) as {
-    readonly [Code in keyof Rows]: Rows[Code] & Pick<CatalogueRow, 'kind'>;
-  };

@@ -18,7 +18,7 @@ export class ObError extends Error {
   readonly details: ErrorDetails;
 
   constructor(code: ErrorCode, details: ErrorDetails = {}, cause?: unknown) {
-    const row: CatalogueRow = catalogue[code];
+    const row = catalogue[code];
     super(fill(row.message, details), cause === undefined ? undefined : { cause });
     this.code = code;
     this.kind = row.kind;

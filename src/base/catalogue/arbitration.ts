@@ -16,23 +16,19 @@ export const arbitrationErrors = {
     hint: 'Check the disk, then restart the arbiter. It acknowledged only promises that were durable.',
   },
   OBS_ARBITER_DIRECTORY_FOREIGN: {
-    kind: 'invalid',
     message: 'data directory {path} does not belong to an arbiter: {why}',
     hint: 'Give the arbiter an empty directory of its own.',
   },
   OBS_ARBITER_DIRECTORY_LOCKED: {
-    kind: 'invalid',
     message: 'data directory {path} is in use by another arbiter',
     hint: 'Stop the other arbiter, or use a different data directory.',
   },
   OBS_ARBITER_NO_SUCH_CLUSTER: {
-    kind: 'invalid',
     message: "the arbiter at {address} serves no cluster named '{cluster}'",
     hint: 'Add the cluster and its secret file to clusters in the arbiter configuration, then restart the arbiter.',
     mysql: { number: 4758, sqlState },
   },
   OBS_ARBITER_OTHER_CLUSTER: {
-    kind: 'invalid',
     message: "the arbiter serves another cluster named '{cluster}' ({theirs}), not this one ({ours})",
     hint: 'If that cluster no longer exists, stop the arbiter and run: obstandby arbiter --config FILE --forget {cluster}. Otherwise change the clusterName of one of the two clusters.',
     mysql: { number: 4757, sqlState },
@@ -45,13 +41,11 @@ export const arbitrationErrors = {
 
   // --- the arbitration service of a cluster ---
   OBS_ARBITRATION_NONE: {
-    kind: 'invalid',
     message: 'the cluster has no arbitration service{what}',
     hint: 'Start an arbiter (obstandby arbiter --config FILE), then run: obstandby cluster arbiter add HOST:PORT. To see the current arbiter: obstandby cluster arbiter status.',
     mysql: { number: 4747, sqlState },
   },
   OBS_ARBITRATION_EXISTS: {
-    kind: 'invalid',
     message: 'the cluster already has an arbitration service, at {address}',
     hint: 'A cluster has one arbiter. To replace it, run: obstandby cluster arbiter replace {address} NEW.',
     mysql: { number: 4748, sqlState },
@@ -63,39 +57,33 @@ export const arbitrationErrors = {
     mysql: { number: 4758, sqlState },
   },
   OBS_ARBITRATION_NOT_ARBITER: {
-    kind: 'invalid',
     message: 'the process at {address} is not an arbiter: {why}',
     hint: 'Use the address of a process started with: obstandby arbiter --config FILE.',
     mysql: { number: 4758, sqlState },
   },
   OBS_ARBITRATION_WIPED: {
-    kind: 'invalid',
     message:
       'the arbiter at {address} is not the one that was added: it lost its data directory or was told to forget this cluster, so its promises are lost',
     hint: 'Its vote no longer counts. Start it with an empty data directory, then run: obstandby cluster arbiter replace {address} {address}.',
     mysql: { number: 4758, sqlState },
   },
   OBS_ARBITRATION_IN_USE: {
-    kind: 'invalid',
     message: 'the arbitration service is used by {tenants}',
     hint: 'Disable arbitration for each tenant first: obstandby tenant alter TENANT --arbitration off. To use another arbiter: obstandby cluster arbiter replace OLD NEW.',
     mysql: { number: 4179, sqlState },
   },
   OBS_ARBITRATION_REPLICA_COUNT: {
-    kind: 'invalid',
     message: "tenant '{tenant}' has {count} full replica(s); the arbitration service requires exactly 2 or 4",
     hint: "An odd number of full replicas needs no arbiter. To use one, change the locality first: obstandby tenant alter {tenant} --locality 'F@zone1,F@zone2'.",
     mysql: { number: 4179, sqlState },
   },
   OBS_ARBITRATION_LOCALITY: {
-    kind: 'invalid',
     message:
       "locality {target} has {count} full replica(s), but tenant '{tenant}' uses the arbitration service, which requires exactly 2 or 4",
     hint: 'Disable arbitration first: obstandby tenant alter {tenant} --arbitration off.',
     mysql: { number: 4179, sqlState },
   },
   OBS_ARBITRATION_BUSY: {
-    kind: 'invalid',
     message: "tenant '{tenant}' is busy with {what}",
     hint: 'Wait until obstandby tenant jobs and obstandby cluster arbiter status show nothing in progress, then run the command again.',
     mysql: { number: 4179, sqlState },
@@ -113,7 +101,6 @@ export const arbitrationErrors = {
     mysql: { number: 4757, sqlState },
   },
   OBS_PARAMETER_VALUE: {
-    kind: 'invalid',
     message: "invalid value '{value}' for parameter {name}: {wanted}",
     hint: 'GV$OB_PARAMETERS shows the parameters and their values.',
     mysql: { number: 1210, sqlState },

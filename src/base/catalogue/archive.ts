@@ -28,12 +28,10 @@ export const archiveErrors = {
     hint: 'Free up space on the archive storage; archiving resumes automatically.',
   },
   OBS_ARCHIVE_DENIED: {
-    kind: 'invalid',
     message: 'access to archive {dest} was denied: {why}',
     hint: 'Check the credentials or the owner and mode of the directory, then set LOG_ARCHIVE_DEST again.',
   },
   OBS_ARCHIVE_WRONG_REGION: {
-    kind: 'invalid',
     message: 'archive {dest} is not in region {region}: {why}',
     hint: "Add the bucket's region to the location (region=NAME), or set AWS_REGION for the server.",
   },
@@ -43,69 +41,56 @@ export const archiveErrors = {
     hint: 'Synchronize both clocks, for example with NTP.',
   },
   OBS_ARCHIVE_KEY_FILE: {
-    kind: 'invalid',
     message: 'archive key file {path} cannot be used: {why}',
     hint: 'Copy the key file to this path on every server. To create a key for a new archive: openssl rand -hex 32.',
   },
   OBS_ARCHIVE_KEY_MISMATCH: {
-    kind: 'invalid',
     message: 'archive {dest} is {found}, but the location has {given}',
     hint: 'Use the key_file that the archive was started with. To change the encryption, archive to an empty location.',
   },
   OBS_RESTORE_NO_SPACE: {
-    kind: 'invalid',
     message: 'the copy of tenant {tenant} does not fit on the disk: {why}',
     hint: 'Free disk space or raise the limit that is named, then run the command again. A newer base backup needs less log.',
   },
   OBS_ARCHIVE_NO_DESTINATION: {
-    kind: 'invalid',
     message: 'archive {dest} does not exist',
     hint: 'Check that the file system is mounted. Create the directory or bucket, or add create=true to the location.',
   },
   OBS_ARCHIVE_URI_INVALID: {
-    kind: 'invalid',
     message: 'archive location {location} is not valid: {why}',
     hint: 'Use file:///absolute/directory or s3://bucket/prefix?endpoint=http://host:port&access_id=…&access_key=….',
   },
   OBS_ARCHIVE_IN_DATA_DIRECTORY: {
-    kind: 'invalid',
     message: "archive {dest} overlaps this server's data directory",
     hint: 'Choose a directory that neither contains the data directory nor is inside it, preferably on another disk.',
   },
   OBS_ARCHIVE_PREFLIGHT_FAILED: {
-    kind: 'invalid',
     message: 'archive {dest} cannot be used: {call} of {path} failed: {why}',
     hint: 'The file system must support exclusive creation, hard links and fsync. Fix the mount or choose another location.',
   },
   OBS_ARCHIVE_NO_CONDITIONAL_WRITES: {
-    kind: 'invalid',
     message: 'store {dest} does not honour conditional writes: {why}',
     hint: 'Use a store that supports If-None-Match on PUT (AWS S3, Ceph, MinIO); the archive needs it to fence an old primary.',
   },
   OBS_ARCHIVE_BUCKET_VERSIONED: {
-    kind: 'invalid',
     message: 'the bucket of {dest} is versioned, and the store does not honour conditional writes in it',
     hint: 'Use a bucket that never had versioning; the archive needs conditional writes to fence an old primary.',
   },
   OBS_ARCHIVE_FOREIGN: {
-    kind: 'invalid',
     message: 'archive {dest} holds {found}, not {wanted}',
     hint: 'Specify the archive of this tenant, or use an empty location.',
     mysql: { number: 9081, sqlState: 'HY000' },
   },
   OBS_ARCHIVE_NO_TENANT: {
-    kind: 'invalid',
     message: 'archive {dest} holds no log of {wanted}',
     hint: 'Check the location, and that ARCHIVELOG is on at the primary.',
     mysql: { number: 9080, sqlState: 'HY000' },
   },
   OBS_ARCHIVE_TENANT_AMBIGUOUS: {
-    kind: 'invalid',
     message: 'archive {dest} holds several tenants: {found}',
     hint: 'Add tenant=NAME to the location. If two tenants have the same name, add tenant=INCARNATION (shown in brackets).',
   },
   OBS_ARCHIVE_FORMAT_NEWER: {
-    kind: 'invalid',
     message:
       '{key} in archive {dest} has format version {version}, which is newer than this release supports',
     hint: 'Upgrade this server.',
@@ -126,7 +111,6 @@ export const archiveErrors = {
     hint: 'Restore the object from a copy of the archive, or take a new base backup and start a new round.',
   },
   OBS_ARCHIVE_GAP: {
-    kind: 'invalid',
     message: 'archive {dest} has no log from LSN {from}; the next archived log starts at {next}',
     hint: 'Start from a base backup taken after the gap, or rebuild over the network.',
     mysql: { number: 9077, sqlState: 'HY000' },
@@ -142,12 +126,10 @@ export const archiveErrors = {
     hint: 'Set LOG_ARCHIVE_DEST_STATE=ENABLE (obstandby archive enable TENANT). If archiving is off, also run ALTER SYSTEM ARCHIVELOG (obstandby archive start TENANT).',
   },
   OBS_ARCHIVE_BACKUP_MISSING: {
-    kind: 'invalid',
     message: 'archive {dest} has no complete base backup {backup}',
     hint: 'Take a base backup at the primary: obstandby backup TENANT.',
   },
   OBS_ARCHIVE_NO_BACKUP: {
-    kind: 'invalid',
     message: 'archive {dest} has no base backup with the log needed to restore it',
     hint: 'Take a base backup at the primary: obstandby backup TENANT.',
     mysql: { number: 4018, sqlState: 'HY000' },
@@ -163,42 +145,35 @@ export const archiveErrors = {
     hint: 'Check the storage, and take a new backup: obstandby backup TENANT. Purging works again once an intact backup predates the window.',
   },
   OBS_ARCHIVE_INSIDE_ADOPTION: {
-    kind: 'invalid',
     message: 'archive {dest} ends inside the adoption of its tenant, so it has only a part of the database',
     hint: 'Wait until obstandby archive status shows that the archive has caught up. If the tenant is lost, adopt its file again.',
   },
   OBS_ARCHIVE_NOT_ENOUGH_LOG: {
-    kind: 'invalid',
     message:
       'archive {dest} cannot restore to {untilTime} (SCN {until}): it covers {fromTime} to {toTime} (SCN {from} to {to})',
     hint: 'Choose a time or an SCN in that range. obstandby archive list shows all ranges.',
     mysql: { number: 4018, sqlState: 'HY000' },
   },
   OBS_ARCHIVE_DEST_INVALID: {
-    kind: 'invalid',
     message: 'the archive destination is not valid: {problems}',
     hint: 'Use LOCATION=file:///dir or LOCATION=s3://bucket/prefix, optionally with BINDING=, PIECE_SWITCH_INTERVAL= and LAG_TARGET=.',
     mysql: { number: 1210, sqlState: 'HY000' },
   },
   OBS_ARCHIVE_NOT_CONFIGURED: {
-    kind: 'invalid',
     message: 'tenant {tenant} has no archive destination',
     hint: "Set one: ALTER SYSTEM SET LOG_ARCHIVE_DEST = 'LOCATION=…', or obstandby archive dest.",
     mysql: { number: 9086, sqlState: 'HY000' },
   },
   OBS_ARCHIVE_NOT_RUNNING: {
-    kind: 'invalid',
     message: 'this site is not archiving the log of tenant {tenant}: {why}',
     hint: 'A backup can be restored only with the log that follows it. Run obstandby archive start TENANT at the primary, then take the backup.',
   },
   OBS_ARCHIVE_ALREADY_ON: {
-    kind: 'invalid',
     message: 'log archiving of tenant {tenant} is already on',
     hint: 'To change the destination, first turn archiving off: obstandby archive stop TENANT, or ALTER SYSTEM NOARCHIVELOG.',
     mysql: { number: 9091, sqlState: 'HY000' },
   },
   OBS_ARCHIVE_ALREADY_OFF: {
-    kind: 'invalid',
     message: 'log archiving of tenant {tenant} is already off',
     hint: 'No action is needed.',
     mysql: { number: 9092, sqlState: 'HY000' },

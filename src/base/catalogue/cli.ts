@@ -4,17 +4,14 @@ import type { CatalogueRow } from '../error-kind.ts';
 export const cliErrors = {
   OBS_CLI_USAGE: { kind: 'invalid', message: '{what}', hint: 'Run the command with --help.' },
   OBS_CLI_NO_PASSWORD: {
-    kind: 'invalid',
     message: 'no password was given for {user}',
     hint: "Use --password-file FILE or set OBSTANDBY_PASSWORD. If the user has no password, set OBSTANDBY_PASSWORD=''.",
   },
   OBS_CLI_UNCONFIRMED: {
-    kind: 'invalid',
     message: '{why}; it was not dropped',
     hint: 'This may be the only copy of its data. To drop it anyway, add --force.',
   },
   OBS_CLI_NO_SERVER: {
-    kind: 'invalid',
     message: 'no server was specified',
     hint: 'For a local server, use --config FILE or --data DIR, or set OBSTANDBY_CONFIG. For a remote server, use --server URL with --token-file FILE, or set OBSTANDBY_TOKEN.',
   },
@@ -39,17 +36,14 @@ export const cliErrors = {
     hint: 'Stop some of the servers that listen in this port range.',
   },
   OBS_BENCH_PEER_MISSING: {
-    kind: 'invalid',
     message: 'the benchmark needs {peer}',
     hint: 'Install it (Debian: apt-get install {packages}) and run the benchmark again.',
   },
   OBS_BENCH_TOOL_FAILED: {
-    kind: 'invalid',
     message: '{tool} failed: {what}',
     hint: 'Run the tool manually against the same server for details.',
   },
   OBS_CLI_SQL: {
-    kind: 'invalid',
     message: 'error {number}: {why}',
     hint: 'Correct the statement or the login, and try again.',
   },

@@ -3,7 +3,6 @@ import type { CatalogueRow } from '../error-kind.ts';
 
 export const clientErrors = {
   OBS_CLIENT_ARGUMENT: {
-    kind: 'invalid',
     message: 'invalid argument: {what}',
     hint: 'Correct the call. docs/client.md describes the options.',
   },
@@ -13,7 +12,6 @@ export const clientErrors = {
     hint: 'Check the name of the tenant, and the URLs and token of each site. With cacheFile, the client can start without a config server.',
   },
   OBS_CLIENT_SQL: {
-    kind: 'invalid',
     message: '{message} (error {errno})',
     hint: 'Correct the statement or the login. details.errno and details.sqlState are those of MySQL.',
   },
@@ -33,7 +31,6 @@ export const clientErrors = {
     hint: 'Check whether it took effect before you repeat it.',
   },
   OBS_CLIENT_ROWS_LOST: {
-    kind: 'invalid',
     message: 'the write was committed, but the rows of its RETURNING clause were lost with the connection',
     hint: 'Do not repeat it. Inside transaction(), such a statement never loses its rows.',
   },
@@ -43,32 +40,26 @@ export const clientErrors = {
     hint: 'The call had no effect. Start fewer calls at once, or raise poolSize.',
   },
   OBS_CLIENT_CLOSED: {
-    kind: 'invalid',
     message: 'the client is closed',
     hint: 'Call connect() for a new client.',
   },
   OBS_CLIENT_NO_SUCH_TABLE: {
-    kind: 'invalid',
     message: "table '{table}' has no column families",
     hint: 'Create it with createTable(). That also adopts existing table$family tables.',
   },
   OBS_CLIENT_NO_SUCH_FAMILY: {
-    kind: 'invalid',
     message: "table '{table}' has no column family '{family}'",
     hint: 'Use one of {known}, or add the family with createTable().',
   },
   OBS_CLIENT_TOO_LARGE: {
-    kind: 'invalid',
     message: 'too many {what}: {size}, and the limit is {max}',
     hint: 'Nothing was written. Shorten or split the data.',
   },
   OBS_CLIENT_NOT_A_COUNTER: {
-    kind: 'invalid',
     message: "cannot increment '{column}': its value is not 8 bytes long, or the sum does not fit in 64 bits",
     hint: 'Write a counter only with increment(), or as a signed big-endian integer of 8 bytes.',
   },
   OBS_REQUEST_MALFORMED: {
-    kind: 'invalid',
     message: 'the request id, read bound or family option is malformed',
     hint: 'Check that the statement has one value for each ?.',
   },
@@ -78,7 +69,6 @@ export const clientErrors = {
     hint: 'The statement had no effect. Allocate a new slot and send it again, as the client library does.',
   },
   OBS_REQUEST_DECIDED: {
-    kind: 'invalid',
     message: 'this request id has already been used or resolved',
     hint: 'The statement did not run. Send a new write with a higher sequence number.',
   },

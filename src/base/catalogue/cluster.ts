@@ -35,32 +35,26 @@ export const clusterErrors = {
     hint: 'Check that the address is the cluster port of an obstandby server and that nothing on the network alters the traffic.',
   },
   OBS_NODE_VERSION: {
-    kind: 'invalid',
     message: 'the server at {address} supports protocol versions {theirs}, but this server supports {ours}',
     hint: 'Upgrade the older server.',
   },
   OBS_NODE_SECRET: {
-    kind: 'invalid',
     message: 'the server at {address} has a different cluster secret',
     hint: 'Use the same cluster secret (cluster.secretFile) on all servers of the cluster.',
   },
   OBS_NODE_OTHER_CLUSTER: {
-    kind: 'invalid',
     message: 'the server at {address} belongs to cluster {theirs}, this one to {ours}',
     hint: 'Correct the address or the cluster name.',
   },
   OBS_NODE_OTHER_ID: {
-    kind: 'invalid',
     message: 'the server at {address} is node {actual}, expected {expected}',
     hint: 'Correct the address. If the data directory of that server was replaced, add it as a new server: obstandby cluster add-server HOST:PORT.',
   },
   OBS_NODE_SELF: {
-    kind: 'invalid',
     message: 'the address {address} points to this server itself',
     hint: 'Correct the address.',
   },
   OBS_NODE_DUPLICATE_ID: {
-    kind: 'invalid',
     message: 'node id {node} is claimed by two processes: one is connected, the other is at {address}',
     hint: 'Stop one of them. Either a data directory was copied, or a cluster address points to the wrong server.',
   },
@@ -75,7 +69,6 @@ export const clusterErrors = {
     hint: 'Try again later.',
   },
   OBS_NODE_BAD_REQUEST: {
-    kind: 'invalid',
     message: 'invalid request: {what}',
     hint: 'Upgrade all servers to the same version.',
   },
@@ -85,13 +78,11 @@ export const clusterErrors = {
     hint: 'Check the log of that server.',
   },
   OBS_CLUSTER_TENANTS_MAX: {
-    kind: 'invalid',
     message:
       'the cluster has {count} tenants and cannot hold another until server {address} is upgraded: the topology takes {bytes} bytes, and the limit of that server is {limit}',
     hint: 'The tenant was not created. Upgrade that server and start it, or remove it from the cluster.',
   },
   OBS_CLUSTER_FULL: {
-    kind: 'invalid',
     message: 'the cluster has reached its limit of {limit} tenants',
     hint: 'The tenant was not created. Create it in another cluster, or drop unused tenants.',
   },

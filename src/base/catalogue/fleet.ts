@@ -3,17 +3,14 @@ import type { CatalogueRow } from '../error-kind.ts';
 
 export const fleetErrors = {
   OBS_FLEET_NOT_FOUND: {
-    kind: 'invalid',
     message: "there is no {what} named '{name}'",
     hint: 'Run obstandby proxy list to see the fleets, their clusters and the proxies that report to this site.',
   },
   OBS_FLEET_EXISTS: {
-    kind: 'invalid',
     message: "the {what} '{name}' already exists",
     hint: 'Choose another name, or run obstandby proxy list to see it.',
   },
   OBS_FLEET_FULL: {
-    kind: 'invalid',
     message: 'the limit of {max} {what} is reached',
     hint: 'Delete one that is no longer needed, then try again.',
   },
@@ -23,27 +20,22 @@ export const fleetErrors = {
     hint: 'Wait until obstandby proxy list no longer shows the operation, then try again.',
   },
   OBS_FLEET_IN_SERVICE: {
-    kind: 'invalid',
     message: "this would leave fleet '{fleet}' without a running proxy",
     hint: 'Add another proxy first. To stop serving its clients, repeat the command with --force.',
   },
   OBS_FLEET_LAST_CLUSTER: {
-    kind: 'invalid',
     message: "'{cluster}' is the only connectable cluster of fleet '{fleet}'",
     hint: 'Add another one with obstandby proxy fleet connect, or delete the fleet.',
   },
   OBS_FLEET_OTHER_CLUSTERS: {
-    kind: 'invalid',
     message: "proxy '{proxy}' serves cluster '{cluster}', which is not connectable in fleet '{fleet}'",
     hint: 'Its clients would be cut off. Add the cluster with obstandby proxy fleet connect, then take over the proxy.',
   },
   OBS_FLEET_PARAMETER: {
-    kind: 'invalid',
     message: '{value} is not a valid value for {parameter}; the range is {range}',
     hint: 'Run obstandby proxy parameters to see the parameters and their values.',
   },
   OBS_FLEET_TOKEN: {
-    kind: 'invalid',
     message: 'the {what} is not valid at this site',
     hint: 'A join token works once, within a day. Get a new one with obstandby proxy add, then run obstandby proxy join.',
   },
@@ -53,7 +45,6 @@ export const fleetErrors = {
     hint: 'Start it with obstandby proxy run, or remove it with obstandby proxy delete. Then try again.',
   },
   OBS_FLEET_VERSION: {
-    kind: 'invalid',
     message: "version '{version}' is not installed at proxy '{proxy}', which has {installed}",
     hint: "Install it in the directory that versionsDirectory names in the proxy's configuration.",
   },

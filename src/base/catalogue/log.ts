@@ -26,17 +26,14 @@ export const logErrors = {
     hint: 'Check the state on the current leader before you retry.',
   },
   OBS_LOG_CONFIG_CONFLICT: {
-    kind: 'invalid',
     message: 'the configuration of log stream {stream} has version {actual}, not {expected}',
     hint: 'The configuration was changed concurrently. Check the members in GV$OB_LOG_STAT before you retry.',
   },
   OBS_LOG_CONFIG_REFUSED: {
-    kind: 'invalid',
     message: 'log stream {stream} rejected the membership change: {why}',
     hint: 'Check the current members in GV$OB_LOG_STAT, then request a change that is valid for them.',
   },
   OBS_LOG_LAST_MEMBER: {
-    kind: 'invalid',
     message: 'log stream {stream} would be left without an F replica',
     hint: 'Add another F replica first.',
   },
@@ -63,12 +60,10 @@ export const logErrors = {
     hint: 'Wait until it has been repaired from the other replicas; the server log shows the progress.',
   },
   OBS_LOG_OTHER_NODE: {
-    kind: 'invalid',
     message: 'the log in {directory} belongs to node {found}, but this is node {self}',
     hint: 'A data directory cannot be moved to another node. Add this node as a new server; it then receives its own copy.',
   },
   OBS_LOG_RECYCLED: {
-    kind: 'invalid',
     message: 'the log at LSN {from} has been recycled; the oldest available LSN is {begin}',
     hint: 'Read it from the archive, or rebuild from a snapshot.',
   },
@@ -83,7 +78,6 @@ export const logErrors = {
     hint: 'Try again. If this persists, the log disk is too slow or has stalled.',
   },
   OBS_LOG_ENTRY_TOO_LARGE: {
-    kind: 'invalid',
     message: 'a log entry of {bytes} bytes exceeds the limit of {limit}',
     hint: 'Split the transaction into smaller ones.',
   },
@@ -115,39 +109,32 @@ export const logErrors = {
     hint: 'The server exits. Check the disk and restart the server: it discards the damaged log and fetches the log from the other replicas.',
   },
   OBS_LOG_FOREIGN: {
-    kind: 'invalid',
     message: 'the log in {directory} belongs to log stream {stream} of incarnation {incarnation}',
     hint: 'The data directory was copied or belongs to another tenant. Give this tenant its own directory.',
   },
   OBS_LOG_FORMAT_NEWER: {
-    kind: 'invalid',
     message:
       'log stream {stream} in {directory} has format version {found}; this release supports versions up to {known}',
     hint: 'Nothing was changed. Run the release that wrote the log, or a newer one.',
   },
   OBS_LOG_POSITION_INVALID: {
-    kind: 'invalid',
     message: 'LSN {lsn} is not a valid position in log stream {stream}, which ends at {end}',
     hint: 'Read the state of the log stream and continue from its end.',
   },
   OBS_LOG_BLOCK_MISMATCH: {
-    kind: 'invalid',
     message:
       'the log group at LSN {lsn} does not fit the block size of log stream {stream} ({blockBytes} bytes)',
     hint: 'Create the standby with the same block size as its source.',
   },
   OBS_LOG_MODE_CONFLICT: {
-    kind: 'invalid',
     message: 'the access mode of log stream {stream} has version {actual}, not {expected}',
     hint: 'The access mode was changed concurrently. Check obstandby status before you retry.',
   },
   OBS_LOG_MODE_TRANSITION: {
-    kind: 'invalid',
     message: 'log stream {stream} cannot change its access mode from {from} to {to}',
     hint: 'A primary must change to RAW_WRITE first. The log can be truncated only in FLASHBACK mode.',
   },
   OBS_LOG_INCOMPLETE: {
-    kind: 'invalid',
     message: 'log stream {stream} ends at LSN {end}, but its database is already at LSN {checkpoint}',
     hint: 'Let this standby catch up before it becomes primary.',
   },
@@ -157,7 +144,6 @@ export const logErrors = {
     hint: 'Try again when it has finished.',
   },
   OBS_LOG_FLASHBACK_REFUSED: {
-    kind: 'invalid',
     message: 'log stream {stream} cannot be truncated at SCN {scn}: its base is LSN {base}',
     hint: 'The database file already contains later changes. Rebuild from a snapshot instead.',
   },

@@ -38,18 +38,15 @@ export const peerErrors = {
     hint: 'Check that the address is the peer port of an obstandby server and that no proxy alters the traffic.',
   },
   OBS_PEER_VERSION: {
-    kind: 'invalid',
     message: 'incompatible peer protocol: the remote side supports versions {theirs}, this side {ours}',
     hint: 'Upgrade the older server.',
   },
   OBS_PEER_ACCESS_DENIED: {
-    kind: 'invalid',
     message: 'access denied for user {user} of tenant {tenant} at {address}',
     hint: 'Check USER and PASSWORD of the log restore source against the users of the source tenant.',
     mysql: { number: 1045, sqlState: '28000' },
   },
   OBS_PEER_NO_SUCH_TENANT: {
-    kind: 'invalid',
     message: 'there is no tenant {tenant} at {address}',
     hint: 'Check the tenant name after @ in USER. If the tenant was dropped, this standby no longer has a source.',
   },
@@ -69,7 +66,6 @@ export const peerErrors = {
     hint: 'It is a different tenant with the same name. Correct the log restore source.',
   },
   OBS_PEER_ADDRESS_LOCAL: {
-    kind: 'invalid',
     message: 'site {site} advertises the address {told}, which no other machine can connect to',
     hint: 'On that server, set peer.host to an address that the other sites can connect to, or set peer.advertise to the address they use, and restart it.',
   },
@@ -79,7 +75,6 @@ export const peerErrors = {
     hint: 'Try again later, or close unused connections.',
   },
   OBS_PEER_BAD_REQUEST: {
-    kind: 'invalid',
     message: 'the request is not valid: {what}',
     hint: 'Upgrade both sites to the same version.',
   },
@@ -89,7 +84,6 @@ export const peerErrors = {
     hint: 'Check the log of the remote server.',
   },
   OBS_PEER_NOT_PRIVILEGED: {
-    kind: 'invalid',
     message: "user {user} of tenant {tenant} may replicate but lacks the privilege for '{op}'",
     hint: 'Grant SUPER to the user in LOG_RESTORE_SOURCE, or run SWITCHOVER TO STANDBY on the primary and then SWITCHOVER TO PRIMARY on the standby.',
     mysql: { number: 1227, sqlState: '42000' },

@@ -9,32 +9,26 @@ export const protectionErrors = {
     mysql: { number: 4012, sqlState: 'HY000' },
   },
   OBS_PROTECTION_NOT_PRIMARY: {
-    kind: 'invalid',
     message: 'tenant {tenant} is not the primary at this site',
     hint: 'Set the protection mode at the primary; its standbys copy it.',
   },
   OBS_PROTECTION_NO_STANDBY: {
-    kind: 'invalid',
     message: 'tenant {tenant} has no standby that commits can wait for: {why}',
     hint: 'The standby must follow this site over the network, without a delay, and have caught up. Check it with obstandby status {tenant}.',
   },
   OBS_PROTECTION_CLUSTER_OUTDATED: {
-    kind: 'invalid',
     message: 'tenant {tenant} would be unprotected after a leader change: {why}',
     hint: 'Upgrade and start every server that has a replica of the tenant, then run the command again.',
   },
   OBS_PROTECTION_LAG_BOUND: {
-    kind: 'invalid',
     message: 'bounded-rpo needs a maximum lag, and the synchronous modes take none',
     hint: 'For example: obstandby protection {tenant} bounded-rpo --max-lag 2s',
   },
   OBS_PROTECTION_DEST_INVALID: {
-    kind: 'invalid',
     message: 'SYNC_STANDBY_DEST is not valid: {why}',
     hint: 'Use SERVICE=host:port [NET_TIMEOUT=30s], with an address that obstandby status lists for the standby.',
   },
   OBS_PROTECTION_STANDBY_IN_USE: {
-    kind: 'invalid',
     message: "the primary's commits wait for standby {tenant}, so it cannot {what}",
     hint: 'First run obstandby protection {tenant} maximum-performance at the primary.',
   },

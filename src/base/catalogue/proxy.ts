@@ -3,26 +3,22 @@ import type { CatalogueRow } from '../error-kind.ts';
 
 export const proxyErrors = {
   OBS_PROXY_TOKEN: {
-    kind: 'invalid',
     message: 'Access denied: the proxy {why}',
     hint: 'Run obstandby proxy init with this site, or add the proxy to its fleet again. With sql.proxyTokenRequired, it must run release 0.3.0 or later.',
     mysql: { number: 1045, sqlState: '28000' },
   },
   OBS_PROXY_KEY: {
-    kind: 'invalid',
     message: 'Access denied: the proxy key is not the key of this site',
     hint: 'Run obstandby proxy init again. The key changes with the cluster secret, or with http.token on a single server.',
     mysql: { number: 1045, sqlState: '28000' },
   },
   OBS_PROXY_SYS_NO_PASSWORD: {
-    kind: 'invalid',
     message:
       "Access denied for user 'root@sys': it has no password yet, and cannot log in through a proxy. Connect to a server directly and run ALTER USER root IDENTIFIED BY '...'",
     hint: "Set the password of root@sys on the server's machine, then log in with it.",
     mysql: { number: 1045, sqlState: '28000' },
   },
   OBS_PROXY_AMBIGUOUS_TENANT: {
-    kind: 'invalid',
     message: "Access denied: several unrelated tenants are named '{tenant}'. Log in as user@{tenant}#cluster",
     hint: 'Add the name of the cluster to the login. If clusters share a name, give each its own clusterName.',
     mysql: { number: 1045, sqlState: '28000' },

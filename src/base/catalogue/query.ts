@@ -1,7 +1,7 @@
 /** Errors and warnings of queries: streamed results, client character sets, settings, named locks and functions. */
-import { statementErrors } from '../error-kind.ts';
+import type { CatalogueRow } from '../error-kind.ts';
 
-export const queryErrors = statementErrors({
+export const queryErrors = {
   OBS_SQL_STREAMED_TYPE: {
     message: "Column '{column}' has a value that does not fit the type that was sent for it",
     hint: 'Select the column as CAST(… AS CHAR), or correct the value.',
@@ -60,4 +60,4 @@ export const queryErrors = statementErrors({
     hint: 'Simplify the pattern.',
     mysql: { number: 3699, sqlState: 'HY000' },
   },
-});
+} as const satisfies Record<string, CatalogueRow>;

@@ -3,12 +3,10 @@ import type { CatalogueRow } from '../error-kind.ts';
 
 export const rejoinErrors = {
   OBS_ROLE_REINSTATE_REFUSED: {
-    kind: 'invalid',
     message: "tenant '{tenant}' cannot be reinstated: {why}",
     hint: 'Nothing was changed. Check obstandby status {tenant}. To name the primary: obstandby reinstate {tenant} --from HOST:PORT --user USER@TENANT --password-file FILE',
   },
   OBS_REINSTATE_NO_SPACE: {
-    kind: 'invalid',
     message:
       "reinstating tenant '{tenant}' needs {neededBytes} bytes of disk space, and {freeBytes} are free",
     hint: 'Nothing was changed. Free space in the data directory, then run obstandby reinstate {tenant} again.',
@@ -19,12 +17,10 @@ export const rejoinErrors = {
     hint: 'The tenant still has its data. Fix the cause, then run obstandby reinstate {tenant} again.',
   },
   OBS_DRILL_NOT_STANDBY: {
-    kind: 'invalid',
     message: "tenant '{tenant}' is not a standby",
     hint: 'Run the drill at the standby site. For a fenced old primary, first run obstandby reinstate {tenant}.',
   },
   OBS_DRILL_FAILED: {
-    kind: 'invalid',
     message: "the drill of tenant '{tenant}' failed: {why}",
     hint: 'The standby was not changed. Check the free disk space, and compare the standby with its primary: obstandby verify {tenant}',
   },

@@ -38,7 +38,6 @@ export const roleErrors = {
     hint: "To keep the archived commits, put the current data directory back, or restore them under a new name: obstandby restore TENANT_restored --from '{archive}'; obstandby failover TENANT_restored. To discard them, run obstandby tenant open TENANT, then archive to a new destination.",
   },
   OBS_ROLE_LOG_SHORTER: {
-    kind: 'invalid',
     message:
       'tenant {tenant} cannot be promoted at site {site}: its log reached LSN {had} during this role change but now ends at LSN {end}, so its data is an older copy',
     hint: 'If this standby is still pulling log, let it catch up, then run obstandby resume TENANT. Otherwise promote the site with the most log: run obstandby switchover TENANT --to-primary there or, if that is refused, obstandby failover TENANT --force. To discard the missing log, start this site once with role.restartFencing: off, which applies to all its tenants, and run the command again; the other sites must then be re-created.',
@@ -55,7 +54,6 @@ export const roleErrors = {
     hint: 'Finish the role change by repeating the command or with obstandby resume, or undo it with obstandby rollback.',
   },
   OBS_ROLE_NO_STANDBY: {
-    kind: 'invalid',
     message: 'tenant {tenant} has no standby and no archive, so no site could take over',
     hint: 'Nothing was changed. First create a standby at another site: obstandby standby create TENANT --from HOST:PORT --user root@TENANT --password-file FILE.',
   },
@@ -65,7 +63,6 @@ export const roleErrors = {
     hint: 'Wait for it to finish; obstandby status shows its steps.',
   },
   OBS_ROLE_OPERATION_UNFINISHED: {
-    kind: 'invalid',
     message: 'switchover status not match, {status}: role change {operation} stopped at step {step}',
     hint: 'First finish it with obstandby resume, or undo it with obstandby rollback.',
   },
@@ -80,12 +77,10 @@ export const roleErrors = {
     hint: 'Check obstandby status, then run the command again if it is still needed.',
   },
   OBS_ROLE_NOT_PRIMARY: {
-    kind: 'invalid',
     message: 'tenant {tenant} is {role} here, not PRIMARY, switchover to standby is not allowed',
     hint: 'Run the command at the primary site; obstandby status shows which site that is.',
   },
   OBS_ROLE_NOT_STANDBY: {
-    kind: 'invalid',
     message: 'tenant {tenant} is {role} here, not STANDBY',
     hint: 'Run the command at the standby site; obstandby status shows which site that is.',
   },
@@ -95,12 +90,10 @@ export const roleErrors = {
     hint: 'Make this site a standby of the new primary before changing its role; obstandby status TENANT shows how.',
   },
   OBS_ROLE_NO_SOURCE: {
-    kind: 'invalid',
     message: 'tenant {tenant} has no log restore source to switch over with',
     hint: 'Set LOG_RESTORE_SOURCE to the primary, or run SWITCHOVER TO STANDBY on the primary and then SWITCHOVER TO PRIMARY here.',
   },
   OBS_ROLE_SOURCE_IS_PRIMARY: {
-    kind: 'invalid',
     message: 'log restore source is primary, switchover to primary is not allowed',
     hint: 'Run SWITCHOVER TO STANDBY on the primary first, or run obstandby switchover, which changes both roles.',
   },
@@ -110,13 +103,11 @@ export const roleErrors = {
     hint: 'Finish the role change at the source first: run obstandby resume on that site.',
   },
   OBS_ROLE_SOURCE_NOT_SEALED: {
-    kind: 'invalid',
     message:
       'the sealed log end of tenant {tenant} was not found: neither its source nor its archive has a seal for this epoch',
     hint: 'Run SWITCHOVER TO STANDBY on the primary first. If the primary is lost, use ACTIVATE STANDBY.',
   },
   OBS_ROLE_SOURCE_IS_STANDBY: {
-    kind: 'invalid',
     message: 'log restore source {site} is a standby of epoch {epoch}, switchover is not allowed',
     hint: 'Set LOG_RESTORE_SOURCE to the primary itself.',
   },
@@ -126,12 +117,10 @@ export const roleErrors = {
     hint: 'Correct the LOG_RESTORE_SOURCE of this tenant.',
   },
   OBS_ROLE_RECOVERY_BOUNDED: {
-    kind: 'invalid',
     message: 'recovery_until_scn of tenant {tenant} is {until}: the standby would stop before the sealed end',
     hint: 'Run RECOVER STANDBY UNTIL UNLIMITED first.',
   },
   OBS_ROLE_RECOVERY_PASSED: {
-    kind: 'invalid',
     message: 'tenant {tenant} is already at SCN {sync} and cannot stop recovery at {until}',
     hint: 'Specify a later SCN, or use CANCEL to stop at the current position.',
   },
@@ -142,7 +131,6 @@ export const roleErrors = {
     mysql: { number: 4179, sqlState: 'HY000' },
   },
   OBS_ROLE_NOT_FOLLOWING: {
-    kind: 'invalid',
     message: 'this standby is not receiving log from {source}, switchover is not allowed: {why}',
     hint: 'The primary was not changed. Run obstandby status TENANT to see how to fix this standby; if its log has diverged, run obstandby reinstate TENANT.',
   },
@@ -163,7 +151,6 @@ export const roleErrors = {
     hint: 'Resume or roll back the role change on that site, or make this site its standby.',
   },
   OBS_ROLE_ROLLBACK_REFUSED: {
-    kind: 'invalid',
     message: 'role change {operation} cannot be rolled back: {why}',
     hint: 'Run obstandby resume on both sites to finish it.',
   },
@@ -174,49 +161,40 @@ export const roleErrors = {
     hint: 'Start that site and run obstandby rollback again, or finish the switchover there. If it is permanently gone, run obstandby failover --force here.',
   },
   OBS_ROLE_NOTHING_TO_DO: {
-    kind: 'invalid',
     message: 'tenant {tenant} has no unfinished role change',
     hint: 'Run obstandby status to see the current role.',
   },
   OBS_ROLE_PRIMARY_ALIVE: {
-    kind: 'invalid',
     message: 'the source at {address} is still reachable: site {site}, {role}, epoch {epoch}',
     hint: 'Use obstandby switchover, which loses no data. To promote this standby anyway, add --force.',
   },
   OBS_ROLE_HEIR_ALIVE: {
-    kind: 'invalid',
     message:
       'a switchover to site {site} was started, and that site is reachable at {address}: {role}, {status}, epoch {epoch}',
     hint: 'If that site is not primary yet, run obstandby resume TENANT there or, failing that, obstandby failover TENANT. Then point this site at the new primary with obstandby standby source TENANT. To promote this site instead, first run obstandby rollback TENANT there, or add --force.',
   },
   OBS_ROLE_PRIMARY_UNCLEAR: {
-    kind: 'invalid',
     message: 'the primary site is reachable, but its role could not be determined: {why}',
     hint: '{advice} If no primary is running there, add --force.',
   },
   OBS_ROLE_PRIMARY_UNKNOWN: {
-    kind: 'invalid',
     message: 'this standby cannot rule out that another site is primary: {why}',
     hint: 'If another site is primary, follow it: obstandby standby source {tenant} --from HOST:PORT --user root@{tenant} --password-file FILE. If none is: obstandby failover {tenant} --force',
   },
   OBS_ROLE_LAG_EXCEEDED: {
-    kind: 'invalid',
     message: "this standby may be missing up to {lagMs} ms of the primary's log; the limit is {maxLagMs} ms",
     hint: 'If the primary has an archive that this site cannot read or does not know, name it: obstandby standby source TENANT --location URI. Otherwise raise --max-lag, or add --force to accept the loss.',
   },
   OBS_ROLE_APPLY_STOPPED: {
-    kind: 'invalid',
     message: 'this standby received log up to LSN {end} but could apply it only up to LSN {applied}: {why}',
     hint: 'A failover would discard the unapplied log. Rebuild this standby or restart its server, or add --force to promote it with only the applied log.',
   },
   OBS_ROLE_ARCHIVE_AHEAD: {
-    kind: 'invalid',
     message:
       "archive {archive} has the primary's log up to LSN {archived}, but this standby only up to LSN {end}{why}",
     hint: 'Fix the cause and run the command again. To promote this site without that log: obstandby failover {tenant} --force',
   },
   OBS_ROLE_LAG_UNKNOWN: {
-    kind: 'invalid',
     message: 'the lag behind the primary is unknown: {why}',
     hint: 'If the primary has an archive that this site cannot read or does not know, name it: obstandby standby source TENANT --location URI. Otherwise add --force to accept the possible loss.',
   },
@@ -226,7 +204,6 @@ export const roleErrors = {
     hint: 'Run obstandby resume when the other site is reachable.',
   },
   OBS_ROLE_REQUEST_INVALID: {
-    kind: 'invalid',
     message: 'invalid role {where} from a remote site: {what}',
     hint: 'Both sites must run compatible versions of obstandby.',
   },

@@ -4,17 +4,14 @@ import type { CatalogueRow } from '../error-kind.ts';
 export const rootErrors = {
   // --- identity of servers and their directories ---
   OBS_CLUSTER_SECRET_FILE: {
-    kind: 'invalid',
     message: 'cluster.secretFile {path} cannot be used: {why}',
     hint: 'Generate a cluster secret: (umask 077; obstandby cluster secret > FILE). Copy the file to every server of the cluster, with mode 0600.',
   },
   OBS_CLUSTER_DIRECTORY_OTHER_NODE: {
-    kind: 'invalid',
     message: 'data directory {path} belongs to another server: {why}',
     hint: 'Start the server with its own data directory and address. If its directory is lost, start it with an empty one; it then joins as a new server.',
   },
   OBS_CLUSTER_DIRECTORY_OTHER_MODE: {
-    kind: 'invalid',
     message: 'data directory {path} belongs to cluster {cluster}, but cluster.secretFile is not set',
     hint: 'Set cluster.secretFile to the secret file of that cluster.',
   },
@@ -32,17 +29,14 @@ export const rootErrors = {
     mysql: { number: 1045, sqlState: '08004' },
   },
   OBS_CLUSTER_OF_ONE: {
-    kind: 'invalid',
     message: 'this server is a standalone server: cluster.secretFile is not set',
     hint: 'Set cluster.secretFile and restart the server. You can then add other servers.',
   },
   OBS_CLUSTER_BOOTSTRAPPED: {
-    kind: 'invalid',
     message: 'this server already belongs to cluster {cluster}',
     hint: 'To add a server, run: obstandby cluster add-server HOST:PORT.',
   },
   OBS_CLUSTER_SERVER_LIST: {
-    kind: 'invalid',
     message: 'invalid server list: {why}',
     hint: 'List the cluster address (cluster.advertise, or cluster.host:cluster.port) of each server exactly once, including this server.',
   },
@@ -52,40 +46,33 @@ export const rootErrors = {
     hint: 'Check that the server is running, and check its cluster address and cluster.secretFile. Then run the command again; completed steps are kept.',
   },
   OBS_CLUSTER_SERVER_REFUSED: {
-    kind: 'invalid',
     message: 'server {address} cannot join this cluster: {why}',
     hint: 'Correct the problem on that server, then run the command again.',
   },
   OBS_CLUSTER_SERVER_OTHER_CLUSTER: {
-    kind: 'invalid',
     message: 'server {address} belongs to cluster {cluster}',
     hint: 'A server can belong to only one cluster. Use another server, or restart this one with an empty data directory.',
   },
   OBS_CLUSTER_SERVER_NOT_EMPTY: {
-    kind: 'invalid',
     message: 'server {address} already has data: {what}',
     hint: 'Only a server with an empty data directory can join a cluster.',
   },
   OBS_CLUSTER_BOOTSTRAP_OTHER: {
-    kind: 'invalid',
     message: 'server {address} is part of another bootstrap, with servers {servers}',
     hint: 'Finish that bootstrap by running obstandby cluster bootstrap with the same list, or empty the data directory of the server that should not be part of it.',
   },
 
   // --- servers of a cluster ---
   OBS_CLUSTER_LEASE_DIFFERS: {
-    kind: 'invalid',
     message: 'server {address} has palf.leaseMs {theirs}, but the root service leader has {ours}',
     hint: 'This cannot cause two leaders, but the time to replace a failed leader depends on which server fails. Set the same palf.leaseMs on every server, and restart them one at a time.',
   },
   OBS_CLUSTER_NO_SUCH_SERVER: {
-    kind: 'invalid',
     message: "there is no server '{address}' in this cluster",
     hint: 'To list the servers and their cluster addresses, run: obstandby cluster servers.',
     mysql: { number: 4012, sqlState: 'HY000' },
   },
   OBS_CLUSTER_SERVER_EXISTS: {
-    kind: 'invalid',
     message: "server '{address}' is already a member of this cluster",
     hint: 'To list the servers, run: obstandby cluster servers.',
     mysql: { number: 1210, sqlState: 'HY000' },
@@ -96,19 +83,16 @@ export const rootErrors = {
     hint: 'Check that it is running and can reach the other servers. After its first heartbeat, obstandby cluster servers shows it as ACTIVE.',
   },
   OBS_CLUSTER_ZONE_MISMATCH: {
-    kind: 'invalid',
     message: "server '{address}' is configured for zone {configured}, not {zone}",
     hint: 'Specify the configured zone, or change zone in the configuration of that server and restart it.',
     mysql: { number: 1210, sqlState: 'HY000' },
   },
   OBS_CLUSTER_SERVER_NEEDED: {
-    kind: 'invalid',
     message: "server '{address}' cannot {what}: {why}",
     hint: 'Add a server to its zone, or change the locality of the affected tenants first.',
     mysql: { number: 4179, sqlState: 'HY000' },
   },
   OBS_CLUSTER_STOPS_ELSEWHERE: {
-    kind: 'invalid',
     message: 'servers in zone {zone} are already stopped; servers can be stopped in only one zone at a time',
     hint: 'Start those servers first: obstandby cluster start-server HOST:PORT.',
     mysql: { number: 4179, sqlState: 'HY000' },
@@ -147,50 +131,42 @@ export const rootErrors = {
     hint: 'No action is needed. The current root service leader decides the next step.',
   },
   OBS_CLUSTER_REPLICA_LEADS: {
-    kind: 'invalid',
     message: 'the replica of tenant {tenant} on node {self} is the leader, so its files were not removed',
     hint: 'Move the leader to another server first.',
   },
 
   // --- locality and leader placement ---
   OBS_LOCALITY_SYNTAX: {
-    kind: 'invalid',
     message: 'invalid locality: {why}',
     hint: "Example: 'F@zone1, F@zone2, F@zone3, R@zone4'. F{2}@zone1 places two replicas in one zone.",
     mysql: { number: 1210, sqlState: 'HY000' },
   },
   OBS_LOCALITY_REPLICA_TYPE: {
-    kind: 'invalid',
     message: "unknown replica type '{type}'",
     hint: 'Use F or FULL (votes and can become leader), or R or READONLY (serves weak reads).',
     mysql: { number: 1210, sqlState: 'HY000' },
   },
   OBS_LOCALITY_ZONE: {
-    kind: 'invalid',
     message: "there is no zone '{zone}'; the zones are {zones}",
     hint: 'Use one of these zones, or add a server in the new zone first.',
     mysql: { number: 1210, sqlState: 'HY000' },
   },
   OBS_LOCALITY_TOO_FEW_SERVERS: {
-    kind: 'invalid',
     message: 'zone {zone} needs {replicas} replica(s) but has {servers} available server(s)',
     hint: 'A server holds at most one replica of a tenant. Request fewer replicas in that zone, or add servers to it.',
     mysql: { number: 4733, sqlState: 'HY000' },
   },
   OBS_LOCALITY_NO_FULL: {
-    kind: 'invalid',
     message: 'a locality without a full replica would leave the tenant without a leader',
     hint: 'Keep at least one F replica. Three F replicas tolerate the loss of any one server.',
     mysql: { number: 4179, sqlState: 'HY000' },
   },
   OBS_LOCALITY_TOO_LARGE: {
-    kind: 'invalid',
     message: '{count} {type} replicas exceed the limit of {max} per tenant',
     hint: 'Request fewer replicas.',
     mysql: { number: 1210, sqlState: 'HY000' },
   },
   OBS_LOCALITY_BUSY: {
-    kind: 'invalid',
     message: "tenant '{tenant}' is already changing to locality {target}",
     hint: 'Wait until obstandby tenant jobs shows that the change has finished, or roll it back by setting the locality to {previous} again.',
     mysql: { number: 4179, sqlState: 'HY000' },
@@ -201,13 +177,11 @@ export const rootErrors = {
     hint: 'The change continues in the background; obstandby tenant jobs shows its progress. To roll it back, set the locality to {previous} again.',
   },
   OBS_PRIMARY_ZONE_INVALID: {
-    kind: 'invalid',
     message: 'invalid primary zone: {why}',
     hint: "Example: 'zone1;zone2,zone3'. ';' separates zones in descending priority and ',' separates zones of equal priority. RANDOM sets no preference.",
     mysql: { number: 1210, sqlState: 'HY000' },
   },
   OBS_LOCALITY_NO_REPLICA: {
-    kind: 'invalid',
     message: "server '{address}' cannot lead tenant '{tenant}': {why}",
     hint: 'obstandby cluster status lists the full replicas of each tenant.',
     mysql: { number: 4179, sqlState: 'HY000' },

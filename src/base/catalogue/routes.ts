@@ -8,7 +8,6 @@ export const routeErrors = {
     hint: 'Try again later, or run fewer proxies and clients against this site.',
   },
   OBS_ROUTES_CACHE_UNREADABLE: {
-    kind: 'invalid',
     message: 'cannot use the route cache {path}: {why}',
     hint: 'It is written again when a config server responds. Until then, no routes are known.',
   },

@@ -1,7 +1,7 @@
 /** Errors of schema changes. */
-import { statementErrors } from '../error-kind.ts';
+import type { CatalogueRow } from '../error-kind.ts';
 
-export const schemaErrors = statementErrors({
+export const schemaErrors = {
   OBS_SQL_MULTIPLE_PRIMARY_KEYS: {
     message: 'Multiple primary key defined',
     hint: 'Drop the existing primary key in the same statement.',
@@ -52,4 +52,4 @@ export const schemaErrors = statementErrors({
     hint: 'Use another name, or drop the trigger first.',
     mysql: { number: 1359, sqlState: 'HY000' },
   },
-});
+} as const satisfies Record<string, CatalogueRow>;

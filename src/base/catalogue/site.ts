@@ -3,7 +3,6 @@ import type { CatalogueRow } from '../error-kind.ts';
 
 export const siteErrors = {
   OBS_SITE_NO_MATCH: {
-    kind: 'invalid',
     message: "no tenant matches '{pattern}'",
     hint: 'List the tenants with obstandby status. In a pattern, * matches any text and ? one character; quote it for the shell.',
   },
@@ -18,17 +17,14 @@ export const siteErrors = {
     hint: 'A switchover needs both sites. If that site is lost: obstandby failover --all --plan',
   },
   OBS_SITE_PAIRING_INVALID: {
-    kind: 'invalid',
     message: 'the pairing is not possible: {why}',
     hint: 'See obstandby standby follow --help.',
   },
   OBS_SITE_CREDENTIAL_REFUSED: {
-    kind: 'invalid',
     message: 'the site at {address} refuses the site credential',
     hint: 'It may have been revoked. Run obstandby standby credential there and obstandby standby follow here, or end the pairing with obstandby standby unfollow.',
   },
   OBS_SITE_NOT_PAIRED: {
-    kind: 'invalid',
     message: "this site is not paired with '{site}'",
     hint: 'List the pairings with obstandby status.',
   },

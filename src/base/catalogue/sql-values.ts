@@ -1,7 +1,7 @@
 /** Errors of strict mode and of expressions, and warnings about definitions. */
-import { statementErrors } from '../error-kind.ts';
+import type { CatalogueRow } from '../error-kind.ts';
 
-export const sqlValueErrors = statementErrors({
+export const sqlValueErrors = {
   OBS_SQL_OUT_OF_RANGE: {
     message: "Out of range value for column '{column}'",
     hint: 'Use a value within the range of the type, or widen the column. Integers end at 2^63 - 1, also in BIGINT UNSIGNED.',
@@ -110,4 +110,4 @@ export const sqlValueErrors = statementErrors({
     hint: 'If they need to, call the function in your statements instead.',
     mysql: { number: 1235, sqlState: '42000' },
   },
-});
+} as const satisfies Record<string, CatalogueRow>;

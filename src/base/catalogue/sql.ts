@@ -1,7 +1,7 @@
 /** Errors of the MySQL front-end: protocol, login, statements. */
-import { statementErrors } from '../error-kind.ts';
+import type { CatalogueRow } from '../error-kind.ts';
 
-export const sqlErrors = statementErrors({
+export const sqlErrors = {
   OBS_SQL_ACCESS_DENIED: {
     message: "Access denied for user '{user}'@'{host}' (using password: {password})",
     hint: 'Check user@tenant and the password.',
@@ -473,4 +473,4 @@ export const sqlErrors = statementErrors({
     hint: 'Try again. Too many view queries are waiting, or the server cannot start another process.',
     mysql: { number: 1205, sqlState: 'HY000' },
   },
-});
+} as const satisfies Record<string, CatalogueRow>;

@@ -18,12 +18,10 @@ export const standbyErrors = {
     hint: 'The source is no longer the primary. Set the log restore source to the current primary.',
   },
   OBS_STANDBY_SOURCE_INVALID: {
-    kind: 'invalid',
     message: 'the log restore source is not valid: {problems}',
     hint: "Use SERVICE=host:port;host:port USER=user@tenant PASSWORD=secret, LOCATION=uri, both, or '' for no source.",
   },
   OBS_STANDBY_UNTIL_PASSED: {
-    kind: 'invalid',
     message: 'this standby already has log up to SCN {sync} and cannot stop at SCN {until}',
     hint: 'Specify a later SCN, or restore a new tenant to that point from the archive.',
   },

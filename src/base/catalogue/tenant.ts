@@ -27,7 +27,6 @@ export const tenantErrors = {
     hint: 'Stop all other programs that have the database open, then restart the server. It rebuilds the file from the log.',
   },
   OBS_TENANT_PLATFORM: {
-    kind: 'invalid',
     message: 'this machine failed the page self-test in {directory}: {detail}',
     hint: 'Use little-endian Linux, a data directory on a local file system (ext4, xfs), and the better-sqlite3 version installed with this release.',
   },
@@ -37,7 +36,6 @@ export const tenantErrors = {
     hint: 'The log of this replica is damaged or belongs to another database. Rebuild the replica from another replica or from the archive.',
   },
   OBS_TENANT_FILE_IN_USE: {
-    kind: 'invalid',
     message: 'other processes have {path} open: {pids}',
     hint: 'Stop the processes {pids}. Recovery requires that no other process has the database open.',
   },
@@ -65,7 +63,6 @@ export const tenantErrors = {
     mysql: { number: 1053, sqlState: '08S01' },
   },
   OBS_TENANT_SESSION_CLOSED: {
-    kind: 'invalid',
     message: 'this session of tenant {tenant} is closed',
     hint: 'Open a new session.',
   },
@@ -112,13 +109,11 @@ export const tenantErrors = {
     mysql: { number: 1213, sqlState: '40001' },
   },
   OBS_TENANT_TRANSACTION_STATE: {
-    kind: 'invalid',
     message: 'this operation requires {wanted}',
     hint: 'Check the order of BEGIN, COMMIT and ROLLBACK.',
     mysql: { number: 1568, sqlState: '25001' },
   },
   OBS_TENANT_READ_TRANSACTION: {
-    kind: 'invalid',
     message: 'Cannot execute statement in a READ ONLY transaction.',
     hint: 'End this transaction and run START TRANSACTION READ WRITE. If the session is read-only, run SET SESSION TRANSACTION READ WRITE or PRAGMA query_only = OFF.',
     mysql: { number: 1792, sqlState: '25006' },
@@ -147,13 +142,11 @@ export const tenantErrors = {
     hint: 'End long-running read transactions, then try again.',
   },
   OBS_TENANT_VACUUM_TOO_LARGE: {
-    kind: 'invalid',
     message: 'VACUUM would write {bytes} bytes to the log in one change, which exceeds the limit of {limit}',
     hint: 'To reclaim the space, dump the tenant and load the dump into a new tenant.',
     mysql: { number: 1235, sqlState: '42000' },
   },
   OBS_TENANT_APPLY_ORDER: {
-    kind: 'invalid',
     message: 'the log to apply starts at LSN {start}, but the applied log ends at {applied}',
     hint: 'The caller must continue from the end of the applied log. This is a bug; report it.',
   },

@@ -3,28 +3,23 @@ import type { CatalogueRow } from '../error-kind.ts';
 
 export const transferErrors = {
   OBS_ADOPT_SOURCE: {
-    kind: 'invalid',
     message: 'cannot adopt {path}: {why}',
     hint: 'No tenant was created. Check the file with sqlite3 and PRAGMA integrity_check. Decrypt an encrypted database first.',
   },
   OBS_ADOPT_HOT_JOURNAL: {
-    kind: 'invalid',
     message:
       'cannot adopt {path}: it has a hot journal, {path}-journal, from a transaction that was interrupted',
     hint: "No tenant was created. Roll the transaction back: as the file's owner, open it with sqlite3 and run PRAGMA quick_check. Do not delete the journal.",
   },
   OBS_ADOPT_UNSUPPORTED: {
-    kind: 'invalid',
     message: 'cannot adopt {path}: a tenant could not use {objects}',
     hint: 'No tenant was created. Tenants load no extensions, functions or collations. Drop or change these objects in a copy of the file, with a program that has them.',
   },
   OBS_ADOPT_UPLOAD: {
-    kind: 'invalid',
     message: 'the upload of the database failed: {why}',
     hint: 'No tenant was created. Check the free disk space of the server, then run the command again.',
   },
   OBS_EXPORT_FAILED: {
-    kind: 'invalid',
     message: 'cannot export to {path}: {why}',
     hint: 'No file was written. Check the path and the free disk space, then run the command again.',
   },
