@@ -24,7 +24,6 @@ export interface ReplicaFailure {
   readonly code: string;
   readonly kind: ErrorKind;
   readonly message: string;
-  /** the operator's next step */
   readonly hint: string;
 }
 
@@ -55,7 +54,6 @@ export interface TenantInfo {
   readonly fenced?: true;
   /** why this primary refuses writes, or null */
   readonly writesRefused: string | null;
-  /** the action required from an operator, or null */
   readonly nextStep: string | null;
   /** Present until the archive that a forced failover could not use has been fenced. */
   readonly unfencedArchive?: UnfencedArchiveInfo;
@@ -100,13 +98,11 @@ export interface TenantInfo {
   /** the target placement; null if only the local replica was queried */
   readonly placement: {
     readonly locality: string;
-    /** set while a locality change is in progress */
     readonly previousLocality: string | null;
     readonly primaryZone: string;
     readonly arbitration: ArbitrationState;
     /** the leader's cluster address; null if unknown */
     readonly leader: string | null;
-    /** the leader's SQL address */
     readonly leaderSql: string | null;
   } | null;
   /** standby sites that are connected, or that the restart check must contact before writes are accepted */

@@ -272,7 +272,6 @@ export class ArchiveReader {
 /** The usable end is part of it: a claim may cut a segment that was read before. */
 const runKey = (segment: SegmentRecord): string => `${segment.key}@${segment.end.lsn}`;
 
-/** Waits for a ring or a time. */
 class Bell {
   readonly #clock: Clock;
   #wakeUp: (() => void) | null = null;

@@ -32,7 +32,6 @@ export interface ConfigVersion {
   readonly sequence: number;
 }
 
-/** Who takes part in a log stream. */
 export interface LogMembership {
   readonly version: ConfigVersion;
   /** The F replicas. Their flushed log counts for commit, and they vote and may lead. */
@@ -49,7 +48,6 @@ export interface LogState {
   readonly stream: LogStreamId;
   /** A `leader` has recovered the complete log, and accepts entries while `holdsLease`. */
   readonly role: 'leader' | 'follower';
-  /** The leader known to this replica. */
   readonly leader: NodeId | null;
   /** This replica leads, and its lease is valid now. */
   readonly isActive: boolean;
@@ -68,7 +66,6 @@ export interface LogState {
   readonly baseLsn: Lsn;
   /** The oldest byte still on disk. */
   readonly beginLsn: Lsn;
-  /** The committed end. */
   readonly end: LogPosition;
   /** The appended end, which is at least `end.lsn`. */
   readonly maxLsn: Lsn;
@@ -126,7 +123,6 @@ export interface LogReader {
   hold(name: string, from: Lsn): LogHold;
 }
 
-/** A log that other replicas have too. */
 export interface ReplicatedLog extends LogReader {
   /**
    * Fetches the committed groups after `at` from another replica, for log that is recycled here. Returns undefined if
@@ -183,7 +179,6 @@ export interface LogRawWriter {
   rawWrite(chunk: LogChunk): Promise<LogPosition>;
 }
 
-/** The full interface of a log stream, which the composition root holds. */
 export interface LogAccess extends LogReader, LogTailReader, LogAppender, LogRawWriter {
   /**
    * Compare-and-set of the access mode; resolves with the new mode version once durable (on a majority).

@@ -23,6 +23,7 @@ import {
   reviveWhole,
 } from './config-record.ts';
 import { arbiterImageBytesMax } from './limits.ts';
+import type { Problem } from './problem.ts';
 
 export interface ArbiterImage {
   /** the node whose vote this is: made with its data directory, so that a wiped one is another */
@@ -49,11 +50,6 @@ interface RecordBasis {
   readonly since: ConfigVersion;
 }
 
-export interface ArbiterImageProblem {
-  readonly kind: 'problem';
-  readonly what: string;
-}
-
 export const newArbiterImage = (self: NodeId): ArbiterImage => ({
   self,
   promised: proposalId(0),
@@ -68,7 +64,7 @@ export function encodeArbiterImage(image: ArbiterImage): Uint8Array {
   return bytes;
 }
 
-export function decodeArbiterImage(bytes: Uint8Array): ArbiterImage | ArbiterImageProblem {
+export function decodeArbiterImage(bytes: Uint8Array): ArbiterImage | Problem {
   try {
     need(bytes.length <= arbiterImageBytesMax, 'it exceeds the size limit');
     const raw = reviveObject(JSON.parse(utf8.decode(bytes)));

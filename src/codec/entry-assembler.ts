@@ -13,7 +13,6 @@ import { type ClogProblem, decodeGroup, type Group, isProblem, problem } from '.
 import { decodeEntries, type EntryPart } from './clog-entry.ts';
 import { type Cursor, readVarint } from './varint.ts';
 
-/** A whole entry. */
 export interface LogEntry {
   readonly kind: EntryKind;
   readonly scn: Scn;

@@ -7,6 +7,7 @@
  */
 import { crc32 } from 'node:zlib';
 import { assert } from '../base/assert.ts';
+import type { Problem } from './problem.ts';
 
 export const frameHeaderBytes = 12;
 const frameVersion = 1;
@@ -16,12 +17,6 @@ export interface Frame {
   readonly kind: 'frame';
   readonly type: number;
   readonly payload: Uint8Array;
-}
-
-export interface FrameProblem {
-  readonly kind: 'problem';
-  /** what is wrong with the bytes, for people */
-  readonly what: string;
 }
 
 /** The header that goes before `payload`, whose parts are concatenated on the wire. */
@@ -46,7 +41,7 @@ export class FrameReader {
   /** bytes not yet consumed, in arrival order */
   #pending: Buffer[] = [];
   #pendingBytes = 0;
-  #problem: FrameProblem | undefined;
+  #problem: Problem | undefined;
 
   constructor(payloadBytesMax: (type: number) => number | undefined) {
     this.#payloadBytesMax = payloadBytesMax;
@@ -63,7 +58,7 @@ export class FrameReader {
     else this.#pending.push(arrived);
   }
 
-  next(): Frame | FrameProblem | undefined {
+  next(): Frame | Problem | undefined {
     if (this.#problem !== undefined) return this.#problem;
     if (this.#pendingBytes < frameHeaderBytes) return undefined;
     const header = this.#pending[0];
@@ -86,7 +81,7 @@ export class FrameReader {
     return { kind: 'frame', type, payload };
   }
 
-  #fail(what: string): FrameProblem {
+  #fail(what: string): Problem {
     this.#problem = { kind: 'problem', what };
     this.#pending = [];
     this.#pendingBytes = 0;

@@ -17,6 +17,7 @@ import {
 } from '../base/limits.ts';
 import { type LogStreamId, logStreamId, nodeId, type TenantId, tenantId } from '../base/scalars.ts';
 import { nodeHandshakeFrameBytesMax } from './limits.ts';
+import { decodeJsonMessage, parseStrictJson, type Problem, problem } from './problem.ts';
 import { viewOf } from './u64.ts';
 import { readVarint, varintBytesMax } from './varint.ts';
 
@@ -126,11 +127,6 @@ export type NodeMessage =
 export type NodeBatch = { readonly kind: 'batch'; readonly messages: readonly StreamMessage[] };
 export type NodeMessageOf<K extends NodeMessage['kind']> = Extract<NodeMessage, { kind: K }>;
 
-export interface MessageProblem {
-  readonly kind: 'problem';
-  readonly what: string;
-}
-
 export const batchType = 16;
 const pingType = 17;
 const requestType = 20;
@@ -213,10 +209,7 @@ export function encodeNodeMessage(message: NodeMessage): { type: number; payload
 }
 
 /** The message in a frame's payload. Bytes are views of `payload`. */
-export function decodeNodeMessage(
-  type: number,
-  payload: Uint8Array,
-): NodeMessage | NodeBatch | MessageProblem {
+export function decodeNodeMessage(type: number, payload: Uint8Array): NodeMessage | NodeBatch | Problem {
   switch (type) {
     case batchType:
       return decodeBatch(payload);
@@ -255,7 +248,7 @@ export function decodeNodeMessage(
   }
 }
 
-function decodeBatch(payload: Uint8Array): NodeBatch | MessageProblem {
+function decodeBatch(payload: Uint8Array): NodeBatch | Problem {
   const messages: StreamMessage[] = [];
   const cursor = { bytes: payload, offset: 0, end: payload.length };
   while (cursor.offset < cursor.end) {
@@ -276,23 +269,16 @@ function decodeBatch(payload: Uint8Array): NodeBatch | MessageProblem {
   return { kind: 'batch', messages };
 }
 
-function decodeHandshake(type: number, payload: Uint8Array): NodeMessage | MessageProblem {
+function decodeHandshake(type: number, payload: Uint8Array): NodeMessage | Problem {
   for (const [kind, row] of Object.entries(handshakeMessages)) {
     if (row.type !== type) continue;
     if (payload.length > nodeHandshakeFrameBytesMax) return problem(`an oversized ${kind} message`);
-    const value = parseJson(payload);
-    if (value === undefined) return problem(`a ${kind} that is not JSON`);
-    const parsed = (row.shape as z.ZodType).safeParse(value);
-    if (!parsed.success) {
-      const issue = parsed.error.issues[0];
-      return problem(`a ${kind} with an invalid ${issue?.path.join('.') ?? 'structure'}`);
-    }
-    return { ...(parsed.data as object), kind } as NodeMessage;
+    return decodeJsonMessage<NodeMessage>({ kind, shape: row.shape }, payload, kind);
   }
   return problem(`unknown message type ${type}`);
 }
 
-type Decoded = NodeMessage | MessageProblem;
+type Decoded = NodeMessage | Problem;
 
 const bare = (kind: 'ping' | 'opened' | 'end', payload: Uint8Array): Decoded =>
   payload.length === 0 ? { kind } : problem(`a ${kind} with an unexpected payload`);
@@ -303,7 +289,7 @@ function withJson(
   offset: number,
   made: (body: unknown) => Decoded,
 ): Decoded {
-  const body = parseJson(payload.subarray(offset));
+  const body = parseStrictJson(payload.subarray(offset));
   return body === undefined ? problem(`a ${what} that is not JSON`) : made(body);
 }
 
@@ -344,16 +330,3 @@ function headOf(id: number, op?: string): Uint8Array {
 export const isOpName = (op: string): boolean => /^[\x21-\x7e]{1,64}$/.test(op);
 
 const jsonOf = (value: unknown): Uint8Array => Buffer.from(JSON.stringify(value) ?? 'null');
-
-/** The value, or undefined (which JSON has not) when it is none. */
-function parseJson(bytes: Uint8Array): unknown {
-  try {
-    return JSON.parse(utf8.decode(bytes));
-  } catch {
-    return undefined;
-  }
-}
-
-const utf8 = new TextDecoder('utf-8', { fatal: true });
-
-const problem = (what: string): MessageProblem => ({ kind: 'problem', what });

@@ -25,6 +25,7 @@ import {
   wallMicros,
 } from '../base/scalars.ts';
 import { peerChunkFrameBytesMax, peerErasMax, peerHandshakeFrameBytesMax } from './limits.ts';
+import { decodeJsonMessage, type Problem, problem } from './problem.ts';
 import { readU64, viewOf, writeU64 } from './u64.ts';
 
 const whole = z.int().min(0);
@@ -273,11 +274,6 @@ export type PeerMessage =
 
 export type PeerMessageOf<K extends PeerMessage['kind']> = Extract<PeerMessage, { kind: K }>;
 
-export interface MessageProblem {
-  readonly kind: 'problem';
-  readonly what: string;
-}
-
 const chunkType = 22;
 const heartbeatType = 23;
 const ackType = 24;
@@ -298,7 +294,6 @@ const jsonByType = new Map<number, JsonRow>(
   Object.entries(jsonMessages).map(([kind, row]) => [row.type, { kind: kind as keyof JsonMessages, ...row }]),
 );
 
-/** The largest payload a frame of this type may have, or undefined for an unknown type. */
 export function peerPayloadBytesMax(type: number): number | undefined {
   switch (type) {
     case carriedType:
@@ -320,7 +315,6 @@ export function peerPayloadBytesMax(type: number): number | undefined {
 /** Types a server listens to before the caller is known, and a caller before the server is. */
 export const isHandshakeType = (type: number): boolean => type >= 1 && type <= 6;
 
-/** A message as frame type and payload parts. */
 export function encodePeerMessage(message: PeerMessage): { type: number; payload: Uint8Array[] } {
   switch (message.kind) {
     case 'carried': {
@@ -378,7 +372,7 @@ export function encodePeerMessage(message: PeerMessage): { type: number; payload
 }
 
 /** The message in a frame's payload. Bytes of chunks and pieces are views of `payload`. */
-export function decodePeerMessage(type: number, payload: Uint8Array): PeerMessage | MessageProblem {
+export function decodePeerMessage(type: number, payload: Uint8Array): PeerMessage | Problem {
   switch (type) {
     case carriedType:
       return decodeCarried(payload);
@@ -402,7 +396,7 @@ export function decodePeerMessage(type: number, payload: Uint8Array): PeerMessag
   }
 }
 
-function decodeCarried(payload: Uint8Array): CarriedMessage | MessageProblem {
+function decodeCarried(payload: Uint8Array): CarriedMessage | Problem {
   if (payload.length < carriedHeadBytes) return problem('a link message without a header');
   const view = viewOf(payload);
   const [stream, type] = [view.getUint32(0, true), view.getUint8(4)];
@@ -411,7 +405,7 @@ function decodeCarried(payload: Uint8Array): CarriedMessage | MessageProblem {
   return message.kind === 'problem' ? message : { kind: 'carried', stream, message };
 }
 
-function decodeChunk(payload: Uint8Array): ChunkMessage | MessageProblem {
+function decodeChunk(payload: Uint8Array): ChunkMessage | Problem {
   if (payload.length < chunkHeadBytes) return problem('a chunk without a header');
   const view = viewOf(payload);
   const start = readPosition(view, 0);
@@ -428,7 +422,7 @@ function decodeChunk(payload: Uint8Array): ChunkMessage | MessageProblem {
   return { kind: 'chunk', chunk: { start, end, bytes }, sourceEnd, staleMicros };
 }
 
-function decodeHeartbeat(payload: Uint8Array): HeartbeatMessage | MessageProblem {
+function decodeHeartbeat(payload: Uint8Array): HeartbeatMessage | Problem {
   if (payload.length !== heartbeatBytes) return problem('a heartbeat of the wrong length');
   const view = viewOf(payload);
   const sourceEnd = readPosition(view, 0);
@@ -438,7 +432,7 @@ function decodeHeartbeat(payload: Uint8Array): HeartbeatMessage | MessageProblem
   return { kind: 'heartbeat', sourceEnd, staleMicros, epoch: roleEpoch(epoch) };
 }
 
-function decodeAck(payload: Uint8Array): AckMessage | MessageProblem {
+function decodeAck(payload: Uint8Array): AckMessage | Problem {
   if (payload.length !== ackBytes) return problem('an ack of the wrong length');
   const view = viewOf(payload);
   const flushedLsn = readU64(view, 0);
@@ -456,27 +450,12 @@ function decodeAck(payload: Uint8Array): AckMessage | MessageProblem {
   };
 }
 
-function decodeJson(type: number, payload: Uint8Array): PeerMessage | MessageProblem {
+function decodeJson(type: number, payload: Uint8Array): PeerMessage | Problem {
   const row = jsonByType.get(type);
   if (row === undefined) return problem(`unknown message type ${type}`);
   if (payload.length > row.bytesMax) return problem(`an oversized ${row.kind} message`);
-  let value: unknown;
-  try {
-    value = JSON.parse(utf8.decode(payload));
-  } catch {
-    return problem(`a ${row.kind} message that is not JSON`);
-  }
-  const parsed = row.shape.safeParse(value);
-  if (!parsed.success) {
-    const issue = parsed.error.issues[0];
-    return problem(`a ${row.kind} message with an invalid ${issue?.path.join('.') ?? 'structure'}`);
-  }
-  return { ...(parsed.data as object), kind: row.kind } as PeerMessage;
+  return decodeJsonMessage<PeerMessage>(row, payload, `${row.kind} message`);
 }
-
-const utf8 = new TextDecoder('utf-8', { fatal: true });
-
-const problem = (what: string): MessageProblem => ({ kind: 'problem', what });
 
 function writePosition(target: DataView, offset: number, value: LogPosition): void {
   writeU64(target, offset, value.lsn);

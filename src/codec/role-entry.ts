@@ -5,6 +5,7 @@
 import { assert } from '../base/assert.ts';
 import { type Lsn, lsn, type RoleEpoch, roleEpoch, type Scn, scn } from '../base/scalars.ts';
 import { roleEntryBytesMax } from './limits.ts';
+import type { Problem } from './problem.ts';
 
 const roleEntryVersion = 1;
 
@@ -32,19 +33,14 @@ export interface RoleEntry {
   readonly cutScn?: Scn;
 }
 
-export interface RoleEntryProblem {
-  readonly kind: 'problem';
-  readonly what: string;
-}
-
 export function encodeRoleEntry(entry: RoleEntry): Uint8Array {
   const bytes = Buffer.from(JSON.stringify({ version: roleEntryVersion, ...entry }), 'utf8');
   assert(bytes.length <= roleEntryBytesMax, 'a role entry keeps to its size limit');
   return bytes;
 }
 
-export function decodeRoleEntry(bytes: Uint8Array): RoleEntry | RoleEntryProblem {
-  const bad = (what: string): RoleEntryProblem => ({ kind: 'problem', what });
+export function decodeRoleEntry(bytes: Uint8Array): RoleEntry | Problem {
+  const bad = (what: string): Problem => ({ kind: 'problem', what });
   if (bytes.length > roleEntryBytesMax) return bad('a role entry is larger than the limit');
   let value: unknown;
   try {

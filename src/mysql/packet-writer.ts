@@ -135,12 +135,6 @@ export class PacketWriter {
     return this.u32(value - high * 2 ** 32).u32(high);
   }
 
-  float(value: number): this {
-    this.#reserve(4);
-    this.#position = this.#memory.writeFloatLE(value, this.#position);
-    return this;
-  }
-
   double(value: number): this {
     this.#reserve(8);
     this.#position = this.#memory.writeDoubleLE(value, this.#position);

@@ -38,23 +38,9 @@ export function scrambleProves(
     plugin === 'mysql_native_password'
       ? digest(algorithm, challenge, stored)
       : digest(algorithm, stored, challenge);
-  const sized = Buffer.alloc(mask.length);
-  sized.set(scramble.subarray(0, mask.length));
+  const sized = sizedTo(scramble, mask.length);
   const equal = timingSafeEqual(digest(algorithm, xor(sized, mask)), sizedTo(stored, mask.length));
   return equal && scramble.length === mask.length && stored.length === mask.length;
-}
-
-export function scrambleOf(plugin: AuthenticationPlugin, challenge: Uint8Array, password: string): Buffer {
-  if (password === '') return Buffer.alloc(0);
-  const algorithm = algorithmOf(plugin);
-  const single = digest(algorithm, Buffer.from(password, 'utf8'));
-  const double = digest(algorithm, single);
-  return xor(
-    single,
-    plugin === 'mysql_native_password'
-      ? digest(algorithm, challenge, double)
-      : digest(algorithm, double, challenge),
-  );
 }
 
 const sizedTo = (bytes: Uint8Array, length: number): Buffer => {

@@ -29,19 +29,16 @@ export function nodeLogger(level: LogLevel): ProcessLogger {
     root.warn({ lost }, 'log lines were dropped because standard error was not being read');
   // One level for the whole family: pino's own children keep the level they were born with.
   let least = severity[level];
+  const writer =
+    (lines: pino.Logger, lineLevel: Exclude<LogLevel, 'silent'>): Logger['info'] =>
+    (context, message) => {
+      if (severity[lineLevel] >= least) lines[lineLevel](context, message);
+    };
   const around = (lines: pino.Logger): Logger => ({
-    debug: (context, message) => {
-      if (severity.debug >= least) lines.debug(context, message);
-    },
-    info: (context, message) => {
-      if (severity.info >= least) lines.info(context, message);
-    },
-    warn: (context, message) => {
-      if (severity.warn >= least) lines.warn(context, message);
-    },
-    error: (context, message) => {
-      if (severity.error >= least) lines.error(context, message);
-    },
+    debug: writer(lines, 'debug'),
+    info: writer(lines, 'info'),
+    warn: writer(lines, 'warn'),
+    error: writer(lines, 'error'),
     child: context => around(lines.child(context)),
   });
   const logger = around(root);

@@ -208,7 +208,6 @@ export class ConnectionCommands {
     return next;
   }
 
-  /** What the writer has. */
   #send(): Promise<void> | undefined {
     return this.#channel.send(this.#writer.take());
   }
@@ -396,7 +395,6 @@ const isStreamed = (answer: StatementAnswer): answer is StreamedAnswer =>
 const keptPlan = ([plan, other]: readonly Plan[]): EnginePlan | null =>
   other === undefined && plan?.kind === 'engine' && plan.stable === true ? plan : null;
 
-/** Text behind the command byte. */
 const statementText = (payload: Buffer): StatementText => textOf(payload.subarray(1));
 
 /** Bytes that are not UTF-8 are kept as they are, one character each. */

@@ -28,7 +28,6 @@ import { serveProbes } from './proxy-probes.ts';
 import { Session } from './session.ts';
 import type { SessionHost } from './session-host.ts';
 
-/** What a connection needs from the front end. */
 export interface ConnectionHost extends SessionHost {
   readonly login: LoginOptions;
   readonly writer: PacketWriter;
@@ -54,7 +53,6 @@ export class Connection {
   readonly #finished = Promise.withResolvers<void>();
   #session: Session | undefined;
   #commands: ConnectionCommands | undefined;
-  /** set when the other end is a proxy */
   #proxy: ProxyConnection | undefined;
   #tenant: TenantAccess | undefined;
   #draining = false;

@@ -10,7 +10,6 @@ import type { SessionRow, StatementServices } from './plan.ts';
 export interface SessionHost {
   readonly services: StatementServices;
   readonly operations: ServerOperations;
-  /** `operations` with audit records */
   operationsFor(caller: Caller): ServerOperations;
   readonly limits: FrontEndLimits;
   readonly clock: Clock;
@@ -24,7 +23,6 @@ export interface SessionHost {
 /** Measures the work of clients. It must not change any result. */
 export interface SqlObserver {
   session(session: EngineSession): EngineSession;
-  /** a statement or a login failed */
   failed(error: unknown): void;
 }
 

@@ -314,7 +314,6 @@ export class SessionSettings {
   }
 }
 
-/** What a value counts of `sessionVariableBytesMax`. */
 export function bytesOf(value: Cell): number {
   if (typeof value === 'string' || value instanceof Uint8Array) return value.length;
   // Integers of any length can be written; only in such a base are their digits counted quickly.

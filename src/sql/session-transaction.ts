@@ -39,7 +39,6 @@ export class SessionTransaction {
   #isDeferred = false;
   /** The engine's transaction is the upgradable snapshot of REPEATABLE READ. */
   #isUpgradable = false;
-  /** of the open transaction */
   #level: IsolationLevel = 'SERIALIZABLE';
   readonly #savepoints = new PendingSavepoints();
   isReadOnly = false;

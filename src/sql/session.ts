@@ -12,6 +12,7 @@ import { status } from '../mysql/wire-constants.ts';
 import type { DoneResult, EngineSession, StatementResult } from '../tenant/engine.ts';
 import { applyClause, runProcedure } from './client-statements.ts';
 import { executeDatabaseStatement, readDatabaseInfo } from './database-statements.ts';
+import { withInternalSession } from './internal-session.ts';
 import { NamedLocks } from './named-locks.ts';
 import { dialectVariable, parseDialect, storeTenantDialect } from './native/tenant-dialect.ts';
 import type {
@@ -126,7 +127,6 @@ export class Session {
     return this.settings.idleMs ?? this.#host.limits.idleMs;
   }
 
-  /** Status flags of OK and EOF packets. */
   get statusFlags(): number {
     let flags = 0;
     if (this.#state.autocommit) flags |= status.autocommit;
@@ -187,7 +187,6 @@ export class Session {
     }
   }
 
-  /** Runs a plan kept with a prepared statement. */
   async runPrepared(plan: EnginePlan, parameters: readonly Cell[]): Promise<StatementAnswer> {
     try {
       this.#locks.mustNotBeLost();
@@ -649,18 +648,10 @@ export class Session {
     // SHOW GRANTS only reads, in a session of its own: a transaction of the client goes on.
     if (plan.statement.kind !== 'show-grants') await this.#transaction.commitOpen();
     await this.owner.tenant.admit();
-    const session = this.owner.tenant.engine.openSession({ internal: true });
-    try {
-      return this.#answer(
-        await executeUserStatement(plan.statement, {
-          session,
-          random: this.#host.random,
-          user: this.owner.user,
-        }),
-      );
-    } finally {
-      await session.close();
-    }
+    const { tenant, user } = this.owner;
+    return withInternalSession(tenant.engine, {}, async session =>
+      this.#answer(await executeUserStatement(plan.statement, { session, random: this.#host.random, user })),
+    );
   }
 
   #kill({ connectionId, query }: Extract<Plan, { kind: 'kill' }>): DoneAnswer {

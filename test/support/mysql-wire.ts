@@ -4,7 +4,7 @@ import { must } from '../../src/base/assert.ts';
 import { ByteReader } from '../../src/mysql/byte-reader.ts';
 import { type Packet, PacketReader } from '../../src/mysql/packet-reader.ts';
 import { PacketWriter } from '../../src/mysql/packet-writer.ts';
-import { scrambleOf } from '../../src/mysql/scrambles.ts';
+import { scrambleOf } from './scramble.ts';
 import { capability, type } from '../../src/mysql/wire-constants.ts';
 
 export type WireCell = null | number | bigint | string | Buffer;

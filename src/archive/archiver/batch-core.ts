@@ -85,7 +85,6 @@ export const withRun = (batch: Batch, run: ReadRun): Batch => ({
   pieces: { ...batch.pieces, startScn: batch.pieces.startScn ?? run.firstScn },
 });
 
-/** What the manifest says once every run is stored. */
 export function batchRecords(batch: Batch): readonly ManifestRecord[] {
   const first = must(batch.runs[0], 'a run');
   const segments = batch.runs.map(({ runId }) => must(batch.stored.get(runId), 'a stored segment'));

@@ -465,7 +465,6 @@ export class ArchiveCore {
     this.#effects.push({ kind: 'endQuiet' });
   }
 
-  /** Starts an inspection if one is due. */
   #inspects(head: ChainHead, now: ArchiverTime): boolean {
     const due = this.#integrity.begin(now.mono, this.#quiet.isOn);
     if (due === null) return false;
@@ -474,7 +473,6 @@ export class ArchiveCore {
     return true;
   }
 
-  /** Starts a repair if one is needed. */
   #repairs(head: ChainHead): boolean {
     if (this.#integrity.hasManifestHole) {
       // Readers need no manifest older than the last full state, which a head without one gets next.

@@ -50,10 +50,8 @@ export const openRoundOf = (state: ArchiveState): RoundRecord | null => {
   return last !== undefined && (last.status === 'BEGINNING' || last.status === 'DOING') ? last : null;
 };
 
-/** How a round counts its pieces. */
 export type PieceRule = Pick<RoundRecord, 'startScn' | 'basePieceId' | 'pieceSwitchMicros'>;
 
-/** The piece a group of this SCN belongs to. */
 export const pieceOf = (round: PieceRule, scn: number): number =>
   round.basePieceId + Math.max(0, Math.floor((scn - round.startScn) / round.pieceSwitchMicros));
 

@@ -8,13 +8,13 @@ import { closedScnMarginMs } from '../../base/limits.ts';
 import type { LogPosition } from '../../base/log-access.ts';
 import { type RoleEpoch, scn } from '../../base/scalars.ts';
 import { samePosition } from '../../codec/clog.ts';
-import type { ArchiveState, ClaimRecord, SealRecord } from '../../codec/manifest.ts';
+import type { ArchiveState, ClaimRecord } from '../../codec/manifest.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { ObjectStore } from '../../platform/object-store.ts';
 import type { Random } from '../../platform/random.ts';
 import { type ArchivedTenant, ensureFormat } from '../archive-format.ts';
 import { type ArchiveHead, headOf } from './archive-head.ts';
-import { type ChainHead, headEpochOf, ownerOf } from './chain-core.ts';
+import { type ChainHead, ownerOf } from './chain-core.ts';
 import { TenantLayout } from '../layout.ts';
 import { manifestRaceMax, preparedHeadMs } from '../limits.ts';
 import { ManifestChain } from './manifest-chain.ts';
@@ -68,7 +68,6 @@ export class EpochFence {
     this.#prepared = { head, until: clock.now() + preparedHeadMs };
   }
 
-  /** What the chain says now. */
   async head(): Promise<ArchiveHead> {
     const head = await this.#chain.load(this.#preparedHead());
     if (this.#prepared !== null) this.#prepared = { ...this.#prepared, head };
@@ -78,16 +77,6 @@ export class EpochFence {
   #preparedHead(): ChainHead | null {
     if (this.#prepared !== null && this.#options.clock.now() > this.#prepared.until) this.#prepared = null;
     return this.#prepared?.head ?? null;
-  }
-
-  /** The highest epoch that claimed the archive; 0 when none did. */
-  async headEpoch(): Promise<RoleEpoch> {
-    return headEpochOf((await this.#chain.load()).state);
-  }
-
-  /** The exact end the current epoch left by a switchover, or null. */
-  async sealed(): Promise<SealRecord | null> {
-    return (await this.head()).sealed;
   }
 
   /**

@@ -31,7 +31,6 @@ import { type ArchivedLog, sha256 } from '../segment-file.ts';
 
 export const emptyChain: ChainHead = { state: emptyArchive, hash: noHash, fullAt: 0 };
 
-/** Who writes a manifest, and what it says. */
 export interface ManifestDraft {
   readonly epoch: RoleEpoch;
   readonly siteId: string;

@@ -272,23 +272,16 @@ async function writeFlushed(path: string, bytes: Uint8Array, directoryMode: numb
   }
 }
 
-async function flushDirectory(path: string): Promise<void> {
-  const directory = await open(path, 'r');
-  try {
-    await directory.sync();
-  } finally {
-    await directory.close();
-  }
-}
-
-async function withFile<T>(path: string, read: (file: FileHandle) => Promise<T>): Promise<T> {
+async function withFile<T>(path: string, use: (file: FileHandle) => Promise<T>): Promise<T> {
   const file = await open(path, 'r');
   try {
-    return await read(file);
+    return await use(file);
   } finally {
     await file.close();
   }
 }
+
+const flushDirectory = (path: string): Promise<void> => withFile(path, directory => directory.sync());
 
 const readWhole = (path: string, bytesMax: number): Promise<Uint8Array> =>
   withFile(path, async file => {

@@ -2,6 +2,7 @@
 import { ObError } from '../../base/errors.ts';
 import { asText, type ClientFunctions, nullWithWarning, strict } from './arguments.ts';
 import { monthNames } from './calendar.ts';
+import { padded } from './moments.ts';
 
 type Field = 'year' | 'month' | 'day' | 'hour' | 'minute' | 'second' | 'micros' | 'afternoon';
 type Specifier = readonly [field: Field, pattern: RegExp, value?: (text: string) => number];
@@ -62,7 +63,6 @@ function readFields(text: string, format: string): Partial<Record<Field, number>
   return fields;
 }
 
-const padded = (value: number, width = 2): string => String(value).padStart(width, '0');
 const utcText = (ms: number): string => new Date(ms).toISOString().slice(0, 19).replace('T', ' ');
 
 /** NaN unless the text is a valid `YYYY-MM-DD hh:mm:ss`. */

@@ -63,7 +63,6 @@ export class Call {
     });
   }
 
-  /** Waits before a retry, with jitter. */
   backOff(why: string): Promise<void> {
     this.why = why;
     const ms = backoffMs(this.#retries++, retryMsFirst, retryMsMax) * (0.5 + Math.random() / 2);

@@ -20,7 +20,6 @@ export interface EndpointOptions {
 export class Endpoint {
   /** The rows of the last probe. Undefined before the first one, and while the endpoint is suspected. */
   state: readonly Row[] | 'dead' | 'hung' | undefined;
-  /** why the last probe failed */
   error: DriverError | undefined;
   readonly #options: EndpointOptions;
   readonly #links = new Set<Link>();
@@ -40,7 +39,6 @@ export class Endpoint {
     return this.#options.address;
   }
 
-  /** connections in use */
   get load(): number {
     return this.#links.size - this.#idle.length;
   }

@@ -1,8 +1,6 @@
 /** Limits and intervals of the client library. */
 
-/** Calls that may wait for a connection. */
 export const waitingCallsMax = 10_000;
-/** Prepared statements that one connection keeps. */
 export const preparedStatementsMax = 256;
 export const retryMsFirst = 5;
 export const retryMsMax = 250;

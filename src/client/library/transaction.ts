@@ -61,7 +61,6 @@ class Attempt {
   readonly #call: Call;
   readonly #lease: Lease;
   #last: Promise<unknown> = Promise.resolve();
-  /** what ended the transaction */
   #failure: unknown;
   #isOver = false;
   #isBusy = false;

@@ -13,8 +13,8 @@ export const selectModifiers = new Set([
   'sql_cache',
   'sql_calc_found_rows',
 ]);
-export const selectListEnds = new Set([
-  'from',
+/** words that start a clause behind FROM */
+const laterClauses = [
   'where',
   'group',
   'having',
@@ -24,10 +24,9 @@ export const selectListEnds = new Set([
   'except',
   'intersect',
   'for',
-  'into',
-  'lock',
   'window',
-]);
+];
+export const selectListEnds = new Set([...laterClauses, 'from', 'into', 'lock']);
 export const tableIntroducers = new Set([
   'from',
   'join',
@@ -37,21 +36,7 @@ export const tableIntroducers = new Set([
   'table',
   'references',
 ]);
-export const fromClauseEnds = new Set([
-  'where',
-  'group',
-  'having',
-  'order',
-  'limit',
-  'union',
-  'except',
-  'intersect',
-  'set',
-  'values',
-  'select',
-  'for',
-  'window',
-]);
+export const fromClauseEnds = new Set([...laterClauses, 'set', 'values', 'select']);
 /** identifiers in MySQL, keywords in SQLite that it does not take as names */
 export const quotedWords = new Set(['transaction', 'autoincrement', 'deferrable', 'notnull']);
 export const notSupportedWords: Readonly<Record<string, string>> = {
@@ -68,14 +53,7 @@ export const introducedLiterals = new Set(['date', 'time', 'timestamp']);
 
 /** words behind a table that are no alias of it */
 export const tableAliasBreakers = new Set([
-  'where',
-  'group',
-  'having',
-  'order',
-  'limit',
-  'union',
-  'except',
-  'intersect',
+  ...laterClauses,
   'join',
   'inner',
   'left',
@@ -86,9 +64,7 @@ export const tableAliasBreakers = new Set([
   'straight_join',
   'on',
   'using',
-  'for',
   'lock',
-  'window',
   'use',
   'force',
   'ignore',

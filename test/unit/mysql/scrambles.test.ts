@@ -1,7 +1,8 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { authenticationPlugins } from '../../../src/mysql/handshake.ts';
-import { doubleHash, scrambleOf, scrambleProves } from '../../../src/mysql/scrambles.ts';
+import { doubleHash, scrambleProves } from '../../../src/mysql/scrambles.ts';
+import { scrambleOf } from '../../support/scramble.ts';
 
 const challenge = fc.uint8Array({ minLength: 20, maxLength: 20 });
 const password = fc.string({ minLength: 1, maxLength: 40 });

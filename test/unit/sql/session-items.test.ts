@@ -1,7 +1,7 @@
 /** Every item of session state, across a reset, a change of user, a move by the proxy, and a read on a replica. */
 import { type Connection, createConnection } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { scrambleOf } from '../../../src/mysql/scrambles.ts';
+import { scrambleOf } from '../../support/scramble.ts';
 import { command } from '../../../src/mysql/wire-constants.ts';
 import { effectiveVariables } from '../../../src/sql/dialect/variables.ts';
 import { counterItems, snapshotItems } from '../../../src/sql/session-items.ts';

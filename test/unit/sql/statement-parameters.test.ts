@@ -55,7 +55,9 @@ const parameter: fc.Arbitrary<Bound> = fc.oneof(
   fc.maxSafeInteger().map(value => bound(type.longlong, value, w => w.u64(value))),
   fc.bigInt(2n ** 53n, 2n ** 63n - 1n).map(value => bound(type.longlong, value, w => w.u64(value))),
   fc.double({ noNaN: true }).map(value => bound(type.double, value, w => w.double(value))),
-  fc.float({ noNaN: true }).map(value => bound(type.float, value, w => w.float(value))),
+  fc
+    .float({ noNaN: true })
+    .map(value => bound(type.float, value, w => w.bytes(new Uint8Array(Float32Array.of(value).buffer)))),
   fc
     .string({ unit: 'grapheme', maxLength: 60 })
     .map(value => bound(type.varString, value, w => w.lengthEncodedText(value))),

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { authenticationPlugins } from '../../../src/mysql/handshake.ts';
-import { scrambleOf } from '../../../src/mysql/scrambles.ts';
+import { scrambleOf } from '../../support/scramble.ts';
 import { nodeRandom } from '../../../src/platform/random.ts';
 import { pluginToSwitchTo } from '../../../src/mysql/server-handshake.ts';
 import { loginAllowed } from '../../../src/sql/login-core.ts';

@@ -256,12 +256,12 @@ test('a seal is the exact end: the same seal again is fine, nothing follows but 
     clock: world.time,
     random: world.random,
   });
-  expect(await world.time.until(fence.sealed())).toEqual(seal);
+  expect((await world.time.until(fence.head())).sealed).toEqual(seal);
   expect(await world.time.until(fence.claimEpoch({ epoch: roleEpoch(2), operationId: 's1' }))).toEqual({
     kind: 'claimed',
   });
-  expect(await world.time.until(fence.headEpoch())).toBe(2);
-  expect(await world.time.until(fence.sealed())).toBeNull();
+  expect((await world.time.until(fence.head())).epoch).toBe(2);
+  expect((await world.time.until(fence.head())).sealed).toBeNull();
 });
 
 test('an epoch is claimed though the hint to its manifest could not be written', async () => {
@@ -277,7 +277,7 @@ test('an epoch is claimed though the hint to its manifest could not be written',
   };
   const claim = fence.claimEpoch({ epoch: roleEpoch(2), operationId: 's1' });
   expect(await world.time.until(claim)).toEqual({ kind: 'claimed' });
-  expect(await world.time.until(fence.headEpoch())).toBe(2);
+  expect((await world.time.until(fence.head())).epoch).toBe(2);
 });
 
 test('a log of another history is not archived over the old one', async () => {
