@@ -1,6 +1,7 @@
 /** What is wrong with a tenant, as `status` and the dashboard both report it. */
 import type { TenantInfo } from './tenant-types.ts';
 
+/** The condition that needs an operator's attention, or an empty string. */
 export function attention(info: TenantInfo): string {
   if (info.failure !== null) return `failed to open: ${info.failure.message}`;
   if (info.damage !== undefined) return info.damage.message;

@@ -23,7 +23,7 @@ import {
   reviveWhole,
 } from './config-record.ts';
 import { arbiterImageBytesMax } from './limits.ts';
-import type { Problem } from './problem.ts';
+import type { Problem } from './untrusted-input.ts';
 
 export interface ArbiterImage {
   /** the node whose vote this is: made with its data directory, so that a wiped one is another */

@@ -7,7 +7,7 @@
  */
 import { crc32 } from 'node:zlib';
 import { assert } from '../base/assert.ts';
-import type { Problem } from './problem.ts';
+import type { Problem } from './untrusted-input.ts';
 
 export const frameHeaderBytes = 12;
 const frameVersion = 1;

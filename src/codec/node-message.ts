@@ -17,8 +17,8 @@ import {
 } from '../base/limits.ts';
 import { type LogStreamId, logStreamId, nodeId, type TenantId, tenantId } from '../base/scalars.ts';
 import { nodeHandshakeFrameBytesMax } from './limits.ts';
-import { decodeJsonMessage, parseStrictJson, type Problem, problem } from './problem.ts';
 import { viewOf } from './u64.ts';
+import { decodeJsonMessage, parseStrictJson, type Problem, problem } from './untrusted-input.ts';
 import { readVarint, varintBytesMax } from './varint.ts';
 
 const name = z.string().min(1).max(128);

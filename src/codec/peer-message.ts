@@ -25,8 +25,8 @@ import {
   wallMicros,
 } from '../base/scalars.ts';
 import { peerChunkFrameBytesMax, peerErasMax, peerHandshakeFrameBytesMax } from './limits.ts';
-import { decodeJsonMessage, type Problem, problem } from './problem.ts';
 import { readU64, viewOf, writeU64 } from './u64.ts';
+import { decodeJsonMessage, type Problem, problem } from './untrusted-input.ts';
 
 const whole = z.int().min(0);
 const requestId = z.int().min(1).max(0xffff_ffff);

@@ -5,7 +5,7 @@
 import { assert } from '../base/assert.ts';
 import { type Lsn, lsn, type RoleEpoch, roleEpoch, type Scn, scn } from '../base/scalars.ts';
 import { roleEntryBytesMax } from './limits.ts';
-import type { Problem } from './problem.ts';
+import { type Problem, problem } from './untrusted-input.ts';
 
 const roleEntryVersion = 1;
 
@@ -40,26 +40,26 @@ export function encodeRoleEntry(entry: RoleEntry): Uint8Array {
 }
 
 export function decodeRoleEntry(bytes: Uint8Array): RoleEntry | Problem {
-  const bad = (what: string): Problem => ({ kind: 'problem', what });
-  if (bytes.length > roleEntryBytesMax) return bad('a role entry is larger than the limit');
+  if (bytes.length > roleEntryBytesMax) return problem('a role entry is larger than the limit');
   let value: unknown;
   try {
     value = JSON.parse(Buffer.from(bytes).toString('utf8'));
   } catch {
-    return bad('a role entry is not JSON');
+    return problem('a role entry is not JSON');
   }
-  if (typeof value !== 'object' || value === null) return bad('a role entry is not an object');
+  if (typeof value !== 'object' || value === null) return problem('a role entry is not an object');
   const raw = value as Record<string, unknown>;
   if (raw['version'] !== roleEntryVersion)
-    return bad(`the role entry has version ${String(raw['version'])}, not ${roleEntryVersion}`);
+    return problem(`the role entry has version ${String(raw['version'])}, not ${roleEntryVersion}`);
   const { event, epoch, site, operationId, target, arbiter, cutLsn, cutScn } = raw;
-  if (event !== 'opened' && event !== 'sealed' && event !== 'reopened') return bad('unknown role event');
+  if (event !== 'opened' && event !== 'sealed' && event !== 'reopened') return problem('unknown role event');
   if (!isWhole(epoch) || typeof site !== 'string' || typeof operationId !== 'string')
-    return bad('a role entry lacks its epoch, site or operation');
-  if (target !== undefined && typeof target !== 'string') return bad('the target is not a string');
-  if (arbiter !== undefined && arbiter !== 'network' && arbiter !== 'archive') return bad('unknown arbiter');
-  if (cutLsn !== undefined && !isWhole(cutLsn)) return bad('the fork point has an invalid LSN');
-  if (cutScn !== undefined && !isWhole(cutScn)) return bad('the fork point has an invalid SCN');
+    return problem('a role entry lacks its epoch, site or operation');
+  if (target !== undefined && typeof target !== 'string') return problem('the target is not a string');
+  if (arbiter !== undefined && arbiter !== 'network' && arbiter !== 'archive')
+    return problem('unknown arbiter');
+  if (cutLsn !== undefined && !isWhole(cutLsn)) return problem('the fork point has an invalid LSN');
+  if (cutScn !== undefined && !isWhole(cutScn)) return problem('the fork point has an invalid SCN');
   return {
     event,
     epoch: roleEpoch(epoch),
