@@ -151,6 +151,14 @@ test('a restore inside an adoption is refused, and the first state that it offer
   await site.api.call('restore', { name: 'first', from, untilScn: first });
   expect(await exported(site, 'first')).toEqual(contentOf(source.name));
   await (await connect(site, 'first')).query('SELECT 1');
+
+  const other = await startSite();
+  const failOver = () => obstandby(other, 'failover', 'late', '--primary-down', '--skip-archive');
+  await other.api.call('standby-create', { name: 'late', source: `LOCATION=${from} DELAY=1h` });
+  expect((await failOver()).body.error?.message).toContain("holds back the tenant's creation");
+  await obstandby(other, 'standby', 'source', 'late', '--location', from, '--delay', '0s');
+  expect((await failOver()).body.error).toBeUndefined();
+  await (await connect(other, 'late')).query('DELETE FROM big');
 });
 
 test.skipIf(!isPresent('mysql command line', ['mysql', 'mysqldump']))(

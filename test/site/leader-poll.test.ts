@@ -316,7 +316,12 @@ test('a failover of a delayed standby takes back what other replicas have shown'
   });
   expect(await shows(must(early, 'a follower'))).toBe('3 rows');
   await Promise.all(here.running.map(node => node.close()));
-  const order = { kind: 'activate', operationId: nodeRandom.uuid(), verify: false } as const;
+  const order = {
+    kind: 'activate',
+    operationId: nodeRandom.uuid(),
+    verify: false,
+    overrides: ['unapplied'],
+  } as const;
   // The log that the delay holds back counts as lag.
   const maxLagMs = heldBackMs - 1;
   const bounded = leader.userTenant.role.command({ ...order, maxLagMs, force: false });

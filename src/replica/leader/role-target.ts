@@ -6,7 +6,7 @@
  * writable, in the term in which it was called.
  */
 
-import { ObError } from '../../base/errors.ts';
+import { isObError, ObError } from '../../base/errors.ts';
 import type { AccessMode, LogPosition } from '../../base/log-access.ts';
 import type { Lsn, Scn } from '../../base/scalars.ts';
 import { encodeRoleEntry, type RoleEntry } from '../../codec/role-entry.ts';
@@ -41,6 +41,8 @@ export class RoleTarget implements LocalTenant {
   readonly #pull: TenantPull;
   readonly #lease: (() => HeldLease | null) | undefined;
   #refusal: string | null = null;
+  /** The delay stopped applying before the tenant's first commit, perhaps inside an adoption. */
+  #isBeforeCreation = false;
 
   constructor(parts: {
     replica: TenantReplica;
@@ -89,6 +91,8 @@ export class RoleTarget implements LocalTenant {
 
   #applyProblem(): string | null {
     const problem = this.#replica.damage ?? this.#replica.apply.problem;
+    if (problem === null && this.#isBeforeCreation)
+      return "its delay holds back the tenant's creation, so it has no complete database; shorten the delay with standby source";
     if (problem === null) return null;
     return problem instanceof Error ? problem.message : 'unknown failure';
   }
@@ -143,6 +147,26 @@ export class RoleTarget implements LocalTenant {
     await this.#term.race(apply.idle());
     // Delayed log stays unapplied, however old it becomes meanwhile.
     if (apply.delayMs > 0) await apply.freeze();
+    this.#isBeforeCreation = apply.delayMs > 0 && (await this.#lacksUsers());
+  }
+
+  /** The first commit of every tenant creates its users. */
+  async #lacksUsers(): Promise<boolean> {
+    const session = this.#replica.engine.openSession({ internal: true });
+    try {
+      await session.execute({
+        sql: 'SELECT 1 FROM __obs_user LIMIT 1',
+        parameters: [],
+        rowsMax: 1,
+        weak: true,
+      });
+      return false;
+    } catch (error) {
+      if (!isObError(error)) throw error;
+      return error.kind !== 'unavailable';
+    } finally {
+      await session.close();
+    }
   }
 
   async startPulling(): Promise<void> {
@@ -151,6 +175,7 @@ export class RoleTarget implements LocalTenant {
       throw new ObError('OBS_ROLE_NOT_STANDBY', { tenant: this.#replica.tenant.name, role: 'PRIMARY' });
     }
     const { apply } = this.#replica;
+    this.#isBeforeCreation = false;
     // An abandoned switchover may have lifted the delay. Set it first, because applying starts at once.
     apply.setDelay(this.#pull.delayMs);
     apply.start();
