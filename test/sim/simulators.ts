@@ -3,7 +3,7 @@ import type { Alteration } from './group/swarm.ts';
 
 export type Counts = Readonly<Record<string, number>>;
 
-export interface RunOptions {
+interface RunOptions {
   readonly trace?: ((line: string) => void) | undefined;
   /** for the swarms of one log stream: what is to be other than the seed draws it */
   readonly alter?: Alteration | undefined;
