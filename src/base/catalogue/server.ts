@@ -3,7 +3,6 @@ import type { CatalogueRow } from '../error-kind.ts';
 
 export const serverErrors = {
   OBS_SERVER_CANNOT_LISTEN: {
-    kind: 'invalid',
     message: 'cannot listen for {door} on {address}: {why}',
     hint: 'Configure another address or port, or stop the process that is using it.',
   },
@@ -13,12 +12,10 @@ export const serverErrors = {
     hint: 'Wait for it to start: obstandby status --wait 30s.',
   },
   OBS_SERVER_DIRECTORY_LOCKED: {
-    kind: 'invalid',
     message: 'data directory {path} is in use by process {pid}',
     hint: 'Each server needs its own data directory. Stop that process, or configure another dataDirectory.',
   },
   OBS_SERVER_DIRECTORY_FOREIGN: {
-    kind: 'invalid',
     message: '{path} is not an obstandby data directory: {why}',
     hint: 'Set dataDirectory to an empty directory or to one that obstandby created.',
   },
@@ -28,12 +25,10 @@ export const serverErrors = {
     hint: 'Check the owner, permissions and mount options of the directory.',
   },
   OBS_SERVER_FORMAT_NEWER: {
-    kind: 'invalid',
     message: '{path} has format version {found}; this release supports versions up to {known}',
     hint: 'Upgrade obstandby to at least the release that wrote it.',
   },
   OBS_SERVER_CLOCK_JUMPED: {
-    kind: 'invalid',
     message:
       'the wall clock jumped {seconds} s {direction}, or the machine was suspended; the server keeps running',
     hint:
@@ -43,13 +38,11 @@ export const serverErrors = {
       'amount. Meanwhile, judge a standby by its lag in bytes and by when it lost its primary.',
   },
   OBS_SERVER_NO_SUCH_TENANT: {
-    kind: 'invalid',
     message: "tenant '{tenant}' does not exist",
     hint: 'Run obstandby status to list the tenants.',
     mysql: { number: 5160, sqlState: 'HY000' },
   },
   OBS_SERVER_TENANT_EXISTS: {
-    kind: 'invalid',
     message: "tenant '{tenant}' already exists",
     hint:
       'Use another name, or IF NOT EXISTS. Creating a standby fails even with IF ' +
@@ -57,7 +50,6 @@ export const serverErrors = {
     mysql: { number: 5156, sqlState: 'HY000' },
   },
   OBS_SERVER_TENANT_NAME: {
-    kind: 'invalid',
     message: "'{tenant}' is not a valid tenant name",
     hint: 'Use at most 63 letters, digits, "_" and "-", starting with a letter or a digit. The name "sys" is reserved.',
   },
@@ -89,7 +81,6 @@ export const serverErrors = {
     mysql: { number: 5150, sqlState: 'HY000' },
   },
   OBS_SERVER_TENANT_HAS_STANDBYS: {
-    kind: 'invalid',
     message: "tenant '{tenant}' is primary and has {count} connected standby(s)",
     hint: 'Drop the standbys first, or use FORCE (--force).',
   },
@@ -99,7 +90,6 @@ export const serverErrors = {
     hint: 'Nothing was dropped. If the tenant is lost and you want to drop it anyway, use FORCE (--force).',
   },
   OBS_SERVER_NO_SUCH_FOLLOWER: {
-    kind: 'invalid',
     message: "tenant '{tenant}' has no known standby at site {site}",
     hint:
       'Run obstandby status TENANT to list its standbys and the sites it is waiting for. Use the site ' +
@@ -112,13 +102,11 @@ export const serverErrors = {
     hint: 'On the primary, run obstandby standby forget for each site that will not return.',
   },
   OBS_SERVER_FOLLOWER_CONNECTED: {
-    kind: 'invalid',
     message:
       "cannot forget site {site}: it is a connected standby of tenant '{tenant}' and could be promoted",
     hint: 'Forget only sites that will not return. First drop the standby at that site, or change its source.',
   },
   OBS_SERVER_PAGE_BYTES: {
-    kind: 'invalid',
     message: '{pageBytes} is not a valid page size',
     hint: 'Choose a power of two from 512 to 65536.',
   },
@@ -128,32 +116,26 @@ export const serverErrors = {
     hint: 'Restore the secret.key file that belongs to this data directory, or set the source or destination again.',
   },
   OBS_DUMP_UNREADABLE: {
-    kind: 'invalid',
     message: 'cannot read {path}: {why}',
     hint: 'Specify a clog block, a meta image, an archive segment, a manifest or a checkpoint record.',
   },
   OBS_DUMP_UNKNOWN_FORMAT: {
-    kind: 'invalid',
     message: '{path} is not in a known obstandby file format',
     hint: 'Specify a clog block, a meta image, an archive segment, a manifest or a checkpoint record.',
   },
   OBS_API_UNAUTHORIZED: {
-    kind: 'invalid',
     message: 'the request has no valid token',
     hint: 'Send "Authorization: Bearer <token>" with a token from obstandby token create, or with the content of http.token in the data directory.',
   },
   OBS_API_SCOPE: {
-    kind: 'invalid',
     message: "token '{name}' can only read",
     hint: 'Use a token with the scope operate: obstandby token create NAME --scope operate. Nothing was changed.',
   },
   OBS_API_FORBIDDEN: {
-    kind: 'invalid',
     message: 'the request is not allowed: {why}',
     hint: 'Use the command line, or send the API token. Behind a reverse proxy, pass the Host header on unchanged.',
   },
   OBS_API_LOGIN_EXPIRED: {
-    kind: 'invalid',
     message: 'this login URL was already used, has expired, or is older than the running server',
     hint: 'Get a new one: obstandby dashboard.',
   },
@@ -163,27 +145,22 @@ export const serverErrors = {
     hint: 'Close one, or open the dashboard of another server of the cluster.',
   },
   OBS_API_BAD_REQUEST: {
-    kind: 'invalid',
     message: 'invalid request: {what}',
     hint: 'POST a JSON object to /api/v1/<operation>; GET /api/v1 lists the operations. Nothing was changed.',
   },
   OBS_API_TOKEN_EXISTS: {
-    kind: 'invalid',
     message: "a token named '{name}' already exists",
     hint: 'Choose another name, or first run obstandby token revoke {name}.',
   },
   OBS_API_NO_SUCH_TOKEN: {
-    kind: 'invalid',
     message: "there is no token named '{name}'",
     hint: 'obstandby token list shows the names.',
   },
   OBS_API_TOKENS_FULL: {
-    kind: 'invalid',
     message: 'the cluster already has {max} tokens',
     hint: 'Revoke an unused one: obstandby token revoke NAME.',
   },
   OBS_API_NO_SUCH_VERB: {
-    kind: 'invalid',
     message: "unknown API operation '{verb}'",
     hint: 'GET /api/v1 lists the operations.',
   },
@@ -193,7 +170,6 @@ export const serverErrors = {
     hint: 'Start it with obstandby server --config FILE, or check the --config or --server option.',
   },
   OBS_API_TLS: {
-    kind: 'invalid',
     message: 'cannot connect securely to {url}: {why}',
     hint: 'Use https:// if and only if the server has http.tlsCertFile, a host name that is in its certificate (http.advertise for local commands), and --ca-file FILE for a private CA. Nothing was changed.',
   },
@@ -203,12 +179,10 @@ export const serverErrors = {
     hint: 'The operation may have continued on the server. Run obstandby status, then obstandby resume.',
   },
   OBS_API_ANSWER_TOO_LONG: {
-    kind: 'invalid',
     message: 'the server sent a line longer than {bytes} bytes',
     hint: 'Check the address: the server is not obstandby, or is a much newer release.',
   },
   OBS_API_ARGUMENTS: {
-    kind: 'invalid',
     message: 'invalid arguments for {verb}: {problems}',
     hint: 'Correct the arguments and try again. Nothing was changed.',
   },
