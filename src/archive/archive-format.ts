@@ -6,7 +6,10 @@
 import { z } from 'zod';
 import { isObError, ObError } from '../base/errors.ts';
 import { type LogStreamId, logStreamId } from '../base/scalars.ts';
+import { parseJson } from '../codec/json-bytes.ts';
+import type { Clock } from '../platform/clock.ts';
 import type { ObjectStore } from '../platform/object-store.ts';
+import type { Random } from '../platform/random.ts';
 import { keyPart, keyPartText, TenantLayout, tenantPointerKey, tenantsPrefix } from './layout.ts';
 import { listAll } from './store/listing.ts';
 
@@ -20,6 +23,15 @@ export interface ArchivedTenant {
   /** the same on every site of this tenant, for ever */
   readonly incarnation: string;
   readonly stream: LogStreamId;
+}
+
+/** What a site needs to write to a tenant's archive. */
+export interface ArchiveAccess {
+  readonly store: ObjectStore;
+  readonly tenant: ArchivedTenant;
+  readonly siteId: string;
+  readonly clock: Clock;
+  readonly random: Random;
 }
 
 export interface WantedTenant {
@@ -143,11 +155,3 @@ async function listTenants(
     return keyPart(pointer.name) === name ? [pointer] : [];
   });
 }
-
-const parseJson = (text: string): unknown => {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
-};

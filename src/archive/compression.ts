@@ -32,8 +32,17 @@ export async function compress(bytes: Uint8Array): Promise<Uint8Array> {
   return compressInThread(bytes, { params, chunkSize: bytes.length + outputBytesMin });
 }
 
-/** Rejects when the bytes are no zstd frame or give more than `rawBytes`; may give fewer. */
-export async function decompress(bytes: Uint8Array, rawBytes: number): Promise<Uint8Array> {
+/** Rejects with `corrupt` when the bytes are no zstd frame or give more than `rawBytes`; may give fewer. */
+export async function decompress(
+  bytes: Uint8Array,
+  rawBytes: number,
+  corrupt: (why: string) => Error,
+): Promise<Uint8Array> {
   const bound = { maxOutputLength: Math.max(1, rawBytes), chunkSize: Math.max(outputBytesMin, rawBytes) };
-  return rawBytes <= inlineBytesMax ? zstdDecompressSync(bytes, bound) : decompressInThread(bytes, bound);
+  try {
+    if (rawBytes <= inlineBytesMax) return zstdDecompressSync(bytes, bound);
+    return await decompressInThread(bytes, bound);
+  } catch (error) {
+    throw corrupt(error instanceof Error ? error.message : 'decompression failed');
+  }
 }

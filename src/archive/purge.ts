@@ -10,10 +10,8 @@ import { isObError, ObError } from '../base/errors.ts';
 import { type Lsn, type Scn, scn } from '../base/scalars.ts';
 import type { BackupRecord } from '../codec/backup.ts';
 import type { ArchiveState } from '../codec/manifest.ts';
-import type { Clock } from '../platform/clock.ts';
 import type { ObjectStore } from '../platform/object-store.ts';
-import type { Random } from '../platform/random.ts';
-import type { ArchivedTenant } from './archive-format.ts';
+import type { ArchiveAccess } from './archive-format.ts';
 import { backupIds, chooseBackup, listBaseBackups, readBackupFile } from './backup/base-backup.ts';
 import { ownerOf } from './chain/chain-core.ts';
 import { TenantLayout } from './layout.ts';
@@ -22,17 +20,12 @@ import { manifestRaceMax } from './limits.ts';
 import { ManifestChain } from './chain/manifest-chain.ts';
 import { ArchiveReader } from './restore-reader.ts';
 
-export interface PurgeOptions {
-  readonly store: ObjectStore;
-  readonly tenant: ArchivedTenant;
-  readonly siteId: string;
+export interface PurgeOptions extends ArchiveAccess {
   /** every time from here on stays restorable, if it is now */
   readonly windowStart: Scn;
   /** the oldest log that a known reader still needs, if any */
   readonly neededFrom: Lsn | null;
   readonly planOnly: boolean;
-  readonly clock: Clock;
-  readonly random: Random;
 }
 
 export interface PurgeOutcome {

@@ -76,25 +76,13 @@ export async function unpackSegment(
   }
   if (!samePosition(header.start, record.start) || header.end.lsn < record.end.lsn)
     throw corrupt('its LSN range does not match its name');
-  const raw = header.compression === 'zstd' ? await inflate(body, header.rawBytes, corrupt) : body;
+  const raw = header.compression === 'zstd' ? await decompress(body, header.rawBytes, corrupt) : body;
   if (raw.length !== header.rawBytes) throw corrupt('its length does not match its header');
   const run = indexRun(record.start, raw, record.end.lsn);
   if (run.kind === 'problem') throw corrupt(run.why);
   if (!samePosition(run.run.end, record.end))
     throw corrupt('its last group does not end at the recorded position');
   return run.run;
-}
-
-async function inflate(
-  body: Uint8Array,
-  rawBytes: number,
-  corrupt: (why: string) => ObError,
-): Promise<Uint8Array> {
-  try {
-    return await decompress(body, rawBytes);
-  } catch (error) {
-    throw corrupt(error instanceof Error ? error.message : 'decompression failed');
-  }
 }
 
 /** Checked groups with their boundaries, so that a part can be cut out without decoding again. */

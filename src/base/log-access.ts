@@ -33,14 +33,15 @@ export interface ConfigVersion {
 }
 
 export interface LogMembership {
+  /** Every change names the version that it is based on. */
   readonly version: ConfigVersion;
   /** The F replicas. Their flushed log counts for commit, and they vote and may lead. */
   readonly members: readonly NodeId[];
   /** The R replicas. They receive the log, but are in no quorum. */
   readonly learners: readonly NodeId[];
-  /** The F replicas whose log does not count at the moment. */
+  /** The F replicas whose log does not count at the moment. They neither vote nor lead, but a locality counts them. */
   readonly degraded: readonly NodeId[];
-  /** The voter without a log, or null if there is none. */
+  /** The voter without a log, never a candidate. The F replicas cannot be changed while there is one. */
   readonly arbiter: NodeId | null;
 }
 

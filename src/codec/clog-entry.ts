@@ -13,7 +13,7 @@
 import type { EntryKind } from '../base/log-access.ts';
 import { type Lsn, lsn, type Scn, scn } from '../base/scalars.ts';
 import { type ClogProblem, type Group, groupHeaderBytes, problem } from './clog.ts';
-import { type Cursor, readVarint, varintBytes, writeVarint } from './varint.ts';
+import { type Cursor, readVarint, writeVarint } from './varint.ts';
 
 const kindCodes = { redo: 1, 'keep-alive': 2, role: 3 } as const satisfies Record<EntryKind, number>;
 const kindsByCode: readonly (EntryKind | undefined)[] = [undefined, 'redo', 'keep-alive', 'role'];
@@ -41,9 +41,6 @@ export interface EntryHead {
   /** SCN − SCN of the entry before it in the group; 0 for the first */
   readonly scnStep: number;
 }
-
-export const entryHeadBytes = (head: EntryHead): number =>
-  varintBytes(head.bodyBytes * 8) + 1 + varintBytes(head.scnStep);
 
 export function writeEntryHead(target: Uint8Array, offset: number, head: EntryHead): number {
   const flags = (head.first ? flagFirst : 0) | (head.last ? flagLast : 0);

@@ -5,7 +5,7 @@
  * The revive functions take untrusted values and throw `Malformed`, which the decoders turn into a problem.
  */
 import { configCutsMax, configLearnersMax, configMembersMax } from '../base/limits.ts';
-import type { AccessMode, ConfigVersion, LogPosition } from '../base/log-access.ts';
+import type { AccessMode, ConfigVersion, LogMembership, LogPosition } from '../base/log-access.ts';
 import { lsn, type NodeId, nodeId, proposalId, type Scn, scn } from '../base/scalars.ts';
 
 /** A flashback. */
@@ -16,19 +16,7 @@ interface LogCut {
   readonly version: ConfigVersion;
 }
 
-export interface ConfigRecord {
-  readonly version: ConfigVersion;
-  /** F replicas whose log counts: they vote, and what a majority of them has flushed is committed */
-  readonly members: readonly NodeId[];
-  /** R replicas: get the log, count for nothing */
-  readonly learners: readonly NodeId[];
-  /** votes, keeps no log, and is never a candidate */
-  readonly arbiter: NodeId | null;
-  /**
-   * F replicas whose log does not count at the moment: they get it as learners do, do not vote, and never lead. A locality
-   * counts them with the members.
-   */
-  readonly degraded: readonly NodeId[];
+export interface ConfigRecord extends LogMembership {
   readonly accessMode: AccessMode;
   /** counts access-mode changes */
   readonly modeVersion: number;

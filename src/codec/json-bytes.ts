@@ -3,10 +3,10 @@
  * reports errors. Do not use it for untrusted input, where invalid UTF-8 must be rejected.
  */
 
-/** The value, or undefined (which JSON has not) when the bytes are none. */
-export function parseJson(bytes: Uint8Array): unknown {
+/** The value, or undefined (which JSON has not) when the input is none. */
+export function parseJson(input: Uint8Array | string): unknown {
   try {
-    return JSON.parse(Buffer.from(bytes).toString('utf8'));
+    return JSON.parse(typeof input === 'string' ? input : Buffer.from(input).toString('utf8'));
   } catch {
     return undefined;
   }

@@ -6,6 +6,7 @@ import { assert } from '../base/assert.ts';
 import { type Lsn, lsn, type RoleEpoch, roleEpoch, type Scn, scn } from '../base/scalars.ts';
 import { roleEntryBytesMax } from './limits.ts';
 import { type Problem, problem } from './untrusted-input.ts';
+import { parseJson } from './json-bytes.ts';
 
 const roleEntryVersion = 1;
 
@@ -41,12 +42,8 @@ export function encodeRoleEntry(entry: RoleEntry): Uint8Array {
 
 export function decodeRoleEntry(bytes: Uint8Array): RoleEntry | Problem {
   if (bytes.length > roleEntryBytesMax) return problem('a role entry is larger than the limit');
-  let value: unknown;
-  try {
-    value = JSON.parse(Buffer.from(bytes).toString('utf8'));
-  } catch {
-    return problem('a role entry is not JSON');
-  }
+  const value = parseJson(bytes);
+  if (value === undefined) return problem('a role entry is not JSON');
   if (typeof value !== 'object' || value === null) return problem('a role entry is not an object');
   const raw = value as Record<string, unknown>;
   if (raw['version'] !== roleEntryVersion)

@@ -6,12 +6,6 @@ import { assert } from '../base/assert.ts';
 
 export const varintBytesMax = 8;
 
-export function varintBytes(value: number): number {
-  let bytes = 1;
-  for (let rest = value; rest >= 128; rest = Math.floor(rest / 128)) bytes += 1;
-  return bytes;
-}
-
 /** Writes `value` at `offset`; returns the offset after it. */
 export function writeVarint(target: Uint8Array, offset: number, value: number): number {
   assert(Number.isSafeInteger(value) && value >= 0, 'a varint holds a whole number up to 2^53');

@@ -17,16 +17,13 @@ import { assert } from '../base/assert.ts';
 import { ObError } from '../base/errors.ts';
 import { flushBytesMax, proposalErasMax } from '../base/limits.ts';
 import type { ConfigVersion, LogPosition, ProposalEra } from '../base/log-access.ts';
-import { type LogStreamId, type Lsn, type NodeId, nodeId, proposalId } from '../base/scalars.ts';
+import { type Lsn, type NodeId, nodeId, proposalId } from '../base/scalars.ts';
 import { blockIdOf, blockStart } from '../codec/block-header.ts';
 import { firstRecord, noVersion, replicasOf } from '../codec/config-record.ts';
 import { type MetaImage, metaVersion } from '../codec/meta-image.ts';
 import { cutHistory } from '../palf/proposal-history.ts';
 import { votersOf } from '../palf/quorum.ts';
-import type { Clock } from '../platform/clock.ts';
-import type { Disk } from '../platform/disk.ts';
-import type { Logger } from '../platform/logger.ts';
-import { BlockStore } from './block-store.ts';
+import { BlockStore, type BlockStoreOptions } from './block-store.ts';
 import { type Mend, scanLog } from './log-scanner.ts';
 import type { InitialLog } from './log-stream-options.ts';
 import { MetaFile } from './meta-file.ts';
@@ -35,13 +32,7 @@ import type { RangeRepair } from './range-repair.ts';
 /** The name of the only member of a log stream whose node has no name. */
 export const soleMember: NodeId = nodeId('self');
 
-export interface RecoveryOptions {
-  readonly disk: Disk;
-  readonly clock: Clock;
-  readonly logger: Logger;
-  readonly directory: string;
-  readonly stream: LogStreamId;
-  readonly incarnation: string;
+export interface RecoveryOptions extends BlockStoreOptions {
   readonly self: NodeId;
   /** The block size for a new log. An existing one keeps its own. */
   readonly blockBytes: number;

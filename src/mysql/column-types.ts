@@ -6,6 +6,7 @@
  * Integers are LONG unless a value needs LONGLONG, because drivers convert every LONGLONG to a big integer.
  */
 import type { Cell, Column } from '../base/cell.ts';
+import { parseJson } from '../codec/json-bytes.ts';
 import { parseTemporal } from './temporal.ts';
 import { charset, columnFlag, type } from './wire-constants.ts';
 
@@ -258,14 +259,7 @@ function everyText(rows: Rows, position: number, test: (value: string) => boolea
   });
 }
 
-function isJson(value: string): boolean {
-  try {
-    JSON.parse(value);
-    return true;
-  } catch {
-    return false;
-  }
-}
+const isJson = (value: string): boolean => parseJson(value) !== undefined;
 
 function widened(promised: ColumnType, seen: Survey): ColumnType {
   if (isInteger(promised) && !seen.reals && !seen.texts && !seen.blobs) return longlong;

@@ -67,14 +67,8 @@ export function parseRestoreSource(text: string): RestoreSource | null {
 /** True if a valid text sets DELAY. */
 export const namesDelay = (text: string): boolean => readKeyValues(text, keys, []).has('DELAY');
 
-/** The text with secrets: for storage under encryption only. `parseRestoreSource` reads it back. */
-export const restoreSourceSecretText = (source: RestoreSource | null): string =>
-  print(source, 'with secrets');
-
 /** The display text, with the password shown as `******` and the location without credentials. */
-export const restoreSourceText = (source: RestoreSource | null): string => print(source, 'without secrets');
-
-function print(source: RestoreSource | null, secrets: 'with secrets' | 'without secrets'): string {
+export function restoreSourceText(source: RestoreSource | null): string {
   if (source === null) return '';
   const items: string[] = [];
   const { service, location, delayMs } = source;
@@ -82,14 +76,10 @@ function print(source: RestoreSource | null, secrets: 'with secrets' | 'without 
     items.push(
       `SERVICE=${service.addresses.map(addressText).join(';')}`,
       restoreSourceItem('USER', `${service.user}@${service.tenant}`),
-      restoreSourceItem('PASSWORD', secrets === 'with secrets' ? service.password : '******'),
+      restoreSourceItem('PASSWORD', '******'),
     );
   }
-  if (location !== null) {
-    items.push(
-      restoreSourceItem('LOCATION', secrets === 'with secrets' ? location : publicLocation(location)),
-    );
-  }
+  if (location !== null) items.push(restoreSourceItem('LOCATION', publicLocation(location)));
   if (delayMs > 0) items.push(`DELAY=${delayMs}ms`);
   return items.join(' ');
 }

@@ -15,7 +15,7 @@ import type {
 import { logStreamId, type Lsn, type Scn, lsn, nodeId, proposalId, scn } from '../../src/base/scalars.ts';
 import { chain } from '../../src/codec/checksum.ts';
 import { encodeGroupHeader, groupHeaderBytes } from '../../src/codec/clog.ts';
-import { entryHeadBytes, writeEntryHead } from '../../src/codec/clog-entry.ts';
+import { entryHeadBytesMax, writeEntryHead } from '../../src/codec/clog-entry.ts';
 
 interface StoredGroup {
   readonly start: LogPosition;
@@ -57,7 +57,7 @@ export class MemoryClog implements ReplicatedLog {
   append(kind: EntryKind, body: Uint8Array, at: number): LogPosition {
     const start = this.#groups.at(-1)?.end ?? this.#origin;
     const head = { kind, first: true, last: true, bodyBytes: body.length, scnStep: 0 };
-    const payloadBytes = entryHeadBytes(head) + body.length;
+    const payloadBytes = writeEntryHead(new Uint8Array(entryHeadBytesMax), 0, head) + body.length;
     const bytes = new Uint8Array(groupHeaderBytes + payloadBytes);
     const bodyAt = writeEntryHead(bytes, groupHeaderBytes, head);
     bytes.set(body, bodyAt);

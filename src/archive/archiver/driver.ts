@@ -9,12 +9,10 @@ import { archiveRunBytesMax, optionalHoldBytesDefault } from '../../base/limits.
 import type { LogChunk, LogHold, LogPosition, ReplicatedLog } from '../../base/log-access.ts';
 import { type Lsn, lsn, type RoleEpoch, type Scn, scn } from '../../base/scalars.ts';
 import type { RoundRecord, SealRecord, SegmentRecord } from '../../codec/manifest.ts';
-import type { Clock, Timer } from '../../platform/clock.ts';
+import type { Timer } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/logger.ts';
-import type { ObjectStore } from '../../platform/object-store.ts';
-import type { Random } from '../../platform/random.ts';
 import { ArchiveCore } from './core.ts';
-import { type ArchivedTenant, ensureFormat, repairFormat } from '../archive-format.ts';
+import { type ArchiveAccess, ensureFormat, repairFormat } from '../archive-format.ts';
 import type {
   ActivityResult,
   ArchiveFault,
@@ -38,12 +36,9 @@ import { RunBudget, type RunClaim } from './run-budget.ts';
 import { SegmentShelf } from '../segment-shelf.ts';
 import type { WatermarkWriter } from '../watermark/writer.ts';
 
-export interface ArchiverOptions {
+export interface ArchiverOptions extends ArchiveAccess {
   readonly log: ReplicatedLog;
-  readonly store: ObjectStore;
-  readonly tenant: ArchivedTenant;
   readonly epoch: RoleEpoch;
-  readonly siteId: string;
   /** of the role change that made this epoch; the archiver claims with it where the role manager could not */
   readonly operationId: string;
   /** where this epoch began to write, if an older epoch may have archived beyond it (failover); else null */
@@ -62,8 +57,6 @@ export interface ArchiverOptions {
   readonly watermark?: WatermarkWriter;
   /** shared with the archivers of other tenants; default: one of its own */
   readonly budget?: RunBudget;
-  readonly clock: Clock;
-  readonly random: Random;
   readonly logger: Logger;
   /** a higher epoch owns the archive: this site is not the primary any more */
   readonly onFenced: (error: ObError) => void;

@@ -13,10 +13,8 @@ import type { LogPosition, LogReader } from '../../base/log-access.ts';
 import { momentText } from '../../base/moment.ts';
 import { type Lsn, lsn, type Scn } from '../../base/scalars.ts';
 import { type BackupPiece, type BackupRecord, decodeBackup, encodeBackup } from '../../codec/backup.ts';
-import type { Clock } from '../../platform/clock.ts';
 import type { ObjectStore } from '../../platform/object-store.ts';
-import type { Random } from '../../platform/random.ts';
-import { type ArchivedTenant, ensureFormat } from '../archive-format.ts';
+import { type ArchiveAccess, ensureFormat } from '../archive-format.ts';
 import type { ArchiveHead } from '../chain/archive-head.ts';
 import { compress, decompress } from '../compression.ts';
 import { TenantLayout } from '../layout.ts';
@@ -37,18 +35,13 @@ export interface SnapshotSource {
   finish(): { readonly minimumLsn: Lsn; readonly fileBytes: number };
 }
 
-export interface BackupOptions {
-  readonly store: ObjectStore;
-  readonly tenant: ArchivedTenant;
-  readonly siteId: string;
+export interface BackupOptions extends ArchiveAccess {
   readonly snapshot: SnapshotSource;
   readonly log: LogReader;
   /** of the log's block files */
   readonly blockBytes: number;
   /** resolves when the archive holds the log up to there, so that a listed backup can always be restored */
   readonly archivedTo: (position: LogPosition) => Promise<void>;
-  readonly clock: Clock;
-  readonly random: Random;
   readonly onProgress?: (doneBytes: number) => void;
 }
 
@@ -149,18 +142,6 @@ export async function* backupIds(store: ObjectStore, incarnation: string): Async
   }
 }
 
-/** The record of a complete backup. Throws OBS_ARCHIVE_BACKUP_MISSING, OBS_ARCHIVE_CORRUPT, OBS_ARCHIVE_FOREIGN. */
-export async function readBaseBackup(
-  store: ObjectStore,
-  incarnation: string,
-  backupId: string,
-): Promise<BackupRecord> {
-  const record = await readRecord(store, incarnation, backupId);
-  if (record === undefined)
-    throw new ObError('OBS_ARCHIVE_BACKUP_MISSING', { dest: store.name, backup: backupId });
-  return record;
-}
-
 /** The file's bytes in ascending order, each piece checked. */
 export async function* readBackupFile(
   store: ObjectStore,
@@ -188,9 +169,7 @@ async function readPiece(
   const stored = await store.get(key);
   if (stored === undefined) throw new ObError('OBS_ARCHIVE_OBJECT_MISSING', { dest: store.name, key });
   if ((await sha256InThread(stored)) !== sha256) throw corrupt('hash mismatch');
-  const bytes = await decompress(stored, rawBytes).catch((error: unknown) => {
-    throw corrupt(error instanceof Error ? error.message : 'decompression failed');
-  });
+  const bytes = await decompress(stored, rawBytes, corrupt);
   if (bytes.length !== rawBytes) throw corrupt('length mismatch');
   return { position, bytes };
 }

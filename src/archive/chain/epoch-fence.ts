@@ -9,10 +9,7 @@ import type { LogPosition } from '../../base/log-access.ts';
 import { type RoleEpoch, scn } from '../../base/scalars.ts';
 import { samePosition } from '../../codec/clog.ts';
 import type { ArchiveState, ClaimRecord } from '../../codec/manifest.ts';
-import type { Clock } from '../../platform/clock.ts';
-import type { ObjectStore } from '../../platform/object-store.ts';
-import type { Random } from '../../platform/random.ts';
-import { type ArchivedTenant, ensureFormat } from '../archive-format.ts';
+import { type ArchiveAccess, ensureFormat } from '../archive-format.ts';
 import { type ArchiveHead, headOf } from './archive-head.ts';
 import { type ChainHead, ownerOf } from './chain-core.ts';
 import { TenantLayout } from '../layout.ts';
@@ -23,27 +20,19 @@ import { QuietMarkers } from '../watermark/quiet-markers.ts';
 import { ArchiveReader } from '../restore-reader.ts';
 import { completeScn } from '../watermark/core.ts';
 
-export interface EpochFenceOptions {
-  readonly store: ObjectStore;
-  readonly tenant: ArchivedTenant;
-  readonly siteId: string;
-  readonly clock: Clock;
-  readonly random: Random;
-}
-
 export type ClaimOutcome =
   | { readonly kind: 'claimed' }
   /** somebody else's claim of this epoch or a higher one is there */
   | { readonly kind: 'lost'; readonly to: ClaimRecord };
 
 export class EpochFence {
-  readonly #options: EpochFenceOptions;
+  readonly #options: ArchiveAccess;
   readonly #chain: ManifestChain;
   readonly #markers: QuietMarkers;
   readonly #nonce: string;
   #prepared: { readonly head: ChainHead; readonly until: number } | null = null;
 
-  constructor(options: EpochFenceOptions) {
+  constructor(options: ArchiveAccess) {
     this.#options = options;
     this.#markers = new QuietMarkers(options.store, options.tenant.incarnation);
     this.#nonce = options.random.uuid();

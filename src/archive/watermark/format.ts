@@ -6,6 +6,7 @@ import { crc32 } from 'node:zlib';
 import { z } from 'zod';
 import type { LogPosition } from '../../base/log-access.ts';
 import { lsn, type RoleEpoch, roleEpoch, type Scn, scn } from '../../base/scalars.ts';
+import { parseJson } from '../../codec/json-bytes.ts';
 
 /** Identifies one idle period of one tenant in one writer's watermark. */
 export interface Ticket {
@@ -70,10 +71,5 @@ function encode(kind: string, content: object): Uint8Array {
 
 function decode(bytes: Uint8Array): unknown {
   const [json = '', checksum] = new TextDecoder().decode(bytes).split('\n');
-  if (checksum !== String(crc32(json))) return undefined;
-  try {
-    return JSON.parse(json);
-  } catch {
-    return undefined;
-  }
+  return checksum === String(crc32(json)) ? parseJson(json) : undefined;
 }

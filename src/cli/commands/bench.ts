@@ -25,7 +25,7 @@ export function addBench(program: CliCommand): void {
   program
     .command('bench')
     .argument('[name]', 'benchmark to run; omit it to list the benchmarks')
-    .option('--long', 'take more and longer samples (without it, a benchmark takes at most 3 minutes)')
+    .option('--long', 'take more and longer samples (without it, a benchmark takes a few minutes)')
     .option(
       '--rounds <n>',
       `rounds per figure, at least ${roundsMin} (default: ${roundsMin}; 2 for lag and 3 for observe and oltp without --long)`,

@@ -2,6 +2,7 @@
  * The root service's rows for the arbitration service: the arbiter, the tasks that enable and disable it for tenants, the
  * parameters, and the server event history. Read and written on the leader of the sys tenant.
  */
+import type { ArbitrationRecords } from '../../api/cluster-types.ts';
 import type { ArbitrationState, ParameterName } from '../../api/parameters.ts';
 import { must } from '../../base/assert.ts';
 import { arbitrationTasksMax, serverEventsMax, serverEventsReportMax } from '../../base/limits.ts';
@@ -17,24 +18,8 @@ import type { SysRow, SysSession } from '../../sys/sys-session.ts';
 import type { ArbiterPlace } from '../arbitration.ts';
 import type { ServerEvent } from '../topology.ts';
 
-export interface ArbitrationService {
-  readonly address: string;
-  readonly nodeId: NodeId;
-  readonly previousAddress: string | null;
-  readonly createTime: WallMicros;
-  readonly modifyTime: WallMicros;
-}
-
-export interface ArbitrationTask {
-  readonly id: number;
-  readonly tenantId: TenantId;
-  readonly type: 'ADD REPLICA' | 'REMOVE REPLICA';
-  readonly status: 'INPROGRESS' | 'SUCCESS' | 'CANCELED';
-  readonly service: string;
-  readonly detail: string;
-  readonly startTime: WallMicros;
-  readonly modifyTime: WallMicros;
-}
+export type ArbitrationService = NonNullable<ArbitrationRecords['service']>;
+export type ArbitrationTask = Omit<ArbitrationRecords['tasks'][number], 'tenant'>;
 
 export interface StoredParameter {
   /** 0 for a cluster-wide parameter. */

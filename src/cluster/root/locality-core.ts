@@ -12,7 +12,7 @@
  */
 import { unreachable } from '../../base/assert.ts';
 import { isObError } from '../../base/errors.ts';
-import type { ConfigVersion } from '../../base/log-access.ts';
+import type { ConfigVersion, LogMembership } from '../../base/log-access.ts';
 import { type MonoMs, monoMs, type NodeId } from '../../base/scalars.ts';
 import type { ConfigChange } from '../../palf/inputs.ts';
 import { localityCatchUpPollMs, localityRetryMs } from '../limits.ts';
@@ -42,16 +42,8 @@ export interface LocalityTask {
   readonly replicas: readonly TaskReplica[] | null;
 }
 
-export interface StreamSight {
+export interface StreamSight extends LogMembership {
   readonly leader: NodeId;
-  /** The configuration's version. Every change names the version that it is based on. */
-  readonly version: ConfigVersion;
-  readonly members: readonly NodeId[];
-  readonly learners: readonly NodeId[];
-  /** The full replicas whose log does not count now. They still belong to the configuration and the locality. */
-  readonly degraded: readonly NodeId[];
-  /** The full replicas cannot be changed while there is an arbiter. */
-  readonly arbiter: NodeId | null;
   /** The replicas whose log is close enough to the leader's to vote. */
   readonly caughtUp: ReadonlySet<NodeId>;
 }

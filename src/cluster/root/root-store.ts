@@ -77,17 +77,7 @@ export class RootStore {
       );
       if (known !== undefined && known['node_id'] !== server.nodeId)
         throw new ObError('OBS_CLUSTER_SERVER_EXISTS', { address: server.address });
-      if (known === undefined) {
-        await run(
-          "INSERT INTO __obs_server (node_id, address, zone, region, status, create_time, version) VALUES (?, ?, ?, ?, 'INACTIVE', ?, ?)",
-          server.nodeId,
-          server.address,
-          server.zone,
-          server.region,
-          now,
-          server.version,
-        );
-      }
+      if (known === undefined) await insertServer(run, server, now);
       const [row] = await query('SELECT * FROM __obs_server WHERE node_id = ?', server.nodeId);
       return serverEntry(must(row, 'the row of a server that was added'));
     });
@@ -101,15 +91,7 @@ export class RootStore {
         server.nodeId,
         old,
       );
-      await run(
-        "INSERT INTO __obs_server (node_id, address, zone, region, status, create_time, version) VALUES (?, ?, ?, ?, 'INACTIVE', ?, ?)",
-        server.nodeId,
-        server.address,
-        server.zone,
-        server.region,
-        now,
-        server.version,
-      );
+      await insertServer(run, server, now);
     });
   }
 
@@ -236,10 +218,6 @@ export class RootStore {
   /** From here on the replica's files may be gone. */
   async noteDropping(replicaId: number): Promise<void> {
     await this.#session.run('UPDATE __obs_replica SET dropping = 1 WHERE replica_id = ?', replicaId);
-  }
-
-  async removeReplica(replicaId: number): Promise<void> {
-    await this.#session.run('DELETE FROM __obs_replica WHERE replica_id = ?', replicaId);
   }
 
   // --- tasks ---
@@ -481,3 +459,14 @@ const rootJob = (row: SysRow): RootJob => ({
   startTime: wallMicros(Number(row['start_time'])),
   modifyTime: wallMicros(Number(row['modify_time'])),
 });
+
+const insertServer = (run: Statements['run'], server: NewServer, now: WallMicros): Promise<unknown> =>
+  run(
+    "INSERT INTO __obs_server (node_id, address, zone, region, status, create_time, version) VALUES (?, ?, ?, ?, 'INACTIVE', ?, ?)",
+    server.nodeId,
+    server.address,
+    server.zone,
+    server.region,
+    now,
+    server.version,
+  );

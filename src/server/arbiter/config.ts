@@ -3,7 +3,7 @@ import { dirname, resolve } from 'node:path';
 import { z } from 'zod';
 import { arbiterClustersMax } from '../../base/limits.ts';
 import { invalidConfig, parseYaml, readSource, sampleText } from '../config/file.ts';
-import { configPath } from '../config/values.ts';
+import { configPath, withTlsPaths } from '../config/values.ts';
 import { filePath, host, keysOf, notes, port, section, text } from '../config/keys.ts';
 
 const cluster = z.strictObject({
@@ -67,8 +67,6 @@ export function parseArbiterConfig(source: string, baseDirectory: string): Arbit
     problems.push('listen.tlsKeyFile: tlsCertFile and tlsKeyFile must be set together');
   if (listen.port !== 0 && listen.port === http.port) problems.push('listen.port, http.port: must differ');
   if (problems.length > 0) throw invalidConfig(problems);
-  const absolute = (path: string | null): string | null =>
-    path === null ? null : configPath(baseDirectory, path);
   return {
     ...config,
     dataDirectory: configPath(baseDirectory, config.dataDirectory),
@@ -76,12 +74,7 @@ export function parseArbiterConfig(source: string, baseDirectory: string): Arbit
       name,
       secretFile: configPath(baseDirectory, secretFile),
     })),
-    listen: {
-      ...listen,
-      tlsCertFile: absolute(listen.tlsCertFile),
-      tlsKeyFile: absolute(listen.tlsKeyFile),
-      tlsCaFile: absolute(listen.tlsCaFile),
-    },
+    listen: withTlsPaths(baseDirectory, listen),
   };
 }
 

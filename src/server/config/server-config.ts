@@ -6,7 +6,7 @@ import { dirname, resolve } from 'node:path';
 import { addressText, parseAddress } from '../../base/address.ts';
 import { degradedTakeoverMs, palfSettingsDefault, takeoverMsMax } from '../../palf/settings.ts';
 import { invalidConfig, parseYaml, readSource, sampleText } from './file.ts';
-import { configPath } from './values.ts';
+import { configPath, optionalPath, withTlsPaths } from './values.ts';
 import { configKeys, configSchema, type ServerConfig } from './schema.ts';
 
 /** Parses YAML text. Relative paths are relative to `baseDirectory`. Throws OBS_CONFIG_INVALID. */
@@ -14,34 +14,19 @@ export function parseConfig(source: string, baseDirectory: string): ServerConfig
   const config = parseYaml(source, configSchema);
   const problems = relations(config);
   if (problems.length > 0) throw invalidConfig(problems);
-  const absolute = (path: string | null): string | null =>
-    path === null ? null : configPath(baseDirectory, path);
   return {
     ...config,
     dataDirectory: configPath(baseDirectory, config.dataDirectory),
     sql: {
       ...config.sql,
-      tlsCertFile: absolute(config.sql.tlsCertFile),
-      tlsKeyFile: absolute(config.sql.tlsKeyFile),
+      tlsCertFile: optionalPath(baseDirectory, config.sql.tlsCertFile),
+      tlsKeyFile: optionalPath(baseDirectory, config.sql.tlsKeyFile),
     },
-    peer: {
-      ...config.peer,
-      tlsCertFile: absolute(config.peer.tlsCertFile),
-      tlsKeyFile: absolute(config.peer.tlsKeyFile),
-      tlsCaFile: absolute(config.peer.tlsCaFile),
-    },
-    http: {
-      ...config.http,
-      tlsCertFile: absolute(config.http.tlsCertFile),
-      tlsKeyFile: absolute(config.http.tlsKeyFile),
-      tlsCaFile: absolute(config.http.tlsCaFile),
-    },
+    peer: withTlsPaths(baseDirectory, config.peer),
+    http: withTlsPaths(baseDirectory, config.http),
     cluster: {
-      ...config.cluster,
-      secretFile: absolute(config.cluster.secretFile),
-      tlsCertFile: absolute(config.cluster.tlsCertFile),
-      tlsKeyFile: absolute(config.cluster.tlsKeyFile),
-      tlsCaFile: absolute(config.cluster.tlsCaFile),
+      ...withTlsPaths(baseDirectory, config.cluster),
+      secretFile: optionalPath(baseDirectory, config.cluster.secretFile),
     },
   };
 }

@@ -50,3 +50,15 @@ export function configPath(baseDirectory: string, path: string): string {
   const isInHome = path.startsWith('~/') && !existsSync(join(baseDirectory, '~'));
   return isInHome ? join(homedir(), path.slice(2)) : resolve(baseDirectory, path);
 }
+
+export const optionalPath = (baseDirectory: string, path: string | null): string | null =>
+  path === null ? null : configPath(baseDirectory, path);
+
+type TlsFiles = Readonly<Record<'tlsCertFile' | 'tlsKeyFile' | 'tlsCaFile', string | null>>;
+
+export const withTlsPaths = <Section extends TlsFiles>(baseDirectory: string, section: Section): Section => ({
+  ...section,
+  tlsCertFile: optionalPath(baseDirectory, section.tlsCertFile),
+  tlsKeyFile: optionalPath(baseDirectory, section.tlsKeyFile),
+  tlsCaFile: optionalPath(baseDirectory, section.tlsCaFile),
+});

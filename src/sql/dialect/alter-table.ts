@@ -21,7 +21,6 @@ import {
 } from './create-table.ts';
 import { quoteName, quoteText } from './fragment.ts';
 import { caselessColumns, createKeySql, dropKeySql, type KeyDefinition, renameKeySql } from './indexes.ts';
-import { type ShapeLookup, TableNeeded } from './insert.ts';
 import { vacuumSql } from './maintenance.ts';
 import { mayBeShadow } from './shadow-tables.ts';
 import type { StatementText } from './statement-text.ts';
@@ -36,6 +35,7 @@ import {
   placeColumn,
 } from './table-changes.ts';
 import { draftOf, rebuildTable, sameName, zeroOf } from './table-rebuild.ts';
+import { knownShape, type ShapeLookup } from './shape-lookup.ts';
 import { existingShape, findKey, loadTableShape, renameTable } from './table-shape.ts';
 import { TokenCursor } from './token-cursor.ts';
 import { markStamps, retranslateTriggers } from './triggers.ts';
@@ -45,8 +45,7 @@ const notSupported = (what: string): ObError => new ObError('OBS_SQL_NOT_SUPPORT
 
 /** Returns the table's shape, which must be loaded and exist. Throws TableNeeded, OBS_SQL_NO_SUCH_TABLE. */
 export function shapeOrThrow(shapeOf: ShapeLookup, table: string): TableShape {
-  const shape = shapeOf(table);
-  if (shape === undefined) throw new TableNeeded(table);
+  const shape = knownShape(table, shapeOf);
   if (shape === null) throw new ObError('OBS_SQL_NO_SUCH_TABLE', { table });
   return shape;
 }

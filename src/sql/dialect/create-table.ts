@@ -21,10 +21,9 @@ import {
 } from './column-definition.ts';
 import { quoteName, quoteText } from './fragment.ts';
 import { createKeySql, indexName, type KeyDefinition } from './indexes.ts';
-import { type ShapeLookup, TableNeeded } from './insert.ts';
 import { definitionAt, mustCreate, nativeStatements } from './native-definitions.ts';
 import { collationOf } from './rewriter.ts';
-import { knownShape } from './shape-lookup.ts';
+import { knownShape, type ShapeLookup, TableNeeded } from './shape-lookup.ts';
 import type { StatementText } from './statement-text.ts';
 import { draftOf } from './table-rebuild.ts';
 import { TokenCursor } from './token-cursor.ts';

@@ -9,7 +9,7 @@ import { keyRest, rewriteCreateTable, tableOptions } from './create-table.ts';
 import { quoteName, quoteText } from './fragment.ts';
 import { rewriteCreateFullText } from './full-text.ts';
 import { caselessColumns, createKeySql, hasUniquePrefix } from './indexes.ts';
-import { type ShapeLookup, TableNeeded } from './insert.ts';
+import { type ShapeLookup, TableNeeded } from './shape-lookup.ts';
 import type { StatementText } from './statement-text.ts';
 import { renameTable } from './table-shape.ts';
 import { TokenCursor } from './token-cursor.ts';

@@ -4,7 +4,7 @@
  */
 import { ObError } from '../../base/errors.ts';
 import type { LexicalMode } from '../plan.ts';
-import { type ShapeLookup, TableNeeded } from './insert.ts';
+import { type ShapeLookup, TableNeeded } from './shape-lookup.ts';
 import { StatementText } from './statement-text.ts';
 import { TokenCursor } from './token-cursor.ts';
 

@@ -40,8 +40,6 @@ import {
   zeroOf,
 } from './written-values.ts';
 
-export { type ShapeLookup, TableNeeded } from './shape-lookup.ts';
-
 type Conflict = 'abort' | 'ignore' | 'replace';
 
 interface Target {

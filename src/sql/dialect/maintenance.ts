@@ -6,7 +6,7 @@
  */
 import type { DialectContext, Plan } from '../plan.ts';
 import { quoteName } from './fragment.ts';
-import { type ShapeLookup, TableNeeded } from './insert.ts';
+import { type ShapeLookup, TableNeeded } from './shape-lookup.ts';
 import type { StatementText } from './statement-text.ts';
 import { TokenCursor } from './token-cursor.ts';
 

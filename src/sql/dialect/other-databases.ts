@@ -8,7 +8,7 @@ import { isSystemDatabase } from '../database-names.ts';
 import type { DialectContext } from '../plan.ts';
 import { viewNames } from '../views/view-definitions.ts';
 import { informationSchemaTable } from './information-schema.ts';
-import { TableNeeded } from './insert.ts';
+import { TableNeeded } from './shape-lookup.ts';
 import { StatementText } from './statement-text.ts';
 import { shownDatabase, type TableReference, tableReferences } from './table-references.ts';
 

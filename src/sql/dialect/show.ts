@@ -22,7 +22,7 @@ import {
   triggerRows,
   visibleObjects,
 } from './information-schema.ts';
-import type { ShapeLookup } from './insert.ts';
+import type { ShapeLookup } from './shape-lookup.ts';
 import { hasQuery, reading } from './needed-privileges.ts';
 import { Rewriter } from './rewriter.ts';
 import { schemaName, sessionValue, systemValue } from './session-values.ts';

@@ -4,9 +4,9 @@
  */
 import { ObError } from '../../base/errors.ts';
 import { type Fragment, finish, quoteText, trimmed } from './fragment.ts';
-import { rewriteInsert, type ShapeLookup } from './insert.ts';
+import { rewriteInsert } from './insert.ts';
 import { Rewriter } from './rewriter.ts';
-import { portableLookup } from './shape-lookup.ts';
+import { portableLookup, type ShapeLookup } from './shape-lookup.ts';
 import type { StatementText } from './statement-text.ts';
 import { TokenCursor } from './token-cursor.ts';
 import { rewriteDelete, rewriteUpdate } from './update-delete.ts';

@@ -13,7 +13,7 @@ import { stampedColumns, stampName } from './create-table.ts';
 import { quoteName, textOf } from './fragment.ts';
 import { definitionAt, nativeStatements } from './native-definitions.ts';
 import { assigningTable } from './shadow-tables.ts';
-import type { ShapeLookup } from './insert.ts';
+import type { ShapeLookup } from './shape-lookup.ts';
 import { defaultMode, mysqlName, portableText } from './portable-text.ts';
 import { warnOfServerFunction } from './schema-warnings.ts';
 import { StatementText } from './statement-text.ts';

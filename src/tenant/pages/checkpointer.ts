@@ -88,11 +88,6 @@ export class Checkpointer {
     return this.#handedLsn;
   }
 
-  /** The newest LSN waiting to be copied: `copy` may be called when it is committed. */
-  get pinnedLsn(): Lsn | undefined {
-    return this.#pin?.lsn;
-  }
-
   /**
    * Records the database's current position, replacing any older pin. `lsn` is the log's end after the last captured or
    * applied commit. `position` goes into the checkpoint record, and must be committed and not after `lsn`. Call while

@@ -1,6 +1,8 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { readVarint, varintBytes, writeVarint } from '../../../src/codec/varint.ts';
+import { readVarint, writeVarint } from '../../../src/codec/varint.ts';
+
+const varintBytes = (value: number): number => Math.ceil(value.toString(2).length / 7);
 
 const value = fc.oneof(fc.maxSafeNat(), fc.nat(300), fc.nat(20_000), fc.constant(Number.MAX_SAFE_INTEGER));
 

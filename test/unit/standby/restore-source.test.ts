@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { isObError } from '../../../src/base/errors.ts';
 import {
   parseRestoreSource,
-  restoreSourceSecretText,
+  restoreSourceItem,
   restoreSourceText,
 } from '../../../src/standby/restore-source.ts';
 
@@ -92,7 +92,7 @@ test('the text for people hides passwords and keys', () => {
   expect(text).toBe('SERVICE=a:1 USER=u@t PASSWORD=****** LOCATION=s3://b/p?region=x');
 });
 
-test('what is printed with secrets reads back as it was', () => {
+test('what is printed reads back as it was, once the password is put in', () => {
   const source = fc.record({
     service: fc.option(
       fc.record({
@@ -113,7 +113,9 @@ test('what is printed with secrets reads back as it was', () => {
   });
   fc.assert(
     fc.property(source, value => {
-      expect(parseRestoreSource(restoreSourceSecretText(value))).toEqual(value);
+      const password = restoreSourceItem('PASSWORD', value.service?.password ?? '');
+      const text = restoreSourceText(value).replace('PASSWORD=******', () => password);
+      expect(parseRestoreSource(text)).toEqual(value);
     }),
   );
 });

@@ -5,7 +5,7 @@ import {
   listBaseBackups,
   planRestore,
   readBackupFile,
-  readBaseBackup,
+  readRecord,
   type SnapshotSource,
   writeBaseBackup,
 } from '../../../../src/archive/backup/base-backup.ts';
@@ -89,7 +89,10 @@ test('a backup comes back byte for byte, with the log it needs already archived'
   const { world, log, store, file, flushed, first, second } = await withBackups(1);
   expect(flushed).toEqual([first.minimum.lsn, second.minimum.lsn]);
   expect(await world.time.until(listBaseBackups(store, tenant.incarnation))).toEqual([first, second]);
-  const record = await world.time.until(readBaseBackup(store, tenant.incarnation, second.backupId));
+  const record = must(
+    await world.time.until(readRecord(store, tenant.incarnation, second.backupId)),
+    'a record',
+  );
   expect(await world.time.until(collect(readBackupFile(store, record)))).toEqual(file);
   const positions = log.positions();
   expect([record.start, record.minimum]).toEqual([positions[15], positions[20]]);
@@ -118,9 +121,7 @@ test('a backup whose record was not put is none, and an altered or missing piece
   );
   world.medium.objects.delete(record);
   expect((await world.time.until(listBaseBackups(store, tenant.incarnation))).length).toBe(1);
-  await expect(
-    world.time.until(readBaseBackup(store, tenant.incarnation, second.backupId)),
-  ).rejects.toMatchObject({ code: 'OBS_ARCHIVE_BACKUP_MISSING' });
+  expect(await world.time.until(readRecord(store, tenant.incarnation, second.backupId))).toBeUndefined();
 });
 
 test('a restore starts from the newest backup that reaches its target', async () => {

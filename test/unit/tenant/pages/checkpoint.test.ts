@@ -112,11 +112,11 @@ test('a reader of older pages holds a checkpoint back, and it completes when the
   pin();
   const outcome = checkpointer.copy();
   expect(outcome.kind).toBe('held-back');
-  expect(checkpointer.pinnedLsn).toBe(3);
+  expect(checkpointer.handedLsn).toBe(3);
   reader.exec('COMMIT');
   reader.close();
   expect(checkpointer.copy().kind).toBe('complete');
-  expect(checkpointer.pinnedLsn).toBeUndefined();
+  expect(() => checkpointer.copy()).toThrow('a checkpoint is pinned before it copies');
   leader.close();
 });
 
