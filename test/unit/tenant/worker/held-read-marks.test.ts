@@ -132,7 +132,7 @@ test('after a copy of its own that a reader held back, an undo goes on', () => {
 test('a read transaction that began after the last commit holds no copy back', () => {
   const tenant = busyLeader();
   tenant.core.beginRead(1);
-  const { position } = tenant;
+  const position = tenant.positions.at(-1);
   expect(tenant.core.copy({ position, committedLsn: position.lsn }, 0).kind).toBe('complete');
 });
 
@@ -144,7 +144,7 @@ test('nor does a read that is left to another process', () => {
   const reader = new Database(tenant.path, { readonly: true });
   try {
     reader.exec('BEGIN; PRAGMA schema_version');
-    const { position } = tenant;
+    const position = tenant.positions.at(-1);
     expect(tenant.core.copy({ position, committedLsn: position.lsn }, 0).kind).toBe('complete');
   } finally {
     reader.close();
@@ -157,7 +157,8 @@ test('a tenant that rests, or has followed, holds none', () => {
   commit(resting, 8);
   expect(holdsMarks(resting)).toBe(false);
   const demoted = busyLeader();
-  demoted.core.demote(demoted.position, demoted.position.lsn);
+  const end = demoted.positions.at(-1);
+  demoted.core.demote(end, end.lsn);
   demoted.core.promote();
   expect(holdsMarks(demoted)).toBe(false);
 });
