@@ -1,14 +1,17 @@
 /**
- * The root service's single session in the sys tenant. Statements and transactions run serially; each is durable when its
- * promise resolves. The session closes when the leadership ends, so work that comes later is told to go to the next leader.
+ * A session of the root service in the sys tenant. Changes run in order, and each is durable when its promise resolves. Those
+ * that wait during a commit share the next one, each under a savepoint. Queries do not queue behind them. The session closes
+ * when the leadership ends, so work that comes later is told to go to the next leader.
+ *
+ * Must never report the outcome of a change, even a refusal, before its group has committed: it may rest on an earlier change
+ * of that group.
  */
-import { assert } from '../base/assert.ts';
+import { assert, must } from '../base/assert.ts';
 import type { Cell } from '../base/cell.ts';
 import { coalesced } from '../base/coalesced.ts';
 import { ObError } from '../base/errors.ts';
 import { sysRowsMax } from '../base/limits.ts';
 import type { TenantId } from '../base/scalars.ts';
-import { SerialQueue } from '../base/serial-queue.ts';
 import type { EngineSession, TenantEngine } from '../tenant/engine.ts';
 
 export type SysRow = Readonly<Record<string, Cell>>;
@@ -16,19 +19,40 @@ export type SysRow = Readonly<Record<string, Cell>>;
 /** Tenants whose rows are read in one query. */
 const tenantsPerQueryMax = 500;
 
+/** Changes in one commit. The first of them waits for the statements of all. */
+const changesPerCommitMax = 64;
+
+interface Change {
+  readonly work: (statements: Statements) => Promise<unknown>;
+  readonly isOneStatement: boolean;
+}
+
+type Outcome = { readonly value: unknown } | { readonly error: unknown };
+
 export class SysSession {
-  readonly #session: EngineSession;
-  readonly #turns = new SerialQueue();
+  readonly #engine: TenantEngine;
+  readonly #writer: EngineSession;
+  readonly #commit = coalesced((group: readonly Change[]) => this.#commitGroup(group), changesPerCommitMax);
+  /** Resolves when the changes submitted so far have ended. */
+  #settled: Promise<unknown> = Promise.resolve();
   /** Keyed by table. */
   readonly #readers = new Map<string, (id: TenantId) => Promise<ReadonlyMap<unknown, SysRow[]>>>();
   #isClosed = false;
 
   constructor(engine: TenantEngine) {
-    this.#session = engine.openSession({ internal: true });
+    this.#engine = engine;
+    this.#writer = engine.openSession({ internal: true });
   }
 
+  /** Sees every change that has resolved, and none that is not committed. */
   async query(sql: string, ...parameters: Cell[]): Promise<SysRow[]> {
-    return this.#inTurn(() => this.#rows(sql, parameters));
+    this.#mustBeOpen();
+    const reader = this.#engine.openSession({ internal: true });
+    try {
+      return await statementsOf(reader).query(sql, ...parameters);
+    } finally {
+      await reader.close();
+    }
   }
 
   /** The rows of these tenants, or of all. */
@@ -39,8 +63,12 @@ export class SysSession {
     return this.query(sql, JSON.stringify(ids));
   }
 
-  /** The rows of one tenant. Concurrent calls share a query: after a server fails, thousands of new leaders ask at once. */
+  /**
+   * The rows of one tenant. Concurrent calls share a query: after a server fails, thousands of new leaders ask at once. It waits
+   * for the changes submitted earlier, because one of them may come from the tenant's previous leader.
+   */
   async rowsOf(table: string, id: TenantId): Promise<readonly SysRow[]> {
+    await this.#settled;
     const read =
       this.#readers.get(table) ??
       coalesced(
@@ -52,55 +80,88 @@ export class SysSession {
     return (await read(id)).get(id) ?? [];
   }
 
-  async run(sql: string, ...parameters: Cell[]): Promise<number> {
-    return this.#inTurn(() => this.#change(sql, parameters));
+  run(sql: string, ...parameters: Cell[]): Promise<number> {
+    return this.#submit(({ run }) => run(sql, ...parameters), true);
   }
 
-  /** All of `work`'s statements or none; committed when it resolves. */
-  async transaction<Value>(work: (statements: Statements) => Promise<Value>): Promise<Value> {
-    return this.#inTurn(async () => {
-      await this.#session.begin('write');
-      try {
-        const value = await work({
-          query: (sql, ...parameters) => this.#rows(sql, parameters),
-          run: (sql, ...parameters) => this.#change(sql, parameters),
-        });
-        await this.#session.commit();
-        return value;
-      } catch (error) {
-        if (this.#session.inTransaction) await this.#session.rollback();
-        throw error;
-      }
-    });
+  /** All of `work`'s statements or none; committed when it resolves. `work` must not catch the error of a statement. */
+  transaction<Value>(work: (statements: Statements) => Promise<Value>): Promise<Value> {
+    return this.#submit(work, false);
   }
 
   async close(): Promise<void> {
-    await this.#turns.run(() => {
-      this.#isClosed = true;
-      return this.#session.close();
-    });
+    this.#isClosed = true;
+    await this.#settled;
+    await this.#writer.close();
   }
 
-  #inTurn<Value>(work: () => Promise<Value>): Promise<Value> {
-    return this.#turns.run(async () => {
-      if (!this.#isClosed) return work();
-      const leader = 'an address that is not known yet';
-      throw new ObError('OBS_TENANT_NOT_LEADER', { tenant: 'sys', leader, node: null });
-    });
+  #mustBeOpen(): void {
+    if (!this.#isClosed) return;
+    const leader = 'an address that is not known yet';
+    throw new ObError('OBS_TENANT_NOT_LEADER', { tenant: 'sys', leader, node: null });
   }
 
-  async #rows(sql: string, parameters: readonly Cell[]): Promise<SysRow[]> {
-    const result = await this.#session.execute({ sql, parameters, rowsMax: sysRowsMax });
-    assert(result.kind === 'rows', 'a query of the sys tenant has rows');
-    return result.rows.map(row =>
-      Object.fromEntries(result.columns.map((column, index) => [column.name, row[index] ?? null])),
-    );
+  async #submit<Value>(
+    work: (statements: Statements) => Promise<Value>,
+    isOneStatement: boolean,
+  ): Promise<Value> {
+    this.#mustBeOpen();
+    const change = { work, isOneStatement };
+    const committed = this.#commit(change);
+    this.#settled = committed.catch(() => {});
+    const outcome = must((await committed).get(change), 'the outcome of a change');
+    if ('error' in outcome) throw outcome.error;
+    return outcome.value as Value;
   }
 
-  async #change(sql: string, parameters: readonly Cell[]): Promise<number> {
-    const result = await this.#session.execute({ sql, parameters, rowsMax: sysRowsMax });
-    return result.kind === 'done' ? result.changes : 0;
+  /** If this rejects, its error is the outcome of every change in the group. */
+  async #commitGroup(group: readonly Change[]): Promise<ReadonlyMap<Change, Outcome>> {
+    const writer = this.#writer;
+    const statements = statementsOf(writer);
+    const only = group.length === 1 ? group[0] : undefined;
+    if (only?.isOneStatement === true) return new Map([[only, { value: await only.work(statements) }]]);
+    const outcomes = new Map<Change, Outcome>();
+    await writer.begin('write');
+    try {
+      if (only !== undefined) outcomes.set(only, { value: await only.work(statements) });
+      else for (const change of group) outcomes.set(change, await underSavepoint(writer, change));
+      await writer.commit();
+      return outcomes;
+    } catch (error) {
+      if (writer.inTransaction) await writer.rollback();
+      throw error;
+    }
   }
+}
+
+/** Throws if the transaction cannot continue. COMMIT releases the savepoints, and ROLLBACK TO finds the newest one. */
+async function underSavepoint(writer: EngineSession, { work }: Change): Promise<Outcome> {
+  const statements = statementsOf(writer);
+  await statements.run('SAVEPOINT change');
+  try {
+    return { value: await work(statements) };
+  } catch (error) {
+    // With a notice, the error may be the change's own, and the next statement throws the reason that applies to all.
+    if (!writer.inTransaction && !writer.owesNotice) throw error;
+    await statements.run('ROLLBACK TO change');
+    return { error };
+  }
+}
+
+function statementsOf(session: EngineSession): Statements {
+  return {
+    async query(sql, ...parameters) {
+      const result = await session.execute({ sql, parameters, rowsMax: sysRowsMax });
+      assert(result.kind === 'rows', 'a query of the sys tenant has rows');
+      return result.rows.map(row =>
+        Object.fromEntries(result.columns.map((column, index) => [column.name, row[index] ?? null])),
+      );
+    },
+    async run(sql, ...parameters) {
+      const result = await session.execute({ sql, parameters, rowsMax: sysRowsMax });
+      return result.kind === 'done' ? result.changes : 0;
+    },
+  };
 }
 
 export interface Statements {

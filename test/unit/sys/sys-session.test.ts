@@ -1,0 +1,94 @@
+/** Group commit in the sys tenant, on a real engine and log. */
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { ObError } from '../../../src/base/errors.ts';
+import { tenantId } from '../../../src/base/scalars.ts';
+import { SysSession } from '../../../src/sys/sys-session.ts';
+import { outcomeOf, TenantSite } from '../../support/tenant-site.ts';
+
+let site: TenantSite;
+let session: SysSession;
+
+beforeEach(async () => {
+  site = await TenantSite.open();
+  session = new SysSession(site.engine);
+  await session.run('CREATE TABLE t (tenant_id INTEGER PRIMARY KEY)');
+  site.log.appended.length = 0;
+});
+afterEach(async () => {
+  await session.close();
+  await site.close();
+  expect(site.fatal).toEqual([]);
+});
+
+const commits = () => site.log.appended.filter(({ kind }) => kind === 'redo');
+const insert = (id: number) => session.run('INSERT INTO t VALUES (?)', id);
+const stored = async () => (await session.query('SELECT * FROM t')).map(row => row['tenant_id']);
+const refuseAfterInsert = (id: number) =>
+  session.transaction(async ({ run }) => {
+    await run('INSERT INTO t VALUES (?)', id);
+    throw new ObError('OBS_SERVER_TENANT_EXISTS', { tenant: 'shop' });
+  });
+
+test('200 changes that wait together take four commits', async () => {
+  const ids = Array.from({ length: 200 }, (_, index) => index);
+  expect(await Promise.all(ids.map(insert))).toEqual(ids.map(() => 1));
+  expect(commits()).toHaveLength(4);
+  expect(await stored()).toEqual(ids);
+});
+
+test('a change that fails is undone alone, and later ones see the earlier ones', async () => {
+  const changes = [insert(1), refuseAfterInsert(2), insert(1), refuseAfterInsert(3), insert(4)];
+  const seen = session.transaction(({ query }) => query('SELECT * FROM t'));
+  expect(await Promise.all(changes.map(outcomeOf))).toEqual([
+    'done',
+    'OBS_SERVER_TENANT_EXISTS',
+    expect.stringMatching(/^OBS_SQL_/),
+    'OBS_SERVER_TENANT_EXISTS',
+    'done',
+  ]);
+  expect(await seen).toEqual([{ tenant_id: 1 }, { tenant_id: 4 }]);
+  expect(commits()).toHaveLength(1);
+  expect(await stored()).toEqual([1, 4]);
+});
+
+test('when the leadership ends during the commit, every outcome is unknown, also that of a refusal', async () => {
+  site.log.hold();
+  const errors = [insert(1), insert(1), insert(2)].map(change => change.catch((error: unknown) => error));
+  await vi.waitFor(() => expect(commits()).toHaveLength(1), { timeout: 10_000 });
+  site.log.lose();
+  site.engine.leadershipEnded();
+  const unknown = expect.objectContaining({ kind: 'unknown' });
+  expect(await Promise.all(errors)).toEqual([unknown, unknown, unknown]);
+});
+
+test('when a statement ends the transaction, no change of its group is stored', async () => {
+  const changes = [insert(1), session.run('INSERT OR ROLLBACK INTO t VALUES (1)'), insert(2)];
+  expect(await Promise.all(changes.map(outcomeOf))).not.toContain('done');
+  expect(await stored()).toEqual([]);
+  expect(await insert(3)).toBe(1);
+});
+
+test('a query passes an unfinished change, but the rows of one tenant wait for it', async () => {
+  const [started, resumed] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  const change = session.transaction(async ({ run }) => {
+    await run('INSERT INTO t VALUES (7)');
+    started.resolve();
+    await resumed.promise;
+  });
+  await started.promise;
+  const rows = session.rowsOf('t', tenantId(7));
+  expect(await stored()).toEqual([]);
+  resumed.resolve();
+  expect(await rows).toEqual([{ tenant_id: 7 }]);
+  await change;
+});
+
+test('closing lets earlier changes finish, and sends later work to the next leader', async () => {
+  const early = insert(1);
+  const closed = session.close();
+  expect(await outcomeOf(insert(2))).toBe('OBS_TENANT_NOT_LEADER');
+  expect(await outcomeOf(stored())).toBe('OBS_TENANT_NOT_LEADER');
+  expect(await early).toBe(1);
+  await closed;
+  expect(site.engine.state().sessions).toBe(0);
+});
