@@ -4,10 +4,14 @@
  * A record is replaced only by a newer one, so the result does not depend on the order in which changes arrive. Tenant ids are
  * never reused, and the newest catalog says which exist: a late record of a dropped tenant is ignored, without tombstones.
  */
-import { linksPerTenantMax, type RouteChanges, type RouteLink } from './route-protocol.ts';
+import { type CatalogDelta, linksPerTenantMax, type RouteChanges, type RouteLink } from './route-protocol.ts';
 import type { SiteRecord, TenantRoute } from './route-types.ts';
 
 type Catalog = NonNullable<RouteChanges['catalog']>;
+type Changes = RouteChanges & { readonly catalogDelta?: CatalogDelta | undefined };
+
+/** A watcher that has missed more catalogs than this gets the whole one. */
+const catalogDeltasMax = 256;
 
 interface Versioned<Value> {
   readonly value: Value;
@@ -29,8 +33,13 @@ export const isNewerSite = (one: SiteRecord, other: SiteRecord): boolean =>
 const linkKey = ({ site, route }: RouteLink): string => JSON.stringify([site.id, route.name]);
 
 export class SiteRoutes {
-  #catalog: Versioned<Catalog> | null = null;
-  #live: ReadonlySet<number> = new Set();
+  #site: Versioned<SiteRecord> | null = null;
+  readonly #live = new Set<number>();
+  /** the changes of `#live` after the version `#deltasFrom`, oldest first */
+  readonly #deltas: Versioned<Pick<CatalogDelta, 'added' | 'removed'>>[] = [];
+  #deltasFrom = 0;
+  /** no link expires before this time */
+  #firstExpiry = Number.POSITIVE_INFINITY;
   readonly #routes = new Map<number, Versioned<TenantRoute>>();
   readonly #links = new Map<number, Map<string, Versioned<RouteLink>>>();
   /** the records in order of version, with replaced ones until the next compaction */
@@ -43,7 +52,7 @@ export class SiteRoutes {
   }
 
   get site(): SiteRecord | null {
-    return this.#catalog?.value.site ?? null;
+    return this.#site?.value ?? null;
   }
 
   route(tenantId: number): TenantRoute | undefined {
@@ -56,26 +65,41 @@ export class SiteRoutes {
 
   all(): RouteChanges {
     return {
-      catalog: this.#catalog?.value ?? null,
+      catalog: this.#catalog(),
       tenants: [...this.#routes.values()].map(({ value }) => value),
       links: [...this.#links.keys()].flatMap(tenantId => this.linksOf(tenantId)),
     };
   }
 
-  /** A record must come with or after a catalog that lists its tenant. */
-  merge({ catalog = null, tenants = [], links = [] }: Partial<RouteChanges>): void {
+  /**
+   * A record must come with or after a catalog that lists its tenant. Returns false, with nothing merged, if a catalog delta does
+   * not lead to the sender's catalog; the whole one is needed then.
+   */
+  merge({ catalog = null, catalogDelta, tenants = [], links = [] }: Partial<Changes>): boolean {
     if (catalog !== null) this.#mergeCatalog(catalog);
+    if (catalogDelta !== undefined && !this.#mergeDelta(catalogDelta)) return false;
     for (const route of tenants) this.#mergeRoute(route);
     for (const link of links) this.#mergeLink(link);
+    return true;
   }
 
-  removeLinks(isGone: (link: RouteLink) => boolean): void {
-    for (const links of this.#links.values()) {
-      for (const [key, { value }] of links) {
-        if (!isGone(value)) continue;
-        links.delete(key);
-        this.#version += 1;
-      }
+  /** Cheap while no link has expired. */
+  expireLinks(time: number): void {
+    if (time < this.#firstExpiry) return;
+    this.#firstExpiry = Number.POSITIVE_INFINITY;
+    for (const tenantId of this.#links.keys()) {
+      this.removeLinks(tenantId, ({ expires }) => expires <= time);
+      for (const { expires } of this.linksOf(tenantId))
+        this.#firstExpiry = Math.min(this.#firstExpiry, expires);
+    }
+  }
+
+  removeLinks(tenantId: number, isGone: (link: RouteLink) => boolean): void {
+    const links = this.#links.get(tenantId);
+    for (const [key, { value }] of links ?? []) {
+      if (!isGone(value)) continue;
+      links?.delete(key);
+      this.#version += 1;
     }
   }
 
@@ -84,7 +108,8 @@ export class SiteRoutes {
     version: number,
     bytesMax: number,
     only: ReadonlySet<number> | null = null,
-  ): RouteChanges & { readonly version: number } {
+    deltas = false,
+  ): Changes & { readonly version: number } {
     const isVisible = (tenantId: number): boolean => only?.has(tenantId) ?? true;
     const changed = this.#log
       .slice(this.#log.findLastIndex(entry => entry.version <= version) + 1)
@@ -102,12 +127,26 @@ export class SiteRoutes {
       if ('ticket' in entry.value) links.push(entry.value);
       else tenants.push(entry.value);
     }
-    const catalog = this.#catalog !== null && this.#catalog.version > version ? this.#catalog.value : null;
+    const records = { catalog: null, tenants, links, version: reached };
+    if (this.#site === null || this.#site.version <= version) return records;
+    return deltas && only === null && version >= this.#deltasFrom
+      ? { ...records, catalogDelta: this.#deltaSince(version, this.#site.value) }
+      : { ...records, catalog: this.#catalog(only) };
+  }
+
+  #catalog(only: ReadonlySet<number> | null = null): Catalog | null {
+    const { site } = this;
+    const tenantIds = only === null ? [...this.#live] : [...only].filter(id => this.#live.has(id));
+    return site && { site, tenantIds: tenantIds.sort((one, other) => one - other) };
+  }
+
+  #deltaSince(version: number, site: SiteRecord): CatalogDelta {
+    const deltas = this.#deltas.filter(each => each.version > version).map(({ value }) => value);
     return {
-      catalog: catalog && { site: catalog.site, tenantIds: catalog.tenantIds.filter(isVisible) },
-      tenants,
-      links,
-      version: reached,
+      site,
+      added: deltas.flatMap(({ added }) => added.filter(id => this.#live.has(id))),
+      removed: deltas.flatMap(({ removed }) => removed.filter(id => !this.#live.has(id))),
+      count: this.#live.size,
     };
   }
 
@@ -121,6 +160,7 @@ export class SiteRoutes {
       this.#log = this.#log.filter(entry => this.#isCurrent(entry));
       this.#compactedLength = this.#log.length;
     }
+    if ('ticket' in value) this.#firstExpiry = Math.min(this.#firstExpiry, value.expires);
     const entry = this.#next(value);
     this.#log.push(entry);
     return entry;
@@ -139,10 +179,38 @@ export class SiteRoutes {
   #mergeCatalog(catalog: Catalog): void {
     const { site } = this;
     if (site !== null && (catalog.site.id !== site.id || !isNewerSite(catalog.site, site))) return;
-    this.#catalog = this.#next(catalog);
-    this.#live = new Set(catalog.tenantIds);
-    for (const records of [this.#routes, this.#links])
-      for (const tenantId of records.keys()) if (!this.#live.has(tenantId)) records.delete(tenantId);
+    const listed = new Set(catalog.tenantIds);
+    this.#changeCatalog(
+      catalog.site,
+      [...listed].filter(id => !this.#live.has(id)),
+      [...this.#live].filter(id => !listed.has(id)),
+    );
+  }
+
+  /**
+   * This catalog may be newer than the one that the delta starts from. It can then have a tenant that was created and dropped
+   * between two catalogs of the sender, which the count reveals.
+   */
+  #mergeDelta(delta: CatalogDelta): boolean {
+    const { site } = this;
+    if (site?.id !== delta.site.id) return false;
+    if (!isNewerSite(delta.site, site)) return true;
+    const added = [...new Set(delta.added)].filter(id => !this.#live.has(id));
+    const removed = [...new Set(delta.removed)].filter(id => this.#live.has(id));
+    if (this.#live.size + added.length - removed.length !== delta.count) return false;
+    this.#changeCatalog(delta.site, added, removed);
+    return true;
+  }
+
+  #changeCatalog(site: SiteRecord, added: number[], removed: number[]): void {
+    const isFirst = this.#site === null;
+    this.#site = this.#next(site);
+    for (const id of added) this.#live.add(id);
+    for (const id of removed)
+      for (const records of [this.#live, this.#routes, this.#links]) records.delete(id);
+    this.#deltas.push({ value: { added, removed }, version: this.#version });
+    if (isFirst || this.#deltas.length > catalogDeltasMax)
+      this.#deltasFrom = this.#deltas.shift()?.version ?? 0;
   }
 
   #mergeRoute(route: TenantRoute): void {

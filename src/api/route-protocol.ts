@@ -71,7 +71,18 @@ export const changesSchema = z.object({
 });
 export type RouteChanges = Readonly<z.output<typeof changesSchema>>;
 
+/** How the catalog has changed since the cursor of a watch request. `count`: the tenants that exist afterwards. */
+const catalogDeltaSchema = z.object({
+  site: siteSchema,
+  added: z.array(count),
+  removed: z.array(count),
+  count,
+});
+export type CatalogDelta = Readonly<z.output<typeof catalogDeltaSchema>>;
+
 export const watchRequestSchema = z.object({
+  /** the response may have `catalogDelta` instead of `catalog`; release 0.2.0 ignores this */
+  deltas: z.boolean().optional(),
   /** from this server's previous response; without it, or after a restart of the server, everything is returned */
   cursor: text.nullable().default(null),
   /** how long to wait if nothing has changed */
@@ -84,6 +95,7 @@ export const watchRequestSchema = z.object({
 export type WatchRequest = Readonly<z.output<typeof watchRequestSchema>>;
 
 export const watchResponseSchema = changesSchema.extend({
+  catalogDelta: catalogDeltaSchema.optional(),
   cursor: text,
   /** the changes did not fit one response */
   more: z.boolean(),

@@ -31,6 +31,19 @@ export function seenFrom(configuredUrl: string, site: SiteRecord): SiteRecord {
 /** Keeps the route of an unchanged link the same object. */
 const indirectRoutes = new WeakMap<RouteLink, TenantRoute>();
 
+const linkTexts = new WeakMap<RouteLink, { readonly copy: string; readonly variant: string }>();
+
+/** Identifies the copy of a tenant that a link leads to, and the link's description of that site. */
+function textsOf(link: RouteLink): { readonly copy: string; readonly variant: string } {
+  const { site, route } = link;
+  const texts = linkTexts.get(link) ?? {
+    copy: JSON.stringify([site.id, route.identity, route.name]),
+    variant: JSON.stringify([site.id, site.clusterName, site.servers]),
+  };
+  linkTexts.set(link, texts);
+  return texts;
+}
+
 /**
  * A configured site is described by its own config servers alone. For any other site, each tenant uses the servers that its own link
  * names: where links disagree, the site appears more than once, under derived ids.
@@ -43,17 +56,17 @@ export function routeTableOf(configured: readonly RouteChanges[]): RouteTable {
   );
   const newest = new Map<string, RouteLink>();
   for (const link of configured.flatMap(({ links }) => links)) {
-    const key = JSON.stringify([link.site.id, link.route.identity, link.route.name]);
-    const known = newest.get(key);
-    if (!direct.has(link.site.id) && (known === undefined || isNewerRoute(link.route, known.route)))
-      newest.set(key, link);
+    if (direct.has(link.site.id)) continue;
+    const { copy } = textsOf(link);
+    const known = newest.get(copy);
+    if (known === undefined || isNewerRoute(link.route, known.route)) newest.set(copy, link);
   }
   const sites = [...direct.values()].map(({ site }) => site);
   const tenants = [...direct.values()].flatMap(each => each.tenants);
   const variants = new Map<string, string>();
   for (const link of newest.values()) {
     const { site, route, key } = link;
-    const variant = JSON.stringify([site.id, site.clusterName, site.servers]);
+    const { variant } = textsOf(link);
     let id = variants.get(variant);
     if (id === undefined) {
       id = site.id;

@@ -11,10 +11,10 @@ import {
   watchPath,
   watchResponseSchema,
 } from '../api/route-protocol.ts';
-import type { RouteSource, RouteTable } from '../api/route-types.ts';
+import type { RouteSource, RouteTable, SiteRecord } from '../api/route-types.ts';
 import { backoffMs } from '../base/backoff.ts';
 import { isObError, type ObError } from '../base/errors.ts';
-import { type Clock, sleep } from '../platform/clock.ts';
+import { type Clock, sleep, type Timer } from '../platform/clock.ts';
 import type { Logger } from '../platform/logger.ts';
 import { type CachedSite, readRouteCache, writeRouteCache } from './route-cache.ts';
 import { askConfigServer } from './route-request.ts';
@@ -30,6 +30,15 @@ const startMs = 2_000;
 const refreshIntervalMs = 100;
 const cacheIntervalMs = 1_000;
 const watchesMax = 256;
+/**
+ * Building the table, saving it and presenting tickets take time in proportion to the number of records. The pause after each grows
+ * likewise, so that a burst of changes costs a fixed share of a core.
+ */
+const tableMsPerRoute = 0.025;
+const cacheMsPerRoute = 1;
+const requestMsPerTicket = 0.2;
+/** A watch of links starts over when it gains one. New links therefore form small groups, which merge at these sizes. */
+const linkGroupSizes = [1_024, 32, 1];
 
 interface WatchedSite {
   /** at least one config server; the others are learned from it */
@@ -86,8 +95,12 @@ export class RouteWatcher implements RouteSource {
   readonly #sites: readonly Site[];
   readonly #watches = new Map<string, Watch>();
   readonly #listeners = new Set<(table: RouteTable) => void>();
-  readonly #paused = new Set<() => void>();
+  /** ends each pause, and tells whether it follows a failure */
+  readonly #paused = new Map<() => void, boolean>();
   #table: RouteTable = { sites: [], tenants: [] };
+  /** runs until the next table may be built */
+  #tablePause: Timer | null = null;
+  #isTableStale = false;
   #refreshedAt = Number.NEGATIVE_INFINITY;
   #state: 'starting' | 'running' | 'stopped' = 'starting';
   #saving: Promise<void> | null = null;
@@ -110,7 +123,7 @@ export class RouteWatcher implements RouteSource {
     const cached = ({ urls }: Site) =>
       cache.find(entry => entry.urls.some(url => urls.includes(url)))?.routes;
     if (!ignoreLocalConfig) for (const site of this.#sites) site.routes.merge(cached(site) ?? {});
-    this.#changed();
+    this.#rebuild();
     const unknown = this.#sites.filter(({ routes }) => routes.site === null);
     await Promise.race([Promise.all(unknown.map(({ settled }) => settled.promise)), sleep(clock, startMs)]);
     for (const site of unknown) {
@@ -120,13 +133,15 @@ export class RouteWatcher implements RouteSource {
       else if (site.routes.site.id === routes?.catalog?.site.id) site.routes.merge({ links: routes.links });
     }
     if (this.#state === 'starting') this.#state = 'running';
-    this.#changed();
+    this.#rebuild();
   }
 
   async stop(): Promise<void> {
+    if (this.#isTableStale) this.#rebuild();
     this.#state = 'stopped';
+    this.#tablePause?.cancel();
     for (const { ended } of this.#watches.values()) ended.abort();
-    for (const resume of this.#paused) resume();
+    for (const resume of this.#paused.keys()) resume();
     await this.#saving;
   }
 
@@ -144,7 +159,7 @@ export class RouteWatcher implements RouteSource {
     const now = this.#options.clock.now();
     if (now - this.#refreshedAt < refreshIntervalMs) return;
     this.#refreshedAt = now;
-    for (const resume of this.#paused) resume();
+    for (const [resume, isRetry] of this.#paused) if (isRetry) resume();
   }
 
   /** A configured site has sent no routes yet, and one of its config servers has not failed. */
@@ -168,9 +183,22 @@ export class RouteWatcher implements RouteSource {
   }
 
   #changed(): void {
+    this.#isTableStale = true;
+    if (this.#tablePause === null) this.#rebuild();
+  }
+
+  #rebuild(): void {
     if (this.#state === 'stopped') return;
     const known = this.#sites.map(({ routes }) => routes.all());
     this.#table = routeTableOf(known);
+    this.#isTableStale = false;
+    this.#tablePause?.cancel();
+    const pauseMs = Math.floor(this.#table.tenants.length * tableMsPerRoute);
+    const resume = (): void => {
+      this.#tablePause = null;
+      if (this.#isTableStale) this.#rebuild();
+    };
+    this.#tablePause = pauseMs === 0 ? null : this.#options.clock.after(pauseMs, resume);
     for (const listener of this.#listeners) listener(this.#table);
     const targets = this.#targets(known);
     for (const [key, { ended }] of this.#watches) {
@@ -201,8 +229,9 @@ export class RouteWatcher implements RouteSource {
       const byUrl = new Map<string, RouteLink[]>();
       for (const link of known[index]?.links.filter(each => !direct.has(each.site.id)) ?? [])
         for (const url of link.site.configServers) if (!byUrl.get(url)?.push(link)) byUrl.set(url, [link]);
-      for (const [url, links] of byUrl)
-        targets.set(`${index} ${url} ${links.map(({ ticket }) => ticket).join()}`, { site, url, links });
+      for (const [url, all] of byUrl)
+        for (const links of linkGroups(all))
+          targets.set(`${index} ${url} ${links.map(({ ticket }) => ticket).join()}`, { site, url, links });
     }
     return targets;
   }
@@ -216,36 +245,39 @@ export class RouteWatcher implements RouteSource {
     const tickets = links?.map(({ route, ticket }) => ({ tenantId: route.tenantId, ticket }));
     for (let failures = 0; !ended.signal.aborted; ) {
       const signal = AbortSignal.any([ended.signal, AbortSignal.timeout(waitMs + responseMs)]);
-      const body = { cursor: watch.cursor, waitMs, tickets };
+      const body = { cursor: watch.cursor, waitMs, tickets, deltas: true };
       const response = await askConfigServer({ ...request, body, signal }, watchResponseSchema).catch(
         (error: ObError) => error,
       );
       if (ended.signal.aborted) return;
       this.#note(watch, isObError(response) ? response : null);
       if (isObError(response)) {
-        await this.#pause(backoffMs(failures++, retryMsMin, retryMsMax));
+        await this.#pause(backoffMs(failures++, retryMsMin, retryMsMax), true);
         continue;
       }
       failures = 0;
       const { routes } = site;
       const { version } = routes;
-      if (links === null) this.#receive(site, response);
-      else followLinks(routes, watch, response);
-      watch.cursor = response.cursor;
+      if (links !== null) followLinks(routes, watch, response);
+      watch.cursor = links !== null || this.#receive(site, response) ? response.cursor : null;
       if (site.routes !== routes || routes.version !== version) this.#changed();
+      const pauseMs = response.more ? 0 : Math.floor((tickets?.length ?? 0) * requestMsPerTicket);
+      if (pauseMs > 0 && !ended.signal.aborted) await this.#pause(pauseMs);
     }
   }
 
-  #receive(site: Site, response: WatchResponse): void {
+  /** False if the config server must send everything again. */
+  #receive(site: Site, response: WatchResponse): boolean {
     const id = response.catalog?.site.id;
     if (id !== undefined && id !== (site.routes.site?.id ?? id)) {
       // The site was reinstalled at the same address.
       site.routes = new SiteRoutes();
       for (const watch of this.#watches.values()) if (watch.site === site) watch.cursor = null;
     }
-    site.routes.merge(localised(site.urls[0] ?? '', response));
-    site.routes.removeLinks(({ expires }) => expires <= response.time);
+    if (!site.routes.merge(localised(site.urls[0] ?? '', response))) return false;
+    site.routes.expireLinks(response.time);
     if (!response.more && site.routes.site !== null) site.settled.resolve();
+    return true;
   }
 
   #note(watch: Watch, error: ObError | null): void {
@@ -259,10 +291,10 @@ export class RouteWatcher implements RouteSource {
       site.settled.resolve();
   }
 
-  async #pause(ms: number): Promise<void> {
+  async #pause(ms: number, isRetry = false): Promise<void> {
     const { promise, resolve } = newLatch();
     const timer = this.#options.clock.after(ms, resolve);
-    this.#paused.add(resolve);
+    this.#paused.set(resolve, isRetry);
     await promise;
     timer.cancel();
     this.#paused.delete(resolve);
@@ -292,20 +324,35 @@ export class RouteWatcher implements RouteSource {
         this.#hasSaveFailed = true;
         this.#isUnsaved = this.#state !== 'stopped';
       }
-      if (this.#state !== 'stopped') await this.#pause(cacheIntervalMs);
+      const pauseMs = Math.max(cacheIntervalMs, this.#table.tenants.length * cacheMsPerRoute);
+      if (this.#state !== 'stopped') await this.#pause(pauseMs);
     }
     this.#saving = null;
   }
 }
 
-const localised = (url: string, { catalog, tenants, links }: RouteChanges): RouteChanges => ({
-  catalog: catalog && { ...catalog, site: seenFrom(url, catalog.site) },
-  tenants,
-  links: links.map(link => ({ ...link, site: seenFrom(url, link.site) })),
-});
+function localised(url: string, response: WatchResponse): WatchResponse {
+  const seen = <Item extends { readonly site: SiteRecord }>(item: Item): Item => ({
+    ...item,
+    site: seenFrom(url, item.site),
+  });
+  const { catalog, catalogDelta, links } = response;
+  return {
+    ...response,
+    catalog: catalog && seen(catalog),
+    catalogDelta: catalogDelta && seen(catalogDelta),
+    links: links.map(seen),
+  };
+}
+
+/** `links` are oldest first. */
+function linkGroups(links: readonly RouteLink[]): RouteLink[][] {
+  const ends = linkGroupSizes.map(size => links.length - (links.length % size));
+  return ends.map((end, index) => links.slice(ends[index - 1] ?? 0, end)).filter(group => group.length > 0);
+}
 
 /** Applies what a linked site reports, each record only to the tenant whose link led there. */
-function followLinks(routes: SiteRoutes, { url, links: followed }: Target, response: RouteChanges): void {
+function followLinks(routes: SiteRoutes, { url, links: followed }: Target, response: WatchResponse): void {
   const { catalog, tenants } = localised(url, response);
   // A server that has just started may not list its own address yet.
   const site = catalog && {
@@ -316,9 +363,9 @@ function followLinks(routes: SiteRoutes, { url, links: followed }: Target, respo
   const reported = new Map(tenants.map(route => [route.tenantId, route]));
   for (const link of followed ?? []) {
     const { tenantId, identity } = link.route;
-    if (catalog !== null && catalog.site.id !== link.site.id) continue;
+    if (catalog === null ? !reported.has(tenantId) : catalog.site.id !== link.site.id) continue;
     if (catalog !== null && isNewerSite(catalog.site, link.site) && !live.has(tenantId)) {
-      routes.removeLinks(other => other.tenantId === link.tenantId && other.ticket === link.ticket);
+      routes.removeLinks(link.tenantId, other => other.ticket === link.ticket);
       continue;
     }
     const route = reported.get(tenantId) ?? link.route;

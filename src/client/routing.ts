@@ -12,8 +12,26 @@ import type { ReplicaReport } from '../mysql/proxy-frames.ts';
 /** One tenant at one site: a primary or one of its standbys. */
 const copyOf = ({ site, name }: TenantRoute): string => `${site}/${name}`;
 
-export const copiesOf = ({ tenants }: RouteTable, identity: string): Set<string> =>
-  new Set(tenants.filter(route => route.identity === identity).map(copyOf));
+/** Returns a lookup of routes by one of their fields. Each table is indexed once, when it is first used. */
+function lookupBy(field: 'identity' | 'name'): (table: RouteTable, value: string) => readonly TenantRoute[] {
+  const indexes = new WeakMap<RouteTable, Map<string, TenantRoute[]>>();
+  return (table, value) => {
+    let index = indexes.get(table);
+    if (index === undefined) {
+      index = new Map();
+      indexes.set(table, index);
+      for (const route of table.tenants)
+        if (!index.get(route[field])?.push(route)) index.set(route[field], [route]);
+    }
+    return index.get(value) ?? [];
+  };
+}
+
+export const routesOf = lookupBy('identity');
+const routesNamed = lookupBy('name');
+
+export const copiesOf = (table: RouteTable, identity: string): Set<string> =>
+  new Set(routesOf(table, identity).map(copyOf));
 
 export interface Target {
   readonly identity: string;
@@ -28,9 +46,9 @@ export function findTarget(
   cluster: string | null,
 ): Target | 'unknown' | 'ambiguous' {
   const sites = table.sites.filter(site => cluster === null || site.clusterName === cluster);
-  const routes = table.tenants.filter(
+  const routes = routesNamed(table, tenant).filter(
     // The administrator of one tenant can cause an indirect route, and must not take another tenant's name with it.
-    ({ name, site, indirect }) => name === tenant && indirect !== true && sites.some(({ id }) => id === site),
+    ({ site, indirect }) => indirect !== true && sites.some(({ id }) => id === site),
   );
   const [first] = routes;
   if (first === undefined) return 'unknown';
@@ -58,9 +76,9 @@ export interface Member {
 
 /** `hints`: by copy, the address at which a server last said that the leader is. The table may not have it yet. */
 export function membersOf(table: RouteTable, identity: string, hints: ReadonlyMap<string, string>): Member[] {
-  return table.tenants.flatMap(route => {
+  return routesOf(table, identity).flatMap(route => {
     const site = table.sites.find(({ id }) => id === route.site);
-    if (route.identity !== identity || site === undefined) return [];
+    if (site === undefined) return [];
     const copy = copyOf(route);
     const listed = site.servers.filter(({ id }) => route.replicas.some(({ server }) => server === id));
     const addresses = new Set([...listed.map(({ sqlAddress }) => sqlAddress), hints.get(copy)]);

@@ -83,7 +83,8 @@ export class TopologyCopy {
     };
     for (const id of changes.removed) put(id);
     for (const entry of changes.tenants) put(entry.tenantId, entry);
-    const actual = tenantChanges(this.#current?.tenants ?? [], tenants);
+    const before = this.#current?.tenants;
+    const actual = base === before ? changes : tenantChanges(before ?? [], tenants);
     for (const id of [...actual.removed, ...actual.tenants.map(({ tenantId }) => tenantId)]) {
       const old = tenantEntry(this.#current, id);
       // `reinstate` passes a name from one tenant to another.

@@ -16,6 +16,7 @@ import {
   type Observation,
   onlyStandby,
   type Routing,
+  routesOf,
   type Target,
 } from '../client/routing.ts';
 import type { Timer } from '../platform/clock.ts';
@@ -91,6 +92,8 @@ export class TenantWatch {
   /** the copies in the route table, and those that have left it only just now */
   #copies = new Set<string>();
   #copiesTimer: Timer | undefined;
+  /** the records of the route table that were read last */
+  #records: readonly object[] = [];
   #conflictSince: MonoMs | undefined;
   #lastFailure: string | undefined;
 
@@ -111,11 +114,15 @@ export class TenantWatch {
 
   /** The route table changed. */
   readTable(): void {
-    const members = membersOf(this.#options.routes.table(), this.identity, this.#hints);
-    this.#setMembers(members);
+    const table = this.#options.routes.table();
+    const records = [...table.sites, ...routesOf(table, this.identity)];
+    const before = this.#records;
+    if (records.length === before.length && records.every((each, index) => each === before[index])) return;
+    this.#records = records;
+    this.#setMembers(membersOf(table, this.identity, this.#hints));
     this.#hurry();
     this.#decide();
-    const listed = copiesOf(this.#options.routes.table(), this.identity);
+    const listed = copiesOf(table, this.identity);
     for (const copy of listed) this.#copies.add(copy);
     if (this.#copies.size === listed.size) return;
     this.#copiesTimer ??= this.#options.clock.after(unknownTenantWaitMs, () => this.#forgetCopies());

@@ -45,11 +45,14 @@ export class ArbitrationSweep {
   /** The arbiter that each stream's leader last reported. */
   readonly #seen = new Map<TenantId, NodeId | null>();
   readonly #busy = new Set<TenantId>();
-  /** The context's stamp when there was last no work. */
-  #idleStamp = '';
+  /** The tenants that may need a step. */
+  readonly #marked: Set<TenantId>;
+  /** The inputs that all tenants share, as of the last look: the arbiter, and the servers whose reports count. */
+  #shared = '';
 
   constructor(context: RootContext) {
     this.#context = context;
+    this.#marked = context.markedTenants();
   }
 
   /** Describes what the tenant is waiting for, or returns an empty string. */
@@ -64,10 +67,18 @@ export class ArbitrationSweep {
 
   /** Starts a step for every stream that needs one. */
   look(): void {
-    const { rootState, options, stamp } = this.#context;
-    if (stamp === this.#idleStamp) return;
-    for (const tenant of rootState.tenants) {
-      if (this.#busy.has(tenant.id) || !this.#isDue(tenant)) continue;
+    const { rootState, options } = this.#context;
+    const alive = rootState.servers.map(({ nodeId }) => nodeId).filter(node => rootState.isAlive(node));
+    const shared = [rootState.arbitration?.nodeId, ...alive].join();
+    if (shared !== this.#shared) for (const { id } of rootState.tenants) this.#marked.add(id);
+    this.#shared = shared;
+    for (const id of this.#marked) {
+      if (this.#busy.has(id)) continue;
+      const tenant = rootState.withId(id);
+      if (tenant === undefined || !this.#isDue(tenant)) {
+        this.#marked.delete(id);
+        continue;
+      }
       this.#busy.add(tenant.id);
       this.#step(tenant)
         .catch((error: unknown) => {
@@ -76,7 +87,6 @@ export class ArbitrationSweep {
         })
         .finally(() => this.#busy.delete(tenant.id));
     }
-    if (this.#busy.size === 0) this.#idleStamp = stamp;
   }
 
   /** Forgets the replaced arbiters once every log stream uses the current one. */

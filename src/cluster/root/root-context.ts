@@ -55,13 +55,17 @@ export class RootContext {
   readonly rootState: RootState;
   readonly tasks: RootTasks;
   readonly arbiters: ArbitrationSweep;
+  readonly #markedSets: Set<TenantId>[] = [];
   #over = false;
 
   constructor(options: RootServiceOptions) {
     const { clusterId, self, epoch, store, arbitration, tenants, sys, calls, leaders, clock, onFatal } =
       options;
     this.options = options;
-    this.watch = new ServerWatch(clock.now());
+    const onChange = (tenant: TenantId): void => {
+      for (const marked of this.#markedSets) marked.add(tenant);
+    };
+    this.watch = new ServerWatch(clock.now(), onChange);
     this.rootState = new RootState({
       clusterId,
       self,
@@ -72,6 +76,7 @@ export class RootContext {
       sys,
       watch: this.watch,
       clock,
+      onChange,
     });
     const onEnd = (tenant: TenantId): Promise<void> => this.rootState.refreshTenant(tenant);
     this.tasks = new RootTasks({
@@ -95,14 +100,11 @@ export class RootContext {
     return this.#over;
   }
 
-  /** Differs from an earlier value if a row, a report or the set of live servers may have changed since. */
-  get stamp(): string {
-    const { rootState, watch } = this;
-    return [
-      rootState.version,
-      watch.version,
-      ...rootState.servers.map(({ nodeId }) => rootState.isAlive(nodeId)),
-    ].join();
+  /** Returns a set that gains each tenant whose rows or reports change. A sweep removes those that need no more work. */
+  markedTenants(): Set<TenantId> {
+    const marked = new Set<TenantId>();
+    this.#markedSets.push(marked);
+    return marked;
   }
 
   end(): void {

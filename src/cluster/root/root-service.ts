@@ -141,7 +141,7 @@ export class RootService {
         );
       }
     }
-    tasks.run(rootState.jobs);
+    tasks.run(rootState.runningJobs);
     arbiters.look();
   }
 

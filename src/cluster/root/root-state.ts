@@ -40,6 +40,8 @@ export interface RootStateOptions {
   readonly sys: StoredTenant;
   readonly watch: ServerWatch;
   readonly clock: Clock;
+  /** Called for each tenant whose rows were read again. */
+  readonly onChange: (tenant: TenantId) => void;
 }
 
 interface TenantRows {
@@ -63,11 +65,10 @@ export class RootState {
   /** The earlier arbiters whose vote a log stream may still count. */
   replacedArbiters: readonly ArbiterPlace[] = [];
   parameters: readonly StoredParameter[] = [];
-  /** Increases whenever rows are read. */
-  version = 0;
   readonly #rows = new Map<TenantId, TenantRows>();
   #tenants: readonly StoredTenant[] | null = null;
-  #jobs: readonly RootJob[] | null = null;
+  /** The tenants that are being created or dropped, or have a running task. */
+  readonly #inProgress = new Set<TenantId>();
   /** The number of replicas on each server. */
   readonly #loads = new Map<NodeId, number>();
   /** The JSON size of the tenants in the topology. */
@@ -119,7 +120,6 @@ export class RootState {
         ]);
     for (const id of ids) this.#put(id, rows.get(id));
     for (const part of parts) this.#stale.delete(part);
-    this.version += 1;
     this.#publish(ids);
   }
 
@@ -153,11 +153,14 @@ export class RootState {
     };
     const before = this.#rows.get(id);
     if (JSON.stringify(before?.tenant) !== JSON.stringify(rows?.tenant)) this.#tenants = null;
-    if ((before?.jobs.length ?? 0) + (rows?.jobs.length ?? 0) > 0) this.#jobs = null;
     count(-1);
     if (rows === undefined) this.#rows.delete(id);
     else this.#rows.set(id, rows);
     count(1);
+    if (rows !== undefined && (rows.tenant.status !== 'NORMAL' || this.runningJob(id) !== undefined))
+      this.#inProgress.add(id);
+    else this.#inProgress.delete(id);
+    this.#options.onChange(id);
   }
 
   #publish(ids: Iterable<TenantId>): void {
@@ -199,10 +202,16 @@ export class RootState {
 
   /** Ordered by id. */
   get jobs(): readonly RootJob[] {
-    this.#jobs ??= [...this.#rows.values()]
-      .flatMap(({ jobs }) => jobs)
-      .sort((one, other) => one.id - other.id);
-    return this.#jobs;
+    return [...this.#rows.values()].flatMap(({ jobs }) => jobs).sort((one, other) => one.id - other.id);
+  }
+
+  get runningJobs(): readonly RootJob[] {
+    return [...this.#inProgress].flatMap(id => this.runningJob(id) ?? []);
+  }
+
+  /** The tenants that are being created or dropped. */
+  get unfinishedTenants(): readonly TenantId[] {
+    return [...this.#inProgress].filter(id => this.withId(id)?.status !== 'NORMAL');
   }
 
   jobsOf(tenant: TenantId): readonly RootJob[] {

@@ -22,11 +22,12 @@ interface Stray {
 
 export class RootSweeps {
   readonly #context: RootContext;
-  /** The context's stamp when no stray was last found. */
-  #cleanStamp = '';
+  /** The tenants that may have a stray replica. */
+  readonly #marked: Set<TenantId>;
 
   constructor(context: RootContext) {
     this.#context = context;
+    this.#marked = context.markedTenants();
   }
 
   /** Creates the rows of a new cluster's servers and replicas, or of a standalone server that predates these tables. */
@@ -82,10 +83,8 @@ export class RootSweeps {
 
   /** Gives unnumbered replicas their row's id, and removes those that were dropped while their server was down. */
   async orderReplicas(): Promise<void> {
-    const { rootState, stamp } = this.#context;
-    if (stamp === this.#cleanStamp) return;
+    const { rootState } = this.#context;
     const suspects = this.#strays();
-    if (suspects.length === 0) this.#cleanStamp = stamp;
     // A row is written before its replica is created, so rows read now cover every replica reported earlier.
     await Promise.all(suspects.map(({ tenantId }) => rootState.refreshTenant(tenantId)));
     for (const stray of suspects.flatMap(suspect => this.#stray(suspect.node, suspect) ?? [])) {
@@ -110,11 +109,16 @@ export class RootSweeps {
   /** Returns the stray replicas on live servers. */
   #strays(): readonly Stray[] {
     const { rootState, watch } = this.#context;
-    return rootState.servers
-      .filter(({ nodeId }) => rootState.isAlive(nodeId))
-      .flatMap(({ nodeId }) =>
-        [...watch.replicas(nodeId).values()].flatMap(each => this.#stray(nodeId, each) ?? []),
-      );
+    const strays: Stray[] = [];
+    for (const id of this.#marked) {
+      const found = rootState.servers.flatMap(({ nodeId }) => {
+        const report = watch.replicas(nodeId).get(id);
+        return (report && this.#stray(nodeId, report)) ?? [];
+      });
+      if (found.length === 0) this.#marked.delete(id);
+      strays.push(...found.filter(({ node }) => rootState.isAlive(node)));
+    }
+    return strays;
   }
 
   #stray(node: NodeId, { tenantId, replicaId }: Pick<Stray, 'tenantId' | 'replicaId'>): Stray | null {
@@ -140,9 +144,7 @@ export class RootSweeps {
       if (status !== 'DELETING') continue;
       const tenants = rootState.tenantsOn(nodeId);
       const since = options.clock.wall() - moveCountsMs * 1_000;
-      const moving = rootState.jobs.filter(
-        job => job.status === 'INPROGRESS' && job.startTime > since,
-      ).length;
+      const moving = rootState.runningJobs.filter(job => job.startTime > since).length;
       const waiting = tenants.filter(({ id }) => rootState.runningJob(id) === undefined);
       for (const { id } of waiting.slice(0, Math.max(0, movesAtOnceMax - moving))) {
         await options.store.moveReplicas(id, options.clock.wall());

@@ -320,7 +320,7 @@ export class RootTenants {
   /** Removes the tenants that an earlier attempt left partly created or partly dropped. */
   async removeHalfMade(): Promise<void> {
     const { rootState } = this.#context;
-    for (const { id } of rootState.tenants.filter(({ status }) => status !== 'NORMAL')) {
+    for (const id of rootState.unfinishedTenants) {
       // Read it again, because its creation may have finished while the previous tenant was being removed.
       const tenant = rootState.withId(id);
       if (tenant === undefined || tenant.status === 'NORMAL' || this.#busy.has(id)) continue;

@@ -21,14 +21,15 @@ interface Reported {
 const noReplicas: ReadonlyMap<TenantId, ReplicaReport> = new Map();
 
 export class ServerWatch {
-  /** Increases when a report of a replica changes. */
-  version = 0;
   readonly #startedAt: MonoMs;
+  readonly #onChange: (tenant: TenantId) => void;
   readonly #heard = new Map<NodeId, Heard>();
   readonly #reported = new Map<NodeId, Reported>();
 
-  constructor(startedAt: MonoMs) {
+  /** `onChange` is called for each tenant whose report on some server may have changed. */
+  constructor(startedAt: MonoMs, onChange: (tenant: TenantId) => void) {
     this.#startedAt = startedAt;
+    this.#onChange = onChange;
   }
 
   hear(node: NodeId, leaseMs: number | undefined, now: MonoMs): void {
@@ -42,7 +43,8 @@ export class ServerWatch {
     const replicas = known?.replicas ?? new Map<TenantId, ReplicaReport>();
     for (const report of changed) replicas.set(report.tenantId, report);
     for (const id of gone) replicas.delete(id);
-    if (after === null || changed.length + gone.length > 0) this.version += 1;
+    const replaced = after === null ? this.replicas(node).keys() : [];
+    for (const id of [...replaced, ...gone, ...changed.map(each => each.tenantId)]) this.#onChange(id);
     this.#reported.set(node, { replicas, number, at: isComplete ? now : (known?.at ?? null) });
     return true;
   }

@@ -92,15 +92,14 @@ export class ClusterRelay {
     let cursor: string | null = null;
     let failures = 0;
     while (this.#servers.has(server)) {
-      const request: object = { cursor, waitMs: relayWaitMs };
+      const request: object = { cursor, waitMs: relayWaitMs, deltas: true };
       const response = await this.#ask(server, 'routes.watch', request, watchResponseSchema, 2 * relayWaitMs);
       if (response === null) {
         await sleep(clock, backoffMs(failures++, relayRetryMsMin, relayRetryMsMax));
         continue;
       }
       failures = 0;
-      ({ cursor } = response);
-      feed.merge(response);
+      cursor = feed.merge(response) ? response.cursor : null;
     }
     this.#watched.delete(server);
     this.#lagMs.delete(server);

@@ -7,7 +7,7 @@ import type { TenantRoute } from '../../api/route-types.ts';
 import { ChangeCursor } from '../../base/change-cursor.ts';
 import { type NodeId, sysTenantId } from '../../base/scalars.ts';
 import type { TenantEntry, Topology } from '../../cluster/topology.ts';
-import { tenantChanges } from '../../cluster/topology-copy.ts';
+import { type TenantChanges, tenantChanges } from '../../cluster/topology-copy.ts';
 import type { Clock, Timer } from '../../platform/clock.ts';
 import {
   changeSampleMs,
@@ -16,7 +16,7 @@ import {
   sweptTenants,
   topologyMsPerTenant,
 } from './limits.ts';
-import { catalogOf, isSameRoute, unreportedRoute } from './records-core.ts';
+import { isSameRoute, siteRecordOf, unreportedRoute } from './records-core.ts';
 import type { RouteFeed } from './route-feed.ts';
 
 /** The state that a tenant's leader reports. */
@@ -48,6 +48,8 @@ export class RoutePublisher {
   #topology: Topology | null = null;
   /** the earliest time at which a changing tenant causes the topology to be sampled again */
   #topologyDueAt = 0;
+  /** the tenants of the catalog, and those of them that have routes */
+  readonly #listed = new Set<number>();
   readonly #tenants = new Map<number, TenantEntry>();
   readonly #cursor = new ChangeCursor(() => this.#tenants.keys(), sweptTenants);
   /** tenants that changed recently, and until when they are sampled often */
@@ -75,7 +77,7 @@ export class RoutePublisher {
 
   /** Cheap if the topology is unchanged. */
   sampleTopology(): void {
-    const { topology, feed, clusterName, scheme, clock } = this.#options;
+    const { topology, feed, clock } = this.#options;
     const next = topology();
     if (next === null || next === this.#topology) return;
     const { tenants, removed } = tenantChanges(this.#topology?.tenants ?? [], next.tenants);
@@ -88,10 +90,8 @@ export class RoutePublisher {
     // A standby that is being created does not know its identity yet.
     const served = tenants.filter(({ status }) => status === 'NORMAL');
     for (const tenant of served) this.#tenants.set(tenant.tenantId, tenant);
-    feed.merge({
-      catalog: catalogOf(next, clusterName, scheme),
-      tenants: served.map(tenant => unreportedRoute(next.clusterId, tenant)),
-    });
+    this.#publishCatalog(next, { tenants, removed });
+    feed.merge({ tenants: served.map(tenant => unreportedRoute(next.clusterId, tenant)) });
     for (const { tenantId } of served) this.#sample(tenantId);
   }
 
@@ -118,6 +118,19 @@ export class RoutePublisher {
   stop(): void {
     this.#stopped = true;
     this.#timer?.cancel();
+  }
+
+  #publishCatalog(topology: Topology, changes: TenantChanges): void {
+    const { feed, clusterName, scheme } = this.#options;
+    const added: number[] = [];
+    const removed: number[] = [...changes.removed];
+    for (const { tenantId, status } of changes.tenants)
+      (status === 'DROPPING' ? removed : added).push(tenantId);
+    for (const id of added) this.#listed.add(id);
+    for (const id of removed) this.#listed.delete(id);
+    const site = siteRecordOf(topology, clusterName, scheme);
+    if (!feed.merge({ catalogDelta: { site, added, removed, count: this.#listed.size } }))
+      feed.merge({ catalog: { site, tenantIds: [...this.#listed] } });
   }
 
   #sampleChanging(): void {

@@ -1,9 +1,9 @@
 /** Builds the config server's records from the topology and from what a leader knows. Pure. */
-import type { RouteChanges } from '../../api/route-protocol.ts';
 import type { SiteRecord, TenantRoute } from '../../api/route-types.ts';
 import { addressText, isLocalHost, isWildcardHost, parseAddress } from '../../base/address.ts';
 import { sysTenantId } from '../../base/scalars.ts';
 import type { ServerEntry, TenantEntry, Topology } from '../../cluster/topology.ts';
+import { tenantEntry } from '../../cluster/topology-copy.ts';
 
 /** A wildcard listen address gets the host at which other servers or sites reach this one. Failing that, the watcher fills it in. */
 function reachable(text: string | null, server: ServerEntry): string | null {
@@ -14,35 +14,28 @@ function reachable(text: string | null, server: ServerEntry): string | null {
   return addressText({ host: hosts.find(host => !isLocalHost(host)) ?? address.host, port: address.port });
 }
 
-/** Every server derives the same catalog from one revision of the topology. */
-export function catalogOf(
-  topology: Topology,
-  clusterName: string,
-  scheme: 'http' | 'https',
-): NonNullable<RouteChanges['catalog']> {
-  const { servers, tenants, revision } = topology;
-  const sysNodes = tenants.find(({ tenantId }) => tenantId === sysTenantId)?.replicas.map(({ node }) => node);
+/** Every server derives the same record from one revision of the topology. */
+export function siteRecordOf(topology: Topology, clusterName: string, scheme: 'http' | 'https'): SiteRecord {
+  const { servers, revision } = topology;
+  const sysNodes = tenantEntry(topology, sysTenantId)?.replicas.map(({ node }) => node);
   return {
-    site: {
-      id: topology.clusterId,
-      clusterName,
-      revision: [revision.epoch, revision.number],
-      configServers: servers
-        .flatMap(server => reachable(server.httpAddress, server) ?? [])
-        .map(address => `${scheme}://${address}`)
-        .filter(url => URL.canParse(url)),
-      servers: servers.map(server => ({
-        id: server.nodeId,
-        sqlAddress: reachable(server.sqlAddress, server),
-        zone: server.zone,
-        region: server.region,
-        stopped: server.stopTime !== null || server.status === 'DELETING',
-      })),
-      rootService: servers
-        .filter(({ nodeId }) => sysNodes?.includes(nodeId))
-        .map(({ nodeId, address }) => ({ server: nodeId, address, leader: nodeId === topology.root })),
-    },
-    tenantIds: tenants.filter(({ status }) => status !== 'DROPPING').map(({ tenantId }) => tenantId),
+    id: topology.clusterId,
+    clusterName,
+    revision: [revision.epoch, revision.number],
+    configServers: servers
+      .flatMap(server => reachable(server.httpAddress, server) ?? [])
+      .map(address => `${scheme}://${address}`)
+      .filter(url => URL.canParse(url)),
+    servers: servers.map(server => ({
+      id: server.nodeId,
+      sqlAddress: reachable(server.sqlAddress, server),
+      zone: server.zone,
+      region: server.region,
+      stopped: server.stopTime !== null || server.status === 'DELETING',
+    })),
+    rootService: servers
+      .filter(({ nodeId }) => sysNodes?.includes(nodeId))
+      .map(({ nodeId, address }) => ({ server: nodeId, address, leader: nodeId === topology.root })),
   };
 }
 

@@ -1,6 +1,6 @@
 /** The routes that this server knows, and the watch requests that wait for them to change. */
 import { SiteRoutes } from '../../api/route-core.ts';
-import type { RouteChanges, WatchRequest, WatchResponse } from '../../api/route-protocol.ts';
+import type { WatchRequest, WatchResponse } from '../../api/route-protocol.ts';
 import { ObError } from '../../base/errors.ts';
 import type { Clock } from '../../platform/clock.ts';
 import { changesBytesMax, watchersMax } from './limits.ts';
@@ -23,26 +23,29 @@ export class RouteFeed {
     return Math.floor(this.#clock.wall() / 1_000);
   }
 
-  merge(changes: Partial<RouteChanges>): void {
+  /** False if the changes have a catalog delta that does not apply. */
+  merge(changes: Partial<WatchResponse>): boolean {
     const { version } = this.routes;
-    this.routes.merge({
+    const isMerged = this.routes.merge({
       ...changes,
       links: changes.links?.filter(({ expires }) => expires > this.time) ?? [],
     });
     if (this.routes.version !== version) this.#wake();
+    return isMerged;
   }
 
   /** Responds as soon as there is a change after the cursor. `only` limits it to some tenants. Throws OBS_ROUTES_BUSY. */
   async watch(
-    { cursor, waitMs }: WatchRequest,
+    { cursor, waitMs, deltas }: WatchRequest,
     only: ReadonlySet<number> | null = null,
   ): Promise<WatchResponse> {
     const deadline = this.#clock.now() + waitMs;
     const [boot, position] = cursor?.split('/') ?? [];
-    const after = (boot === this.#boot && Number(position)) || 0;
+    let after = (boot === this.#boot && Number(position)) || 0;
     for (;;) {
-      const { version, ...changes } = this.routes.changesSince(after, changesBytesMax, only);
-      const isEmpty = changes.catalog === null && changes.tenants.length + changes.links.length === 0;
+      const { version, ...changes } = this.routes.changesSince(after, changesBytesMax, only, deltas);
+      const { catalog, catalogDelta = null, tenants, links } = changes;
+      const isEmpty = catalog === null && catalogDelta === null && tenants.length + links.length === 0;
       const leftMs = deadline - this.#clock.now();
       if (!isEmpty || leftMs <= 0 || this.#stopped)
         return {
@@ -51,6 +54,7 @@ export class RouteFeed {
           more: version < this.routes.version,
           time: this.time,
         };
+      after = version;
       await this.#change(leftMs);
     }
   }

@@ -83,6 +83,8 @@ export class SiteLinks {
   readonly #options: SiteLinksOptions;
   readonly #registrations = new Map<number, Registration>();
   readonly #queues = new Map<string, SourceQueue>();
+  /** by tenant id; a proxy presents thousands with each request */
+  readonly #tickets = new Map<number, string>();
   #prunedAt = 0;
   #described: { readonly site: SiteRecord | null; readonly servers: string } = { site: null, servers: '' };
 
@@ -170,9 +172,9 @@ export class SiteLinks {
     const { routes, time } = this.#options.feed;
     if (Math.abs(time - this.#prunedAt) < pruneMs) return;
     this.#prunedAt = time;
-    routes.removeLinks(({ expires }) => expires <= time);
-    for (const tenantId of this.#registrations.keys())
-      if (routes.route(tenantId) === undefined) this.#registrations.delete(tenantId);
+    routes.expireLinks(time);
+    for (const known of [this.#registrations, this.#tickets])
+      for (const tenantId of known.keys()) if (routes.route(tenantId) === undefined) known.delete(tenantId);
   }
 
   stop(): void {
@@ -225,7 +227,12 @@ export class SiteLinks {
   }
 
   #ticket(tenantId: number): string {
-    return createHmac('sha256', this.#options.key).update(`route ticket ${tenantId}`).digest('base64url');
+    const { key, feed } = this.#options;
+    const ticket =
+      this.#tickets.get(tenantId) ??
+      createHmac('sha256', key).update(`route ticket ${tenantId}`).digest('base64url');
+    if (feed.routes.route(tenantId) !== undefined) this.#tickets.set(tenantId, ticket);
+    return ticket;
   }
 
   #expiry(): number {

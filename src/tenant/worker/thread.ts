@@ -42,6 +42,7 @@ let replies: WorkerReply[] = [];
 let overtaking: ReadRequest[] = [];
 let isServing = false;
 let repliedMs = 0;
+let cacheKibibytes = writerCacheKibibytesMin;
 
 function cpuMs(): number {
   const { user, system } = process.threadCpuUsage();
@@ -64,6 +65,8 @@ function send(finished: boolean): void {
 function shareCaches(): void {
   const share = Math.floor(writerCachesKibibytes / Math.max(1, handlers.size));
   const kibibytes = Math.min(writerCacheKibibytesMax, Math.max(writerCacheKibibytesMin, share));
+  if (kibibytes === cacheKibibytes) return;
+  cacheKibibytes = kibibytes;
   for (const handler of handlers.values()) handler.cacheKibibytes = kibibytes;
 }
 
@@ -73,6 +76,7 @@ function handlerOf(tenant: TenantHandle): TenantRequestHandler {
     handler = new TenantRequestHandler(tenant, reply);
     handlers.set(tenant, handler);
     shareCaches();
+    handler.cacheKibibytes = cacheKibibytes;
   }
   return handler;
 }

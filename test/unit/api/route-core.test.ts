@@ -85,6 +85,60 @@ test('a watcher that reads small pages while the routes change ends with the sam
   );
 });
 
+test('a watcher of two servers that see different catalogs ends with the newest, from deltas or a full copy', () => {
+  let [deltas, gaps] = [0, 0];
+  fc.assert(
+    fc.property(fc.array(fc.tuple(fc.nat(1), fc.integer({ min: 1, max: 4 }))), steps => {
+      const servers = [0, 1].map(() => ({ routes: new SiteRoutes(), revision: 0, position: 0 }));
+      const watcher = new SiteRoutes();
+      for (const [index, advance] of steps) {
+        const server = servers[index];
+        server.revision += advance;
+        const ids = [server.revision, server.revision + 1];
+        const tenants = ids.map(tenantId => route('a', { tenantId }));
+        server.routes.merge({ catalog: catalog('a', ids, server.revision), tenants });
+        const page = server.routes.changesSince(server.position, 1e6, null, true);
+        deltas += Number(page.catalogDelta !== undefined);
+        if (!watcher.merge(page)) {
+          gaps += 1;
+          expect(watcher.merge(server.routes.changesSince(0, 1e6, null, true))).toBe(true);
+        }
+        server.position = page.version;
+        const newest = servers[Number(servers[1].revision > servers[0].revision)];
+        expect(sorted(watcher)).toEqual(sorted(newest.routes));
+      }
+    }),
+    seeded,
+  );
+  expect(gaps).toBeGreaterThan(0);
+  expect(deltas).toBeGreaterThan(gaps);
+});
+
+test('a delta names only what changed; a watcher that is far behind, or did not ask for deltas, gets the whole catalog', () => {
+  const ids = Array.from({ length: 5_000 }, (_, id) => id);
+  const server = merged({ catalog: catalog('a', ids) });
+  const { version } = server;
+  const next = catalog('a', [...ids.slice(1), 5_000], 2);
+  server.merge({ catalog: next });
+  expect(server.changesSince(version, 1e6, null, true)).toMatchObject({
+    catalog: null,
+    catalogDelta: { added: [5_000], removed: [0], count: 5_000 },
+  });
+  expect(server.changesSince(version, 1e6).catalog).toEqual(next);
+  for (let revision = 3; revision < 300; revision++) server.merge({ catalog: catalog('a', [1], revision) });
+  expect(server.changesSince(version, 1e6, null, true).catalog?.tenantIds).toEqual([1]);
+});
+
+test('each link is removed when it expires', () => {
+  const links = [10, 20].map(expires => link(expires, route('b'), { expires }));
+  const routes = merged({ catalog: catalog('a', [10, 20]), links });
+  const left = [9, 10, 19, 20].map(time => {
+    routes.expireLinks(time);
+    return routes.all().links.length;
+  });
+  expect(left).toEqual([2, 1, 1, 0]);
+});
+
 test('a tenant that is created again starts at a low epoch, and the dropped one does not return', () => {
   const old = { catalog: catalog('a', [1002], 1), tenants: [route('a', { epoch: 9, term: 9 })] };
   const created = route('a', { tenantId: 1003, identity: 'second' });

@@ -37,7 +37,12 @@ async function configServer(id: string, tenants = [route(id)]) {
   };
   const respond = async (request, response) => {
     const body = await json(request);
+    self.requests.push(body);
     if (self.reply !== null) response.end(self.reply);
+    else if (body.tickets !== undefined)
+      response.end(
+        JSON.stringify(await self.feed.watch(body, new Set(body.tickets.map(each => each.tenantId)))),
+      );
     else if (request.headers.authorization === 'Bearer right')
       response.end(JSON.stringify(await self.feed.watch(body)));
     else response.writeHead(401).end(JSON.stringify({ error: new ObError('OBS_API_UNAUTHORIZED') }));
@@ -45,18 +50,24 @@ async function configServer(id: string, tenants = [route(id)]) {
   const server = createServer((request, response) => void respond(request, response));
   await once(server.listen(0, '127.0.0.1'), 'listening');
   onTestFinished(() => server.close().closeAllConnections());
-  const self = { url: `http://127.0.0.1:${server.address().port}`, feed: null, reply: null, restart };
+  const self = {
+    url: `http://127.0.0.1:${server.address().port}`,
+    feed: null,
+    reply: null,
+    requests: [],
+    restart,
+  };
   restart(id, tenants);
   return self;
 }
 
-async function watch(urls: string[][], { token = 'right', ignoreLocalConfig = true } = {}) {
+async function watch(urls: string[][], { token = 'right', ignoreLocalConfig = true, longMs = 2_000 } = {}) {
   const logger = { ...silentLogger, warn: ({ code }) => warnings.push(code) };
   const sites = urls.map(each => ({ urls: each, token }));
   // Its waits are long, so that a slow machine changes no result.
   const clock = {
     ...nodeClock,
-    after: (ms, callback) => nodeClock.after(ms >= 2_000 ? 60_000 : ms, callback),
+    after: (ms, callback) => nodeClock.after(ms >= longMs ? 60_000 : ms, callback),
   };
   const watcher = new RouteWatcher({ sites, cacheFile, ignoreLocalConfig, clock, logger });
   onTestFinished(() => watcher.stop());
@@ -86,6 +97,37 @@ test('a large table is complete at startup, and the cache has all of it', async 
   server.reply = '<html>';
   expect((await watch([[server.url]])).table()).toEqual(first.table());
   expect(warnings).toEqual(['OBS_API_UNREACHABLE']);
+});
+
+test('changes of a large table wait for one rebuild, however many they are', async () => {
+  const tenants = Array.from({ length: 1_000 }, (_, n) => route('a', { tenantId: n, name: `t${n}` }));
+  const server = await configServer('a', tenants);
+  const watcher = await watch([[server.url]], { longMs: 1 });
+  const tables = [];
+  watcher.onChange(table => tables.push(table));
+  for (const tenant of tenants.slice(0, 5)) {
+    server.feed.merge({ tenants: [{ ...tenant, term: 2 }] });
+    const { version } = server.feed.routes;
+    await expect.poll(() => server.requests.at(-1).cursor?.endsWith(`/${version}`)).toBe(true);
+  }
+  await watcher.stop();
+  expect(tables.map(table => table.tenants.filter(({ term }) => term === 2).length)).toEqual([5]);
+});
+
+test('a new link is followed without reading the routes of all other links again', async () => {
+  const ids = Array.from({ length: 66 }, (_, n) => n);
+  const routes = (id: string) => ids.map(n => route(id, { tenantId: n, name: `t${n}`, identity: `i${n}` }));
+  const [a, b] = [await configServer('a', routes('a')), await configServer('b', routes('b'))];
+  const links = routes('b').map(to => link(to.tenantId, to, { site: site('b', { configServers: [b.url] }) }));
+  a.feed.merge({ links: links.slice(0, -1) });
+  const watcher = await watch([[a.url]]);
+  const fullReads = () =>
+    b.requests.filter(({ cursor }) => cursor === null).map(({ tickets }) => tickets.length);
+  await expect.poll(() => fullReads().toSorted()).toEqual([1, 64]);
+  a.feed.merge({ links: links.slice(-1) });
+  b.feed.merge({ tenants: [0, 65].map(n => ({ ...routes('b')[n], epoch: 2 })) });
+  await expect.poll(() => epochs(watcher).filter(each => each === 'b2')).toHaveLength(2);
+  expect(fullReads().slice(2)).toEqual([2]);
 });
 
 test('ignoreLocalConfig decides whether the cache counts for a site that responds', async () => {

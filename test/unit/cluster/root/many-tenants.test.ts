@@ -32,18 +32,22 @@ test('a topology of several messages reaches every server, and then only its cha
 
   const { rootState, tenants } = cluster.rootService;
   const reads = vi.spyOn(cluster.sys, 'tenants');
+  const visits = (['arbitrationOf', 'allReplicasOf'] as const).map(name => vi.spyOn(rootState, name));
+  const dropped = rootState.tenants[7].id;
   cluster.heartbeatBytes = 0;
-  await createTenant(cluster, 'late');
+  const created = await createTenant(cluster, 'late');
   await cluster.run(tenants.dropTenant(rootState.tenants[7]));
   await cluster.pass(2_000);
   expectSameTopology();
   expect(cluster.heartbeatBytes).toBeLessThan(20_000);
   expect(reads.mock.calls.every(([ids]) => ids?.length === 1)).toBe(true);
 
-  reads.mockClear();
-  const lookups = vi.spyOn(rootState, 'arbitrationOf');
+  const visited = () => new Set(visits.flatMap(({ mock }) => mock.calls.map(([id]) => id)));
+  expect(visited()).toEqual(new Set([created, dropped]));
+
+  for (const spy of [reads, ...visits]) spy.mockClear();
   await cluster.pass(5_000);
-  expect([reads.mock.calls.length, lookups.mock.calls.length]).toEqual([0, 0]);
+  expect([reads.mock.calls.length, visited().size]).toEqual([0, 0]);
 });
 
 test('the old limit holds while a server is not upgraded, also when it is down and the root service has moved', async () => {
