@@ -69,3 +69,23 @@ const isOf =
   (item: LocalityItem, servers: readonly PlacementServer[]) =>
   ({ node, type }: Assignment): boolean =>
     type === item.type && servers.some(server => server.node === node && server.zone === item.zone);
+
+/**
+ * Orders the creation of a new stream's replicas so that its preferred server wins the first election: first as many other voters
+ * as cannot elect each other, then that one, which starts an election at once, then the rest. Replicas of one wave are created
+ * together. `priorityOf`: lower is preferred.
+ */
+export function creationWaves<Replica extends Assignment>(
+  replicas: readonly Replica[],
+  priorityOf: (node: NodeId) => number,
+): { readonly voters: readonly Replica[]; readonly waves: readonly (readonly Replica[])[] } {
+  const voters = replicas.filter(({ type }) => type === 'F');
+  if (new Set(voters.map(({ node }) => priorityOf(node))).size <= 1) return { voters, waves: [replicas] };
+  // The order in which an election ranks replicas with equal logs. The first member starts it without a delay.
+  voters.sort(
+    (one, other) => priorityOf(one.node) - priorityOf(other.node) || (one.node < other.node ? -1 : 1),
+  );
+  const majority = voters.slice(0, Math.floor(voters.length / 2) + 1);
+  const rest = replicas.filter(replica => !majority.includes(replica));
+  return { voters, waves: [majority.slice(1), majority.slice(0, 1), rest] };
+}

@@ -32,7 +32,7 @@ import {
 } from '../locality.ts';
 import { transferLeader } from './leader-transfer.ts';
 import type { TaskReplica } from './locality-core.ts';
-import { type PlacementServer, placeReplicas } from './placement.ts';
+import { creationWaves, type PlacementServer, placeReplicas } from './placement.ts';
 import type { RootArbitration } from './root-arbitration.ts';
 import type { RootContext } from './root-context.ts';
 import { sysTenant } from './root-state.ts';
@@ -78,7 +78,7 @@ export class RootTenants {
         await options.tenants.insertRole(record.id, row);
         options.reached(`role:${row.step}`);
         await rootState.refreshTenant(record.id);
-        await Promise.all(replicas.map(replica => this.#createReplica(record, replica, replicas)));
+        await this.#createReplicas(record, replicas);
         const call = { findMs: tenantOpenMs, timeoutMs: tenantOpenMs, repeatable: true };
         const body = {
           tenantId: record.id,
@@ -94,8 +94,8 @@ export class RootTenants {
   }
 
   /**
-   * Moves a new tenant's leader to its PRIMARY_ZONE before clients connect, since the first replica created tends to
-   * win the election. If this fails, the leader moves by itself a few seconds later.
+   * Moves a new tenant's leader to its PRIMARY_ZONE before clients connect, if a slow server lost the first election. If
+   * this fails, the leader moves by itself later.
    */
   async #leadFromBest(tenant: Pick<StoredTenant, 'id' | 'name'>): Promise<void> {
     const { rootState, options } = this.#context;
@@ -275,22 +275,21 @@ export class RootTenants {
     }
   }
 
-  async #createReplica(
-    tenant: StoredTenant,
-    { node, replicaId }: TaskReplica,
-    all: readonly TaskReplica[],
-  ): Promise<void> {
+  async #createReplicas(tenant: StoredTenant, replicas: readonly TaskReplica[]): Promise<void> {
     const { options, rootState } = this.#context;
-    const of = (type: TaskReplica['type']) => all.filter(each => each.type === type).map(each => each.node);
-    const server = rootState.seenServers(tenant.id).find(each => each.node === node);
-    const spec: ReplicaSpec = {
-      replicaId,
-      tenant,
-      blockBytes: options.blockBytes,
-      priority: server?.priority ?? 0,
-      birth: { members: of('F'), learners: of('R') },
+    const servers = rootState.seenServers(tenant.id);
+    const priorityOf = (node: NodeId): number => servers.find(each => each.node === node)?.priority ?? 0;
+    const { voters, waves } = creationWaves(replicas, priorityOf);
+    const birth = {
+      members: voters.map(({ node }) => node),
+      learners: replicas.filter(({ type }) => type === 'R').map(({ node }) => node),
     };
-    await options.calls.request(node, 'replica.create', spec, { timeoutMs: rootOrderMs });
+    const create = async ({ node, replicaId }: TaskReplica): Promise<void> => {
+      const { blockBytes } = options;
+      const spec: ReplicaSpec = { replicaId, tenant, blockBytes, priority: priorityOf(node), birth };
+      await options.calls.request(node, 'replica.create', spec, { timeoutMs: rootOrderMs });
+    };
+    for (const wave of waves) await Promise.all(wave.map(create));
   }
 
   /** Reads the role from the tenant's row, so it needs no leader. */

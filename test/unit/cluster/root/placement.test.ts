@@ -3,6 +3,7 @@ import { nodeId } from '../../../../src/base/scalars.ts';
 import { parseLocality } from '../../../../src/cluster/locality.ts';
 import {
   type Assignment,
+  creationWaves,
   type PlacementServer,
   placeReplicas,
 } from '../../../../src/cluster/root/placement.ts';
@@ -63,3 +64,17 @@ test('a zone without a server to take the replica is named', () => {
     'zone z2 needs 1 replica(s) but has 0 available server(s)',
   );
 });
+
+test.each([
+  ['a:F b:F c:F d:R', 'cba', 'c b a', ['b:F', 'c:F', 'a:F d:R']],
+  ['a:F b:F c:F d:F e:F', 'edcba', 'e d c b a', ['c:F d:F', 'e:F', 'a:F b:F']],
+  ['a:F b:F', 'ba', 'b a', ['a:F', 'b:F', '']],
+  ['c:F a:F b:F', '', 'c a b', ['a:F b:F c:F']],
+])(
+  'of %s with the preference "%s", no majority exists before the preferred replica',
+  (replicas, preferred, members, order) => {
+    const { voters, waves } = creationWaves(current(replicas), node => preferred.indexOf(node));
+    expect(voters.map(({ node }) => node).join(' ')).toBe(members);
+    expect(waves.map(text)).toEqual(order);
+  },
+);
