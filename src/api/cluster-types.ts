@@ -44,6 +44,8 @@ export interface ReplicaInfo {
   readonly arbiter: NodeId | null;
   /** damaged, being rebuilt, or not open */
   readonly isImpaired: boolean;
+  /** present until its server opens it after a start; all positions are then 0 */
+  readonly dormant?: true;
   /** why it failed to open, or null; it stays closed until an operator acts */
   readonly failure: TenantInfo['failure'];
   /** present while one of its pages fails its checksum */

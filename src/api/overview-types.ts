@@ -99,7 +99,7 @@ export interface TenantDetail {
     readonly address: string;
     readonly zone: string;
     readonly type: ReplicaInfo['type'];
-    readonly state: 'leader' | 'follower' | 'degraded' | 'rebuilding' | 'failed' | 'unreachable';
+    readonly state: 'leader' | 'follower' | 'degraded' | 'rebuilding' | 'dormant' | 'failed' | 'unreachable';
     /** null if this replica or the leader is unreachable */
     readonly bytesBehind: number | null;
   }[];

@@ -59,6 +59,11 @@ export interface TenantInfo {
   readonly unfencedArchive?: UnfencedArchiveInfo;
   /** it has no leader yet, or the leader is about to accept writes; no action is required */
   readonly settling: boolean;
+  /**
+   * Present while the tenant waits for its first request, or for its turn in the background. `unopened`: since its server started;
+   * all positions are then 0. `unelected`: since its leader was lost.
+   */
+  readonly dormant?: 'unopened' | 'unelected';
   readonly log: {
     readonly accessMode: AccessMode;
     readonly proposalId: number;

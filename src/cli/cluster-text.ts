@@ -68,6 +68,7 @@ function replicasText(
 function lagText(replica: ReplicaInfo | undefined, leader: ReplicaInfo | undefined): string {
   if (replica === undefined) return 'is unreachable';
   if (failureOf(replica) !== null) return 'failed to open';
+  if (replica.dormant === true) return 'is dormant';
   if (replica.damage !== undefined) return 'damaged';
   if (leader?.degraded.includes(replica.nodeId) === true) return 'degraded';
   if (replica.isImpaired) return 'is being rebuilt';

@@ -167,6 +167,7 @@ export class NodeAgent {
   /** Throws OBS_CLUSTER_NOT_LEADER with the leader that is known here. */
   #leading(id: TenantId): LocalReplica {
     const { replicas, self } = this.#options;
+    replicas.want?.(id);
     const replica = replicas.find(id);
     const state = replica?.state();
     if (replica !== undefined && state?.isActive === true) return replica;

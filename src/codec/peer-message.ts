@@ -115,6 +115,8 @@ const hello = z.object({
   /** highest role epoch of the tenant that the caller knows of; 0 for none */
   knownEpoch: whole.transform(roleEpoch),
   nonce: base64,
+  /** nothing waits for this login, so it wakes no dormant tenant; release 0.2.0 ignores this */
+  mayWait: z.boolean().optional(),
 });
 export type Hello = z.output<typeof hello>;
 

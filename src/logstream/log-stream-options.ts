@@ -57,6 +57,16 @@ export const progressOf = (
     isImpaired,
   }));
 
+/** For a log that is opened some time after its process started, so that it can take part in an election at once. */
+export interface LateOpen {
+  /** No process has had the log open since this time. */
+  readonly closedSince: MonoMs;
+  /** The last message from each member. The stream adds those that arrive during its recovery, and then handles them. */
+  readonly messages: Map<NodeId, Uint8Array>;
+  /** Called just before the stream subscribes to its messages. */
+  readonly onListening: () => void;
+}
+
 export interface LogStreamOptions {
   readonly disk: Disk;
   readonly clock: Clock;
@@ -77,6 +87,7 @@ export interface LogStreamOptions {
   readonly net?: MemberNet | null;
   /** Required for `timing.quiesceAfterMs`. Without them, elections are not limited either. */
   readonly services?: StreamServices;
+  readonly late?: LateOpen | undefined;
   /** The open file and the caches are released after this long without a write. The default is never. */
   readonly releaseAfterMs?: number;
   /** The membership of a new log. The default is this node alone. */

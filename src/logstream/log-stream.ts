@@ -84,7 +84,7 @@ export class LogStream implements LogAccess, ReplicatedLog {
    */
   static async open(options: LogStreamOptions): Promise<LogStream> {
     assert(options.limits.blockBytes >= blockBytesMin, 'a block has at least its smallest size');
-    const { clock, self = soleMember, key, net = null } = options;
+    const { clock, self = soleMember, key, net = null, late } = options;
     let stream: LogStream | undefined;
     let repair: RangeRepair | null = null;
     let leaveNet = () => {};
@@ -100,8 +100,11 @@ export class LogStream implements LogAccess, ReplicatedLog {
           stream === undefined ? undefined : stream.#readForPeer(from.lsn, bytesMax),
       });
       repair = asks;
+      late?.onListening();
       leaveNet = net.onMessages(key, (from, payload) => {
-        if (!asks.receive(from, payload) && stream !== undefined) stream.#driver.receive(from, payload);
+        if (asks.receive(from, payload)) return;
+        if (stream === undefined) late?.messages.set(from, payload);
+        else stream.#driver.receive(from, payload);
       });
     }
     try {
@@ -115,6 +118,8 @@ export class LogStream implements LogAccess, ReplicatedLog {
       });
       stream = new LogStream(options, { recovered, repair, leaveNet });
       await stream.#boot(recovered);
+      for (const [from, payload] of late?.messages ?? []) stream.#driver.receive(from, payload);
+      late?.messages.clear();
       return stream;
     } catch (error) {
       leaveNet();
@@ -545,7 +550,13 @@ export class LogStream implements LogAccess, ReplicatedLog {
     await new Promise<void>((resolve, reject) => {
       this.#booting = { resolve, reject };
       const corrupt = damage !== null;
-      this.#driver.step({ kind: 'boot', self: meta.self, meta, end, history, committed, tail, corrupt });
+      const log = { meta, end, history, committed, tail, corrupt };
+      this.#driver.step({
+        kind: 'boot',
+        self: meta.self,
+        ...log,
+        closedSince: this.#options.late?.closedSince,
+      });
       // A sole voter's open waits until it leads.
       if (!isAlone) this.#booted();
     });

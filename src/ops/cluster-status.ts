@@ -270,8 +270,9 @@ function pageOf<Info>(
   return { infos, isLast: true };
 }
 
-/** Lower is more complete: the leader's report, then a follower's, then that of a replica that failed to open. */
-const rank = (info: TenantInfo): number => (info.failure !== null ? 2 : info.roleEpoch > 0 ? 0 : 1);
+/** Lower is more complete: the leader's report, then a follower's, an unopened replica's, and that of one that failed to open. */
+const rank = ({ failure, roleEpoch, dormant }: TenantInfo): number =>
+  failure !== null ? 3 : dormant === 'unopened' ? 2 : roleEpoch > 0 ? 0 : 1;
 
 function replicaInfo(replica: LocalReplica, self: NodeId): ReplicaInfo {
   const state = replica.state();
@@ -292,6 +293,7 @@ function replicaInfo(replica: LocalReplica, self: NodeId): ReplicaInfo {
     degraded: config.degraded,
     arbiter: config.arbiter,
     isImpaired: state.isImpaired,
+    ...(replica.isDormant === true ? { dormant: true } : {}),
     failure: replica.failure,
     ...(damage === null ? {} : { damage }),
     baseLsn: state.baseLsn,

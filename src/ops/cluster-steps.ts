@@ -26,6 +26,11 @@ export function nextSteps(cluster: ClusterInfo): string[] {
     steps.push(
       `palf.leaseMs differs between servers (${leases.map(({ address, leaseMs }) => `${address}: ${leaseMs}`).join(', ')}). Set the same value in every configuration and restart the servers one at a time.`,
     );
+  const dormant = cluster.replicas.filter(replica => replica.dormant === true).length;
+  if (dormant > 0)
+    steps.push(
+      `Dormant replicas: ${dormant}. Each starts on its first request, or in its turn. Wait for them before you stop a server.`,
+    );
   const reported = Map.groupBy(cluster.replicas, ({ tenantId }) => tenantId);
   for (const tenant of cluster.tenants) {
     const { tenantId, name, previousLocality, locality, replicas } = tenant;
@@ -47,11 +52,10 @@ export function nextSteps(cluster: ClusterInfo): string[] {
     const down = gone.filter(nodeId => cluster.silent.includes(nodeId));
     const start =
       down.length === 0 ? '' : `start ${down.map(nodeId => addressOf(cluster, nodeId)).join(', ')}; `;
-    steps.push(
-      gone.length * 2 >= full.length
-        ? `${name} has no leader: ${start}a majority of its full replicas must be running`
-        : `${name} has no leader: an election is in progress`,
-    );
+    if (gone.length * 2 >= full.length)
+      steps.push(`${name} has no leader: ${start}a majority of its full replicas must be running`);
+    else if (!present.some(replica => replica.dormant === true))
+      steps.push(`${name} has no leader: an election is in progress`);
   }
   return steps;
 }

@@ -29,6 +29,8 @@ interface TenantGauge {
   readonly help: string;
   /** undefined: no sample for this tenant */
   readonly value: (info: TenantInfo) => number | undefined;
+  /** The value is known before the replica is opened. */
+  readonly isAlwaysKnown?: true;
 }
 
 const tenantGauges: readonly TenantGauge[] = [
@@ -46,6 +48,13 @@ const tenantGauges: readonly TenantGauge[] = [
     name: 'obstandby_replica_leads',
     help: '1 if the replica on this server is the leader.',
     value: info => Number(leads(info)),
+    isAlwaysKnown: true,
+  },
+  {
+    name: 'obstandby_replica_dormant',
+    help: '1 if the replica on this server waits to be opened or to elect a leader. A request for the tenant ends the wait.',
+    value: info => Number(info.dormant !== undefined),
+    isAlwaysKnown: true,
   },
   {
     name: 'obstandby_tenant_open',
@@ -211,10 +220,10 @@ function tenantText(tenants: readonly TenantInfo[]): string {
     label: `{tenant="${info.name.replaceAll(/["\\]/g, '\\$&').replaceAll('\n', '\\n')}"} `,
   }));
   let text = '';
-  for (const { name, help, value } of tenantGauges) {
+  for (const { name, help, value, isAlwaysKnown = false } of tenantGauges) {
     text += `# HELP ${name} ${help}\n# TYPE ${name} gauge\n`;
     for (const { info, label } of labelled) {
-      const sample = value(info);
+      const sample = isAlwaysKnown || info.dormant !== 'unopened' ? value(info) : undefined;
       if (sample !== undefined) text += `${name}${label}${numberText(sample)}\n`;
     }
   }

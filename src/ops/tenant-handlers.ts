@@ -33,7 +33,12 @@ import { refuseDeferred } from '../replica/leader/tenant-archive.ts';
 import { expireTenantCells } from '../replica/cell-expiry.ts';
 import { Drills } from '../replica/rejoin/drill.ts';
 import { RestoreTests } from '../replica/restore-test.ts';
-import { closedTenantInfo, tenantInfo, unfencedArchiveInfo } from '../replica/tenant-info.ts';
+import {
+  closedTenantInfo,
+  dormantTenantInfo,
+  tenantInfo,
+  unfencedArchiveInfo,
+} from '../replica/tenant-info.ts';
 import type { TenantRegistry } from '../replica/tenant-registry.ts';
 import { type UserTenant, untilWritable } from '../replica/user-tenant.ts';
 import { Verifier } from '../replica/verify/verifier.ts';
@@ -71,15 +76,14 @@ export class TenantHandlers implements LocalOperations {
   }
 
   tenants(): Promise<readonly TenantInfo[]> {
-    const { userTenants, closed } = this.#registry;
-    return Promise.resolve([
-      ...userTenants.map(userTenant => tenantInfo(this.#host, userTenant)),
-      ...closed.map(tenant => closedTenantInfo(tenant)),
-    ]);
+    return Promise.resolve([...this.#registry.ids()].flatMap(id => this.tenantInfo(id) ?? []));
   }
 
   tenantInfo(id: TenantId, withFollowers = true): TenantInfo | undefined {
-    const { userTenant } = this.#registry.replica(id) ?? {};
+    const replica = this.#registry.replica(id);
+    if (replica?.dormant !== undefined)
+      return withFollowers ? dormantTenantInfo(replica.file, replica.dormant.role) : undefined;
+    const userTenant = replica?.userTenant;
     if (userTenant !== undefined)
       return withFollowers || userTenant.leadership !== null ? tenantInfo(this.#host, userTenant) : undefined;
     const closed = this.#registry.closedReplica(id);
@@ -90,8 +94,9 @@ export class TenantHandlers implements LocalOperations {
     return this.#registry.findClosed(name) !== undefined;
   }
 
-  /** If this server is taking over as the tenant's leader, waits until that has succeeded or failed. */
+  /** Wakes a dormant tenant. If this server is taking over as its leader, waits until that has succeeded or failed. */
   async settled(name: string): Promise<void> {
+    await this.#registry.wake(name);
     const { clock } = this.#host;
     const deadline = clock.now() + tenantOpenMs;
     for (;;) {

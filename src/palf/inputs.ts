@@ -96,6 +96,8 @@ export type PalfInput =
       readonly committed: LogPosition;
       readonly tail: readonly LogPosition[];
       readonly corrupt: boolean;
+      /** No process has run this replica since then, so its forgotten leases count from there. The default is now. */
+      readonly closedSince?: MonoMs | undefined;
     }
   /** The time of the last `wakeAt` has come. */
   | { readonly kind: 'wake' }

@@ -63,7 +63,7 @@ export class Replica {
       out.trace({ event: 'impaired', what: 'durable log is missing', lsn: boot.end.lsn });
     }
     const mayHavePromised = meta.promised > 0 && !this.isSoleVoter;
-    const forgotten = monoMs(now + Math.max(settings.leaseMs, meta.leaseMs));
+    const forgotten = monoMs((boot.closedSince ?? now) + Math.max(settings.leaseMs, meta.leaseMs));
     this.silentUntil = mayHavePromised ? forgotten : monoMs(0);
     this.longestWord = new LongestWord(forgotten);
   }

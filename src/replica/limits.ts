@@ -72,8 +72,16 @@ export const sweptReplicas = 50;
 /** Leaderships that one server begins at once, and leaders that it returns to their primary zone at once. */
 export const takeoversAtOnceMax = 64;
 export const returnsAtOnceMax = 16;
-/** A server with more replicas than this avoids leadership until it has opened all of them. */
-export const quickStartReplicasMax = 32;
+/** A server with more replicas than this opens them on demand, after it has started to listen. */
+export const eagerReplicasMax = 64;
+/** Replicas that a server opens at once: before it listens, for clients, and for other servers. */
+export const openingsAtOnce = { start: 8, client: 16, peer: 4 } as const;
+/** An open that takes longer than this no longer counts towards those limits. */
+export const openTurnMsMax = 1_000;
+/** The pause after a background open: this multiple of its duration, and at least this long. */
+export const backgroundOpenPause = { factor: 2, msMin: 10 } as const;
+/** Replica directories that a starting server reads at once. */
+export const startFileReadsMax = 16;
 /** Interval between the retries of a server's role managers, and how long a tenant that was asked for is exempt. */
 export const roleRetryGapMs = 20;
 export const roleRetryHurryMs = 3_000;

@@ -48,6 +48,8 @@ export interface LocalReplica {
   readonly failure: TenantInfo['failure'];
   /** Set if an open replica has a damaged page. */
   readonly damage?: TenantInfo['failure'];
+  /** Set until the replica is opened after a start. It takes part in nothing until then. */
+  readonly isDormant?: true;
   state(): LogState;
   /** Throws OBS_LOG_*. */
   changeConfig(change: ConfigChange, expected: ConfigVersion): Promise<ConfigVersion>;
@@ -63,6 +65,8 @@ export interface LocalReplicas {
   find(tenant: TenantId): LocalReplica | undefined;
   all(): readonly LocalReplica[];
   ids(): readonly TenantId[];
+  /** A command needs the tenant's leader: the replica is opened if it is dormant, and its election does not wait. */
+  want?(tenant: TenantId): void;
   /**
    * Returns a function for a periodic task. Each call of it gives the replicas that were opened or removed, or whose role, leader,
    * lease or membership changed, since the previous call, and a few of the others in rotation.

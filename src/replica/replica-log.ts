@@ -2,7 +2,7 @@
 import type { ConfigVersion, LogPosition, ProposalEra } from '../base/log-access.ts';
 import { type LogStreamId, type Lsn, logStreamId, type NodeId } from '../base/scalars.ts';
 import { LogStream } from '../logstream/log-stream.ts';
-import type { RebuildNeed, RoleChange } from '../logstream/log-stream-options.ts';
+import type { LateOpen, RebuildNeed, RoleChange } from '../logstream/log-stream-options.ts';
 import type { StoredTenant } from '../sys/sys-store.ts';
 import type { ReplicaHost } from './host.ts';
 import { logReleaseMs } from './limits.ts';
@@ -23,7 +23,7 @@ export interface InitialReplicaLog {
   readonly blockBytes: number;
 }
 
-/** The initial settings of a new log. */
+/** The settings with which a log is opened. Only a new one takes its membership and block size from here. */
 export interface ReplicaBirth {
   /** The initial membership. */
   readonly birth: {
@@ -36,6 +36,8 @@ export interface ReplicaBirth {
   readonly blockBytes: number;
   /** The initial election priority. Lower is preferred. */
   readonly priority: number;
+  /** Set if the replica was dormant. */
+  readonly late?: LateOpen;
 }
 
 export interface ReplicaLogOptions {
@@ -81,7 +83,9 @@ export function openReplicaLog(
           initialHistory: initial.proposalHistory,
           initialAccessMode: 'RAW_WRITE' as const,
         }),
-    ...(birth === undefined ? {} : { initialConfig: birth.birth, priority: birth.priority }),
+    ...(birth === undefined
+      ? {}
+      : { initialConfig: birth.birth, priority: birth.priority, late: birth.late }),
     onRole: change => {
       // A leader reports its role again with each new proposal.
       if (change.role === 'leader' && role !== 'leader') host.observer?.electionWon();

@@ -100,6 +100,10 @@ export class ReplicaSet implements LocalReplicas {
     return [...(this.#sys === null ? [] : [sysTenantId]), ...this.#options.registry.ids()];
   }
 
+  want(id: TenantId): void {
+    this.#options.registry.want(id, 'client');
+  }
+
   changes(): () => Iterable<TenantId> {
     const { registry } = this.#options;
     const cursor = new ChangeCursor(() => registry.ids(), sweptReplicas);
@@ -214,7 +218,18 @@ export class ReplicaSet implements LocalReplicas {
   }
 }
 
-function localReplica({ file, userTenant, failure }: RegisteredReplica, host: ReplicaHost): LocalReplica {
+function localReplica(
+  { file, userTenant, failure, dormant }: RegisteredReplica,
+  host: ReplicaHost,
+): LocalReplica {
+  if (dormant !== undefined)
+    return {
+      ...closedReplica(file, null),
+      isDormant: true,
+      setPriority: priority => {
+        dormant.priority = priority;
+      },
+    };
   if (userTenant === undefined) return closedReplica(file, failure);
   return {
     ...openReplica(file.tenant.id, file.replicaId, userTenant.replica),

@@ -7,7 +7,7 @@ import { archiveToFence } from '../role/late-fence.ts';
 import { isUnfinished, type RoleRow } from '../role/row.ts';
 import { restoreSourceText } from '../standby/restore-source.ts';
 import { unknownLag } from '../standby/sync-status.ts';
-import type { StoredRestoreSource } from '../sys/sys-store.ts';
+import type { RoleSummary, StoredRestoreSource } from '../sys/sys-store.ts';
 import { type ClosedTenant, failureInfo } from './closed-tenant.ts';
 import type { TenantHost } from './host.ts';
 import { archiveStep } from './leader/archive-step.ts';
@@ -19,6 +19,7 @@ import {
   unarchivedSince,
 } from './leader/next-step.ts';
 import type { TenantLeader } from './leader/tenant-leader.ts';
+import type { ReplicaFile } from './replica-file.ts';
 import type { UserTenant } from './user-tenant.ts';
 
 /** A replica that does not lead reports only its own state, without the role row or the leader's standbys. */
@@ -208,6 +209,25 @@ export function closedTenantInfo({ record, row, failure }: ClosedTenant): Tenant
     settling: false,
   };
 }
+
+/** The status of a tenant whose replica has not been opened yet. */
+export const dormantTenantInfo = ({ tenant }: ReplicaFile, role: RoleSummary | null): TenantInfo => ({
+  ...nothingKnown,
+  ...(role === null ? {} : { role: role.role, switchoverStatus: role.switchoverStatus }),
+  tenantId: tenant.id,
+  name: tenant.name,
+  incarnation: tenant.incarnation,
+  createTime: tenant.createTime,
+  status: 'NORMAL',
+  failure: null,
+  writesRefused:
+    role === null || role.role === 'PRIMARY'
+      ? 'the tenant has not been opened since its server started'
+      : null,
+  nextStep: null,
+  settling: true,
+  dormant: 'unopened',
+});
 
 /** The status of a tenant that no server reports, because its servers are down or have just started. */
 export const silentTenantInfo = ({

@@ -1,6 +1,6 @@
 /**
- * Registry of the user tenant replicas on this server. Opens them at startup from their directories, finds them by name or
- * id, and creates and removes them. Changes to one tenant are serialised.
+ * Registry of the user tenant replicas on this server. Opens them from their directories, at startup or on demand
+ * (`dormant-replicas.ts`), finds them by name or id, and creates and removes them. Changes to one tenant are serialised.
  *
  * A tenant is identified by its id. Two replicas can share a name if a tenant was dropped and re-created while this server
  * was down. Until the server learns of the drop, the name refers to the newer one.
@@ -11,6 +11,7 @@
  * shutdown.
  */
 import { join } from 'node:path';
+import { pipelined } from '../archive/store/pipeline.ts';
 import { must } from '../base/assert.ts';
 import { isObError, ObError } from '../base/errors.ts';
 import { sysTenantId, type TenantId, tenantId } from '../base/scalars.ts';
@@ -21,9 +22,11 @@ import type { StoredTenant } from '../sys/sys-store.ts';
 import { databasePath } from '../tenant/database-path.ts';
 import { refuseForeignHolders } from '../tenant/pages/recovery-guard.ts';
 import { adviceOn, type ClosedTenant, retryMsOf } from './closed-tenant.ts';
+import { type DormantOptions, type DormantReplica, DormantReplicas } from './dormant-replicas.ts';
 import type { TenantHost } from './host.ts';
-import { quickStartReplicasMax } from './limits.ts';
+import { eagerReplicasMax, openingsAtOnce, startFileReadsMax } from './limits.ts';
 import type { ReplicaSpec } from './local-replicas.ts';
+import type { Demand } from './open-queue.ts';
 import {
   eraseReplica,
   hideLog,
@@ -32,20 +35,18 @@ import {
   requireLog,
   writeReplicaFile,
 } from './replica-file.ts';
+import type { ReplicaBirth } from './replica-log.ts';
 import { tenantPaths } from './tenant-paths.ts';
 import { UserTenant } from './user-tenant.ts';
-
-const openingsAtOnce = 8;
-/** Added to the election priority; the same as for a stopped server. */
-const startingPriority = 1_000;
 
 /** A replica here, open or not. */
 export interface RegisteredReplica {
   readonly file: ReplicaFile;
-  /** Undefined if the replica failed to open, or is being opened. */
+  /** Undefined if the replica is dormant, is being opened, or failed to open. */
   readonly userTenant: UserTenant | undefined;
   /** Why it failed to open. */
   readonly failure: ObError | null;
+  readonly dormant: DormantReplica | undefined;
 }
 
 /** A replica that is being made from a copy. */
@@ -59,8 +60,10 @@ interface Copying {
 export class TenantRegistry {
   readonly #host: TenantHost;
   readonly #tenants = new Map<TenantId, UserTenant>();
+  /** The replicas that are being opened, or are dormant. */
   readonly #opening = new Set<TenantId>();
   readonly #closed = new Map<TenantId, ClosedTenant>();
+  #dormant: DormantReplicas | null = null;
   readonly #files = new Map<TenantId, ReplicaFile>();
   /** Maps each name to the tenant that has it now. */
   readonly #ids = new Map<string, TenantId>();
@@ -118,9 +121,25 @@ export class TenantRegistry {
   /** For an operation, so the tenant is hurried. Throws OBS_SERVER_NO_SUCH_TENANT, OBS_SERVER_TENANT_BUSY, OBS_SERVER_TENANT_NOT_OPENED. */
   get(name: string): UserTenant {
     const userTenant = this.find(name);
-    userTenant?.hurry();
+    this.want(name, 'client');
     if (userTenant !== undefined) return userTenant;
     throw this.absence(name) ?? new ObError('OBS_SERVER_NO_SUCH_TENANT', { tenant: name });
+  }
+
+  /** The tenant is in demand: its replica is opened if it is dormant, and goes before others in every queue. */
+  want(tenant: string | TenantId, demand: Demand): void {
+    const id = typeof tenant === 'string' ? this.#ids.get(tenant) : tenant;
+    if (id === undefined) return;
+    void this.#dormant?.want(id, demand);
+    this.#tenants.get(id)?.hurry();
+  }
+
+  /** Opens a dormant replica for a client or an operator, and waits for its first election (`UserTenant.whenElected`). */
+  async wake(name: string): Promise<void> {
+    const id = this.#ids.get(name);
+    if (id === undefined) return;
+    await this.#dormant?.want(id, 'client');
+    await this.#tenants.get(id)?.whenElected();
   }
 
   /** By id, open or not. */
@@ -135,7 +154,10 @@ export class TenantRegistry {
 
   #registered(file: ReplicaFile): RegisteredReplica {
     const { id } = file.tenant;
-    return { file, userTenant: this.#tenants.get(id), failure: this.#closed.get(id)?.failure ?? null };
+    const failure = this.#closed.get(id)?.failure ?? null;
+    const userTenant = this.#tenants.get(id);
+    const dormant = userTenant === undefined && failure === null ? this.#dormant?.get(id) : undefined;
+    return { file, userTenant, failure, dormant };
   }
 
   /** Tenants that did not open. */
@@ -162,8 +184,8 @@ export class TenantRegistry {
   }
 
   /**
-   * Opens every local replica, and lists those that fail as closed. A replica that a crash left partly created or
-   * partly removed is erased; it was never reported to exist.
+   * Finds every local replica. A few are opened now, and those that fail are listed as closed; many are left dormant. A replica
+   * that a crash left partly created or partly removed is erased; it was never reported to exist.
    */
   async openAll(): Promise<void> {
     // Commands may arrive meanwhile. Their replicas are skipped here, and the others are marked busy.
@@ -173,19 +195,31 @@ export class TenantRegistry {
       this.#opening.add(file.tenant.id);
       this.#busy.add(file.tenant.id);
     }
-    // A leader here would be out of its clients' reach until all are open. The first heartbeat sets the real priorities.
-    const penalty =
-      this.#host.cluster !== null && files.length > quickStartReplicasMax ? startingPriority : 0;
+    if (files.length > eagerReplicasMax) return this.#leaveDormant(files);
     const open = async (): Promise<void> => {
       for (let file = files.shift(); file !== undefined && !this.#isClosed; file = files.shift()) {
-        const next = { ...file, priority: file.priority + penalty };
-        await this.#step(() => this.#open(next));
-        this.#busy.delete(file.tenant.id);
-        // Otherwise thousands of recoveries queue at the workers, and each statement of the sys tenant waits for all of them.
+        await this.#openFirst(file);
         await this.#tenants.get(file.tenant.id)?.replica.engineAttempted();
       }
     };
-    await Promise.all(Array.from({ length: openingsAtOnce }, open));
+    await Promise.all(Array.from({ length: openingsAtOnce.start }, open));
+  }
+
+  #leaveDormant(files: readonly ReplicaFile[]): void {
+    if (this.#isClosed) return;
+    const open: DormantOptions['open'] = (id, priority, late) =>
+      this.#openFirst({ ...must(this.#files.get(id), 'the file of a dormant replica'), priority, late });
+    const onOpened = async (id: TenantId, isWanted: boolean): Promise<void> => {
+      const userTenant = this.#isClosed ? undefined : this.#tenants.get(id);
+      if (isWanted) userTenant?.hurry();
+      await userTenant?.replica.engineAttempted();
+    };
+    this.#dormant = new DormantReplicas({ host: this.#host, open, onOpened }, files);
+  }
+
+  async #openFirst(file: ReplicaFile & ReplicaBirth): Promise<void> {
+    await this.#step(() => this.#open(file));
+    this.#busy.delete(file.tenant.id);
   }
 
   /** Tries a closed tenant again, after its files were repaired; nothing to do for one that is open. */
@@ -288,6 +322,7 @@ export class TenantRegistry {
 
   /** Closes a replica and removes its files. */
   async drop(id: TenantId): Promise<void> {
+    await this.#dormant?.want(id, 'client');
     await this.#untilRetried(id);
     const file = this.#files.get(id);
     if (file === undefined) return;
@@ -313,6 +348,7 @@ export class TenantRegistry {
   async closeAll(): Promise<void> {
     this.#isClosed = true;
     this.#retry?.cancel();
+    this.#dormant?.close();
     await Promise.allSettled(this.#steps);
     await Promise.all(this.userTenants.map(each => each.close()));
     this.#tenants.clear();
@@ -321,7 +357,7 @@ export class TenantRegistry {
   // --- opening ---
 
   /** Opens a replica, or records why it stays closed. A broken invariant is rethrown, and ends the process. */
-  async #open(file: ReplicaFile): Promise<void> {
+  async #open(file: ReplicaFile & ReplicaBirth): Promise<void> {
     const { cluster, disk, dataDirectory, logger } = this.#host;
     const { id, name } = file.tenant;
     const record: StoredTenant = { ...file.tenant, status: 'NORMAL' };
@@ -398,24 +434,27 @@ export class TenantRegistry {
   async #filesHere(): Promise<ReplicaFile[]> {
     const { cluster, disk, dataDirectory, logger, store } = this.#host;
     const old = new Map((cluster === null ? await store.tenants() : []).map(row => [row.id, row]));
-    const files: ReplicaFile[] = [];
-    for (const entry of await disk.list(join(dataDirectory, 'tenants'))) {
-      if (!/^\d+$/.test(entry) || Number(entry) === sysTenantId) continue;
+    const read = async (entry: string): Promise<ReplicaFile | null> => {
+      if (!/^\d+$/.test(entry) || Number(entry) === sysTenantId) return null;
       const id = tenantId(Number(entry));
-      if (this.#isTaken(id)) continue;
+      if (this.#isTaken(id)) return null;
       const row = old.get(id);
       try {
         const file = await readReplicaFile(disk, dataDirectory, id);
         const isLeft = file === null ? row !== undefined && row.status !== 'NORMAL' : file.state !== 'HERE';
         if (isLeft) await this.#erase(id);
-        else if (file !== null) files.push(file);
-        else if (row !== undefined) files.push(await this.#complete(row));
+        else if (file !== null) return file;
+        else if (row !== undefined) return await this.#complete(row);
         else logger.error({ directory: entry }, 'ignoring a tenant directory without replica.json');
       } catch (error) {
         if (!isObError(error) || error.kind !== 'corrupt') throw error;
         logger.error({ directory: entry, ...error.toJSON() }, 'replica failed to open');
       }
-    }
+      return null;
+    };
+    const entries = await disk.list(join(dataDirectory, 'tenants'));
+    const files: ReplicaFile[] = [];
+    for await (const file of pipelined(entries, startFileReadsMax, read)) if (file !== null) files.push(file);
     return files;
   }
 

@@ -3,7 +3,7 @@
  * registry's entry, through which the rest of the server reaches the tenant's components.
  */
 import { ObError } from '../base/errors.ts';
-import { admitPollMs, tenantOpenMs } from '../base/limits.ts';
+import { admitPollMs, admitWaitMs, tenantOpenMs } from '../base/limits.ts';
 import type { LogStream } from '../logstream/log-stream.ts';
 import { sleep } from '../platform/clock.ts';
 import { isUnfinished } from '../role/row.ts';
@@ -20,6 +20,8 @@ export class UserTenant {
   readonly replica: TenantReplica;
   readonly #host: TenantHost;
   readonly #forkState: ForkState;
+  /** Set from the first request for a replica that was dormant, and from the start for any other. */
+  #elected: Promise<void> | undefined;
   #closed = false;
 
   private constructor(host: TenantHost, record: StoredTenant, replica: TenantReplica, forkState: ForkState) {
@@ -56,7 +58,9 @@ export class UserTenant {
       },
     });
     forkState.start();
-    return new UserTenant(host, record, replica, forkState);
+    const userTenant = new UserTenant(host, record, replica, forkState);
+    if (birth?.late === undefined) userTenant.#elected = Promise.resolve();
+    return userTenant;
   }
 
   get log(): LogStream {
@@ -88,10 +92,43 @@ export class UserTenant {
     throw new ObError(error.code, { ...error.details, cause });
   }
 
-  /** A client or an operator wants the tenant: its takeover and its retries do not wait behind others. */
+  /** The replica was dormant, and has no leader yet. */
+  get isWaking(): boolean {
+    return this.#elected === undefined && this.log.state().leader === null;
+  }
+
+  /** A client or an operator wants the tenant: its election, its takeover and its retries do not wait behind others. */
   hurry(): void {
     if (this.leadership !== null) this.leadership.retries.hurry();
     else if (this.replica.leads) this.#host.takeovers?.hurry(this.record.id);
+    else this.log.expedite();
+  }
+
+  /**
+   * The first requests for a replica that was dormant wait, for a bounded time, until it has a leader and has applied its log.
+   * They would otherwise be refused, or be checked against the users of its last checkpoint.
+   */
+  whenElected(): Promise<void> {
+    this.hurry();
+    this.#elected ??= this.#awaitElection();
+    return this.#elected;
+  }
+
+  async #awaitElection(): Promise<void> {
+    const { clock } = this.#host;
+    const { replica, log } = this;
+    const deadline = clock.now() + admitWaitMs;
+    let end: number | null = null;
+    while (!this.#closed && replica.problem === null && clock.now() < deadline) {
+      const state = log.state();
+      end ??= state.leader === null ? null : state.end.lsn;
+      if (end !== null && replica.hasEngine) {
+        const { applied, delayMs } = replica.apply;
+        if (applied.lsn >= end || (delayMs > 0 && Number.isFinite(delayMs))) return;
+        replica.apply.hurry();
+      }
+      await sleep(clock, admitPollMs);
+    }
   }
 
   /** Waits for a leadership that is being begun here. Throws what `lead` throws when there is none to wait for. */

@@ -56,6 +56,7 @@ export function sqlDirectory(parts: Parts): TenantDirectory {
   };
   const away = awaySysAccess(parts);
   return {
+    wake: name => registry.wake(name),
     find(name) {
       if (name === 'sys') {
         const { sys } = replicas;
@@ -71,9 +72,10 @@ export function sqlDirectory(parts: Parts): TenantDirectory {
           () => 1,
         );
       }
+      // A proxy probes only the tenants that its clients use.
+      registry.want(name, 'client');
       const userTenant = registry.find(name);
       if (userTenant !== undefined) {
-        userTenant.hurry();
         return accessOf(
           userTenant,
           userTenant.record.id,
@@ -136,16 +138,19 @@ function awaySysAccess(parts: Parts): TenantAccess {
 export function peerDirectory(parts: Parts): PeerDirectory {
   const { registry } = parts;
   return {
+    want: name => registry.want(name, 'peer'),
     find(name) {
       const userTenant = registry.find(name);
       if (userTenant !== undefined) {
         if (userTenant.leadership !== null)
           return parts.local.verifier.peerTenant(userTenant.replica, userTenant.leadership);
         if (userTenant.replica.leads) throw notReady(name, 'it is being opened');
+        if (userTenant.isWaking) throw waking(name);
         throw peersElsewhere(parts, name, userTenant.log.state().leader);
       }
       // This must not be reported as dropped, so that its standbys keep waiting.
-      if (registry.absence(name) !== undefined) throw notReady(name, 'it is being opened or failed to open');
+      if (registry.findClosed(name) !== undefined) throw notReady(name, 'it failed to open');
+      if (registry.absence(name) !== undefined) throw waking(name);
       const [node] = nodesFor(parts, name);
       if (node !== undefined) throw peersElsewhere(parts, name, node);
       // Neither may a tenant be reported as dropped before this server has the topology.
@@ -195,6 +200,10 @@ const endpointsOf = (host: TenantHost, node: NodeId | null): NodeEndpoints | nul
   node === null ? null : (host.cluster?.endpointsOf(node) ?? null);
 
 const notReady = (tenant: string, why: string): ObError => new ObError('OBS_PEER_NOT_READY', { tenant, why });
+
+/** The response is immediate, because a site that lets a login time out looks dead. `isWaking` makes the caller ask again. */
+const waking = (tenant: string): ObError =>
+  new ObError('OBS_PEER_NOT_READY', { tenant, why: 'it is being opened', isWaking: true });
 
 /** The sys tenant has no role that changes: it is primary in its cluster, for ever. */
 function sysInfo({ replica }: SysTenant): TenantInfo {

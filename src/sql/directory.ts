@@ -31,4 +31,6 @@ export const entryScnOf = (tenant: TenantAccess): number => tenant.entryScn?.() 
 export interface TenantDirectory {
   /** `sys` finds the sys tenant. Throws OBS_SERVER_TENANT_CLOSED for a tenant that is here and not open. */
   find(tenantName: string): TenantAccess | undefined;
+  /** Opens a dormant tenant and waits for its first election. Resolves at once for any other name. */
+  wake?(tenantName: string): Promise<void>;
 }

@@ -38,6 +38,8 @@ export const followerHoldBytesDefault = 1_073_741_824;
 export const siteAddressAskMs = 5_000;
 /** Nodes tried in one attempt to reach a tenant's leader at a site, including redirects. */
 export const leaderHopsMax = 32;
+/** A login that has woken a dormant tenant is repeated after this delay, which then doubles. */
+export const wakingRetryMs = 100;
 
 /** A source counts as unreachable after this long without a message. A relaying standby may lag by one heartbeat. */
 export const sourceSilenceMicros = 3 * peerHeartbeatMs * 1_000;

@@ -32,6 +32,7 @@ const calls = {
   removeTenant: repeatable((store, ...of: Of<'removeTenant'>) => store.removeTenant(...of)),
   insertRole: repeatable((store, ...of: Of<'insertRole'>) => store.insertRole(...of)),
   role: repeatable((store, ...of: Of<'role'>) => store.role(...of)),
+  roleSummaries: repeatable((store, ...of: Of<'roleSummaries'>) => store.roleSummaries(...of)),
   unitState: repeatable((store, ...of: Of<'startState'>) => store.startState(...of)),
   // A repeat of a successful call is refused, with the row that the first call stored.
   compareAndSet: repeatable((store, ...[id, ...of]: OfRole<'compareAndSet'>) =>

@@ -85,6 +85,10 @@ export class SysClient implements SysStore {
     return this.#ask('role', [id]);
   }
 
+  roleSummaries(after: TenantId): ReturnType<SysStore['roleSummaries']> {
+    return this.#ask('roleSummaries', [after]);
+  }
+
   latestRoleJournals(id: TenantId): Promise<readonly JournalEntry[]> {
     return this.#ask('latestRoleJournals', [id]);
   }

@@ -80,6 +80,13 @@ export interface TenantStartState {
   readonly archiveDest: StoredArchiveDest | null;
 }
 
+/** What a server needs to know of a tenant whose replica it has not opened. */
+export interface RoleSummary extends Pick<RoleRow, 'role' | 'switchoverStatus'> {
+  readonly id: TenantId;
+  /** Its commits wait for a standby, or its primary's for it. */
+  readonly isProtected: boolean;
+}
+
 export interface SysStore {
   /** Ordered by id. With `ids`, at least those of them that exist: a leader of release 0.1.0 returns all. */
   tenants(ids?: readonly TenantId[]): Promise<readonly StoredTenant[]>;
@@ -95,6 +102,8 @@ export interface SysStore {
 
   insertRole(id: TenantId, row: RoleRow): Promise<void>;
   role(id: TenantId): Promise<RoleRow>;
+  /** One page of the tenants after that id, in order. A leader of release 0.2.0 throws OBS_NODE_BAD_REQUEST. */
+  roleSummaries(after: TenantId): Promise<readonly RoleSummary[]>;
   /** `onStep` is called when the beginning of a step is durable. */
   roleStore(id: TenantId, onStep: (step: StepId) => void): RoleStore;
   /** The steps of the latest role changes, oldest first. */

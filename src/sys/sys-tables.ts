@@ -25,6 +25,7 @@ import { sysAdditions, sysMigrations, tenantTables } from './sys-schema.ts';
 import { type SysRow, SysSession } from './sys-session.ts';
 import type {
   KnownFollower,
+  RoleSummary,
   StoredArchiveDest,
   StoredEvent,
   StoredFollower,
@@ -37,6 +38,7 @@ import type {
 import { deleteToken, insertToken, readTokens, type StoredToken } from './token-table.ts';
 
 const firstUserTenant = 1002;
+const roleSummariesMax = 1_000;
 
 export class SysTables implements SysStore {
   readonly #session: SysSession;
@@ -145,6 +147,21 @@ export class SysTables implements SysStore {
 
   role(id: TenantId): Promise<RoleRow> {
     return this.roleStore(id, () => {}).load();
+  }
+
+  async roleSummaries(after: TenantId): Promise<readonly RoleSummary[]> {
+    const rows = await this.#session.query(
+      `SELECT tenant_id, role, switchover_status, row ->> '$.protection.mode' AS mode FROM __obs_role
+       WHERE tenant_id > ? ORDER BY tenant_id LIMIT ?`,
+      after,
+      roleSummariesMax,
+    );
+    return rows.map(row => ({
+      id: tenantId(Number(row['tenant_id'])),
+      role: row['role'] as RoleRow['role'],
+      switchoverStatus: row['switchover_status'] as RoleRow['switchoverStatus'],
+      isProtected: (row['mode'] ?? 'maximum-performance') !== 'maximum-performance',
+    }));
   }
 
   roleStore(id: TenantId, onStep: (step: StepId) => void): RoleStore {

@@ -3,7 +3,11 @@
  * read is of the past, and in the end all replicas hold the same database, page by page.
  */
 import { expect, test } from 'vitest';
+import { attention } from '../../src/api/tenant-attention.ts';
 import { must } from '../../src/base/assert.ts';
+import { forEach } from '../../src/lab/bench/fleet-sites.ts';
+import { eagerReplicasMax } from '../../src/replica/limits.ts';
+import { connect } from '../support/lone-site.ts';
 import {
   anotherLeader,
   expectNothingLost,
@@ -11,7 +15,7 @@ import {
   queryAt,
   withCluster,
 } from '../support/test-cluster.ts';
-import { tenant, until } from '../support/two-sites.ts';
+import { password, tenant, until } from '../support/two-sites.ts';
 
 const kills = Number(process.env['OBSTANDBY_TEST_CLUSTER_KILLS'] ?? 4);
 const timeout = 300_000;
@@ -93,6 +97,32 @@ test('a leader that was stopped is replaced, and says nothing of the past when i
     const wanted = ledger.acknowledged.size + 500;
     while (ledger.acknowledged.size < wanted) await ledger.nextAcknowledgement(soonMs);
     follower?.resume();
+    await expectNothingLost(found);
+  });
+});
+
+test('a cluster with many tenants listens before it opens them, and opens each for its first request', {
+  tags: 'shard2',
+  timeout,
+}, async () => {
+  await withCluster({}, async found => {
+    const { cluster, ledger } = found;
+    const names = Array.from({ length: eagerReplicasMax }, (_, n) => `idle${n}`);
+    await forEach(names, 8, async name => {
+      await cluster.call('tenant-create', { name, rootPassword: password });
+    });
+    await cluster.kill();
+    await cluster.start();
+    // This was written least recently, and so is among the last that the background opens.
+    await connect(must(cluster.servers[0], 'a server'), 'idle0', { password });
+    await ledger.nextAcknowledgement(soonMs);
+    expect(await cluster.call('tenant-list', {})).toHaveLength(names.length + 1);
+    await until(
+      'every tenant accepts writes',
+      () => cluster.call('tenant-list', {}),
+      tenants => tenants.every(info => attention(info) === ''),
+      120_000,
+    );
     await expectNothingLost(found);
   });
 });

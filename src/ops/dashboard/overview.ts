@@ -162,6 +162,7 @@ function replicaState(
 ): TenantDetail['replicas'][number]['state'] {
   if (replica === undefined) return 'unreachable';
   if (replica.failure !== null) return 'failed';
+  if (replica.dormant === true) return 'dormant';
   if (replica === leader) return 'leader';
   if (leader?.degraded.includes(replica.nodeId) === true) return 'degraded';
   return replica.isImpaired ? 'rebuilding' : 'follower';

@@ -76,7 +76,7 @@ interface Finding {
 function findingOf(info: TenantInfo, atRisk: Lag | null): Finding | null {
   const { name, role, followers, archive } = info;
   const problem = attention(info);
-  if (problem !== '') return { health: 'critical', problem };
+  if (problem !== '') return { health: info.dormant === undefined ? 'critical' : 'warning', problem };
   if (role === 'PRIMARY' && followers.length === 0 && archive?.state !== 'DOING')
     return {
       health: 'warning',

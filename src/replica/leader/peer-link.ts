@@ -26,6 +26,8 @@ export interface PeerLinkOptions {
   /** Null accepts any incarnation, for a standby that is being created. */
   readonly incarnation: string | null;
   readonly isUnlisted?: true;
+  /** Nothing waits for its logins, so they wake no dormant tenant. */
+  readonly mayWait?: true;
 }
 
 export class PeerLink {
@@ -87,12 +89,13 @@ export class PeerLink {
       ...this.#identity(route),
       addresses: route.addresses,
       ...nodes,
+      mayWait: () => !isUrgent(),
       inTurn: (address, login) => sourceServers.login(address, isUrgent(), login),
     });
   }
 
   #identity(route: PeerRoute) {
-    const { host, localTenant, incarnation, isUnlisted } = this.#options;
+    const { host, localTenant, incarnation, isUnlisted, mayWait } = this.#options;
     return {
       net: host.net,
       clock: host.clock,
@@ -105,6 +108,7 @@ export class PeerLink {
       tenant: route.tenant,
       credential: route.credential,
       incarnation,
+      mayWait: () => mayWait === true,
       onPeer: (peer: { readonly site: string; readonly cluster: string }) =>
         host.siteNames.learn(peer.site, peer.cluster, route.addresses),
     };

@@ -204,6 +204,7 @@ export class ClusterComponents {
     const { calls, works, self } = this.#options;
     const { local } = this.#options;
     const mustLead = (tenantId: TenantId): void => {
+      this.#options.replicas.want?.(tenantId);
       const state = this.#options.replicas.find(tenantId)?.state();
       if (state?.isActive === true) return;
       const leader = state?.leader ?? null;

@@ -105,6 +105,7 @@ export class SiteComponents {
   withPairedSites(directory: PeerDirectory): PeerDirectory {
     const verifiers = new SiteVerifiers();
     return {
+      ...directory,
       find: name => (name === 'sys' ? this.#listingTenant() : directory.find(name)),
       verifier: async (name, user, loopback) => {
         const secret = await this.#secretOf(user);

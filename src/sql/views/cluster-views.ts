@@ -120,7 +120,7 @@ export const clusterViews: readonly ViewDefinition[] = [
           replica.members.length,
           replica.type,
           memberList(input, replica.learners),
-          replica.isImpaired && replica.failure === null ? 'YES' : 'NO',
+          replica.isImpaired && replica.failure === null && replica.dormant !== true ? 'YES' : 'NO',
         ];
       }),
   },

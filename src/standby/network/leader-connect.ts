@@ -1,13 +1,15 @@
 /**
  * Connects to a tenant's leader at a remote site: tries each address in turn and follows redirects. Makes one attempt within
- * a time limit; a caller that wants to wait for an election retries. An error that every node of the site would return
+ * a time limit; a caller that wants to wait for an election retries. Only a dormant tenant, which the attempt itself wakes, is
+ * waited for. An error that every node of the site would return
  * (access, version, incarnation) ends the attempt immediately.
  */
 import type { NetAddress } from '../../base/address.ts';
 import { must } from '../../base/assert.ts';
 import { isObError, ObError } from '../../base/errors.ts';
-import { isLeaderless, tellsMore } from '../../base/silence.ts';
-import { leaderHopsMax, peerHandshakeTimeoutMs } from '../limits.ts';
+import { isLeaderless, isSilence, tellsMore } from '../../base/silence.ts';
+import { sleep } from '../../platform/clock.ts';
+import { leaderHopsMax, peerHandshakeTimeoutMs, wakingRetryMs } from '../limits.ts';
 import { isAmong, parseSiteAddress } from '../site-address.ts';
 import { connectPeer, type PeerConnectOptions } from './log-client.ts';
 import type { PeerConnection } from './peer-connection.ts';
@@ -23,7 +25,28 @@ export interface LeaderConnectOptions extends Omit<PeerConnectOptions, 'address'
 
 /** If no node leads, throws the most informative error of `connectPeer`: OBS_PEER_NOT_LEADER during an election. */
 export async function connectLeader(options: LeaderConnectOptions): Promise<PeerConnection> {
-  const { addresses, clock, inTurn, timeoutMs = peerHandshakeTimeoutMs, ...login } = options;
+  const { clock, mayWait, timeoutMs = peerHandshakeTimeoutMs } = options;
+  const deadline = clock.now() + timeoutMs;
+  let waking: ObError | null = null;
+  for (let pauseMs = wakingRetryMs, leftMs = timeoutMs; ; pauseMs *= 2) {
+    try {
+      return await tryEach(options, leftMs);
+    } catch (error) {
+      if (!isObError(error)) throw error;
+      if (isWaking(error) && mayWait?.() !== true) waking = error;
+      // A later round has less time, and must not make a site that has responded look dead.
+      if (waking !== null && isSilence(error)) throw waking;
+      leftMs = deadline - clock.now() - pauseMs;
+      if (waking === null || !isLeaderless(error) || leftMs < pauseMs) throw error;
+    }
+    await sleep(clock, pauseMs);
+  }
+}
+
+const isWaking = ({ details }: ObError): boolean => details['isWaking'] === true;
+
+async function tryEach(options: LeaderConnectOptions, timeoutMs: number): Promise<PeerConnection> {
+  const { addresses, clock, inTurn, ...login } = options;
   let deadline = clock.now() + timeoutMs;
   const waiting = [...addresses];
   const asked: NetAddress[] = [];
@@ -44,8 +67,10 @@ export async function connectLeader(options: LeaderConnectOptions): Promise<Peer
       return await (inTurn?.(address, connect) ?? connect());
     } catch (error) {
       if (!isObError(error) || !mayLeadElsewhere(error)) throw error;
-      const isNewer = error.kind === 'not-leader' && failure !== null && isLeaderless(failure);
-      if (isNewer || tellsMore(error, failure)) failure = error;
+      const known: ObError | null = failure;
+      const isNewer =
+        (error.kind === 'not-leader' || isWaking(error)) && known !== null && isLeaderless(known);
+      if ((isNewer && !isWaking(known)) || tellsMore(error, known)) failure = error;
       waiting.unshift(...leaderHint(error));
     }
   }

@@ -45,6 +45,8 @@ export interface PeerConnectOptions {
   /** The highest role epoch known here. Sending it fences a primary with a lower one. */
   readonly knownEpoch: RoleEpoch;
   readonly timeoutMs?: number;
+  /** Returns true if nothing waits for this login, so that it should not wake a dormant tenant. */
+  readonly mayWait?: () => boolean;
   /** Called with the server's identity once it is authenticated. */
   readonly onPeer?: (peer: { readonly site: string; readonly cluster: string }) => void;
 }
@@ -153,6 +155,7 @@ async function login(
     incarnation: options.incarnation,
     knownEpoch: options.knownEpoch,
     nonce: drawNonce(options.random),
+    ...(options.mayWait?.() === true ? { mayWait: true } : {}),
   };
   const protocolProblem = (what: string): ObError =>
     new ObError('OBS_PEER_PROTOCOL', { address: shown(address), what });

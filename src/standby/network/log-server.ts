@@ -264,6 +264,7 @@ export class LogServer {
   async #hello(channel: PeerChannel, hello: Hello, payload: Uint8Array): Promise<Login> {
     const version = agreeVersion(hello);
     if (version instanceof ObError) throw version;
+    if (hello.mayWait !== true) this.#options.directory.want?.(hello.tenant);
     // A missing tenant is reported before login, so that a standby can tell that its source was dropped.
     if (this.#options.directory.find(hello.tenant) === undefined) {
       throw new ObError('OBS_PEER_NO_SUCH_TENANT', { tenant: hello.tenant, address: 'this site' });

@@ -80,6 +80,8 @@ export interface PeerTenant {
 }
 
 export interface PeerDirectory {
+  /** Another site waits for the tenant. If it is dormant, it is opened and elects a leader. */
+  readonly want?: (tenant: string) => void;
   /** Throws OBS_PEER_NOT_READY for a tenant that is here and not open. */
   find(tenant: string): PeerTenant | undefined;
   /**

@@ -1,46 +1,214 @@
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { setTimeout } from 'node:timers/promises';
+import { setImmediate as turn } from 'node:timers/promises';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { unfitPriority } from '../../../src/palf/settings.ts';
+import { ObError } from '../../../src/base/errors.ts';
+import { encodePalfMessage } from '../../../src/codec/palf-message-codec.ts';
+import { createMetrics } from '../../../src/ops/metrics.ts';
+import { TenantHandlers } from '../../../src/ops/tenant-handlers.ts';
+import { sleep } from '../../../src/platform/clock.ts';
 import { nodeDisk } from '../../../src/platform/disk.ts';
-import { quickStartReplicasMax } from '../../../src/replica/limits.ts';
-import { writeReplicaFile } from '../../../src/replica/replica-file.ts';
+import { silentLogger } from '../../../src/platform/logger.ts';
 import { LeaderTerm } from '../../../src/replica/leader-term.ts';
+import { eagerReplicasMax, openingsAtOnce, openTurnMsMax } from '../../../src/replica/limits.ts';
+import { OpenQueue } from '../../../src/replica/open-queue.ts';
+import { writeReplicaFile } from '../../../src/replica/replica-file.ts';
+import { ReplicaSet } from '../../../src/replica/replica-set.ts';
 import { SysTenant } from '../../../src/replica/sys-tenant.ts';
-import { TenantReplica } from '../../../src/replica/tenant-replica.ts';
-import { SysTables } from '../../../src/sys/sys-tables.ts';
+import { tenantPaths } from '../../../src/replica/tenant-paths.ts';
 import { TenantRegistry } from '../../../src/replica/tenant-registry.ts';
+import { TenantReplica } from '../../../src/replica/tenant-replica.ts';
 import { UserTenant } from '../../../src/replica/user-tenant.ts';
+import { peerDirectory, sqlDirectory } from '../../../src/server/tenant-access.ts';
+import { SysTables } from '../../../src/sys/sys-tables.ts';
+import { ManualClock } from '../../support/manual-clock.ts';
 
-test('a server opens many replicas a few at a time, attracts no leaders meanwhile, and stores no such priority', async () => {
+const firstId = 1_002;
+const newest = 40;
+
+/** A restarted server with the replicas `t0` and up. It has opened `t40`, which was written last, and its clock stands still. */
+async function restarted(count = eagerReplicasMax + 1, roles = []) {
   const dataDirectory = mkdtempSync(join(tmpdir(), 'obstandby-start-'));
   onTestFinished(() => rmSync(dataDirectory, { recursive: true }));
-  const birth = { members: ['a'], learners: [] };
-  const files = Array.from({ length: quickStartReplicasMax + 1 }, (_, n) => {
-    const tenant = { id: 1_002 + n, name: `t${n}`, incarnation: 'i', createTime: 1, pageBytes: 4096 };
-    return { replicaId: n, tenant, blockBytes: 65_536, priority: 0, birth, state: 'HERE', hasLog: false };
-  });
-  await Promise.all(files.map(file => writeReplicaFile(nodeDisk, dataDirectory, file)));
-  const log = { onStateChanged: () => {}, onCommitted: () => {} };
-  let [engines, enginesMax] = [0, 0];
-  const engineAttempted = async () => {
-    await setTimeout(20);
-    engines -= 1;
+  const write = (_, n) => {
+    const tenant = { id: firstId + n, name: `t${n}`, incarnation: 'i', createTime: 1, pageBytes: 4096 };
+    const { log } = tenantPaths(dataDirectory, tenant.id);
+    mkdirSync(log, { recursive: true });
+    writeFileSync(join(log, '000000000000.clog'), '');
+    utimesSync(join(log, '000000000000.clog'), 0, n === newest ? 9_999 : 1_000 - n);
+    const birth = { members: ['a'], learners: [] };
+    const file = {
+      replicaId: n + 1,
+      tenant,
+      blockBytes: 65_536,
+      priority: 0,
+      birth,
+      state: 'HERE',
+      hasLog: true,
+    };
+    return writeReplicaFile(nodeDisk, dataDirectory, file);
   };
-  const open = vi.spyOn(UserTenant, 'open').mockImplementation(async (_, record) => {
-    engines += 1;
-    enginesMax = Math.max(enginesMax, engines);
-    return { log, record, replica: { engineAttempted } };
+  await Promise.all(Array.from({ length: count }, write));
+  const births = new Map();
+  const hurried = new Set();
+  vi.spyOn(UserTenant, 'open').mockImplementation(async (_, record, birth) => {
+    births.set(record.name, birth);
+    const log = { onStateChanged: () => {}, onCommitted: () => {} };
+    const [hurry, nothing] = [() => hurried.add(record.name), async () => {}];
+    return {
+      log,
+      record,
+      hurry,
+      whenElected: nothing,
+      close: nothing,
+      replica: { engineAttempted: nothing },
+    };
   });
-  const registry = new TenantRegistry({ cluster: {}, disk: nodeDisk, dataDirectory });
+  const handlers = new Map();
+  const onMessages = ({ tenantId }, handler) => {
+    handlers.set(tenantId, handler);
+    return () => handlers.delete(tenantId);
+  };
+  const host = {
+    cluster: { links: { onMessages } },
+    store: { roleSummaries: async after => roles.filter(({ id }) => id > after) },
+    clock: new ManualClock(),
+    disk: nodeDisk,
+    logger: silentLogger,
+    dataDirectory,
+    onFatal: expect.unreachable,
+  };
+  const registry = new TenantRegistry(host);
+  onTestFinished(() => registry.closeAll());
   await registry.openAll();
-  expect(enginesMax).toBeLessThanOrEqual(8);
-  expect(open.mock.calls.map(([, , { priority }]) => priority >= unfitPriority)).toEqual(
-    files.map(() => true),
+  const opened = name => vi.waitFor(() => expect(registry.find(name)).toBeDefined(), { timeout: 10_000 });
+  await opened(`t${newest}`);
+  return { host, registry, births, hurried, handlers, opened, replicas: new ReplicaSet({ host, registry }) };
+}
+
+test('a server with few replicas opens all before it listens', async () => {
+  const { registry } = await restarted(eagerReplicasMax);
+  expect(registry.userTenants).toHaveLength(eagerReplicasMax);
+});
+
+test('with many, it opens them in the background, the most recently written first', async () => {
+  const { host, registry, births, hurried } = await restarted();
+  expect([...births.keys()]).toEqual(['t40']);
+  while (registry.userTenants.length <= eagerReplicasMax) {
+    host.clock.advance(10);
+    await turn();
+  }
+  expect([...births.keys()].slice(0, 4)).toEqual(['t40', 't0', 't1', 't2']);
+  expect(hurried.size).toBe(0);
+});
+
+test('a login, a probe, an operation and another site each open and hurry their tenant', async () => {
+  const { host, registry, replicas, births, hurried, opened } = await restarted();
+  const sql = sqlDirectory({ host, registry, replicas, control: { node: {} } });
+  await sql.wake('t1');
+  expect(registry.find('t1')).toBeDefined();
+  expect(() => sql.find('t2')).toThrow(expect.objectContaining({ code: 'OBS_SERVER_TENANT_CLOSED' }));
+  expect(() => registry.get('t3')).toThrow(expect.objectContaining({ code: 'OBS_SERVER_TENANT_BUSY' }));
+  replicas.want(firstId + 4);
+  peerDirectory({ registry }).want('t5');
+  await Promise.all(['t2', 't3', 't4', 't5'].map(opened));
+  await turn();
+  expect([...hurried].sort()).toEqual(['t1', 't2', 't3', 't4', 't5']);
+  expect(births.size).toBe(6);
+});
+
+test('a pre-vote opens a replica and is kept for it, with the priority that the replica has by then', async () => {
+  const { registry, replicas, births, handlers, opened } = await restarted();
+  replicas.find(firstId + 7).setPriority(3);
+  const standing = { version: { proposalId: 1, sequence: 1 }, accepted: 1, end: 0, priority: 0 };
+  const canvass = Buffer.concat(
+    encodePalfMessage({ kind: 'canvass', proposal: 1, round: 1, standing, insist: false }),
   );
-  expect(registry.replicas.map(({ file }) => file.priority)).toEqual(files.map(() => 0));
+  handlers.get(firstId + 7)('b', canvass);
+  await opened('t7');
+  expect(births.get('t7').priority).toBe(3);
+  expect(births.get('t7').late.messages).toEqual(new Map([['b', Uint8Array.from(canvass)]]));
+  expect(registry.replica(firstId + 7).file.priority).toBe(0);
+});
+
+test('protected tenants and unfinished role changes do not wait for the background', async () => {
+  const plain = { role: 'STANDBY', switchoverStatus: 'NORMAL', isProtected: false };
+  const { births, opened } = await restarted(undefined, [
+    { ...plain, id: firstId + 10 },
+    { ...plain, id: firstId + 11, isProtected: true },
+    { ...plain, id: firstId + 12, switchoverStatus: 'SWITCHING TO PRIMARY' },
+  ]);
+  await Promise.all(['t11', 't12'].map(opened));
+  expect([...births.keys()].sort()).toEqual(['t11', 't12', 't40']);
+});
+
+test('a dormant replica is reported as present and dormant, and no report opens it', async () => {
+  const role = { id: firstId, role: 'PRIMARY', switchoverStatus: 'NORMAL', isProtected: false };
+  const { host, registry, replicas, births } = await restarted(undefined, [role]);
+  expect(replicas.ids()).toHaveLength(eagerReplicasMax + 1);
+  expect(replicas.find(firstId)).toMatchObject({ replicaId: 1, isDormant: true, failure: null });
+  expect(() => peerDirectory({ registry }).find('t0')).toThrow(
+    expect.objectContaining({ code: 'OBS_PEER_NOT_READY' }),
+  );
+  const info = new TenantHandlers({ host, registry }).tenantInfo(firstId);
+  expect(info).toMatchObject({ name: 't0', role: 'PRIMARY', dormant: 'unopened', nextStep: null });
+  const samples = (await createMetrics(async () => [info])()).split('\n').filter(line => /^[^#]/.test(line));
+  expect(samples).toEqual([
+    'obstandby_replica_leads{tenant="t0"} 0',
+    'obstandby_replica_dormant{tenant="t0"} 1',
+  ]);
+  await turn();
+  expect(births.size).toBe(1);
+});
+
+test('a dormant replica can be dropped, one that fails is listed, and a shutdown opens no other', async () => {
+  const { registry, handlers } = await restarted();
+  await registry.drop(firstId);
+  expect(registry.replica(firstId)).toBeUndefined();
+  vi.mocked(UserTenant.open).mockRejectedValueOnce(new ObError('OBS_LOG_CORRUPT'));
+  await registry.wake('t1');
+  expect(registry.replica(firstId + 1)).toMatchObject({
+    dormant: undefined,
+    failure: { code: 'OBS_LOG_CORRUPT' },
+  });
+  const waits = Array.from({ length: 30 }, (_, n) => registry.wake(`t${n + 2}`));
+  await registry.closeAll();
+  await Promise.all(waits);
+  expect(registry.userTenants).toEqual([]);
+  expect(handlers.size).toBe(0);
+});
+
+test('clients do not wait behind other servers, whose newest request goes first, and the background yields to both', async () => {
+  const clock = new ManualClock();
+  const begun = [];
+  const queue = new OpenQueue(clock, id => new Promise(() => begun.push(id)));
+  const ids = Array.from({ length: 100 }, (_, n) => n);
+  for (const id of ids) queue.add(id);
+  for (const id of ids.slice(0, 20)) queue.want(id, 'owed');
+  for (const id of [30, 31, 30]) queue.want(id, 'peer');
+  queue.want(50, 'client');
+  queue.openInBackground([99]);
+  expect(begun.splice(0)).toEqual([...ids.slice(0, openingsAtOnce.peer), 50]);
+  clock.advance(openTurnMsMax);
+  await turn();
+  expect(begun).toEqual([30, 31, 4, 5]);
+});
+
+test('the background pauses for longer when opens take longer', async () => {
+  const clock = new ManualClock();
+  const begunAt = [];
+  const queue = new OpenQueue(clock, async tookMs => {
+    begunAt.push(clock.now());
+    await sleep(clock, tookMs);
+  });
+  for (const id of [10, 100, 1]) queue.add(id);
+  queue.openInBackground([10, 100, 1]);
+  while (begunAt.length < 3) {
+    await turn();
+    clock.advance(10);
+  }
+  expect([begunAt[1] - begunAt[0], begunAt[2] - begunAt[1]]).toEqual([30, 300]);
 });
 
 test('a term of the sys tenant can end while its server is still opening replicas', async () => {

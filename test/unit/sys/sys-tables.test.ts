@@ -187,3 +187,15 @@ test('a call that comes after the leadership has ended is sent to the next leade
   await store.close();
   await expect(store.followers(id)).rejects.toMatchObject({ code: 'OBS_TENANT_NOT_LEADER' });
 });
+
+test('role summaries give the role of each tenant after an id, and whether it has a protection mode', async () => {
+  const { store } = await openStore();
+  const { id, row } = await withTenant(store);
+  const { switchoverStatus } = row;
+  await store.insertRole(id + 1, { ...row, role: 'RESTORE', protection: { mode: 'bounded-rpo' } });
+  expect(await store.roleSummaries(1)).toEqual([
+    { id, role: row.role, switchoverStatus, isProtected: false },
+    { id: id + 1, role: 'RESTORE', switchoverStatus, isProtected: true },
+  ]);
+  expect(await store.roleSummaries(id + 1)).toEqual([]);
+});
