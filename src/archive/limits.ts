@@ -34,6 +34,8 @@ export const uploadSliceBytes = 262_144;
 export const socketBufferBytes = 4_194_304;
 export const uploadBytesPerSecondMin = 65_536;
 export const probeWriters = 4;
+/** How long a server relies on that probe of a directory. */
+export const directoryProbeKeptMs = 60_000;
 export const keyFileBytesMax = 1_024;
 /** Timeouts of one store request that makes no progress, and of the retries of one operation. */
 export const storeRequestMsDefault = 15_000;

@@ -8,14 +8,19 @@ import type { TenantHost } from './host.ts';
 
 export type StoreHost = Pick<TenantHost, 'clock' | 'random' | 'variables' | 'dataDirectory' | 'observer'>;
 
+const probes = new WeakMap<StoreHost, Map<string, number>>();
+
 /** Throws what `openObjectStore` throws. */
 export function openHostStore(
-  { clock, random, variables, dataDirectory, observer }: StoreHost,
+  host: StoreHost,
   location: string,
   access: StoreAccess,
   timing?: StoreTiming,
 ): Promise<ObjectStore> {
-  const environment = { clock, random, variables, dataDirectory, access };
+  const { clock, random, variables, dataDirectory, observer } = host;
+  const probedAt = probes.get(host) ?? new Map<string, number>();
+  probes.set(host, probedAt);
+  const environment = { clock, random, variables, dataDirectory, access, probedAt };
   const opening = openObjectStore(location, timing === undefined ? environment : { ...environment, timing });
   return observer?.store(opening) ?? opening;
 }

@@ -5,6 +5,7 @@ import type { ObjectStore } from '../../platform/object-store.ts';
 import type { Random } from '../../platform/random.ts';
 import { ArchiveKey, encryptedStore } from '../encryption.ts';
 import { FileObjectStore } from '../file/object-store.ts';
+import { directoryProbeKeptMs } from '../limits.ts';
 import { probeConditionalWrites } from './probe.ts';
 import type { S3ObjectStore } from '../s3/object-store.ts';
 import { defaultStoreTiming, type StoreTiming } from './deadline.ts';
@@ -19,6 +20,8 @@ export interface StoreEnvironment {
   readonly dataDirectory: string | null;
   readonly timing?: StoreTiming;
   readonly access: StoreAccess;
+  /** when each directory last passed the probe of concurrent writes; shared by the opens of one server */
+  readonly probedAt?: Map<string, number>;
 }
 
 /**
@@ -35,7 +38,10 @@ export async function openObjectStore(location: string, environment: StoreEnviro
       : await s3Store(parsed, environment);
   try {
     await store.preflight(environment.access);
-    if (environment.access !== 'read') await probeConditionalWrites(store, environment.random);
+    if (environment.access !== 'read') {
+      if (parsed.kind === 'file') await probeDirectory(store, environment);
+      else await probeConditionalWrites(store, environment.random);
+    }
   } catch (error) {
     await store.close();
     const isVersioned = 'traits' in store && store.traits.keepsVersions;
@@ -44,6 +50,20 @@ export async function openObjectStore(location: string, environment: StoreEnviro
     throw error;
   }
   return key === null ? store : encryptedStore(store, key);
+}
+
+/**
+ * The preflight check of a directory has just written, flushed and linked a file exclusively. Only the test of concurrent
+ * writers is left, and the tenants that open one directory within a short time share it.
+ */
+async function probeDirectory(
+  store: ObjectStore,
+  { clock, random, probedAt = new Map() }: StoreEnvironment,
+): Promise<void> {
+  for (const [name, at] of probedAt) if (clock.now() - at >= directoryProbeKeptMs) probedAt.delete(name);
+  if (probedAt.has(store.name)) return;
+  await probeConditionalWrites(store, random);
+  probedAt.set(store.name, clock.now());
 }
 
 /** Loaded on demand: the SDK would be a large part of a process that archives to a directory. */

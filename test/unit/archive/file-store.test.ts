@@ -1,9 +1,10 @@
 import { chmod, mkdir, mkdtemp, readdir, rename, rm, stat, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { FileObjectStore } from '../../../src/archive/file/object-store.ts';
 import { openObjectStore } from '../../../src/archive/store/open.ts';
+import { directoryProbeKeptMs } from '../../../src/archive/limits.ts';
 import { defaultStoreTiming } from '../../../src/archive/store/deadline.ts';
 import type { StoreAccess } from '../../../src/archive/store/location.ts';
 import { nodeClock } from '../../../src/platform/clock.ts';
@@ -35,6 +36,24 @@ test('a missing directory is refused unless it may be created: it may be a mount
   await expect(open(location, 'read')).rejects.toMatchObject({ code: 'OBS_ARCHIVE_NO_DESTINATION' });
   const store = await open(`${location}?create=true`);
   await store.close();
+});
+
+test('the opens of one server share the probe of concurrent writes for a while, but each finds a missing mount', async () => {
+  const directory = join(root, 'probed');
+  await mkdir(directory);
+  const deletions = vi.spyOn(FileObjectStore.prototype, 'delete');
+  onTestFinished(() => deletions.mockRestore());
+  const probedAt = new Map<string, number>();
+  const probesAfterOpenAt = async (now: number) => {
+    const clock = { ...nodeClock, now: () => nodeClock.now() + now };
+    const environment = { clock, random: nodeRandom, variables: {}, dataDirectory: null, probedAt };
+    await (await openObjectStore(`file://${directory}`, { ...environment, access: 'begin' })).close();
+    return deletions.mock.calls.length;
+  };
+  expect([await probesAfterOpenAt(0), await probesAfterOpenAt(0)]).toEqual([1, 1]);
+  expect(await probesAfterOpenAt(directoryProbeKeptMs)).toBe(2);
+  await rm(directory, { recursive: true });
+  await expect(probesAfterOpenAt(0)).rejects.toMatchObject({ code: 'OBS_ARCHIVE_NO_DESTINATION' });
 });
 
 test("no archive is made in the server's data directory, nor around it, whatever links lead there", async () => {
