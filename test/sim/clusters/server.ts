@@ -6,6 +6,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { must } from '../../../src/base/assert.ts';
 import { isObError } from '../../../src/base/errors.ts';
+import type { ConfigServer } from '../../../src/ops/config-server/config-server.ts';
 import { nodeDisk } from '../../../src/platform/disk.ts';
 import type { Logger } from '../../../src/platform/logger.ts';
 import type { Random } from '../../../src/platform/random.ts';
@@ -14,6 +15,7 @@ import { SiteNames } from '../../../src/replica/site-names.ts';
 import type { TenantLeader } from '../../../src/replica/leader/tenant-leader.ts';
 import { NodeLinks } from '../../../src/rpc/node-links.ts';
 import { clusterIdentity } from '../../../src/server/cluster-identity.ts';
+import { createConfigServer, withRegistration } from '../../../src/server/wiring/config-server.ts';
 import { nodesOf, TenantComponents } from '../../../src/server/wiring/tenants.ts';
 import { configSchema, type ServerConfig } from '../../../src/server/config/schema.ts';
 import { openDataDirectory } from '../../../src/server/data-directory.ts';
@@ -36,6 +38,8 @@ export interface Surroundings {
   readonly network: Network;
   readonly workers: WorkerPool;
   readonly random: SimRandom;
+  /** whether the servers publish and relay routes */
+  readonly hasRoutes?: boolean;
   /** receives the servers' log records */
   readonly log: (line: string) => void;
   /** a step of a role change has become durable, such as `role:F5` */
@@ -47,6 +51,7 @@ export interface Serving {
   readonly process: SimProcess;
   readonly parts: TenantComponents;
   readonly sql: TenantDirectory;
+  readonly routes: ConfigServer | null;
 }
 
 export class Site {
@@ -249,6 +254,7 @@ export class Server {
         forgetFollowers: incarnation => logServer.forget(incarnation),
         mayChangeRoles: (_engine, user) => Promise.resolve(user === 'root'),
         engineClosed: () => {},
+        routeChanged: id => routes?.publisher.changed(id),
         reached: point => process.isAlive && this.#surroundings.reached(this, point),
       },
       description: () => ({
@@ -258,24 +264,31 @@ export class Server {
         httpAddress: null,
       }),
     });
+    const routes: ConfigServer | null =
+      this.#surroundings.hasRoutes === true
+        ? createConfigServer(parts, directory, cluster?.links ?? null, config)
+        : null;
     const logServer: LogServer = new LogServer({
       ...platform,
       address: { host: name, port: config.peer.port },
       cluster: clusterName,
       site: directory.siteId,
       advertise,
-      directory: peerDirectory(parts),
+      directory:
+        routes === null ? peerDirectory(parts) : withRegistration(peerDirectory(parts), parts, routes),
     });
     await logServer.start();
     await parts.open();
     if (!process.isAlive) return;
+    routes?.start();
     this.#close = async () => {
+      routes?.stop();
       await flushArchives(parts.registry.userTenants, logger);
       await parts.close();
       await logServer.stop();
       await cluster?.links.stop();
     };
-    this.serving = { process, parts, sql: sqlDirectory(parts) };
+    this.serving = { process, parts, sql: sqlDirectory(parts), routes };
   }
 }
 
