@@ -1,5 +1,6 @@
 /**
- * One log stream's place in the `ElectionQueue`. It holds back the timer that would start an election until the stream's turn.
+ * One log stream's place in the `ElectionQueue`. Until its turn, the stream is dormant: the timer that would start an election is
+ * held back, and so is what would wake a quiet leader. The turn lasts until the stream is quiet again, or its log grows.
  *
  * A turn whose pre-vote gets no answer ends with that round, so streams without a majority do not hold up the others. Support that
  * arrives after the turn is dropped, and earns the stream another turn: a slow voter would otherwise start all elections at once.
@@ -8,21 +9,33 @@ import type { MonoMs } from '../base/scalars.ts';
 import type { PalfMessage } from '../codec/palf-message.ts';
 import type { PalfCore } from '../palf/core.ts';
 import type { Candidate, ElectionQueue, ElectionRank } from './election-queue.ts';
+import { askedUrgentMs, writtenOwingMs, writtenUrgentMs } from './limits.ts';
 
-export interface ElectingStream extends Pick<PalfCore, 'election'> {
+export interface ElectingStream extends Pick<PalfCore, 'election' | 'activity'> {
+  now(): MonoMs;
   isCanvassing(): boolean;
-  /** Delivers the timer to the core. */
+  /** Delivers the timer to the core, after all other input that was held back. */
   wake(): void;
+  seekSuccessor(): void;
 }
 
+export type Asker = 'client' | 'standby';
+
 export class ElectionTurn implements Candidate {
+  /** A standby or an archive depends on this stream having a leader. */
+  #isOwing = false;
   readonly #queue: ElectionQueue;
   readonly #stream: ElectingStream;
   readonly #isAlwaysUrgent: boolean;
-  #state: 'out' | 'waiting' | 'running' = 'out';
-  #isUrgent = false;
+  /** `misplaced`: a quiet leader waits for a turn in which to move to its primary zone. */
+  #state: 'out' | 'waiting' | 'misplaced' | 'running' | 'settling' = 'out';
+  #rank: ElectionRank = 'first';
   /** Another voter is ready for an election. */
   #isAnswered = false;
+  /** The core asks for no other timer before it has had this one. */
+  #isAlarmHeld = false;
+  #askedAt = -Infinity;
+  #writtenAt = -Infinity;
 
   constructor(queue: ElectionQueue, stream: ElectingStream, isUrgent: boolean) {
     this.#queue = queue;
@@ -30,60 +43,120 @@ export class ElectionTurn implements Candidate {
     this.#isAlwaysUrgent = isUrgent;
   }
 
-  /** The core's timer has expired, or the lease of a parked follower. */
-  onAlarm(now: MonoMs): void {
-    if (this.#stream.election(now) !== 'due') return this.#stream.wake();
-    if (this.#state === 'waiting') return;
-    if (this.#state === 'out') return this.#wait('first');
+  get isDormant(): boolean {
+    return this.#state === 'waiting' && this.#isDue;
+  }
+
+  get #isDue(): boolean {
+    return this.#stream.election(this.#stream.now()) === 'due';
+  }
+
+  /** The core's timer has expired. */
+  onAlarm(): void {
+    if (!this.#isDue) return this.#wake();
+    this.#isAlarmHeld = true;
+    if (this.#state !== 'running') return this.onOverdue();
     const isPromising = this.#isAnswered || !this.#stream.isCanvassing();
-    if (isPromising && this.#queue.hasTurn(this)) return this.#stream.wake();
+    if (isPromising && this.#queue.isElecting(this)) return this.#wake();
     this.#isAnswered = false;
     this.#wait('retry');
+  }
+
+  /** The lease between two servers no longer covers this quiet stream. */
+  onOverdue(): void {
+    if (this.#state !== 'waiting') this.#wait('first');
   }
 
   /** False if the core must not get the message. */
   mayDeliver(message: PalfMessage): boolean {
     const isAnswer = message.kind === 'support' || (message.kind === 'oppose' && !message.hard);
-    if (!isAnswer || this.#state === 'out') return true;
-    const isNews = !this.#isAnswered;
+    if (!isAnswer || (this.#state !== 'waiting' && this.#state !== 'running')) return true;
     this.#isAnswered = true;
-    if (this.#state === 'waiting' && isNews) this.#wait('answered');
+    this.#promote('answered');
     return this.#state !== 'waiting';
   }
 
   admit(): void {
-    this.#state = 'running';
-    this.#isUrgent = false;
-    this.#stream.wake();
+    if (this.#state === 'misplaced') {
+      this.#settle();
+      this.#stream.seekSuccessor();
+    } else if (this.#isDue) {
+      this.#state = 'running';
+      this.#wake();
+    } else this.#endWait();
   }
 
   /** Call after each step. */
   review(now: MonoMs): void {
-    if (this.#state === 'out') return;
-    const election = this.#stream.election(now);
-    const wasWaiting = this.#state === 'waiting';
-    if (wasWaiting ? election === 'due' : election !== 'none') return;
-    this.leave();
-    // The core asks for no other timer before it has had this one.
-    if (wasWaiting) this.#stream.wake();
+    if (this.#state === 'waiting') {
+      if (this.#stream.election(now) !== 'due') this.#endWait();
+      return;
+    }
+    if (this.#state === 'running' && this.#stream.election(now) !== 'none') return;
+    const activity = this.#stream.activity();
+    if (activity === 'misplaced') {
+      if (this.#state === 'misplaced') return;
+      this.#state = 'misplaced';
+      this.#queue.enter(this, 'transfer');
+    } else if (activity === 'awake' && this.#state === 'running') this.#settle();
+    else if (this.#state !== 'out' && !(activity === 'awake' && this.#state === 'settling')) this.leave();
   }
 
-  /** A client waits for this stream: its next election goes first. */
-  expedite(): void {
-    if (this.#isUrgent) return;
-    this.#isUrgent = true;
-    if (this.#state === 'waiting') this.#queue.enter(this, 'urgent');
+  /** The log grows. What the stream costs from here on is not recovery. */
+  onWrite(now: MonoMs): void {
+    this.#writtenAt = now;
+    if (this.#state === 'settling') this.leave();
+  }
+
+  /** A client's request is remembered, since the leader's lease may not have expired yet. */
+  expedite(asker: Asker): void {
+    if (asker === 'client') this.#askedAt = this.#stream.now();
+    this.#promote('answered');
+  }
+
+  setOwing(isOwing: boolean): void {
+    this.#isOwing = isOwing;
+    this.#promote(this.#rank);
   }
 
   leave(): void {
     this.#state = 'out';
-    this.#isUrgent = false;
     this.#isAnswered = false;
     this.#queue.leave(this);
   }
 
+  #settle(): void {
+    this.#state = 'settling';
+    this.#isAnswered = false;
+    this.#queue.settle(this);
+  }
+
+  #wake(): void {
+    this.#isAlarmHeld = false;
+    this.#stream.wake();
+  }
+
+  #endWait(): void {
+    this.leave();
+    if (this.#isAlarmHeld) this.#wake();
+  }
+
+  /** A waiting stream keeps its place unless its rank changes. */
+  #promote(rank: ElectionRank): void {
+    if (this.#state === 'waiting' && this.#rankOr(rank) !== this.#rank) this.#wait(rank);
+  }
+
   #wait(rank: ElectionRank): void {
     this.#state = 'waiting';
-    this.#queue.enter(this, this.#isUrgent || this.#isAlwaysUrgent ? 'urgent' : rank);
+    this.#rank = this.#rankOr(rank);
+    this.#queue.enter(this, this.#rank);
+  }
+
+  #rankOr(rank: ElectionRank): ElectionRank {
+    const now = this.#stream.now();
+    const idleMs = now - this.#writtenAt;
+    if (this.#isAlwaysUrgent || now - this.#askedAt < askedUrgentMs || idleMs < writtenUrgentMs)
+      return 'urgent';
+    return this.#isOwing || idleMs < writtenOwingMs ? 'owing' : rank;
   }
 }

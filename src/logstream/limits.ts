@@ -40,10 +40,22 @@ export const repairAsksMax = 16;
 export const repairServesMax = 4;
 /** Wake-ups of log streams are rounded up to multiples of this, so that streams wake together. */
 export const streamTickMs = 10;
-/** Concurrent elections that one server starts: the bounds of the adaptive limit, and its first value. */
+/** A wake-up that comes this much too late shows that the event loop has stalled. */
+export const loopStallMs = 50;
+/** Streams that one server has awake for recovery: the bounds of the adaptive limit, and its first value. */
 export const electionsMin = 8;
 export const electionsMax = 64;
 export const electionsStart = 32;
+/** An idle leader moves to its primary zone only while fewer turns than this are taken. */
+export const transferTurnsMax = 16;
+/** Leases from an election until the stream is quiet: above the first the limit shrinks, and at the second the turn ends. */
+export const settlingLeasesSlow = 2.5;
+export const settlingLeasesMax = 6;
+/** A stream's election is urgent for this long after a client's request, and after a write. */
+export const askedUrgentMs = 10_000;
+export const writtenUrgentMs = 3_000;
+/** For this long after a write, a standby or an archive may still lack it. */
+export const writtenOwingMs = 30_000;
 
 // --- arbiter ---
 /** Bytes of changes in one durable write of an arbiter's journal. */

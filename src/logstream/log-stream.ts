@@ -36,6 +36,7 @@ import { type Logger, silentLogger } from '../platform/logger.ts';
 import { ClosedScn } from './closed-scn.ts';
 import { CommitWaiters } from './commit-waiters.ts';
 import { CoreCalls } from './core-calls.ts';
+import type { Asker } from './election-turn.ts';
 import { committedListenersMax, committedWaitersMax, logHoldsMax, readBytesMax } from './limits.ts';
 import { LogFiles } from './log-files.ts';
 import { LogRoom } from './log-room.ts';
@@ -248,7 +249,7 @@ export class LogStream implements LogAccess, ReplicatedLog {
 
   /** This follower is quiet. It wakes, and its state listeners are called, when its leader has work, calls `stir`, or dies. */
   get isParked(): boolean {
-    return this.#now.isParked;
+    return this.#now.isParked && this.#driver.rest?.hasTicket === true;
   }
 
   /** The last time, by this server's clocks, at which the leader is known not to have woken this follower since it parked. */
@@ -274,10 +275,20 @@ export class LogStream implements LogAccess, ReplicatedLog {
     if (!this.#isClosing) this.#driver.step({ kind: 'stir' });
   }
 
-  /** A client waits for this stream: if it needs an election, that goes before those of other streams. */
-  expedite(): void {
-    this.#driver.turn?.expedite();
-    if (this.isCutOff) this.stir();
+  /** The stream waits for its turn to elect a leader or to renew its lease, so `state().leader` may be outdated. */
+  get isDormant(): boolean {
+    return this.#driver.turn?.isDormant === true;
+  }
+
+  /** If the stream needs an election, a client starts it at once. Standbys ask for all streams together, and only go first. */
+  expedite(asker: Asker = 'client'): void {
+    this.#driver.turn?.expedite(asker);
+    if (asker === 'client' && this.isCutOff) this.stir();
+  }
+
+  /** A stream with unshipped log or synchronous protection is elected before all idle ones. */
+  setOwing(isOwing: boolean): void {
+    this.#driver.turn?.setOwing(isOwing);
   }
 
   // --- appending ---

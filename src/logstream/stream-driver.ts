@@ -72,7 +72,12 @@ export class StreamDriver {
   readonly #options: DriverOptions;
   readonly #core: PalfCore;
   readonly #clock: Clock;
+  readonly #timers: StreamTimers;
   readonly #alarm: StreamAlarm;
+  /** Set while the end of a follower's ticket is held back. */
+  #overdueAlarm: StreamAlarm | undefined;
+  /** When another stream last completed a write. */
+  #otherWriteAt: MonoMs = monoMs(0);
   /** Delivers the core's timer. One that would start an election waits for its turn. */
   readonly #ring: () => void;
   /** Set from a write until the files are released. */
@@ -99,7 +104,10 @@ export class StreamDriver {
     if (peers !== null && services !== undefined) {
       const rest = new StreamRest(services.leases, peers.key, this);
       const stream: ElectingStream = {
-        election: now => (rest.isLeaderOverdue ? 'due' : core.election(now)),
+        now: () => clock.now(),
+        election: now => (rest.isOverdue(now) ? 'due' : core.election(now)),
+        activity: () => core.activity(),
+        seekSuccessor: () => this.step({ kind: 'seekSuccessor' }),
         isCanvassing: () => this.view.stage === 'canvassing',
         wake: () => {
           rest.wakeIfLeaderOverdue();
@@ -111,8 +119,9 @@ export class StreamDriver {
       this.turn = new ElectionTurn(services.elections, stream, peers.key.tenantId === sysTenantId);
     }
     const { turn } = this;
-    this.#ring = turn === undefined ? wake : () => turn.onAlarm(clock.now());
-    this.#alarm = StreamTimers.of(clock).alarm(this.#ring);
+    this.#ring = turn === undefined ? wake : () => turn.onAlarm();
+    this.#timers = StreamTimers.of(clock);
+    this.#alarm = this.#timers.alarm(this.#ring);
   }
 
   get view(): PalfView {
@@ -126,12 +135,33 @@ export class StreamDriver {
     return this.#committed;
   }
 
+  get isQuiet(): boolean {
+    const activity = this.#core.activity();
+    return activity === 'quiet' || activity === 'misplaced';
+  }
+
+  get holdsServerLease(): boolean {
+    return this.rest?.holdsLease(this.view, this.#clock.now()) === true;
+  }
+
   /** Feeds the core. Any error in here fails the stream. An immediate reply is delivered before this returns. */
   step(input: PalfInput): void {
+    this.#deliverHeld();
+    this.#step(input);
+  }
+
+  #deliverHeld(): void {
+    for (let held = this.rest?.takeHeld(); held !== undefined; held = this.rest?.takeHeld()) {
+      this.#overdueAlarm?.cancel();
+      this.#step(held);
+    }
+  }
+
+  #step(input: PalfInput): void {
     if (this.#hasFailed) return;
     try {
       this.#steppedAt = this.#clock.now();
-      const effects = this.#core.step(input, this.#steppedAt, this.rest?.grants());
+      const effects = this.#core.step(input, this.#steppedAt, this.rest?.grants(), this.#diskAliveAt());
       this.#view = undefined;
       if (input.kind === 'finishRebuild') this.#committed = undefined;
       for (const effect of effects) if (effect.kind === 'commitTo') this.#committed = effect.end;
@@ -154,11 +184,16 @@ export class StreamDriver {
     }
     // Another member's election must not wait for this replica's turn.
     this.rest?.wakeIfLeaderOverdue();
+    // A leader whose lease expired long ago steps down first, so that it can answer as a voter.
+    if (this.rest?.isOverdue(this.#clock.now()) === true && this.view.role === 'leader')
+      this.step({ kind: 'wake' });
     if (this.turn?.mayDeliver(message) !== false) this.step({ kind: 'message', from, message });
   }
 
-  onLeaderOverdue(): void {
-    this.#ring();
+  onOverdue(at?: MonoMs): void {
+    if (at === undefined) return this.turn?.onOverdue();
+    this.#overdueAlarm ??= this.#timers.alarm(() => this.turn?.onOverdue());
+    this.#overdueAlarm.set(at);
   }
 
   /** Nothing is promised, sent or written from here on. */
@@ -174,6 +209,7 @@ export class StreamDriver {
   /** Cancels all wake-ups. */
   stop(): void {
     this.#alarm.cancel();
+    this.#overdueAlarm?.cancel();
     this.#releaseAlarm?.cancel();
     this.rest?.stop();
     this.turn?.leave();
@@ -203,6 +239,7 @@ export class StreamDriver {
     if (this.#hasFailed) return;
     switch (effect.kind) {
       case 'appendLog':
+        this.turn?.onWrite(this.#steppedAt);
         void this.#appendLog(effect);
         return;
       case 'persistMeta':
@@ -279,6 +316,22 @@ export class StreamDriver {
 
   // --- the disk ---
 
+  /** Until this time, a write may have been waiting for the writes of other streams or for the event loop. */
+  #diskAliveAt(): MonoMs | undefined {
+    const lastWrite = this.#options.services?.lastWrite;
+    if (lastWrite === undefined) return undefined;
+    if (lastWrite.by !== this) this.#otherWriteAt = lastWrite.at;
+    return monoMs(Math.max(this.#otherWriteAt, this.#timers.stalledAt(this.#steppedAt)));
+  }
+
+  #written(ioId: number): void {
+    this.step({ kind: 'ioDone', ioId, outcome: 'ok' });
+    const lastWrite = this.#options.services?.lastWrite;
+    if (lastWrite === undefined) return;
+    lastWrite.at = this.#steppedAt;
+    lastWrite.by = this;
+  }
+
   async #appendLog(effect: Effect<'appendLog'>): Promise<void> {
     const { files } = this.#options;
     try {
@@ -293,7 +346,7 @@ export class StreamDriver {
     if (this.#hasFailed) return;
     files.remember(effect.groups, this.#clock.now());
     this.#releaseLater();
-    this.step({ kind: 'ioDone', ioId: effect.ioId, outcome: 'ok' });
+    this.#written(effect.ioId);
     this.#letGo(effect.thenSend);
   }
 
@@ -307,7 +360,7 @@ export class StreamDriver {
     // Only the durable image decides, because an earlier one may become durable after the old log was removed.
     if (effect.image.impaired === 'rebuilding') this.#options.files.giveUpWaiting();
     else this.#options.files.waitAgain();
-    this.step({ kind: 'ioDone', ioId: effect.ioId, outcome: 'ok' });
+    this.#written(effect.ioId);
     for (const reply of effect.thenReply) if (!this.#hasFailed) this.#options.events.replied(reply);
     this.#letGo(effect.thenSend);
   }
@@ -330,7 +383,7 @@ export class StreamDriver {
     if (releaseAfterMs === undefined) return;
     this.#releaseAt = monoMs(this.#clock.now() + releaseAfterMs);
     if (this.#releaseAlarm !== undefined) return;
-    this.#releaseAlarm = StreamTimers.of(this.#clock).alarm(() => this.#release());
+    this.#releaseAlarm = this.#timers.alarm(() => this.#release());
     this.#releaseAlarm.set(this.#releaseAt);
   }
 

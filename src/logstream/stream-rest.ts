@@ -1,4 +1,9 @@
-/** Connects one log stream's core to the leases between servers: as a leader with parked followers, or as a parked follower. */
+/**
+ * Connects one log stream's core to the leases between servers: as a leader with parked followers, or as a parked follower.
+ *
+ * The end of a ticket is held back from a quiet core until its turn (`election-turn.ts`) or its next input, because thousands of
+ * tickets can end at once. That is safe: a leader is credited nothing without its ticket, and a follower only stays bound longer.
+ */
 import type { MonoMs, NodeId } from '../base/scalars.ts';
 import type { LeaseStamp, QuiesceOffer } from '../codec/server-lease-message.ts';
 import type { PalfEffect } from '../palf/effects.ts';
@@ -13,8 +18,11 @@ type RestEffect = Extract<PalfEffect, { kind: 'offerRest' | 'endRest' | 'parked'
 
 interface RestingDriver {
   step(input: PalfInput): void;
-  /** The server of this parked follower's leader has missed its lease. */
-  onLeaderOverdue(): void;
+  /** The stream has no timer and nothing to do. */
+  readonly isQuiet: boolean;
+  readonly holdsServerLease: boolean;
+  /** The quiet stream needs a turn: now, or at this time unless it is stepped before. */
+  onOverdue(at?: MonoMs): void;
 }
 
 export class StreamRest implements LeaseUser {
@@ -27,6 +35,7 @@ export class StreamRest implements LeaseUser {
   #ticket: Ticket | undefined;
   #offered: Ticket | undefined;
   #lastConfirmed: LeaseStamp | null = null;
+  readonly #held: Extract<PalfInput, { kind: 'peerRest' | 'unpark' }>[] = [];
 
   constructor(leases: ServerLeases, key: StreamKey, driver: RestingDriver) {
     this.key = key;
@@ -43,6 +52,20 @@ export class StreamRest implements LeaseUser {
   stop(): void {
     this.#release();
     this.#leases.leave(this);
+  }
+
+  /** Whether the stream would wake now if it had a turn. */
+  isOverdue(now: MonoMs): boolean {
+    const input = this.#held[0];
+    if (input === undefined) return this.#ticket?.grantor.hasExpired === true;
+    return input.kind === 'peerRest' || input.until <= now;
+  }
+
+  /** Returns the next input that was held back. The core must get all of them before any other. */
+  takeHeld(): PalfInput | undefined {
+    const input = this.#held.shift();
+    if (input?.kind === 'peerRest') this.#forget(input.node);
+    return input;
   }
 
   carryOut(effect: RestEffect): void {
@@ -65,9 +88,17 @@ export class StreamRest implements LeaseUser {
   // --- as a leader ---
 
   onRest(node: NodeId, rest: PeerRest, grantedAt: MonoMs | undefined): void {
+    const input = { kind: 'peerRest', node, rest, grantedAt } as const;
+    const wakes = rest === 'awake' || (rest === 'absent' && !this.#driver.holdsServerLease);
+    if ((wakes || this.#held.length > 0) && this.#driver.isQuiet) {
+      const earlier = this.#held.findIndex(held => held.kind === 'peerRest' && held.node === node);
+      if (earlier < 0) this.#held.push(input);
+      else this.#held[earlier] = input;
+      return this.#driver.onOverdue();
+    }
     this.#forget(node);
     if (rest === 'parked') this.#nodes = [...this.#nodes, node];
-    this.#driver.step({ kind: 'peerRest', node, rest, grantedAt });
+    this.#driver.step(input);
   }
 
   #forget(node: NodeId): void {
@@ -104,8 +135,8 @@ export class StreamRest implements LeaseUser {
 
   // --- as a follower ---
 
-  get isLeaderOverdue(): boolean {
-    return this.#ticket?.grantor.hasExpired === true;
+  get hasTicket(): boolean {
+    return this.#ticket !== undefined;
   }
 
   wakeIfLeaderOverdue(): void {
@@ -125,13 +156,14 @@ export class StreamRest implements LeaseUser {
   }
 
   onExpired(ticket: Ticket): void {
-    if (this.#holds(ticket)) this.#driver.onLeaderOverdue();
+    if (this.#holds(ticket)) this.#driver.onOverdue();
   }
 
   onWake(ticket: Ticket, { until, confirmed }: TicketEnd): void {
     if (!this.#holds(ticket)) return;
     this.#dropTicket(confirmed);
-    this.#driver.step({ kind: 'unpark', until });
+    this.#held.push({ kind: 'unpark', until });
+    this.#driver.onOverdue(until);
   }
 
   #holds({ grantor, number }: Ticket): boolean {

@@ -1,4 +1,5 @@
 /** What all log streams of a cluster's server share, so that thousands of them cost little more than one. */
+import { type MonoMs, monoMs } from '../base/scalars.ts';
 import { type PalfSettings, palfSettingsDefault } from '../palf/settings.ts';
 import { ElectionQueue } from './election-queue.ts';
 import { ServerLeases, type ServerLeasesOptions } from './server-leases.ts';
@@ -6,6 +7,8 @@ import { ServerLeases, type ServerLeasesOptions } from './server-leases.ts';
 export interface StreamServices {
   readonly leases: ServerLeases;
   readonly elections: ElectionQueue;
+  /** The last durable write that any stream has completed. */
+  readonly lastWrite: { at: MonoMs; by: object | null };
 }
 
 /** `timing` must be that of the log streams. */
@@ -16,5 +19,6 @@ export function streamServices(
   return {
     leases: new ServerLeases({ ...options, timing }),
     elections: new ElectionQueue(options.clock, timing.leaseMs),
+    lastWrite: { at: monoMs(0), by: null },
   };
 }

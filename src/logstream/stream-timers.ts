@@ -5,9 +5,9 @@
  * Must never: wake a stream early, keep the process alive, or wake streams in an order that depends on anything but the order
  * of their requests.
  */
-import type { MonoMs } from '../base/scalars.ts';
+import { type MonoMs, monoMs } from '../base/scalars.ts';
 import type { Clock, Timer } from '../platform/clock.ts';
-import { streamTickMs } from './limits.ts';
+import { loopStallMs, streamTickMs } from './limits.ts';
 
 /** The wake-up of one stream. A new request replaces the previous one. */
 export class StreamAlarm {
@@ -45,7 +45,8 @@ export class StreamAlarm {
 export class StreamTimers {
   readonly #clock: Clock;
   readonly #ticks = new Map<number, Set<StreamAlarm>>();
-  #armed: { readonly tick: number; readonly timer: Timer } | undefined;
+  #armed: { readonly tick: number; readonly dueAt: number; readonly timer: Timer } | undefined;
+  #stalledAt: MonoMs = monoMs(0);
 
   /** The timers of everything that runs on this clock. */
   static of(clock: Clock): StreamTimers {
@@ -59,6 +60,12 @@ export class StreamTimers {
 
   private constructor(clock: Clock) {
     this.#clock = clock;
+  }
+
+  /** The last time at which the event loop was seen to be late. */
+  stalledAt(now: MonoMs): MonoMs {
+    if (now - (this.#armed?.dueAt ?? now) > loopStallMs) this.#stalledAt = now;
+    return this.#stalledAt;
   }
 
   alarm(wake: () => void): StreamAlarm {
@@ -81,14 +88,16 @@ export class StreamTimers {
   #armFor(tick: number): void {
     if (this.#armed !== undefined && this.#armed.tick <= tick) return;
     this.#armed?.timer.cancel();
-    const delayMs = Math.max(0, tick * streamTickMs - this.#clock.now());
-    this.#armed = { tick, timer: this.#clock.after(delayMs, () => this.#ring()) };
+    const now = this.#clock.now();
+    const dueAt = Math.max(now, tick * streamTickMs);
+    this.#armed = { tick, dueAt, timer: this.#clock.after(dueAt - now, () => this.#ring()) };
   }
 
   /** Wakes the due alarms, earlier ticks first, then arms the timer for the next requested tick. */
   #ring(): void {
-    this.#armed = undefined;
     const now = this.#clock.now();
+    this.stalledAt(now);
+    this.#armed = undefined;
     const due = [...this.#ticks.keys()].filter(tick => tick * streamTickMs <= now).sort((a, b) => a - b);
     for (const tick of due) {
       // A woken stream may postpone other alarms, of the same tick or a later one.

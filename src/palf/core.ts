@@ -25,6 +25,7 @@ import { HandOver } from './hand-over.ts';
 import type { PalfInput, ServerGrant, Token } from './inputs.ts';
 import { LeaderRequests } from './leader-requests.ts';
 import { type ElectedLeader, Leadership, type Opening } from './leadership.ts';
+import { takeoverLeasesMax } from './limits.ts';
 import { LogReplacement } from './log-replacement.ts';
 import { LogSource } from './log-source.ts';
 import { Outbox } from './outbox.ts';
@@ -90,13 +91,20 @@ export class PalfCore {
   /**
    * The only entry point. The effects must be executed in order.
    * @param grants the grants of the parked followers' servers as of `now`
+   * @param diskAliveAt see `Replica.diskAliveAt`
    */
-  step(input: PalfInput, now: MonoMs, grants?: readonly ServerGrant[]): readonly PalfEffect[] {
+  step(
+    input: PalfInput,
+    now: MonoMs,
+    grants?: readonly ServerGrant[],
+    diskAliveAt?: MonoMs,
+  ): readonly PalfEffect[] {
     assert(this.#out.isEmpty, 'step does not recurse');
     if (input.kind === 'boot') this.#boot(input, now);
     else {
       const parts = this.#booted;
       parts.replica.now = now;
+      if (diskAliveAt !== undefined) parts.replica.diskAliveAt = diskAliveAt;
       if (grants !== undefined) this.#term?.quiet?.credit(grants);
       this.#dispatch(parts, input);
     }
@@ -183,6 +191,13 @@ export class PalfCore {
       case 'stay':
         replica.isAskedToStay = input.isAsked;
         return;
+      case 'takeover':
+        replica.takeoverUntil = monoMs(
+          input.isRunning ? replica.now + takeoverLeasesMax * replica.settings.leaseMs : 0,
+        );
+        return;
+      case 'seekSuccessor':
+        return this.#term?.handOver.seek();
       case 'peerRest':
         return this.#term?.quiet?.onRest(input);
       case 'stir':
@@ -377,8 +392,8 @@ export class PalfCore {
             replica,
             leadership,
             {
-              isBusy: () => requests.isBusy || handOver.isUnderWay,
-              isPreferred: peer => handOver.isWanted(peer),
+              isBusy: () => requests.isBusy || handOver.isUnderWay || replica.now < replica.takeoverUntil,
+              isPreferred: peer => handOver.isSeeking && handOver.isWanted(peer),
             },
             quiesceAfterMs,
           );
@@ -626,6 +641,18 @@ export class PalfCore {
     if (wakeAt === undefined) return 'none';
     if (wakeAt <= now) return 'due';
     return replica.leader !== null && replica.lease.isHeld(now) ? 'none' : 'running';
+  }
+
+  /** `misplaced`: a quiet leader has a better member. `restless`: the stream never goes quiet. */
+  activity(): 'awake' | 'quiet' | 'misplaced' | 'restless' {
+    const { lease, settings, config } = this.#booted.replica;
+    if (lease.isOpenEnded) return 'quiet';
+    if (settings.quiesceAfterMs === null || config.arbiter !== null) return 'restless';
+    if (this.#term === undefined) return 'awake';
+    const { leadership, handOver } = this.#term;
+    if (!leadership.isDrained || leadership.wakeAt !== undefined) return 'awake';
+    const hasBetter = leadership.peers.some(peer => peer.rest === 'parked' && handOver.isWanted(peer));
+    return hasBetter && !handOver.isSeeking ? 'misplaced' : 'quiet';
   }
 
   outline(): PalfOutline {

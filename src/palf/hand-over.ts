@@ -7,11 +7,12 @@
  * zone list; while the leader's disk is slow, the rank does not matter. The member must qualify twice in a row, and not right
  * after the term began, so that leadership never bounces between two members. Transfers for the primary zone wait while the
  * leader is asked to stay. With `drainsBeforeTransfer`, a healthy leader only names the better member, and the layer above
- * requests the transfer when its transactions have finished (E12).
+ * requests the transfer when its transactions have finished (E12). An idle leader goes quiet even if there is a better member,
+ * until its log grows or it is told to `seek` one.
  *
  * Must never transfer to a member that lacks the agreed record: no replica that has the record would vote for it.
  */
-import { type MonoMs, monoMs, type NodeId } from '../base/scalars.ts';
+import { type Lsn, type MonoMs, monoMs, type NodeId } from '../base/scalars.ts';
 import { compareVersions } from '../codec/config-record.ts';
 import type { Token } from './inputs.ts';
 import type { Leadership } from './leadership.ts';
@@ -48,11 +49,15 @@ export class HandOver {
   readonly #host: HandOverHost;
   readonly #notBefore: MonoMs;
   #transfer: Transfer | undefined;
+  #seekUntil: MonoMs = monoMs(0);
+  /** The end of the log after the last step. */
+  #end: Lsn;
 
   constructor(replica: Replica, leadership: Leadership, host: HandOverHost) {
     this.#replica = replica;
     this.#leadership = leadership;
     this.#host = host;
+    this.#end = replica.log.maxLsn;
     this.#notBefore = monoMs(replica.now + settledLeases * replica.settings.leaseMs);
   }
 
@@ -73,6 +78,16 @@ export class HandOver {
   isWanted({ node, priority }: PeerProgress): boolean {
     const isBetter = priority < this.#replica.settings.priority;
     return isBetter && !this.#stays && this.#leadership.agreed.members.includes(node);
+  }
+
+  /** While this is true, a wanted member is kept awake. */
+  get isSeeking(): boolean {
+    return this.#replica.now < this.#seekUntil;
+  }
+
+  seek(): void {
+    const { now, settings } = this.#replica;
+    this.#seekUntil = monoMs(Math.max(now, this.#notBefore) + settings.leaseMs);
   }
 
   request(target: NodeId, token: Token, isOptional: boolean): void {
@@ -101,9 +116,11 @@ export class HandOver {
 
   /** Completes the transfer if the target has caught up. Call at the end of each step. */
   advance(): void {
+    const { log, out, now } = this.#replica;
+    if (log.maxLsn !== this.#end) this.seek();
+    this.#end = log.maxLsn;
     const transfer = this.#transfer;
     if (transfer === undefined) return;
-    const { log, out, now } = this.#replica;
     const { target, token } = transfer;
     if (this.#stays && transfer.isOptional) return this.abandon();
     const isReady = transfer.isUrgent || this.#leadership.isDrained;

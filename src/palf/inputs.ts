@@ -51,10 +51,10 @@ export type ArbitrationNews =
  * still transfers on request, when its disk is slow and when it is unfit (`unfitPriority`), but not for the primary
  * zone.
  */
-export interface StayNews {
-  readonly kind: 'stay';
-  readonly isAsked: boolean;
-}
+export type StayNews =
+  | { readonly kind: 'stay'; readonly isAsked: boolean }
+  /** A new leader does not go quiet while the layer above is taking over, for a few leases at most. */
+  | { readonly kind: 'takeover'; readonly isRunning: boolean };
 
 /** How a leader treats a follower: it renews its lease, relies on the lease between their servers, or waits for its server. */
 export type PeerRest = 'awake' | 'parked' | 'absent';
@@ -65,7 +65,7 @@ export interface ServerGrant {
   readonly grantedAt: MonoMs;
 }
 
-/** From the leases between servers, except for `stir`. */
+/** From the leases between servers, except for the last two. */
 type QuiescenceInput =
   /** Answers a leader's `offerRest`. `grantedAt` is the last grant before the change. */
   | {
@@ -79,7 +79,9 @@ type QuiescenceInput =
   /** Wakes a parked follower. Its lease ends at `until` unless the leader renews it. */
   | { readonly kind: 'unpark'; readonly until: MonoMs }
   /** Makes a leader wake its followers, because a higher layer has news for them. */
-  | { readonly kind: 'stir' };
+  | { readonly kind: 'stir' }
+  /** Makes an idle leader stay awake for long enough to transfer to a better member. */
+  | { readonly kind: 'seekSuccessor' };
 
 export type PalfInput =
   /**

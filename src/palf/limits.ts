@@ -15,6 +15,10 @@ export const pushBytesInFlightMax = 33_554_432;
 export const pushBytesMax = 1_048_576;
 /** End positions of committed groups that a replica keeps for log matching. */
 export const committedEndsMax = 64;
+/** A write counts at least with this part of its age, however well other writes on its disk progress. */
+export const stuckWriteShare = 0.25;
+/** Leases for which a new leader waits for the layer above before it goes quiet. */
+export const takeoverLeasesMax = 4;
 /** Unacknowledged orders to another server at which further offers to quiesce are put off. */
 export const serverLeaseOffersMax = 2_048;
 /** Leases without a quiet stream or an offer after which heartbeats to a server stop. */

@@ -9,11 +9,12 @@
  *
  * A stream with an arbiter never quiesces: degrading a member relies on its renewals.
  */
-import { type MonoMs, monoMs, type NodeId } from '../base/scalars.ts';
+import { type Lsn, type MonoMs, monoMs, type NodeId } from '../base/scalars.ts';
 import { compareVersions } from '../codec/config-record.ts';
 import type { QuiesceOffer } from '../codec/server-lease-message.ts';
 import type { PalfInput, ServerGrant } from './inputs.ts';
 import type { Leadership } from './leadership.ts';
+import { takeoverLeasesMax } from './limits.ts';
 import type { PeerProgress } from './peer-progress.ts';
 import { hasVoteQuorum } from './quorum.ts';
 import type { Replica } from './replica.ts';
@@ -33,13 +34,17 @@ export class QuietLeader {
   /** The followers that are not awake, with their offers. */
   #resting: { readonly peer: PeerProgress; readonly offer: QuiesceOffer | null }[] = [];
   #offerAt: MonoMs;
+  /** A term that has written nothing goes quiet as soon as it can, until this time. */
+  readonly #start: { readonly end: Lsn; readonly hurriesUntil: number };
 
   constructor(replica: Replica, leadership: Leadership, host: QuietLeaderHost, afterMs: number) {
     this.#replica = replica;
     this.#leadership = leadership;
     this.#host = host;
     this.#afterMs = afterMs;
-    this.#offerAt = monoMs(replica.now + afterMs);
+    this.#offerAt = replica.now;
+    const hurriesUntil = replica.now + (takeoverLeasesMax + 1) * replica.settings.leaseMs;
+    this.#start = { end: replica.log.maxLsn, hurriesUntil };
   }
 
   /** Call at the start of each step. */
@@ -75,7 +80,6 @@ export class QuietLeader {
       if (!hasVoteQuorum([this.#leadership.agreed], isThere)) return this.wakeAll();
     }
     if (this.#replica.now < this.#offerAt) return;
-    this.#postpone();
     for (const peer of this.#leadership.peers) if (peer.rest === 'awake') this.#offer(peer);
   }
 
@@ -85,7 +89,9 @@ export class QuietLeader {
   }
 
   #postpone(): void {
-    this.#offerAt = monoMs(this.#replica.now + this.#afterMs);
+    const { now, log, settings } = this.#replica;
+    const hurries = log.maxLsn === this.#start.end && now < this.#start.hurriesUntil;
+    this.#offerAt = monoMs(now + Math.min(this.#afterMs, hurries ? settings.canvassMs : Infinity));
   }
 
   get #isIdle(): boolean {
@@ -112,7 +118,9 @@ export class QuietLeader {
   #offer(peer: PeerProgress): void {
     const { node, flushed: end, version, checkpoint, mendings, priority } = peer;
     const answers = this.#leadership.answers(node);
-    if (answers && !this.#isLevel(peer)) return;
+    // The priority is unknown until the first renewal is answered.
+    if (answers && (!this.#isLevel(peer) || priority === Number.MAX_SAFE_INTEGER)) return;
+    this.#postpone();
     const { proposal } = this.#leadership;
     const offer = answers ? { proposal, version, end, checkpoint, mendings, priority } : null;
     peer.rest = 'offered';

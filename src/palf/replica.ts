@@ -10,6 +10,7 @@ import type { LogHealth, PalfMessage } from '../codec/palf-message.ts';
 import { overrunCut } from './flashback-cuts.ts';
 import type { PalfInput } from './inputs.ts';
 import { LeasePromise, LongestWord } from './lease.ts';
+import { stuckWriteShare } from './limits.ts';
 import { LogCutter } from './log-cutter.ts';
 import { MetaWriter } from './meta-writer.ts';
 import type { Outbox } from './outbox.ts';
@@ -39,6 +40,9 @@ export class Replica {
   isMuted = false;
   /** See `StayNews`. */
   isAskedToStay = false;
+  takeoverUntil: MonoMs = monoMs(0);
+  /** The last time at which the disk completed another stream's write, or the event loop was late. */
+  diskAliveAt: MonoMs = monoMs(0);
   /** Durable log after the end was damaged, and its remains must be erased first. */
   #mustErase: boolean;
   #leader: NodeId | null = null;
@@ -123,10 +127,11 @@ export class Replica {
     return this.log.isFlushed && !this.cutter.isBusy;
   }
 
-  /** How long the oldest durable write has been in flight. */
+  /** How long the oldest durable write has waited for the disk. Load on the server is not a fault of the disk. */
   get ioAgeMs(): number {
     const since = [this.log.writingSince, this.meta.writingSince, this.cutter.writingSince];
-    return Math.max(0, ...since.map(at => (at === undefined ? 0 : this.now - at)));
+    const ageMs = Math.max(0, ...since.map(at => (at === undefined ? 0 : this.now - at)));
+    return Math.max(Math.min(ageMs, this.now - this.diskAliveAt), ageMs * stuckWriteShare);
   }
 
   /**

@@ -34,8 +34,8 @@ export function tapCores(watcher: CoreWatcher): () => void {
   // It may be a mutant's.
   const realStep = PalfCore.prototype.step;
   const tapped = new WeakMap<PalfCore, Tapped>();
-  PalfCore.prototype.step = function step(this: PalfCore, input, now, grants) {
-    const effects = realStep.call(this, input, now, grants);
+  PalfCore.prototype.step = function step(this: PalfCore, input, now, ...rest) {
+    const effects = realStep.call(this, input, now, ...rest);
     const known = tapped.get(this);
     const self = known?.self ?? (input.kind === 'boot' ? input.self : undefined);
     if (self === undefined) return effects;

@@ -90,7 +90,7 @@ export class Quiescence {
   /** Any message that is not a log stream's. */
   sent(from: NodeId, to: NodeId, payload: Uint8Array): void {
     const node = this.#world.node(from);
-    if (node.view?.isParked !== true || node.view.leader !== to) return;
+    if (node.life?.log.isParked !== true || node.view?.leader !== to) return;
     const message = decodeServerLease(payload);
     if (message.kind === 'grant') node.parkedGrantAt = message.stamp.at;
   }

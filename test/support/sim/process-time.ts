@@ -7,6 +7,8 @@ import type { SimTime } from './event-loop.ts';
 export class ProcessTime implements SimTime {
   readonly #time: SimTime;
   #pausedUntil = 0;
+  /** until when a pause may have delayed a timer */
+  lateUntil = 0;
   /** the last suspension: what the clocks show during it, and when it ends */
   #frozenAt = 0;
   #wakesAt = 0;
@@ -30,6 +32,7 @@ export class ProcessTime implements SimTime {
 
   pauseFor(ms: number): void {
     this.#pausedUntil = Math.max(this.#pausedUntil, this.#time.now + ms);
+    this.lateUntil = Math.max(this.lateUntil, this.#pausedUntil);
   }
 
   suspendFor(ms: number): void {

@@ -1,8 +1,10 @@
 /**
  * E9: a leader whose oldest write has been in flight for longer than the hard bound, a lease, renews nothing. Its server renews for
- * parked followers without looking at the disk, so none is parked during a write.
+ * parked followers without looking at the disk, so none is parked during a write. After a pause of the process the disk gets a
+ * lease again, up to four in all.
  */
 import type { NodeId } from '../../../../src/base/scalars.ts';
+import { clockDrift } from '../../../../src/palf/settings.ts';
 import { hold, type MakeInvariant } from './invariant.ts';
 
 export const e9: MakeInvariant = world => {
@@ -27,9 +29,11 @@ export const e9: MakeInvariant = world => {
         if (message.kind !== 'renew' || node.view?.governing.members.length === 1) continue;
         const now = node.clock?.now() ?? 0;
         const oldest = Math.min(...(writes.get(node.id)?.values() ?? []), now);
+        const { leaseMs } = world.options;
+        const isAfterPause = (world.loop.now - node.time.lateUntil) * (1 - clockDrift) <= leaseMs;
         hold(
           'E9',
-          now - oldest <= world.options.leaseMs,
+          now - oldest <= (isAfterPause ? 4 * leaseMs : leaseMs),
           () => `${node.id} renews, and its disk has not answered for ${now - oldest} ms`,
         );
       }
