@@ -4,18 +4,20 @@
  * delay the renewal of other leases, and so cause more elections.
  *
  * A turn has two parts: the election, and the time until the stream is quiet again. Urgent streams wait only for other elections;
- * all others wait for whole turns. The limit grows while turns are quick, and shrinks when they are slow.
+ * all others wait for whole turns. Each recovery starts at the lowest limit, which leaves the processor to the streams in use. The
+ * limit grows with each quick turn, and shrinks when a turn is slow or the event loop is late.
  */
 import type { MonoMs } from '../base/scalars.ts';
 import type { Clock, Timer } from '../platform/clock.ts';
 import {
+  electionLeasesSlow,
   electionsMax,
   electionsMin,
-  electionsStart,
   settlingLeasesMax,
   settlingLeasesSlow,
   transferTurnsMax,
 } from './limits.ts';
+import { StreamTimers } from './stream-timers.ts';
 
 /**
  * In order of precedence. `urgent`: a client uses the stream. `owing`: a standby or an archive may be waiting for its log.
@@ -40,7 +42,7 @@ export class ElectionQueue {
   /** The turns in each part, with the time at which that part began. */
   readonly #electing = new Map<Candidate, MonoMs>();
   readonly #settling = new Map<Candidate, MonoMs>();
-  #limit = electionsStart;
+  #limit = electionsMin;
   #timer: Timer | undefined;
   #isAdmitting = false;
 
@@ -51,20 +53,22 @@ export class ElectionQueue {
 
   /** Replaces the candidate's place or turn, if it has one. May admit it before it returns. */
   enter(candidate: Candidate, rank: ElectionRank): void {
-    this.#remove(candidate);
+    this.#end(candidate);
     this.#waiting.get(rank)?.add(candidate);
     this.#admit();
   }
 
   /** The candidate has a leader, and keeps its turn while it is awake. */
   settle(candidate: Candidate): void {
+    if (this.#wasSlow(candidate) === true) this.#adjust(-2);
     this.#remove(candidate);
     this.#settling.set(candidate, this.#clock.now());
     this.#admit();
   }
 
   leave(candidate: Candidate): void {
-    this.#remove(candidate);
+    this.#end(candidate);
+    if (this.#taken === 0 && this.#firstRank === undefined) this.#limit = electionsMin;
     this.#admit();
   }
 
@@ -74,13 +78,27 @@ export class ElectionQueue {
 
   #remove(candidate: Candidate): void {
     for (const queue of this.#waiting.values()) queue.delete(candidate);
-    const now = this.#clock.now();
-    const electingSince = this.#electing.get(candidate);
-    const settlingMs = now - (this.#settling.get(candidate) ?? now);
     this.#electing.delete(candidate);
     this.#settling.delete(candidate);
-    if (electingSince !== undefined) this.#adjust(now - electingSince > this.#leaseMs / 3 ? -1 : 0.5);
-    if (settlingMs > settlingLeasesSlow * this.#leaseMs) this.#adjust(-1);
+  }
+
+  #end(candidate: Candidate): void {
+    const wasSlow = this.#wasSlow(candidate);
+    if (wasSlow !== undefined) this.#adjust(wasSlow ? -2 : 1);
+    this.#remove(candidate);
+  }
+
+  /** Judges the current part of a turn. Undefined if there is none, or it did no work. */
+  #wasSlow(candidate: Candidate): boolean | undefined {
+    const now = this.#clock.now();
+    const since = this.#electing.get(candidate) ?? this.#settling.get(candidate) ?? now;
+    if (now - since < 1) return undefined;
+    const leases = this.#electing.has(candidate) ? electionLeasesSlow : settlingLeasesSlow;
+    return now - since > leases * this.#leaseMs || StreamTimers.of(this.#clock).stalledAt(now) > since;
+  }
+
+  get #taken(): number {
+    return this.#electing.size + this.#settling.size;
   }
 
   #adjust(by: number): void {
@@ -116,9 +134,8 @@ export class ElectionQueue {
   /** The first two ranks each have a few turns of their own, so that they do not wait for one to end. */
   #freeTurns(rank: ElectionRank): number {
     if (rank === 'urgent') return this.#limit + 2 * electionsMin - this.#electing.size;
-    const taken = this.#electing.size + this.#settling.size;
-    if (rank === 'transfer') return Math.min(this.#limit, transferTurnsMax) - taken;
-    return this.#limit + (rank === 'owing' ? electionsMin : 0) - taken;
+    if (rank === 'transfer') return Math.min(this.#limit, transferTurnsMax) - this.#taken;
+    return this.#limit + (rank === 'owing' ? electionsMin : 0) - this.#taken;
   }
 
   /** Ends the turns that take too long, while other streams wait. */
@@ -134,6 +151,6 @@ export class ElectionQueue {
   }
 
   #expire(turns: ReadonlyMap<Candidate, MonoMs>, msMax: number): void {
-    for (const [candidate, since] of turns) if (this.#clock.now() - since >= msMax) this.#remove(candidate);
+    for (const [candidate, since] of turns) if (this.#clock.now() - since >= msMax) this.#end(candidate);
   }
 }

@@ -42,14 +42,15 @@ export const repairServesMax = 4;
 export const streamTickMs = 10;
 /** A wake-up that comes this much too late shows that the event loop has stalled. */
 export const loopStallMs = 50;
-/** Streams that one server has awake for recovery: the bounds of the adaptive limit, and its first value. */
+/** Streams that one server has awake for recovery: the bounds of the adaptive limit. */
 export const electionsMin = 8;
 export const electionsMax = 64;
-export const electionsStart = 32;
 /** An idle leader moves to its primary zone only while fewer turns than this are taken. */
 export const transferTurnsMax = 16;
+/** An election that takes this part of a lease shows that a voter is busy, and shrinks the limit. */
+export const electionLeasesSlow = 0.1;
 /** Leases from an election until the stream is quiet: above the first the limit shrinks, and at the second the turn ends. */
-export const settlingLeasesSlow = 2.5;
+export const settlingLeasesSlow = 2;
 export const settlingLeasesMax = 6;
 /** A stream's election is urgent for this long after a client's request, and after a write. */
 export const askedUrgentMs = 10_000;

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { ElectionQueue, type ElectionRank } from '../../../src/logstream/election-queue.ts';
-import { electionsMax, electionsMin, electionsStart } from '../../../src/logstream/limits.ts';
+import { electionsMax, electionsMin, settlingLeasesMax } from '../../../src/logstream/limits.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 
 const leaseMs = 1_200;
@@ -15,39 +15,57 @@ function rig() {
       queue.enter(candidate, rank);
     }
   };
-  const finishAll = () => {
+  const finishAll = (afterMs = 10) => {
+    clock.advance(afterMs);
     for (const candidate of running.splice(0)) queue.leave(candidate);
   };
-  return { clock, running, enter, finishAll };
+  const names = () => running.map(({ name }) => name);
+  return { clock, queue, running, enter, finishAll, names };
 }
 
-test('an urgent election does not wait for the others, and a retry waits for all first attempts', () => {
-  const { running, enter, finishAll } = rig();
-  enter('first', 'first', electionsStart);
-  enter('retry', 'retry');
-  enter('later', 'first');
-  enter('urgent', 'urgent');
-  expect(running.slice(electionsStart).map(({ name }) => name)).toEqual(['urgent']);
+test('urgent and owing streams do not wait for the others, and the rest go by rank', () => {
+  const { enter, finishAll, names } = rig();
+  enter('first', 'first', electionsMin);
+  for (const rank of ['transfer', 'retry', 'first', 'answered', 'owing', 'urgent'] as const)
+    enter(rank, rank);
+  expect(names().slice(electionsMin)).toEqual(['owing', 'urgent']);
   finishAll();
-  expect(running.map(({ name }) => name)).toEqual(['later', 'retry']);
+  expect(names()).toEqual(['answered', 'first', 'retry', 'transfer']);
 });
 
-test('the limit grows while elections are quick, and shrinks when they are slow', () => {
-  const { clock, running, enter, finishAll } = rig();
+test('the limit grows while turns are quick, and shrinks when they are slow', () => {
+  const { running, enter, finishAll } = rig();
   enter('any', 'first', 1_000);
-  for (let round = 0; round < 3; round++) finishAll();
+  for (let round = 0; round < 4; round++) finishAll();
   expect(running).toHaveLength(electionsMax);
-  for (let round = 0; round < 3; round++) {
-    clock.advance(leaseMs / 2);
-    finishAll();
-  }
+  finishAll(leaseMs / 2);
+  expect(running).toHaveLength(electionsMin);
+});
+
+test('each recovery starts at the lowest limit', () => {
+  const { running, enter, finishAll } = rig();
+  enter('any', 'first', 200);
+  while (running.length > 0) finishAll();
+  enter('any', 'first', 200);
   expect(running).toHaveLength(electionsMin);
 });
 
 test('elections that never end give up their turns after a lease', () => {
-  const { clock, running, enter } = rig();
-  enter('stuck', 'first', electionsStart);
+  const { clock, enter, names } = rig();
+  enter('stuck', 'first', electionsMin);
   enter('next', 'first');
   clock.advance(leaseMs);
-  expect(running.at(-1)?.name).toBe('next');
+  expect(names().at(-1)).toBe('next');
+});
+
+test('elected streams keep their turns for a while, and hold up no urgent one', () => {
+  const { clock, queue, running, enter, names } = rig();
+  enter('awake', 'urgent', 3 * electionsMin);
+  for (const candidate of running.splice(0)) queue.settle(candidate);
+  enter('next', 'first');
+  enter('urgent', 'urgent');
+  clock.advance((settlingLeasesMax - 1) * leaseMs);
+  expect(names()).toEqual(['urgent']);
+  clock.advance(leaseMs);
+  expect(names()).toEqual(['urgent', 'next']);
 });
