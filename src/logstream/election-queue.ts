@@ -5,8 +5,10 @@
  *
  * A turn has two parts: the election, and the time until the stream is quiet again. Urgent streams wait only for other elections;
  * all others wait for whole turns. Each recovery starts at the lowest limit, which leaves the processor to the streams in use. The
- * limit grows with each quick turn, and shrinks when a turn is slow or the event loop is late.
+ * limit grows with each quick turn, and shrinks when a turn is slow or the event loop is late. After the first few,
+ * the turns of idle streams are spread evenly: one limit's worth in each lease.
  */
+import { must } from '../base/assert.ts';
 import type { MonoMs } from '../base/scalars.ts';
 import type { Clock, Timer } from '../platform/clock.ts';
 import {
@@ -15,7 +17,6 @@ import {
   electionsMin,
   settlingLeasesMax,
   settlingLeasesSlow,
-  transferTurnsMax,
 } from './limits.ts';
 import { StreamTimers } from './stream-timers.ts';
 
@@ -43,6 +44,8 @@ export class ElectionQueue {
   readonly #electing = new Map<Candidate, MonoMs>();
   readonly #settling = new Map<Candidate, MonoMs>();
   #limit = electionsMin;
+  /** Idle streams that may begin their turns before the next tick. */
+  #permits = electionsMin;
   #timer: Timer | undefined;
   #isAdmitting = false;
 
@@ -58,7 +61,7 @@ export class ElectionQueue {
     this.#admit();
   }
 
-  /** The candidate has a leader, and keeps its turn while it is awake. */
+  /** The candidate has a leader, or was woken by another server's turn. It has a turn while it is awake, even above the limit. */
   settle(candidate: Candidate): void {
     if (this.#wasSlow(candidate) === true) this.#adjust(-2);
     this.#remove(candidate);
@@ -68,7 +71,10 @@ export class ElectionQueue {
 
   leave(candidate: Candidate): void {
     this.#end(candidate);
-    if (this.#taken === 0 && this.#firstRank === undefined) this.#limit = electionsMin;
+    if (this.#taken === 0 && this.#firstRank === undefined) {
+      this.#limit = electionsMin;
+      this.#permits = electionsMin;
+    }
     this.#admit();
   }
 
@@ -84,7 +90,7 @@ export class ElectionQueue {
 
   #end(candidate: Candidate): void {
     const wasSlow = this.#wasSlow(candidate);
-    if (wasSlow !== undefined) this.#adjust(wasSlow ? -2 : 1);
+    if (wasSlow !== undefined) this.#adjust(wasSlow ? -2 : 0.5);
     this.#remove(candidate);
   }
 
@@ -109,10 +115,13 @@ export class ElectionQueue {
     if (this.#isAdmitting) return;
     this.#isAdmitting = true;
     try {
-      for (let next = this.#next(); next !== undefined; next = this.#next()) {
+      for (let rank = this.#firstRank; rank !== undefined && this.#hasRoom(rank); rank = this.#firstRank) {
+        const next = must(this.#waiting.get(rank)?.values().next().value, 'a waiting stream');
         this.#remove(next);
         this.#electing.set(next, this.#clock.now());
         next.admit();
+        // A stream whose lease was renewed meanwhile leaves at once.
+        if (this.#electing.has(next) || this.#settling.has(next)) this.#permits -= 1;
       }
     } finally {
       this.#isAdmitting = false;
@@ -125,25 +134,19 @@ export class ElectionQueue {
     return undefined;
   }
 
-  #next(): Candidate | undefined {
-    const rank = this.#firstRank;
-    if (rank === undefined || this.#freeTurns(rank) < 1) return undefined;
-    return this.#waiting.get(rank)?.values().next().value;
+  /** The first two ranks need no permit, and each has a few turns of its own. */
+  #hasRoom(rank: ElectionRank): boolean {
+    if (rank === 'urgent') return this.#electing.size + 1 <= this.#limit + 2 * electionsMin;
+    if (rank === 'owing') return this.#taken + 1 <= this.#limit + electionsMin;
+    return this.#permits > 0 && this.#taken + 1 <= (rank === 'transfer' ? electionsMin : this.#limit);
   }
 
-  /** The first two ranks each have a few turns of their own, so that they do not wait for one to end. */
-  #freeTurns(rank: ElectionRank): number {
-    if (rank === 'urgent') return this.#limit + 2 * electionsMin - this.#electing.size;
-    if (rank === 'transfer') return Math.min(this.#limit, transferTurnsMax) - this.#taken;
-    return this.#limit + (rank === 'owing' ? electionsMin : 0) - this.#taken;
-  }
-
-  /** Ends the turns that take too long, while other streams wait. */
+  /** While streams wait, each tick permits one more turn, and ends the turns that take too long. */
   #watchTurns(): void {
     if (this.#timer !== undefined || this.#firstRank === undefined) return;
-    const oldest = this.#electing.values().next().value ?? this.#clock.now();
-    this.#timer = this.#clock.after(Math.max(1, oldest + this.#leaseMs - this.#clock.now()), () => {
+    this.#timer = this.#clock.after(this.#leaseMs / this.#limit, () => {
       this.#timer = undefined;
+      this.#permits = Math.max(this.#permits, 1);
       this.#expire(this.#electing, this.#leaseMs);
       this.#expire(this.#settling, settlingLeasesMax * this.#leaseMs);
       this.#admit();

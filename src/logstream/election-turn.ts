@@ -2,8 +2,9 @@
  * One log stream's place in the `ElectionQueue`. Until its turn, the stream is dormant: the timer that would start an election is
  * held back, and so is what would wake a quiet leader. The turn lasts until the stream is quiet again, or its log grows.
  *
- * A turn whose pre-vote gets no answer ends with that round, so streams without a majority do not hold up the others. Support that
- * arrives after the turn is dropped, and earns the stream another turn: a slow voter would otherwise start all elections at once.
+ * An urgent turn whose pre-vote gets no answer ends with that round, so streams without a majority do not hold up the others. Any
+ * other turn goes on, since the voter may be overloaded, and each pre-vote can start an election there. Support that arrives after
+ * the turn is dropped, and earns the stream another turn: a slow voter would otherwise start all elections at once.
  */
 import type { MonoMs } from '../base/scalars.ts';
 import type { PalfMessage } from '../codec/palf-message.ts';
@@ -56,7 +57,7 @@ export class ElectionTurn implements Candidate {
     if (!this.#isDue) return this.#wake();
     this.#isAlarmHeld = true;
     if (this.#state !== 'running') return this.onOverdue();
-    const isPromising = this.#isAnswered || !this.#stream.isCanvassing();
+    const isPromising = this.#rank !== 'urgent' || this.#isAnswered || !this.#stream.isCanvassing();
     if (isPromising && this.#queue.isElecting(this)) return this.#wake();
     this.#isAnswered = false;
     this.#wait('retry');
@@ -83,14 +84,18 @@ export class ElectionTurn implements Candidate {
     } else if (this.#isDue) {
       this.#state = 'running';
       this.#wake();
-    } else this.#endWait();
+    } else {
+      this.leave();
+      if (this.#isAlarmHeld) this.#wake();
+    }
   }
 
   /** Call after each step. */
   review(now: MonoMs): void {
     if (this.#state === 'waiting') {
-      if (this.#stream.election(now) !== 'due') this.#endWait();
-      return;
+      if (this.#stream.election(now) === 'due') return;
+      this.#settle();
+      if (this.#isAlarmHeld) return this.#wake();
     }
     if (this.#state === 'running' && this.#stream.election(now) !== 'none') return;
     const activity = this.#stream.activity();
@@ -98,8 +103,9 @@ export class ElectionTurn implements Candidate {
       if (this.#state === 'misplaced') return;
       this.#state = 'misplaced';
       this.#queue.enter(this, 'transfer');
-    } else if (activity === 'awake' && this.#state === 'running') this.#settle();
-    else if (this.#state !== 'out' && !(activity === 'awake' && this.#state === 'settling')) this.leave();
+    } else if (activity !== 'awake' || this.#state === 'misplaced') {
+      if (this.#state !== 'out') this.leave();
+    } else if (this.#state === 'running') this.#settle();
   }
 
   /** The log grows. What the stream costs from here on is not recovery. */
@@ -134,11 +140,6 @@ export class ElectionTurn implements Candidate {
   #wake(): void {
     this.#isAlarmHeld = false;
     this.#stream.wake();
-  }
-
-  #endWait(): void {
-    this.leave();
-    if (this.#isAlarmHeld) this.#wake();
   }
 
   /** A waiting stream keeps its place unless its rank changes. */

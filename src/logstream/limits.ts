@@ -45,8 +45,6 @@ export const loopStallMs = 50;
 /** Streams that one server has awake for recovery: the bounds of the adaptive limit. */
 export const electionsMin = 8;
 export const electionsMax = 64;
-/** An idle leader moves to its primary zone only while fewer turns than this are taken. */
-export const transferTurnsMax = 16;
 /** An election that takes this part of a lease shows that a voter is busy, and shrinks the limit. */
 export const electionLeasesSlow = 0.1;
 /** Leases from an election until the stream is quiet: above the first the limit shrinks, and at the second the turn ends. */

@@ -111,7 +111,7 @@ export class Crowd {
   /** The longest that the stand-ins of a server hold up an election. */
   get delayMsMax(): number {
     const { streams, turnMsMax } = this.#options;
-    return Math.ceil(streams / electionsMin) * turnMsMax;
+    return Math.ceil(streams / electionsMin) * Math.max(turnMsMax, this.#world.options.leaseMs);
   }
 
   /** Gives a process that starts now its stand-ins. They lead where the real stream does. */

@@ -16,36 +16,43 @@ function rig() {
     }
   };
   const finishAll = (afterMs = 10) => {
+    const finished = running.splice(0);
     clock.advance(afterMs);
-    for (const candidate of running.splice(0)) queue.leave(candidate);
+    for (const candidate of finished) queue.leave(candidate);
+    return finished.length;
+  };
+  const turnsIn = (ms: number, turnMs: number) => {
+    let turns = 0;
+    for (let passed = 0; passed < ms; passed += turnMs) turns += finishAll(turnMs);
+    return turns;
   };
   const names = () => running.map(({ name }) => name);
-  return { clock, queue, running, enter, finishAll, names };
+  return { clock, queue, running, enter, finishAll, turnsIn, names };
 }
 
 test('urgent and owing streams do not wait for the others, and the rest go by rank', () => {
-  const { enter, finishAll, names } = rig();
+  const { clock, enter, finishAll, names } = rig();
   enter('first', 'first', electionsMin);
-  for (const rank of ['transfer', 'retry', 'first', 'answered', 'owing', 'urgent'] as const)
-    enter(rank, rank);
+  for (const rank of ['transfer', 'retry', 'first', 'answered', 'owing', 'urgent'] as const) enter(rank, rank);
   expect(names().slice(electionsMin)).toEqual(['owing', 'urgent']);
   finishAll();
+  clock.advance(leaseMs);
   expect(names()).toEqual(['answered', 'first', 'retry', 'transfer']);
 });
 
-test('the limit grows while turns are quick, and shrinks when they are slow', () => {
-  const { running, enter, finishAll } = rig();
-  enter('any', 'first', 1_000);
-  for (let round = 0; round < 4; round++) finishAll();
-  expect(running).toHaveLength(electionsMax);
-  finishAll(leaseMs / 2);
-  expect(running).toHaveLength(electionsMin);
+test('the rate grows while turns are quick, and shrinks when they are slow', () => {
+  const { enter, turnsIn } = rig();
+  enter('any', 'first', 2_000);
+  turnsIn(8 * leaseMs, 10);
+  expect(turnsIn(10 * leaseMs, 10)).toBeCloseTo(10 * electionsMax, -1);
+  turnsIn(2 * leaseMs, leaseMs / 2);
+  expect(turnsIn(10 * leaseMs, leaseMs / 2)).toBeLessThan(12 * electionsMin);
 });
 
 test('each recovery starts at the lowest limit', () => {
-  const { running, enter, finishAll } = rig();
+  const { running, enter, turnsIn } = rig();
   enter('any', 'first', 200);
-  while (running.length > 0) finishAll();
+  expect(turnsIn(10 * leaseMs, 10)).toBe(200);
   enter('any', 'first', 200);
   expect(running).toHaveLength(electionsMin);
 });

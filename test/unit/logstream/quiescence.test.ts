@@ -198,7 +198,7 @@ simulated('when a server dies its streams elect a few at a time, first those tha
   const wanted = [7, 40, 77, 100, 127];
   for (const index of wanted) fleet.b.log(index).expedite();
   expect(fleet.until(2_000, () => wanted.every(index => order.includes(index)))).toBe(true);
-  expect(fleet.until(4_000, () => order.length === streams)).toBe(true);
+  expect(fleet.until(8_000, () => order.length === streams)).toBe(true);
   expect(order.slice(0, electionsMax)).toEqual(expect.arrayContaining(wanted));
   expect(electingMax).toBeLessThanOrEqual(electionsMax);
   expect(fleet.a.logs.some(leads)).toBe(false);
