@@ -27,8 +27,8 @@ export interface Ticket {
 /** A log stream, as the leases see it. */
 export interface LeaseUser {
   readonly key: StreamKey;
-  /** As a leader: the state of its follower on `node` has changed. */
-  onRest(node: NodeId, rest: PeerRest, grantedAt: MonoMs | undefined): void;
+  /** As a leader: the state of its follower on `node` has changed. `isPaced`: only a few streams are told at a time. */
+  onRest(node: NodeId, rest: PeerRest, grantedAt: MonoMs | undefined, isPaced: boolean): void;
   /** As a follower. It calls `answer` for the ticket before it returns. */
   onOffer(from: NodeId, offer: QuiesceOffer, ticket: Ticket): void;
   /** The lease has expired. It stays parked until it calls `release`, or a heartbeat renews the lease. */
@@ -136,7 +136,7 @@ export class ServerLeases {
   #stepHolder(node: NodeId, input: HolderInput<LeaseUser>): void {
     for (const effect of this.#holders.get(node)?.step(input, this.#options.clock.now()) ?? []) {
       if (effect.kind === 'send') this.#send(node, effect.message);
-      else effect.stream.onRest(node, effect.rest, effect.grantedAt);
+      else effect.stream.onRest(node, effect.rest, effect.grantedAt, input.kind === 'tick');
     }
   }
 

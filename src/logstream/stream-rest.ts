@@ -87,9 +87,10 @@ export class StreamRest implements LeaseUser {
 
   // --- as a leader ---
 
-  onRest(node: NodeId, rest: PeerRest, grantedAt: MonoMs | undefined): void {
+  onRest(node: NodeId, rest: PeerRest, grantedAt: MonoMs | undefined, isPaced: boolean): void {
     const input = { kind: 'peerRest', node, rest, grantedAt } as const;
-    const wakes = rest === 'awake' || (rest === 'absent' && !this.#driver.holdsServerLease);
+    // A leader that is cut off steps down without waiting for a turn, so that its standbys look for the next.
+    const wakes = rest === 'awake' || (rest === 'absent' && !isPaced && !this.#driver.holdsServerLease);
     if ((wakes || this.#held.length > 0) && this.#driver.isQuiet) {
       const earlier = this.#held.findIndex(held => held.kind === 'peerRest' && held.node === node);
       if (earlier < 0) this.#held.push(input);

@@ -33,7 +33,8 @@ function rig() {
 test('urgent and owing streams do not wait for the others, and the rest go by rank', () => {
   const { clock, enter, finishAll, names } = rig();
   enter('first', 'first', electionsMin);
-  for (const rank of ['transfer', 'retry', 'first', 'answered', 'owing', 'urgent'] as const) enter(rank, rank);
+  for (const rank of ['transfer', 'retry', 'first', 'answered', 'owing', 'urgent'] as const)
+    enter(rank, rank);
   expect(names().slice(electionsMin)).toEqual(['owing', 'urgent']);
   finishAll();
   clock.advance(leaseMs);

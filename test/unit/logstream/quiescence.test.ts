@@ -289,7 +289,7 @@ simulated('a slow voter does not start all elections at once', () => {
     candidatesMax = Math.max(candidatesMax, candidates.length);
     return fleet.b.logs.every(log => ['b', 'c'].includes(log.state().leader));
   };
-  expect(fleet.until(10_000, countCandidates)).toBe(true);
+  expect(fleet.until(40_000, countCandidates)).toBe(true);
   expect(candidatesMax).toBeLessThanOrEqual(2 * electionsMax);
 });
 

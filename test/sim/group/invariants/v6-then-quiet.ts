@@ -14,9 +14,11 @@ const restLeasesMin = 6;
 export function v6(world: GroupWorld): void {
   const { loop } = world;
   const { leaseMs, quietMs } = world.options;
-  const bound = loop.now + leaseMs * settlingLeasesMax;
+  // An idle leader moves to its primary zone after the elections of all other streams.
+  const queueMs = world.quiescence.crowd?.delayMsMax ?? 0;
+  const bound = loop.now + leaseMs * settlingLeasesMax + 2 * queueMs;
   const stillMs = () => loop.now - Math.max(world.movedAt, world.healedAt ?? 0);
-  world.runUntil(() => loop.now > bound || (stillMs() > leaseMs * restLeasesMin && isConverged(world)));
+  world.runUntil(() => loop.now > bound || (stillMs() > leaseMs * restLeasesMin + queueMs && isConverged(world)));
   hold('V6', loop.now <= bound, () => `it does not come to rest: ${describe(world)}`);
   const before = stillLife(world);
   world.note('--- nothing may happen from here on');
