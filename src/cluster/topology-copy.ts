@@ -1,6 +1,6 @@
 /**
  * One holder's current topology, with lookups that do not scan the tenants. Topologies are immutable and ordered by tenant id.
- * Successive ones share their unchanged entries, so two of them are compared by identity.
+ * Successive ones share their unchanged entries, which makes comparing them cheap.
  */
 import type { TenantId } from '../base/scalars.ts';
 import type { TenantEntry, Topology } from './topology.ts';
@@ -29,6 +29,10 @@ export function tenantEntry(topology: Pick<Topology, 'tenants'> | null, id: numb
   return entry?.tenantId === id ? entry : undefined;
 }
 
+/** A new root service builds its own entries. Few of them differ, and the servers must not take all tenants for changed. */
+const isSameEntry = (one: TenantEntry | undefined, other: TenantEntry): boolean =>
+  one === other || (one?.tenantId === other.tenantId && JSON.stringify(one) === JSON.stringify(other));
+
 /** The first `max` differences among the tenants with an id above `after`. `next` is the `after` of the rest, if there is any. */
 export function tenantChanges(
   from: readonly TenantEntry[],
@@ -49,7 +53,7 @@ export function tenantChanges(
       old += 1;
     } else if (entry !== undefined) {
       id = entry.tenantId;
-      if (before !== entry) tenants.push(entry);
+      if (!isSameEntry(before, entry)) tenants.push(entry);
       if (before?.tenantId === id) old += 1;
       now += 1;
     }
@@ -88,7 +92,7 @@ export class TopologyCopy {
     for (const id of [...actual.removed, ...actual.tenants.map(({ tenantId }) => tenantId)]) {
       const old = tenantEntry(this.#current, id);
       // `reinstate` passes a name from one tenant to another.
-      if (old !== undefined && this.#byName.get(old.name) === old) this.#byName.delete(old.name);
+      if (old !== undefined && this.#byName.get(old.name)?.tenantId === id) this.#byName.delete(old.name);
     }
     for (const entry of actual.tenants) this.#byName.set(entry.name, entry);
     this.#current = { ...head, tenants };

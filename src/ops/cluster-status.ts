@@ -15,7 +15,7 @@ import type { ServerEntry, TenantEntry, Topology } from '../cluster/topology.ts'
 import { tenantEntry } from '../cluster/topology-copy.ts';
 import type { LocalReplica, LocalReplicas } from '../replica/local-replicas.ts';
 import { silentTenantInfo } from '../replica/tenant-info.ts';
-import { parseBody } from '../rpc/node-body.ts';
+import { parseBody, tenantShape } from '../rpc/node-body.ts';
 import type { NodeCalls } from '../rpc/node-calls.ts';
 import { lagsOf } from './dashboard/protection.ts';
 import { nodeTenantsBytes, nodeTenantsMax } from './limits.ts';
@@ -26,6 +26,8 @@ const pageRequest = z.object({
   max: z.int().min(1).max(nodeTenantsMax).optional(),
   /** Release 0.1.0 ignores this. */
   withFollowers: z.boolean().default(true),
+  /** No other tenants are wanted. Releases up to 0.2.0 ignore this. */
+  only: z.array(tenantShape).optional(),
 });
 
 type PageRequest = Readonly<z.output<typeof pageRequest>>;
@@ -82,20 +84,29 @@ export class ClusterStatus {
     );
   }
 
-  async tenants(): Promise<readonly TenantInfo[]> {
+  tenants(): Promise<readonly TenantInfo[]> {
+    return this.#infos();
+  }
+
+  /** The status of all tenants, or at least of the one with this id. */
+  async #infos(id?: TenantId): Promise<readonly TenantInfo[]> {
     const topology = await this.#options.node.freshTopology();
+    const entries = id === undefined ? (topology?.tenants ?? []) : [tenantEntry(topology, id) ?? []].flat();
     const lost = new Set<NodeId>();
-    const best = await this.#bestReports(topology, { withFollowers: topology === null }, lost);
+    const first =
+      id === undefined ? { withFollowers: topology === null } : { withFollowers: true, only: [id] };
+    const best = await this.#bestReports(topology, first, lost);
     // The reports of followers matter only for a tenant that has no leader.
     const isLed = ({ tenantId }: TenantEntry): boolean => {
       const report = best.get(tenantId);
       return tenantId === sysTenant.id || (report !== undefined && rank(report.info) === 0);
     };
-    if (topology !== null && !topology.tenants.every(isLed))
-      for (const [id, report] of await this.#bestReports(topology, { withFollowers: true }, lost))
-        best.set(id, report);
+    const only = entries.filter(entry => !isLed(entry)).map(({ tenantId }) => tenantId);
+    if (!first.withFollowers && only.length > 0)
+      for (const [unled, report] of await this.#bestReports(topology, { withFollowers: true, only }, lost))
+        best.set(unled, report);
     // No server reports a tenant whose servers are all down. A tenant being created or dropped may have no replica.
-    for (const entry of topology?.tenants ?? []) {
+    for (const entry of entries) {
       const { tenantId, status } = entry;
       if (tenantId === sysTenant.id || status !== 'NORMAL' || best.has(tenantId)) continue;
       best.set(tenantId, { info: silentTenantInfo(entry), from: null });
@@ -107,7 +118,7 @@ export class ClusterStatus {
 
   async #bestReports(
     topology: Topology | null,
-    request: Pick<PageRequest, 'withFollowers'>,
+    request: Pick<PageRequest, 'withFollowers' | 'only'>,
     lost: Set<NodeId>,
   ): Promise<Map<TenantId, Report<TenantInfo>>> {
     const best = new Map<TenantId, Report<TenantInfo>>();
@@ -139,7 +150,7 @@ export class ClusterStatus {
     const leader = id === null ? null : node.leaders.leaderOf(id);
     const led = leader === null || id === null ? null : await this.#ask(calls, leader, id);
     if (led !== null) return this.#withPlace({ info: led, from: leader }, node.topology);
-    const info = (await this.tenants()).find(entry => entry.name === name);
+    const info = (await this.#infos(id ?? undefined)).find(entry => entry.name === name);
     if (info === undefined) throw new ObError('OBS_SERVER_NO_SUCH_TENANT', { tenant: name });
     return info;
   }
@@ -147,7 +158,7 @@ export class ClusterStatus {
   /** One server's report of one tenant; null if the server is unreachable or is not the leader. */
   async #ask(calls: NodeCalls, server: NodeId, id: TenantId): Promise<TenantInfo | null> {
     try {
-      const body = { after: id - 1, max: 1 };
+      const body = { after: id - 1, max: 1, only: [id] };
       const response = await calls.request(server, 'node.tenants', body, { timeoutMs: rootCallMs });
       const [info] = (response as Page<TenantInfo>).infos;
       return info !== undefined && info.tenantId === id && rank(info) === 0 ? info : null;
@@ -232,7 +243,7 @@ export class ClusterStatus {
 
   #serveTenants(request: PageRequest): Page<TenantInfo> {
     const { replicas, local } = this.#options;
-    return pageOf(replicas.ids(), request, id => local.tenantInfo(id, request.withFollowers));
+    return pageOf(request.only ?? replicas.ids(), request, id => local.tenantInfo(id, request.withFollowers));
   }
 
   #serveLags(request: PageRequest): Page<Omit<TenantLags, 'name'>> {

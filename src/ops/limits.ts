@@ -24,7 +24,7 @@ export const atRiskWarningSeconds = 30;
 export const overviewStepsMax = 5;
 /** The minimum interval between lag samples while no dashboard is open. Twice the interval is a gap in the history. */
 export const idleSampleMs = 10_000;
-export const sampleMsWithoutViewers = (tenants: number): number => Math.max(idleSampleMs, tenants * 12);
+export const sampleMsWithoutViewers = (tenants: number): number => Math.max(idleSampleMs, tenants * 24);
 /** The interval while a dashboard is open: a minimum, and an amount per tenant. */
 export const watchedSampleMs = 1_000;
 export const watchedSampleMsPerTenant = 5;

@@ -1,6 +1,7 @@
 /** The control plane with several tenants at once, on the real components under virtual time. */
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { SiteRoutes } from '../../src/api/route-core.ts';
+import { TenantHandlers } from '../../src/ops/tenant-handlers.ts';
 import { TenantSession } from '../../src/tenant/main/engine-session.ts';
 import { SimFleet } from './clusters/fleet.ts';
 
@@ -49,6 +50,10 @@ test('tenants that are created together share commits, and survive the loss of t
     );
     while (groupedChanges() < before + 8) await fleet.scheduler.sleep(1);
     root.kill();
+    const visits = vi.spyOn(TenantHandlers.prototype, 'tenantInfo');
+    const unled = `a${servers.indexOf(root)}`;
+    const { tenantId } = await fleet.call('tenant-show', { name: unled });
+    expect(new Set(visits.mock.calls.map(([id]) => id))).toEqual(new Set([tenantId]));
     const outcomes = await interrupted;
     // A creation that was not acknowledged can be repeated.
     for (const [index, name] of names('b').entries())

@@ -1,6 +1,7 @@
 import { afterEach, expect, test, vi } from 'vitest';
 import { wallMicros } from '../../../../src/base/scalars.ts';
 import { movesAtOnceMax } from '../../../../src/cluster/limits.ts';
+import { tenantChanges } from '../../../../src/cluster/topology-copy.ts';
 import { FakeCluster } from '../../../support/fake-cluster.ts';
 import { createTenant, failureOf } from '../../../support/root-requests.ts';
 
@@ -76,9 +77,14 @@ test('a new root service is told all replicas again, and a removal moves a few o
   await cluster.pass(1_000);
   const names = Array.from({ length: movesAtOnceMax + 3 }, (_, number) => `t${number}`);
   const ids = await Promise.all(names.map(name => createTenant(cluster, name, 'F@z2')));
+  await cluster.pass(1_000);
+  const before = cluster.at(1).topology;
   await cluster.lead(cluster.at(0));
   const { rootState, joins, servers } = cluster.rootService;
   await cluster.pass(1_000);
+  expect(cluster.at(1).topology.revision.epoch).toBeGreaterThan(before.revision.epoch);
+  for (const { tenants } of [cluster.at(1).topology, rootState.topology])
+    expect(tenantChanges(before.tenants, tenants)).toMatchObject({ tenants: [], removed: [] });
   expect(ids.map(id => rootState.leaderReport(id)?.members)).toEqual(ids.map(() => ['node-2']));
 
   await cluster.run(joins.addServer(cluster.add('z2', false).address, null, () => {}));
