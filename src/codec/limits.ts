@@ -20,3 +20,6 @@ export const palfRecordBytesMax = 16_384;
 /** Orders in one heartbeat of the lease between two servers, and unacknowledged answers in one grant. */
 export const serverLeaseOrdersMax = 1_024;
 export const serverLeaseAnswersMax = 65_536;
+/** Writes of different connections in one frame of a tunnel between sites, and the size of that frame. */
+export const tunnelPartsMax = 256;
+export const tunnelFrameBytesMax = 65_536;

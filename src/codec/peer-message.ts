@@ -24,7 +24,13 @@ import {
   scn,
   wallMicros,
 } from '../base/scalars.ts';
-import { peerChunkFrameBytesMax, peerErasMax, peerHandshakeFrameBytesMax } from './limits.ts';
+import {
+  peerChunkFrameBytesMax,
+  peerErasMax,
+  peerHandshakeFrameBytesMax,
+  tunnelFrameBytesMax,
+  tunnelPartsMax,
+} from './limits.ts';
 import { readU64, viewOf, writeU64 } from './u64.ts';
 import { decodeJsonMessage, type Problem, problem } from './untrusted-input.ts';
 
@@ -172,6 +178,8 @@ const linkBeat = z.object({ direct: quietStatement.nullable(), relayed: quietSta
 export type LinkBeat = z.output<typeof linkBeat>;
 const streamClosed = z.object({ stream: streamId });
 const move = z.object({ link: base64, stream: streamId });
+/** Bytes of the connections in a tunnel. A new number opens a connection, and null closes it. */
+const tunnel = z.object({ parts: z.array(z.tuple([streamId, z.string().nullable()])).max(tunnelPartsMax) });
 const moved = z.object({ isMoved: z.boolean() });
 const empty = z.object({}).transform((): object => ({}));
 
@@ -191,6 +199,7 @@ const jsonMessages = {
   error: { type: 4, shape: errorMessage, bytesMax: 65_536 },
   welcome: { type: 5, shape: welcome, bytesMax: peerControlBytesMax },
   'link-hello': { type: 6, shape: linkHello, bytesMax: peerHandshakeFrameBytesMax },
+  tunnel: { type: 7, shape: tunnel, bytesMax: tunnelFrameBytesMax },
   describe: { type: 10, shape: describe, bytesMax: peerControlBytesMax },
   described: { type: 11, shape: described, bytesMax: peerControlBytesMax },
   control: { type: 12, shape: control, bytesMax: peerControlBytesMax },
@@ -315,7 +324,7 @@ export function peerPayloadBytesMax(type: number): number | undefined {
 }
 
 /** Types a server listens to before the caller is known, and a caller before the server is. */
-export const isHandshakeType = (type: number): boolean => type >= 1 && type <= 6;
+export const isHandshakeType = (type: number): boolean => type >= 1 && type <= 7;
 
 export function encodePeerMessage(message: PeerMessage): { type: number; payload: Uint8Array[] } {
   switch (message.kind) {

@@ -111,7 +111,15 @@ export interface LeaderPollOptions {
   readonly tenant: Pick<ReplicaIdentity, 'id' | 'incarnation'>;
   readonly log: Pick<
     LogStream,
-    'hold' | 'state' | 'onStateChanged' | 'onCommitted' | 'isParked' | 'parkedAsOf' | 'isCutOff' | 'stir'
+    | 'hold'
+    | 'state'
+    | 'onStateChanged'
+    | 'onCommitted'
+    | 'isParked'
+    | 'parkedAsOf'
+    | 'isCutOff'
+    | 'isQuiet'
+    | 'stir'
   >;
   readonly polls: PollScheduler;
   /** `asked` is the time of the request, so the guidance held then or later. */
@@ -164,7 +172,7 @@ export class LeaderPoll {
   #ledSince: MonoMs | null = null;
   /** The policy that the followers may have received. */
   #policy: LeaderPolicy | null = null;
-  #unwatchSpace: (() => void) | null = null;
+  #unwatchCommits: (() => void) | null = null;
   // --- as a follower ---
   #leader: NodeId | null = null;
   #timer: Timer | null = null;
@@ -195,6 +203,11 @@ export class LeaderPoll {
     this.#hold?.release();
   }
 
+  /** Call whenever the leader may stop serving, or its delay changes: a quiet one is otherwise seldom swept. */
+  touch(): void {
+    this.#options.polls.touch(this);
+  }
+
   /** Calls `onServed` with what is known now. */
   reportServed(): void {
     const { host, log, policy, onServed } = this.#options;
@@ -207,6 +220,7 @@ export class LeaderPoll {
   #onStateChanged(): void {
     const { host, log } = this.#options;
     this.reportServed();
+    this.touch();
     this.#changes += 1;
     this.#final = null;
     const { role, leader, beginLsn } = log.state();
@@ -235,10 +249,11 @@ export class LeaderPoll {
     let checkedAt = host.clock.now();
     this.#ledSince = checkedAt;
     polls.add(this);
-    // A busy log fills its disk share faster than sweeps come.
-    this.#unwatchSpace = log.onCommitted(() => {
+    this.#unwatchCommits = log.onCommitted(() => {
       if (host.clock.now() - checkedAt < leaderPollRetryMs) return;
       checkedAt = host.clock.now();
+      this.touch();
+      // A busy log fills its disk share faster than sweeps come.
       this.#reviewHold();
     });
     this.#reviewHold();
@@ -248,19 +263,20 @@ export class LeaderPoll {
     this.#ledSince = null;
     this.#policy = null;
     this.#options.polls.remove(this);
-    this.#unwatchSpace?.();
-    this.#unwatchSpace = null;
+    this.#unwatchCommits?.();
+    this.#unwatchCommits = null;
   }
 
   /** The scheduler calls this periodically. */
-  sweep(): void {
+  sweep(): boolean {
     const { host, log, policy, onServed } = this.#options;
     // No follower concludes anything from an expired lease, and a stall must not wake every leader.
-    if (log.isCutOff) return;
+    if (log.isCutOff) return false;
     const now = policy();
     this.notePolicy(now);
     if (now?.serves === true) onServed(momentOf(host.clock));
     this.#reviewHold();
+    return log.isQuiet;
   }
 
   /** Wakes the followers if the policy has changed. Also for each response, since the policy may change back before a sweep. */
@@ -283,8 +299,6 @@ export class LeaderPoll {
     const isNearlyFull = maxLsn - beginLsn > keptShareMax * host.settings.logDiskBytesMax;
     if (this.#isTold && !isNearlyFull && host.clock.now() - this.#ledSince < followerHoldMs) return;
     this.#move(null);
-    this.#unwatchSpace?.();
-    this.#unwatchSpace = null;
   }
 
   // --- as a follower ---

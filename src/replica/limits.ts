@@ -21,6 +21,8 @@ export const contactsSaveMsPerTenant = 20;
 export const leaderPollsMax = 32;
 /** Interval at which leaders check whether they have news for their quiet followers. Well below `leaderPollMs`. */
 export const leaderSweepMs = 1_000;
+/** A leader gets this many sweeps after a commit or a change, and more until it is quiet. */
+export const sweepsAfterTouch = 5;
 /** A log's block file is closed, and its tail cache dropped, when nothing was written for this long. */
 export const logReleaseMs = 5_000;
 /** Timeout of a request to another member that a client or a new leader waits for. */
@@ -82,6 +84,8 @@ export const openTurnMsMax = 1_000;
 export const backgroundOpenPause = { factor: 2, msMin: 10 } as const;
 /** Replica directories that a starting server reads at once. */
 export const startFileReadsMax = 16;
+/** A tenant's takeover and restart check go first for this long after a request for it. */
+export const wantedMs = 10_000;
 /** Interval between the retries of a server's role managers, and how long a tenant that was asked for is exempt. */
 export const roleRetryGapMs = 20;
 export const roleRetryHurryMs = 3_000;

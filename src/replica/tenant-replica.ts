@@ -28,7 +28,7 @@ import {
   momentOf,
 } from './leader-poll.ts';
 import { type Leadership, LeaderTerm, type Led } from './leader-term.ts';
-import { heardLeaderMs } from './limits.ts';
+import { heardLeaderMs, wantedMs } from './limits.ts';
 import { ReplicaEngine } from './replica-engine.ts';
 import { ReplicaRecovery } from './replica-recovery.ts';
 import { ReplicaScns } from './replica-scns.ts';
@@ -72,6 +72,7 @@ export class TenantReplica {
   #isChanging = false;
   #isDirty = false;
   #closed = false;
+  #wantedUntil = Number.NEGATIVE_INFINITY;
 
   private constructor(options: ReplicaOptions) {
     const { host, tenant } = options;
@@ -202,6 +203,15 @@ export class TenantReplica {
     return this.#recovery.damagesFound;
   }
 
+  /** A client or an operator has just asked for the tenant. This outlasts an election, so that the takeover goes first too. */
+  get isWanted(): boolean {
+    return this.#options.host.clock.now() < this.#wantedUntil;
+  }
+
+  noteWanted(): void {
+    this.#wantedUntil = this.#options.host.clock.now() + wantedMs;
+  }
+
   /** Sets the election priority. A damaged replica ranks behind all others. */
   setPriority(priority: number): void {
     this.#recovery.setPriority(priority);
@@ -248,6 +258,11 @@ export class TenantReplica {
     };
   }
 
+  /** `LeaderPoll.touch`. */
+  policyMayChange(): void {
+    this.#leaderPoll?.touch();
+  }
+
   /** A leader serves only inside its lease, because a suspended process does not know yet that its term is over. */
   #policy(): LeaderPolicy | null {
     const { leadership, log } = this;
@@ -292,12 +307,14 @@ export class TenantReplica {
   /** Applies the rest of the log and makes the engine writable. Throws OBS_ROLE_STOPPED when the term is over. */
   async promote(term: LeaderTerm): Promise<void> {
     await this.#engine.promote(term);
+    this.policyMayChange();
     if (this.log.holdsLease()) this.#noteServed(momentOf(this.#options.host.clock));
   }
 
   async demote(): Promise<void> {
     const { engine } = this;
     if (engine.state().mode === 'leader') await engine.demote();
+    this.policyMayChange();
     this.#engine.startApply();
   }
 
@@ -385,7 +402,10 @@ export class TenantReplica {
       while (this.#isDirty && !this.#closed) {
         this.#isDirty = false;
         let again = true;
-        while (again && !this.#closed) again = await this.#settleOnce();
+        while (again && !this.#closed) {
+          this.policyMayChange();
+          again = await this.#settleOnce();
+        }
       }
     } finally {
       this.#isChanging = false;

@@ -53,7 +53,8 @@ export class UserTenant {
         };
         const leading = host.takeovers?.run(begin, record.id) ?? begin();
         // An open database has had clients or writes lately.
-        if (led.hasEngine && !led.engine.state().isSuspended) host.takeovers?.hurry(record.id);
+        if (led.isWanted || (led.hasEngine && !led.engine.state().isSuspended))
+          host.takeovers?.hurry(record.id);
         return leading;
       },
     });
@@ -99,7 +100,8 @@ export class UserTenant {
 
   /** A client or an operator wants the tenant: its election, its takeover and its retries do not wait behind others. */
   hurry(): void {
-    if (this.leadership !== null) this.leadership.retries.hurry();
+    this.replica.noteWanted();
+    if (this.leadership !== null) this.leadership.hurry();
     else if (this.replica.leads) this.#host.takeovers?.hurry(this.record.id);
     else this.log.expedite();
   }

@@ -62,6 +62,16 @@ export const pullLoginsMax = 8;
 export const pullLoginsWaitingMax = 65_536;
 export const pullLoginBurst = 64;
 export const pullLoginGapMs = 5;
+/** The gap between the logins of standbys whose source was dormant at their last attempt. */
+export const repeatedLoginGapMs = 20;
+/** A standby reconnects first for this long after its last commit, or after its source, a client or an operator asked for it. */
+export const pullUrgentMs = 30_000;
+/** A tunnel is opened when this many tenants log in at one server within `tunnelIdleMs`, and is not used after that long a silence. */
+export const tunnelTenantsMin = 4;
+export const tunnelIdleMs = 1_000;
+/** A tunnel's frame is sent when it has this many bytes. The tunnel is closed when this many are unsent. */
+export const tunnelFrameBytes = 16_384;
+export const tunnelQueuedBytesMax = 16_777_216;
 /** Logins of restart checks in progress at one site. Those of all servers of a cluster stay below `peerHandshakesMax`. */
 export const checkLoginsMax = 4;
 /** Delay between two attempts to reach a server that does not respond, for all standbys together. */

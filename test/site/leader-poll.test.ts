@@ -7,7 +7,13 @@ import type { LogState } from '../../src/base/log-access.ts';
 import { lsn, type NodeId, nodeId, tenantId } from '../../src/base/scalars.ts';
 import { nodeRandom } from '../../src/platform/random.ts';
 import { type LeaderPolicy, LeaderPoll, type Moment, momentOf } from '../../src/replica/leader-poll.ts';
-import { leaderPollMs, leaderPollsMax } from '../../src/replica/limits.ts';
+import {
+  leaderPollMs,
+  leaderPollsMax,
+  leaderSweepMs,
+  sweepsAfterTouch,
+  sweptReplicas,
+} from '../../src/replica/limits.ts';
 import { PollScheduler } from '../../src/replica/poll-scheduler.ts';
 import { ManualClock } from '../support/manual-clock.ts';
 import { rows, run, type TenantNode, TenantNodes, weakly } from '../support/tenant-nodes.ts';
@@ -332,4 +338,19 @@ test('a failover of a delayed standby takes back what other replicas have shown'
   await run(writable, "INSERT INTO t VALUES (7, 'new')");
   expect(new Set(await there.digests()).size).toBe(1);
   expect(await rows(writable, 'SELECT id FROM t')).toEqual([[7]]);
+});
+
+test('a sweep visits the leaders that are awake or were touched, and only a few of the quiet ones', () => {
+  const clock = new ManualClock();
+  const polls = new PollScheduler(clock);
+  const visited = new Set<number>();
+  const leaders = Array.from({ length: 1_000 }, (_, n) => ({ sweep: () => visited.add(n) && n !== 998 }));
+  for (const leader of leaders) polls.add(leader);
+  clock.advance(sweepsAfterTouch * leaderSweepMs);
+  visited.clear();
+  polls.touch(leaders[999]);
+  clock.advance(leaderSweepMs);
+  expect([visited.size, visited.has(998), visited.has(999)]).toEqual([sweptReplicas + 2, true, true]);
+  clock.advance((leaders.length / sweptReplicas) * leaderSweepMs);
+  expect(visited.size).toBe(leaders.length);
 });

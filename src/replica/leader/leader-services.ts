@@ -44,6 +44,7 @@ export class LeaderServices {
   readonly #options: TenantLeaderOptions;
   readonly #stored: TenantStartState;
   readonly #link: PeerLink;
+  readonly #peers: RolePeers;
   readonly #started = Promise.withResolvers<RoleDriver>();
   #role: RoleDriver | null = null;
   #row: RoleRow | null = null;
@@ -54,6 +55,7 @@ export class LeaderServices {
     this.#options = options;
     this.#stored = stored;
     this.#link = new PeerLink({ host, localTenant: name, incarnation });
+    this.#peers = this.#createPeers();
     this.releases = new MemberReleases(host, name);
     this.standbyProtection = new StandbyProtection({
       host,
@@ -86,6 +88,14 @@ export class LeaderServices {
     return must(this.#role, 'a role manager that has started');
   }
 
+  /** A client or an operator wants the tenant: its retries, its restart check and its pull do not wait behind others. */
+  hurry(): void {
+    this.retries.hurry();
+    if (this.local.writable) return;
+    this.#peers.hurry();
+    this.pull.hurry();
+  }
+
   async startRole(onChange: (view: RoleView) => void): Promise<void> {
     const { host, record, replica, term } = this.#options;
     const { pull, archive, local, retries: timer } = this;
@@ -107,7 +117,7 @@ export class LeaderServices {
       row: () => this.role.view().row,
     });
     this.#role = await RoleDriver.start({
-      ports: { store, local, peers: this.#createPeers(), archive, archives, timer },
+      ports: { store, local, peers: this.#peers, archive, archives, timer },
       settings: roleSettings(host, replica),
       clock: host.clock,
       onChange: view => {
@@ -133,7 +143,10 @@ export class LeaderServices {
       sourceEnd: this.#stored.sourceEnd,
       recoveryUntil: () => (this.#row ?? this.#stored).recoveryUntilScn,
       knownEpoch: () => (this.#row ?? this.#stored).epoch,
-      storeSource: source => term.race(host.store.setRestoreSource(record.id, source)),
+      storeSource: async source => {
+        await term.race(host.store.setRestoreSource(record.id, source));
+        replica.policyMayChange();
+      },
       storeSourceEnd: end => term.race(host.store.setSourceEnd(record.id, end)),
       routesTo: address => this.#routesTo(address),
       onStatus: () => host.routeChanged?.(record.id),
@@ -144,9 +157,10 @@ export class LeaderServices {
   }
 
   #createPeers(): RolePeers {
-    const { host, record, term } = this.#options;
+    const { host, record, replica, term } = this.#options;
     return new RolePeers({
-      link: this.#link,
+      link: new PeerLink({ host, localTenant: record.name, incarnation: record.incarnation, isShort: true }),
+      isWanted: () => replica.isWanted,
       checkLogins: host.checkLogins,
       source: () => this.pull.source?.service ?? null,
       sourceNodes: () => this.pull.sourceNodes,

@@ -97,6 +97,7 @@ async function rememberPeer(
 ): Promise<void> {
   leader.sharedProbe.noteLogin();
   leader.retries.hurry();
+  leader.pull.hurry();
   host.siteNames.learn(peer.site, peer.cluster);
   if (peer.address === null) return;
   const { address, site, localTenant } = peer;

@@ -26,6 +26,8 @@ export interface PeerLinkOptions {
   /** Null accepts any incarnation, for a standby that is being created. */
   readonly incarnation: string | null;
   readonly isUnlisted?: true;
+  /** Its connections carry a request and its response, so they may share a tunnel. `source` is not affected. */
+  readonly isShort?: true;
   /** Nothing waits for its logins, so they wake no dormant tenant. */
   readonly mayWait?: true;
 }
@@ -44,10 +46,12 @@ export class PeerLink {
 
   /** One login at the node of the route that leads the tenant. Throws OBS_PEER_*. */
   connect(route: PeerRoute, knownEpoch: RoleEpoch, timeoutMs?: number): Promise<PeerConnection> {
+    const { host, localTenant, isShort = false } = this.#options;
     return connectLeader({
       ...this.#identity(route),
       addresses: route.addresses,
       knownEpoch,
+      ...(isShort ? { tunnelTo: address => host.sourceServers.tunnelTo(address, localTenant) } : {}),
       ...(timeoutMs === undefined ? {} : { timeoutMs }),
     });
   }
@@ -77,7 +81,7 @@ export class PeerLink {
 
   /**
    * Returns the route as a source to pull from. `nodes` has the nodes reported earlier, and listeners for new reports.
-   * `isUrgent`: commits wait for this standby, so it reconnects before others.
+   * `isUrgent`: the tenant is in use, so it reconnects before others and wakes a dormant source.
    */
   source(
     route: PeerRoute,
@@ -90,8 +94,13 @@ export class PeerLink {
       addresses: route.addresses,
       ...nodes,
       mayWait: () => !isUrgent(),
-      inTurn: (address, login) => sourceServers.login(address, isUrgent(), login),
+      inTurn: (address, login) => sourceServers.login(address, isUrgent(), login, this),
     });
+  }
+
+  /** Makes a waiting login of `source` urgent. */
+  hurry(): void {
+    this.#options.host.sourceServers.hurry(this);
   }
 
   #identity(route: PeerRoute) {

@@ -1,6 +1,6 @@
 /**
- * The role manager's port to the tenant's other sites. Each control request uses a new authenticated connection: role
- * changes are rare, and a cached connection could be stale.
+ * The role manager's port to the tenant's other sites. Each control request has a login of its own, because a cached
+ * one could be stale. The logins of many tenants share a tunnel (`standby/network/tunnel.ts`).
  */
 import { isObError, ObError } from '../../base/errors.ts';
 import type { RoleEpoch } from '../../base/scalars.ts';
@@ -15,6 +15,8 @@ import { noRouteTo, type PeerLink, type PeerLogin } from './peer-link.ts';
 export interface RolePeersOptions {
   readonly link: PeerLink;
   readonly checkLogins?: LoginLimiter | undefined;
+  /** True if a client or an operator has just asked for the tenant, so that its restart check goes first. */
+  readonly isWanted?: () => boolean;
   readonly source: () => PeerRoute | null;
   /** Returns the nodes that the source's site last reported. */
   readonly sourceNodes: () => string | null;
@@ -61,6 +63,11 @@ export class RolePeers implements Peers {
     await storeFollower({ ...follower, route });
   }
 
+  /** Moves a waiting restart check to the front. */
+  hurry(): void {
+    this.#options.checkLogins?.hurry(this);
+  }
+
   async control(address: string, request: ControlRequest): Promise<ControlReply> {
     const { link, checkLogins, knownEpoch, connectMs, requestMs, routesTo } = this.#options;
     if (request.op === 'describe' && this.#options.foundSilent?.(address) === true)
@@ -73,7 +80,9 @@ export class RolePeers implements Peers {
     const routes = await routesTo(address);
     const login = (): Promise<PeerLogin> => line.login(address, routes, knownEpoch(), connectMs());
     const isCheck = request.op === 'vouch' && checkLogins !== undefined;
-    const { connection } = await (isCheck ? checkLogins.run(address, login) : login());
+    const loggedIn = isCheck ? checkLogins.run(address, login, this) : login();
+    if (isCheck && this.#options.isWanted?.() === true) this.hurry();
+    const { connection } = await loggedIn;
     try {
       const { op, ...body } = request;
       const reply = decodeControlReply(await connection.control(op, body, requestMs()));

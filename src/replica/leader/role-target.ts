@@ -97,13 +97,18 @@ export class RoleTarget implements LocalTenant {
     return problem instanceof Error ? problem.message : 'unknown failure';
   }
 
-  async refuseWrites(why: string): Promise<void> {
+  #refuse(why: string | null): void {
     this.#refusal = why;
+    this.#replica.policyMayChange();
+  }
+
+  async refuseWrites(why: string): Promise<void> {
+    this.#refuse(why);
     if (this.#replica.engine.state().mode === 'leader') await this.#replica.engine.drainWrites(why, 0);
   }
 
   async drainWrites(why: string, drainMs: number): Promise<void> {
-    this.#refusal = why;
+    this.#refuse(why);
     if (this.#replica.engine.state().mode === 'leader') await this.#replica.engine.drainWrites(why, drainMs);
   }
 
@@ -132,12 +137,12 @@ export class RoleTarget implements LocalTenant {
     } else {
       this.#replica.engine.resumeWrites();
     }
-    this.#refusal = null;
+    this.#refuse(null);
   }
 
   async demote(): Promise<void> {
     await this.#replica.demote();
-    this.#refusal = null;
+    this.#refuse(null);
   }
 
   async stopPulling(): Promise<void> {

@@ -27,6 +27,7 @@ import {
   type StandbyStatus,
 } from '../../standby/puller.ts';
 import { parseSiteAddress, siteAddressText } from '../../standby/site-address.ts';
+import { pullUrgentMs } from '../../standby/limits.ts';
 import { type SourceEnd, staleSince } from '../../standby/sync-status.ts';
 import type { PeerRoute } from '../../sys/peer-route.ts';
 import type { SourceSite, StoredRestoreSource, StoredSourceEnd } from '../../sys/sys-store.ts';
@@ -71,6 +72,7 @@ export class StandbyPull implements TenantPull {
   #puller: StandbyPuller | null = null;
   #connection: PeerConnection | null = null;
   #keepsSourceAwake = false;
+  #urgentUntil = Number.NEGATIVE_INFINITY;
   #untrack: (() => void) | undefined;
   #storing: Promise<void> = Promise.resolve();
   #storedEnd: SourceEnd | null = null;
@@ -117,6 +119,21 @@ export class StandbyPull implements TenantPull {
   /** The archive that the source last reported for its primary, without keys. */
   get reportedArchive(): string | null {
     return this.#archive;
+  }
+
+  /** The source, a client or an operator has asked for the tenant, so a lost connection is restored first. */
+  hurry(): void {
+    const { host, link } = this.#options;
+    this.#urgentUntil = host.clock.now() + pullUrgentMs;
+    if (this.#puller !== null && this.#connection?.open !== true) link.hurry();
+  }
+
+  /** A source that was committing when it was last heard may have log that this site lacks. */
+  get #isUrgent(): boolean {
+    const { host, log, isProtecting } = this.#options;
+    const { time } = this.contact();
+    if (time === null || time - log.state().end.scn < pullUrgentMs * 1_000) return true;
+    return isProtecting?.() === true || host.clock.now() < this.#urgentUntil;
   }
 
   /** Null while the tenant does not pull. */
@@ -265,7 +282,7 @@ export class StandbyPull implements TenantPull {
           this.#site = nodes === null || source === null ? null : { source, nodes };
         },
       },
-      this.#options.isProtecting,
+      () => this.#isUrgent,
     );
   }
 

@@ -156,6 +156,7 @@ export class TenantLeader extends LeaderServices implements Leadership {
     if (row.role !== 'PRIMARY') this.#stance = 'standby';
     else this.#stance = writesRefused === null ? 'serving' : 'closed';
     this.#revision += 1;
+    this.#options.replica.policyMayChange();
     this.keepAwake.refresh();
     this.protection.observe(row);
     this.#options.forkState.observe(row, this.#options.replica);

@@ -137,6 +137,7 @@ function sourceOf({ host, registry }: TenantComponents, tenant: string): LinkSou
         host,
         localTenant: tenant,
         incarnation: userTenant.record.incarnation,
+        isShort: true,
         mayWait: true,
       }).unlisted();
       const connection = await link.connect({ ...route, addresses }, roleEpoch(0), registerTimeoutMs);

@@ -43,7 +43,7 @@ export async function connectLeader(options: LeaderConnectOptions): Promise<Peer
   }
 }
 
-const isWaking = ({ details }: ObError): boolean => details['isWaking'] === true;
+export const isWaking = ({ details }: ObError): boolean => details['isWaking'] === true;
 
 async function tryEach(options: LeaderConnectOptions, timeoutMs: number): Promise<PeerConnection> {
   const { addresses, clock, inTurn, ...login } = options;

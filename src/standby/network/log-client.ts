@@ -9,7 +9,7 @@ import { drawNonce, transcriptOf } from '../../codec/handshake-transcript.ts';
 import type { Hello, PeerDescription, PeerMessage } from '../../codec/peer-message.ts';
 import { deriveScramKeys, type ScramKeys } from '../../codec/scram.ts';
 import type { Clock } from '../../platform/clock.ts';
-import type { ClientTls, Net } from '../../platform/net.ts';
+import type { ClientTls, Connection, Net } from '../../platform/net.ts';
 import type { Random } from '../../platform/random.ts';
 import { peerHandshakeTimeoutMs } from '../limits.ts';
 import {
@@ -24,6 +24,7 @@ import {
 import { notConnected, notLoggedIn, shown } from './login-failure.ts';
 import { PeerChannel } from './peer-channel.ts';
 import { PeerConnection, peerError } from './peer-connection.ts';
+import type { Tunnel } from './tunnel.ts';
 
 export interface PeerConnectOptions {
   readonly net: Net;
@@ -47,6 +48,8 @@ export interface PeerConnectOptions {
   readonly timeoutMs?: number;
   /** Returns true if nothing waits for this login, so that it should not wake a dormant tenant. */
   readonly mayWait?: () => boolean;
+  /** Returns the tunnel that a login at that address should use, if any. */
+  readonly tunnelTo?: (address: NetAddress) => Tunnel | null;
   /** Called with the server's identity once it is authenticated. */
   readonly onPeer?: (peer: { readonly site: string; readonly cluster: string }) => void;
 }
@@ -96,12 +99,32 @@ class LoginInbox {
  */
 export async function connectPeer(options: PeerConnectOptions): Promise<PeerConnection> {
   const { net, clock, address, tls, timeoutMs = peerHandshakeTimeoutMs } = options;
-  const startedAt = clock.now();
+  const deadline = clock.now() + timeoutMs;
+  let leftMs = timeoutMs;
+  const tunnel = options.tunnelTo?.(address) ?? null;
+  if (tunnel !== null) {
+    try {
+      return await logInOn(tunnel.connect(), options, deadline);
+    } catch (error) {
+      // The loss of a shared connection says nothing about the site.
+      leftMs = Math.floor(deadline - clock.now());
+      if (tunnel.isOpen || !isObError(error) || leftMs <= 0) throw error;
+    }
+  }
   const connection = await net
-    .connect(address, { timeoutMs, ...(tls === undefined ? {} : { tls }) })
+    .connect(address, { timeoutMs: leftMs, ...(tls === undefined ? {} : { tls }) })
     .catch((error: unknown) => {
       throw notConnected(address, error);
     });
+  return logInOn(connection, options, deadline);
+}
+
+async function logInOn(
+  connection: Connection,
+  options: PeerConnectOptions,
+  deadline: number,
+): Promise<PeerConnection> {
+  const { clock, address, timeoutMs = peerHandshakeTimeoutMs } = options;
   const inbox = new LoginInbox();
   let peerConnection: PeerConnection | null = null;
   const channel = new PeerChannel(connection, {
@@ -130,7 +153,7 @@ export async function connectPeer(options: PeerConnectOptions): Promise<PeerConn
         : new ObError('OBS_PEER_CLOSED', { address: shown(address), why: 'the login failed' }),
     );
     if (!isObError(error)) throw error;
-    const leftMs = timeoutMs - (clock.now() - startedAt);
+    const leftMs = deadline - clock.now();
     throw await notLoggedIn(options, error, { hasSpoken: channel.receivedBytes > 0, leftMs });
   } finally {
     timer.cancel();

@@ -3,7 +3,7 @@
  *
  * Unauthenticated connections are limited in number, frame size and duration, and nothing they send is acted on. A report of
  * a newer role epoch is trusted only after login, and is then passed to the tenant (W6). A link counts as unauthenticated
- * until a session has moved to it.
+ * until a session has moved to it, and a tunnel until a login inside it has succeeded.
  */
 import type { NetAddress } from '../../base/address.ts';
 import { refuseEpochLeap } from '../../base/epoch-leap.ts';
@@ -37,6 +37,7 @@ import { PeerChannel } from './peer-channel.ts';
 import type { FollowerView, PeerDirectory, PeerIdentity, PeerTenant } from './peer-tenant.ts';
 import { ServedLink } from './served-link.ts';
 import { ServerSession } from './server-session.ts';
+import { Tunnel } from './tunnel.ts';
 
 export interface LogServerOptions {
   readonly net: Net;
@@ -70,6 +71,7 @@ type Login =
       readonly verifier: ScramVerifier;
       readonly known: boolean;
     }
+  | { readonly kind: 'tunnel'; readonly tunnel: Tunnel }
   | { readonly kind: 'link'; readonly link: ServedLink }
   | { readonly kind: 'done'; readonly session: ServerSession };
 
@@ -135,7 +137,8 @@ export class LogServer {
     for (const followers of this.#followers.values()) followers.holdLess();
   }
 
-  #accept(connection: Connection): void {
+  /** `onLogin` is given for a connection inside a tunnel. */
+  #accept(connection: Connection, onLogin?: () => void): void {
     const { clock, logger } = this.#options;
     if (this.#channels.size >= peerConnectionsMax) {
       const channel = new PeerChannel(connection, { onMessage: () => {}, onClosed: () => {} });
@@ -160,6 +163,17 @@ export class LogServer {
           login.link.message(message);
           return;
         }
+        if (login.kind === 'hello' && message.kind === 'tunnel' && onLogin === undefined) {
+          login = {
+            kind: 'tunnel',
+            tunnel: new Tunnel(channel, clock, inner => this.#accept(inner, finishHandshake)),
+          };
+          channel.send({ kind: 'tunnel', parts: [] });
+        }
+        if (login.kind === 'tunnel') {
+          login.tunnel.message(message);
+          return;
+        }
         if (login.kind === 'hello' && message.kind === 'link-hello') {
           login = this.#acceptLink(channel, message, finishHandshake);
           return;
@@ -173,7 +187,9 @@ export class LogServer {
               return;
             }
             login = next;
-            if (next.kind === 'done') finishHandshake();
+            if (next.kind !== 'done') return;
+            finishHandshake();
+            onLogin?.();
           })
           .catch((error: unknown) => {
             if (isFatal(error)) this.#options.onFatal(error);
@@ -184,6 +200,7 @@ export class LogServer {
         this.#channels.delete(channel);
         finishHandshake();
         if (login.kind === 'done') login.session.channel.lost(null, error);
+        else if (login.kind === 'tunnel') login.tunnel.closed();
         else if (login.kind === 'link') {
           this.#links.delete(login.link.id);
           login.link.closed(error);
@@ -249,7 +266,7 @@ export class LogServer {
 
   async #continueLogin(
     channel: PeerChannel,
-    login: Exclude<Login, { kind: 'done' | 'link' }>,
+    login: Exclude<Login, { kind: 'done' | 'link' | 'tunnel' }>,
     message: PeerMessage,
     payload: Uint8Array,
   ): Promise<Login> {

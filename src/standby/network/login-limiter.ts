@@ -13,17 +13,25 @@ interface Line {
   running: number;
   responses: number;
   /** Each tenant adds at most a few entries. */
-  readonly waiting: (() => void)[];
+  readonly waiting: { readonly tenant: object | undefined; readonly start: () => void }[];
 }
 
 export class LoginLimiter {
   readonly #lines = new Map<string, Line>();
 
-  async run<Value>(site: string, login: () => Promise<Value>): Promise<Value> {
+  /** Moves that tenant's waiting logins to the front. */
+  hurry(tenant: object): void {
+    for (const { waiting } of this.#lines.values()) {
+      const index = waiting.findIndex(each => each.tenant === tenant);
+      if (index > 0) waiting.unshift(...waiting.splice(index, 1));
+    }
+  }
+
+  async run<Value>(site: string, login: () => Promise<Value>, tenant?: object): Promise<Value> {
     const line = this.#lines.get(site) ?? { running: 0, responses: 0, waiting: [] };
     this.#lines.set(site, line);
     if (line.running < checkLoginsMax) line.running += 1;
-    else await new Promise<void>(start => line.waiting.push(start));
+    else await new Promise<void>(start => line.waiting.push({ tenant, start }));
     const { responses } = line;
     let isSilent = false;
     try {
@@ -37,7 +45,7 @@ export class LoginLimiter {
       const seemsDead = line.responses === responses;
       const next = line.waiting.splice(0, seemsDead ? checkLoginsMax : checkLoginsMax - line.running);
       line.running += next.length;
-      for (const start of next) start();
+      for (const { start } of next) start();
       if (line.running === 0) this.#lines.delete(site);
     }
   }

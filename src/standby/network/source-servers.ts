@@ -1,10 +1,13 @@
 /**
  * What all standbys of this server share about each server that they pull from: the link for idle tenants, and the queue of
- * logins.
+ * logins. The tunnel for role messages to that server is kept here too.
  *
  * When a source server dies, thousands of standbys reconnect. Their logins are paced, so that they neither exceed the other
  * side's limit on handshakes nor take the processor from its elections. A server that does not respond is probed by one
  * login at a time, and the others fail at once. Role changes log in directly and never wait here.
+ *
+ * A standby whose source was dormant asks again in a slower queue, because thousands may wait for minutes. Its source's restart check
+ * moves it to the front.
  */
 import { addressText, type NetAddress } from '../../base/address.ts';
 import { isObError, ObError } from '../../base/errors.ts';
@@ -15,13 +18,16 @@ import {
   pullLoginGapMs,
   pullLoginsMax,
   pullLoginsWaitingMax,
+  repeatedLoginGapMs,
   separateSessionsMax,
   silentProbeGapMs,
   sourceServersMax,
 } from '../limits.ts';
+import { isWaking } from './leader-connect.ts';
 import type { PeerConnection } from './peer-connection.ts';
 import type { ServerLinks } from './pull-stream.ts';
 import { SourceLink, type SourceLinkOptions } from './source-link.ts';
+import { type Tunnel, TunnelSlot } from './tunnel.ts';
 
 export interface SourceServersOptions extends Omit<SourceLinkOptions, 'address'> {
   readonly onFatal: (error: unknown) => void;
@@ -35,12 +41,27 @@ export class SourceServers {
     this.#options = options;
   }
 
-  /** Runs `login` in its turn, and lets its session use that server's links. Urgent logins go first. */
+  /** Runs `login` in its turn, and lets its session use that server's links. Urgent logins go first. `pull` identifies the standby. */
   login(
     address: NetAddress,
     isUrgent: boolean,
     login: () => Promise<PeerConnection>,
+    pull: object = {},
   ): Promise<PeerConnection> {
+    return this.#serverAt(address).login(isUrgent, login, pull);
+  }
+
+  /** Makes that standby's waiting login urgent. */
+  hurry(pull: object): void {
+    for (const server of this.#servers.values()) server.hurry(pull);
+  }
+
+  /** `TunnelSlot.take`. */
+  tunnelTo(address: NetAddress, tenant: string): Tunnel | null {
+    return this.#serverAt(address).tunnel.take(tenant);
+  }
+
+  #serverAt(address: NetAddress): SourceServer {
     const name = addressText(address);
     const server = this.#servers.get(name) ?? new SourceServer({ ...this.#options, address });
     // The map is in order of use.
@@ -48,7 +69,7 @@ export class SourceServers {
     this.#servers.set(name, server);
     const [oldest = name] = this.#servers.keys();
     if (this.#servers.size > sourceServersMax) this.#servers.delete(oldest);
-    return server.login(isUrgent, login);
+    return server;
   }
 }
 
@@ -57,11 +78,17 @@ type Waiter = PromiseWithResolvers<void>;
 class SourceServer implements ServerLinks {
   readonly separate = new Set<object>();
   readonly onFatal: (error: unknown) => void;
+  readonly tunnel: TunnelSlot;
   readonly #options: SourceLinkOptions;
   #shared: SourceLink | null = null;
   #opening: Promise<SourceLink> | null = null;
   readonly #urgent = new Set<Waiter>();
   readonly #waiting = new Set<Waiter>();
+  readonly #repeated = new Set<Waiter>();
+  /** The standbys whose source was dormant at their last attempt. */
+  readonly #refused = new WeakSet<object>();
+  readonly #waiters = new WeakMap<object, Waiter>();
+  #repeatTimer: Timer | null = null;
   #logins = 0;
   /** The time by which all logins so far would have begun, had each waited for its gap. */
   #pacedUntil = 0;
@@ -72,6 +99,7 @@ class SourceServer implements ServerLinks {
   constructor(options: SourceLinkOptions & SourceServersOptions) {
     this.#options = options;
     this.onFatal = options.onFatal;
+    this.tunnel = new TunnelSlot(options);
   }
 
   get isCrowded(): boolean {
@@ -79,7 +107,7 @@ class SourceServer implements ServerLinks {
   }
 
   async open(isShared: boolean): Promise<SourceLink> {
-    if (!isShared) return this.#inTurn(false, () => SourceLink.open(this.#options, false));
+    if (!isShared) return this.#inTurn(this.#waiting, {}, () => SourceLink.open(this.#options, false));
     if (this.#shared?.open === true) return this.#shared;
     this.#opening ??= SourceLink.open(this.#options, true).finally(() => {
       this.#opening = null;
@@ -88,14 +116,31 @@ class SourceServer implements ServerLinks {
     return this.#shared;
   }
 
-  async login(isUrgent: boolean, login: () => Promise<PeerConnection>): Promise<PeerConnection> {
-    const connection = await this.#inTurn(isUrgent, login);
-    connection.useLinks(this);
-    return connection;
+  async login(
+    isUrgent: boolean,
+    login: () => Promise<PeerConnection>,
+    pull: object,
+  ): Promise<PeerConnection> {
+    const later = this.#refused.delete(pull) ? this.#repeated : this.#waiting;
+    try {
+      const connection = await this.#inTurn(isUrgent ? this.#urgent : later, pull, login);
+      connection.useLinks(this);
+      return connection;
+    } catch (error) {
+      if (isObError(error) && isWaking(error)) this.#refused.add(pull);
+      throw error;
+    }
   }
 
-  async #inTurn<Value>(isUrgent: boolean, connect: () => Promise<Value>): Promise<Value> {
-    await this.#turn(isUrgent);
+  hurry(pull: object): void {
+    const waiter = this.#waiters.get(pull);
+    if (waiter === undefined || !(this.#repeated.delete(waiter) || this.#waiting.delete(waiter))) return;
+    this.#urgent.add(waiter);
+    this.#admit();
+  }
+
+  async #inTurn<Value>(queue: Set<Waiter>, pull: object, connect: () => Promise<Value>): Promise<Value> {
+    await this.#turn(queue, pull);
     const responses = this.#responses;
     try {
       const value = await connect();
@@ -112,19 +157,35 @@ class SourceServer implements ServerLinks {
     }
   }
 
-  #turn(isUrgent: boolean): Promise<void> {
+  #turn(queue: Set<Waiter>, pull: object): Promise<void> {
     const silence = this.#silence;
     if (silence !== null && (this.#logins > 0 || this.#options.clock.now() - silence.at < silentProbeGapMs))
       return Promise.reject(silence.error);
-    const queue = isUrgent ? this.#urgent : this.#waiting;
     if (queue.size >= pullLoginsWaitingMax) {
       const what = 'the number of standbys waiting to connect';
       return Promise.reject(new ObError('OBS_PEER_BUSY', { what, limit: pullLoginsWaitingMax }));
     }
     const waiter = Promise.withResolvers<void>();
     queue.add(waiter);
+    this.#waiters.set(pull, waiter);
     this.#admit();
+    this.#repeatLater();
     return waiter.promise;
+  }
+
+  /** One repeated login joins the others after each gap, unless those have to wait. */
+  #repeatLater(): void {
+    if (this.#repeatTimer !== null || this.#repeated.size === 0) return;
+    this.#repeatTimer = this.#options.clock.after(repeatedLoginGapMs, () => {
+      this.#repeatTimer = null;
+      const [next] = this.#repeated;
+      if (next !== undefined && this.#waiting.size === 0) {
+        this.#repeated.delete(next);
+        this.#waiting.add(next);
+        this.#admit();
+      }
+      this.#repeatLater();
+    });
   }
 
   #admit(): void {
@@ -156,7 +217,7 @@ class SourceServer implements ServerLinks {
 
   #fellSilent(error: ObError): void {
     this.#silence = { error, at: this.#options.clock.now() };
-    for (const queue of [this.#urgent, this.#waiting]) {
+    for (const queue of [this.#urgent, this.#waiting, this.#repeated]) {
       for (const waiter of queue) waiter.reject(error);
       queue.clear();
     }

@@ -60,3 +60,15 @@ test('a site that responds after a stall gets no new login until the extra ones 
   await turn();
   expect(started).toHaveLength(20);
 });
+
+test('the restart check of a tenant that is asked for goes before those that wait', async () => {
+  const limiter = new LoginLimiter();
+  const tenants = Array.from({ length: 50 }, (_, index) => ({ index }));
+  const order = [];
+  const all = Promise.all(
+    tenants.map(tenant => limiter.run('a', async () => order.push(tenant.index), tenant)),
+  );
+  limiter.hurry(tenants[40]);
+  await all;
+  expect(order.indexOf(40)).toBe(checkLoginsMax);
+});

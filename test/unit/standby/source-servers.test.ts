@@ -1,7 +1,12 @@
 /** The queue of logins at one source server. */
 import { expect, test } from 'vitest';
 import { ObError } from '../../../src/base/errors.ts';
-import { pullLoginBurst, pullLoginGapMs, pullLoginsMax } from '../../../src/standby/limits.ts';
+import {
+  pullLoginBurst,
+  pullLoginGapMs,
+  pullLoginsMax,
+  repeatedLoginGapMs,
+} from '../../../src/standby/limits.ts';
 import { SourceServers } from '../../../src/standby/network/source-servers.ts';
 import { VirtualTime } from '../../support/sim/virtual-time.ts';
 
@@ -53,4 +58,19 @@ test('a server that does not respond fails all who wait, and is then probed by o
   expect((await many(() => Promise.resolve(connection))).every(({ status }) => status === 'fulfilled')).toBe(
     true,
   );
+});
+
+test('standbys of dormant tenants ask again slowly, behind all others, until they are hurried', async () => {
+  const clock = new VirtualTime();
+  const servers = new SourceServers({ clock });
+  const pulls = Array.from({ length: 200 }, (_, index) => ({ index }));
+  const dormant = () => Promise.reject(new ObError('OBS_PEER_NOT_READY', { isWaking: true }));
+  await clock.until(Promise.allSettled(pulls.map(pull => servers.login(address, false, dormant, pull))));
+  const [order, began] = [[], clock.now()];
+  const login = pull => servers.login(address, false, async () => order.push(pull.index) && connection, pull);
+  const all = Promise.all([...pulls, { index: 'new' }].map(login));
+  servers.hurry(pulls[150]);
+  await clock.until(all);
+  expect(new Set(order.slice(0, 2))).toEqual(new Set(['new', 150]));
+  expect(clock.now() - began).toBeGreaterThanOrEqual((pulls.length - 1) * repeatedLoginGapMs);
 });
