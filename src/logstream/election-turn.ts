@@ -6,11 +6,11 @@
  * other turn goes on, since the voter may be overloaded, and each pre-vote can start an election there. Support that arrives after
  * the turn is dropped, and earns the stream another turn: a slow voter would otherwise start all elections at once.
  */
-import type { MonoMs } from '../base/scalars.ts';
+import type { MonoMs, NodeId } from '../base/scalars.ts';
 import type { PalfMessage } from '../codec/palf-message.ts';
 import type { PalfCore } from '../palf/core.ts';
 import type { Candidate, ElectionQueue, ElectionRank } from './election-queue.ts';
-import { askedUrgentMs, writtenOwingMs, writtenUrgentMs } from './limits.ts';
+import { askedUrgentMs, supportKeptMs, writtenOwingMs, writtenUrgentMs } from './limits.ts';
 
 export interface ElectingStream extends Pick<PalfCore, 'election' | 'activity'> {
   now(): MonoMs;
@@ -35,6 +35,7 @@ export class ElectionTurn implements Candidate {
   #isAnswered = false;
   /** The core asks for no other timer before it has had this one. */
   #isAlarmHeld = false;
+  #supported: { readonly node: NodeId; readonly at: MonoMs } | undefined;
   #askedAt = -Infinity;
   #writtenAt = -Infinity;
 
@@ -69,12 +70,23 @@ export class ElectionTurn implements Candidate {
   }
 
   /** False if the core must not get the message. */
-  mayDeliver(message: PalfMessage): boolean {
+  mayDeliver(from: NodeId, message: PalfMessage): boolean {
+    if (message.kind === 'canvass') return message.round !== 1 || !this.#supportsOther(from);
     const isAnswer = message.kind === 'support' || (message.kind === 'oppose' && !message.hard);
     if (!isAnswer || (this.#state !== 'waiting' && this.#state !== 'running')) return true;
     this.#isAnswered = true;
     this.#promote('answered');
     return this.#state !== 'waiting';
+  }
+
+  onSupportSent(node: NodeId): void {
+    this.#supported = { node, at: this.#stream.now() };
+  }
+
+  /** A request can reach any replica, whose pre-vote makes a better one start its own. A split vote would cost a lease. */
+  #supportsOther(node: NodeId): boolean {
+    const last = this.#supported;
+    return last !== undefined && last.node !== node && this.#stream.now() - last.at < supportKeptMs;
   }
 
   admit(): void {

@@ -50,6 +50,8 @@ export const electionLeasesSlow = 0.1;
 /** Leases from an election until the stream is quiet: above the first the limit shrinks, and at the second the turn ends. */
 export const settlingLeasesSlow = 2;
 export const settlingLeasesMax = 6;
+/** After a voter has supported one candidate, it ignores the first pre-vote of another for this long. */
+export const supportKeptMs = 100;
 /** A stream's election is urgent for this long after a client's request, and after a write. */
 export const askedUrgentMs = 10_000;
 export const writtenUrgentMs = 3_000;

@@ -187,7 +187,7 @@ export class StreamDriver {
     // A leader whose lease expired long ago steps down first, so that it can answer as a voter.
     if (this.rest?.isOverdue(this.#clock.now()) === true && this.view.role === 'leader')
       this.step({ kind: 'wake' });
-    if (this.turn?.mayDeliver(message) !== false) this.step({ kind: 'message', from, message });
+    if (this.turn?.mayDeliver(from, message) !== false) this.step({ kind: 'message', from, message });
   }
 
   onOverdue(at?: MonoMs): void {
@@ -309,6 +309,7 @@ export class StreamDriver {
   #send({ to, message }: PalfSend): void {
     const { peers } = this.#options;
     if (peers === null) throw new AssertionError('a log stream without a network has one member');
+    if (message.kind === 'support') this.turn?.onSupportSent(to);
     // The same message goes to several members.
     if (this.#encoded?.message !== message) this.#encoded = { message, parts: encodePalfMessage(message) };
     peers.net.send(to, peers.key, this.#encoded.parts, laneOf(message));
