@@ -44,6 +44,7 @@ const reply = z.object({
   keptFrom: z.int().min(0).transform(lsn),
   delayMs: z.number().min(0),
   serves: z.boolean().default(false),
+  owes: z.boolean().optional(),
   readIndex: z.int().min(0).transform(lsn).nullable().optional(),
   closed: z.object({ lsn: z.int().min(0).transform(lsn), scn: z.int().min(0).transform(scn) }).optional(),
 });
@@ -57,6 +58,8 @@ export interface Guidance {
   readonly delayMs: number;
   /** The tenant accepts writes at the leader. */
   readonly serves: boolean;
+  /** See `Leadership.owes`. A leader of an earlier release omits it. */
+  readonly owes?: boolean | undefined;
   /** The committed end of the log. It is null outside the lease, and absent from a leader of an earlier release. */
   readonly readIndex?: Lsn | null | undefined;
   /** The committed end with its closed SCN. A leader of an earlier release omits it. */
@@ -64,7 +67,7 @@ export interface Guidance {
 }
 
 /** The part of the guidance that a follower keeps between polls. */
-export type LeaderPolicy = Pick<Guidance, 'keptFrom' | 'delayMs' | 'serves'>;
+export type LeaderPolicy = Pick<Guidance, 'keptFrom' | 'delayMs' | 'serves' | 'owes'>;
 
 /** A time on both clocks of this node. The monotonic one stops during a suspend, and the wall clock can be set. */
 export interface Moment {
@@ -282,8 +285,8 @@ export class LeaderPoll {
   /** Wakes the followers if the policy has changed. Also for each response, since the policy may change back before a sweep. */
   notePolicy(now: LeaderPolicy | null): void {
     const last = this.#policy;
-    if (now?.keptFrom === last?.keptFrom && now?.delayMs === last?.delayMs && now?.serves === last?.serves)
-      return;
+    const isSame = now?.keptFrom === last?.keptFrom && now?.delayMs === last?.delayMs;
+    if (isSame && now?.serves === last?.serves && now?.owes === last?.owes) return;
     this.#policy = now;
     this.#options.log.stir();
   }

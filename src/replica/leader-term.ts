@@ -13,6 +13,8 @@ export interface Leadership {
   readonly delayMs: number;
   /** The tenant takes writes here. */
   readonly serves: boolean;
+  /** The tenant has synchronous protection or unshipped log, so its next election must not wait behind idle tenants. */
+  readonly owes?: boolean;
   /** The error that a closed primary returns for writes. Null if it accepts them, and on a standby. */
   readonly closedBy: ObError | null;
   /** Set if the local data may lack acknowledged commits, as it may until the restart check has passed: strong reads are refused with it. */

@@ -17,6 +17,8 @@ export const followerScnsWaitMs = 500;
 /** Interval at which the last contacts of quiet standbys are saved: at least this, and longer with many tenants. */
 export const contactsSaveMs = 10_000;
 export const contactsSaveMsPerTenant = 20;
+/** Log that an archive or a standby lacks for this long counts as unshipped. Below `writtenOwingMs`, which covers the time until then. */
+export const shippingWaitMs = 5_000;
 /** Polls in flight from this server to one other. */
 export const leaderPollsMax = 32;
 /** Interval at which leaders check whether they have news for their quiet followers. Well below `leaderPollMs`. */

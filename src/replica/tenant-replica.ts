@@ -71,6 +71,7 @@ export class TenantReplica {
   #changes: Promise<void> = Promise.resolve();
   #isChanging = false;
   #isDirty = false;
+  #isTakingOver = false;
   #closed = false;
   #wantedUntil = Number.NEGATIVE_INFINITY;
 
@@ -261,6 +262,7 @@ export class TenantReplica {
   /** `LeaderPoll.touch`. */
   policyMayChange(): void {
     this.#leaderPoll?.touch();
+    this.#reviewTakeover();
   }
 
   /** A leader serves only inside its lease, because a suspended process does not know yet that its term is over. */
@@ -271,6 +273,7 @@ export class TenantReplica {
       keptFrom: log.kept().from,
       delayMs: leadership.delayMs,
       serves: leadership.serves && log.holdsLease(),
+      owes: leadership.owes === true,
     };
   }
 
@@ -346,6 +349,7 @@ export class TenantReplica {
       // The log repeats the event when the leader opens another proposal within the same term.
       if (this.#term !== null) return;
       this.#term = new LeaderTerm(this.tenant.name);
+      this.#setTakingOver(true);
     } else {
       if (this.#term === null) return;
       this.#term.end();
@@ -356,11 +360,26 @@ export class TenantReplica {
     this.#change();
   }
 
-  #onGuidance({ delayMs, serves, closed }: Guidance, asked: Moment): void {
+  /** The log stays awake during a takeover, and so keeps its turn in the election queue. */
+  #setTakingOver(isRunning: boolean): void {
+    this.#isTakingOver = isRunning;
+    this.#log?.inform({ kind: 'takeover', isRunning });
+  }
+
+  #reviewTakeover(): void {
+    const { leadership } = this;
+    if (!this.#isTakingOver || leadership === null || (leadership.isOpening && !leadership.serves)) return;
+    // Otherwise the next sweep would find a new policy, and wake the followers again.
+    this.#leaderPoll?.notePolicy(this.#policy());
+    this.#setTakingOver(false);
+  }
+
+  #onGuidance({ delayMs, serves, owes = false, closed }: Guidance, asked: Moment): void {
     this.scns.told(closed);
     if (serves) this.#noteServed(asked);
     // A leader has its own, newer settings.
     if (this.#term !== null) return;
+    this.log.setOwing(owes);
     this.apply.setDelay(delayMs);
     this.#releaseLog();
   }
@@ -451,6 +470,7 @@ export class TenantReplica {
     this.#recovery.problem = null;
     if (term.over) return;
     this.#releaseLog();
+    this.#reviewTakeover();
     this.#options.host.logger.info({ tenant: this.tenant.name }, 'replica became leader');
   }
 

@@ -12,6 +12,7 @@ import { must } from '../../base/assert.ts';
 import { ObError } from '../../base/errors.ts';
 import { type Scn, scn } from '../../base/scalars.ts';
 import type { RoleView } from '../../role/core.ts';
+import { isSynchronous } from '../../role/protection/record.ts';
 import { holdsWrites } from '../../role/row.ts';
 import type { PeerTenant } from '../../standby/network/peer-tenant.ts';
 import { joinAddresses, parseSiteAddress } from '../../standby/site-address.ts';
@@ -24,6 +25,7 @@ import { isConfirming, isUnanswered } from './next-step.ts';
 import { peerAdapter } from './peer-adapter.ts';
 import { PrimaryProtection } from './primary-protection.ts';
 import { protectionInfo } from './protection-info.ts';
+import { ShippingWatch } from './shipping-watch.ts';
 
 const olderCopyCodes: ReadonlySet<string> = new Set(['OBS_ROLE_DATA_OLDER', 'OBS_ROLE_ARCHIVE_NEWER']);
 
@@ -32,6 +34,8 @@ export class TenantLeader extends LeaderServices implements Leadership {
   isClosed = false;
   readonly #options: TenantLeaderOptions;
   #protection: PrimaryProtection | null = null;
+  #shipping: ShippingWatch | null = null;
+  #isSynchronous = false;
   #peerTenant: PeerTenant | null = null;
   /** `follow` caches this, because the role manager's view is too costly to build for every idle tenant. */
   #stance: 'serving' | 'closed' | 'standby' = 'closed';
@@ -62,6 +66,17 @@ export class TenantLeader extends LeaderServices implements Leadership {
     // The role manager reads its row again before it promotes the engine, so no commit can miss this hold.
     leader.#protection = new PrimaryProtection({ host, log, releases, role });
     replica.replyHold = leader.#protection;
+    if (host.cluster !== null)
+      leader.#shipping = new ShippingWatch({
+        clock: host.clock,
+        log,
+        shipped: () => {
+          const archived = leader.archive.status()?.archivedLsn;
+          const acked = host.followers(record.incarnation).map(({ ackedLsn }) => ackedLsn);
+          return archived === undefined ? acked : [archived, ...acked];
+        },
+        onChange: () => replica.policyMayChange(),
+      });
     leader.archive.awaitServe();
     leader.follow(role.view());
     return leader;
@@ -77,6 +92,10 @@ export class TenantLeader extends LeaderServices implements Leadership {
 
   get serves(): boolean {
     return this.local.writable;
+  }
+
+  get owes(): boolean {
+    return this.#isSynchronous || this.#shipping?.isBehind === true;
   }
 
   get closedBy(): ObError | null {
@@ -156,6 +175,7 @@ export class TenantLeader extends LeaderServices implements Leadership {
     if (row.role !== 'PRIMARY') this.#stance = 'standby';
     else this.#stance = writesRefused === null ? 'serving' : 'closed';
     this.#revision += 1;
+    this.#isSynchronous = row.protection !== undefined && isSynchronous(row.protection.mode);
     this.#options.replica.policyMayChange();
     this.keepAwake.refresh();
     this.protection.observe(row);
@@ -228,6 +248,7 @@ export class TenantLeader extends LeaderServices implements Leadership {
     host.routeChanged?.(record.id);
     this.#stay(false);
     this.retries.setPaced(false);
+    this.#shipping?.close();
     this.protection.close();
     this.standbyProtection.close();
     await this.role.close();

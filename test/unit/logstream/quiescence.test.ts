@@ -206,6 +206,31 @@ simulated('when a server dies its streams elect a few at a time, first those tha
   expect(fleet.b.logs.every(log => log.isQuiet)).toBe(true);
 });
 
+simulated('idle leaders outside their primary zone go quiet and return in turn, and one that is written at once', () => {
+  const fleet = new Fleet(60);
+  for (const log of fleet.a.logs) log.setPriority(5);
+  fleet.pass(leaseMs);
+  const waiting = fleet.a.logs.filter(log => leads(log) && log.isQuiet);
+  expect(waiting.length).toBeGreaterThan(40);
+  waiting.at(-1).append(redo('wanted'));
+  expect(fleet.until(leaseMs, () => !leads(waiting.at(-1)))).toBe(true);
+  expect(fleet.a.logs.filter(leads).length).toBeGreaterThan(30);
+  expect(fleet.until(30_000, () => !fleet.a.logs.some(leads))).toBe(true);
+});
+
+simulated('a stream that waits for its turn is dormant, until a request at any replica elects it', () => {
+  const fleet = new Fleet(60);
+  fleet.isolate(fleet.a);
+  fleet.pass(leaseMs + renewMs);
+  for (const [index, asked] of [[58, fleet.b], [59, fleet.c]] as const) {
+    const replicas = [fleet.b.log(index), fleet.c.log(index)];
+    expect(replicas.map(log => log.isDormant)).toEqual([true, true]);
+    asked.log(index).expedite();
+    expect(fleet.until(100, () => replicas.some(leads))).toBe(true);
+    expect(replicas.map(log => log.isDormant)).toEqual([false, false]);
+  }
+});
+
 simulated('most streams keep their leader when its server stalls for several leases', () => {
   const streams = 300;
   const fleet = new Fleet(streams);

@@ -1,0 +1,45 @@
+/** What the layers above tell the election queue, on the real components under virtual time. */
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { LogStream } from '../../src/logstream/log-stream.ts';
+import { shippingWaitMs } from '../../src/replica/limits.ts';
+import { SimFleet } from './clusters/fleet.ts';
+
+test('followers know of unshipped log, and a takeover with nothing to do goes quiet at once and stays so', async () => {
+  const setOwing = vi.spyOn(LogStream.prototype, 'setOwing');
+  onTestFinished(() => void vi.restoreAllMocks());
+  const fleet = new SimFleet();
+  const { scheduler } = fleet;
+  const replicas = () => fleet.serving.map(({ parts }) => parts.registry.get('shop').replica);
+  const leader = () => replicas().find(({ leadership }) => leadership?.serves === true);
+  const owing = () =>
+    replicas()
+      .filter(({ leads }) => !leads)
+      .map(({ log }) => setOwing.mock.calls[setOwing.mock.contexts.lastIndexOf(log)]?.[0]);
+  const writeAndWait = async (table: string) => {
+    const session = leader().engine.openSession();
+    await session.execute({ sql: `CREATE TABLE ${table} (a)`, parameters: [], rowsMax: 1 });
+    await session.close();
+    await scheduler.sleep(4 * shippingWaitMs);
+  };
+
+  await fleet.run(async () => {
+    await fleet.create('shop', 'zone2');
+    await fleet.protect('shop');
+    await writeAndWait('shipped');
+    expect(owing()).toEqual([false, false]);
+
+    const [standby] = fleet.standby.servers;
+    standby.kill();
+    await writeAndWait('unshipped');
+    expect(owing()).toEqual([true, true]);
+    standby.start();
+    await fleet.until(() => owing().every(owes => owes === false));
+
+    await scheduler.sleep(4 * shippingWaitMs);
+    fleet.cluster.servers.find(({ serving }) => serving.parts.registry.get('shop').replica.leads).kill();
+    await fleet.until(() => leader() !== undefined);
+    // The lease with the dead server has to expire first.
+    expect(await scheduler.until(() => leader().log.isQuiet, 2_000)).toBe(true);
+    expect(await scheduler.until(() => !leader().log.isQuiet, 4 * shippingWaitMs)).toBe(false);
+  });
+});
