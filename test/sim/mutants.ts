@@ -8,6 +8,7 @@ import { repairMutants } from './group/mutants/repair.ts';
 import { replicationMutants } from './group/mutants/replication.ts';
 import { idleArchiveMutants } from './idle-archives/mutants.ts';
 import { type Mutant, tryMutant } from './mutation.ts';
+import { overloadMutants } from './overload/mutants.ts';
 import { quietMutants } from './quiet/mutants.ts';
 import type { SwarmName } from './simulators.ts';
 import { logMutants } from './sites/mutants.ts';
@@ -19,6 +20,7 @@ export const allMutants = [
   ...inSwarm('group', electionMutants, replicationMutants, repairMutants, recordMutants, quiescenceMutants),
   ...inSwarm('arbitration', arbitrationMutants),
   ...inSwarm('crowded', crowdMutants),
+  ...inSwarm('overload', overloadMutants),
   ...inSwarm('sites', logMutants),
   ...inSwarm('quiet', quietMutants),
   ...inSwarm('idle-archives', idleArchiveMutants),

@@ -6,6 +6,7 @@ export const seedCounts = {
   arbitration: { quick: 24, long: 100 },
   harsh: { quick: 12, long: 48 },
   crowded: { quick: 6, long: 30 },
+  overload: { quick: 1, long: 6 },
   sites: { quick: 30, long: 300 },
   switchovers: { quick: 30, long: 300 },
   failovers: { quick: 30, long: 300 },

@@ -46,6 +46,8 @@ export const simulators = {
     (await import('./role/override-run.ts')).runOverrides({ seed, trace }),
   protection: async (seed, { trace } = {}) =>
     (await import('./role/protection-run.ts')).runProtection({ seed, trace }),
+  overload: async (seed, { trace } = {}) =>
+    new (await import('./overload/world.ts')).OverloadWorld(seed, trace).run(),
   quiet: async (seed, { trace } = {}) => new (await import('./quiet/world.ts')).QuietWorld(seed, trace).run(),
   'idle-archives': async (seed, { trace } = {}) =>
     new (await import('./idle-archives/world.ts')).IdleArchiveWorld(seed, trace).run(),

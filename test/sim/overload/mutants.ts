@@ -1,0 +1,121 @@
+/** Mistakes that make recovery slow or endless on a server with many tenants. The seed chooses the outage. */
+import { ElectionQueue } from '../../../src/logstream/election-queue.ts';
+import { ElectionTurn } from '../../../src/logstream/election-turn.ts';
+import { StreamDriver } from '../../../src/logstream/stream-driver.ts';
+import { StreamRest } from '../../../src/logstream/stream-rest.ts';
+import { PalfCore } from '../../../src/palf/core.ts';
+import { HandOver } from '../../../src/palf/hand-over.ts';
+import type { Mutant } from '../mutation.ts';
+import { during, misreport, type Patch, skip, together, wrap } from '../patch.ts';
+
+const turnsEndWithTheElection: Patch = together(
+  wrap(
+    ElectionQueue.prototype,
+    it => it.settle,
+    function (_real, candidate) {
+      this.leave(candidate);
+    },
+  ),
+  // This rank needs no permit.
+  wrap(
+    ElectionQueue.prototype,
+    it => it.enter,
+    (real, candidate, rank) => real(candidate, rank === 'urgent' ? rank : 'owing'),
+  ),
+);
+
+const misplacedLeadersStayAwake: Patch = misreport(
+  HandOver.prototype,
+  it => it.isSeeking,
+  () => true,
+);
+
+const leadersWakeWithoutATurn: Patch = during(
+  StreamRest.prototype,
+  it => it.onRest,
+  misreport(
+    StreamDriver.prototype,
+    it => it.isQuiet,
+    () => false,
+  ),
+);
+
+const lateLoopIsASlowDisk: Patch = wrap(
+  PalfCore.prototype,
+  it => it.step,
+  (real, input, now, grants) => real(input, now, grants),
+);
+
+const mutants: readonly Mutant[] = [
+  {
+    mistake: 'only elections are limited, as in release 0.2.0',
+    patches: [
+      turnsEndWithTheElection,
+      misplacedLeadersStayAwake,
+      leadersWakeWithoutATurn,
+      lateLoopIsASlowDisk,
+    ],
+    caughtBy: /^O[1-7]:/,
+    seed: 4,
+  },
+  {
+    mistake: 'a turn ends with the election',
+    patches: [turnsEndWithTheElection],
+    caughtBy: /^O[346]:/,
+    seed: 1,
+  },
+  {
+    mistake: 'the end of a server lease wakes all its leaders at once',
+    patches: [leadersWakeWithoutATurn],
+    caughtBy: /^O6:/,
+    seed: 3,
+  },
+  {
+    mistake: 'an idle leader never returns to its primary zone',
+    patches: [
+      wrap(
+        PalfCore.prototype,
+        it => it.activity,
+        real => {
+          const activity = real();
+          return activity === 'misplaced' ? 'quiet' : activity;
+        },
+      ),
+    ],
+    caughtBy: /^O1:/,
+    seed: 2,
+  },
+  {
+    mistake: 'a request does not start an election',
+    patches: [skip(ElectionTurn.prototype, it => it.expedite)],
+    caughtBy: /^O4:/,
+    seed: 1,
+  },
+  {
+    mistake: 'a dormant voter answers only in its own turn',
+    patches: [
+      during(
+        StreamDriver.prototype,
+        it => it.receive,
+        skip(StreamRest.prototype, it => it.wakeIfLeaderOverdue),
+      ),
+    ],
+    caughtBy: /^O4:/,
+    seed: 1,
+  },
+  {
+    mistake: 'a tenant with unshipped log waits like an idle one',
+    patches: [skip(ElectionTurn.prototype, it => it.setOwing)],
+    caughtBy: /^O5:/,
+    seed: 1,
+  },
+  {
+    mistake: 'a late event loop counts as a slow disk',
+    patches: [lateLoopIsASlowDisk],
+    caughtBy: /^O7:/,
+    seed: 6,
+  },
+];
+
+/** A seed takes seconds, and the outages repeat after six. */
+export const overloadMutants = mutants.map(mutant => ({ ...mutant, seedsMax: 12 }));
