@@ -44,7 +44,7 @@ export interface ReplicaInfo {
   readonly arbiter: NodeId | null;
   /** damaged, being rebuilt, or not open */
   readonly isImpaired: boolean;
-  /** present until its server opens it after a start; all positions are then 0 */
+  /** present while it waits to be opened after a start, when all positions are 0, or for its turn to elect a leader */
   readonly dormant?: true;
   /** why it failed to open, or null; it stays closed until an operator acts */
   readonly failure: TenantInfo['failure'];

@@ -226,7 +226,7 @@ export class ClusterStatus {
     if (entry === undefined) return info;
     // The cached leader may have failed since it was last polled.
     const leader = rank(info) === 0 ? from : this.#options.node.leaders.leaderOf(info.tenantId);
-    const server = topology?.servers.find(({ nodeId }) => nodeId === leader);
+    const server = topology?.servers.find(({ nodeId }) => nodeId === leader && info.dormant === undefined);
     const { locality, previousLocality, primaryZone, arbitration } = entry;
     return {
       ...info,

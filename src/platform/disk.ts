@@ -46,6 +46,8 @@ export interface Disk {
   makeDirectory(path: string): Promise<void>;
   removeDirectory(path: string): Promise<void>;
   freeBytes(path: string): Promise<number>;
+  /** When a file was last written, in milliseconds since 1970. Only a hint, so a disk need not know it. */
+  modifiedMs?(path: string): Promise<number>;
 }
 
 /** Files of the operating system. Durable writes go through an O_DSYNC descriptor: one hop to the thread pool each. */
@@ -123,6 +125,7 @@ export const nodeDisk: Disk = {
     const { bavail, bsize } = await fs.promises.statfs(path);
     return bavail * bsize;
   },
+  modifiedMs: async path => (await fs.promises.stat(path)).mtimeMs,
 };
 
 const durableFlags = constants.O_RDWR | constants.O_DSYNC;

@@ -6,7 +6,6 @@
  *
  * A dormant replica must never vote, acknowledge log, or be reported as missing.
  */
-import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { pipelined } from '../archive/store/pipeline.ts';
 import { isObError, isSurvivable } from '../base/errors.ts';
@@ -34,7 +33,8 @@ interface Entry extends DormantReplica {
   readonly messages: Map<NodeId, Uint8Array>;
   readonly opened: PromiseWithResolvers<void>;
   leaveNet: () => void;
-  isWanted: boolean;
+  /** The highest demand for its leader. */
+  demand: Demand | null;
 }
 
 export interface DormantOptions {
@@ -42,7 +42,7 @@ export interface DormantOptions {
   /** Opens the log, or records why that failed. */
   readonly open: (id: TenantId, priority: number, late: LateOpen) => Promise<void>;
   /** Called next. Resolves when the database has opened too, or has failed to. */
-  readonly onOpened: (id: TenantId, isWanted: boolean) => Promise<void>;
+  readonly onOpened: (id: TenantId, demand: Demand | null) => Promise<void>;
 }
 
 export class DormantReplicas {
@@ -68,7 +68,7 @@ export class DormantReplicas {
         opened: Promise.withResolvers(),
         leaveNet:
           cluster?.links.onMessages(key, (from, bytes) => this.#receive(id, from, bytes)) ?? (() => {}),
-        isWanted: false,
+        demand: null,
       });
     }
     Promise.all([this.#openInBackground(), this.#readRoles()]).catch(onFatal);
@@ -83,7 +83,7 @@ export class DormantReplicas {
   async want(id: TenantId, demand: Demand): Promise<void> {
     const entry = this.#entries.get(id);
     if (entry === undefined) return;
-    entry.isWanted = true;
+    if (entry.demand !== 'client') entry.demand = demand;
     this.#queue.want(id, demand);
     await entry.opened.promise;
   }
@@ -117,7 +117,7 @@ export class DormantReplicas {
       this.#entries.delete(id);
       entry.opened.resolve();
     }
-    await this.#options.onOpened(id, entry.isWanted);
+    await this.#options.onOpened(id, entry.demand);
   }
 
   async #openInBackground(): Promise<void> {
@@ -135,7 +135,7 @@ export class DormantReplicas {
     const { log } = tenantPaths(dataDirectory, id);
     try {
       const last = (await disk.list(log)).findLast(name => blockIdOfFileName(name) !== undefined);
-      return (await stat(join(log, last ?? ''))).mtimeMs;
+      return (await disk.modifiedMs?.(join(log, last ?? ''))) ?? 0;
     } catch {
       return Number.MAX_SAFE_INTEGER;
     }

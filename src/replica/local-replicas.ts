@@ -48,8 +48,8 @@ export interface LocalReplica {
   readonly failure: TenantInfo['failure'];
   /** Set if an open replica has a damaged page. */
   readonly damage?: TenantInfo['failure'];
-  /** Set until the replica is opened after a start. It takes part in nothing until then. */
-  readonly isDormant?: true;
+  /** The replica waits to be opened after a start, or for its turn to elect a leader. */
+  readonly isDormant?: boolean;
   state(): LogState;
   /** Throws OBS_LOG_*. */
   changeConfig(change: ConfigChange, expected: ConfigVersion): Promise<ConfigVersion>;

@@ -6,6 +6,7 @@
  * event loop, flushes and worker requests, so the lane slows down by itself when any of those is short.
  */
 import type { TenantId } from '../base/scalars.ts';
+import type { Asker } from '../logstream/election-turn.ts';
 import type { Clock, Timer } from '../platform/clock.ts';
 import { backgroundOpenPause, openingsAtOnce, openTurnMsMax } from './limits.ts';
 
@@ -15,6 +16,8 @@ import { backgroundOpenPause, openingsAtOnce, openTurnMsMax } from './limits.ts'
  * - `owed`: nobody waits yet, but the replica has work to do.
  */
 export type Demand = 'client' | 'peer' | 'owed';
+
+export const askerOf = (demand: Demand): Asker => (demand === 'client' ? 'client' : 'standby');
 
 interface Lane {
   free: number;

@@ -245,6 +245,9 @@ function openReplica(id: TenantId, replicaId: number, replica: TenantReplica): L
     blockBytes: log.blockBytes,
     failure: null,
     damage: replica.damageInfo,
+    get isDormant() {
+      return log.isDormant;
+    },
     state: () => log.state(),
     changeConfig: (change, expected) => log.changeConfig(change, expected),
     transfer: to => log.transfer(to),

@@ -25,7 +25,8 @@ import type { UserTenant } from './user-tenant.ts';
 /** A replica that does not lead reports only its own state, without the role row or the leader's standbys. */
 export function tenantInfo(host: TenantHost, userTenant: UserTenant): TenantInfo {
   const { leadership, replica } = userTenant;
-  const info = leadership === null ? replicaInfo(userTenant) : leaderInfo(host, userTenant, leadership);
+  const known = leadership === null ? replicaInfo(userTenant) : leaderInfo(host, userTenant, leadership);
+  const info: TenantInfo = replica.log.isDormant ? { ...known, dormant: 'unelected' } : known;
   const { damageInfo: damage, damagesFound } = replica;
   if (damage === null) return { ...info, damagesFound };
   const writesRefused = info.role === 'PRIMARY' ? damage.message : info.writesRefused;

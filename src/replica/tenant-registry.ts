@@ -26,7 +26,7 @@ import { type DormantOptions, type DormantReplica, DormantReplicas } from './dor
 import type { TenantHost } from './host.ts';
 import { eagerReplicasMax, openingsAtOnce, startFileReadsMax } from './limits.ts';
 import type { ReplicaSpec } from './local-replicas.ts';
-import type { Demand } from './open-queue.ts';
+import { askerOf, type Demand } from './open-queue.ts';
 import {
   eraseReplica,
   hideLog,
@@ -131,7 +131,7 @@ export class TenantRegistry {
     const id = typeof tenant === 'string' ? this.#ids.get(tenant) : tenant;
     if (id === undefined) return;
     void this.#dormant?.want(id, demand);
-    this.#tenants.get(id)?.hurry();
+    this.#tenants.get(id)?.hurry(askerOf(demand));
   }
 
   /** Opens a dormant replica for a client or an operator, and waits for its first election (`UserTenant.whenElected`). */
@@ -209,9 +209,9 @@ export class TenantRegistry {
     if (this.#isClosed) return;
     const open: DormantOptions['open'] = (id, priority, late) =>
       this.#openFirst({ ...must(this.#files.get(id), 'the file of a dormant replica'), priority, late });
-    const onOpened = async (id: TenantId, isWanted: boolean): Promise<void> => {
+    const onOpened = async (id: TenantId, demand: Demand | null): Promise<void> => {
       const userTenant = this.#isClosed ? undefined : this.#tenants.get(id);
-      if (isWanted) userTenant?.hurry();
+      if (demand !== null) userTenant?.hurry(askerOf(demand));
       await userTenant?.replica.engineAttempted();
     };
     this.#dormant = new DormantReplicas({ host: this.#host, open, onOpened }, files);

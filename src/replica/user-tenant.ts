@@ -4,6 +4,7 @@
  */
 import { ObError } from '../base/errors.ts';
 import { admitPollMs, admitWaitMs, tenantOpenMs } from '../base/limits.ts';
+import type { Asker } from '../logstream/election-turn.ts';
 import type { LogStream } from '../logstream/log-stream.ts';
 import { sleep } from '../platform/clock.ts';
 import { isUnfinished } from '../role/row.ts';
@@ -20,8 +21,9 @@ export class UserTenant {
   readonly replica: TenantReplica;
   readonly #host: TenantHost;
   readonly #forkState: ForkState;
-  /** Set from the first request for a replica that was dormant, and from the start for any other. */
-  #elected: Promise<void> | undefined;
+  /** The replica was dormant, and no request has come for it since. */
+  #isNew = false;
+  #election = { since: Number.NEGATIVE_INFINITY, ended: Promise.resolve() };
   #closed = false;
 
   private constructor(host: TenantHost, record: StoredTenant, replica: TenantReplica, forkState: ForkState) {
@@ -60,7 +62,7 @@ export class UserTenant {
     });
     forkState.start();
     const userTenant = new UserTenant(host, record, replica, forkState);
-    if (birth?.late === undefined) userTenant.#elected = Promise.resolve();
+    userTenant.#isNew = birth?.late !== undefined;
     return userTenant;
   }
 
@@ -93,27 +95,34 @@ export class UserTenant {
     throw new ObError(error.code, { ...error.details, cause });
   }
 
-  /** The replica was dormant, and has no leader yet. */
+  /** The replica is or was dormant, and has no leader yet. */
   get isWaking(): boolean {
-    return this.#elected === undefined && this.log.state().leader === null;
-  }
-
-  /** A client or an operator wants the tenant: its election, its takeover and its retries do not wait behind others. */
-  hurry(): void {
-    this.replica.noteWanted();
-    if (this.leadership !== null) this.leadership.hurry();
-    else if (this.replica.leads) this.#host.takeovers?.hurry(this.record.id);
-    else this.log.expedite();
+    return this.log.isDormant || (this.#isNew && this.log.state().leader === null);
   }
 
   /**
-   * The first requests for a replica that was dormant wait, for a bounded time, until it has a leader and has applied its log.
-   * They would otherwise be refused, or be checked against the users of its last checkpoint.
+   * The tenant is in demand: its election, its takeover and its retries do not wait behind others. Other sites may ask for all
+   * tenants together, so their requests only go before the tenants that nobody asks for.
+   */
+  hurry(asker: Asker = 'client'): void {
+    if (asker === 'client') this.replica.noteWanted();
+    if (this.leadership === null && this.replica.leads) this.#host.takeovers?.hurry(this.record.id);
+    if (asker === 'client') this.leadership?.hurry();
+    this.log.expedite(asker);
+  }
+
+  /**
+   * Hurries the tenant. If it was dormant, waits for a bounded time until it has a leader and has applied its log: a request would
+   * otherwise be refused, or be checked against the users of the last checkpoint. Requests share one wait, and do not wait out
+   * a longer outage.
    */
   whenElected(): Promise<void> {
+    const now = this.#host.clock.now();
+    const mayWait = (this.#isNew || this.log.isDormant) && now - this.#election.since > tenantOpenMs;
+    this.#isNew = false;
     this.hurry();
-    this.#elected ??= this.#awaitElection();
-    return this.#elected;
+    if (mayWait) this.#election = { since: now, ended: this.#awaitElection() };
+    return this.#election.ended;
   }
 
   async #awaitElection(): Promise<void> {
@@ -123,7 +132,7 @@ export class UserTenant {
     let end: number | null = null;
     while (!this.#closed && replica.problem === null && clock.now() < deadline) {
       const state = log.state();
-      end ??= state.leader === null ? null : state.end.lsn;
+      end ??= state.leader === null || log.isDormant ? null : state.end.lsn;
       if (end !== null && replica.hasEngine) {
         const { applied, delayMs } = replica.apply;
         if (applied.lsn >= end || (delayMs > 0 && Number.isFinite(delayMs))) return;

@@ -44,6 +44,8 @@ export const variants: Readonly<Record<string, Variant>> = {
   },
   /** renewals at as few moments as a server makes them */
   coarse: { limits: {}, options: { hasServerRenewals: true } },
+  /** logs that open some time after their process has started */
+  late: { limits: {}, options: { opensLate: true } },
 };
 
 const urlOf = (folder: string): string => new URL(`../../src/${folder}/limits.ts`, import.meta.url).href;

@@ -221,7 +221,12 @@ export class GroupNode {
       if (isCurrent()) clock.after(this.#random.between(0, renewMs), transfer);
     };
     const open = async () => {
+      const late = { closedSince: clock.now(), messages: new Map(), onListening: () => {} };
+      const { opensLate = false } = this.#options;
+      if (opensLate)
+        await new Promise<void>(resolve => clock.after(this.#random.between(0, leaseMs), resolve));
       const log = await this.#open({
+        late: opensLate ? late : undefined,
         disk,
         clock,
         directory: logDirectory,

@@ -37,6 +37,8 @@ export interface SwarmOptions {
   readonly renewMs: number;
   /** never drawn: renewals are made at as few moments as a server makes them */
   readonly hasServerRenewals?: boolean;
+  /** never drawn: a process opens its log some time after it has started, as it does a dormant replica's */
+  readonly opensLate?: boolean;
   readonly blockBytes: number;
   /** simulated milliseconds of faults */
   readonly chaosMs: number;

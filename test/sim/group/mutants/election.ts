@@ -181,6 +181,24 @@ export const electionMutants = ofCore([
     seed: 1,
   },
   {
+    mistake: 'a voter that opens late takes its silence for over, however young its process is',
+    patches: [
+      wrap(
+        PalfCore.prototype,
+        it => it.step,
+        (real, input, ...rest) => {
+          const effects = real(input, ...rest);
+          const booted: { -readonly [Key in keyof Replica]: Replica[Key] } = replica();
+          if (input.kind === 'boot' && input.closedSince !== undefined) booted.silentUntil = input.closedSince;
+          return effects;
+        },
+      ),
+    ],
+    alter: combined(stormy, () => ({ opensLate: true })),
+    caughtBy: /^E4:/,
+    seed: 1,
+  },
+  {
     mistake: 'a restarted voter is silent for its own lease duration, not for the longest that it granted',
     patches: [
       wrap(

@@ -1,0 +1,127 @@
+/** Restarts of sites with many tenants, on the real components under virtual time. */
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { attention } from '../../../src/api/tenant-attention.ts';
+import { isObError, ObError } from '../../../src/base/errors.ts';
+import { forEach } from '../../../src/lab/bench/fleet-sites.ts';
+import { logStart } from '../../../src/logstream/log-stream-options.ts';
+import { RolePeers } from '../../../src/replica/leader/role-peers.ts';
+import { eagerReplicasMax } from '../../../src/replica/limits.ts';
+import { Tunnel } from '../../../src/standby/network/tunnel.ts';
+import { executeAt } from '../clusters/clients.ts';
+import { SimFleet } from '../clusters/fleet.ts';
+import { applyPatches, wrap } from '../patch.ts';
+
+const namesOf = (count: number) => Array.from({ length: count }, (_, index) => `t${index}`);
+
+/** Each tenant gets a standby and no archive, so that only the standby can tell of a failover. */
+async function populate(fleet: SimFleet, names: readonly string[]): Promise<void> {
+  await forEach(names, 8, async name => {
+    await fleet.create(name, 'zone1');
+    const source = `SERVICE=${fleet.cluster.peerAddresses} USER=root@${name} PASSWORD=secret`;
+    await fleet.call('standby-create', { name, source }, fleet.standby);
+  });
+  await fleet.scheduler.sleep(5_000);
+}
+
+/** Tries every server, as a proxy does. False if none takes the write in time. */
+async function writes(fleet: SimFleet, name: string, withinMs: number): Promise<boolean> {
+  const deadline = fleet.scheduler.now + withinMs;
+  const tryAt = async serving => {
+    try {
+      if (serving.sql.find(name).status().writable)
+        return await executeAt(serving, name, 'CREATE TABLE t (n)');
+    } catch (error) {
+      if (!isObError(error)) throw error;
+    }
+  };
+  while (fleet.scheduler.now < deadline) {
+    if ((await Promise.all(fleet.serving.map(tryAt))).some(Boolean)) return true;
+    await fleet.scheduler.sleep(10);
+  }
+  return false;
+}
+
+test('after both sites restart, a tenant that is asked for serves while most are dormant, and all recover unasked', { tags: 'shard3' }, async () => {
+  const fleet = new SimFleet();
+  const names = namesOf(eagerReplicasMax + 1);
+  const servers = [...fleet.cluster.servers, ...fleet.standby.servers];
+  const list = site => fleet.call('tenant-list', {}, site);
+  await fleet.run(async () => {
+    await populate(fleet, names);
+    for (const server of servers) server.kill();
+    // A slow disk keeps the background busy for a while.
+    for (const server of servers) server.ioMsMax = 8;
+    for (const server of servers) server.start();
+    await fleet.until(() => servers.every(({ serving }) => serving?.parts.control.node.topology));
+    expect(await writes(fleet, 't0', 3_000)).toBe(true);
+    for (const [site, role] of [
+      [fleet.cluster, 'PRIMARY'],
+      [fleet.standby, 'STANDBY'],
+    ]) {
+      const dormant = (await list(site)).filter(info => info.dormant === 'unopened');
+      expect(dormant.length).toBeGreaterThan(names.length / 2);
+      expect(new Set(dormant.map(info => info.role))).toEqual(new Set([role]));
+    }
+    for (const server of servers) server.ioMsMax = 1;
+    const problems = async () =>
+      [...(await list(fleet.cluster)), ...(await list(fleet.standby))].map(attention);
+    for (let tries = 0; tries < 30 && (await problems()).some(Boolean); tries += 1)
+      await fleet.scheduler.sleep(2_000);
+    expect(await problems()).toEqual([...names, ...names].map(() => ''));
+  });
+});
+
+/** The promoted site cannot reach the old one, so only the restart check can stop the old primary. */
+const oneWay = wrap(
+  RolePeers.prototype,
+  it => it.control,
+  (real, address, request) =>
+    address.startsWith('a')
+      ? Promise.reject(new ObError('OBS_PEER_UNREACHABLE', { address, why: 'a firewall' }))
+      : real(address, request),
+);
+
+/** Returns the tenants that take writes at a restarted site, after one of them was promoted at the other. */
+async function writableAfterFailoverOf(promoted: string, names: readonly string[], mutation = []) {
+  const fleet = new SimFleet();
+  let writable: string[] = [];
+  await fleet.run(async () => {
+    await populate(fleet, names);
+    for (const server of fleet.cluster.servers) server.kill();
+    const undo = applyPatches([oneWay, ...mutation]);
+    try {
+      await fleet.call('failover', { name: promoted }, fleet.standby);
+      for (const server of fleet.cluster.servers) server.start();
+      await fleet.scheduler.sleep(10_000);
+      const results = await Promise.all(names.map(name => writes(fleet, name, 2_000)));
+      writable = names.filter((_, index) => results[index]);
+    } finally {
+      undo();
+    }
+  });
+  return writable;
+}
+
+test('W1: restart checks that share a tunnel confirm every tenant but the one that was promoted', async () => {
+  const shared = vi.spyOn(Tunnel.prototype, 'connect');
+  onTestFinished(() => shared.mockRestore());
+  const names = namesOf(12);
+  expect(await writableAfterFailoverOf('t11', names)).toEqual(names.slice(0, -1));
+  expect(shared).toHaveBeenCalled();
+});
+
+test('W1 catches the mutant that takes one answer of a site for all its tenants', async () => {
+  const answers = new Map();
+  const oneForAll = wrap(
+    RolePeers.prototype,
+    it => it.control,
+    async (real, address, request) => {
+      const reply = await real(address, request);
+      if (reply.kind !== 'vouched') return reply;
+      if (!answers.has(address)) answers.set(address, reply.description);
+      const { incarnation } = reply.description;
+      return { ...reply, description: { ...answers.get(address), incarnation, end: logStart } };
+    },
+  );
+  expect(await writableAfterFailoverOf('t3', namesOf(4), [oneForAll])).toContain('t3');
+});
