@@ -73,7 +73,7 @@ palf:
   renewMs: 300
   # Delay between successive candidates in an election. (10 … 1000)
   canvassMs: 40
-  # Idle log streams share one lease for each pair of servers. With off, each stream led here renews its own. (on | off)
+  # Log streams share one lease for each pair of servers. With off, each stream led here renews its own. (on | off)
   quiescence: "on"
 
 # The admin API, /metrics and the dashboard.

@@ -15,7 +15,7 @@ const time = z.number().min(0).transform(monoMs);
 const name = z.string().min(1).max(128);
 const proposal = whole.transform(proposalId);
 
-/** What a leader knows of an idle follower. The follower quiesces only if all of it is true. */
+/** What a leader knows of a follower. Release 0.2.0 parks only if its log is committed up to `end`, and ends there. */
 const offer = z.object({
   proposal,
   version: z.object({ proposalId: proposal, sequence: whole }),
@@ -66,6 +66,8 @@ const grant = z.object({
   answers: z.array(answer).max(serverLeaseAnswersMax),
   /** orders received */
   acknowledged: whole,
+  /** its followers may stay parked while their log grows; absent from release 0.2.0 */
+  isLasting: z.boolean().default(false),
 });
 export type LeaseGrant = z.output<typeof grant>;
 

@@ -247,7 +247,7 @@ export class LogStream implements LogAccess, ReplicatedLog {
 
   // --- quiescence ---
 
-  /** This follower is quiet. It wakes, and its state listeners are called, when its leader has work, calls `stir`, or dies. */
+  /** This follower's grant rests on its server's. State listeners are called when that ends, as when its leader calls `stir` or dies. */
   get isParked(): boolean {
     return this.#now.isParked && this.#driver.rest?.hasTicket === true;
   }
@@ -270,7 +270,7 @@ export class LogStream implements LogAccess, ReplicatedLog {
     return this.#driver.rest?.isCutOff(this.#options.clock.now()) === true;
   }
 
-  /** Wakes this leader's parked followers. */
+  /** Wakes this leader's parked followers, if only for a moment. */
   stir(): void {
     if (!this.#isClosing) this.#driver.step({ kind: 'stir' });
   }

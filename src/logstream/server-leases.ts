@@ -1,6 +1,6 @@
 /**
  * Drives the leases between this server and the others (`palf/server-lease-holder.ts`, `palf/server-lease-grantor.ts`) with one
- * timer, and connects them to the log streams here. The cost of a heartbeat does not depend on the number of quiet streams.
+ * timer, and connects them to the log streams here. The cost of a heartbeat does not depend on the number of streams.
  */
 import { type MonoMs, monoMs, type NodeId } from '../base/scalars.ts';
 import {
@@ -11,7 +11,7 @@ import {
   type ServerLeaseMessage,
   serverLeaseKey,
 } from '../codec/server-lease-message.ts';
-import type { PeerRest } from '../palf/inputs.ts';
+import type { RestNews } from '../palf/inputs.ts';
 import { type GrantorInput, ServerLeaseGrantor, type TicketEnd } from '../palf/server-lease-grantor.ts';
 import { type HolderInput, ServerLeaseHolder, type ServerLeaseTiming } from '../palf/server-lease-holder.ts';
 import type { Clock, Timer } from '../platform/clock.ts';
@@ -22,13 +22,15 @@ import type { MemberNet, StreamKey } from '../rpc/member-net.ts';
 export interface Ticket {
   readonly grantor: ServerLeaseGrantor;
   readonly number: number;
+  /** When the stream was given this object. */
+  readonly givenAt: MonoMs;
 }
 
 /** A log stream, as the leases see it. */
 export interface LeaseUser {
   readonly key: StreamKey;
   /** As a leader: the state of its follower on `node` has changed. `isPaced`: only a few streams are told at a time. */
-  onRest(node: NodeId, rest: PeerRest, grantedAt: MonoMs | undefined, isPaced: boolean): void;
+  onRest(node: NodeId, news: RestNews, isPaced: boolean): void;
   /** As a follower. It calls `answer` for the ticket before it returns. */
   onOffer(from: NodeId, offer: QuiesceOffer, ticket: Ticket): void;
   /** The lease has expired. It stays parked until it calls `release`, or a heartbeat renews the lease. */
@@ -131,25 +133,30 @@ export class ServerLeases {
       this.#grantors.set(from, new ServerLeaseGrantor(`${boot}/${this.#epochs}`, heartbeat));
     }
     this.#stepGrantor(from, { kind: 'heartbeat', heartbeat, wall: clock.wall() });
+    this.#stepGrantor(from, { kind: 'grant' });
   }
 
   #stepHolder(node: NodeId, input: HolderInput<LeaseUser>): void {
     for (const effect of this.#holders.get(node)?.step(input, this.#options.clock.now()) ?? []) {
       if (effect.kind === 'send') this.#send(node, effect.message);
-      else effect.stream.onRest(node, effect.rest, effect.grantedAt, input.kind === 'tick');
+      else {
+        const { kind: _, stream, ...news } = effect;
+        stream.onRest(node, news, input.kind === 'tick');
+      }
     }
   }
 
   #stepGrantor(node: NodeId, input: GrantorInput): void {
     const grantor = this.#grantors.get(node);
     if (grantor === undefined) return;
-    for (const effect of grantor.step(input, this.#options.clock.now())) {
+    const now = this.#options.clock.now();
+    for (const effect of grantor.step(input, now)) {
       if (effect.kind === 'send') {
         this.#send(node, effect.message);
         continue;
       }
       const user = this.#users.get(nameOf(effect.key));
-      const ticket = { grantor, number: effect.ticket };
+      const ticket = { grantor, number: effect.ticket, givenAt: now };
       if (effect.kind === 'wake') user?.onWake(ticket, effect);
       else if (effect.kind === 'expired') user?.onExpired(ticket);
       else if (user === undefined) this.answer(ticket, false);

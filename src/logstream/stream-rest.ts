@@ -7,7 +7,7 @@
 import type { MonoMs, NodeId } from '../base/scalars.ts';
 import type { LeaseStamp, QuiesceOffer } from '../codec/server-lease-message.ts';
 import type { PalfEffect } from '../palf/effects.ts';
-import type { PalfInput, PeerRest, ServerGrant } from '../palf/inputs.ts';
+import type { PalfInput, RestNews, ServerGrant } from '../palf/inputs.ts';
 import type { TicketEnd } from '../palf/server-lease-grantor.ts';
 import { surelyKept } from '../palf/settings.ts';
 import type { PalfView } from '../palf/view.ts';
@@ -87,8 +87,9 @@ export class StreamRest implements LeaseUser {
 
   // --- as a leader ---
 
-  onRest(node: NodeId, rest: PeerRest, grantedAt: MonoMs | undefined, isPaced: boolean): void {
-    const input = { kind: 'peerRest', node, rest, grantedAt } as const;
+  onRest(node: NodeId, news: RestNews, isPaced: boolean): void {
+    const { rest } = news;
+    const input = { kind: 'peerRest', node, ...news } as const;
     // A leader that is cut off steps down without waiting for a turn, so that its standbys look for the next.
     const wakes = rest === 'awake' || (rest === 'absent' && !isPaced && !this.#driver.holdsServerLease);
     if ((wakes || this.#held.length > 0) && this.#driver.isQuiet) {
@@ -146,7 +147,12 @@ export class StreamRest implements LeaseUser {
 
   /** `ServerLeaseGrantor.confirmed`, while this follower is parked; afterwards, its last value. */
   get confirmed(): LeaseStamp | null {
-    return this.#ticket?.grantor.confirmed ?? this.#lastConfirmed;
+    return this.#covering(this.#ticket?.grantor.confirmed ?? null);
+  }
+
+  /** A stamp from before the offer says nothing of this ticket, and may be later than the end of the previous one (Q5). */
+  #covering(stamp: LeaseStamp | null): LeaseStamp | null {
+    return stamp !== null && stamp.at >= (this.#ticket?.givenAt ?? Infinity) ? stamp : this.#lastConfirmed;
   }
 
   onOffer(from: NodeId, offer: QuiesceOffer, ticket: Ticket): void {
@@ -177,7 +183,7 @@ export class StreamRest implements LeaseUser {
   }
 
   #dropTicket(confirmed: LeaseStamp | null): void {
-    this.#lastConfirmed = confirmed ?? this.#lastConfirmed;
+    this.#lastConfirmed = this.#covering(confirmed);
     this.#ticket = undefined;
   }
 }

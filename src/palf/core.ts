@@ -4,7 +4,7 @@
  *
  * A replica is a follower (`elector`: votes, leases and starting elections; `receiver`, `record-acceptor`: adopting the
  * leader's log and record), a candidate (`candidacy`), or the leader (`leadership`, with `leader-requests` and `hand-over` for
- * requests). `quiet-leader` and `quiet-follower` silence an idle stream. This file dispatches the inputs and finishes each step. Three values order everything: the promised proposal
+ * requests). `quiet-leader` and `quiet-follower` replace its renewals with the lease between servers. This file dispatches the inputs and finishes each step. Three values order everything: the promised proposal
  * (lower ones are rejected), the accepted proposal with the end of the log (which log is the most recent), and the version of
  * the record (membership, access mode and truncation points).
  *
@@ -137,7 +137,7 @@ export class PalfCore {
       source: new LogSource(replica),
       replacement,
       arbitration: new Arbitration(replica),
-      quiet: new QuietFollower(replica, elector),
+      quiet: new QuietFollower(replica, elector, receiver),
     };
     if (replica.isSoleVoter && replica.meta.wanted.impaired === null)
       this.#prepare(0 as ProposalId, undefined);
@@ -201,7 +201,7 @@ export class PalfCore {
       case 'peerRest':
         return this.#term?.quiet?.onRest(input);
       case 'stir':
-        return this.#term?.quiet?.wakeAll();
+        return this.#term?.quiet?.stir();
       case 'park':
         if (this.#isFollowing) parts.quiet.onOffer(input);
         return;
@@ -462,14 +462,17 @@ export class PalfCore {
 
   // --- writes ---
 
-  #onWake({ elector }: Parts): void {
+  #onWake({ elector, quiet }: Parts): void {
     this.#armedAt = undefined;
     // A leader must not step down at the end of a turn, in which it may have accepted entries.
     this.#isArbitrationDue = !this.#isTurnArmed;
     this.#isTurnArmed = false;
     this.#isFlushDue = true;
     elector.tick();
+    quiet.tick();
     this.#candidacy?.tick();
+    // Followers that must wake get their renewal in this tick.
+    this.#term?.quiet?.advance();
     this.#term?.leadership.tick();
   }
 
@@ -604,7 +607,7 @@ export class PalfCore {
   }
 
   /** Requests the next wake-up, unless a pending one is due no later. An early wake-up is harmless. */
-  #askWake({ replica, elector }: Parts): void {
+  #askWake({ replica, elector, quiet }: Parts): void {
     if (this.#isClosed || this.#isTurnArmed) return;
     if (replica.isFlushAsked) {
       this.#isTurnArmed = true;
@@ -613,6 +616,7 @@ export class PalfCore {
     }
     const soonest = Math.min(
       elector.wakeAt ?? Infinity,
+      quiet.wakeAt ?? Infinity,
       this.#candidacy?.wakeAt ?? Infinity,
       this.#term?.leadership.wakeAt ?? Infinity,
       this.#term?.handOver.wakeAt ?? Infinity,

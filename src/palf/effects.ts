@@ -167,7 +167,7 @@ export type PalfEffect =
   /** Required log is gone everywhere. A copy of `peer`'s database, at or after `base`, must replace the local one. */
   | { readonly kind: 'rebuildFrom'; readonly peer: NodeId; readonly base: LogPosition }
   /**
-   * A leader offers a follower to quiesce, and gets a `peerRest`. The offer is null if the follower is not responding.
+   * A leader offers a follower to park, and gets a `peerRest`. The offer is null if the follower is not responding.
    */
   | { readonly kind: 'offerRest'; readonly node: NodeId; readonly offer: QuiesceOffer | null }
   /** The leader resumes lease renewals with that follower. */

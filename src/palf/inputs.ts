@@ -59,6 +59,14 @@ export type StayNews =
 /** How a leader treats a follower: it renews its lease, relies on the lease between their servers, or waits for its server. */
 export type PeerRest = 'awake' | 'parked' | 'absent';
 
+export interface RestNews {
+  readonly rest: PeerRest;
+  /** The last grant before the change, if the stream had a ticket. */
+  readonly grantedAt?: MonoMs;
+  /** The follower may stay parked while the log grows. */
+  readonly isLasting?: boolean;
+}
+
 /** When the newest heartbeat was sent that the server of a parked follower has granted. */
 export interface ServerGrant {
   readonly node: NodeId;
@@ -67,18 +75,13 @@ export interface ServerGrant {
 
 /** From the leases between servers, except for the last two. */
 type QuiescenceInput =
-  /** Answers a leader's `offerRest`. `grantedAt` is the last grant before the change. */
-  | {
-      readonly kind: 'peerRest';
-      readonly node: NodeId;
-      readonly rest: PeerRest;
-      readonly grantedAt: MonoMs | undefined;
-    }
+  /** Answers a leader's `offerRest`. */
+  | ({ readonly kind: 'peerRest'; readonly node: NodeId } & RestNews)
   /** Delivers a leader's offer to a follower, which accepts with the effect `parked`. */
   | { readonly kind: 'park'; readonly from: NodeId; readonly offer: QuiesceOffer; readonly leaseMs: number }
   /** Wakes a parked follower. Its lease ends at `until` unless the leader renews it. */
   | { readonly kind: 'unpark'; readonly until: MonoMs }
-  /** Makes a leader wake its followers, because a higher layer has news for them. */
+  /** Makes a leader wake its followers for a moment, because a higher layer has news for them. */
   | { readonly kind: 'stir' }
   /** Makes an idle leader stay awake for long enough to transfer to a better member. */
   | { readonly kind: 'seekSuccessor' };

@@ -298,8 +298,23 @@ export class Leadership {
     return peer.flushed >= needed && now - peer.grantedAt < settings.leaseMs;
   }
 
+  /** Everything ordered is committed, and no write is in flight. */
+  get isIdle(): boolean {
+    return this.isDrained && this.#replica.meta.writingSince === undefined;
+  }
+
+  /** The replica has the whole log. */
+  isLevel({ flushed, next }: PeerProgress): boolean {
+    const end = this.#replica.log.tail.lsn;
+    return flushed === end && next?.lsn === end;
+  }
+
+  /** With parked followers, ticks only watch unfinished work: they resend lost log, and notice a stuck disk or a lost lease. */
   get wakeAt(): MonoMs | undefined {
-    for (const peer of this.#peers.values()) if (peer.needsRenewals) return this.#nextTickAt;
+    for (const peer of this.#peers.values()) {
+      const isWatched = peer.rest === 'parked' && !(this.isIdle && this.isLevel(peer));
+      if (peer.needsRenewals || isWatched) return this.#nextTickAt;
+    }
     return this.#leaving.size === 0 ? undefined : this.#nextTickAt;
   }
 
@@ -386,10 +401,11 @@ export class Leadership {
       committed: committedBefore(this.#replica, this.opening),
     } as const;
     for (const peer of this.#peers.values()) {
-      if (!peer.needsRenewals) continue;
+      if (peer.rest === 'absent') continue;
       // A renewal overtakes log. A follower told of a committed end beyond its log would request what is in flight.
       const isBehind = peer.inFlightEnd !== undefined && peer.received < message.committed;
-      this.#replica.out.send(peer.node, isBehind ? { ...message, committed: peer.received } : message);
+      if (peer.needsRenewals && now >= peer.renewsFrom)
+        this.#replica.out.send(peer.node, isBehind ? { ...message, committed: peer.received } : message);
       if (this.#stage === 'opening') continue;
       this.#sendRecord(peer);
       if (!this.#hasLog(peer.node)) continue;

@@ -45,6 +45,8 @@ export class PeerProgress {
   fitterCount = 0;
   /** See `QuietLeader`. */
   rest: PeerRest | 'offered' = 'awake';
+  /** It gets no renewal before this time, because the answer to an offer is expected first. */
+  renewsFrom: MonoMs = monoMs(0);
   #mendings = -1;
   #inFlight: { readonly end: LogPosition; readonly groups: number; readonly bytes: number }[] = [];
   #groupsInFlight = 0;

@@ -1,32 +1,61 @@
 /**
- * Quiescence at a follower. A parked follower has granted its leader a lease without an end, and needs no timer: the lease between
- * the two servers (`server-lease-grantor.ts`) wakes it when the leader has work, or has died.
+ * A follower whose grant rests on the lease between servers. A parked follower has granted its leader a lease without an end,
+ * for one proposal and one record, and accepts log as usual. The lease between the two servers (`server-lease-grantor.ts`) wakes
+ * it when the leader withdraws the offer, or has died. It needs a timer only while it has uncommitted log.
  *
- * The follower wakes by itself when anything changes that its leader learns from renewals. The leader may count on every grant
- * that this server has sent until then, so the follower honours the lease for one more period (E2, E11).
+ * The follower wakes by itself when anything that the offer states stops being true. The leader may count on every grant that
+ * this server has sent until then, so the follower honours the lease for one more period (E2, E11).
  */
-import { type MonoMs, monoMs, type NodeId } from '../base/scalars.ts';
+import { type Lsn, type MonoMs, monoMs, type NodeId } from '../base/scalars.ts';
 import { compareVersions } from '../codec/config-record.ts';
-import type { MetaImage } from '../codec/meta-image.ts';
 import type { QuiesceOffer } from '../codec/server-lease-message.ts';
 import type { Elector } from './elector.ts';
 import type { PalfInput } from './inputs.ts';
+import type { Receiver } from './receiver.ts';
 import type { Replica } from './replica.ts';
+import { renewalAt } from './settings.ts';
+
+interface Parking {
+  readonly leader: NodeId;
+  readonly offer: QuiesceOffer;
+  readonly leaseMs: number;
+  /** The checkpoint that the leader was told last. */
+  checkpoint: Lsn;
+}
 
 export class QuietFollower {
   readonly #replica: Replica;
   readonly #elector: Elector;
-  #parked: { readonly image: MetaImage; readonly priority: number; readonly leaseMs: number } | undefined;
+  readonly #receiver: Receiver;
+  #parked: Parking | undefined;
+  #tickAt: MonoMs = monoMs(0);
 
-  constructor(replica: Replica, elector: Elector) {
+  constructor(replica: Replica, elector: Elector, receiver: Receiver) {
     this.#replica = replica;
     this.#elector = elector;
+    this.#receiver = receiver;
   }
 
+  get wakeAt(): MonoMs | undefined {
+    const { log } = this.#replica;
+    return this.#parked !== undefined && log.committed.lsn < log.tail.lsn ? this.#tickAt : undefined;
+  }
+
+  /** No renewal repeats a lost commit notice, so the follower asks for it (Q7). */
+  tick(): void {
+    const { now, log, settings } = this.#replica;
+    if (this.#parked === undefined || now < this.#tickAt) return;
+    this.#tickAt = renewalAt(now, settings);
+    this.#receiver.onQuiet(this.#parked.leader, log.tail.lsn);
+  }
+
+  /** Only a lease that it is honouring now may be extended. It honours none in its silence after a restart (E4). */
   onOffer({ from, offer, leaseMs }: Extract<PalfInput, { kind: 'park' }>): void {
-    const { meta, out } = this.#replica;
-    if (this.#parked !== undefined || !this.#mayGrant(from, leaseMs) || !this.#isAs(offer)) return;
-    this.#parked = { image: meta.wanted, priority: offer.priority, leaseMs };
+    const { lease, now, out } = this.#replica;
+    const parking = { leader: from, offer, leaseMs, checkpoint: offer.checkpoint };
+    if (this.#parked !== undefined || lease.to !== from || !lease.isHeld(now) || !this.#holds(parking))
+      return;
+    this.#parked = parking;
     this.#elector.openLease(from, offer.proposal, leaseMs);
     out.push({ kind: 'parked' });
   }
@@ -39,35 +68,33 @@ export class QuietFollower {
 
   /** Call at the end of each step. */
   advance(): void {
-    if (this.#parked === undefined) return;
-    const { meta, lease, settings, isClosing, now, out } = this.#replica;
-    const { image, priority, leaseMs } = this.#parked;
-    if (lease.isOpenEnded && !isClosing && meta.wanted === image && settings.priority === priority) return;
-    this.onUnpark(monoMs(now + leaseMs));
-    out.push({ kind: 'unparked' });
+    const parked = this.#parked;
+    if (parked === undefined) return;
+    const { meta, lease, now, out } = this.#replica;
+    if (!lease.isOpenEnded || !this.#holds(parked)) {
+      this.onUnpark(monoMs(now + parked.leaseMs));
+      out.push({ kind: 'unparked' });
+    } else if (parked.checkpoint !== meta.wanted.checkpointLsn) {
+      // The checkpoints limit how far the leader may flash back.
+      parked.checkpoint = meta.wanted.checkpointLsn;
+      this.#receiver.acknowledge();
+    }
   }
 
-  /** Only a lease that it is honouring now may be extended. It honours none in its silence after a restart (E4). */
-  #mayGrant(leader: NodeId, leaseMs: number): boolean {
-    const { lease, meta, now, isClosing } = this.#replica;
-    return lease.to === leader && lease.isHeld(now) && meta.sureLeaseMs >= leaseMs && !isClosing;
-  }
-
-  #isAs({ proposal, version, end, checkpoint, mendings, priority }: QuiesceOffer): boolean {
-    const { meta, log, settings, isLogQuiet } = this.#replica;
+  #holds({ offer, leaseMs }: Parking): boolean {
+    const { meta, log, cutter, settings, isClosing } = this.#replica;
     const image = meta.wanted;
     return (
-      isLogQuiet &&
-      meta.writingSince === undefined &&
-      image.promised === proposal &&
-      image.accepted === proposal &&
+      !isClosing &&
+      !cutter.isBusy &&
+      Math.min(meta.sureLeaseMs, image.leaseMs) >= leaseMs &&
+      image.promised === offer.proposal &&
+      meta.durable.accepted === offer.proposal &&
+      compareVersions(image.config.version, offer.version) === 0 &&
       image.impaired === null &&
-      image.mendings === mendings &&
-      image.checkpointLsn === checkpoint &&
-      compareVersions(image.config.version, version) === 0 &&
-      log.tail.lsn === end &&
-      log.committed.lsn === end &&
-      settings.priority === priority
+      image.mendings === offer.mendings &&
+      log.flushed.lsn >= offer.end &&
+      settings.priority === offer.priority
     );
   }
 }

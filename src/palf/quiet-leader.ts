@@ -1,17 +1,19 @@
 /**
- * Quiescence at a leader. When the log has been idle for `quiesceAfterMs`, the leader offers each follower that is level with it
- * to rest on the lease between their servers (`server-lease-holder.ts`). A follower that accepts is `parked`: it gets no
- * renewals, and that lease's grants count as its own. A follower whose server is down is `absent`, and gets none either. When all
- * followers are parked or absent, the leader needs no timer.
+ * A leader whose lease rests on the leases between servers (`server-lease-holder.ts`). After `quiesceAfterMs` it makes each
+ * follower that has its record an offer. A follower that accepts is `parked`: it gets log as usual but no renewals, and the grants
+ * of its server count as its own. A follower whose server is down is `absent`, and gets no renewals either. When all followers
+ * are parked or absent, an idle leader needs no timer.
  *
- * Anything that the leader has to do wakes all followers in the same step, and does not wait for them: the lease goes on from the
- * last grant. So a record never changes, and no write is in flight, while a follower is parked (C3, E9).
+ * Anything but the ordinary flow of log wakes all followers in the same step, and does not wait for them: the lease goes on from
+ * the last grant. So no follower is parked while a record changes, during a transfer, or while the disk is slow (C3, E9). A
+ * follower of release 0.2.0 does not ask for a lost commit notice, so any write wakes it (Q8).
  *
- * A stream with an arbiter never quiesces: degrading a member relies on its renewals.
+ * A stream with an arbiter keeps its renewals: degrading a member relies on them.
  */
 import { type Lsn, type MonoMs, monoMs, type NodeId } from '../base/scalars.ts';
 import { compareVersions } from '../codec/config-record.ts';
 import type { QuiesceOffer } from '../codec/server-lease-message.ts';
+import { takesFlashback } from './access-mode.ts';
 import type { PalfInput, ServerGrant } from './inputs.ts';
 import type { Leadership } from './leadership.ts';
 import { takeoverLeasesMax } from './limits.ts';
@@ -26,13 +28,24 @@ export interface QuietLeaderHost {
   isPreferred(peer: PeerProgress): boolean;
 }
 
+/** A follower that is not awake. */
+interface Place {
+  readonly peer: PeerProgress;
+  /** Null if it was not responding. */
+  readonly offer: QuiesceOffer | null;
+  /** It is known to be of a release that stays parked while the log grows. */
+  isLasting: boolean;
+}
+
+/** The answer to an offer comes with the next grant. Renewals resume when the last one is this many intervals old. */
+const answerRenewals = 1.5;
+
 export class QuietLeader {
   readonly #replica: Replica;
   readonly #leadership: Leadership;
   readonly #host: QuietLeaderHost;
   readonly #afterMs: number;
-  /** The followers that are not awake, with their offers. */
-  #resting: { readonly peer: PeerProgress; readonly offer: QuiesceOffer | null }[] = [];
+  readonly #places = new Map<NodeId, Place>();
   #offerAt: MonoMs;
   /** A term that has written nothing goes quiet as soon as it can, until this time. */
   readonly #start: { readonly end: Lsn; readonly hurriesUntil: number };
@@ -55,37 +68,51 @@ export class QuietLeader {
     }
   }
 
-  onRest({ node, rest, grantedAt }: Extract<PalfInput, { kind: 'peerRest' }>): void {
-    const peer = this.#leadership.peer(node);
-    if (peer === undefined || peer.rest === 'awake') return;
+  onRest({ node, rest, grantedAt, isLasting = false }: Extract<PalfInput, { kind: 'peerRest' }>): void {
+    const place = this.#places.get(node);
+    if (place === undefined) return;
     if (grantedAt !== undefined) this.credit([{ node, grantedAt }]);
-    peer.rest = rest;
+    place.peer.rest = rest;
+    place.isLasting = isLasting;
     if (rest !== 'awake') return;
-    this.#resting = this.#resting.filter(other => other.peer !== peer);
+    this.#places.delete(node);
     this.#postpone();
   }
 
   /** Call for every message, which shows that its sender is not absent. */
   heard(from: NodeId): void {
-    if (this.#resting.length > 0) this.#wake(peer => peer.node === from && peer.rest === 'absent');
+    const peer = this.#places.get(from)?.peer;
+    if (peer?.rest === 'absent') this.#wake(peer);
   }
 
   /** Call at the end of each step. */
   advance(): void {
-    if (!this.#isIdle) return this.wakeAll();
-    if (this.#resting.length > 0) {
-      this.#wake((peer, offer) => peer.rest !== 'absent' && offer !== null && !this.#isStill(peer, offer));
-      // Without a timer, nothing would notice that the lease expires.
-      const isThere = (voter: NodeId): boolean => this.#leadership.peer(voter)?.rest !== 'absent';
-      if (!hasVoteQuorum([this.#leadership.agreed], isThere)) return this.wakeAll();
-    }
+    if (!this.#mayRest) return this.wakeAll();
+    let hasAbsent = false;
+    for (const place of this.#places.values())
+      if (place.peer.rest === 'absent') hasAbsent = true;
+      else if (!this.#isStill(place)) this.#wake(place.peer);
+    // Without a timer, nothing would notice that the lease expires.
+    const isThere = (voter: NodeId): boolean => this.#leadership.peer(voter)?.rest !== 'absent';
+    if (hasAbsent && !hasVoteQuorum([this.#leadership.agreed], isThere)) return this.wakeAll();
     if (this.#replica.now < this.#offerAt) return;
-    for (const peer of this.#leadership.peers) if (peer.rest === 'awake') this.#offer(peer);
+    for (const peer of this.#leadership.peers) if (peer.rest === 'awake') this.#offer(peer, false);
+  }
+
+  /** Wakes the followers so that their higher layers notice. The same heartbeat parks them again, if their release allows. */
+  stir(): void {
+    for (const { peer, isLasting } of Array.from(this.#places.values())) {
+      if (peer.rest === 'absent') continue;
+      this.#wake(peer);
+      if (!isLasting || !this.#mayRest) continue;
+      peer.renewsFrom = monoMs((peer.grantedAt ?? 0) + answerRenewals * this.#replica.settings.renewMs);
+      this.#offer(peer, true);
+    }
   }
 
   wakeAll(): void {
     this.#postpone();
-    if (this.#resting.length > 0) this.#wake(() => true);
+    for (const { peer } of this.#places.values()) this.#wake(peer);
   }
 
   #postpone(): void {
@@ -94,47 +121,49 @@ export class QuietLeader {
     this.#offerAt = monoMs(now + Math.min(this.#afterMs, hurries ? settings.canvassMs : Infinity));
   }
 
-  get #isIdle(): boolean {
-    const { meta, isLogQuiet, isClosing } = this.#replica;
-    const { isDrained, isLeading, holdsLease, agreed } = this.#leadership;
-    const isWriting = !isLogQuiet || meta.writingSince !== undefined;
-    if (!isDrained || isWriting || isClosing || this.#host.isBusy()) return false;
-    return isLeading && holdsLease && agreed.arbiter === null;
+  get #mayRest(): boolean {
+    const { isHealthy, isClosing } = this.#replica;
+    const { isLeading, holdsLease, agreed } = this.#leadership;
+    if (!isLeading || !holdsLease || !isHealthy || isClosing || this.#host.isBusy()) return false;
+    // A flashback needs the followers' present checkpoints, and only renewals repeat them.
+    return agreed.arbiter === null && !takesFlashback(agreed.accessMode);
   }
 
-  #isLevel(peer: PeerProgress): boolean {
-    const end = this.#replica.log.tail.lsn;
-    const hasLog = peer.flushed === end && peer.next?.lsn === end && !peer.isImpaired;
+  #mayPark(peer: PeerProgress): boolean {
     const hasRecord = compareVersions(peer.version, this.#leadership.agreed.version) === 0;
-    return hasLog && hasRecord && !this.#host.isPreferred(peer);
+    return hasRecord && !peer.isImpaired && !this.#host.isPreferred(peer);
   }
 
   /** A delayed message can change what is known of a follower after it has accepted. */
-  #isStill(peer: PeerProgress, { checkpoint, mendings, priority }: QuiesceOffer): boolean {
-    const isSame = peer.checkpoint === checkpoint && peer.mendings === mendings && peer.priority === priority;
-    return isSame && this.#isLevel(peer);
+  #isStill({ peer, offer, isLasting }: Place): boolean {
+    if (offer === null) return true;
+    if (peer.mendings !== offer.mendings || peer.priority !== offer.priority || !this.#mayPark(peer))
+      return false;
+    const isLevel = this.#leadership.isLevel(peer);
+    // Log is not resent for long to a server that is down: once awake, its follower is found absent.
+    if (isLasting || peer.rest === 'offered') return isLevel || this.#leadership.answers(peer.node);
+    return (
+      isLevel && this.#leadership.isIdle && peer.flushed === offer.end && peer.checkpoint === offer.checkpoint
+    );
   }
 
-  #offer(peer: PeerProgress): void {
+  #offer(peer: PeerProgress, isLasting: boolean): void {
     const { node, flushed: end, version, checkpoint, mendings, priority } = peer;
     const answers = this.#leadership.answers(node);
     // The priority is unknown until the first renewal is answered.
-    if (answers && (!this.#isLevel(peer) || priority === Number.MAX_SAFE_INTEGER)) return;
+    if (answers && (!this.#mayPark(peer) || priority === Number.MAX_SAFE_INTEGER)) return;
     this.#postpone();
     const { proposal } = this.#leadership;
     const offer = answers ? { proposal, version, end, checkpoint, mendings, priority } : null;
     peer.rest = 'offered';
-    this.#resting.push({ peer, offer });
+    this.#places.set(node, { peer, offer, isLasting });
     this.#replica.out.push({ kind: 'offerRest', node, offer });
   }
 
-  #wake(isWanted: (peer: PeerProgress, offer: QuiesceOffer | null) => boolean): void {
-    for (const { peer, offer } of this.#resting) {
-      if (!isWanted(peer, offer)) continue;
-      peer.rest = 'awake';
-      this.#postpone();
-      this.#replica.out.push({ kind: 'endRest', node: peer.node });
-    }
-    this.#resting = this.#resting.filter(({ peer }) => peer.rest !== 'awake');
+  #wake(peer: PeerProgress): void {
+    peer.rest = 'awake';
+    this.#places.delete(peer.node);
+    this.#postpone();
+    this.#replica.out.push({ kind: 'endRest', node: peer.node });
   }
 }

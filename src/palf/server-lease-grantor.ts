@@ -1,7 +1,7 @@
 /**
  * The follower's side of the lease between two servers, for one session of the holder (`server-lease-holder.ts`). Pure.
  *
- * An instance is one epoch. It holds the tickets of the quiet followers here, and each heartbeat extends the lease that they have
+ * An instance is one epoch. It holds the tickets of the parked followers here, and each heartbeat extends the lease that they have
  * granted. When the holder begins another session, the epoch ends and all of them wake. Nothing is durable: a follower accepts a
  * ticket only if a restart would keep it silent for a whole lease (E4).
  *
@@ -25,6 +25,8 @@ export type GrantorInput =
   | { readonly kind: 'heartbeat'; readonly heartbeat: LeaseHeartbeat; readonly wall: WallMicros }
   /** The follower accepted the ticket, or refused or released it. */
   | { readonly kind: 'answer'; readonly ticket: number; readonly isAccepted: boolean }
+  /** Grants the last heartbeat. Call when its offers have been answered. */
+  | { readonly kind: 'grant' }
   /** The follower asks to be woken. This is ignored unless the lease has expired. */
   | { readonly kind: 'release'; readonly ticket: number }
   /** `graceMs` is the time that a stalled process needs to read what has arrived; otherwise it is 0. */
@@ -66,6 +68,8 @@ export class ServerLeaseGrantor {
   #firstAnswer = 0;
   readonly #tickets = new Map<number, QuietStream>();
   #confirmed: LeaseStamp | null = null;
+  /** Of the last heartbeat, until it is granted. */
+  #asked: Pick<LeaseGrant, 'sentAt' | 'stamp'> | undefined;
   #hasExpired = false;
   #isOver = false;
 
@@ -102,6 +106,8 @@ export class ServerLeaseGrantor {
     switch (input.kind) {
       case 'heartbeat':
         return input.heartbeat.session === this.#session ? this.#onHeartbeat(input, now) : [];
+      case 'grant':
+        return this.#grant();
       case 'answer':
         if (!this.#tickets.has(input.ticket)) return [];
         if (!input.isAccepted) this.#tickets.delete(input.ticket);
@@ -121,7 +127,7 @@ export class ServerLeaseGrantor {
   }
 
   #onHeartbeat({ heartbeat, wall }: GrantorInput & { kind: 'heartbeat' }, now: MonoMs): GrantorEffect[] {
-    const { boot, session, sentAt, stamp, first, orders, acknowledged } = heartbeat;
+    const { sentAt, stamp, first, orders, acknowledged } = heartbeat;
     this.#firstAnswer += this.#answers.splice(0, Math.max(0, acknowledged - this.#firstAnswer)).length;
     if (this.#answers.length > serverLeaseAnswersMax) return this.#end();
     this.#until = monoMs(now + this.leaseMs);
@@ -139,17 +145,24 @@ export class ServerLeaseGrantor {
     const isComplete = orders.length < serverLeaseOrdersMax;
     if (isComplete && stamp?.epoch === this.#epoch && stamp.at >= (this.#confirmed?.at ?? 0))
       this.#confirmed = stamp;
+    this.#asked = { sentAt, stamp: { epoch: this.#epoch, at: now, wall } };
+    return effects;
+  }
+
+  #grant(): GrantorEffect[] {
+    if (this.#asked === undefined) return [];
     const message: LeaseGrant = {
       kind: 'grant',
-      boot,
-      session,
-      sentAt,
-      stamp: { epoch: this.#epoch, at: now, wall },
+      boot: this.#boot,
+      session: this.#session,
+      ...this.#asked,
       first: this.#firstAnswer,
       answers: [...this.#answers],
       acknowledged: this.#ordersTaken,
+      isLasting: true,
     };
-    return [{ kind: 'send', message }, ...effects];
+    this.#asked = undefined;
+    return [{ kind: 'send', message }];
   }
 
   #wake(ticket: number, effects: GrantorEffect[]): void {

@@ -1,9 +1,9 @@
 /**
- * The leader's side of the lease between two servers: one heartbeat renews the leases of all quiet log streams that this server
+ * The leader's side of the lease between two servers: one heartbeat renews the leases of all log streams that this server
  * leads and the other follows (compare CockroachDB's store liveness). Pure. `server-lease-grantor.ts` is the other side.
  *
  * A session is named by this side, and an epoch by the other; neither name is ever used again. Within one session and epoch,
- * heartbeats carry an ordered list of orders (quiesce a stream, wake it) and grants an ordered list of answers (accepted,
+ * heartbeats carry an ordered list of orders (park a follower, wake it) and grants an ordered list of answers (accepted,
  * released), each repeated until it is acknowledged. So the two sides cannot disagree for long about a stream, whatever is lost.
  *
  * Safety (E2): a grant lists every release made before it, and they are applied before the grant counts. A stream is therefore
@@ -13,7 +13,7 @@
  * afford to wake thousands of streams at once, and after a mere stall the next grant renews those that remain. A grant after
  * a longer outage than `serverLeaseGapMsMax` ends the session instead (Q6).
  *
- * Offers are made only to a server that answers heartbeats, so streams keep their own renewals with an earlier release.
+ * Offers are made only to a server that answers heartbeats, so streams keep their own renewals with release 0.1.0.
  */
 import { type MonoMs, monoMs } from '../base/scalars.ts';
 import { serverLeaseOrdersMax } from '../codec/limits.ts';
@@ -25,7 +25,7 @@ import type {
   QuiesceOffer,
   QuietStream,
 } from '../codec/server-lease-message.ts';
-import type { PeerRest } from './inputs.ts';
+import type { RestNews } from './inputs.ts';
 import {
   absentWakesMax,
   expiredWithdrawalsMax,
@@ -53,8 +53,7 @@ export type HolderInput<S> =
 
 export type HolderEffect<S> =
   | { readonly kind: 'send'; readonly message: LeaseHeartbeat }
-  /** `grantedAt`: the last grant that the stream may count on, if it had a ticket. */
-  | { readonly kind: 'tell'; readonly stream: S; readonly rest: PeerRest; readonly grantedAt?: MonoMs };
+  | ({ readonly kind: 'tell'; readonly stream: S } & RestNews);
 
 export class ServerLeaseHolder<S> {
   readonly #boot: string;
@@ -163,6 +162,7 @@ export class ServerLeaseHolder<S> {
         stream,
         rest: isAccepted ? 'parked' : 'awake',
         grantedAt: this.#grantedAt,
+        isLasting: grant.isLasting,
       });
     }
     const done = this.#orders.splice(0, Math.max(0, grant.acknowledged - this.#firstOrder));

@@ -21,7 +21,7 @@ export interface PalfSettings {
   readonly priority: number;
   /** A transfer to a better member is left to the layer above, which first lets its transactions finish. */
   readonly drainsBeforeTransfer: boolean;
-  /** After this long, an idle leader stops its renewals and relies on the leases between servers. Null means never. */
+  /** This long after its term began or its followers woke, a leader relies on the leases between servers. Null means never. */
   readonly quiesceAfterMs: number | null;
   /** How long a stream with an arbiter waits for a member before it degrades it. */
   readonly arbitrationTimeoutMs: number;
@@ -102,7 +102,7 @@ export function checkSettings(settings: PalfSettings): void {
   assert(Number.isInteger(settings.renewalParts) && settings.renewalParts >= 1, 'a renewal has whole parts');
   assert(
     settings.quiesceAfterMs === null || settings.quiesceAfterMs > 0,
-    'a stream idles before it quiesces',
+    'a stream renews before it quiesces',
   );
   assert(canvassMs > 0, 'candidates pause');
   assert(Number.isSafeInteger(priority) && priority >= 0, 'a priority is a whole number');

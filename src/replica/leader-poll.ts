@@ -4,7 +4,8 @@
  * replica becomes leader), and whether the leader serves as primary, which implies that its restart check is done.
  *
  * A follower whose log is parked (`palf/quiet-follower.ts`) polls once more, and then has no timer. That response stays true until
- * the log wakes, because the leader wakes its followers when the response changes.
+ * the log wakes, because the leader wakes its followers when the response changes. The follower also polls when that
+ * retention exceeds its quota.
  *
  * A new leader sends the same request to the other members, to learn when any of them last knew a serving leader.
  */
@@ -166,7 +167,7 @@ export async function askLastServed({ host, links, tenant }: Asker, member: Node
 
 export class LeaderPoll {
   readonly #options: LeaderPollOptions;
-  readonly #unsubscribe: () => void;
+  readonly #unsubscribe: readonly (() => void)[];
   #hold: LogHold | null;
   #isTold = false;
   #isClosed = false;
@@ -187,20 +188,25 @@ export class LeaderPoll {
   #failingSince: MonoMs | null = null;
   /** Counts the log's state changes. */
   #changes = 0;
-  /** The last response, while it holds without further polls. */
-  #final: { readonly serves: boolean } | null = null;
+  /** The last response, while it holds without further polls: at most until the log has passed `fitsUntil`. */
+  #final: { readonly serves: boolean; readonly fitsUntil: number } | null = null;
 
   /** Retains the whole log until the leader reports how much is needed. */
   constructor(options: LeaderPollOptions) {
     this.#options = options;
     this.#hold = this.#keep(options.log.state().beginLsn);
-    this.#unsubscribe = options.log.onStateChanged(() => this.#onStateChanged());
+    this.#unsubscribe = [
+      options.log.onStateChanged(() => this.#onStateChanged()),
+      options.log.onCommitted(end => {
+        if (end.lsn > (this.#final?.fitsUntil ?? Infinity)) this.#onStateChanged();
+      }),
+    ];
     this.#onStateChanged();
   }
 
   close(): void {
     this.#isClosed = true;
-    this.#unsubscribe();
+    for (const unsubscribe of this.#unsubscribe) unsubscribe();
     this.#endLeading();
     this.#timer?.cancel();
     this.#hold?.release();
@@ -347,10 +353,12 @@ export class LeaderPoll {
     this.#failingSince = null;
     this.#restMs = guidance.serves ? leaderPollMs : Math.min(leaderPollMs, this.#restMs * 2);
     this.#dueAt = now + this.#restMs;
-    if (wasParked && changes === this.#changes) this.#final = { serves: guidance.serves };
     // A leader that was copied may ask to retain more of this log than its own quota allows.
-    const oldest = log.state().maxLsn - host.settings.logDiskBytesMax;
-    this.#move(lsn(Math.max(guidance.keptFrom, oldest)));
+    const { logDiskBytesMax } = host.settings;
+    const keptFrom = lsn(Math.max(guidance.keptFrom, log.state().maxLsn - logDiskBytesMax));
+    if (wasParked && changes === this.#changes)
+      this.#final = { serves: guidance.serves, fitsUntil: keptFrom + logDiskBytesMax };
+    this.#move(keptFrom);
     onTold(guidance, asked);
   }
 

@@ -50,7 +50,7 @@ class GuideRig {
   stirs = 0;
   readonly guide: LeaderPoll;
   #onChanged = () => {};
-  #onCommitted = () => {};
+  readonly #onCommitted = new Set<(end: { lsn: number }) => void>();
   #seen = 'follower null false';
 
   constructor() {
@@ -81,9 +81,9 @@ class GuideRig {
           this.#onChanged = listener;
           return () => {};
         },
-        onCommitted: (listener: (end: never) => void) => {
-          this.#onCommitted = listener as () => void;
-          return () => {};
+        onCommitted: (listener: (end: { lsn: number }) => void) => {
+          this.#onCommitted.add(listener);
+          return () => this.#onCommitted.delete(listener);
         },
         stir: () => {
           this.stirs += 1;
@@ -109,7 +109,7 @@ class GuideRig {
       if (now !== this.#seen) this.#onChanged();
       this.#seen = now;
       this.clock.advance(100);
-      this.#onCommitted();
+      for (const listener of this.#onCommitted) listener({ lsn: this.end });
       await new Promise(setImmediate);
     }
     expect(this.#fatal).toEqual([]);
@@ -200,6 +200,21 @@ test('a parked follower polls once more and then has no timer, until its leader 
   rig.served = null;
   rig.guide.reportServed();
   expect(rig.served).toBeNull();
+  rig.guide.close();
+});
+
+test('a parked follower whose log grows polls only when it retains more than its quota', async () => {
+  const rig = new GuideRig();
+  rig.leader = nodeId('other');
+  rig.isParked = true;
+  rig.answer = { keptFrom: 300, delayMs: 0, serves: true };
+  await rig.pass(200);
+  rig.end = 10_300;
+  await rig.pass(10_000);
+  expect({ polls: rig.asked.length, kept: rig.kept }).toEqual({ polls: 1, kept: [300] });
+  rig.end = 10_500;
+  await rig.pass(10_000);
+  expect({ polls: rig.asked.length, kept: rig.kept }).toEqual({ polls: 2, kept: [500] });
   rig.guide.close();
 });
 

@@ -141,7 +141,7 @@ export const configSchema = z.strictObject({
       canvassMs: whole(10, 1000, 40, 'Delay between successive candidates in an election.'),
       quiescence: z.enum(['on', 'off']).default('on').register(notes, {
         description:
-          'Idle log streams share one lease for each pair of servers. With off, each stream led here renews its own.',
+          'Log streams share one lease for each pair of servers. With off, each stream led here renews its own.',
       }),
     },
     'Consensus timing, which determines how quickly a failed leader is replaced.',

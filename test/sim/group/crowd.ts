@@ -10,7 +10,7 @@ import type { Candidate } from '../../../src/logstream/election-queue.ts';
 import { electionsMin } from '../../../src/logstream/limits.ts';
 import type { LeaseUser, Ticket } from '../../../src/logstream/server-leases.ts';
 import type { StreamServices } from '../../../src/logstream/stream-services.ts';
-import type { PeerRest } from '../../../src/palf/inputs.ts';
+import type { RestNews } from '../../../src/palf/inputs.ts';
 import type { Clock } from '../../../src/platform/clock.ts';
 import type { MemberNet, StreamKey } from '../../../src/rpc/member-net.ts';
 import { SimRandom } from '../../support/sim/random.ts';
@@ -67,7 +67,7 @@ class StandIn implements LeaseUser, Candidate {
     });
   }
 
-  onRest(node: NodeId, rest: PeerRest): void {
+  onRest(node: NodeId, { rest }: RestNews): void {
     if (rest === 'awake') this.#resting.delete(node);
   }
 

@@ -14,6 +14,8 @@ export interface NodeStep extends CoreStep {
   readonly node: GroupNode;
   /** a flashback is cutting the log */
   readonly cuts: boolean;
+  /** the node's `parkedGrantAt` before the step */
+  readonly grantedAt: GroupNode['parkedGrantAt'];
 }
 
 export interface Facts {

@@ -75,6 +75,7 @@ export class Load {
       const node = this.#target();
       if (node?.life === undefined || node.time.isPaused) return;
       const { loop, quiescence } = this.#world;
+      if (quiescence.hasNews()) return node.life.log.stir();
       if (loop.now < this.#lullUntil) return this.#read(node, node.life);
       this.#lullUntil = loop.now + quiescence.lullMs();
       if (this.#random.chance(1, 4)) this.#read(node, node.life);

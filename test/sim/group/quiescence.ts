@@ -7,6 +7,7 @@ import { closedScnMarginMs } from '../../../src/base/limits.ts';
 import { logStreamId, type NodeId, tenantId } from '../../../src/base/scalars.ts';
 import { replicasOf } from '../../../src/codec/config-record.ts';
 import { decodeServerLease } from '../../../src/codec/server-lease-message.ts';
+import { decodePalfMessage } from '../../../src/codec/palf-message-codec.ts';
 import type { LogStreamOptions } from '../../../src/logstream/log-stream-options.ts';
 import { streamServices } from '../../../src/logstream/stream-services.ts';
 import { serverLeaseGapMsMax } from '../../../src/palf/limits.ts';
@@ -14,11 +15,14 @@ import type { Clock } from '../../../src/platform/clock.ts';
 import { silentLogger } from '../../../src/platform/logger.ts';
 import type { MemberNet } from '../../../src/rpc/member-net.ts';
 import { SimRandom } from '../../support/sim/random.ts';
+import { asRelease020 } from '../../support/sim/release-020.ts';
 import { Crowd } from './crowd.ts';
 import { deadlineFromNow } from './ending.ts';
+import { e9Resting } from './invariants/e9-no-renewal-on-a-stuck-disk.ts';
 import { isConverged } from './invariants/l11-replicas-end-equal.ts';
 import { q2 } from './invariants/q2-idle-is-silent.ts';
 import { q3 } from './invariants/q3-quiet-recovers.ts';
+import { q7 } from './invariants/q7-losses-are-repaired.ts';
 import type { GroupNode } from './node.ts';
 import type { GroupWorld } from './world.ts';
 
@@ -28,6 +32,8 @@ export class Quiescence {
   /** when a replica last got a message or was woken by its timer */
   stirredAt = 0;
   readonly crowd: Crowd | undefined;
+  /** nodes whose present process is of release 0.2.0 */
+  readonly previous = new Set<GroupNode>();
   readonly #world: GroupWorld;
   readonly #random: SimRandom;
   /** nodes whose present process is of a release without quiescence */
@@ -55,13 +61,16 @@ export class Quiescence {
   optionsOf(node: GroupNode, clock: Clock, net: MemberNet, timing: Timing): Partial<LogStreamOptions> {
     const { quiescence } = this.#world.options;
     this.#old.delete(node);
+    this.previous.delete(node);
     if (quiescence === null || (quiescence.hasOldRelease && this.#random.chance(1, 3))) {
       this.#old.add(node);
       return { timing };
     }
+    if (quiescence.hasOldRelease && this.#random.chance(1, 2)) this.previous.add(node);
+    const leaseNet = this.previous.has(node) ? asRelease020(net) : net;
     const services = streamServices({
       clock,
-      net: this.crowd?.watch(node, net) ?? net,
+      net: this.crowd?.watch(node, leaseNet) ?? leaseNet,
       timing,
       isConnected: id => this.#world.node(id).isUp,
       boot: `${node.id} ${this.#world.loop.steps}`,
@@ -87,6 +96,11 @@ export class Quiescence {
     return this.#random.between(leaseMs, leaseMs * 6);
   }
 
+  /** Now and then a higher layer has news for the followers. */
+  hasNews(): boolean {
+    return this.#world.options.quiescence !== null && this.#random.chance(1, 16);
+  }
+
   /** Any message that is not a log stream's. */
   sent(from: NodeId, to: NodeId, payload: Uint8Array): void {
     const node = this.#world.node(from);
@@ -109,9 +123,32 @@ export class Quiescence {
     world.counts.silences += 1;
     // Damage that no replica has read yet would be a second fault.
     if (config.members.length < 3 || world.nodes.some(node => node.isRotten)) return;
+    this.#loseMessages();
     if (this.crowd !== undefined) for (let round = 0; round < 2; round++) this.#interrupt(this.crowd);
     if (this.#random.chance(1, 2)) this.#loseMember(world.node(this.#random.pick(replicasOf(config))));
     else if (this.#random.chance(1, 3)) this.#stallLeader(must(world.leader(), 'a quiet leader'));
+  }
+
+  /** For a while after a write, all messages of one kind are lost. The leases between servers are not disturbed. */
+  #loseMessages(): void {
+    const world = this.#world;
+    const kinds = ['push', 'ack', 'commit'];
+    this.#writeLosing(
+      kinds[world.seed % kinds.length],
+      must(world.leader(), 'a quiet leader'),
+      world.options.leaseMs,
+    );
+    q7(world);
+    q2(world, 'a group that lost messages');
+  }
+
+  #writeLosing(kind: string, leader: GroupNode, ms: number): void {
+    const world = this.#world;
+    world.note(`every ${kind} is lost in a quiet group`);
+    world.net.loses = (_from, _to, payload) => decodePalfMessage(payload).kind === kind;
+    world.load.writeAt(leader);
+    world.runFor(ms);
+    world.net.loses = undefined;
   }
 
   /** The leases between servers expire, and then the servers are back. */
@@ -160,14 +197,14 @@ export class Quiescence {
     net.heal();
   }
 
-  /** The first write after the silence finds the disk stuck (E9). */
+  /** The first write after the silence finds the disk stuck (E9). Its push is lost, so only a timer steps the leader. */
   #stallLeader(leader: GroupNode): void {
     const world = this.#world;
     const stallMs = world.options.leaseMs * 3;
     world.note(`the disk of ${leader.id} stalls in a quiet group`);
     leader.disk.stalledUntil = world.loop.now + stallMs;
-    world.load.writeAt(leader);
-    world.runFor(stallMs);
+    this.#writeLosing('push', leader, stallMs * 0.9);
+    e9Resting(world);
     q3(world, deadlineFromNow(world)(30), 'equal replicas', () => isConverged(world));
   }
 

@@ -130,7 +130,7 @@ interface QuiescenceOptions {
   readonly afterMs: number;
   /** one in so many client calls is followed by a lull */
   readonly lullEvery: number;
-  /** some processes are of a release without it */
+  /** some processes are of release 0.1.0, which is without it, and some of 0.2.0 */
   readonly hasOldRelease: boolean;
   readonly hasSmallSkew: boolean;
 }

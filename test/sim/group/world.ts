@@ -481,7 +481,13 @@ export class GroupWorld implements NodeWatcher {
       node.platter.restart(step.input.meta.base);
       node.verified = 0;
     }
-    this.facts.steps.push({ ...step, node, cuts: wasCutting || node.isCutting });
+    this.facts.steps.push({
+      ...step,
+      node,
+      cuts: wasCutting || node.isCutting,
+      grantedAt: node.parkedGrantAt,
+    });
+    if (!view.isParked) node.parkedGrantAt = undefined;
     return this.#crashBetween(node, step.effects);
   }
 

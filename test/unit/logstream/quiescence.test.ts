@@ -2,6 +2,7 @@
 import { expect, test } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { logStreamId, type NodeId, nodeId, tenantId } from '../../../src/base/scalars.ts';
+import { decodePalfMessage } from '../../../src/codec/palf-message-codec.ts';
 import { decodeServerLease, encodeServerLease } from '../../../src/codec/server-lease-message.ts';
 import { electionsMax } from '../../../src/logstream/limits.ts';
 import { LogStream } from '../../../src/logstream/log-stream.ts';
@@ -16,10 +17,13 @@ import { EventLoop } from '../../support/sim/event-loop.ts';
 import { SimMemberNet } from '../../support/sim/member-net.ts';
 import { ProcessTime } from '../../support/sim/process-time.ts';
 import { SimRandom } from '../../support/sim/random.ts';
+import { asRelease020 } from '../../support/sim/release-020.ts';
 import { outsidePromises } from '../../support/sim/settle.ts';
 
 const { leaseMs, renewMs } = palfSettingsDefault;
 const members = ['a', 'b', 'c'].map(nodeId);
+
+type Release = '0.1.0' | '0.2.0';
 
 class Server {
   readonly id: NodeId;
@@ -28,7 +32,8 @@ class Server {
   readonly logs: LogStream[] = [];
   readonly open: (index: number) => void;
 
-  constructor(fleet: Fleet, id: NodeId, isOld: boolean) {
+  constructor(fleet: Fleet, id: NodeId, release?: Release) {
+    const isOld = release === '0.1.0';
     this.id = id;
     this.time = new ProcessTime(fleet.loop);
     const { net } = fleet.net.attach(id, this.time);
@@ -37,7 +42,14 @@ class Server {
     const disk = this.disk.attach();
     const timing = isOld ? {} : { quiesceAfterMs: leaseMs };
     const isConnected = (other: NodeId) => !fleet.net.isCut(id, other);
-    const services = streamServices({ clock, net, timing, isConnected, boot: id, logger: silentLogger });
+    const services = streamServices({
+      clock,
+      net: release === '0.2.0' ? asRelease020(net) : net,
+      timing,
+      isConnected,
+      boot: id,
+      logger: silentLogger,
+    });
     this.open = index =>
       void LogStream.open({
         disk,
@@ -72,8 +84,8 @@ class Fleet {
   readonly b: Server;
   readonly c: Server;
 
-  constructor(streams: number, { isThirdOld = false } = {}) {
-    const [a, b, c] = members.map(id => new Server(this, id, isThirdOld && id === 'c'));
+  constructor(streams: number, { third }: { third?: Release } = {}) {
+    const [a, b, c] = members.map(id => new Server(this, id, id === 'c' ? third : undefined));
     [this.a, this.b, this.c] = [must(a, 'a'), must(b, 'b'), must(c, 'c')];
     for (let index = 0; index < streams; index++)
       for (const server of [this.a, this.b, this.c]) server.open(index);
@@ -108,6 +120,26 @@ class Fleet {
     return { pairs: [...pairs].sort(), messages: this.net.sent - sent };
   }
 
+  /** Counts the messages of streams, by kind and direction, that are sent during `action`. */
+  count(action: () => void): Record<string, number> {
+    const counts: Record<string, number> = {};
+    this.net.onSend = (from, to, payload) => {
+      const { kind } = decodePalfMessage(payload);
+      if (kind !== 'problem') counts[`${kind} ${from}>${to}`] = (counts[`${kind} ${from}>${to}`] ?? 0) + 1;
+    };
+    action();
+    this.net.onSend = undefined;
+    return counts;
+  }
+
+  /** Appends to the first stream every 100 ms. */
+  write(times: number): void {
+    for (let count = 0; count < times; count++) {
+      this.a.log(0).append(redo('entry'));
+      this.pass(100);
+    }
+  }
+
   isolate({ id }: Server): void {
     for (const other of members) {
       this.net.cut(id, other);
@@ -126,9 +158,86 @@ simulated('idle streams share two heartbeats, and the first append commits in on
   const log = fleet.a.log(3);
   const { endLsn } = log.append(redo('first'));
   expect(fleet.until(30, () => log.state().end.lsn === endLsn)).toBe(true);
+});
+
+/** The messages of so many writes to one follower. */
+const writesTo = (node: string, writes: number) => ({
+  [`push a>${node}`]: writes,
+  [`ack ${node}>a`]: writes,
+  [`commit a>${node}`]: writes,
+});
+
+simulated('one write to an idle stream takes six messages, and the checkpoints after it two', () => {
+  const fleet = new Fleet(2);
+  const written = fleet.count(() => {
+    fleet.write(1);
+    fleet.pass(5 * leaseMs);
+  });
+  expect(written).toEqual({ ...writesTo('b', 1), ...writesTo('c', 1) });
+  const end = fleet.a.log(0).state().maxLsn;
+  const checkpointed = fleet.count(() => {
+    for (const server of [fleet.a, fleet.b, fleet.c]) void server.log(0).advanceBase(end);
+    fleet.pass(5 * leaseMs);
+  });
+  expect(checkpointed).toEqual({ 'ack b>a': 1, 'ack c>a': 1 });
+});
+
+simulated('a busy stream sends no renewals, also if it was never idle', () => {
+  const fleet = new Fleet(1);
+  // A new record wakes the followers.
+  const log = fleet.a.log(0);
+  void log.changeConfig({ kind: 'demote', node: fleet.c.id }, log.state().config.version);
+  expect(fleet.count(() => fleet.write(30))['renew a>b']).toBeGreaterThan(0);
+  expect(fleet.count(() => fleet.write(100))).toEqual({ ...writesTo('b', 100), ...writesTo('c', 100) });
+});
+
+simulated('news for the followers wakes them for a moment, and takes no message of the stream', () => {
+  const fleet = new Fleet(1);
+  // A grant that is on its way no longer counts after the news, and one renewal replaces it.
+  fleet.pass(10);
+  let changes = 0;
+  fleet.b.log(0).onStateChanged(() => (changes += 1));
+  const counts = fleet.count(() => {
+    for (let stirs = 0; stirs < 10; stirs++) {
+      fleet.a.log(0).stir();
+      expect(fleet.until(1_030, () => !leads(fleet.a.log(0)))).toBe(false);
+    }
+  });
+  expect({ counts, changes, isParked: fleet.b.log(0).isParked }).toEqual({
+    counts: {},
+    changes: 10,
+    isParked: true,
+  });
+});
+
+simulated('a busy stream sends no renewals to a server that is down, and catches it up afterwards', () => {
+  const fleet = new Fleet(1);
+  fleet.isolate(fleet.c);
+  fleet.write(50);
+  expect(Object.keys(fleet.count(() => fleet.write(50))).filter(name => name.startsWith('renew'))).toEqual(
+    [],
+  );
+  fleet.net.heal();
   fleet.pass(leaseMs);
-  expect(fleet.b.logs.filter(each => !each.isParked)).toEqual([fleet.b.log(3)]);
-  fleet.pass(2 * leaseMs);
+  expect(fleet.c.log(0).state().end).toEqual(fleet.a.log(0).state().end);
+});
+
+simulated('a leader whose disk is stuck is replaced, though its server is alive', () => {
+  const fleet = new Fleet(2);
+  fleet.write(10);
+  fleet.a.disk.stalledUntil = fleet.loop.now + 10 * leaseMs;
+  fleet.a.log(0).append(redo('stuck'));
+  expect(fleet.until(leaseMs, () => leads(fleet.b.log(0)) || leads(fleet.c.log(0)))).toBe(true);
+  expect(fleet.a.logs.map(leads)).toEqual([false, true]);
+});
+
+simulated('a follower of release 0.2.0 gets renewals while the stream is busy, and parks afterwards', () => {
+  const fleet = new Fleet(1, { third: '0.2.0' });
+  expect(fleet.traffic(leaseMs).pairs).toEqual([]);
+  const counts = fleet.count(() => fleet.write(50));
+  expect(counts['renew a>c']).toBeGreaterThan(10);
+  expect(counts['renew a>b']).toBeUndefined();
+  fleet.pass(3 * leaseMs);
   expect(fleet.traffic(leaseMs).pairs).toEqual([]);
 });
 
@@ -163,8 +272,8 @@ simulated('the closed SCN of a quiet leader that is cut off stays below the entr
   expect(old.closedScn()).toBeLessThan(scn);
 });
 
-simulated('a server of an earlier release keeps its renewals', () => {
-  const fleet = new Fleet(3, { isThirdOld: true });
+simulated('a server of release 0.1.0 keeps its renewals', () => {
+  const fleet = new Fleet(3, { third: '0.1.0' });
   expect(fleet.traffic(leaseMs).pairs).toEqual(['a>c', 'c>a']);
   fleet.isolate(fleet.c);
   fleet.pass(4 * leaseMs);
@@ -206,23 +315,29 @@ simulated('when a server dies its streams elect a few at a time, first those tha
   expect(fleet.b.logs.every(log => log.isQuiet)).toBe(true);
 });
 
-simulated('idle leaders outside their primary zone go quiet and return in turn, and one that is written at once', () => {
-  const fleet = new Fleet(60);
-  for (const log of fleet.a.logs) log.setPriority(5);
-  fleet.pass(leaseMs);
-  const waiting = fleet.a.logs.filter(log => leads(log) && log.isQuiet);
-  expect(waiting.length).toBeGreaterThan(40);
-  waiting.at(-1).append(redo('wanted'));
-  expect(fleet.until(leaseMs, () => !leads(waiting.at(-1)))).toBe(true);
-  expect(fleet.a.logs.filter(leads).length).toBeGreaterThan(30);
-  expect(fleet.until(30_000, () => !fleet.a.logs.some(leads))).toBe(true);
-});
+simulated(
+  'idle leaders outside their primary zone go quiet and return in turn, and one that is written at once',
+  () => {
+    const fleet = new Fleet(60);
+    for (const log of fleet.a.logs) log.setPriority(5);
+    fleet.pass(leaseMs);
+    const waiting = fleet.a.logs.filter(log => leads(log) && log.isQuiet);
+    expect(waiting.length).toBeGreaterThan(40);
+    waiting.at(-1).append(redo('wanted'));
+    expect(fleet.until(leaseMs, () => !leads(waiting.at(-1)))).toBe(true);
+    expect(fleet.a.logs.filter(leads).length).toBeGreaterThan(30);
+    expect(fleet.until(30_000, () => !fleet.a.logs.some(leads))).toBe(true);
+  },
+);
 
 simulated('a stream that waits for its turn is dormant, until a request at any replica elects it', () => {
   const fleet = new Fleet(60);
   fleet.isolate(fleet.a);
   fleet.pass(leaseMs + renewMs);
-  for (const [index, asked] of [[58, fleet.b], [59, fleet.c]] as const) {
+  for (const [index, asked] of [
+    [58, fleet.b],
+    [59, fleet.c],
+  ] as const) {
     const replicas = [fleet.b.log(index), fleet.c.log(index)];
     expect(replicas.map(log => log.isDormant)).toEqual([true, true]);
     asked.log(index).expedite();
@@ -273,9 +388,11 @@ simulated('the heartbeat that wakes a follower does not confirm that it was park
       fleet.a.log(0).stir();
     });
   };
-  expect(fleet.until(leaseMs, () => !follower.isParked)).toBe(true);
-  expect(follower.parkedAsOf.at).toBeLessThanOrEqual(stirredAt);
-  expect(follower.parkedAsOf.at).toBeGreaterThan(stirredAt - leaseMs);
+  let asOf: number | undefined;
+  follower.onStateChanged(() => (asOf ??= follower.parkedAsOf.at));
+  expect(fleet.until(leaseMs, () => asOf !== undefined)).toBe(true);
+  expect(asOf).toBeLessThanOrEqual(stirredAt);
+  expect(asOf).toBeGreaterThan(stirredAt - leaseMs);
 });
 
 simulated(

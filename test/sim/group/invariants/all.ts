@@ -56,6 +56,7 @@ import { q1 } from './q1-closed-scn-holds.ts';
 import { q4 } from './q4-server-grants-are-honoured.ts';
 import { q5 } from './q5-parked-as-of-is-true.ts';
 import { q6 } from './q6-no-late-resumption.ts';
+import { q8 } from './q8-parked-for-one-record.ts';
 
 // L4 tells the history what is committed before the others are held against it. Of those that look at the end of a run
 // the first to fail is heard: K1 and K2, which mutants name, stand before the others.
@@ -103,6 +104,7 @@ export const invariants: readonly MakeInvariant[] = [
   q4,
   q5,
   q6,
+  q8,
   k1,
   k2,
   k3,

@@ -1,11 +1,27 @@
 /**
  * E9: a leader whose oldest write has been in flight for longer than the hard bound, a lease, renews nothing. Its server renews for
- * parked followers without looking at the disk, so none is parked during a write. After a pause of the process the disk gets a
- * lease again, up to four in all.
+ * parked followers without looking at the disk, so the leader's next tick wakes them, and their grants end a lease later. After a
+ * pause of the process the disk gets a lease again, up to four in all, but only with renewals.
  */
 import type { NodeId } from '../../../../src/base/scalars.ts';
 import { clockDrift } from '../../../../src/palf/settings.ts';
+import type { GroupWorld } from '../world.ts';
+import { hasParked } from './e10-nothing-outside-the-lease.ts';
 import { hold, type MakeInvariant } from './invariant.ts';
+
+/** Heartbeats step no core, so a run that stalls a disk also calls this itself. */
+export function e9Resting({ nodes, options }: GroupWorld): void {
+  for (const node of nodes) {
+    const { view, clock, life } = node;
+    if (!hasParked(node) || clock === undefined || view.governing.members.length === 1) continue;
+    const ageMs = clock.now() - (view.writingSince ?? Infinity);
+    hold(
+      'E9',
+      ageMs <= 2 * options.leaseMs + options.renewMs || life?.log.holdsLease() !== true,
+      () => `${node.id} rests on its server's lease, and its disk has not answered for ${ageMs} ms`,
+    );
+  }
+}
 
 export const e9: MakeInvariant = world => {
   /** writes in flight of each process, and when they were asked for on its clock */
@@ -17,13 +33,14 @@ export const e9: MakeInvariant = world => {
         const own = writes.get(self);
         if (input.kind === 'ioDone') own?.delete(input.ioId);
         for (const effect of effects) if ('ioId' in effect) own?.set(effect.ioId, now);
-        const hasParked = view.peers.some(({ rest }) => rest === 'parked');
+        const ageMs = now - (view.writingSince ?? now);
         hold(
           'E9',
-          !hasParked || view.writingSince === null,
-          () => `${self} writes while a follower is parked`,
+          ageMs <= world.options.leaseMs || view.peers.every(({ rest }) => rest !== 'parked'),
+          () => `${self} has a parked follower, and its disk has not answered for ${ageMs} ms`,
         );
       }
+      e9Resting(world);
       for (const { node, message } of world.facts.sends) {
         // To learners of an only member it is no lease.
         if (message.kind !== 'renew' || node.view?.governing.members.length === 1) continue;

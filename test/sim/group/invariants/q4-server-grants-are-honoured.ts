@@ -7,10 +7,8 @@ export const q4: MakeInvariant = world => {
   const leaseMs = options.hasShortLeases ? shortLeaseMs(options) : options.leaseMs;
   return {
     afterEvent() {
-      for (const { node, input, before, view } of world.facts.steps) {
+      for (const { node, input, before, view, grantedAt } of world.facts.steps) {
         if (before?.isParked !== true || view.isParked) continue;
-        const grantedAt = node.parkedGrantAt;
-        node.parkedGrantAt = undefined;
         const kind = input.kind === 'message' ? input.message.kind : undefined;
         if (grantedAt === undefined || kind === 'resign' || kind === 'hand-over' || kind === 'prepare')
           continue;

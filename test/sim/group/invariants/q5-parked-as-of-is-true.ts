@@ -1,4 +1,7 @@
-/** Q5: `parkedAsOf` of a follower is never later than the moment at which its leader stopped counting it as parked. */
+/**
+ * Q5: `parkedAsOf` of a follower is never later than the moment at which its leader stopped counting it as parked. That
+ * holds also if the same heartbeat parks it again, since its higher layers only then learn that it woke.
+ */
 import type { MonoMs } from '../../../../src/base/scalars.ts';
 import type { GroupNode, Life } from '../node.ts';
 import { hold, type MakeInvariant } from './invariant.ts';
@@ -15,10 +18,11 @@ export const q5: MakeInvariant = world => {
   const parkings = new Map<GroupNode, Parking>();
   return {
     afterEvent() {
-      for (const { node, input, before, view } of world.facts.steps) {
-        if (input.kind !== 'park' || before?.isParked === true || !view.isParked) continue;
-        if (node.life !== undefined) parkings.set(node, { life: node.life, leader: world.node(input.from) });
-      }
+      for (const { self, effects } of world.facts.steps)
+        for (const effect of effects) {
+          const parking = effect.kind === 'endRest' ? parkings.get(world.node(effect.node)) : undefined;
+          if (parking?.leader.id === self) parking.endedAt ??= parking.life.clock.now();
+        }
       for (const [node, parking] of parkings) {
         const { life, leader } = parking;
         if (node.life !== life) {
@@ -33,6 +37,10 @@ export const q5: MakeInvariant = world => {
           asOf <= (parking.endedAt ?? Infinity),
           () => `${node.id} is parked as of ${asOf}, and ${leader.id} woke it at ${parking.endedAt}`,
         );
+      }
+      for (const { node, input, before, view } of world.facts.steps) {
+        if (input.kind !== 'park' || before?.isParked === true || !view.isParked) continue;
+        if (node.life !== undefined) parkings.set(node, { life: node.life, leader: world.node(input.from) });
       }
     },
   };

@@ -55,3 +55,18 @@ export const frequentFlashbacks: Alteration = ({ operator, leaseMs }) => ({
 export const mostlyIdle: Alteration = ({ leaseMs }) => ({
   quiescence: { afterMs: leaseMs / 10, lullEvery: 4, hasOldRelease: false, hasSmallSkew: true },
 });
+
+export const mixedReleases = combined(mostlyIdle, ({ quiescence }) => ({
+  quiescence: quiescence && { ...quiescence, hasOldRelease: true },
+}));
+
+/** An operator changes the members and the access mode often. */
+export const frequentChanges: Alteration = ({ operator, leaseMs }) => ({
+  spares: 1,
+  operator: { ...operator, configEveryMs: leaseMs * 2, modeEveryMs: leaseMs * 4 },
+});
+
+/** Followers often wake by themselves, or refuse an offer. */
+export const frequentPriorities: Alteration = ({ operator, leaseMs }) => ({
+  operator: { ...operator, priorityEveryMs: leaseMs / 4 },
+});

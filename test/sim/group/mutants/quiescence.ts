@@ -1,18 +1,32 @@
 /** Mistakes of quiescence, of the leases between servers, and of the closed SCN. */
 import { monoMs } from '../../../../src/base/scalars.ts';
+import type { ConfigRecord } from '../../../../src/codec/config-record.ts';
 import type { LeaseAnswer, LeaseGrant, LeaseHeartbeat } from '../../../../src/codec/server-lease-message.ts';
 import { ClosedScn } from '../../../../src/logstream/closed-scn.ts';
 import { ServerLeases } from '../../../../src/logstream/server-leases.ts';
 import { StreamRest } from '../../../../src/logstream/stream-rest.ts';
+import { Leadership } from '../../../../src/palf/leadership.ts';
 import { serverLeaseGapMsMax } from '../../../../src/palf/limits.ts';
+import { LeaderRequests } from '../../../../src/palf/leader-requests.ts';
 import { Outbox } from '../../../../src/palf/outbox.ts';
 import { QuietFollower } from '../../../../src/palf/quiet-follower.ts';
 import { QuietLeader } from '../../../../src/palf/quiet-leader.ts';
+import { Replica } from '../../../../src/palf/replica.ts';
+import { Replicator } from '../../../../src/palf/replicator.ts';
 import { ServerLeaseGrantor } from '../../../../src/palf/server-lease-grantor.ts';
 import { type HolderEffect, ServerLeaseHolder } from '../../../../src/palf/server-lease-holder.ts';
 import { during, misreport, type Patch, skip, wrap } from '../../patch.ts';
-import { calm, combined, mostlyIdle, outageOnly, stormy } from './conditions.ts';
-import { ofCore, replica } from './parts.ts';
+import {
+  calm,
+  combined,
+  frequentChanges,
+  frequentPriorities,
+  mixedReleases,
+  mostlyIdle,
+  outageOnly,
+  stormy,
+} from './conditions.ts';
+import { misreportWanted, ofCore, replica } from './parts.ts';
 
 /** Orders and answers are numbered by their position. One is lost by making it name this ticket, which is never issued. */
 const noTicket = 2 ** 30;
@@ -20,6 +34,7 @@ const noTicket = 2 ** 30;
 const lastHeartbeats = new WeakMap<object, LeaseHeartbeat>();
 const lastGrants = new WeakMap<object, LeaseGrant>();
 const releasedTickets = new WeakMap<object, readonly number[]>();
+const parkedRecords = new WeakMap<object, ConfigRecord>();
 const withheld = new WeakMap<object, HolderEffect<unknown>[]>();
 
 const rewriteHolderEffects = (change: (effect: HolderEffect<unknown>) => HolderEffect<unknown>): Patch =>
@@ -56,6 +71,7 @@ export const quiescenceMutants = ofCore(
           (real, effect) => (effect.kind === 'unparked' ? undefined : real(effect)),
         ),
       ],
+      alter: combined(calm, mostlyIdle, frequentPriorities),
       caughtBy: /^(E2|E10):/,
       seed: 3,
     },
@@ -109,7 +125,7 @@ export const quiescenceMutants = ofCore(
           ),
         ),
       ],
-      alter: combined(stormy, mostlyIdle),
+      alter: combined(calm, mostlyIdle, frequentPriorities),
       caughtBy: /^(E2|E10):/,
       seed: 1,
     },
@@ -176,8 +192,109 @@ export const quiescenceMutants = ofCore(
           it => it.advance,
           skip(QuietLeader.prototype, it => it.wakeAll),
         ),
+        during(
+          Leadership.prototype,
+          it => it.tick,
+          misreport(
+            Replica.prototype,
+            it => it.ioAgeMs,
+            () => 0,
+          ),
+        ),
       ],
+      alter: outageOnly,
       caughtBy: /^E9:/,
+      seed: 1,
+    },
+    {
+      mistake: 'a leader with parked followers has no timer while it writes',
+      patches: [
+        misreport(
+          Leadership.prototype,
+          it => it.wakeAt,
+          (at, { peers, isDrained }) =>
+            peers.some(peer => peer.needsRenewals) || isDrained || replica().log.isFlushed ? at : undefined,
+        ),
+      ],
+      alter: outageOnly,
+      caughtBy: /^E9:/,
+      seed: 1,
+    },
+    {
+      mistake: 'lost log is not resent to a parked follower',
+      patches: [
+        wrap(
+          Replicator.prototype,
+          it => it.retry,
+          (real, peer) => (peer.rest === 'parked' ? undefined : real(peer)),
+        ),
+      ],
+      alter: outageOnly,
+      caughtBy: /^Q7:/,
+      seed: 1,
+    },
+    {
+      mistake: 'a parked follower does not ask for a lost commit notice',
+      patches: [
+        misreport(
+          QuietFollower.prototype,
+          it => it.wakeAt,
+          () => undefined,
+        ),
+      ],
+      alter: outageOnly,
+      caughtBy: /^Q7:/,
+      seed: 1,
+    },
+    {
+      mistake: 'a follower of release 0.2.0 stays parked during writes',
+      patches: [
+        wrap(
+          QuietLeader.prototype,
+          it => it.onRest,
+          (real, news) => real({ ...news, isLasting: true }),
+        ),
+      ],
+      alter: combined(calm, mixedReleases),
+      caughtBy: /^Q8:.*0\.2\.0/,
+      seed: 1,
+    },
+    {
+      mistake: 'followers stay parked while their leader changes the record',
+      patches: [
+        during(
+          QuietLeader.prototype,
+          it => it.advance,
+          misreport(
+            LeaderRequests.prototype,
+            it => it.isBusy,
+            () => false,
+          ),
+        ),
+      ],
+      alter: combined(calm, mostlyIdle, frequentChanges),
+      caughtBy: /^Q8:.*counts on/,
+      seed: 1,
+    },
+    {
+      mistake: 'a follower stays parked under a new record',
+      patches: [
+        during(
+          QuietFollower.prototype,
+          it => it.advance,
+          misreportWanted(() => ({ config: parkedRecords.get(replica()) })),
+        ),
+        wrap(
+          QuietFollower.prototype,
+          it => it.onOffer,
+          (real, input) => {
+            parkedRecords.set(replica(), replica().config);
+            real(input);
+          },
+        ),
+      ],
+      alter: combined(calm, mostlyIdle, frequentChanges),
+      caughtBy: /^Q8:.*is parked under/,
       seed: 1,
     },
     {
@@ -266,6 +383,18 @@ export const crowdMutants = ofCore(
       ],
       caughtBy: /^Q5:/,
       seed: 2,
+    },
+    {
+      mistake: 'a stamp from before its offer confirms that a follower is parked',
+      patches: [
+        wrap(
+          StreamRest.prototype,
+          it => it.onOffer,
+          (real, from, offer, ticket) => real(from, offer, { ...ticket, givenAt: monoMs(0) }),
+        ),
+      ],
+      caughtBy: /^Q5:/,
+      seed: 1,
     },
     {
       mistake: 'a quiet leader resumes its term after any outage',
