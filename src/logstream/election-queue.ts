@@ -71,11 +71,15 @@ export class ElectionQueue {
 
   leave(candidate: Candidate): void {
     this.#end(candidate);
-    if (this.#taken === 0 && this.#firstRank === undefined) {
+    if (this.#taken === 0 && !this.hasWaiting) {
       this.#limit = electionsMin;
       this.#permits = electionsMin;
     }
     this.#admit();
+  }
+
+  get hasWaiting(): boolean {
+    return this.#firstRank !== undefined;
   }
 
   isElecting(candidate: Candidate): boolean {
@@ -143,7 +147,7 @@ export class ElectionQueue {
 
   /** While streams wait, each tick permits one more turn, and ends the turns that take too long. */
   #watchTurns(): void {
-    if (this.#timer !== undefined || this.#firstRank === undefined) return;
+    if (this.#timer !== undefined || !this.hasWaiting) return;
     this.#timer = this.#clock.after(this.#leaseMs / this.#limit, () => {
       this.#timer = undefined;
       this.#permits = Math.max(this.#permits, 1);

@@ -12,7 +12,7 @@ import type { PalfCore } from '../palf/core.ts';
 import type { Candidate, ElectionQueue, ElectionRank } from './election-queue.ts';
 import { askedUrgentMs, supportKeptMs, writtenOwingMs, writtenUrgentMs } from './limits.ts';
 
-export interface ElectingStream extends Pick<PalfCore, 'election' | 'activity'> {
+export interface ElectingStream extends Pick<PalfCore, 'election' | 'activity' | 'isMisplaced'> {
   now(): MonoMs;
   isCanvassing(): boolean;
   /** Delivers the timer to the core, after all other input that was held back. */
@@ -28,7 +28,7 @@ export class ElectionTurn implements Candidate {
   readonly #queue: ElectionQueue;
   readonly #stream: ElectingStream;
   readonly #isAlwaysUrgent: boolean;
-  /** `misplaced`: a quiet leader waits for a turn in which to move to its primary zone. */
+  /** `misplaced`: an idle leader waits for a turn in which to move to its primary zone. */
   #state: 'out' | 'waiting' | 'misplaced' | 'running' | 'settling' = 'out';
   #rank: ElectionRank = 'first';
   /** Another voter is ready for an election. */
@@ -110,12 +110,13 @@ export class ElectionTurn implements Candidate {
       if (this.#isAlarmHeld) return this.#wake();
     }
     if (this.#state === 'running' && this.#stream.election(now) !== 'none') return;
-    const activity = this.#stream.activity();
-    if (activity === 'misplaced') {
+    const hasTurn = this.#state === 'running' || this.#state === 'settling';
+    const isSettling = hasTurn && this.#stream.activity() === 'awake';
+    if (this.#stream.isMisplaced() && !(isSettling && this.#queue.hasWaiting)) {
       if (this.#state === 'misplaced') return;
       this.#state = 'misplaced';
       this.#queue.enter(this, 'transfer');
-    } else if (activity !== 'awake' || this.#state === 'misplaced') {
+    } else if (!isSettling) {
       if (this.#state !== 'out') this.leave();
     } else if (this.#state === 'running') this.#settle();
   }

@@ -107,6 +107,7 @@ export class StreamDriver {
         now: () => clock.now(),
         election: now => (rest.isOverdue(now) ? 'due' : core.election(now)),
         activity: () => core.activity(),
+        isMisplaced: () => core.isMisplaced(),
         seekSuccessor: () => this.step({ kind: 'seekSuccessor' }),
         isCanvassing: () => this.view.stage === 'canvassing',
         wake: () => {
@@ -136,8 +137,7 @@ export class StreamDriver {
   }
 
   get isQuiet(): boolean {
-    const activity = this.#core.activity();
-    return activity === 'quiet' || activity === 'misplaced';
+    return this.#core.activity() === 'quiet';
   }
 
   get holdsServerLease(): boolean {

@@ -647,16 +647,20 @@ export class PalfCore {
     return replica.leader !== null && replica.lease.isHeld(now) ? 'none' : 'running';
   }
 
-  /** `misplaced`: a quiet leader has a better member. `restless`: the stream never goes quiet. */
-  activity(): 'awake' | 'quiet' | 'misplaced' | 'restless' {
-    const { lease, settings, config } = this.#booted.replica;
+  /** `restless`: the stream never goes quiet. */
+  activity(): 'awake' | 'quiet' | 'restless' {
+    const { lease, mayQuiesce } = this.#booted.replica;
     if (lease.isOpenEnded) return 'quiet';
-    if (settings.quiesceAfterMs === null || config.arbiter !== null) return 'restless';
-    if (this.#term === undefined) return 'awake';
-    const { leadership, handOver } = this.#term;
-    if (!leadership.isDrained || leadership.wakeAt !== undefined) return 'awake';
-    const hasBetter = leadership.peers.some(peer => peer.rest === 'parked' && handOver.isWanted(peer));
-    return hasBetter && !handOver.isSeeking ? 'misplaced' : 'quiet';
+    if (!mayQuiesce) return 'restless';
+    const leadership = this.#term?.leadership;
+    return leadership?.isDrained === true && leadership.wakeAt === undefined ? 'quiet' : 'awake';
+  }
+
+  /** True for an idle leader that has a better member, and waits for `seekSuccessor`. */
+  isMisplaced(): boolean {
+    const term = this.#term;
+    if (term === undefined || term.handOver.isSeeking || !this.#booted.replica.mayQuiesce) return false;
+    return term.leadership.peers.some(peer => peer.rest !== 'absent' && term.handOver.isWanted(peer));
   }
 
   outline(): PalfOutline {

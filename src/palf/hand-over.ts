@@ -7,8 +7,8 @@
  * zone list; while the leader's disk is slow, the rank does not matter. The member must qualify twice in a row, and not right
  * after the term began, so that leadership never bounces between two members. Transfers for the primary zone wait while the
  * leader is asked to stay. With `drainsBeforeTransfer`, a healthy leader only names the better member, and the layer above
- * requests the transfer when its transactions have finished (E12). An idle leader goes quiet even if there is a better member,
- * until its log grows or it is told to `seek` one.
+ * requests the transfer when its transactions have finished (E12). A leader that can go quiet stays outside its primary zone until
+ * its log grows or it is told to `seek` a better member: a returning server cannot take over thousands of streams at once.
  *
  * Must never transfer to a member that lacks the agreed record: no replica that has the record would vote for it.
  */
@@ -137,7 +137,7 @@ export class HandOver {
 
   /** Checks whether a member that responded is a better leader. */
   onAnswer(peer: PeerProgress): void {
-    const { settings, now, isHealthy, log, out } = this.#replica;
+    const { settings, now, isHealthy, mayQuiesce, log, out } = this.#replica;
     const isAble =
       this.#leadership.agreed.members.includes(peer.node) &&
       this.#mayWin(peer) &&
@@ -146,7 +146,8 @@ export class HandOver {
     const isPreferred = peer.priority < settings.priority && !this.#stays;
     const isFitter = isAble && (isPreferred || !isHealthy);
     peer.fitterCount = isFitter ? peer.fitterCount + 1 : 0;
-    const isDue = peer.fitterCount >= sightings && now >= this.#notBefore;
+    const mayWait = mayQuiesce && isHealthy && settings.priority < unfitPriority && !this.isSeeking;
+    const isDue = peer.fitterCount >= sightings && now >= this.#notBefore && !mayWait;
     if (!isDue || this.#transfer !== undefined || this.#host.isBusy) return;
     peer.fitterCount = 0;
     if (settings.drainsBeforeTransfer && isHealthy) return out.successor(peer.node);

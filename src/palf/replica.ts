@@ -95,6 +95,10 @@ export class Replica {
     return Math.max(0, this.config.members.indexOf(this.self));
   }
 
+  get mayQuiesce(): boolean {
+    return this.settings.quiesceAfterMs !== null && this.config.arbiter === null;
+  }
+
   get isSilent(): boolean {
     return this.now < this.silentUntil;
   }

@@ -75,11 +75,8 @@ const mutants: readonly Mutant[] = [
     patches: [
       wrap(
         PalfCore.prototype,
-        it => it.activity,
-        real => {
-          const activity = real();
-          return activity === 'misplaced' ? 'quiet' : activity;
-        },
+        it => it.isMisplaced,
+        () => false,
       ),
     ],
     caughtBy: /^O1:/,

@@ -166,7 +166,7 @@ export class LoadedReplica {
     this.#isTakenOver = false;
     cpu.charge('call');
     if (role === 'follower') return;
-    world.counts.takeovers += 1;
+    world.tookOver();
     this.driver.step({ kind: 'takeover', isRunning: true });
     const call = (left: number): void => {
       if (term !== this.#term) return;

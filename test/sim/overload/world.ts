@@ -72,6 +72,8 @@ export class OverloadWorld {
   readonly #wroteAt = new Map<number, number>();
   /** The time between two checks of all tenants. */
   readonly #sampleMs: number;
+  /** A stalled server later answers the messages of all these elections, which wakes their leaders once. */
+  #electedInStall = 0;
   #countedAt = 0;
   #workOfDeadMs = 0;
   #failure: Error | undefined;
@@ -102,6 +104,11 @@ export class OverloadWorld {
     this.#writes.delete(tenant);
     this.#wroteAt.set(tenant, write.began);
     this.counts.commits += 1;
+  }
+
+  tookOver(): void {
+    this.counts.takeovers += 1;
+    if (this.#running.length < this.#live.length) this.#electedInStall += 1;
   }
 
   fail(error: Error): void {
@@ -249,7 +256,7 @@ export class OverloadWorld {
     for (let tenant = this.options.active; tenant < this.options.tenants; tenant++)
       if (servers.some(({ replicas }) => isAwake(replicas[tenant]))) awake += 1;
     this.counts.awakeMax = Math.max(this.counts.awakeMax, awake);
-    hold('O6', awake <= awakeMax, () => `${awake} idle tenants are awake`);
+    hold('O6', awake <= awakeMax + this.#electedInStall, () => `${awake} idle tenants are awake`);
     return awake;
   }
 
