@@ -154,6 +154,9 @@ export class Quiescence {
   /** The leases between servers expire, and then the servers are back. */
   #interrupt({ counts }: Crowd): void {
     const world = this.#world;
+    // Tickets are withdrawn oldest first, and this makes the real stream's the newest.
+    world.leader()?.life?.log.stir();
+    q2(world, 'a group with news');
     const leader = must(world.leader(), 'a quiet leader');
     const briefMs = (world.options.leaseMs * this.#random.between(10, 22)) / 10;
     switch (this.#random.pick(['pause', 'brief cut', 'brief cut', 'long cut', 'freeze'] as const)) {

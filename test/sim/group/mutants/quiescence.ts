@@ -60,7 +60,7 @@ export const quiescenceMutants = ofCore(
         ),
       ],
       caughtBy: /^(Q4|E2|E10):/,
-      seed: 2,
+      seed: 3,
     },
     {
       mistake: 'a follower that wakes by itself does not release its ticket',
@@ -110,7 +110,7 @@ export const quiescenceMutants = ofCore(
       ],
       alter: combined(stormy, mostlyIdle),
       caughtBy: /^(E2|E10|Q2):/,
-      seed: 32,
+      seed: 38,
     },
     {
       mistake: 'a refused offer counts as accepted',
@@ -127,24 +127,7 @@ export const quiescenceMutants = ofCore(
       ],
       alter: combined(calm, mostlyIdle, frequentPriorities),
       caughtBy: /^(E2|E10):/,
-      seed: 1,
-    },
-    {
-      mistake: 'a quiet leader counts on its server lease for too long',
-      patches: [
-        during(
-          StreamRest.prototype,
-          it => it.holdsLease,
-          misreport(
-            ServerLeases.prototype,
-            it => it.leaseMs,
-            leaseMs => 2 * leaseMs,
-          ),
-        ),
-      ],
-      alter: combined(stormy, mostlyIdle),
-      caughtBy: /^(E2|E10):/,
-      seed: 16,
+      seed: 11,
     },
     {
       mistake: 'followers stay parked when the lease between the servers expires',
@@ -159,7 +142,7 @@ export const quiescenceMutants = ofCore(
       ],
       alter: outageOnly,
       caughtBy: /^(Q3|V1):/,
-      seed: 22,
+      seed: 26,
     },
     {
       mistake: 'a leader does not tell its parked followers that it woke',
@@ -182,7 +165,7 @@ export const quiescenceMutants = ofCore(
         ),
       ],
       caughtBy: /^Q2:/,
-      seed: 3,
+      seed: 22,
     },
     {
       mistake: 'a leader stays quiet while its disk is stuck',
@@ -204,7 +187,7 @@ export const quiescenceMutants = ofCore(
       ],
       alter: outageOnly,
       caughtBy: /^E9:/,
-      seed: 1,
+      seed: 6,
     },
     {
       mistake: 'a leader with parked followers has no timer while it writes',
@@ -218,7 +201,7 @@ export const quiescenceMutants = ofCore(
       ],
       alter: outageOnly,
       caughtBy: /^E9:/,
-      seed: 1,
+      seed: 6,
     },
     {
       mistake: 'lost log is not resent to a parked follower',
@@ -231,7 +214,7 @@ export const quiescenceMutants = ofCore(
       ],
       alter: outageOnly,
       caughtBy: /^Q7:/,
-      seed: 1,
+      seed: 3,
     },
     {
       mistake: 'a parked follower does not ask for a lost commit notice',
@@ -244,7 +227,7 @@ export const quiescenceMutants = ofCore(
       ],
       alter: outageOnly,
       caughtBy: /^Q7:/,
-      seed: 1,
+      seed: 5,
     },
     {
       mistake: 'a follower of release 0.2.0 stays parked during writes',
@@ -340,13 +323,29 @@ export const crowdMutants = ofCore(
         ),
       ],
       caughtBy: /^(E2|E10):/,
-      seed: 1,
+      seed: 12,
+    },
+    {
+      mistake: 'a quiet leader counts on its server lease for too long',
+      patches: [
+        during(
+          StreamRest.prototype,
+          it => it.holdsLease,
+          misreport(
+            ServerLeases.prototype,
+            it => it.leaseMs,
+            leaseMs => 2 * leaseMs,
+          ),
+        ),
+      ],
+      caughtBy: /^(E2|E10):/,
+      seed: 2,
     },
     {
       mistake: 'a follower whose lease has expired never gets its turn',
       patches: [skip(StreamRest.prototype, it => it.onExpired)],
       caughtBy: /^(Q3|V1):/,
-      seed: 1,
+      seed: 2,
     },
     {
       mistake: 'an expired lease wakes only its first batch of streams',
@@ -368,7 +367,7 @@ export const crowdMutants = ofCore(
         ),
       ],
       caughtBy: /^Q3:/,
-      seed: 14,
+      seed: 2,
     },
     {
       mistake: 'the heartbeat that wakes a follower confirms that it was parked',
@@ -416,7 +415,7 @@ export const crowdMutants = ofCore(
         ),
       ],
       caughtBy: /^Q6:/,
-      seed: 1,
+      seed: 12,
     },
   ],
   () => ({}),
