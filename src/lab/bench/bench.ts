@@ -20,7 +20,7 @@ interface Goal {
 export interface BenchContext {
   note(text: string): void;
   readonly rounds: number;
-  /** take more and longer samples; otherwise the benchmark must finish within 3 minutes */
+  /** take more and longer samples; otherwise the benchmark takes a few minutes */
   readonly long: boolean;
   readonly directory: string;
   readonly small: boolean;

@@ -1,4 +1,4 @@
-/** The servers of the fleet benchmark, a cluster of three and a standby server, and a client that follows their route table. */
+/** The servers of the fleet benchmark, a cluster of three, a standby server and a proxy, and a client that follows their route table. */
 import { mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -8,13 +8,17 @@ import { type WatchResponse, watchPath } from '../../api/route-protocol.ts';
 import type { TenantRoute } from '../../api/route-types.ts';
 import { must } from '../../base/assert.ts';
 import { LocalCluster } from '../local-cluster.ts';
-import { LocalSite } from '../local-site.ts';
+import { LocalProxy } from '../local-proxy.ts';
+import type { LocalSite } from '../local-site.ts';
+import { mustSucceed } from '../paired-sites.ts';
 
-const password = 'bench-password';
+export const password = 'bench-password';
 const parallelCreates = 8;
 const retryMs = 50;
 const giveUpMs = 120_000;
 const watchMs = 1_000;
+
+export const secondsSince = (started: number): number => (performance.now() - started) / 1_000;
 
 /** Runs `work` for every item, `parallel` at a time. No more are started after a failure. */
 export async function forEach<Item>(
@@ -47,38 +51,49 @@ async function retried<Value>(work: (attempt: number) => Promise<Value>): Promis
 
 export class Fleet {
   readonly servers: readonly LocalSite[];
+  readonly proxy: LocalProxy;
   readonly #cluster: LocalCluster;
-  readonly #standby: LocalSite;
+  readonly #standby: LocalCluster;
   readonly #archive: string;
   readonly #routes = new Map<string, TenantRoute>();
   readonly #nodes = new Map<string, LocalSite>();
   readonly #cursors = new Map<LocalSite, string>();
 
-  private constructor(cluster: LocalCluster, directory: string) {
+  private constructor(cluster: LocalCluster, standby: LocalCluster, directory: string) {
     this.#cluster = cluster;
-    this.#standby = new LocalSite('fleet-standby', directory, process.env);
-    this.servers = [...cluster.servers, this.#standby];
+    this.#standby = standby;
+    this.proxy = new LocalProxy(directory);
+    this.servers = [...cluster.servers, ...standby.servers];
     mkdirSync(join(directory, 'archive'));
     this.#archive = pathToFileURL(join(directory, 'archive')).href;
   }
 
   static async make(directory: string): Promise<Fleet> {
-    return new Fleet(await LocalCluster.make('fleet', directory), directory);
+    const standby = await LocalCluster.make('fleet-standby', directory, { servers: 1 });
+    return new Fleet(await LocalCluster.make('fleet', directory), standby, directory);
   }
 
   async start(): Promise<void> {
     await Promise.all([this.#cluster.start(), this.#standby.start()]);
   }
 
+  startProxy(): Promise<void> {
+    return this.proxy.start([this.#cluster, this.#standby]);
+  }
+
   async kill(): Promise<void> {
-    await Promise.all(this.servers.map(server => server.kill()));
+    await Promise.all([...this.servers, this.proxy].map(each => each.kill()));
+  }
+
+  /** Makes the standby server the primary of all tenants. */
+  async switchOver(): Promise<void> {
+    mustSucceed(await this.#standby.call('site-role-change', { kind: 'switchover' }));
   }
 
   /** Each tenant gets a table `beat` with one row, an archive and a standby. The leaders are spread over the three zones. */
   async createTenants(count: number, note: (text: string) => void): Promise<string[]> {
     const apis = this.#cluster.servers.map(({ api }) => api);
     const peers = this.#cluster.servers.map(({ addresses }) => addresses.peerAddress);
-    const standby = this.#standby.api;
     const names = Array.from({ length: count }, (_, index) => `tenant${index}`);
     const started = performance.now();
     let done = 0;
@@ -98,12 +113,10 @@ export class Fleet {
       });
       const service = [...peers.slice(home), ...peers.slice(0, home)].join(';');
       const source = `SERVICE=${service} USER=root@${name} PASSWORD=${password}`;
-      await retried(() => standby.call('standby-create', { name, source, ifNotExists: true }));
+      await retried(() => this.#standby.call('standby-create', { name, source, ifNotExists: true }));
       done += 1;
       if (done % Math.max(50, Math.ceil(count / 20)) === 0)
-        note(
-          `Created ${done} of ${count} tenants in ${((performance.now() - started) / 1_000).toFixed(0)} s`,
-        );
+        note(`Created ${done} of ${count} tenants in ${secondsSince(started).toFixed(0)} s`);
     });
     return names;
   }
@@ -116,7 +129,11 @@ export class Fleet {
   }
 
   /** Runs idempotent statements on a new connection, trying each server in turn. Returns the rows of the last one. */
-  query(name: string, statements: readonly string[], first = this.leaderOf(name)): Promise<RowDataPacket[]> {
+  query(
+    name: string,
+    statements: readonly string[],
+    first: { readonly sqlPort: number } | undefined = this.leaderOf(name),
+  ): Promise<RowDataPacket[]> {
     return retried(async attempt => {
       const { running } = this.#cluster;
       const server = (attempt === 0 ? first : undefined) ?? running[attempt % running.length];
@@ -133,11 +150,15 @@ export class Fleet {
     });
   }
 
+  /** Asks for no tenant, and gives up only when none has recovered for two minutes. */
   async untilWritable(names: readonly string[]): Promise<void> {
-    const deadline = performance.now() + giveUpMs;
+    let deadline = 0;
     let left = names;
+    await this.readRoutes();
     for (;;) {
+      const before = left.length;
       left = left.filter(name => this.leaderOf(name) === undefined);
+      if (deadline === 0 || left.length < before) deadline = performance.now() + giveUpMs;
       if (left.length === 0) return;
       if (performance.now() > deadline)
         throw new Error(`${left.length} tenants are not writable, first ${left[0]}`);

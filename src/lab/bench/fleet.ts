@@ -7,21 +7,17 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { must } from '../../base/assert.ts';
 import type { LocalSite } from '../local-site.ts';
 import { type Bench, type BenchContext, median, percentile } from './bench.ts';
-import { Fleet, forEach } from './fleet-sites.ts';
+import { FleetEvents, spread } from './fleet-events.ts';
+import { Fleet, secondsSince } from './fleet-sites.ts';
 import { cpuTicks, residentMiB } from './machine.ts';
 
 /** `settleMs`: until tenants have gone quiet and closed their databases. */
 const sizes = {
-  small: { tenants: 6, settleMs: 1_000, restMs: 1_000 },
-  usual: { tenants: 50, settleMs: 70_000, restMs: 60_000 },
-  long: { tenants: 5_000, settleMs: 90_000, restMs: 120_000 },
+  small: { tenants: 6, settleMs: 1_000, restMs: 1_000, timeScale: 0.05 },
+  usual: { tenants: 50, settleMs: 70_000, restMs: 60_000, timeScale: 1 },
+  long: { tenants: 5_000, settleMs: 90_000, restMs: 120_000, timeScale: 1 },
 };
 const coldQueriesMax = 200;
-/** Tenants of the killed server whose clients retry from the moment of the kill. */
-const waitingClients = 10;
-const parallelWrites = 16;
-
-const secondsSince = (started: number): number => (performance.now() - started) / 1_000;
 
 /** Counters of one server since it started, and what it holds now. */
 function usageOf(server: LocalSite): Record<'ticks' | 'written' | 'MiB' | 'descriptors', number> {
@@ -55,7 +51,10 @@ async function run(context: BenchContext): Promise<Record<string, number>> {
       ...(await measureColdQueries(fleet, names)),
     };
     context.note(JSON.stringify(figures));
-    return { ...figures, ...(await measureKill(fleet, names, context)) };
+    return {
+      ...figures,
+      ...(await FleetEvents.run(fleet, names, size.timeScale, text => context.note(text))),
+    };
   } finally {
     await fleet.kill();
   }
@@ -110,7 +109,7 @@ async function archiveRequests({ servers }: Fleet): Promise<number> {
 async function measureColdQueries(fleet: Fleet, names: readonly string[]): Promise<Record<string, number>> {
   await fleet.readRoutes();
   const times: number[] = [];
-  for (const name of names.filter((_, index) => index % Math.ceil(names.length / coldQueriesMax) === 0)) {
+  for (const name of spread(names, coldQueriesMax)) {
     const started = performance.now();
     await fleet.query(name, ['SELECT COUNT(*) AS count FROM beat']);
     times.push(performance.now() - started);
@@ -118,66 +117,22 @@ async function measureColdQueries(fleet: Fleet, names: readonly string[]): Promi
   return { coldQueryMs: median(times), coldQueryP99Ms: percentile(times, 0.99) };
 }
 
-/**
- * Kills the server with the most leaders. Times count from the kill: until clients that were waiting have written, until the routes
- * show every tenant as writable, and until every tenant has taken a write. The last includes the work of waking all of them.
- */
-async function measureKill(
-  fleet: Fleet,
-  names: readonly string[],
-  context: BenchContext,
-): Promise<Record<string, number>> {
-  const byLeader = [...Map.groupBy(names, name => fleet.leaderOf(name))];
-  const [leader, orphans] = must(
-    byLeader.sort(([, one], [, other]) => other.length - one.length)[0],
-    'tenants',
-  );
-  const victim = must(leader, 'a leader');
-  const waiting = new Set(
-    orphans.filter((_, index) => index % Math.ceil(orphans.length / waitingClients) === 0),
-  );
-  const insert = (n: number): string => `REPLACE INTO beat VALUES (${n})`;
-  await Promise.all([...waiting].map(name => fleet.query(name, [insert(2)])));
-
-  context.note(`Killing ${victim.name}, which leads ${orphans.length} tenants`);
-  const killed = performance.now();
-  await victim.kill();
-  const [waitingClientSeconds, writableSeconds] = await Promise.all([
-    Promise.all([...waiting].map(name => fleet.query(name, [insert(3)]))).then(() => secondsSince(killed)),
-    fleet.untilWritable(names).then(() => secondsSince(killed)),
-  ]);
-  context.note(`All tenants are writable after ${writableSeconds.toFixed(1)} s; writing to each`);
-  let lostCommits = 0;
-  await forEach(names, parallelWrites, async name => {
-    const [row] = await fleet.query(name, [insert(4), 'SELECT COUNT(*) AS count FROM beat']);
-    lostCommits += (waiting.has(name) ? 4 : 2) - Number(row?.['count']);
-  });
-  const writtenSeconds = secondsSince(killed);
-
-  context.note(`Restarting ${victim.name}`);
-  const restarted = performance.now();
-  await victim.start();
-  return {
-    leadersKilled: orphans.length,
-    waitingClientSeconds,
-    writableSeconds,
-    writtenSeconds,
-    lostCommits,
-    restartSeconds: secondsSince(restarted),
-  };
-}
-
 export const fleetBench: Bench = {
   name: 'fleet',
   description:
     'cost and recovery of idle tenants with three replicas, a standby and an archive: 50, or --tenants',
   goals: {
-    cpuPercent: { atMost: 5 },
+    cpuPercent: { atMost: 3 },
     diskKBPerSecond: { atMost: 50 },
     MiBPerTenant: { atMost: 0.2, fromTenants: 5_000 },
     archiveRequestsPerTenantDay: { atMost: 10, fromTenants: 5_000 },
     coldQueryMs: { atMost: 20 },
-    writableSeconds: { atMost: 5 },
+    waitingClientSeconds: { atMost: 3 },
+    siteRestartPauseSeconds: { atMost: 15 },
+    dormantAfterKillMs: { atMost: 300 },
+    dormantAfterRestartMs: { atMost: 300 },
+    switchoverSeconds: { atMost: 60 },
+    switchoverPauseSeconds: { atMost: 1 },
     lostCommits: { atMost: 0 },
   },
   smallGoals: { lostCommits: { atMost: 0 } },

@@ -1,0 +1,89 @@
+/** The active tenants of the fleet benchmark: each has one client that writes through the proxy at a steady rate. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { createPool, type Pool } from 'mysql2/promise';
+import { type Fleet, password } from './fleet-sites.ts';
+
+const writeEveryMs = 200;
+const giveUpMs = 300_000;
+/** Error 4012: the write may or may not have committed. */
+const outcomeUnknown = 4012;
+
+interface Client {
+  readonly name: string;
+  readonly pool: Pool;
+  readonly acknowledged: number[];
+  /** When the last acknowledged write was sent, and when it was acknowledged. */
+  sentAt: number;
+  acknowledgedAt: number;
+}
+
+export class ActiveClients {
+  /** The number of failed writes by message, except those whose outcome is unknown. */
+  readonly errors = new Map<string, number>();
+  readonly #clients: readonly Client[];
+  readonly #running: Promise<unknown>;
+  #isStopped = false;
+  #pauseMs = 0;
+
+  constructor(port: number, names: readonly string[]) {
+    this.#clients = names.map(name => ({
+      name,
+      pool: createPool({ host: '127.0.0.1', port, user: `root@${name}`, password, connectionLimit: 1 }),
+      acknowledged: [],
+      sentAt: 0,
+      acknowledgedAt: performance.now(),
+    }));
+    this.#running = Promise.all(this.#clients.map(client => this.#write(client)));
+  }
+
+  /** Runs an event, and waits until every client has written again. Returns the longest time between two commits of a client. */
+  async pauseSeconds(event: () => Promise<unknown>): Promise<number> {
+    this.#pauseMs = 0;
+    await event();
+    const ended = performance.now();
+    for (;;) {
+      const stuck = this.#clients.filter(({ sentAt }) => sentAt < ended);
+      if (stuck.length === 0) return this.#pauseMs / 1_000;
+      if (performance.now() > ended + giveUpMs)
+        throw new Error(`${stuck.length} active tenants take no write, first ${stuck[0]?.name}`);
+      await sleep(writeEveryMs);
+    }
+  }
+
+  async stop(): Promise<void> {
+    if (this.#isStopped) return;
+    this.#isStopped = true;
+    await this.#running;
+    await Promise.allSettled(this.#clients.map(({ pool }) => pool.end()));
+  }
+
+  /** Counts the acknowledged rows that are missing. */
+  async lostCommits(fleet: Fleet): Promise<number> {
+    let lost = 0;
+    for (const { name, acknowledged } of this.#clients) {
+      const stored = new Set(
+        (await fleet.query(name, ['SELECT n FROM active'], fleet.proxy)).map(row => row['n']),
+      );
+      lost += acknowledged.filter(n => !stored.has(n)).length;
+    }
+    return lost;
+  }
+
+  async #write(client: Client): Promise<void> {
+    await sleep(Math.random() * writeEveryMs);
+    for (let n = 0; !this.#isStopped; n += 1) {
+      const sentAt = performance.now();
+      try {
+        await client.pool.query(`INSERT INTO active VALUES (${n})`);
+        client.acknowledged.push(n);
+        this.#pauseMs = Math.max(this.#pauseMs, performance.now() - client.acknowledgedAt);
+        Object.assign(client, { sentAt, acknowledgedAt: performance.now() });
+      } catch (error) {
+        const { errno, message } = error as Error & { errno?: number };
+        const kind = message.replaceAll(/\d+/g, 'N');
+        if (errno !== outcomeUnknown) this.errors.set(kind, (this.errors.get(kind) ?? 0) + 1);
+      }
+      await sleep(writeEveryMs);
+    }
+  }
+}
