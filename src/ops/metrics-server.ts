@@ -8,11 +8,12 @@ export interface ServerMetricSources {
   readonly connections: () => { readonly open: number; readonly max: number };
   /** Returns the free space on the file system of the data directory. */
   readonly freeBytes: () => Promise<number>;
+  readonly isSaturated: () => boolean;
   readonly clock: Clock;
 }
 
 export function addServerMetrics(registry: Registry, sources: ServerMetricSources): void {
-  const { identity, connections, freeBytes, clock } = sources;
+  const { identity, connections, freeBytes, isSaturated, clock } = sources;
   const gauge = (name: string, help: string, value: () => number | Promise<number>): Gauge =>
     new Gauge({
       name,
@@ -33,6 +34,11 @@ export function addServerMetrics(registry: Registry, sources: ServerMetricSource
     'obstandby_sql_connections_max',
     'Limit of client connections on this server.',
     () => connections().max,
+  );
+  gauge(
+    'obstandby_server_saturated',
+    '1 while the server holds back logins, new tenants and jobs because it lacks processor time.',
+    () => Number(isSaturated()),
   );
 
   // A stalled disk must neither fail the scrape nor collect one blocked call per scrape.

@@ -21,6 +21,7 @@ import { parseLocality } from '../cluster/locality.ts';
 import type { StoredServerEvent } from '../cluster/root/arbitration-store.ts';
 import type { RootService } from '../cluster/root/root-service.ts';
 import { type Clock, sleep } from '../platform/clock.ts';
+import type { LoadShedder } from '../platform/load-shedder.ts';
 import type { Random } from '../platform/random.ts';
 import type { CopyRequest, TenantPlace } from '../replica/provisioner.ts';
 import type { Scheduler } from './jobs/scheduler.ts';
@@ -29,6 +30,7 @@ import { copyPollMs } from './limits.ts';
 export interface RootHandlersOptions {
   readonly clock: Clock;
   readonly random: Random;
+  readonly load?: LoadShedder | undefined;
   readonly pageBytes: number;
   readonly scheduler: () => Scheduler;
   readonly site: () => SiteOperations;
@@ -53,6 +55,7 @@ export class RootHandlers implements Omit<RootOperations, keyof FleetOperations>
     const { name, ifNotExists, rootPassword = '', pageBytes = this.#options.pageBytes } = options;
     checkTenantName(name);
     checkPageBytes(pageBytes);
+    if (!this.#exists(name)) await this.#options.load?.admit('new tenants');
     await this.#root.tenants.clearName(name);
     if (ifNotExists && this.#exists(name)) return;
     const incarnation = options.creationId ?? this.#options.random.uuid();
@@ -111,7 +114,8 @@ export class RootHandlers implements Omit<RootOperations, keyof FleetOperations>
   }
 
   async #copy(name: string, place: TenantPlace, request: CopyRequest, progress: Progress): Promise<void> {
-    const { random, pageBytes } = this.#options;
+    const { random, pageBytes, load } = this.#options;
+    await load?.admit('new tenants');
     await this.#root.tenants.copyTenant(name, random.uuid(), pageBytes, place, request, progress);
     await this.#untilReplicated(name, progress);
   }

@@ -8,6 +8,7 @@ import type { StreamServices } from '../logstream/stream-services.ts';
 import type { PalfSettings } from '../palf/settings.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { Disk } from '../platform/disk.ts';
+import type { LoadShedder } from '../platform/load-shedder.ts';
 import type { Logger } from '../platform/logger.ts';
 import type { ClientTls, Net } from '../platform/net.ts';
 import type { ObjectStore } from '../platform/object-store.ts';
@@ -85,6 +86,7 @@ export interface ReplicaHost {
   readonly takeovers?: TaskLimiter;
   readonly returns?: TaskLimiter;
   readonly forkCopies?: TaskLimiter;
+  readonly load?: LoadShedder;
   readonly checkLogins?: LoginLimiter;
   readonly roleRetries?: RetryQueue;
   readonly settings: TenantSettings;

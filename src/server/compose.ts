@@ -22,6 +22,7 @@ import { addServerMetrics } from '../ops/metrics-server.ts';
 import { servingRole } from '../ops/probes.ts';
 import { nodeClock } from '../platform/clock.ts';
 import { nodeDisk } from '../platform/disk.ts';
+import { LoadShedder } from '../platform/load-shedder.ts';
 import { nodeLogger, type ProcessLogger } from '../platform/logger.ts';
 import { nodeNet } from '../platform/net.ts';
 import { nodeRandom } from '../platform/random.ts';
@@ -294,6 +295,8 @@ function createTenants(context: Context, cluster: Cluster | null): Tenants {
     onFatal,
   });
   context.shutdown.add('worker threads', () => pool.close());
+  const load = new LoadShedder(nodeClock, config.palf.leaseMs);
+  context.shutdown.add('load shedder', () => load.stop());
   const siteNames = new SiteNames();
   siteNames.learn(directory.siteId, config.clusterName);
   const peerAddress = (): string | null => config.peer.advertise ?? addresses.peerAddress;
@@ -314,6 +317,7 @@ function createTenants(context: Context, cluster: Cluster | null): Tenants {
       random: nodeRandom,
       logger,
       pool,
+      load,
       siteNames,
       sourceServers: new SourceServers({
         net: nodeNet,
@@ -459,6 +463,7 @@ async function createHttpBackend(
     identity: { version, cluster_name: config.clusterName, zone: config.zone },
     connections: () => ({ open: frontEnd.connectionCount, max: frontEnd.limits.connectionsMax }),
     freeBytes: () => nodeDisk.freeBytes(directory.path),
+    isSaturated: () => host.load?.isSaturated === true,
     clock: nodeClock,
   });
 

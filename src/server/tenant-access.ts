@@ -56,7 +56,10 @@ export function sqlDirectory(parts: Parts): TenantDirectory {
   };
   const away = awaySysAccess(parts);
   return {
-    wake: name => registry.wake(name),
+    async wake(name) {
+      if (name !== 'sys') await host.load?.admit('logins');
+      await registry.wake(name);
+    },
     find(name) {
       if (name === 'sys') {
         const { sys } = replicas;

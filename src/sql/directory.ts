@@ -31,6 +31,6 @@ export const entryScnOf = (tenant: TenantAccess): number => tenant.entryScn?.() 
 export interface TenantDirectory {
   /** `sys` finds the sys tenant. Throws OBS_SERVER_TENANT_CLOSED for a tenant that is here and not open. */
   find(tenantName: string): TenantAccess | undefined;
-  /** Opens a dormant tenant and waits for its first election. Resolves at once for any other name. */
+  /** Call before a login. Opens a dormant tenant and waits for its first election. Throws OBS_SERVER_OVERLOADED. */
   wake?(tenantName: string): Promise<void>;
 }

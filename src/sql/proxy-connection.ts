@@ -49,6 +49,7 @@ const leaderChanges: ReadonlySet<ErrorCode> = new Set([
   'OBS_LOG_LEASE_LOST',
   'OBS_LOG_TRANSFERRING',
   'OBS_SERVER_TENANT_CLOSED',
+  'OBS_SERVER_OVERLOADED',
 ] as const);
 
 export function leaderOf({ code, details }: ObError): string | null {

@@ -63,6 +63,12 @@ export const serverErrors = {
     message: 'this server is shutting down',
     hint: 'Use another server, or try again after this one has restarted.',
   },
+  OBS_SERVER_OVERLOADED: {
+    kind: 'unavailable',
+    message: 'this server is overloaded and turns away {what}: its event loop is {delayMs} ms late',
+    hint: 'Nothing was changed. Try again later. If this recurs, give the server more processor time or fewer busy tenants.',
+    mysql: { number: 5150, sqlState: 'HY000' },
+  },
   OBS_SERVER_TENANT_BUSY: {
     kind: 'unavailable',
     message: "tenant '{tenant}' is being created, opened or dropped",

@@ -10,6 +10,7 @@ import { isObError, isSurvivable, ObError } from '../../base/errors.ts';
 import { rootCallMs } from '../../base/limits.ts';
 import { type NodeId, nodeId, sysTenantId } from '../../base/scalars.ts';
 import type { Clock } from '../../platform/clock.ts';
+import type { LoadShedder } from '../../platform/load-shedder.ts';
 import type { Logger } from '../../platform/logger.ts';
 import type { LeaderCalls } from '../../rpc/leader-calls.ts';
 import { parseBody } from '../../rpc/node-body.ts';
@@ -36,6 +37,7 @@ export interface JobServiceOptions {
   readonly calls: NodeCalls;
   readonly leaders: LeaderCalls;
   readonly operations: JobOperations;
+  readonly load?: LoadShedder | undefined;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly onFatal: (error: unknown) => void;
@@ -143,10 +145,11 @@ export class JobService {
   }
 
   async #execute(runId: number): Promise<void> {
-    const { self: node, address, operations, logger } = this.#options;
+    const { self: node, address, operations, load, logger } = this.#options;
     if (this.#isStopped || this.#executing.has(runId)) return;
     this.#executing.add(runId);
     try {
+      await load?.admit('background jobs');
       const response = await this.#askScheduler('jobs.begin', { runId, node, address: address() });
       const { assignment } = response as { readonly assignment: Assignment | null };
       if (assignment === null) return;
@@ -159,7 +162,7 @@ export class JobService {
       if (!this.#isStopped)
         logger.warn(
           { runId, code: error.code },
-          'cannot reach the job scheduler; it will offer the run again',
+          'cannot start or report a job run; the scheduler will offer it again',
         );
     } finally {
       this.#executing.delete(runId);

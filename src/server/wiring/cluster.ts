@@ -22,6 +22,7 @@ import { JobService, type JobSettings } from '../../ops/jobs/job-service.ts';
 import { RootHandlers } from '../../ops/root-handlers.ts';
 import { type LocalOperations, Router } from '../../ops/router.ts';
 import type { Clock } from '../../platform/clock.ts';
+import type { LoadShedder } from '../../platform/load-shedder.ts';
 import type { Logger } from '../../platform/logger.ts';
 import type { Random } from '../../platform/random.ts';
 import type { LocalReplicas } from '../../replica/local-replicas.ts';
@@ -53,6 +54,7 @@ export interface ClusterComponentsOptions {
   readonly tokens: ApiTokens;
   readonly events: EventLog;
   readonly sysIncarnation: string;
+  readonly load?: LoadShedder | undefined;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;

@@ -298,6 +298,7 @@ export class TenantComponents {
       tokens: this.tokens,
       events: this.events,
       sysIncarnation: `sys-${directory.siteId}`,
+      load: host.load,
       clock: host.clock,
       random: host.random,
       logger: host.logger,

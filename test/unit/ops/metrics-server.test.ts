@@ -10,7 +10,13 @@ test('a stalled disk does not hold up a scrape, and is asked only once', async (
   const stalled = Promise.withResolvers<number>();
   const freeBytes = vi.fn(() => stalled.promise);
   const identity = { version: '1', cluster_name: 'a', zone: 'z' };
-  addServerMetrics(registry, { identity, connections: () => ({ open: 0, max: 1 }), freeBytes, clock });
+  addServerMetrics(registry, {
+    identity,
+    connections: () => ({ open: 0, max: 1 }),
+    freeBytes,
+    isSaturated: () => false,
+    clock,
+  });
   const scrape = () => registry.getSingleMetricAsString('obstandby_disk_free_bytes');
 
   const scrapes = [scrape(), scrape()];

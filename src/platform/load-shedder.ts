@@ -1,0 +1,90 @@
+/**
+ * Holds back new work while the event loop is so late that it endangers leases. A trickle is still admitted, so that a server
+ * which other programs starve keeps working. Statements of open sessions, replication and elections never wait here.
+ */
+import { ObError } from '../base/errors.ts';
+import type { MonoMs } from '../base/scalars.ts';
+import type { Clock } from './clock.ts';
+import { Periodic } from './periodic.ts';
+
+const sampleMs = 100;
+/** The weight of one sample in the average delay. */
+const smoothing = 0.2;
+/** The server is saturated while the average delay exceeds this share of a lease. */
+const leaseShare = 0.1;
+/** Of each kind, admitted at one sample once the saturation is over. The whole queue at once would bring it back. */
+const drainPerSample = 32;
+const waitingMax = 1_024;
+
+/** `perSample` are admitted while the server is saturated. A login must end before the client's usual timeout of 10 s. */
+const kinds = {
+  logins: { perSample: 4, waitMs: 5_000 },
+  'new tenants': { perSample: 0.25, waitMs: 60_000 },
+  'background jobs': { perSample: 0.05, waitMs: 60_000 },
+} as const;
+export type WorkKind = keyof typeof kinds;
+
+interface Queue {
+  /** How many may be admitted at the next sample. */
+  credit: number;
+  readonly waiting: ({ readonly deadline: number } & PromiseWithResolvers<void>)[];
+}
+
+export class LoadShedder {
+  readonly #clock: Clock;
+  readonly #leaseMs: number;
+  readonly #samples: Periodic;
+  readonly #queues = new Map<WorkKind, Queue>();
+  #sampledAt: MonoMs;
+  #delayMs = 0;
+
+  constructor(clock: Clock, leaseMs: number) {
+    this.#clock = clock;
+    this.#leaseMs = leaseMs;
+    this.#sampledAt = clock.now();
+    this.#samples = new Periodic(clock, sampleMs, () => this.#sample()).start();
+  }
+
+  get isSaturated(): boolean {
+    return this.#delayMs > this.#leaseMs * leaseShare;
+  }
+
+  /** Resolves when the work may begin. Rejects with OBS_SERVER_OVERLOADED. */
+  admit(kind: WorkKind): Promise<void> {
+    if (!this.isSaturated && !this.#queues.has(kind)) return Promise.resolve();
+    const queue = this.#queues.get(kind) ?? { credit: 0, waiting: [] };
+    this.#queues.set(kind, queue);
+    if (queue.waiting.length >= waitingMax) return Promise.reject(this.#overloaded(kind));
+    const entry = { deadline: this.#clock.now() + kinds[kind].waitMs, ...Promise.withResolvers<void>() };
+    queue.waiting.push(entry);
+    return entry.promise;
+  }
+
+  stop(): void {
+    this.#samples.stop();
+    this.#delayMs = 0;
+    for (const { waiting } of this.#queues.values())
+      for (const { reject } of waiting) reject(new ObError('OBS_SERVER_CLOSING'));
+    this.#queues.clear();
+  }
+
+  #sample(): void {
+    const now = this.#clock.now();
+    // A single stall, however long, is forgotten within a second.
+    const lateMs = Math.min(now - this.#sampledAt - sampleMs, this.#leaseMs);
+    this.#sampledAt = now;
+    this.#delayMs += (lateMs - this.#delayMs) * smoothing;
+    for (const [kind, queue] of this.#queues) {
+      queue.credit += this.isSaturated ? kinds[kind].perSample : drainPerSample;
+      for (const { resolve } of queue.waiting.splice(0, Math.floor(queue.credit))) resolve();
+      queue.credit %= 1;
+      while ((queue.waiting[0]?.deadline ?? Infinity) <= now)
+        queue.waiting.shift()?.reject(this.#overloaded(kind));
+      if (queue.waiting.length === 0) this.#queues.delete(kind);
+    }
+  }
+
+  #overloaded(what: WorkKind): ObError {
+    return new ObError('OBS_SERVER_OVERLOADED', { what, delayMs: Math.round(this.#delayMs) });
+  }
+}
