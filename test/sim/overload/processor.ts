@@ -12,11 +12,11 @@ export class Processor implements SimTime {
   workMs = 0;
   /** until when all work takes three times as long */
   contendedUntil = 0;
+  stalledUntil = 0;
   isDead = false;
   readonly #loop: EventLoop;
   readonly #slowdown: number;
   #freeAt = 0;
-  #stalledUntil = 0;
   #tasks: (() => void)[] = [];
   #next = 0;
   #isScheduled = false;
@@ -33,7 +33,7 @@ export class Processor implements SimTime {
   }
 
   get isStalled(): boolean {
-    return this.#loop.now < this.#stalledUntil;
+    return this.#loop.now < this.stalledUntil;
   }
 
   charge(what: keyof typeof costMs): void {
@@ -43,7 +43,7 @@ export class Processor implements SimTime {
 
   stall(ms: number): void {
     this.#freeAt = this.now + ms;
-    this.#stalledUntil = this.#freeAt;
+    this.stalledUntil = this.#freeAt;
   }
 
   after(delayMs: number, run: () => void): () => void {

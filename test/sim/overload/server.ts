@@ -245,7 +245,11 @@ export class LoadedServer {
     for (let done = 0; done < count; done++) this.cpu.charge('flush');
     const doneAt = Math.max(this.#diskFreeAt[thread] ?? 0, this.cpu.now) + count * flushMs;
     this.#diskFreeAt[thread] = doneAt;
-    return new Promise(resolve => this.cpu.at(doneAt, resolve));
+    const { cpu } = this;
+    // A stall stops the threads that write, too.
+    return new Promise(resolve =>
+      cpu.at(doneAt, () => (doneAt < cpu.stalledUntil ? cpu.after(flushMs, resolve) : resolve())),
+    );
   }
 
   #openFrom(tenant: number): void {

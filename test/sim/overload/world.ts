@@ -170,8 +170,12 @@ export class OverloadWorld {
         for (const { cpu } of this.#live) cpu.contendedUntil = this.loop.now + 30_000;
         // Stalls of about a lease, with writes in flight.
         for (let round = 0; round < 10; round++) {
-          const { cpu } = this.server(this.#random.pick(members));
-          cpu.after(0, () => cpu.stall(this.#random.between(500, 1_500)));
+          const { cpu, replicas } = this.server(this.#random.pick(members));
+          cpu.after(0, () => {
+            for (const tenant of this.#active)
+              if (replicas[tenant]?.serves === true) replicas[tenant].write();
+            cpu.after(0, () => cpu.stall(this.#random.between(500, 1_500)));
+          });
           this.#pass(3_000);
         }
         break;

@@ -346,6 +346,22 @@ simulated('a stream that waits for its turn is dormant, until a request at any r
   }
 });
 
+simulated('a slow write moves its leader only if no other write on that disk completes', () => {
+  const keepsLeaders = (streams: number) => {
+    const fleet = new Fleet(streams);
+    for (const log of fleet.a.logs) log.append(redo('allocates the file'));
+    fleet.pass(renewMs);
+    for (let round = 0; round < 40 && fleet.a.logs.every(leads); round++) {
+      const latencyMs = Math.min(0.8 * leaseMs, 50 * (round + 1));
+      fleet.a.disk.latency = [latencyMs, latencyMs];
+      fleet.a.log(round % streams).append(redo('slow'));
+      fleet.pass(renewMs / 2);
+    }
+    return fleet.a.logs.every(leads);
+  };
+  expect([keepsLeaders(1), keepsLeaders(8)]).toEqual([false, true]);
+});
+
 simulated('most streams keep their leader when its server stalls for several leases', () => {
   const streams = 300;
   const fleet = new Fleet(streams);
