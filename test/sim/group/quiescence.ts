@@ -124,7 +124,7 @@ export class Quiescence {
     // Damage that no replica has read yet would be a second fault.
     if (config.members.length < 3 || world.nodes.some(node => node.isRotten)) return;
     this.#loseMessages();
-    if (this.crowd !== undefined) for (let round = 0; round < 2; round++) this.#interrupt(this.crowd);
+    if (this.crowd !== undefined) for (let round = 0; round < 2; round++) this.#interrupt(this.crowd, round);
     if (this.#random.chance(1, 2)) this.#loseMember(world.node(this.#random.pick(replicasOf(config))));
     else if (this.#random.chance(1, 3)) this.#stallLeader(must(world.leader(), 'a quiet leader'));
   }
@@ -152,14 +152,15 @@ export class Quiescence {
   }
 
   /** The leases between servers expire, and then the servers are back. */
-  #interrupt({ counts }: Crowd): void {
+  #interrupt({ counts }: Crowd, round: number): void {
     const world = this.#world;
     // Tickets are withdrawn oldest first, and this makes the real stream's the newest.
     world.leader()?.life?.log.stir();
     q2(world, 'a group with news');
     const leader = must(world.leader(), 'a quiet leader');
     const briefMs = (world.options.leaseMs * this.#random.between(10, 22)) / 10;
-    switch (this.#random.pick(['pause', 'brief cut', 'brief cut', 'long cut', 'freeze'] as const)) {
+    const kinds = ['pause', 'brief cut', 'long cut', 'brief cut', 'freeze'] as const;
+    switch (kinds[(2 * world.seed + round) % kinds.length]) {
       case 'pause':
         this.#pause([leader], briefMs);
         counts.leaderPauses += 1;

@@ -323,7 +323,7 @@ export const crowdMutants = ofCore(
         ),
       ],
       caughtBy: /^(E2|E10):/,
-      seed: 12,
+      seed: 14,
     },
     {
       mistake: 'a quiet leader counts on its server lease for too long',
@@ -345,7 +345,7 @@ export const crowdMutants = ofCore(
       mistake: 'a follower whose lease has expired never gets its turn',
       patches: [skip(StreamRest.prototype, it => it.onExpired)],
       caughtBy: /^(Q3|V1):/,
-      seed: 2,
+      seed: 16,
     },
     {
       mistake: 'an expired lease wakes only its first batch of streams',
@@ -367,7 +367,7 @@ export const crowdMutants = ofCore(
         ),
       ],
       caughtBy: /^Q3:/,
-      seed: 2,
+      seed: 16,
     },
     {
       mistake: 'the heartbeat that wakes a follower confirms that it was parked',
@@ -415,7 +415,7 @@ export const crowdMutants = ofCore(
         ),
       ],
       caughtBy: /^Q6:/,
-      seed: 12,
+      seed: 2,
     },
   ],
   () => ({}),
