@@ -94,6 +94,8 @@ export interface ReplicaHost {
   readonly cluster: ClusterPorts | null;
   /** Called when a tenant's engine closes, which ends its clients' sessions. It may be reopened. */
   engineClosed(tenantName: string): void;
+  /** `TenantEngineOptions.beforeSuspend` */
+  readonly beforeSuspend?: (engine: TenantEngine) => Promise<void>;
   /** Called on an error after which the process must exit. */
   readonly onFatal: (error: unknown) => void;
 }

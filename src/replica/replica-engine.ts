@@ -137,6 +137,7 @@ export class ReplicaEngine {
         logger: host.logger,
         onFatal: host.onFatal,
         onDamage: error => this.#listener.onDamage(error),
+        beforeSuspend: host.beforeSuspend,
         notLeading: () => replica.notLeading(),
         replyHold: () => replica.replyHold,
         beforeCopy: async to => {

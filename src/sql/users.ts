@@ -6,7 +6,8 @@
  * The table is hidden from clients, so all functions need a session opened with `internal`.
  */
 import type { Cell } from '../base/cell.ts';
-import { ObError } from '../base/errors.ts';
+import { isSurvivable, ObError } from '../base/errors.ts';
+import type { Lsn } from '../base/scalars.ts';
 import { deriveScramKeys, type ScramVerifier, scramVerifierOf } from '../codec/scram.ts';
 import { doubleHash } from '../mysql/scrambles.ts';
 import type { Random } from '../platform/random.ts';
@@ -43,8 +44,8 @@ const createTable = `CREATE TABLE IF NOT EXISTS __obs_user (
   locked INTEGER NOT NULL
 ) WITHOUT ROWID`;
 
-const selectUser = `SELECT name, native_hash, sha2_hash, scram_salt, scram_iterations, scram_stored_key, scram_server_key,
-  privileges, locked FROM __obs_user WHERE name = ?`;
+const selectUsers = `SELECT name, native_hash, sha2_hash, scram_salt, scram_iterations, scram_stored_key, scram_server_key,
+  privileges, locked FROM __obs_user`;
 
 const upsertUser = `INSERT INTO __obs_user (name, native_hash, sha2_hash, scram_salt, scram_iterations, scram_stored_key,
   scram_server_key, privileges, locked) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)
@@ -93,12 +94,14 @@ export async function createInitialUsers(
 
 /** The user, or undefined. A tenant whose user table has not arrived yet (an empty standby) has no users. */
 export async function findUser(session: EngineSession, name: string): Promise<StoredUser | undefined> {
-  const [present] = await rows(session, "SELECT 1 FROM sqlite_schema WHERE type = 'table' AND name = ?", [
-    '__obs_user',
-  ]);
-  if (present === undefined) return undefined;
-  const [row] = await rows(session, selectUser, [name]);
+  if (!(await hasUserTable(session))) return undefined;
+  const [row] = await rows(session, `${selectUsers} WHERE name = ?`, [name]);
   return row === undefined ? undefined : userOfRow(row);
+}
+
+async function hasUserTable(session: EngineSession): Promise<boolean> {
+  const sql = "SELECT 1 FROM sqlite_schema WHERE type = 'table' AND name = ?";
+  return (await rows(session, sql, ['__obs_user'])).length > 0;
 }
 
 export async function storeUser(session: EngineSession, user: StoredUser): Promise<void> {
@@ -138,15 +141,42 @@ export async function verifierFor(engine: TenantEngine, name: string): Promise<S
   return holds(user.privileges, 'REPLICATION SLAVE') ? user.scram : undefined;
 }
 
-export const readUser = (engine: TenantEngine, name: string): Promise<StoredUser | undefined> =>
-  withInternalSession(engine, { weak: true }, session => findUser(session, name));
+/** The users of a database that has at most `rememberedUsersMax`, as of a log position. */
+const remembered = new WeakMap<TenantEngine, { readonly lsn: Lsn; readonly users: readonly StoredUser[] }>();
+const rememberedUsersMax = 16;
+
+/** Call before an idle database closes, so that logins do not reopen it. Any later log entry voids what is kept. */
+export async function rememberUsers(engine: TenantEngine): Promise<void> {
+  const { appliedLsn: lsn } = engine.state();
+  if (remembered.get(engine)?.lsn === lsn) return;
+  const read = async (session: EngineSession): Promise<void> => {
+    if (!(await hasUserTable(session))) return;
+    const count = rememberedUsersMax + 1;
+    const all = await rows(session, `${selectUsers} LIMIT ${count}`, [], count);
+    if (all.length < count) remembered.set(engine, { lsn, users: all.map(userOfRow) });
+  };
+  try {
+    await withInternalSession(engine, { weak: true }, read);
+  } catch (error) {
+    // A login then reads the database itself.
+    if (!isSurvivable(error)) throw error;
+  }
+}
+
+export async function readUser(engine: TenantEngine, name: string): Promise<StoredUser | undefined> {
+  const known = remembered.get(engine);
+  if (known !== undefined && engine.state().isSuspended && known.lsn === engine.state().appliedLsn)
+    return known.users.find(user => user.name === name);
+  return withInternalSession(engine, { weak: true }, session => findUser(session, name));
+}
 
 async function rows(
   session: EngineSession,
   sql: string,
   parameters: readonly Cell[],
+  rowsMax = 2,
 ): Promise<readonly (readonly Cell[])[]> {
-  const result = await session.execute({ sql, parameters, rowsMax: 2 });
+  const result = await session.execute({ sql, parameters, rowsMax });
   return result.kind === 'rows' ? result.rows : [];
 }
 

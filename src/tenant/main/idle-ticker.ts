@@ -21,6 +21,7 @@ export interface IdleTickerOptions {
   readonly leads: () => boolean;
   /** True if no commit is in flight and no page check is running. */
   readonly maySuspend: () => boolean;
+  readonly beforeSuspend?: (() => Promise<void>) | undefined;
   readonly onFailure: (error: unknown) => void;
 }
 
@@ -114,9 +115,13 @@ export class IdleTicker {
   }
 
   async #suspend(): Promise<void> {
-    const { channel, checkpoints } = this.#options;
+    const { channel, checkpoints, beforeSuspend, maySuspend } = this.#options;
     this.#isSuspending = true;
     try {
+      if (beforeSuspend !== undefined) {
+        await beforeSuspend();
+        if (!this.#isRunning || !maySuspend()) return;
+      }
       if ((await channel.suspend()) !== 'unsaved' || !this.#isRunning) return;
       await checkpoints.attempt();
       if (this.#isRunning) await channel.suspend();

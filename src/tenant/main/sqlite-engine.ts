@@ -52,6 +52,8 @@ export interface TenantEngineOptions extends RecoveryOptions {
   readonly beforeCopy?: (to: Lsn) => Promise<void>;
   /** The file is durable up to `position`, so older log may be recycled (`advanceBase`). */
   readonly onCheckpoint?: (position: LogPosition) => void;
+  /** Called before an idle database is closed. It may read from it, and must not reject for a failed read. */
+  readonly beforeSuspend?: ((engine: TenantEngine) => Promise<void>) | undefined;
   /** The error for clients that need the leader while this engine is not one. The default reports a standby. */
   readonly notLeading?: () => ObError;
   /** Delays acknowledgements and strong reads beyond the local commit, if set. */
@@ -158,6 +160,7 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
       leads: () => this.#mode === 'leader' && this.#refusal === undefined,
       checkpoints: this.#checkpoints,
       maySuspend: () => this.pipeline.quiet && !this.#scrub.isRunning,
+      beforeSuspend: options.beforeSuspend?.bind(null, this),
       onFailure: error => this.#backgroundFailure(error, 'idle work'),
     });
     this.#scrub = new PageScrub({

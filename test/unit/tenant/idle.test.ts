@@ -4,7 +4,15 @@ import { closeSync, mkdtempSync, openSync, readdirSync, readlinkSync, rmSync, wr
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { nodeRandom } from '../../../src/platform/random.ts';
 import { expireTenantCells } from '../../../src/replica/cell-expiry.ts';
+import {
+  createInitialUsers,
+  readUser,
+  rememberUsers,
+  storeUser,
+  verifierFor,
+} from '../../../src/sql/users.ts';
 import { defineFamily } from '../../../src/tenant/column-families.ts';
 import { databasePath } from '../../../src/tenant/database-path.ts';
 import { suspendedScrubMs } from '../../../src/tenant/limits.ts';
@@ -227,4 +235,22 @@ test('cell expiry reopens a database only if something in it may have expired', 
   expect([await reopens(), await reopens()]).toEqual([true, false]);
   await define(60);
   expect([await reopens(), await reopens()]).toEqual([true, true]);
+});
+
+test('a login does not reopen a closed database, and never sees outdated users', async () => {
+  const engine = { clock, limits, beforeSuspend: rememberUsers };
+  leader = await TenantSite.open({ mode: 'leader', directory: join(directory, 'users'), engine });
+  open.push(leader);
+  const session = leader.engine.openSession({ internal: true });
+  await createInitialUsers(session, 'secret', nodeRandom);
+  const root = await readUser(leader.engine, 'root');
+  await suspended(leader);
+  expect(await readUser(leader.engine, 'root')).toEqual(root);
+  expect(await readUser(leader.engine, 'other')).toBeUndefined();
+  expect(leader.engine.state().isSuspended).toBe(true);
+  await storeUser(session, { ...root, locked: true });
+  expect(await verifierFor(leader.engine, 'root')).toBeUndefined();
+  await suspended(leader);
+  expect(await verifierFor(leader.engine, 'root')).toBeUndefined();
+  expect(leader.engine.state().isSuspended).toBe(true);
 });
