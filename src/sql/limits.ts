@@ -57,3 +57,5 @@ export const translationNiceness = 5;
 export const statementsPerTurn = 16;
 export const viewQueriesWaitingMax = 256;
 export const viewIdleMs = 60_000;
+/** The users of a closed database are remembered, so that a login does not reopen it, if it has at most this many. */
+export const rememberedUsersMax = 16;

@@ -13,7 +13,7 @@ import { doubleHash } from '../mysql/scrambles.ts';
 import type { Random } from '../platform/random.ts';
 import type { EngineSession, TenantEngine } from '../tenant/engine.ts';
 import { inWriteTransaction, withInternalSession } from './internal-session.ts';
-import { passwordLengthMax, scramIterations, userNameLengthMax, usersMax } from './limits.ts';
+import { passwordLengthMax, rememberedUsersMax, scramIterations, userNameLengthMax, usersMax } from './limits.ts';
 import { holds, type PrivilegeSet, parsePrivileges, privilegesText } from './privileges.ts';
 
 /** The checks of one password. The hashes of the empty password are empty. */
@@ -143,7 +143,6 @@ export async function verifierFor(engine: TenantEngine, name: string): Promise<S
 
 /** The users of a database that has at most `rememberedUsersMax`, as of a log position. */
 const remembered = new WeakMap<TenantEngine, { readonly lsn: Lsn; readonly users: readonly StoredUser[] }>();
-const rememberedUsersMax = 16;
 
 /** Call before an idle database closes, so that logins do not reopen it. Any later log entry voids what is kept. */
 export async function rememberUsers(engine: TenantEngine): Promise<void> {

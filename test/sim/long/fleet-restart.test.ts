@@ -6,6 +6,7 @@ import { forEach } from '../../../src/lab/bench/fleet-sites.ts';
 import { logStart } from '../../../src/logstream/log-stream-options.ts';
 import { RolePeers } from '../../../src/replica/leader/role-peers.ts';
 import { eagerReplicasMax } from '../../../src/replica/limits.ts';
+import { peerSnapshotsMax } from '../../../src/standby/limits.ts';
 import { Tunnel } from '../../../src/standby/network/tunnel.ts';
 import { executeAt } from '../clusters/clients.ts';
 import { SimFleet } from '../clusters/fleet.ts';
@@ -15,7 +16,7 @@ const namesOf = (count: number) => Array.from({ length: count }, (_, index) => `
 
 /** Each tenant gets a standby and no archive, so that only the standby can tell of a failover. */
 async function populate(fleet: SimFleet, names: readonly string[]): Promise<void> {
-  await forEach(names, 8, async name => {
+  await forEach(names, peerSnapshotsMax, async name => {
     await fleet.create(name, 'zone1');
     const source = `SERVICE=${fleet.cluster.peerAddresses} USER=root@${name} PASSWORD=secret`;
     await fleet.call('standby-create', { name, source }, fleet.standby);
