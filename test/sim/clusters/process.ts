@@ -92,7 +92,7 @@ export class SimProcess {
   async #release(): Promise<void> {
     await Promise.allSettled(this.#running);
     const copy = `${this.#directory}.killed`;
-    cpSync(this.#directory, copy, { recursive: true });
+    cpSync(this.#directory, copy, { recursive: true, preserveTimestamps: true });
     for (const handle of this.#handles) await handle.close();
     rmSync(this.#directory, { recursive: true });
     renameSync(copy, this.#directory);

@@ -6,7 +6,7 @@ import { forEach } from '../../../src/lab/bench/fleet-sites.ts';
 import { logStart } from '../../../src/logstream/log-stream-options.ts';
 import { RolePeers } from '../../../src/replica/leader/role-peers.ts';
 import { eagerReplicasMax } from '../../../src/replica/limits.ts';
-import { peerSnapshotsMax } from '../../../src/standby/limits.ts';
+import { peerSnapshotsMax, pullUrgentMs } from '../../../src/standby/limits.ts';
 import { Tunnel } from '../../../src/standby/network/tunnel.ts';
 import { executeAt } from '../clusters/clients.ts';
 import { SimFleet } from '../clusters/fleet.ts';
@@ -49,11 +49,13 @@ test('after both sites restart, a tenant that is asked for serves while most are
   const list = site => fleet.call('tenant-list', {}, site);
   await fleet.run(async () => {
     await populate(fleet, names);
+    await fleet.scheduler.sleep(pullUrgentMs);
     for (const server of servers) server.kill();
     // A slow disk keeps the background busy for a while.
     for (const server of servers) server.ioMsMax = 8;
     for (const server of servers) server.start();
     await fleet.until(() => servers.every(({ serving }) => serving?.parts.control.node.topology));
+    expect(servers.filter(({ serving }) => serving.parts.registry.find('t0'))).toEqual([]);
     expect(await writes(fleet, 't0', 3_000)).toBe(true);
     for (const [site, role] of [
       [fleet.cluster, 'PRIMARY'],
