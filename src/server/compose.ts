@@ -33,7 +33,7 @@ import { NodeLinks } from '../rpc/node-links.ts';
 import { MysqlFrontEnd } from '../sql/front-end.ts';
 import { holds } from '../sql/privileges.ts';
 import { createStatementServices } from '../sql/statement-services.ts';
-import { readUser } from '../sql/users.ts';
+import { readUser, rememberUsers } from '../sql/users.ts';
 import type { ServerRow } from '../sql/views/view-types.ts';
 import { SourceServers } from '../standby/network/source-servers.ts';
 import { refreshFollowerScns } from '../replica/follower-scns.ts';
@@ -334,6 +334,7 @@ function createTenants(context: Context, cluster: Cluster | null): Tenants {
         const found = await readUser(engine, user);
         return found !== undefined && holds(found.privileges, 'SUPER');
       },
+      beforeSuspend: rememberUsers,
       routeChanged: tenant => configServer.publisher.changed(tenant),
       engineClosed: name => listeners.sql?.disconnectTenant(name),
       reached: killPoint(process.env['OBSTANDBY_KILL_AT']),

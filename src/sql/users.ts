@@ -13,7 +13,13 @@ import { doubleHash } from '../mysql/scrambles.ts';
 import type { Random } from '../platform/random.ts';
 import type { EngineSession, TenantEngine } from '../tenant/engine.ts';
 import { inWriteTransaction, withInternalSession } from './internal-session.ts';
-import { passwordLengthMax, rememberedUsersMax, scramIterations, userNameLengthMax, usersMax } from './limits.ts';
+import {
+  passwordLengthMax,
+  rememberedUsersMax,
+  scramIterations,
+  userNameLengthMax,
+  usersMax,
+} from './limits.ts';
 import { holds, type PrivilegeSet, parsePrivileges, privilegesText } from './privileges.ts';
 
 /** The checks of one password. The hashes of the empty password are empty. */

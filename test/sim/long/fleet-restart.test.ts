@@ -42,7 +42,9 @@ async function writes(fleet: SimFleet, name: string, withinMs: number): Promise<
   return false;
 }
 
-test('after both sites restart, a tenant that is asked for serves while most are dormant, and all recover unasked', { tags: 'shard3' }, async () => {
+test('after both sites restart, a tenant that is asked for serves while most are dormant, and all recover unasked', {
+  tags: 'shard3',
+}, async () => {
   const fleet = new SimFleet();
   const names = namesOf(eagerReplicasMax + 1);
   const servers = [...fleet.cluster.servers, ...fleet.standby.servers];
