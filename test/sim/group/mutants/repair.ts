@@ -69,7 +69,7 @@ export const repairMutants = ofCore([
     patches: [skip(PeerProgress.prototype, it => it.noticeRecreation)],
     alter: combined(calm, () => ({ learners: 1 })),
     caughtBy: /^V8:/,
-    seed: 1,
+    seed: 3,
   },
   {
     mistake: 'a damaged replica votes and leads',
