@@ -37,6 +37,8 @@ export const namedTenantsMax = 20;
 /** How long a command waits for leadership to reach the target server, and the interval between transfer attempts. */
 export const leaderTransferMs = 30_000;
 export const leaderTransferPauseMs = 1_000;
+/** How long DROP TENANT waits for the standbys of a primary that has only just got a leader. */
+export const standbyReturnMs = 5_000;
 /** How long STOP SERVER waits for leaders to move, and ALTER TENANT for its task, before reporting that work continues. */
 export const stopServerMs = 20_000;
 export const localityWaitMs = 600_000;

@@ -19,7 +19,7 @@ import { isOtherServer } from '../../rpc/leader-calls.ts';
 import { parseBody } from '../../rpc/node-body.ts';
 import type { StoredTenant } from '../../sys/sys-store.ts';
 import { isArbitrable } from '../arbitration.ts';
-import { defaultReplicasMax, localityWaitMs } from '../limits.ts';
+import { defaultReplicasMax, localityWaitMs, standbyReturnMs } from '../limits.ts';
 import {
   checkZones,
   countOf,
@@ -298,11 +298,23 @@ export class RootTenants {
     return (await options.tenants.role(rootState.tenant(name).id)).role;
   }
 
-  /** Requests the tenant's info from its leader. Throws OBS_CLUSTER_NO_LEADER. */
+  /**
+   * Requests the tenant's info from its leader. If the request has woken a primary, its standbys get time to reconnect. Throws
+   * OBS_CLUSTER_NO_LEADER.
+   */
   async leaderInfo({ id, name }: StoredTenant): Promise<TenantInfo> {
-    const { leaders } = this.#context.options;
+    const { leaders, tenants } = this.#context.options;
     const call = { findMs: routedFindMs, timeoutMs: rootCallMs, repeatable: true };
-    return (await leaders.ask(id, `tenant '${name}'`, 'tenant.info', { tenantId: id }, call)) as TenantInfo;
+    const ask = async (): Promise<TenantInfo> =>
+      (await leaders.ask(id, `tenant '${name}'`, 'tenant.info', { tenantId: id }, call)) as TenantInfo;
+    const hadLeader = this.#context.rootState.leaderReport(id) !== undefined;
+    let info = await ask();
+    if ((hadLeader && !info.settling) || (await tenants.followers(id)).length === 0) return info;
+    await this.#context.until(standbyReturnMs, async () => {
+      info = await ask();
+      return info.role === 'PRIMARY' ? info.followers.some(({ connected }) => connected) : !info.settling;
+    });
+    return info;
   }
 
   async dropTenant(tenant: StoredTenant): Promise<void> {
