@@ -52,7 +52,14 @@ export async function forEachTenant(
   action: (tenant: TenantInfo) => Promise<ActionResult>,
 ): Promise<number> {
   const tenants = selectTenants(await api.call('tenant-list', {}), pattern);
-  const outcomes = await runBatch(tenants, action, {
+  const whenAwake = async (tenant: TenantInfo): Promise<ActionResult> => {
+    const { name, dormant } = tenant;
+    if (dormant === undefined) return action(tenant);
+    // Its listed role may be a placeholder. Any operation at its leader wakes it.
+    await api.call('certificate', { name });
+    return action(await api.call('tenant-show', { name }));
+  };
+  const outcomes = await runBatch(tenants, whenAwake, {
     parallel,
     now: () => performance.now(),
     onOutcome: ({ tenant }, ended, total) => showProgress(output, ended, total, tenant),

@@ -5,6 +5,7 @@ import type { TenantInfo } from '../../api/tenant-types.ts';
 import { AssertionError } from '../../base/assert.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import { verifyRateDefault } from '../../base/limits.ts';
+import { awakeStatus } from '../awake-status.ts';
 import { idleReason, isInSync } from './idle-tenants.ts';
 import { runTextLengthMax } from './limits.ts';
 import type { Assignment, RunReport } from './schedule-core.ts';
@@ -12,6 +13,7 @@ import type { Assignment, RunReport } from './schedule-core.ts';
 export type JobOperations = Pick<
   ServerOperations,
   | 'tenant'
+  | 'lossCertificate'
   | 'backup'
   | 'purgeArchive'
   | 'verifyArchive'
@@ -146,7 +148,8 @@ const newerKinds: ReadonlySet<JobKind> = new Set([
 /** Rejects only for a broken invariant: any other error fails the run, not the server. */
 export async function executeJob(operations: JobOperations, assignment: Assignment): Promise<RunReport> {
   try {
-    const tenant = await operations.tenant(assignment.tenant);
+    const seen = await operations.tenant(assignment.tenant);
+    const tenant = seen.dormant === undefined ? seen : await awakeStatus(operations, seen.name);
     // Without a leader, the role and the archive in this report are placeholders.
     if (tenant.roleEpoch === 0 || tenant.failure !== null) {
       const why = tenant.failure?.message ?? 'no replica leads';

@@ -11,6 +11,7 @@ import type { Progress, SilentSite, StepReport, TenantInfo } from '../../api/ten
 import { isObError, ObError } from '../../base/errors.ts';
 import { scnUnlimited } from '../../base/scalars.ts';
 import type { Clock } from '../../platform/clock.ts';
+import { awakeStatus } from '../awake-status.ts';
 import { overridesValidMs, probeValidMs } from './limits.ts';
 import type { BatchJournal, SiteStore } from './site-store.ts';
 
@@ -95,9 +96,14 @@ export class RoleBatch {
     return outcomes;
   }
 
-  async #change(info: TenantInfo, request: SiteRoleChange, journal: BatchJournal | null): Promise<Result> {
+  async #change(listed: TenantInfo, request: SiteRoleChange, journal: BatchJournal | null): Promise<Result> {
     const { kind, planOnly } = request;
-    if (kind === 'switchover' || kind === 'failover') return this.#promote(info, request);
+    const { operations } = this.#options;
+    const isPromotion = kind === 'switchover' || kind === 'failover';
+    // The plan of a resume or a rollback needs no leader.
+    const mustWake = listed.roleEpoch === 0 && (isPromotion || !planOnly);
+    const info = mustWake ? await awakeStatus(operations, listed.name) : listed;
+    if (isPromotion) return this.#promote(info, request);
     const entry = journal?.tenants.find(
       ({ name, incarnation }) => name === info.name && incarnation === info.incarnation,
     );
@@ -112,7 +118,6 @@ export class RoleBatch {
       return { state: 'planned', detail: `${kind === 'resume' ? 'start' : 'cancel'} the ${owed.kind}` };
     }
     if (kind === 'rollback') return this.#rollBack(info, owed !== null);
-    const { operations } = this.#options;
     const steps = await operations.resume(info.name);
     if (steps.length > 0) return resultFor(info, steps, 'role change completed');
     // Without the epoch that the operator saw, it is unknown whether the command still applies.

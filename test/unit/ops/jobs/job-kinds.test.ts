@@ -85,3 +85,18 @@ test.each([
     report,
   );
 });
+
+test('a job wakes a dormant tenant', async () => {
+  let info = { ...primary, roleEpoch: 0, logMode: 'NOARCHIVELOG', dormant: 'unopened' };
+  const operations = {
+    tenant: async () => info,
+    lossCertificate: async () => {
+      info = primary;
+    },
+    backup: async () => ({ backupId: 'b1' }),
+  };
+  expect(await execute('backup', {}, operations)).toMatchObject({
+    outcome: 'succeeded',
+    detail: 'backup b1',
+  });
+});

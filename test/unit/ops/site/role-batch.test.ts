@@ -24,6 +24,7 @@ function site(names, isSilent = false) {
   const operations = {
     tenants: async () => [...tenants.values()],
     tenant: async name => tenants.get(name),
+    lossCertificate: async () => null,
     switchover: promote,
     activateStandby: promote,
     resume: async () => [],
@@ -137,4 +138,23 @@ test('a shared probe does not cover a tenant that has heard from its source sinc
     heardAt = 6e6;
     expect(probe.foundSilent('a:1')).toBe(false);
   });
+});
+
+test('dormant tenants are woken first, so that only standbys are promoted and their dead site is probed once', async () => {
+  const { tenants, operations, promote, isSourceSilent, run } = site(['a', 'b', 'c', 'd'], true);
+  tenants.set('b', { ...tenants.get('b'), role: 'PRIMARY', standby: null });
+  tenants.set('c', { ...tenants.get('c'), standby: { source: null }, recoveryUntilScn: 5 });
+  const awake = new Map(tenants);
+  for (const name of awake.keys())
+    tenants.set(
+      name,
+      tenantInfo({ name, role: 'STANDBY', roleEpoch: 0, standby: null, dormant: 'unopened' }),
+    );
+  operations.lossCertificate = async name => void tenants.set(name, awake.get(name));
+  expect(await run('failover', { force: true })).toEqual(['done', 'skipped', 'skipped', 'done']);
+  expect(promote.mock.calls.map(([name, { silent }]) => [name, silent.addresses])).toEqual([
+    ['a', 'a:1'],
+    ['d', 'a:1'],
+  ]);
+  expect(isSourceSilent).toHaveBeenCalledOnce();
 });
