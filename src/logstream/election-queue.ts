@@ -7,6 +7,9 @@
  * all others wait for whole turns. Each recovery starts at the lowest limit, which leaves the processor to the streams in use. The
  * limit grows with each quick turn, and shrinks when a turn is slow or the event loop is late. After the first few,
  * the turns of idle streams are spread evenly: one limit's worth in each lease.
+ *
+ * Streams without a majority ask for turns again and again. So that they cannot starve lower ranks, each rank of election gets at
+ * least one turn in a lease, unless the server is busy with streams that it has just elected.
  */
 import { must } from '../base/assert.ts';
 import type { MonoMs } from '../base/scalars.ts';
@@ -43,6 +46,8 @@ export class ElectionQueue {
   /** The turns in each part, with the time at which that part began. */
   readonly #electing = new Map<Candidate, MonoMs>();
   readonly #settling = new Map<Candidate, MonoMs>();
+  /** When each rank last had a turn, or began to wait. */
+  readonly #servedAt = new Map<ElectionRank, MonoMs>();
   #limit = electionsMin;
   /** Idle streams that may begin their turns before the next tick. */
   #permits = electionsMin;
@@ -57,7 +62,7 @@ export class ElectionQueue {
   /** Replaces the candidate's place or turn, if it has one. May admit it before it returns. */
   enter(candidate: Candidate, rank: ElectionRank): void {
     this.#end(candidate);
-    this.#waiting.get(rank)?.add(candidate);
+    if (this.#waiting.get(rank)?.add(candidate).size === 1) this.#servedAt.set(rank, this.#clock.now());
     this.#admit();
   }
 
@@ -119,13 +124,15 @@ export class ElectionQueue {
     if (this.#isAdmitting) return;
     this.#isAdmitting = true;
     try {
-      for (let rank = this.#firstRank; rank !== undefined && this.#hasRoom(rank); rank = this.#firstRank) {
+      for (let rank = this.#nextRank; rank !== undefined; rank = this.#nextRank) {
         const next = must(this.#waiting.get(rank)?.values().next().value, 'a waiting stream');
         this.#remove(next);
         this.#electing.set(next, this.#clock.now());
         next.admit();
         // A stream whose lease was renewed meanwhile leaves at once.
-        if (this.#electing.has(next) || this.#settling.has(next)) this.#permits -= 1;
+        if (!this.#electing.has(next) && !this.#settling.has(next)) continue;
+        this.#permits -= 1;
+        this.#servedAt.set(rank, this.#clock.now());
       }
     } finally {
       this.#isAdmitting = false;
@@ -135,6 +142,17 @@ export class ElectionQueue {
 
   get #firstRank(): ElectionRank | undefined {
     for (const [rank, queue] of this.#waiting) if (queue.size > 0) return rank;
+    return undefined;
+  }
+
+  /** The rank that may begin a turn now. */
+  get #nextRank(): ElectionRank | undefined {
+    const first = this.#firstRank;
+    if (first === undefined || this.#hasRoom(first)) return first;
+    if (this.#settling.size >= electionsMin) return undefined;
+    const starvedAt = this.#clock.now() - this.#leaseMs;
+    for (const [rank, { size }] of this.#waiting)
+      if (size > 0 && rank !== 'transfer' && (this.#servedAt.get(rank) ?? 0) < starvedAt) return rank;
     return undefined;
   }
 

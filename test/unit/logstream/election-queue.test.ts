@@ -77,3 +77,22 @@ test('elected streams keep their turns for a while, and hold up no urgent one', 
   clock.advance(leaseMs);
   expect(names()).toEqual(['urgent', 'next']);
 });
+
+test.for(['urgent', 'owing'] as const)('%s streams without a majority do not starve lower ranks', rank => {
+  const { clock, queue, running, enter } = rig();
+  enter('hopeless', rank, 4 * electionsMin);
+  const lower = ['owing', 'answered', 'first', 'retry'] as const;
+  const waiting = lower.filter(other => other !== rank);
+  for (const other of waiting) enter(other, other, 2);
+  const elected: string[] = [];
+  for (let round = 0; round < 40; round++) {
+    clock.advance(leaseMs / 4);
+    for (const candidate of running.splice(0))
+      if (candidate.name === 'hopeless') queue.enter(candidate, rank);
+      else {
+        elected.push(candidate.name);
+        queue.leave(candidate);
+      }
+  }
+  expect(elected.toSorted()).toEqual([...waiting, ...waiting].toSorted());
+});
