@@ -3,7 +3,7 @@
  * cluster does not. An unknown tenant gets the same 503 as any other that is not served here.
  */
 import type { FastifyInstance } from 'fastify';
-import type { UserTenant } from '../replica/user-tenant.ts';
+import type { TenantRegistry } from '../replica/tenant-registry.ts';
 
 /** `primary`: accepts writes now. `replica`: serves reads only, as a follower or a standby. */
 export type ServingRole = 'primary' | 'replica';
@@ -39,8 +39,11 @@ export function addProbes(app: FastifyInstance, backend: () => ProbeBackend): vo
     });
 }
 
-/** Null while the replica is closed, fenced or being rebuilt. */
-export function servingRole(tenant: UserTenant | undefined): ServingRole | null {
+/** Null while the replica is dormant, closed, fenced or being rebuilt. */
+export function servingRole(registry: TenantRegistry, name: string): ServingRole | null {
+  // A load balancer sends no client until this passes. It may probe every tenant, so it ranks below clients.
+  registry.want(name, 'peer');
+  const tenant = registry.find(name);
   if (tenant === undefined || !tenant.replica.hasEngine || tenant.replica.problem !== null) return null;
   // A fenced site holds transactions that the primary does not have. Only its leader knows that it is fenced.
   if ((tenant.leadership?.role.view().row.fenced ?? null) !== null) return null;

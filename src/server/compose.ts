@@ -472,7 +472,7 @@ async function createHttpBackend(
     monitor,
     configServer,
     transfers: parts.transfers,
-    servingRole: name => servingRole(registry.find(name)),
+    servingRole: name => servingRole(registry, name),
     state: 'SERVING',
     tokens: parts.tokens,
     operationsFor,

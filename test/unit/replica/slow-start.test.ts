@@ -6,6 +6,7 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { ObError } from '../../../src/base/errors.ts';
 import { encodePalfMessage } from '../../../src/codec/palf-message-codec.ts';
 import { createMetrics } from '../../../src/ops/metrics.ts';
+import { servingRole } from '../../../src/ops/probes.ts';
 import { TenantHandlers } from '../../../src/ops/tenant-handlers.ts';
 import { sleep } from '../../../src/platform/clock.ts';
 import { nodeDisk } from '../../../src/platform/disk.ts';
@@ -116,6 +117,14 @@ test('a login, a probe, an operation and another site each open and hurry their 
   await turn();
   expect([...hurried].sort()).toEqual(['t1', 't2', 't3', 't4', 't5']);
   expect(births.size).toBe(6);
+});
+
+test("a load balancer's probe opens and hurries its tenant, because no client can reach it before", async () => {
+  const { registry, hurried, opened } = await restarted();
+  expect(servingRole(registry, 't1')).toBeNull();
+  await opened('t1');
+  await turn();
+  expect([...hurried]).toEqual(['t1']);
 });
 
 test('a pre-vote opens a replica and is kept for it, with the priority that the replica has by then', async () => {
