@@ -253,6 +253,8 @@ export class TenantRegistry {
         await this.#erase(id);
         throw error;
       }
+      // Its first election must not wait behind a recovery.
+      this.#tenants.get(id)?.log.expedite();
     });
   }
 
