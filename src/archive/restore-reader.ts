@@ -3,7 +3,7 @@
  * manifest, its segment header and the checksum chain from the previous segment. A failed check is an error and is never
  * skipped. The reader polls for the next manifest; change notifications only make it poll sooner.
  *
- * Maintains S1 (only the chain's own history is returned) and S7 (history truncated by a newer epoch is rejected).
+ * Maintains D1 (only the chain's own history is returned) and D7 (history truncated by a newer epoch is rejected).
  */
 import { assert, unreachable } from '../base/assert.ts';
 import { isObError, ObError } from '../base/errors.ts';

@@ -2,7 +2,7 @@
  * Audits an archive using only the store: folds the chain from its oldest full state, compares each later full state, and
  * reads every segment and base backup.
  *
- * For a caller that has the log, this proves R1 to R4: an unbroken checksum chain, no gap within a round, no write by an
+ * For a caller that has the log, this proves H1 to H4: an unbroken checksum chain, no gap within a round, no write by an
  * older epoch after a claim, and every referenced object present and unaltered. The archive may be written concurrently, so
  * a missing object is an error only if the newest manifest still references it.
  */

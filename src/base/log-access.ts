@@ -2,7 +2,7 @@
  * The interfaces through which upper layers access a log stream. `logstream` implements them. `tenant`, `archive` and
  * `standby` each use the narrowest one they need, so none of them depends on how the log is replicated.
  *
- * Invariants: only committed bytes are ever read (R1, S1); positions never decrease except by flashback (L5).
+ * Invariants: only committed bytes are ever read (H1, D1); positions never decrease except by flashback (L5).
  */
 import type { LogStreamId, Lsn, NodeId, ProposalId, Scn } from './scalars.ts';
 

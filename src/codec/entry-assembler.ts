@@ -3,7 +3,7 @@
  * died) is dropped when another entry follows. Used to replay, ship and print log.
  *
  * After a stop, restart from `resume`, not `position`: an incomplete body must be read again from its first part, or it would
- * be lost (S2, S3).
+ * be lost (D2, D3).
  */
 import { must } from '../base/assert.ts';
 import { entryBodyBytesMax } from '../base/limits.ts';

@@ -5,7 +5,7 @@
  * The appends of one turn share one durable write, and later ones are batched while it is in flight. When the committed end
  * advances, its listeners run in the same tick, before any waiter resumes. When leadership ends, callers waiting for a commit
  * get an unknown outcome, and the stream continues as a follower. A failed durable write ends the stream: it calls `onFatal`
- * and acknowledges nothing more. Maintains L5–L9 and M1–M3 through the core, and R1 by reading only committed log.
+ * and acknowledges nothing more. Maintains L5–L9 and M1–M3 through the core, and H1 by reading only committed log.
  */
 import { AssertionError, assert, must } from '../base/assert.ts';
 import { ObError } from '../base/errors.ts';

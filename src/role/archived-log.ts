@@ -1,7 +1,7 @@
 /**
  * Before a failover, copies the log that this standby lacks from every archive that the site knows.
  *
- * Must never take log from an abandoned history (S7). The checksum chain proves only that archived log continues the local
+ * Must never take log from an abandoned history (D7). The checksum chain proves only that archived log continues the local
  * log, and an abandoned branch does too; the epochs of the archive must therefore match the epochs of the local log.
  */
 import { isObError, ObError } from '../base/errors.ts';

@@ -2,7 +2,7 @@
  * Finds the sealed end of the log that a standby follows, from its source over the network or from the archive chain. Also
  * probes the source before a switchover or failover.
  *
- * Must never accept a seal from an epoch other than that of this standby's log (S7, W2), or a seal that was cancelled here.
+ * Must never accept a seal from an epoch other than that of this standby's log (D7, W2), or a seal that was cancelled here.
  */
 import { isObError, ObError } from '../base/errors.ts';
 import { tellsMore } from '../base/silence.ts';

@@ -6,7 +6,7 @@
  * until the batch is large. A Paxos follower batches for longer, which leaves the CPU to its acks, on which commits wait.
  *
  * The loop reads locally durable log, whatever wrote it, so it is independent of pulling. An apply delay holds groups back
- * until they are old enough; it does not delay receiving them. Must never skip a group: an error stops the loop (S2, S3).
+ * until they are old enough; it does not delay receiving them. Must never skip a group: an error stops the loop (D2, D3).
  */
 import { must } from '../base/assert.ts';
 import { ObError } from '../base/errors.ts';

@@ -1,7 +1,7 @@
 /**
  * Validates a received chunk against the log it must continue, and truncates it at an SCN. Pure.
  *
- * Only the bytes are trusted: every group header is checked, and so is the checksum chain from the local log end (S1, S7).
+ * Only the bytes are trusted: every group header is checked, and so is the checksum chain from the local log end (D1, D7).
  * Truncation is always at a group boundary, so the log remains a byte prefix of the source's log.
  */
 import { assert, must } from '../base/assert.ts';

@@ -3,7 +3,7 @@
  * nothing, so the SCN of its last entry does not say how current a copy is. The closed SCN does, and it follows the
  * primary's clock. Pure.
  *
- * Must never place a copy at or after the SCN of an entry that it lacks (S8).
+ * Must never place a copy at or after the SCN of an entry that it lacks (D8).
  */
 import type { LogChunk, LogPosition } from '../base/log-access.ts';
 import { type Lsn, type Scn, scn } from '../base/scalars.ts';

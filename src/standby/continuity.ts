@@ -1,6 +1,6 @@
 /**
  * Checks whether a standby's log is a prefix of the source's log, from the end that the standby reports (LSN, chained
- * checksum, proposal history). A diverged log is rejected, never merged (S7). Recycled log is distinguished from log that
+ * checksum, proposal history). A diverged log is rejected, never merged (D7). Recycled log is distinguished from log that
  * never existed.
  */
 import { ObError } from '../base/errors.ts';

@@ -1,7 +1,7 @@
 /**
  * Applies a replica's local log to its engine while the engine is a follower, whether the log comes from other cluster
  * members or from a remote site. Stopped before the engine is promoted and restarted after it is demoted. An error stops
- * applying until the next restart; a broken invariant or a disk failure is fatal to the process (S2, S3).
+ * applying until the next restart; a broken invariant or a disk failure is fatal to the process (D2, D3).
  */
 import { isFatal, isObError } from '../base/errors.ts';
 import type { LogReader, LogTailReader } from '../base/log-access.ts';

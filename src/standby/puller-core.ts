@@ -4,7 +4,7 @@
  * Pure: `step(input, now)` returns effects and never touches a clock, a socket or a disk.
  *
  * Only log that continues the local log byte for byte is written: positions and chained checksums are verified on arrival,
- * whatever the source claims (S1, S7). Nothing past recovery-until is written (S6). At most one write is in progress, and
+ * whatever the source claims (D1, D7). Nothing past recovery-until is written (D6). At most one write is in progress, and
  * the granted credit bounds the log that is received but not yet written.
  */
 import { assert, unreachable } from '../base/assert.ts';

@@ -3,7 +3,7 @@
  * subscriptions on it: their logs still end where their last heartbeats said. Pure.
  *
  * A beat states the worst value of any subscription that it covers. One that would make it much worse is woken first, and
- * sends heartbeats of its own. Must never cover a tenant whose role, lease or source has changed (S8).
+ * sends heartbeats of its own. Must never cover a tenant whose role, lease or source has changed (D8).
  */
 import { type Scn, scn, type WallMicros } from '../base/scalars.ts';
 import type { LinkBeat, QuietStatement } from '../codec/peer-message.ts';

@@ -5,7 +5,7 @@
  *
  * Invariants: a reply, or a read that saw a page, is sent only when the LSN it depends on is committed (K4, promise 1). A
  * leader answers a read only while it holds the lease of its log. Only committed changes reach the database file. A standby
- * shows only complete prefixes of the log (S2).
+ * shows only complete prefixes of the log (D2).
  */
 import type { Cell, Column } from '../base/cell.ts';
 import type { ErrorDetails, ObError } from '../base/errors.ts';

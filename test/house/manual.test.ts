@@ -2,6 +2,7 @@
 import { existsSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { expect, test } from 'vitest';
+import { roleSteps } from '../../src/role/steps.ts';
 import { layers } from './layers.ts';
 import { filesBelow, readSource } from './source-tree.ts';
 
@@ -51,16 +52,14 @@ test('the architecture page has a row for each layer', () => {
 test('the architecture page lists each invariant that src cites or a simulator checks', () => {
   const index = readSource('docs/architecture.md').split('\n## Invariants\n')[1] ?? '';
   const listed = new Set(captures(index, /^\| ([A-Z]\d+) \|/gm));
-  // In src/role, R, S and V also number the steps of a role change. V8 is the JavaScript engine.
   const cited = filesBelow('src').flatMap(path =>
-    captures(
-      readSource(path),
-      path.startsWith('src/role/') ? /\b([ACEKLMW]\d\d?)\b/g : /\b(?!V8)([ACEKLMRSVW]\d\d?)\b/g,
-    ),
+    captures(readSource(path), /\b([ACDEGHKLMNPQW][1-9]\d?)\b/g),
   );
   const checked = filesBelow('test/sim')
     .filter(path => path.includes('/invariants/'))
     .flatMap(path => captures(basename(path).toUpperCase(), /^([A-Z]\d+)\b/g));
+  const stepLetters = new Set(Object.keys(roleSteps).map(id => id[0]));
+  expect([...listed].filter(id => stepLetters.has(id[0]))).toEqual([]);
   expect(cited).toContain('L7');
   expect(checked).toContain('L7');
   expect([...new Set([...cited, ...checked])].filter(id => !listed.has(id))).toEqual([]);

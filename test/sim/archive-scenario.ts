@@ -134,7 +134,7 @@ export async function differences(world: ArchiveWorld, log: MemoryClog): Promise
   return wrong;
 }
 
-/** R5: the hold of a log never passes what a fresh reader finds. */
+/** H5: the hold of a log never passes what a fresh reader finds. */
 export async function holdIsCovered(world: ArchiveWorld, log: MemoryClog): Promise<boolean> {
   const held = Math.max(0, ...log.heldFrom());
   if (held === 0) return true;

@@ -36,7 +36,7 @@ test('an archiver killed before or after any of its requests is continued byte f
       second.start();
       const end = world.write(log, 5);
       await world.time.until(second.flushTo(end.lsn, 60_000));
-      if (!(await holdIsCovered(world, log))) wrong.push(`R5 after ${fate} ${killedAt}`);
+      if (!(await holdIsCovered(world, log))) wrong.push(`H5 after ${fate} ${killedAt}`);
       second.close();
       wrong.push(...(await differences(world, log)).map(text => `${fate} ${killedAt}: ${text}`));
     }
@@ -56,7 +56,7 @@ test('two archivers of one site with lost answers and late writes leave one soun
     for (let turn = 0; turn < 15; turn += 1) {
       world.write(log, 1 + Math.floor(world.draw() * 6));
       await world.time.run(world.draw() * 400);
-      if (!(await holdIsCovered(world, log))) wrong.push(`seed ${seed}: R5`);
+      if (!(await holdIsCovered(world, log))) wrong.push(`seed ${seed}: H5`);
     }
     for (const store of stores) store.faults = { ...store.faults, refused: 0, answerLost: 0, late: 0 };
     await world.time.run(60_000);

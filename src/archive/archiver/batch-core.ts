@@ -2,7 +2,7 @@
  * A batch: runs of log that are read sequentially, uploaded in parallel and listed in one manifest, which also records where
  * rounds end and start. Pure.
  *
- * A continuing round resumes exactly at the archived end (R2). A gap can occur only between rounds, and is recorded. A round
+ * A continuing round resumes exactly at the archived end (H2). A gap can occur only between rounds, and is recorded. A round
  * that a claim truncated into an earlier piece is not continued, because its piece ids must only grow.
  */
 import { must } from '../../base/assert.ts';

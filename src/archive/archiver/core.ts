@@ -4,8 +4,8 @@
  * durable state, so a crash at any point is just a restart. One activity runs at a time, except that the segments of a batch
  * are uploaded in parallel while the next is read.
  *
- * Must never reference uncommitted log (R1), leave a gap within a round (R2), write after a higher epoch's claim (R4), or
- * release log that a reader of the archive would miss (R5). An unreachable store blocks neither STOP nor DEFER.
+ * Must never reference uncommitted log (H1), leave a gap within a round (H2), write after a higher epoch's claim (H4), or
+ * release log that a reader of the archive would miss (H5). An unreachable store blocks neither STOP nor DEFER.
  *
  * The store may lose what it acknowledged, and the log may be an older copy. A chain that was loaded is therefore inspected
  * (`integrity-core.ts`) before it is extended or a flush is answered, and a chain of another history is left untouched.
@@ -692,7 +692,7 @@ export class ArchiveCore {
     this.#effects.push({ kind: 'reply', token, outcome });
   }
 
-  /** R5: only what a manifest names of this history may go. */
+  /** H5: only what a manifest names of this history may go. */
   #holdLog(): void {
     const { binding, optionalHoldBytes } = this.#settings;
     // What the archive has is not known before its chain is read; an Optional one holds no more for that.

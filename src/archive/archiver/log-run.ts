@@ -1,7 +1,7 @@
 /**
  * Reads the next run of committed groups for the archiver, from the local log or, if this replica was rebuilt without that
  * range, from other replicas. Verifies the run, ends it at a piece boundary, and detects whether it has only keep-alives.
- * Must never read past the committed end (R1).
+ * Must never read past the committed end (H1).
  */
 import { assert, must } from '../../base/assert.ts';
 import { isObError, ObError } from '../../base/errors.ts';
@@ -41,7 +41,7 @@ export async function readLogRun(
   const diverged = () => new ObError('OBS_ARCHIVE_DIVERGED', { dest, lsn: wanted.from });
   if (wanted.continues !== null && !samePosition(chunk.start, wanted.continues)) throw diverged();
   if (chunk.bytes.length === 0) return { kind: 'empty' };
-  assert(chunk.end.lsn <= log.state().end.lsn, 'R1: only committed log is archived');
+  assert(chunk.end.lsn <= log.state().end.lsn, 'H1: only committed log is archived');
   const first = decodeGroupHeader(chunk.bytes, 0, chunk.start.lsn);
   if (isProblem(first)) throw corrupt(first.lsn, first.what);
   const pieces = { ...wanted.pieces, startScn: wanted.pieces.startScn ?? first.maxScn };

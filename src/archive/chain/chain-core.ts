@@ -2,8 +2,8 @@
  * Folds an archive's manifest chain into its state, and defines which manifest may follow which. Every writer validates a
  * manifest here before writing it, and every reader after reading it. A chain that does not fold is corrupt.
  *
- * Maintains R2 (no gap within a round, no conflicting overlap), R3 (numbers and the checkpoint SCN only grow, except where a
- * claim truncates) and R4 (after a claim only the new epoch writes; after a seal only a claim may follow).
+ * Maintains H2 (no gap within a round, no conflicting overlap), H3 (numbers and the checkpoint SCN only grow, except where a
+ * claim truncates) and H4 (after a claim only the new epoch writes; after a seal only a claim may follow).
  */
 import { must, unreachable } from '../../base/assert.ts';
 import type { LogPosition } from '../../base/log-access.ts';

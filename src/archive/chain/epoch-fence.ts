@@ -1,6 +1,6 @@
 /**
  * The archive as the arbiter between primaries. The site that creates the next manifest with a claim of a higher role epoch
- * owns the archive, and the older epoch's archiver can write nothing after it (R4, W5). Needs no clock and no LIST. An idle
+ * owns the archive, and the older epoch's archiver can write nothing after it (H4, W5). Needs no clock and no LIST. An idle
  * archiver writes nothing, so it is also sent a notice.
  */
 import { isSurvivable, ObError } from '../../base/errors.ts';

@@ -11,7 +11,7 @@
  * discarded and the head is searched again from the milestones, which have no gaps from the first. This needs no clock, hint
  * or LIST, only the read-after-write consistency that `putIfAbsent` already requires.
  *
- * Maintains R3 and R4. A chain that does not fold, or whose hashes do not link, is OBS_ARCHIVE_CORRUPT.
+ * Maintains H3 and H4. A chain that does not fold, or whose hashes do not link, is OBS_ARCHIVE_CORRUPT.
  */
 import { assert } from '../../base/assert.ts';
 import { isObError, ObError } from '../../base/errors.ts';

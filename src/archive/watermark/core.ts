@@ -5,7 +5,7 @@
  * end, the role epoch and the ticket. The writer then renews one watermark for all its tickets: "these logs still ended there
  * as of this SCN". A ticket is closed for good when its log moves, or its archiver stops or is fenced.
  *
- * Maintains R6: no history that the archive knows of has an entry beyond the archived end with an SCN at or below the complete
+ * Maintains H6: no history that the archive knows of has an entry beyond the archived end with an SCN at or below the complete
  * SCN. A marker counts only for the very end and epoch that the chain has, and the chain must be read AFTER the watermark. A
  * fenced or deposed writer, or a store that was put back, can therefore only vouch for too little.
  */

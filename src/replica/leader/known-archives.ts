@@ -2,7 +2,7 @@
  * The role manager's port to every archive that a site knows for a tenant. Each call opens the store and closes it again,
  * so that it sees what is mounted now.
  *
- * Must never write log that does not continue the local log byte for byte (S1, S7).
+ * Must never write log that does not continue the local log byte for byte (D1, D7).
  */
 import type { ArchivedTenant } from '../../archive/archive-format.ts';
 import { EpochFence } from '../../archive/chain/epoch-fence.ts';

@@ -383,7 +383,7 @@ export class TenantArchive implements ArchiveFence {
   }
 
   /**
-   * Retains the log that a Mandatory archive lacks, even while it is unwritable (R5). For an Optional archive, log is
+   * Retains the log that a Mandatory archive lacks, even while it is unwritable (H5). For an Optional archive, log is
    * retained only until the first attempt to open its storage.
    */
   #holdLog(): void {

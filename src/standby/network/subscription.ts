@@ -4,10 +4,10 @@
  *
  * Newly committed log is written to the socket inside the commit listener, before any client reply that waits for it. A
  * process that dies right after a reply has therefore most likely handed the bytes to the kernel. Only committed bytes
- * are ever sent (S1).
+ * are ever sent (D1).
  *
  * On a shared link, the subscription of an idle tenant goes quiet: it has no timer, and the link's beats replace its
- * heartbeats. It wakes with a heartbeat as soon as they can no longer cover it (S8).
+ * heartbeats. It wakes with a heartbeat as soon as they can no longer cover it (D8).
  */
 import { ObError } from '../../base/errors.ts';
 import { peerCreditBytesMax } from '../../base/limits.ts';

@@ -9,7 +9,7 @@
  *
  * A base image that is read from the disk is verified before ranges are written over it.
  *
- * Only committed log may be passed to `apply` (S1), and every record must be passed in order (S3).
+ * Only committed log may be passed to `apply` (D1), and every record must be passed in order (D3).
  */
 import type Database from 'better-sqlite3';
 import { assert, must } from '../../base/assert.ts';

@@ -5,7 +5,7 @@
  *
  * Synchronous except for its flushes. It never decides what is committed: the main thread tells it what to undo and what to
  * copy. Invariants: each commit is captured before the next request runs (K4), only committed changes reach the database file,
- * a follower shows only complete prefixes of the log (S2), and no page that fails its checksum is captured, used as a base or
+ * a follower shows only complete prefixes of the log (D2), and no page that fails its checksum is captured, used as a base or
  * sent in a snapshot.
  */
 import fs from 'node:fs';

@@ -130,7 +130,7 @@ export const plannedMutants: readonly Mutant[] = [
             : real(node, op, ...rest),
       ),
     ],
-    caughtBy: /^V10: stops paused/,
+    caughtBy: /^G10: stops paused/,
     seed: 1,
     seedsMax: 20,
   },

@@ -2,7 +2,7 @@
  * Planned operations on two whole sites without faults: clean stops and restarts of servers, and `switchover --all`, while every
  * tenant is written to. Tenants have different protection modes, and I/O takes a random time.
  *
- * Checks V10 (no long pause in writes), and that every acknowledged write is kept.
+ * Checks G10 (no long pause in writes), and that every acknowledged write is kept.
  */
 import { must } from '../../../src/base/assert.ts';
 import { isObError } from '../../../src/base/errors.ts';
@@ -147,7 +147,7 @@ export class PlannedWorld extends SimSites {
       const { tenant, mode, longestPauseMs } = writer;
       if (longestPauseMs > pauseMsMax)
         throw new Violation(
-          `V10: ${operation} paused ${tenant} (${mode}) for ${Math.round(longestPauseMs)} ms`,
+          `G10: ${operation} paused ${tenant} (${mode}) for ${Math.round(longestPauseMs)} ms`,
         );
       writer.longestPauseMs = 0;
     }

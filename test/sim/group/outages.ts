@@ -6,7 +6,7 @@ import { isObError } from '../../../src/base/errors.ts';
 import { codeOf } from '../../../src/platform/disk.ts';
 import { SimRandom } from '../../support/sim/random.ts';
 import { deadlineFromNow } from './ending.ts';
-import { v8 } from './invariants/v8-no-dead-end.ts';
+import { g8 } from './invariants/g8-no-dead-end.ts';
 import { isConverged } from './invariants/l11-replicas-end-equal.ts';
 import type { GroupNode } from './node.ts';
 import type { GroupWorld } from './world.ts';
@@ -45,7 +45,7 @@ export class Outages {
     for (const node of this.#down) this.#start(node);
     // A follower that its leader ignores falls behind only when the log grows.
     world.load.writeAt(world.leader() ?? leader);
-    v8(world, deadlineFromNow(world), 'replicas that their leader counts', () => this.#isWhole);
+    g8(world, deadlineFromNow(world), 'replicas that their leader counts', () => this.#isWhole);
   }
 
   /** The replicas are equal, and the leader knows it. */
@@ -78,7 +78,7 @@ export class Outages {
     this.#start(leader);
     this.#start(rebuilt);
     world.counts.rebuildOutages += 1;
-    v8(world, deadlineFromNow(world), 'a leader of two members', () => world.leader() !== undefined);
+    g8(world, deadlineFromNow(world), 'a leader of two members', () => world.leader() !== undefined);
   }
 
   /** A follower reports that its rebuild has begun, and loses power before that is durable. */

@@ -42,7 +42,7 @@ export interface SwarmOptions {
   readonly blockBytes: number;
   /** simulated milliseconds of faults */
   readonly chaosMs: number;
-  /** of quiet after the group became whole again (V6) */
+  /** of quiet after the group became whole again (G6) */
   readonly quietMs: number;
   readonly net: NetFaults;
   readonly disk: {

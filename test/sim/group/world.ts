@@ -28,10 +28,10 @@ import { type Facts, isNothing, noFacts } from './facts.ts';
 import { MachineFaults } from './faults.ts';
 import { invariants } from './invariants/all.ts';
 import type { Invariant } from './invariants/invariant.ts';
-import { v1 } from './invariants/v1-a-leader-in-time.ts';
-import { v2 } from './invariants/v2-equal-in-time.ts';
-import { v6 } from './invariants/v6-then-quiet.ts';
-import { v7 } from './invariants/v7-no-circles.ts';
+import { g1 } from './invariants/g1-a-leader-in-time.ts';
+import { g2 } from './invariants/g2-equal-in-time.ts';
+import { g6 } from './invariants/g6-then-quiet.ts';
+import { g7 } from './invariants/g7-no-circles.ts';
 import { LinkFaults } from './links.ts';
 import { Load } from './load.ts';
 import type { Machine } from './machine.ts';
@@ -132,7 +132,7 @@ export class GroupWorld implements NodeWatcher {
         this.#begin();
         this.#chaos();
         if (this.#converge()) {
-          v6(this);
+          g6(this);
           this.quiescence.play();
           this.#outages.play();
         } else this.counts.stranded += 1;
@@ -187,9 +187,9 @@ export class GroupWorld implements NodeWatcher {
     this.operator.end();
     this.modes.end();
     const deadline = deadlineFromNow(this);
-    if (!v1(this, deadline)) return false;
+    if (!g1(this, deadline)) return false;
     this.load.end();
-    return v2(this, deadline);
+    return g2(this, deadline);
   }
 
   /** The condition may cost something: it is looked at now and then, often enough. */
@@ -218,7 +218,7 @@ export class GroupWorld implements NodeWatcher {
         this.facts = noFacts();
       }
       if (this.#broken !== undefined) throw this.#broken.error;
-      v7(this);
+      g7(this);
     }
   }
 

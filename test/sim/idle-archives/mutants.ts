@@ -53,13 +53,13 @@ const mutants: readonly Mutant[] = [
   {
     mistake: 'a reader believes a marker of a fenced epoch',
     patches: [misreadsEvidence(({ marker }, { epoch }) => ({ marker: { ...marker, epoch } }))],
-    caughtBy: /^R6:/,
+    caughtBy: /^H6:/,
     seed: 1,
   },
   {
     mistake: 'a reader believes a marker of another log end',
     patches: [misreadsEvidence(({ marker }, { end }) => ({ marker: { ...marker, end: end ?? marker.end } }))],
-    caughtBy: /^R6:/,
+    caughtBy: /^H6:/,
     seed: 1,
   },
   {
@@ -69,13 +69,13 @@ const mutants: readonly Mutant[] = [
         watermark: watermark && { ...watermark, open: [0, Infinity] },
       })),
     ],
-    caughtBy: /^R6:/,
+    caughtBy: /^H6:/,
     seed: 1,
   },
   {
     mistake: 'a reader reads the chain before the watermark',
     patches: [readsChainFirst, skipsReload(() => earlierHead.getStore() !== undefined)],
-    caughtBy: /^R6:/,
+    caughtBy: /^H6:/,
     seed: 1,
   },
   {
@@ -89,7 +89,7 @@ const mutants: readonly Mutant[] = [
         },
       ),
     ],
-    caughtBy: /^R[67]:/,
+    caughtBy: /^H[67]:/,
     seed: 1,
   },
   {
@@ -106,7 +106,7 @@ const mutants: readonly Mutant[] = [
         return isSkipped;
       }),
     ],
-    caughtBy: /^R[67]:/,
+    caughtBy: /^H[67]:/,
     seed: 7,
   },
   {
@@ -132,7 +132,7 @@ const mutants: readonly Mutant[] = [
         },
       ),
     ],
-    caughtBy: /^V9:/,
+    caughtBy: /^G9:/,
     seed: 22,
   },
 ];

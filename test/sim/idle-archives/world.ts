@@ -2,8 +2,8 @@
  * Tenants that are mostly idle, on servers that share one archive: leaders move, servers die, sites fail over beside a primary
  * that lives on, and the store fails or is put back. Readers ask all the while until when the archive is complete.
  *
- * R6: the history that owns the archive has no entry beyond the end that a reader was told, with an SCN at or below the one it
- * was told. R7: a fenced idle archiver finds out within a round. V9: after faults heal, the archive is complete up to a moment
+ * H6: the history that owns the archive has no entry beyond the end that a reader was told, with an SCN at or below the one it
+ * was told. H7: a fenced idle archiver finds out within a round. G9: after faults heal, the archive is complete up to a moment
  * ago, and standbys have its log.
  */
 import type { Archiver } from '../../../src/archive/archiver/driver.ts';
@@ -191,7 +191,7 @@ export class IdleArchiveWorld {
     if (isSilent || old.archiver === null || draw() < 0.5) return;
     const isHealthy = old.server.store.faults === noFaults && this.#servers.includes(old.server);
     await this.#run(isHealthy ? 3 * watermarkRoundMs : 0);
-    if (isHealthy && !old.isFenced) throw new Error('R7: an idle archiver does not know of its fence');
+    if (isHealthy && !old.isFenced) throw new Error('H7: an idle archiver does not know of its fence');
   }
 
   #check(
@@ -202,7 +202,7 @@ export class IdleArchiveWorld {
     const missed = leader.log.positions().find(end => end.lsn > told.lsn && end.scn <= told.scn);
     if (missed === undefined) return;
     throw new Error(
-      `R6: ${who} of ${identity.name} believes that LSN ${told.lsn} is the end as of ${told.scn}, but LSN ${missed.lsn} has SCN ${missed.scn}`,
+      `H6: ${who} of ${identity.name} believes that LSN ${told.lsn} is the end as of ${told.scn}, but LSN ${missed.lsn} has SCN ${missed.scn}`,
     );
   }
 
@@ -262,7 +262,7 @@ export class IdleArchiveWorld {
       const wanted = tenant.leader.log.state().end.lsn;
       if (end?.lsn !== wanted || tenant.standbyLsn !== wanted || ageMs > watermarkRoundMs + 1_000)
         throw new Error(
-          `V9: ${tenant.identity.name} ends at ${wanted}, its standby at ${tenant.standbyLsn}, its archive at ${end?.lsn} as of ${ageMs} ms ago`,
+          `G9: ${tenant.identity.name} ends at ${wanted}, its standby at ${tenant.standbyLsn}, its archive at ${end?.lsn} as of ${ageMs} ms ago`,
         );
     }
   }

@@ -1,13 +1,13 @@
 /**
  * Three servers with many tenants, a few of them in use, and a processor each. A seed chooses one outage, and checks the recovery:
  *
- * - O1: it ends. Every tenant has a leader in its primary zone, and the idle ones are quiet.
- * - O2: its work per tenant is below a constant, so it grows linearly.
- * - O3: the tenants in use write again within a time that does not depend on the number of tenants.
- * - O4: a dormant tenant serves its first request in bounded time, whichever replica is asked.
- * - O5: tenants that owe log to a standby or an archive do not wait for the idle ones.
- * - O6: few streams are awake at any time.
- * - O7: no leader gives up because of its disk, since every disk here is sound.
+ * - N1: it ends. Every tenant has a leader in its primary zone, and the idle ones are quiet.
+ * - N2: its work per tenant is below a constant, so it grows linearly.
+ * - N3: the tenants in use write again within a time that does not depend on the number of tenants.
+ * - N4: a dormant tenant serves its first request in bounded time, whichever replica is asked.
+ * - N5: tenants that owe log to a standby or an archive do not wait for the idle ones.
+ * - N6: few streams are awake at any time.
+ * - N7: no leader gives up because of its disk, since every disk here is sound.
  */
 import { must } from '../../../src/base/assert.ts';
 import { type Lsn, type NodeId, nodeId } from '../../../src/base/scalars.ts';
@@ -145,7 +145,7 @@ export class OverloadWorld {
     const recoveryMs = this.loop.now - began;
     const activeWorkMs = (this.counts.commits - before.commits) * commitWorkMs;
     const workMsPerTenant = (this.#workMs - workBefore - activeWorkMs) / tenants;
-    hold('O2', workMsPerTenant <= workMsPerTenantMax, () => `${workMsPerTenant} ms of work per tenant`);
+    hold('N2', workMsPerTenant <= workMsPerTenantMax, () => `${workMsPerTenant} ms of work per tenant`);
     const takeovers = this.counts.takeovers - before.takeovers;
     return { ...times, recoveryMs, workMsPerTenant, takeovers, awakeMax: this.counts.awakeMax };
   }
@@ -193,7 +193,7 @@ export class OverloadWorld {
     const activeMsMax = leaseWaitMs + waitMsMax.active * active * slowdown;
     const began = this.loop.now;
     const hasWritten = () => this.#active.every(tenant => (this.#wroteAt.get(tenant) ?? 0) > began);
-    const activeMs = this.#within('O3', activeMsMax, 'the active tenants write again', hasWritten);
+    const activeMs = this.#within('N3', activeMsMax, 'the active tenants write again', hasWritten);
     this.#pass(began + leaseWaitMs - this.loop.now);
     let firstRequestMs = 0;
     const ask = (): void => {
@@ -206,7 +206,7 @@ export class OverloadWorld {
       };
       server.cpu.after(0, request);
       const what = `tenant ${tenant} serves a request to ${server.id}`;
-      const ms = this.#within('O4', waitMsMax.firstRequest * slowdown, what, () => this.#isServed(tenant));
+      const ms = this.#within('N4', waitMsMax.firstRequest * slowdown, what, () => this.#isServed(tenant));
       firstRequestMs = Math.max(firstRequestMs, ms);
       this.#trace?.(`${Math.round(this.loop.now)} ms: ${what} in ${ms} ms`);
       isServed = true;
@@ -215,7 +215,7 @@ export class OverloadWorld {
     // After a restart, the layer above finds out what is owed.
     if (this.#outage !== 'restart') {
       const areServed = () => this.#owing.every(tenant => this.#isServed(tenant));
-      this.#within('O5', waitMsMax.owing * slowdown, 'the owing tenants have leaders', areServed);
+      this.#within('N5', waitMsMax.owing * slowdown, 'the owing tenants have leaders', areServed);
     }
     for (let count = 0; count < 16; count++) ask();
     return { activeMs, firstRequestMs };
@@ -236,7 +236,7 @@ export class OverloadWorld {
       const awake = this.#countAwake();
       this.#trace?.(`${Math.round(this.loop.now)} ms: ${count} tenants left, ${awake} awake`);
       hold(
-        'O1',
+        'N1',
         this.loop.now < deadline,
         () => `the recovery from ${what} does not end: ${count} tenants are left, ${awake} are awake`,
       );
@@ -260,7 +260,7 @@ export class OverloadWorld {
     for (let tenant = this.options.active; tenant < this.options.tenants; tenant++)
       if (servers.some(({ replicas }) => isAwake(replicas[tenant]))) awake += 1;
     this.counts.awakeMax = Math.max(this.counts.awakeMax, awake);
-    hold('O6', awake <= awakeMax + this.#electedInStall, () => `${awake} idle tenants are awake`);
+    hold('N6', awake <= awakeMax + this.#electedInStall, () => `${awake} idle tenants are awake`);
     return awake;
   }
 
@@ -280,7 +280,7 @@ export class OverloadWorld {
     this.loop.after(ms, () => (isDue = true));
     while (!isDue) this.loop.turn();
     if (this.#failure !== undefined) throw this.#failure;
-    hold('O7', this.counts.diskResignations === 0, () => 'a leader gave up because of a sound disk');
+    hold('N7', this.counts.diskResignations === 0, () => 'a leader gave up because of a sound disk');
   }
 
   /** Like a proxy: it writes at the leader, and asks every server while there is none. */

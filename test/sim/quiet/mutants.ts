@@ -33,7 +33,7 @@ const mutants: readonly Mutant[] = [
         ),
       ),
     ],
-    caughtBy: /S8/,
+    caughtBy: /D8/,
     seed: 6,
   },
   {
@@ -45,7 +45,7 @@ const mutants: readonly Mutant[] = [
         (real, source, promise) => real(source, { ...promise, revision: source.revision() }),
       ),
     ],
-    caughtBy: /V9.*not told/,
+    caughtBy: /G9.*not told/,
     seed: 2,
   },
   {
@@ -75,7 +75,7 @@ const mutants: readonly Mutant[] = [
         },
       ),
     ],
-    caughtBy: /S8/,
+    caughtBy: /D8/,
     seed: 7,
   },
   {
@@ -90,7 +90,7 @@ const mutants: readonly Mutant[] = [
         },
       ),
     ],
-    caughtBy: /S8/,
+    caughtBy: /D8/,
     seed: 1,
   },
   {
@@ -120,7 +120,7 @@ const mutants: readonly Mutant[] = [
         ),
       ),
     ],
-    caughtBy: /S8/,
+    caughtBy: /D8/,
     seed: 1,
   },
   {
@@ -132,7 +132,7 @@ const mutants: readonly Mutant[] = [
         (real, position) => real({ ...position, lsn: lsn(Number.MAX_SAFE_INTEGER) }),
       ),
     ],
-    caughtBy: /S8/,
+    caughtBy: /D8/,
     seed: 1,
   },
   {
@@ -144,7 +144,7 @@ const mutants: readonly Mutant[] = [
         () => null,
       ),
     ],
-    caughtBy: /V9.*cost/,
+    caughtBy: /G9.*cost/,
     seed: 1,
   },
 ];

@@ -1,6 +1,6 @@
 /**
  * The `quiet` swarm: mostly idle tenants on a primary, a standby and a cascaded standby, under partitions, kills, lost leases
- * and drops. It checks S8 throughout, and V9 after the faults have healed.
+ * and drops. It checks D8 throughout, and G9 after the faults have healed.
  */
 import { simClock } from '../../support/sim/clock.ts';
 import { SimRandom } from '../../support/sim/random.ts';
@@ -166,7 +166,7 @@ export class QuietWorld {
       );
   }
 
-  /** S8: a standby never reports itself current as of a commit that it lacks, nor a lag below the age of that commit. */
+  /** D8: a standby never reports itself current as of a commit that it lacks, nor a lag below the age of that commit. */
   #checkLag(name: string, copy: Copy, commits: readonly Commit[]): void {
     const now = this.clock.wall();
     const { lag, sync, applied } = copy.puller.status();
@@ -178,7 +178,7 @@ export class QuietWorld {
       if (missing === undefined) continue;
       const closed = copy.puller.closed(position).scn;
       if (closed >= missing.scn)
-        throw new Error(`S8: ${name} is closed at ${closed} (${stage}), and lacks ${missing.scn}`);
+        throw new Error(`D8: ${name} is closed at ${closed} (${stage}), and lacks ${missing.scn}`);
       const { seconds } = lag[stage];
       if (seconds === null || this.#scheduler.now < this.#delayedUntil) continue;
       // As `--max-lag` counts: every moment since the last contact.
@@ -186,12 +186,12 @@ export class QuietWorld {
       const bound = seconds * 1e6 + (unheard > silenceMicros ? 0 : unheard);
       if (bound + slackMicros < now - missing.scn)
         throw new Error(
-          `S8: ${name} reports a ${stage} lag of ${bound} µs, and lacks a commit ${now - missing.scn} µs old`,
+          `D8: ${name} reports a ${stage} lag of ${bound} µs, and lacks a commit ${now - missing.scn} µs old`,
         );
     }
   }
 
-  /** V9: idle standbys are current, cost nothing each, and get the next commit at once. */
+  /** G9: idle standbys are current, cost nothing each, and get the next commit at once. */
   async #checkRest(): Promise<void> {
     const [primary] = this.#sites;
     const living = this.#standbys().filter(([, , index]) => !primary.copies[index].isDropped);
@@ -200,11 +200,11 @@ export class QuietWorld {
       const age = this.clock.wall() - copy.puller.closed(applied).scn;
       const { isDropped, archive } = primary.copies[index];
       if (isDropped && age < 15_000_000)
-        throw new Error(`S8: ${name} is current, and its primary was dropped`);
+        throw new Error(`D8: ${name} is current, and its primary was dropped`);
       if (isDropped) continue;
       if (lag.apply.seconds !== 0 || age > 2_000_000)
-        throw new Error(`V9: ${name} lags by ${lag.apply.seconds} s, and is closed ${age} µs ago`);
-      if (copy.archive !== archive) throw new Error(`V9: ${name} was not told of ${archive}`);
+        throw new Error(`G9: ${name} lags by ${lag.apply.seconds} s, and is closed ${age} µs ago`);
+      if (copy.archive !== archive) throw new Error(`G9: ${name} was not told of ${archive}`);
     }
     if (!primary.copies.some(copy => copy.isDropped)) await this.#checkCost();
     for (const index of tenants.keys()) this.#commit(index, 10);
@@ -213,12 +213,12 @@ export class QuietWorld {
       for (const [name, copy] of living) {
         const { seconds } = copy.puller.status().lag.apply;
         if (seconds > 3)
-          throw new Error(`V9: the first commit after a quiet period gives ${name} a lag of ${seconds} s`);
+          throw new Error(`G9: the first commit after a quiet period gives ${name} a lag of ${seconds} s`);
       }
     }
     for (const [name, copy, index] of living)
       if (copy.state().end.lsn !== primary.copies[index].state().end.lsn)
-        throw new Error(`V9: ${name} lacks the first commit after a quiet period`);
+        throw new Error(`G9: ${name} lacks the first commit after a quiet period`);
   }
 
   /** Each of the two links has a ping twice a second, and a timer at both ends. */
@@ -228,7 +228,7 @@ export class QuietWorld {
     const { connections, frames, timers } = this.#traffic;
     const cost = { connections, frames: frames - before.frames, timers: timers - before.timers };
     if (connections !== 2 || cost.frames > 20 || cost.timers > 40)
-      throw new Error(`V9: 5 s at rest cost ${JSON.stringify(cost)}`);
+      throw new Error(`G9: 5 s at rest cost ${JSON.stringify(cost)}`);
     this.#counts['rests'] = 1;
   }
 }

@@ -126,7 +126,7 @@ export const logMutants: readonly Mutant[] = [
         async (real, from, length) => withMatchingChecksums(await real(from, length), from),
       ),
     ],
-    caughtBy: /^(L[146]|S[13]):|without its beginning|malformed|damaged|cannot read/,
+    caughtBy: /^(L[146]|D[13]):|without its beginning|malformed|damaged|cannot read/,
     seed: 13,
   },
   {
@@ -148,7 +148,7 @@ export const logMutants: readonly Mutant[] = [
           }),
       ),
     ],
-    caughtBy: /^(L[58]|S1):/,
+    caughtBy: /^(L[58]|D1):/,
     seed: 1,
   },
   {
@@ -205,7 +205,7 @@ export const logMutants: readonly Mutant[] = [
         },
       ),
     ],
-    caughtBy: /^(M3|L1|S1):|is damaged/,
+    caughtBy: /^(M3|L1|D1):|is damaged/,
     seed: 2_336,
   },
   {

@@ -34,7 +34,7 @@ const chaosMs = 500;
 const healMs = 8_000;
 /** A pull without an answer for this long is tried again. */
 const pullTimeoutMs = 60;
-/** A run with more events than this goes in circles (V7). */
+/** A run with more events than this goes in circles (G7). */
 const stepsMax = 400_000;
 
 export interface RunResult {
@@ -360,7 +360,7 @@ export class LogWorld implements SiteWatcher {
       for (const invariant of this.#invariants) invariant.afterEvent?.();
       this.facts = noFacts();
       if (this.#broken !== undefined) throw this.#broken;
-      if (this.loop.steps > stepsMax) throw new Error(`V7: ${stepsMax} events without an end`);
+      if (this.loop.steps > stepsMax) throw new Error(`G7: ${stepsMax} events without an end`);
     }
   }
 

@@ -1,4 +1,4 @@
-/** A standby that pulls over real sockets into a real log: S1, S6, S7, S8, and what it says of itself. */
+/** A standby that pulls over real sockets into a real log: D1, D6, D7, D8, and what it says of itself. */
 import { afterEach, expect, test, vi } from 'vitest';
 import { addressText } from '../../../src/base/address.ts';
 import { ObError } from '../../../src/base/errors.ts';

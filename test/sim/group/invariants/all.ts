@@ -1,12 +1,12 @@
 /**
- * Every invariant of the group simulation; a file each, named by its id. V1, V2 and V6 to V8 are not in this list: they say how
+ * Every invariant of the group simulation; a file each, named by its id. G1, G2 and G6 to G8 are not in this list: they say how
  * long the world runs, and it calls them; L11 is what they wait for. These have no file:
  *
  * - E3 is L1 to L4, which hold in the runs with clocks out of bound as in all others.
  * - E7, that an arbiter never leads and keeps no log, is A1.
- * - V3, a standby that catches up, needs two sites: it is how a run of `log-world.ts` must end.
- * - V4, an archive that catches up, is in `archive.test.ts`: no archiver is simulated here.
- * - V5, that the degraded are upgraded in time, is part of V2.
+ * - G3, a standby that catches up, needs two sites: it is how a run of `log-world.ts` must end.
+ * - G4, an archive that catches up, is in `archive.test.ts`: no archiver is simulated here.
+ * - G5, that the degraded are upgraded in time, is part of G2.
  */
 import { a1 } from './a1-the-arbiter-keeps-no-log.ts';
 import { a2 } from './a2-degraded-for-good-reason.ts';

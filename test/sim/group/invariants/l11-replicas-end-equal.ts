@@ -1,5 +1,5 @@
 /**
- * L11: after healing everybody who takes part has the same log, and the same machine from it. V2 says by when, V6 that it stays
+ * L11: after healing everybody who takes part has the same log, and the same machine from it. G2 says by when, G6 that it stays
  * so: a run that breaks this fails by their names.
  */
 import { compareVersions, replicasOf } from '../../../../src/codec/config-record.ts';

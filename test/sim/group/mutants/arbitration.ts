@@ -166,7 +166,7 @@ export const arbitrationMutants = ofCore([
       ),
     ],
     alter: light,
-    caughtBy: /^(A2|V1):/,
+    caughtBy: /^(A2|G1):/,
     seed: 1,
   },
   {
@@ -288,7 +288,7 @@ export const arbitrationMutants = ofCore([
       rewriteAnswers(effect => (effect.kind === 'send' && effect.message.kind === 'record' ? [] : [effect])),
     ],
     alter: light,
-    caughtBy: /^V1:/,
+    caughtBy: /^G1:/,
     seed: 1,
   },
   {

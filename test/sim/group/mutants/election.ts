@@ -189,7 +189,8 @@ export const electionMutants = ofCore([
         (real, input, ...rest) => {
           const effects = real(input, ...rest);
           const booted: { -readonly [Key in keyof Replica]: Replica[Key] } = replica();
-          if (input.kind === 'boot' && input.closedSince !== undefined) booted.silentUntil = input.closedSince;
+          if (input.kind === 'boot' && input.closedSince !== undefined)
+            booted.silentUntil = input.closedSince;
           return effects;
         },
       ),

@@ -141,7 +141,7 @@ export const quiescenceMutants = ofCore(
         skip(ServerLeases.prototype, it => it.release),
       ],
       alter: outageOnly,
-      caughtBy: /^(Q3|V1):/,
+      caughtBy: /^(Q3|G1):/,
       seed: 26,
     },
     {
@@ -154,7 +154,7 @@ export const quiescenceMutants = ofCore(
         }),
       ],
       alter: combined(calm, mostlyIdle),
-      caughtBy: /^(Q[23]|V1):/,
+      caughtBy: /^(Q[23]|G1):/,
       seed: 3,
     },
     {
@@ -344,7 +344,7 @@ export const crowdMutants = ofCore(
     {
       mistake: 'a follower whose lease has expired never gets its turn',
       patches: [skip(StreamRest.prototype, it => it.onExpired)],
-      caughtBy: /^(Q3|V1):/,
+      caughtBy: /^(Q3|G1):/,
       seed: 16,
     },
     {

@@ -132,7 +132,7 @@ export const recordMutants = ofCore([
       ),
     ],
     alter: combined(stormy, frequentFlashbacks),
-    caughtBy: /^(M3|L[1-47]|V[127]):/,
+    caughtBy: /^(M3|L[1-47]|G[127]):/,
     seed: 4,
   },
   {
@@ -149,7 +149,7 @@ export const recordMutants = ofCore([
         },
       ),
     ],
-    caughtBy: /^(V2|M3|L1):/,
+    caughtBy: /^(G2|M3|L1):/,
     seed: 630,
   },
   {

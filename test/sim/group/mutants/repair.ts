@@ -37,7 +37,7 @@ export const repairMutants = ofCore([
     mistake: 'an interrupted rebuild waits for a leader',
     patches: [skip(LogReplacement.prototype, it => it.onCanvass)],
     alter: outageOnly,
-    caughtBy: /^V8:/,
+    caughtBy: /^G8:/,
     seed: 1,
   },
   {
@@ -48,7 +48,7 @@ export const repairMutants = ofCore([
       ),
     ],
     alter: outageOnly,
-    caughtBy: /^V8:/,
+    caughtBy: /^G8:/,
     seed: 1,
   },
   {
@@ -61,14 +61,14 @@ export const repairMutants = ofCore([
       ),
     ],
     alter: outageOnly,
-    caughtBy: /^V8:/,
+    caughtBy: /^G8:/,
     seed: 2,
   },
   {
     mistake: 'a leader ignores a learner that was recreated',
     patches: [skip(PeerProgress.prototype, it => it.noticeRecreation)],
     alter: combined(calm, () => ({ learners: 1 })),
-    caughtBy: /^V8:/,
+    caughtBy: /^G8:/,
     seed: 3,
   },
   {

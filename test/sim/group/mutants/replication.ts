@@ -119,8 +119,8 @@ export const replicationMutants = ofCore([
           : input;
       }),
     ],
-    // V6: a late push makes a follower's log longer while nobody writes.
-    caughtBy: /^(L[1-478]|L10|E5|E11|C1|V6):/,
+    // G6: a late push makes a follower's log longer while nobody writes.
+    caughtBy: /^(L[1-478]|L10|E5|E11|C1|G6):/,
     seed: 432,
   },
   {
@@ -183,7 +183,7 @@ export const replicationMutants = ofCore([
         },
       ),
     ],
-    caughtBy: /^(L[1378]|L10|V[12]):/,
+    caughtBy: /^(L[1378]|L10|G[12]):/,
     seed: 3,
   },
   {

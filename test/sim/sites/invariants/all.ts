@@ -10,8 +10,8 @@ import { l8 } from './l8-acked-survives.ts';
 import { m1 } from './m1-modes-are-kept.ts';
 import { m2 } from './m2-mode-version-advances.ts';
 import { m3 } from './m3-flashback-forgets.ts';
-import { s1 } from './s1-standby-is-prefix.ts';
-import { s2 } from './s2-whole-prefixes.ts';
-import { s3 } from './s3-each-once.ts';
+import { d1 } from './d1-standby-is-prefix.ts';
+import { d2 } from './d2-whole-prefixes.ts';
+import { d3 } from './d3-each-once.ts';
 
-export const invariants: readonly MakeInvariant[] = [l1, l2, l4, l5, l6, l7, l8, m1, m2, m3, s1, s2, s3];
+export const invariants: readonly MakeInvariant[] = [l1, l2, l4, l5, l6, l7, l8, m1, m2, m3, d1, d2, d3];

@@ -1,4 +1,4 @@
-/** M3: after a flashback to an SCN no group above it is shown. (That none returns later is L1 and S1.) */
+/** M3: after a flashback to an SCN no group above it is shown. (That none returns later is L1 and D1.) */
 import { hold, type MakeInvariant } from './invariant.ts';
 
 export const m3: MakeInvariant = world => ({

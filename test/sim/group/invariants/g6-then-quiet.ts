@@ -1,4 +1,4 @@
-/** V6: a group that is whole comes to rest, and stays there: no election, no record, no log that grows. */
+/** G6: a group that is whole comes to rest, and stays there: no election, no record, no log that grows. */
 import { replicasOf } from '../../../../src/codec/config-record.ts';
 import { describe } from '../ending.ts';
 import type { GroupWorld } from '../world.ts';
@@ -11,21 +11,23 @@ const settlingLeasesMax = 40;
 const restLeasesMin = 6;
 
 /** Runs the world to its end. */
-export function v6(world: GroupWorld): void {
+export function g6(world: GroupWorld): void {
   const { loop } = world;
   const { leaseMs, quietMs } = world.options;
   // An idle leader moves to its primary zone after the elections of all other streams.
   const queueMs = world.quiescence.crowd?.delayMsMax ?? 0;
   const bound = loop.now + leaseMs * settlingLeasesMax + 2 * queueMs;
   const stillMs = () => loop.now - Math.max(world.movedAt, world.healedAt ?? 0);
-  world.runUntil(() => loop.now > bound || (stillMs() > leaseMs * restLeasesMin + queueMs && isConverged(world)));
-  hold('V6', loop.now <= bound, () => `it does not come to rest: ${describe(world)}`);
+  world.runUntil(
+    () => loop.now > bound || (stillMs() > leaseMs * restLeasesMin + queueMs && isConverged(world)),
+  );
+  hold('G6', loop.now <= bound, () => `it does not come to rest: ${describe(world)}`);
   const before = stillLife(world);
   world.note('--- nothing may happen from here on');
   world.runFor(quietMs);
   const after = stillLife(world);
-  hold('V6', before === after, () => `not quiet: ${before} became ${after}`);
-  hold('V6', isConverged(world), () => `not converged any more: ${describe(world)}`);
+  hold('G6', before === after, () => `not quiet: ${before} became ${after}`);
+  hold('G6', isConverged(world), () => `not converged any more: ${describe(world)}`);
 }
 
 function stillLife(world: GroupWorld): string {
