@@ -63,7 +63,9 @@ export class RoleBatch {
     const { kind, pattern, parallel, planOnly } = request;
     const tenants = selectTenants(await operations.tenants(), pattern);
     if (!planOnly && (kind === 'switchover' || kind === 'failover')) {
+      const stored = await store.roles();
       const entries = tenants
+        .map(info => (info.roleEpoch === 0 ? { ...info, ...stored.get(info.tenantId) } : info))
         .filter(info => whyNotPromoted(info) === null)
         .map(({ name, incarnation, roleEpoch: epoch }) => ({ name, incarnation, epoch }));
       const begun = { request, startTime: clock.wall(), tenants: entries };

@@ -3,7 +3,8 @@
  * credentials. Only the root service's leader opens this store, so it can answer reads from memory.
  */
 import type { SiteRoleChange } from '../../api/site-types.ts';
-import type { WallMicros } from '../../base/scalars.ts';
+import type { TenantInfo } from '../../api/tenant-types.ts';
+import { roleEpoch, type WallMicros } from '../../base/scalars.ts';
 import { SerialQueue } from '../../base/serial-queue.ts';
 import { decryptJson, encryptJson } from '../../rpc/encrypted-json.ts';
 import type { SecretBox } from '../../rpc/secret-box.ts';
@@ -42,6 +43,10 @@ export interface SiteState {
   readonly journal: BatchJournal | null;
 }
 
+type StoredRole = Pick<TenantInfo, 'role' | 'switchoverStatus' | 'roleEpoch'> & {
+  readonly isProtected: boolean;
+};
+
 const empty: SiteState = { pairings: [], defaultArchive: null, archiving: [], journal: null };
 const context = 'site state';
 
@@ -64,6 +69,24 @@ export class SiteStore {
 
   get state(): SiteState {
     return this.#state;
+  }
+
+  /** By tenant id. Unlike a tenant's status, these are known while it is dormant or has no leader. */
+  async roles(): Promise<ReadonlyMap<number, StoredRole>> {
+    const rows = await this.#session.query(
+      "SELECT tenant_id, role, switchover_status, epoch, row ->> '$.protection.mode' AS mode FROM __obs_role",
+    );
+    return new Map(
+      rows.map(row => [
+        Number(row['tenant_id']),
+        {
+          role: row['role'] as StoredRole['role'],
+          switchoverStatus: row['switchover_status'] as StoredRole['switchoverStatus'],
+          roleEpoch: roleEpoch(Number(row['epoch'])),
+          isProtected: (row['mode'] ?? 'maximum-performance') !== 'maximum-performance',
+        },
+      ]),
+    );
   }
 
   /** Resolves when the change is committed. */

@@ -2,11 +2,13 @@
 import { afterEach, expect, test } from 'vitest';
 import { followersMax, roleJournalsMax } from '../../../src/base/limits.ts';
 import { roleEpoch, type TenantId, wallMicros } from '../../../src/base/scalars.ts';
+import { SiteStore } from '../../../src/ops/site/site-store.ts';
 import { nodeRandom } from '../../../src/platform/random.ts';
 import { newPrimaryRow, type RoleRow } from '../../../src/role/row.ts';
 import type { JournalEntry } from '../../../src/role/steps.ts';
 import { SecretBox } from '../../../src/rpc/secret-box.ts';
 import { sysMigrations } from '../../../src/sys/sys-schema.ts';
+import { SysSession } from '../../../src/sys/sys-session.ts';
 import type { SysStore } from '../../../src/sys/sys-store.ts';
 import { SysTables } from '../../../src/sys/sys-tables.ts';
 import { DirectEngine } from '../../support/direct-engine.ts';
@@ -198,4 +200,17 @@ test('role summaries give the role of each tenant after an id, and whether it ha
     { id: id + 1, role: 'RESTORE', switchoverStatus, isProtected: true },
   ]);
   expect(await store.roleSummaries(id + 1)).toEqual([]);
+});
+
+test('the site store reads the stored role and epoch of every tenant', async () => {
+  const { store, engine } = await openStore();
+  const { id, row } = await withTenant(store);
+  const { role, switchoverStatus } = row;
+  await store.insertRole(id + 1, { ...row, epoch: 4, protection: { mode: 'bounded-rpo' } });
+  const site = new SiteStore(new SysSession(engine.engine), new SecretBox(key, nodeRandom));
+  expect([...(await site.roles())]).toEqual([
+    [id, { role, switchoverStatus, roleEpoch: 1, isProtected: false }],
+    [id + 1, { role, switchoverStatus, roleEpoch: 4, isProtected: true }],
+  ]);
+  await site.close();
 });

@@ -17,6 +17,7 @@ function site(names, isSilent = false) {
   });
   const store = {
     state: { journal: null },
+    roles: async () => new Map(),
     async update(change) {
       this.state = { ...this.state, ...change(this.state) };
     },
@@ -157,4 +158,19 @@ test('dormant tenants are woken first, so that only standbys are promoted and th
     ['d', 'a:1'],
   ]);
   expect(isSourceSilent).toHaveBeenCalledOnce();
+});
+
+test('resume promotes a standby that was dormant, unless it was primary then or its epoch has changed', async () => {
+  const { tenants, operations, store, promote, run } = site(['a', 'b', 'c']);
+  const awake = new Map(tenants);
+  const stored = { role: 'STANDBY', switchoverStatus: 'NORMAL', roleEpoch: 1 };
+  store.roles = async () => new Map([stored, stored, { ...stored, role: 'PRIMARY' }].entries());
+  for (const [tenantId, name] of ['a', 'b', 'c'].entries())
+    tenants.set(name, tenantInfo({ tenantId, name, role: 'STANDBY', roleEpoch: 0, dormant: 'unopened' }));
+  operations.lossCertificate = () => Promise.reject(new ObError('OBS_CLUSTER_NO_LEADER'));
+  expect(await run('failover')).toEqual(['failed', 'failed', 'failed']);
+  awake.set('b', { ...awake.get('b'), roleEpoch: 3 });
+  operations.lossCertificate = async name => void tenants.set(name, awake.get(name));
+  expect(await run('resume')).toEqual(['done', 'skipped', 'skipped']);
+  expect(promote.mock.calls.map(([name]) => name)).toEqual(['a']);
 });
