@@ -37,7 +37,7 @@ export const namedTenantsMax = 20;
 /** How long a command waits for leadership to reach the target server, and the interval between transfer attempts. */
 export const leaderTransferMs = 30_000;
 export const leaderTransferPauseMs = 1_000;
-/** How long DROP TENANT waits for the standbys of a primary that has only just got a leader. */
+/** How long the guards of a drop, `standby forget` and `standby unfollow` wait for a standby to reconnect. */
 export const standbyReturnMs = 5_000;
 /** How long STOP SERVER waits for leaders to move, and ALTER TENANT for its task, before reporting that work continues. */
 export const stopServerMs = 20_000;

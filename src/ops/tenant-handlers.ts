@@ -24,6 +24,7 @@ import type { ArchiveAudit } from '../archive/verify.ts';
 import { ObError } from '../base/errors.ts';
 import { admitPollMs, storePreflightMs, storePreflightRequestMs, tenantOpenMs } from '../base/limits.ts';
 import { type Lsn, type Scn, scnUnlimited, type TenantId } from '../base/scalars.ts';
+import { standbyReturnMs } from '../cluster/limits.ts';
 import { sleep } from '../platform/clock.ts';
 import type { TenantHost } from '../replica/host.ts';
 import { openHostStore } from '../replica/host-store.ts';
@@ -51,7 +52,7 @@ import type { StoredArchiveDest } from '../sys/sys-store.ts';
 import { listTenantArchive, purgeTenantArchive, verifyTenantArchive } from './archive-maintenance.ts';
 import type { LocalOperations } from './router.ts';
 import { backUpTenant } from './tenant-backup.ts';
-import { setProtection } from './tenant-protection.ts';
+import { setProtection, waitUntil } from './tenant-protection.ts';
 
 export interface TenantHandlersOptions {
   readonly host: TenantHost;
@@ -147,11 +148,14 @@ export class TenantHandlers implements LocalOperations {
 
   async forgetFollower(name: string, site: string): Promise<void> {
     const userTenant = this.#registry.get(name);
+    const isConnected = (): boolean =>
+      this.#host.followers(userTenant.record.incarnation).some(each => each.site === site && each.connected);
+    if (userTenant.wasJustWoken) {
+      await waitUntil(this.#host, standbyReturnMs, isConnected);
+      userTenant.lead();
+    }
     // A reachable standby can be promoted, so a primary that opened without asking it could become a second primary.
-    if (
-      this.#host.followers(userTenant.record.incarnation).some(each => each.site === site && each.connected)
-    )
-      throw new ObError('OBS_SERVER_FOLLOWER_CONNECTED', { tenant: name, site });
+    if (isConnected()) throw new ObError('OBS_SERVER_FOLLOWER_CONNECTED', { tenant: name, site });
     if (!(await this.#host.store.forgetFollower(userTenant.record.id, site))) {
       throw new ObError('OBS_SERVER_NO_SUCH_FOLLOWER', { tenant: name, site });
     }

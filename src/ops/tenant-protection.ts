@@ -95,7 +95,7 @@ async function chooseStandby(
   return chosen;
 }
 
-async function waitUntil({ clock }: TenantHost, waitMs: number, isDone: () => boolean): Promise<void> {
+export async function waitUntil({ clock }: TenantHost, waitMs: number, isDone: () => boolean): Promise<void> {
   const deadline = clock.now() + waitMs;
   while (!isDone() && clock.now() < deadline) await sleep(clock, admitPollMs);
 }

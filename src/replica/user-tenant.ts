@@ -100,6 +100,11 @@ export class UserTenant {
     return this.log.isDormant || (this.#isNew && this.log.state().leader === null);
   }
 
+  /** A request has recently found it dormant, so its standbys may not have reconnected. */
+  get wasJustWoken(): boolean {
+    return this.#host.clock.now() - this.#election.since <= tenantOpenMs;
+  }
+
   /**
    * The tenant is in demand: its election, its takeover and its retries do not wait behind others. Other sites may ask for all
    * tenants together, so their requests only go before the tenants that nobody asks for.

@@ -309,6 +309,11 @@ export class RootTenants {
       (await leaders.ask(id, `tenant '${name}'`, 'tenant.info', { tenantId: id }, call)) as TenantInfo;
     const hadLeader = this.#context.rootState.leaderReport(id) !== undefined;
     let info = await ask();
+    // A standby knows whether commits wait for it only while it is connected.
+    const isUnsure = ({ role, protection }: TenantInfo): boolean =>
+      role === 'STANDBY' && protection?.level === 'resynchronization' && protection.isAwaited !== true;
+    if (isUnsure(info))
+      await this.#context.until(standbyReturnMs, async () => !isUnsure((info = await ask())));
     if ((hadLeader && !info.settling) || (await tenants.followers(id)).length === 0) return info;
     await this.#context.until(standbyReturnMs, async () => {
       info = await ask();

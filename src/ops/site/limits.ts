@@ -20,3 +20,5 @@ export const siteCallMs = 5_000;
 export const probeValidMs = 10_000;
 /** How long `resume` applies the overrides of an interrupted failover, other than the primary's, to tenants that had not started. */
 export const overridesValidMs = 600_000;
+/** The interval at which `standby unfollow` checks whether the standbys of protected primaries have reconnected. */
+export const standbyPollMs = 500;

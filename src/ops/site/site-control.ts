@@ -8,17 +8,18 @@ import type {
   SiteOperations,
   SiteRoleChange,
 } from '../../api/site-types.ts';
-import { selectTenants } from '../../api/tenant-batch.ts';
+import { batchParallelDefault, runBatch, selectTenants } from '../../api/tenant-batch.ts';
 import type { Progress, TenantInfo } from '../../api/tenant-types.ts';
 import { publicLocation } from '../../archive/store/location.ts';
 import { parseAddress } from '../../base/address.ts';
 import { ObError } from '../../base/errors.ts';
-import type { Clock } from '../../platform/clock.ts';
+import { standbyReturnMs } from '../../cluster/limits.ts';
+import { type Clock, sleep } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/logger.ts';
 import type { Random } from '../../platform/random.ts';
 import { parseArchiveDest } from '../../sys/archive-dest.ts';
 import { isCredential, newCredential, userOf } from './credential.ts';
-import { listingMax, listingPageMax, pairingsMax } from './limits.ts';
+import { listingMax, listingPageMax, pairingsMax, standbyPollMs } from './limits.ts';
 import type { RemoteTenant } from './reconcile-core.ts';
 import { Reconciler } from './reconciler.ts';
 import { RoleBatch } from './role-batch.ts';
@@ -167,11 +168,12 @@ export class SiteControl implements SiteOperations {
   }
 
   async unpair({ site }: { site: string }): Promise<void> {
-    const { store, ports, operations } = this.#options;
+    const { store, ports } = this.#options;
     const pairing = store.state.pairings.find(each => each.site === site);
     if (pairing === undefined) throw new ObError('OBS_SITE_NOT_PAIRED', { site: publicLocation(site) });
     const user = pairing.secret === null ? null : userOf(pairing.secret);
-    const waiting = (await operations.tenants()).find(({ protection }) => protection?.standbyUser === user);
+    const primaries = user === null ? [] : await this.#protectedPrimaries();
+    const waiting = primaries.find(({ protection }) => protection?.standbyUser === user);
     if (waiting !== undefined)
       throw new ObError('OBS_PROTECTION_STANDBY_IN_USE', {
         tenant: waiting.name,
@@ -180,6 +182,32 @@ export class SiteControl implements SiteOperations {
     await store.update(({ pairings }) => ({ pairings: pairings.filter(each => each.site !== site) }));
     this.#reconciler.restart();
     if (user !== null) await ports.disconnect(user);
+  }
+
+  /** A primary reports its standby's user only while that is connected, so dormant ones are woken and their standbys get time to return. */
+  async #protectedPrimaries(): Promise<readonly TenantInfo[]> {
+    const { store, operations, clock } = this.#options;
+    const roles = await store.roles();
+    const list = async (): Promise<TenantInfo[]> =>
+      (await operations.tenants()).filter(({ tenantId }) => {
+        const stored = roles.get(tenantId);
+        return stored?.isProtected === true && stored.role === 'PRIMARY';
+      });
+    let primaries = await list();
+    await runBatch(
+      primaries.filter(({ dormant }) => dormant !== undefined),
+      ({ name }) => operations.lossCertificate(name).then(() => ({ state: 'done' as const, detail: '' })),
+      { parallel: batchParallelDefault, now: () => clock.now(), onOutcome: () => {} },
+    );
+    const deadline = clock.now() + standbyReturnMs;
+    while (
+      primaries.some(({ protection }) => protection?.standbyUser === undefined) &&
+      clock.now() < deadline
+    ) {
+      await sleep(clock, standbyPollMs);
+      primaries = await list();
+    }
+    return primaries;
   }
 
   async setDefaultArchive({ dest }: { dest: string | null }): Promise<void> {

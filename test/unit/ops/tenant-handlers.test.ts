@@ -62,3 +62,19 @@ test('an opening that stopped after its decision is finished', async () => {
   await plane.openTenant('orders');
   expect(commands).toEqual(['resume']);
 });
+
+test('a standby is not forgotten before it could reconnect to a tenant that was dormant', async () => {
+  let now = 0;
+  const host = {
+    dataDirectory: '/unused',
+    clock: { now: () => now, after: (ms, call) => ((now += ms), call()) },
+    followers: () => (now < 1_000 ? [] : [{ site: 'b', connected: true }]),
+    store: { forgetFollower: async () => true },
+  };
+  const registry = { get: () => ({ record: {}, wasJustWoken: true, lead: () => {} }) };
+  const handlers = new TenantHandlers({ host, registry });
+  await expect(handlers.forgetFollower('orders', 'b')).rejects.toMatchObject({
+    code: 'OBS_SERVER_FOLLOWER_CONNECTED',
+  });
+  await handlers.forgetFollower('orders', 'gone');
+});

@@ -28,3 +28,14 @@ test.each([
 ])('the check before a drop finds $connected standbys if the tenant $tenant', async given => {
   expect((await root(given).leaderInfo(shop)).followers).toHaveLength(given.connected);
 });
+
+test('the check before a drop waits for a protected standby to hear from its primary', async () => {
+  const protections = [{ level: 'resynchronization' }, { level: 'maximum-protection', isAwaited: true }];
+  const ask = async () => ({ role: 'STANDBY', settling: false, protection: protections.shift() });
+  const tenants = new RootTenants({
+    rootState: { leaderReport: () => ({}) },
+    options: { leaders: { ask }, tenants: { followers: async () => [] } },
+    until: (_, isDone) => isDone(),
+  });
+  expect((await tenants.leaderInfo(shop)).protection.isAwaited).toBe(true);
+});

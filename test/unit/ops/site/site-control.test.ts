@@ -1,0 +1,35 @@
+import { expect, test, vi } from 'vitest';
+import { newCredential, userOf } from '../../../../src/ops/site/credential.ts';
+import { SiteControl } from '../../../../src/ops/site/site-control.ts';
+import { nodeRandom } from '../../../../src/platform/random.ts';
+
+vi.mock('../../../../src/ops/site/reconciler.ts');
+
+test.each([
+  { standby: 'reconnects', returnMs: 1_000, outcome: 'OBS_PROTECTION_STANDBY_IN_USE' },
+  { standby: 'is gone', returnMs: Infinity, outcome: 'unpaired' },
+])('unfollow wakes a protected primary whose standby $standby: $outcome', async ({ returnMs, outcome }) => {
+  const secret = newCredential(nodeRandom);
+  let [now, isAwake] = [0, false];
+  const protection = () => (now < returnMs ? {} : { standbyUser: userOf(secret) });
+  const control = new SiteControl({
+    store: {
+      state: { pairings: [{ site: 'b', secret }] },
+      roles: async () => new Map([[7, { role: 'PRIMARY', isProtected: true }]]),
+      update: async () => {},
+    },
+    operations: {
+      tenants: async () => [
+        { tenantId: 7, name: 'shop', ...(isAwake ? { protection: protection() } : { dormant: 'unopened' }) },
+      ],
+      lossCertificate: async () => (isAwake = true),
+    },
+    ports: { disconnect: async () => {} },
+    clock: { now: () => now, after: (ms, call) => ((now += ms), call()) },
+  });
+  const result = control.unpair({ site: 'b' }).then(
+    () => 'unpaired',
+    error => error.code,
+  );
+  expect(await result).toBe(outcome);
+});
