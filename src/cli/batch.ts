@@ -11,6 +11,7 @@ import {
 } from '../api/tenant-batch.ts';
 import type { TenantInfo } from '../api/tenant-types.ts';
 import { reviveError } from '../base/errors.ts';
+import { awakeTenant } from './awake-tenant.ts';
 import type { CommandContext, ServerCommand } from './command.ts';
 import { exitCodeOf, exitCodes, usageError } from './exit-codes.ts';
 import { type Output, table } from './output.ts';
@@ -52,13 +53,8 @@ export async function forEachTenant(
   action: (tenant: TenantInfo) => Promise<ActionResult>,
 ): Promise<number> {
   const tenants = selectTenants(await api.call('tenant-list', {}), pattern);
-  const whenAwake = async (tenant: TenantInfo): Promise<ActionResult> => {
-    const { name, dormant } = tenant;
-    if (dormant === undefined) return action(tenant);
-    // Its listed role may be a placeholder. Any operation at its leader wakes it.
-    await api.call('certificate', { name });
-    return action(await api.call('tenant-show', { name }));
-  };
+  const whenAwake = async (tenant: TenantInfo): Promise<ActionResult> =>
+    action(await awakeTenant(api, tenant.name, tenant));
   const outcomes = await runBatch(tenants, whenAwake, {
     parallel,
     now: () => performance.now(),

@@ -6,6 +6,7 @@ import { momentText } from '../../base/moment.ts';
 import { bytesText } from '../../base/quantities.ts';
 import type { ApiClient } from '../../client/api-client.ts';
 import { publicLocation, verifyLocation } from '../../server/entry.ts';
+import { awakeTenant } from '../awake-tenant.ts';
 import type { CliCommand } from '../cli-command.ts';
 import { type CommonOptions, withTarget } from '../command.ts';
 import { exitCodeOf, usageError } from '../exit-codes.ts';
@@ -95,7 +96,7 @@ export function addArchive(program: CliCommand): void {
     .description('Show the archive state, round, piece and lag')
     .examples('archive status orders --config site-a.yaml')
     .runOnServer(async ({ api, output }, name: string) => {
-      const info = await api.call('tenant-show', { name });
+      const info = await awakeTenant(api, name);
       output.result(info.archive, archiveText(info));
     });
 

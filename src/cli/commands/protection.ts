@@ -4,6 +4,7 @@ import { type ProtectionInfo, type ProtectionOrder, protectionModes } from '../.
 import { protectionText } from '../../client/protection-text.ts';
 import { siteIdOf } from '../../client/site-names.ts';
 import { timeText } from '../../client/time-text.ts';
+import { awakeTenant } from '../awake-tenant.ts';
 import type { CliCommand } from '../cli-command.ts';
 import { type CommonOptions, withTarget } from '../command.ts';
 import { usageError } from '../exit-codes.ts';
@@ -57,7 +58,7 @@ export function addProtection(program: CliCommand): void {
           throw usageError('--standby and --standby-timeout need a mode');
         const info =
           mode === undefined
-            ? (await api.call('tenant-show', { name })).protection
+            ? (await awakeTenant(api, name)).protection
             : await api.call('tenant-protection', { name, mode, maxLagMs, timeoutMs, standby });
         output.result({ ok: true, tenant: name, ...info }, report(name, info));
       },

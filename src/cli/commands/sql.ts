@@ -5,6 +5,7 @@ import { isWildcardHost, type NetAddress, netAddress, parseAddress } from '../..
 import { ObError } from '../../base/errors.ts';
 import { firstToken, splitScript } from '../../base/sqlite-script.ts';
 import { openMysqlSocket } from '../../client/mysql-socket.ts';
+import { awakeTenant } from '../awake-tenant.ts';
 import type { CliCommand } from '../cli-command.ts';
 import { type CommonOptions, passwordFrom, withTarget } from '../command.ts';
 import { exitCodes, usageError } from '../exit-codes.ts';
@@ -89,7 +90,7 @@ async function endpointOf(
     return { ...address, tls };
   }
   const api = connectTarget(options, options.tls === true);
-  const info = name === 'sys' ? null : await api.call('tenant-show', { name });
+  const info = name === 'sys' ? null : await awakeTenant(api, name);
   const { host, port } = netAddress(info?.placement?.leaderSql ?? (await api.about()).sqlAddress);
   const apiHost = new URL(api.url).hostname.replace(/^\[|\]$/g, '');
   return {

@@ -3,6 +3,7 @@ import { Option } from 'commander';
 import type { TenantPlacement } from '../../api/cluster-types.ts';
 import { must } from '../../base/assert.ts';
 import type { ApiClient } from '../../client/api-client.ts';
+import { awakeTenant } from '../awake-tenant.ts';
 import type { CliCommand } from '../cli-command.ts';
 import { type CommonOptions, nullOnObError, passwordFrom, withTarget } from '../command.ts';
 import { exitCodes, usageError } from '../exit-codes.ts';
@@ -169,7 +170,10 @@ export function addTenant(program: CliCommand): void {
     .runOnServer(async ({ api, output }, name: string, options: { force?: boolean; ifExists?: boolean }) => {
       if (options.force !== true) {
         const info = (await api.call('tenant-list', {})).find(each => each.name === name);
-        const why = info === undefined ? null : lastCopy(info);
+        const why =
+          info === undefined
+            ? null
+            : lastCopy((await awakeTenant(api, name, info).catch(nullOnObError)) ?? info);
         if (why !== null) await confirmDrop(name, why);
       } else if (
         (await api.call('tenant-show', { name }).catch(() => null))?.protection?.isAwaited === true

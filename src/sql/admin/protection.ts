@@ -10,6 +10,8 @@ export async function setSyncStandbyDest(
   dest: string,
 ): Promise<void> {
   const invalid = (why: string): ObError => new ObError('OBS_PROTECTION_DEST_INVALID', { why });
+  // Any operation at its leader wakes a dormant tenant, whose status has placeholders.
+  if ((await operations.tenant(tenant)).dormant !== undefined) await operations.lossCertificate(tenant);
   const { followers, protection } = await operations.tenant(tenant);
   const mode = protection?.mode ?? 'maximum-performance';
   if (dest.trim() === '') {

@@ -192,3 +192,18 @@ test('ARCHIVELOG TENANT = ALL passes over who archives already, and no failure k
     message: expect.stringMatching(/2 tenants: a: .*; b: /) as string,
   });
 });
+
+test('SYNC_STANDBY_DEST is checked against the real mode of a dormant tenant', async () => {
+  let info = tenantInfo({ dormant: 'unopened' });
+  const operations = {
+    tenant: async () => info,
+    lossCertificate: async () => (info = tenantInfo({ protection: { mode: 'maximum-protection' } })),
+  };
+  const statement = parseAdminStatement(
+    statementText("ALTER SYSTEM SET SYNC_STANDBY_DEST = '' TENANT = a"),
+    true,
+  );
+  await expect(executeAdmin(statement, { tenant: 'sys', sys: true, operations })).rejects.toMatchObject({
+    code: 'OBS_PROTECTION_DEST_INVALID',
+  });
+});

@@ -1,0 +1,12 @@
+/** The status of a tenant for a command that needs its real state. That of a dormant tenant has placeholders. */
+import type { TenantInfo } from '../api/tenant-types.ts';
+import type { ApiClient } from '../client/api-client.ts';
+
+/** Throws OBS_CLUSTER_NO_LEADER. */
+export async function awakeTenant(api: ApiClient, name: string, listed?: TenantInfo): Promise<TenantInfo> {
+  const info = listed ?? (await api.call('tenant-show', { name }));
+  if (info.dormant === undefined) return info;
+  // Any operation at its leader wakes it.
+  await api.call('certificate', { name });
+  return api.call('tenant-show', { name });
+}
