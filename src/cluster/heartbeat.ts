@@ -142,5 +142,7 @@ function reportOf(replica: LocalReplica): ReplicaReport {
     learners: isActive ? [...config.learners] : [],
     degraded: isActive ? [...config.degraded] : [],
     arbiter: isActive ? config.arbiter : null,
+    // One that only awaits its election knows its members, and votes.
+    ...(replica.isDormant === true && config.members.length === 0 ? { isUnopened: true } : {}),
   };
 }

@@ -89,6 +89,8 @@ const replicaReportSchema = z.object({
   learners: z.array(nodeShape),
   degraded: z.array(nodeShape).default([]),
   arbiter: nodeShape.nullable().default(null),
+  /** The replica is dormant and cannot vote yet. */
+  isUnopened: z.boolean().optional(),
 });
 export type ReplicaReport = Readonly<z.output<typeof replicaReportSchema>>;
 

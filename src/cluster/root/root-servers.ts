@@ -184,7 +184,7 @@ export class RootServers {
    * leader's report, because a row exists before its replica does, and gets its new type only when the task ends.
    */
   #mustDoWithout({ nodeId, address }: ServerEntry, tenant: StoredTenant): void {
-    const { rootState } = this.#context;
+    const { rootState, watch } = this.#context;
     const report = rootState.leaderReport(tenant.id);
     if (report === undefined)
       throw new ObError('OBS_CLUSTER_NO_LEADER', {
@@ -195,14 +195,16 @@ export class RootServers {
     const full = [...members, ...degraded];
     if (!full.includes(nodeId)) return;
     // A degraded replica lags, so it cannot stand in for another.
-    const others = members.filter(
+    const running = members.filter(
       node => node !== nodeId && rootState.server(node)?.stopTime === null && rootState.isAlive(node),
     );
+    const others = running.filter(node => watch.replicas(node).get(tenant.id)?.isUnopened !== true);
     if (others.length > Math.floor(full.length / 2)) return;
     // With an arbiter, half can continue by degrading the stopped replica. A task may have removed the arbiter for now.
     const isHalf = others.length === full.length / 2;
     if (isHalf && arbiter !== null && rootState.arbitrationOf(tenant.id) === 'ENABLED') return;
-    const why = `tenant '${tenant.name}' would have ${others.length} of ${full.length} full replicas left`;
+    const until = others.length < running.length ? ', until its dormant replicas have opened' : '';
+    const why = `tenant '${tenant.name}' would have ${others.length} of ${full.length} full replicas left${until}`;
     throw new ObError('OBS_CLUSTER_SERVER_NEEDED', { address, what: 'be stopped', why });
   }
 }

@@ -292,3 +292,19 @@ test('the picture says how servers are configured that were heard', async () => 
   const { servers } = cluster.rootService.rootState.topology;
   expect(servers.map(({ leaseMs }) => leaseMs).slice(0, 2)).toEqual([1_200, 1_800]);
 });
+
+test('a server is not stopped while a majority would need a replica that has not opened', async () => {
+  await start(['z1', 'z2', 'z3']);
+  const id = await createTenant(cluster, 'shop', null, 'z1');
+  const { servers } = cluster.rootService;
+  const { replicas } = cluster.at(2);
+  const open = replicas.get(id);
+  const state = () => ({ isActive: false, config: { members: [], learners: [], degraded: [] } });
+  replicas.set(id, { tenantId: id, replicaId: open.replicaId, isDormant: true, state, setPriority: silent });
+  expect(await failureOf(cluster, servers.stopServer(cluster.at(1).address))).toMatchObject({
+    code: 'OBS_CLUSTER_SERVER_NEEDED',
+    message: expect.stringContaining('1 of 3 full replicas left, until its dormant replicas have opened'),
+  });
+  replicas.set(id, open);
+  await cluster.run(servers.stopServer(cluster.at(1).address));
+});
