@@ -38,6 +38,8 @@ const sessionClaim = anyClaim.extend({
   scramble: z.base64(),
   /** the `_client_name` of the client's driver; proxies of 0.2.0 do not send it */
   clientName: z.string().max(64).optional(),
+  /** the client is already logged in, and its session moves or adds a link; proxies of 0.2.0 do not send it */
+  isOpen: z.boolean().optional(),
   /** each response carries the SCN that the server has reached */
   wantsScn: z.boolean(),
 });

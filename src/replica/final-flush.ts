@@ -1,13 +1,22 @@
 /** Archives the last commits of every tenant before a clean stop, so that the archive is complete while the server is down. */
 import { isObError } from '../base/errors.ts';
 import type { Logger } from '../platform/logger.ts';
+import type { TenantRegistry } from './tenant-registry.ts';
 import type { UserTenant } from './user-tenant.ts';
 
 /** Less than the time after which a stopping server exits by force. */
 const finalFlushMs = 8_000;
 
 /** Call after clients are disconnected. What is not archived in time stays in the log, and is archived after the next start. */
-export async function flushArchives(tenants: readonly UserTenant[], logger: Logger): Promise<void> {
+export async function flushArchives(registry: TenantRegistry, logger: Logger): Promise<void> {
+  const unchecked = registry.replicas.filter(
+    ({ dormant, userTenant }) => dormant !== undefined || userTenant?.log.isDormant === true,
+  );
+  if (unchecked.length > 0)
+    logger.warn(
+      { tenants: unchecked.length },
+      'stopping without checking the archives of dormant tenants; their next leaders archive any remaining log',
+    );
   const flush = async ({ leadership, log, record }: UserTenant): Promise<void> => {
     if (leadership === null || leadership.archive.status() === null || leadership.archive.dest?.deferred)
       return;
@@ -21,5 +30,5 @@ export async function flushArchives(tenants: readonly UserTenant[], logger: Logg
       );
     }
   };
-  await Promise.all(tenants.map(flush));
+  await Promise.all(registry.userTenants.map(flush));
 }

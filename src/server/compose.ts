@@ -350,7 +350,7 @@ function createTenants(context: Context, cluster: Cluster | null): Tenants {
 
 async function openTenants({ shutdown, logger }: Context, { parts, configServer }: Tenants): Promise<void> {
   shutdown.add('tenants', () => parts.close());
-  shutdown.add('archives', () => flushArchives(parts.registry.userTenants, logger));
+  shutdown.add('archives', () => flushArchives(parts.registry, logger));
   shutdown.add('config server', () => configServer.stop());
   await parts.open();
   configServer.start();

@@ -56,8 +56,8 @@ export function sqlDirectory(parts: Parts): TenantDirectory {
   };
   const away = awaySysAccess(parts);
   return {
-    async wake(name) {
-      if (name !== 'sys') await host.load?.admit('logins');
+    async wake(name, isOpenSession = false) {
+      if (name !== 'sys' && !isOpenSession) await host.load?.admit('logins');
       await registry.wake(name);
     },
     find(name) {

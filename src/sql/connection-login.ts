@@ -74,7 +74,7 @@ export async function authenticateProxied(
   const challenge = { plugin: claim.plugin, bytes: Buffer.from(claim.challenge, 'base64') };
   const attempt = { ...proxy, challenge, scramble: Buffer.from(claim.scramble, 'base64') };
   const name = parseLoginName(attempt.name);
-  await options.directory.wake?.(name.tenant);
+  await options.directory.wake?.(name.tenant, claim.isOpen);
   const found = options.directory.find(name.tenant);
   if (found?.status().identity !== claim.identity)
     throw new ObError('OBS_SERVER_TENANT_CLOSED', { tenant: name.tenant });

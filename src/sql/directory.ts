@@ -31,6 +31,6 @@ export const entryScnOf = (tenant: TenantAccess): number => tenant.entryScn?.() 
 export interface TenantDirectory {
   /** `sys` finds the sys tenant. Throws OBS_SERVER_TENANT_CLOSED for a tenant that is here and not open. */
   find(tenantName: string): TenantAccess | undefined;
-  /** Call before a login. Opens a dormant tenant and waits for its first election. Throws OBS_SERVER_OVERLOADED. */
-  wake?(tenantName: string): Promise<void>;
+  /** Call before a login. Opens a dormant tenant and waits for its first election. Throws OBS_SERVER_OVERLOADED, except for an open session. */
+  wake?(tenantName: string, isOpenSession?: boolean): Promise<void>;
 }

@@ -283,7 +283,7 @@ export class Server {
     routes?.start();
     this.#close = async () => {
       routes?.stop();
-      await flushArchives(parts.registry.userTenants, logger);
+      await flushArchives(parts.registry, logger);
       await parts.close();
       await logServer.stop();
       await cluster?.links.stop();

@@ -284,3 +284,16 @@ describe('a tenant without a primary', () => {
     expect(await rowOf(await proxy.connect('root@acme#rome', rootPassword), 'SELECT 1')).toEqual([1]);
   });
 });
+
+test('a proxy marks the logins of a session that is already open, so that a saturated server admits them', async () => {
+  const proxy = await startProxyFor(a, b);
+  const marks = [];
+  proxy.relay.alter = bytes => {
+    marks.push(...(/"isOpen":(\w+)/.exec(bytes.toString('latin1'))?.slice(1) ?? []));
+    return bytes;
+  };
+  const client = await proxy.root();
+  proxy.relay.cut();
+  await vi.waitFor(() => client.query('SET @n = 1'), 10_000);
+  expect([marks[0], marks.at(-1)]).toEqual(['false', 'true']);
+});

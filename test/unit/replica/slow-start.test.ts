@@ -11,6 +11,7 @@ import { TenantHandlers } from '../../../src/ops/tenant-handlers.ts';
 import { sleep } from '../../../src/platform/clock.ts';
 import { nodeDisk } from '../../../src/platform/disk.ts';
 import { silentLogger } from '../../../src/platform/logger.ts';
+import { flushArchives } from '../../../src/replica/final-flush.ts';
 import { LeaderTerm } from '../../../src/replica/leader-term.ts';
 import { eagerReplicasMax, openingsAtOnce, openTurnMsMax } from '../../../src/replica/limits.ts';
 import { OpenQueue } from '../../../src/replica/open-queue.ts';
@@ -60,6 +61,7 @@ async function restarted(count = eagerReplicasMax + 1, roles = []) {
     return {
       log,
       record,
+      leadership: null,
       hurry,
       whenElected: nothing,
       close: nothing,
@@ -238,4 +240,23 @@ test('a term of the sys tenant can end while its server is still opening replica
   await leadership.close();
   expect(work).not.toHaveBeenCalled();
   expect(tables.close).toHaveBeenCalled();
+});
+
+test('a clean stop warns of the tenants whose archives it could not check', async () => {
+  const { registry } = await restarted();
+  const warn = vi.fn();
+  await registry.wake('t1');
+  await registry.wake('t2');
+  registry.find('t2').log.isDormant = true;
+  await flushArchives(registry, { warn });
+  expect(warn.mock.calls).toEqual([[{ tenants: eagerReplicasMax - 1 }, expect.stringContaining('dormant')]]);
+});
+
+test('a saturated server sheds a new login, but not that of an open session', async () => {
+  const { host, registry } = await restarted();
+  host.load = { admit: () => Promise.reject(new ObError('OBS_SERVER_OVERLOADED')) };
+  const sql = sqlDirectory({ host, registry, control: { node: {} } });
+  await expect(sql.wake('t1')).rejects.toMatchObject({ code: 'OBS_SERVER_OVERLOADED' });
+  await sql.wake('t1', true);
+  expect(registry.find('t1')).toBeDefined();
 });
