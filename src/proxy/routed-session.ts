@@ -114,7 +114,6 @@ export class RoutedSession implements LinkOwner, WatchingSession, RecordedSessio
   #reportedScn = 0;
   /** `splitReads` at the login: only then does the leader report the SCN of each write */
   #splitsReads: boolean;
-  /** 0 until the first login has succeeded */
   #statementBytesMax = 0;
   #mayWrite = false;
   /** the client has not been told that its transaction went with a link */
@@ -475,7 +474,7 @@ export class RoutedSession implements LinkOwner, WatchingSession, RecordedSessio
     const login = { name: `${user}@${link.member.tenant}`, schema, capabilities, collation };
     const timer = this.#options.clock.after(loginTimeoutMs, () => link.close('the login timed out'));
     this.#opening.add(link);
-    const isOpen = this.#statementBytesMax > 0;
+    const isOpen = this.#statementBytesMax > 0; // The first login sets it.
     const outcome = await link.open(this.#options, login, { ...client, purpose, wantsScn, isOpen });
     if (!isSuccess(outcome)) link.close('the login failed');
     this.#opening.delete(link);
