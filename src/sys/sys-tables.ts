@@ -3,6 +3,7 @@
  * guarantees of the sys tenant's engine: reads return only while the log's lease is valid, and writes only once committed.
  */
 import { must } from '../base/assert.ts';
+import { coalesced } from '../base/coalesced.ts';
 import { ObError } from '../base/errors.ts';
 import { followersMax, sysEventsMax } from '../base/limits.ts';
 import { type TenantId, tenantId, wallMicros } from '../base/scalars.ts';
@@ -39,17 +40,28 @@ import { deleteToken, insertToken, readTokens, type StoredToken } from './token-
 
 const firstUserTenant = 1002;
 const roleSummariesMax = 1_000;
+const sourceEndsPerWriteMax = 500;
 
 export class SysTables implements SysStore {
   readonly #session: SysSession;
   /** Every request to another site first reads its credentials, and must not queue behind other tenants' role changes. */
   readonly #followerReads: SysSession;
+  /** When a source fails, all its standbys store their last contact at once. Its restart checks must not queue behind that. */
+  readonly #sourceEnds: SysSession;
+  readonly #storeSourceEnds = coalesced(async (ends: readonly (readonly [TenantId, string])[]) => {
+    await this.#sourceEnds.run(
+      `INSERT OR REPLACE INTO __obs_source_end (tenant_id, source_end)
+       SELECT value ->> 0, value ->> 1 FROM json_each(?) ORDER BY key`,
+      JSON.stringify(ends),
+    );
+  }, sourceEndsPerWriteMax);
   readonly #box: SecretBox;
   /** Caches the stored routes, so that not every login of a standby causes a write. */
   readonly #knownFollowers = new Map<string, string>();
 
-  private constructor(session: SysSession, followerReads: SysSession, box: SecretBox) {
-    this.#followerReads = followerReads;
+  private constructor(session: SysSession, engine: TenantEngine, box: SecretBox) {
+    this.#followerReads = new SysSession(engine);
+    this.#sourceEnds = new SysSession(engine);
     this.#session = session;
     this.#box = box;
   }
@@ -74,11 +86,11 @@ export class SysTables implements SysStore {
       });
     }
     for (const sql of sysAdditions) await session.run(sql);
-    return new SysTables(session, new SysSession(engine), box);
+    return new SysTables(session, engine, box);
   }
 
   async close(): Promise<void> {
-    await Promise.all([this.#session.close(), this.#followerReads.close()]);
+    await Promise.all([this.#session.close(), this.#followerReads.close(), this.#sourceEnds.close()]);
   }
 
   // --- tenants ---
@@ -176,7 +188,7 @@ export class SysTables implements SysStore {
     const [row, [source], [end], [dest]] = await Promise.all([
       this.role(id),
       this.#session.rowsOf('__obs_restore_source', id),
-      this.#session.rowsOf('__obs_source_end', id),
+      this.#sourceEnds.rowsOf('__obs_source_end', id),
       this.#session.rowsOf('__obs_archive_dest', id),
     ]);
     return {
@@ -210,12 +222,8 @@ export class SysTables implements SysStore {
     );
   }
 
-  async setSourceEnd(id: TenantId, end: StoredSourceEnd): Promise<void> {
-    await this.#session.run(
-      'INSERT OR REPLACE INTO __obs_source_end (tenant_id, source_end) VALUES (?, ?)',
-      id,
-      JSON.stringify(end),
-    );
+  setSourceEnd(id: TenantId, end: StoredSourceEnd): Promise<void> {
+    return this.#storeSourceEnds([id, JSON.stringify(end)]);
   }
 
   async setArchiveDest(id: TenantId, dest: StoredArchiveDest | null): Promise<void> {

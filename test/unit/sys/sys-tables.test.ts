@@ -1,5 +1,5 @@
 /** The root service's store: role rows change by compare-and-set together with their journal, secrets are sealed. */
-import { afterEach, expect, test } from 'vitest';
+import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import { followersMax, roleJournalsMax } from '../../../src/base/limits.ts';
 import { roleEpoch, type TenantId, wallMicros } from '../../../src/base/scalars.ts';
 import { SiteStore } from '../../../src/ops/site/site-store.ts';
@@ -213,4 +213,17 @@ test('the site store reads the stored role and epoch of every tenant', async () 
     [id + 1, { role, switchoverStatus, roleEpoch: 4, isProtected: true }],
   ]);
   await site.close();
+});
+
+test('the last contacts of many standbys are stored by one statement, and the later one of a tenant wins', async () => {
+  const { store } = await openStore();
+  const { id } = await withTenant(store);
+  const endAt = (lsn: number) => ({ lsn, scn: 2, wall: 3, epoch: 1 });
+  const execute = vi.spyOn(SysSession.prototype, 'run');
+  onTestFinished(() => execute.mockRestore());
+  const others = Array.from({ length: 300 }, (_, index) => store.setSourceEnd(id + 1 + index, endAt(index)));
+  await Promise.all([...others, store.setSourceEnd(id, endAt(7)), store.setSourceEnd(id, endAt(8))]);
+  expect(execute).toHaveBeenCalledOnce();
+  expect((await store.startState(id)).sourceEnd).toEqual(endAt(8));
+  expect((await store.startState(id + 300)).sourceEnd).toEqual(endAt(299));
 });
