@@ -15,8 +15,11 @@ import { leaderOf, type ProxyConnection } from './proxy-connection.ts';
 
 const namesSchema = z.array(z.string());
 
-/** When the running probe query of an engine began. All proxies share it. */
-const querying = new WeakMap<TenantEngine, MonoMs>();
+/** A proxy that waits for one tenant's leader probes all its tenants many times a second. */
+const queryGapMs = 200;
+
+/** The last probe query of each engine. All proxies share it. */
+const queries = new WeakMap<TenantEngine, { readonly began: MonoMs; isRunning: boolean }>();
 
 export async function serveProbes(
   channel: PacketChannel,
@@ -47,14 +50,16 @@ export async function serveProbes(
   }
 }
 
-/** Starts a query unless one is running; returns the age of that one. */
+/** Starts a query unless one is running or has just run. Returns the age of a running one. */
 function query(engine: TenantEngine, now: MonoMs): number {
-  const began = querying.get(engine);
-  if (began !== undefined) return now - began;
+  const last = queries.get(engine);
+  if (last?.isRunning === true) return now - last.began;
+  if (last !== undefined && now - last.began < queryGapMs) return 0;
   const session = engine.openSession({ internal: true, weak: true });
-  querying.set(engine, now);
+  const started = { began: now, isRunning: true };
+  queries.set(engine, started);
   const finish = (): Promise<void> => {
-    querying.delete(engine);
+    started.isRunning = false;
     return session.close();
   };
   // An engine that reports an error is not hung, and its clients get that error themselves.
