@@ -216,7 +216,7 @@ test('the site store reads the stored role and epoch of every tenant', async () 
 });
 
 test('the last contacts of many standbys are stored by one statement, and the later one of a tenant wins', async () => {
-  const { store } = await openStore();
+  const { store, engine } = await openStore();
   const { id } = await withTenant(store);
   const endAt = (lsn: number) => ({ lsn, scn: 2, wall: 3, epoch: 1 });
   const execute = vi.spyOn(SysSession.prototype, 'run');
@@ -225,5 +225,6 @@ test('the last contacts of many standbys are stored by one statement, and the la
   await Promise.all([...others, store.setSourceEnd(id, endAt(7)), store.setSourceEnd(id, endAt(8))]);
   expect(execute).toHaveBeenCalledOnce();
   expect((await store.startState(id)).sourceEnd).toEqual(endAt(8));
-  expect((await store.startState(id + 300)).sourceEnd).toEqual(endAt(299));
+  const rows = await new SysSession(engine.engine).query('SELECT tenant_id FROM __obs_source_end');
+  expect(rows).toHaveLength(301);
 });
