@@ -19,10 +19,10 @@ export interface SessionParts {
   readonly translator: StatementTranslator;
   readonly prepared: PreparedStatements;
   multiStatements: boolean;
-  transaction(): SessionTransaction;
+  readonly transaction: () => SessionTransaction;
   /** Rolls back, and replaces the transaction object with all that it holds. */
-  replaceTransaction(): Promise<void>;
-  assign(assignment: Assignment): Promise<void>;
+  readonly replaceTransaction: () => Promise<void>;
+  readonly assign: (assignment: Assignment) => Promise<void>;
 }
 
 interface Item {

@@ -38,7 +38,11 @@ test('the state at the fork is served after a checkpoint has passed it, and no o
   const path = join(host.dataDirectory, 'fetched.db');
   const fetch = async fork => {
     const file = await host.disk.open(path, { create: false });
-    return fetchForkState(connection, fork, file).finally(() => file.close());
+    try {
+      return await fetchForkState(connection, fork, file);
+    } finally {
+      await file.close();
+    }
   };
   const { cut } = row.opening;
   for (const prepare of [

@@ -62,7 +62,7 @@ export class SimFleet {
   }
 
   async until(condition: () => boolean): Promise<void> {
-    if (!(await this.scheduler.until(condition, 60_000))) throw new Error(`never: ${condition}`);
+    if (!(await this.scheduler.until(condition, 60_000))) throw new Error(`never: ${String(condition)}`);
   }
 
   call(name: OperationName, input: object, site = this.cluster): Promise<unknown> {

@@ -160,7 +160,7 @@ export class Quiescence {
     const leader = must(world.leader(), 'a quiet leader');
     const briefMs = (world.options.leaseMs * this.#random.between(10, 22)) / 10;
     const kinds = ['pause', 'brief cut', 'long cut', 'brief cut', 'freeze'] as const;
-    switch (kinds[(2 * world.seed + round) % kinds.length]) {
+    switch (must(kinds[(2 * world.seed + round) % kinds.length], 'a kind of outage')) {
       case 'pause':
         this.#pause([leader], briefMs);
         counts.leaderPauses += 1;

@@ -123,7 +123,7 @@ test('a new link is followed without reading the routes of all other links again
   const watcher = await watch([[a.url]]);
   const fullReads = () =>
     b.requests.filter(({ cursor }) => cursor === null).map(({ tickets }) => tickets.length);
-  await expect.poll(() => fullReads().toSorted()).toEqual([1, 64]);
+  await expect.poll(() => fullReads().toSorted((one, other) => one - other)).toEqual([1, 64]);
   a.feed.merge({ links: links.slice(-1) });
   b.feed.merge({ tenants: [0, 65].map(n => ({ ...routes('b')[n], epoch: 2 })) });
   await expect.poll(() => epochs(watcher).filter(each => each === 'b2')).toHaveLength(2);

@@ -117,7 +117,7 @@ test('a login, a probe, an operation and another site each open and hurry their 
   peerDirectory({ registry }).want('t5');
   await Promise.all(['t2', 't3', 't4', 't5'].map(opened));
   await turn();
-  expect([...hurried].sort()).toEqual(['t1', 't2', 't3', 't4', 't5']);
+  expect([...hurried].map(String).sort()).toEqual(['t1', 't2', 't3', 't4', 't5']);
   expect(births.size).toBe(6);
 });
 
@@ -151,7 +151,7 @@ test('protected tenants and unfinished role changes do not wait for the backgrou
     { ...plain, id: firstId + 12, switchoverStatus: 'SWITCHING TO PRIMARY' },
   ]);
   await Promise.all(['t11', 't12'].map(opened));
-  expect([...births.keys()].sort()).toEqual(['t11', 't12', 't40']);
+  expect([...births.keys()].map(String).sort()).toEqual(['t11', 't12', 't40']);
 });
 
 test('a dormant replica is reported as present and dormant, and no report opens it', async () => {
