@@ -60,7 +60,7 @@ test('a leader that heard the one before it opens at once; after a restart of al
   const leader = await cluster.writable();
   await cluster.settled();
   const follower = must(cluster.followersOf(leader)[0], 'a follower');
-  await cluster.until('a follower that heard it', () => follower.userTenant.replica.heardLeader !== null);
+  await cluster.until('a follower that heard it', () => follower.userTenant.replica.wasServedRecently);
   await cluster.leadAt(follower);
   await Promise.all(cluster.running.map(node => node.close()));
   for (const id of cluster.ids) await cluster.startNode(id);
@@ -87,7 +87,7 @@ test('a leader that heard the one before it opens at once; after a restart of al
   next.userTenant.role.openAnyway();
   const opened = await cluster.writable();
   await cluster.until('followers that hear of it', () =>
-    cluster.followersOf(opened).every(({ userTenant }) => userTenant.replica.heardLeader !== null),
+    cluster.followersOf(opened).every(({ userTenant }) => userTenant.replica.wasServedRecently),
   );
 });
 
