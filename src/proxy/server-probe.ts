@@ -30,6 +30,9 @@ export class ServerProbe implements LinkOwner {
   readonly #member: Member;
   /** the tenant's name at this server, for each listener */
   readonly #listeners = new Map<ProbeListener, string>();
+  /** The next probe asks only for these, unless one for all tenants is due. */
+  readonly #hurried = new Set<ProbeListener>();
+  #allDueAt = 0;
   #link: ServerLink | undefined;
   #response: Buffer[] = [];
   #failure: 'dead' | 'hung' | null = null;
@@ -45,7 +48,7 @@ export class ServerProbe implements LinkOwner {
 
   listen(tenant: string, listener: ProbeListener): void {
     this.#listeners.set(listener, tenant);
-    this.hurry();
+    this.hurry(listener);
   }
 
   /** Returns true if this was the last listener; the probe has stopped then. */
@@ -58,8 +61,10 @@ export class ServerProbe implements LinkOwner {
     return true;
   }
 
-  /** Sends the next probe without waiting for the interval. */
-  hurry(): void {
+  /** Sends the next probe, for one listener or for all, without waiting for the interval. */
+  hurry(listener?: ProbeListener): void {
+    if (listener === undefined) this.#allDueAt = 0;
+    else this.#hurried.add(listener);
     this.#wake.resolve();
   }
 
@@ -80,32 +85,36 @@ export class ServerProbe implements LinkOwner {
     await this.#wake.promise;
     while (!this.#isStopped) {
       this.#wake = Promise.withResolvers();
+      const isForAll = this.#failure !== null || clock.now() >= this.#allDueAt;
+      const asked = [...this.#listeners].filter(([listener]) => isForAll || this.#hurried.has(listener));
+      this.#hurried.clear();
+      if (isForAll) this.#allDueAt = Number.POSITIVE_INFINITY;
       const timers = [
         clock.after(settings.probeTimeoutMs, () => this.#failed('hung', 'the server does not respond')),
         clock.after(settings.probeTimeoutMs * hungReconnectTimeouts, () => this.#link?.close('timed out')),
       ];
-      const why = await this.#probe();
+      const why = await this.#probe(asked);
       for (const timer of timers) timer.cancel();
       if (why !== null) {
         this.#link?.close(why);
         // Connections to a hung server may still be open, so it stays hung until it responds.
         this.#failed(this.#failure ?? 'dead', why);
       }
-      const interval = clock.after(settings.probeIntervalMs, () => this.hurry());
+      this.#allDueAt = Math.min(this.#allDueAt, clock.now() + settings.probeIntervalMs);
+      const interval = clock.after(Math.max(0, this.#allDueAt - clock.now()), () => this.hurry());
       await Promise.all([sleep(clock, probeGapMs), this.#wake.promise]);
       interval.cancel();
     }
   }
 
   /** Returns why it failed, or null. */
-  async #probe(): Promise<string | null> {
+  async #probe(asked: readonly (readonly [ProbeListener, string])[]): Promise<string | null> {
     if (this.#link?.isClosed !== false) {
       this.#link = new ServerLink(this.#member, this);
       const opened = await this.#link.open(this.#options, probeLogin, { purpose: 'probe' });
       if (opened.kind !== 'answered') return opened.why;
       if (this.#link.isClosed) return 'the server closed the connection';
     }
-    const asked = [...this.#listeners];
     const names = JSON.stringify(asked.map(([, tenant]) => tenant));
     const request = this.#options.writer.start(0).begin().u8(proxyCommand.probe).text(names).end().take();
     const outcome = await this.#link.exchange(request);
@@ -119,6 +128,7 @@ export class ServerProbe implements LinkOwner {
     }
     if (this.#failure !== null)
       this.#options.logger.info({ server: this.#member.address }, 'server re-admitted');
+    if (this.#failure !== null && asked.length < this.#listeners.size) this.hurry();
     this.#failure = null;
     for (const [index, [listener]] of asked.entries())
       if (this.#listeners.has(listener)) listener(reports[index] ?? 'dead', '');

@@ -269,7 +269,7 @@ export class TenantWatch {
     const hasChanged = this.#leaderKeys() !== before;
     if (observation === 'hung' || hasChanged) for (const session of this.sessions) session.checkLinks();
     if (hasChanged) void this.attach(this.sessions);
-    if (this.#waiters.size > 0) this.#options.probes.get(this.#serverOf(member))?.hurry();
+    if (this.#waiters.size > 0) this.#hurry([member]);
   }
 
   #leaderKeys(): string {
@@ -288,8 +288,9 @@ export class TenantWatch {
     return `${this.#options.siteKeys.has(site) ? site : `${site}/${identity}`}@${address}`;
   }
 
-  #hurry(): void {
-    for (const member of this.members) this.#options.probes.get(this.#serverOf(member))?.hurry();
+  #hurry(members = this.members): void {
+    for (const member of members)
+      this.#options.probes.get(this.#serverOf(member))?.hurry(this.#listeners.get(member.key)?.listener);
   }
 
   #decide(): void {
