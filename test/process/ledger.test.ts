@@ -13,7 +13,7 @@ test('the answer to a commit that was on its way already is not the next acknowl
     const before = ledger.acknowledged.size;
     await Promise.all([
       ledger.pause(),
-      expect(ledger.nextAcknowledgement(neverMs)).rejects.toThrow('no commit was acknowledged'),
+      expect(ledger.nextAcknowledgement(neverMs)).rejects.toThrow('waiting for an acknowledged commit'),
     ]);
     expect(ledger.acknowledged.size).toBe(before + 1);
     ledger.resume();
