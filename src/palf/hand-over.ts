@@ -51,13 +51,13 @@ export class HandOver {
   #transfer: Transfer | undefined;
   #seekUntil: MonoMs = monoMs(0);
   /** The end of the log after the last step. */
-  #end: Lsn;
+  #seenEnd: Lsn;
 
   constructor(replica: Replica, leadership: Leadership, host: HandOverHost) {
     this.#replica = replica;
     this.#leadership = leadership;
     this.#host = host;
-    this.#end = replica.log.maxLsn;
+    this.#seenEnd = replica.log.maxLsn;
     this.#notBefore = monoMs(replica.now + settledLeases * replica.settings.leaseMs);
   }
 
@@ -117,8 +117,8 @@ export class HandOver {
   /** Completes the transfer if the target has caught up. Call at the end of each step. */
   advance(): void {
     const { log, out, now } = this.#replica;
-    if (log.maxLsn !== this.#end) this.seek();
-    this.#end = log.maxLsn;
+    if (log.maxLsn !== this.#seenEnd) this.seek();
+    this.#seenEnd = log.maxLsn;
     const transfer = this.#transfer;
     if (transfer === undefined) return;
     const { target, token } = transfer;

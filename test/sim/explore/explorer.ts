@@ -30,6 +30,7 @@ import { firstRecord, noVersion } from '../../../src/codec/config-record.ts';
 import { ArbiterCore, type ArbiterInput } from '../../../src/palf/arbiter.ts';
 import { PalfCore } from '../../../src/palf/core.ts';
 import type { PalfInput } from '../../../src/palf/inputs.ts';
+import { Broken } from './broken.ts';
 import { CoreStates } from './core-states.ts';
 import { Durables } from './durables.ts';
 import { Histories } from './history.ts';
@@ -184,7 +185,6 @@ export class Explorer {
   run(said: (states: number, tried: number, depth: number) => void = () => {}): Verdict {
     const table = this.#table;
     const world: World = new Int32Array(worldWidth);
-    table.add(this.#begin(), -1);
     const counts = { degraded: 0, upgraded: 0, written: 0, beyond: 0 };
     let depth = 0;
     let layerEnd = 1;
@@ -204,6 +204,12 @@ export class Explorer {
       problem,
       path,
     });
+    try {
+      table.add(this.#begin(), -1);
+    } catch (error) {
+      if (!(error instanceof Broken)) throw error;
+      return verdict(false, error.message, ['on the way to the first state']);
+    }
     for (let at = 0; at < table.size; at++) {
       if (at === layerEnd) {
         depth += 1;
