@@ -12,7 +12,9 @@ const run = (seed: number): Promise<GroupResult> =>
     throw new Error(`replay: npm run sim -- --swarm arbitration --seed ${seed}`, { cause: error });
   });
 
-test(`${seedCounts.arbitration.long} seeds keep every invariant, and all are upgraded when the faults stop`, async () => {
+test(`${seedCounts.arbitration.long} seeds keep every invariant, and all are upgraded when the faults stop`, {
+  tags: 'shard2',
+}, async () => {
   const totals: Record<string, number> = {};
   for (const seed of longSeeds('arbitration')) {
     const { seed: _, hash: __, ...counts } = await run(seed);
@@ -56,7 +58,7 @@ async function explore(options: readonly string[]): Promise<Explored & { readonl
   return { ...verdictOf(output), code: code ?? -1 };
 }
 
-test('every state of two replicas and an arbiter with one death is right', async () => {
+test('every state of two replicas and an arbiter with one death is right', { tags: 'shard1' }, async () => {
   const verdict = await explore(['--boot', '--crashes', '1', '--proposals', '3']);
   expect(verdict).toMatchObject({ code: 0, isComplete: true });
   expect(verdict.states).toBeGreaterThan(100_000);

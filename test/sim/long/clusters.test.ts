@@ -5,14 +5,14 @@ import { longSeeds, seedCounts } from '../seeds.ts';
 
 const seeds = seedCounts.clusters.long;
 
-test(`${seeds} seeds of two whole sites keep every guarantee`, async () => {
+test(`${seeds} seeds of two whole sites keep every guarantee`, { tags: 'shard4' }, async () => {
   const counts = await runSeedRange('clusters', longSeeds('clusters'));
   expect(counts).toMatchObject({ seeds, violations: 0 });
   for (const what of ['switchover', 'failover', 'traps', 'lost sites', 'operator commands'])
     expect(counts[what], what).toBeGreaterThan(0);
 });
 
-test('clean stops, starts and switchovers pause writes only briefly', async () => {
+test('clean stops, starts and switchovers pause writes only briefly', { tags: 'shard1' }, async () => {
   const counts = await runSeedRange('planned', longSeeds('planned'));
   expect(counts).toMatchObject({ seeds: seedCounts.planned.long, violations: 0 });
   for (const what of ['stops', 'starts', 'switchovers']) expect(counts[what], what).toBeGreaterThan(0);

@@ -107,7 +107,9 @@ async function writableAfterFailoverOf(promoted: string, names: readonly string[
   return writable;
 }
 
-test('W1: restart checks that share a tunnel confirm every tenant but the one that was promoted', async () => {
+test('W1: restart checks that share a tunnel confirm every tenant but the one that was promoted', {
+  tags: 'shard2',
+}, async () => {
   const shared = vi.spyOn(Tunnel.prototype, 'connect');
   onTestFinished(() => shared.mockRestore());
   const names = namesOf(12);
@@ -115,7 +117,9 @@ test('W1: restart checks that share a tunnel confirm every tenant but the one th
   expect(shared).toHaveBeenCalled();
 });
 
-test('W1 catches the mutant that takes one answer of a site for all its tenants', async () => {
+test('W1 catches the mutant that takes one answer of a site for all its tenants', {
+  tags: 'shard4',
+}, async () => {
   const answers = new Map();
   const oneForAll = wrap(
     RolePeers.prototype,

@@ -3,7 +3,9 @@ import { expect, test } from 'vitest';
 import { GroupWorld } from '../group/world.ts';
 import { longSeeds, seedCounts } from '../seeds.ts';
 
-test(`${seedCounts.harsh.long} harsh seeds keep every invariant, and each of their faults happens`, async () => {
+test(`${seedCounts.harsh.long} harsh seeds keep every invariant, and each of their faults happens`, {
+  tags: 'shard1',
+}, async () => {
   const totals: Record<string, number> = {};
   for (const seed of longSeeds('harsh')) {
     const world = new GroupWorld(seed, undefined, undefined, 'harsh');

@@ -14,7 +14,9 @@ const capMs = 60_000;
 /** of more than a thousand */
 const keysGivenUpMax = 3;
 
-test(`${seedCounts.group.long} seeds and more keep every invariant, and the replicas become equal when the faults stop`, async () => {
+test(`${seedCounts.group.long} seeds and more keep every invariant, and the replicas become equal when the faults stop`, {
+  tags: 'shard3',
+}, async () => {
   const totals: Record<string, number> = {};
   let runsOutOfBound = 0;
   const endsAt = performance.now() + capMs;

@@ -1,5 +1,6 @@
 /** Every effect of a switchover is a place to die, on either site, before or after it; every way out ends well. */
 import { expect, test } from 'vitest';
+import { inShards } from '../../support/shards.ts';
 import { resumableSteps } from '../../../src/role/operation.ts';
 import { isUnfinished } from '../../../src/role/row.ts';
 import { operationSteps } from '../../../src/role/steps.ts';
@@ -46,7 +47,7 @@ for (const transport of transports) {
       expect(world.site('B').row.epoch).toBe(2);
     });
 
-    for (const recovery of recoveries) {
+    for (const recovery of inShards(`${transport} ${form}`, recoveries)) {
       test(`killed at any effect of a switchover by ${form} over ${transport}, ${recovery} ends it`, () => {
         const places = dieEverywhere({ form, transport, recovery });
         expect(places.size).toBeGreaterThan(20);

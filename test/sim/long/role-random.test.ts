@@ -1,5 +1,6 @@
 /** Random runs of three sites: crashes, cut links, lost answers, dead archives, commands everywhere; then an operator. */
 import { expect, test } from 'vitest';
+import { inShards } from '../../support/shards.ts';
 import { InvariantBroken } from '../role/invariants/all.ts';
 import { mutants } from '../role/mutants.ts';
 import { runRandom } from '../role/random-run.ts';
@@ -72,7 +73,7 @@ function crashScenarios(mutant: Mutant): (() => unknown)[] {
   );
 }
 
-for (const [bug, mutant] of Object.entries(mutants)) {
+for (const [bug, mutant] of inShards('role mutants', Object.entries(mutants))) {
   test(`the simulation notices when ${bug}`, () => {
     expect(caught(mutant)).toMatch(/W[1-9]|invariant broken/);
   });
