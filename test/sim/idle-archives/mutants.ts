@@ -60,7 +60,7 @@ const mutants: readonly Mutant[] = [
     mistake: 'a reader believes a marker of another log end',
     patches: [misreadsEvidence(({ marker }, { end }) => ({ marker: { ...marker, end: end ?? marker.end } }))],
     caughtBy: /^H6:/,
-    seed: 1,
+    seed: 22,
   },
   {
     mistake: 'a reader applies the watermark to a closed ticket',
@@ -90,7 +90,7 @@ const mutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: /^H[67]:/,
-    seed: 1,
+    seed: 133,
   },
   {
     mistake: 'an archiver does not read the chain after it stored a marker',

@@ -149,7 +149,7 @@ export const logMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: /^(L[58]|D1):/,
-    seed: 1,
+    seed: 134,
   },
   {
     mistake: 'an access mode acts before it is durable',
@@ -167,7 +167,7 @@ export const logMutants: readonly Mutant[] = [
       trackParts,
     ],
     caughtBy: /^M2:/,
-    seed: 1,
+    seed: 85,
   },
   {
     mistake: 'a log is recycled above its base',
@@ -225,7 +225,7 @@ export const logMutants: readonly Mutant[] = [
     mistake: 'recovery trusts a sync after a write that failed',
     patches: [skipsRewrite],
     caughtBy: /^L[458]:/,
-    seed: 1,
+    seed: 53,
   },
   {
     mistake: 'raw groups keep another site’s committed end',

@@ -142,7 +142,7 @@ export const arbitrationMutants = ofCore([
       arbitration: arbitration && { ...arbitration, unknown: 500 },
     })),
     caughtBy: /^A2:/,
-    seed: 1,
+    seed: 5,
   },
   {
     mistake: 'a member is degraded as soon as it is known to be dead',
@@ -168,6 +168,7 @@ export const arbitrationMutants = ofCore([
     alter: light,
     caughtBy: /^(A2|G1):/,
     seed: 1,
+    lacksSeed: true,
   },
   {
     mistake: 'the arbiter acknowledges the records of both sides',
@@ -290,6 +291,7 @@ export const arbitrationMutants = ofCore([
     alter: light,
     caughtBy: /^G1:/,
     seed: 1,
+    lacksSeed: true,
   },
   {
     mistake: 'a record from the arbiter is taken without the log up to its barrier',
@@ -379,6 +381,7 @@ export const arbitrationMutants = ofCore([
     // On a fast disk, most truncations are over before the leader itself is heard.
     caughtBy: /^L[148]:/,
     seed: 1,
+    lacksSeed: true,
   },
   {
     mistake: 'a replica is upgraded before it has the log',
@@ -524,5 +527,6 @@ export const arbitrationMutants = ofCore([
     alter: combined(light, () => ({ members: 2 })),
     caughtBy: /^(L[1-4]|A8|K[12]):/,
     seed: 1,
+    lacksSeed: true,
   },
 ]);

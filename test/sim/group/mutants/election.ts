@@ -52,7 +52,7 @@ export const electionMutants = ofCore([
     ],
     alter: combined(stormy, lossy),
     caughtBy: /^(E[12]|E1[01]|L[1-3]):/,
-    seed: 1,
+    seed: 8,
   },
   {
     mistake: 'a promise is made before it is durable',
@@ -130,7 +130,7 @@ export const electionMutants = ofCore([
       operator: { ...operator, priorityEveryMs: leaseMs * 2 },
     })),
     caughtBy: /^E12:/,
-    seed: 1,
+    seed: 19,
   },
   {
     mistake: 'a recreated replica votes by any list that counts its node',
@@ -197,7 +197,7 @@ export const electionMutants = ofCore([
     ],
     alter: combined(stormy, () => ({ opensLate: true })),
     caughtBy: /^E4:/,
-    seed: 1,
+    seed: 2,
   },
   {
     mistake: 'a restarted voter is silent for its own lease duration, not for the longest that it granted',

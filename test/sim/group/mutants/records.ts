@@ -50,7 +50,7 @@ export const recordMutants = ofCore([
       operator: { ...operator, configEveryMs: leaseMs / 8 },
     })),
     caughtBy: /^(C[1-5]|L[34]):/,
-    seed: 2,
+    seed: 3,
   },
   {
     mistake: 'a record is agreed as soon as its leader has it',

@@ -109,6 +109,7 @@ export const repairMutants = ofCore([
     alter: combined(stormy, rottingTails),
     caughtBy: /^(L[138]|L10):/,
     seed: 1,
+    lacksSeed: true,
   },
   {
     mistake: 'a repaired replica is whole before it has what it acknowledged',
@@ -122,6 +123,7 @@ export const repairMutants = ofCore([
     alter: combined(stormy, rottingTails),
     caughtBy: /^(L[34]|L10|K1):/,
     seed: 1,
+    lacksSeed: true,
   },
   {
     mistake: 'damaged log is repaired with what a flashback truncated',

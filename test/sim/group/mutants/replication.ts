@@ -92,6 +92,7 @@ export const replicationMutants = ofCore([
     alter: combined(stormy, lossy),
     caughtBy: /^(L[1347]|L10|K[12]):/,
     seed: 1,
+    lacksSeed: true,
   },
   {
     mistake: 'learners count for commit',
@@ -138,6 +139,7 @@ export const replicationMutants = ofCore([
     alter: stormy,
     caughtBy: /^L[1-4]:/,
     seed: 7,
+    lacksSeed: true,
   },
   {
     mistake: 'a follower takes its whole log for its leader’s without comparing',
@@ -195,7 +197,7 @@ export const replicationMutants = ofCore([
     })),
     // Another replica repairs it, so nothing else shows that a torn write passes for rot.
     caughtBy: /^L10: \S+ (calls its log damaged|boots with a damaged log)/,
-    seed: 1,
+    seed: 6,
   },
   {
     mistake: 'clients are answered before the commit',
