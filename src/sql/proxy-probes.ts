@@ -15,7 +15,7 @@ import { leaderOf, type ProxyConnection } from './proxy-connection.ts';
 
 const namesSchema = z.array(z.string());
 
-/** A proxy that waits for one tenant's leader probes all its tenants many times a second. */
+/** A proxy that waits for a leader probes many times a second. One of release 0.2.0 does so for all its tenants. */
 const queryGapMs = 200;
 
 /** The last probe query of each engine. All proxies share it. */
