@@ -10,8 +10,6 @@ export interface Mutant {
   readonly caughtBy: RegExp;
   /** a seed that catches it */
   readonly seed: number;
-  /** No seed is known that catches it in today's code, so the long tests skip it. `npm run sim -- --mutants` searches for one. */
-  readonly lacksSeed?: true;
   /** how many seeds are tried from there on, since a change of the simulator or the code changes what a seed does */
   readonly seedsMax?: number;
   /** for the swarms of one log stream: the conditions that it needs */

@@ -36,7 +36,7 @@ export class Modes {
   begin(): void {
     const { operator, muffling } = this.#world.options;
     if (operator.modeEveryMs > 0) this.#changes(operator.modeEveryMs);
-    if (operator.modeEveryMs > 0 || muffling?.changesModes === true) this.#pump();
+    if (operator.modeEveryMs > 0 || muffling?.changesModes === true) this.pump();
   }
 
   /** Now, and to this one if it may come next. */
@@ -109,9 +109,9 @@ export class Modes {
   }
 
   /** The other site writes, and the leader pulls. */
-  #pump(): void {
+  pump(): void {
     if (this.#isOver) return;
-    this.#world.loop.after(this.#random.between(1, 40), () => this.#pump());
+    this.#world.loop.after(this.#random.between(1, 40), () => this.pump());
     const leader = this.#world.leader();
     if (leader?.life === undefined || leader.time.isPaused) return;
     const state = leader.life.log.state();

@@ -5,6 +5,7 @@
 import type { DegradationPolicy } from '../../../src/palf/inputs.ts';
 import type { NetFaults } from '../../support/sim/member-net.ts';
 import type { SimRandom } from '../../support/sim/random.ts';
+import type { GroupWorld } from './world.ts';
 
 /** A run with an arbiter. */
 interface ArbitrationOptions {
@@ -39,6 +40,8 @@ export interface SwarmOptions {
   readonly hasServerRenewals?: boolean;
   /** never drawn: a process opens its log some time after it has started, as it does a dormant replica's */
   readonly opensLate?: boolean;
+  /** never drawn: it runs in place of the random faults, operators and clients (`director.ts`) */
+  readonly script?: (world: GroupWorld) => void;
   readonly blockBytes: number;
   /** simulated milliseconds of faults */
   readonly chaosMs: number;

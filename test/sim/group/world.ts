@@ -164,6 +164,10 @@ export class GroupWorld implements NodeWatcher {
   }
 
   #chaos(): void {
+    if (this.options.script !== undefined) {
+      this.arbitration.begin();
+      return this.options.script(this);
+    }
     this.faults.begin();
     this.links.begin();
     this.operator.begin();

@@ -7,7 +7,7 @@ import { tryMutant } from '../mutation.ts';
 
 for (const mutant of inShards('mutants', allMutants)) {
   const { swarm, mistake } = mutant;
-  test.skipIf(mutant.lacksSeed)(`${swarm} notices when ${mistake}`, async () => {
+  test(`${swarm} notices when ${mistake}`, async () => {
     if (swarm === 'clusters' || swarm === 'planned') {
       const summary = await runSimCommand('--mutants', '--swarm', swarm, '--only', mistake);
       expect(summary).toEqual({ mutants: 1, caught: 1 });

@@ -32,7 +32,7 @@ export interface NetFaults {
   readonly isOrdered: boolean;
 }
 
-const perfectNet: NetFaults = {
+export const perfectNet: NetFaults = {
   lost: 0,
   doubled: 0,
   doubledLate: 0,

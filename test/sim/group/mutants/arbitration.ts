@@ -3,6 +3,7 @@ import { lsn, monoMs, type NodeId } from '../../../../src/base/scalars.ts';
 import { compareVersions, fullReplicasOf } from '../../../../src/codec/config-record.ts';
 import type { ConfigVersion } from '../../../../src/base/log-access.ts';
 import type { PalfMessage, PalfMessageOf } from '../../../../src/codec/palf-message.ts';
+import { StreamDriver } from '../../../../src/logstream/stream-driver.ts';
 import { ArbiterCore, type ArbiterEffect } from '../../../../src/palf/arbiter.ts';
 import { Arbitration } from '../../../../src/palf/arbitration.ts';
 import { Candidacy } from '../../../../src/palf/candidacy.ts';
@@ -15,7 +16,6 @@ import { RecordAcceptor } from '../../../../src/palf/record-acceptor.ts';
 import { Replica } from '../../../../src/palf/replica.ts';
 import type { ConfigRecord } from '../../../../src/codec/config-record.ts';
 import { during, misreport, type Patch, pretend, wrap } from '../../patch.ts';
-import type { Alteration } from '../swarm.ts';
 import { combined, light, slowDisks } from './conditions.ts';
 import {
   alsoCommits,
@@ -26,12 +26,25 @@ import {
   rewriteInputs,
   rewriteSends,
 } from './parts.ts';
+import {
+  candidateWithRecordOnly,
+  idleMemberDies,
+  missedSeal,
+  recordOnlyAtArbiter,
+  restartDuringDegrade,
+  returnWithStalledDisk,
+  truncationForArbitersRecord,
+  upgradeOnlyAtArbiter,
+} from './scripts.ts';
 
 const health = { mendings: 0, impaired: false, checkpoint: lsn(0) };
 const lastVerdicts = new WeakMap<Arbitration, Map<NodeId, Verdict>>();
 const knownTerms = new WeakSet<Leadership>();
 
-const muffled: Alteration = ({ muffling }) => ({ muffling });
+/** The root service is almost never reachable. */
+const onIsland = combined(idleMemberDies, ({ arbitration, leaseMs }) => ({
+  arbitration: arbitration && { ...arbitration, policy: 'CLUSTER_POLICY', rootCutEveryMs: leaseMs / 4 },
+}));
 
 const mistakesVerdict = (said: Verdict, taken: Verdict): Patch =>
   rewriteInputs(input =>
@@ -165,10 +178,9 @@ export const arbitrationMutants = ofCore([
         },
       ),
     ],
-    alter: light,
+    alter: idleMemberDies,
     caughtBy: /^(A2|G1):/,
     seed: 1,
-    lacksSeed: true,
   },
   {
     mistake: 'the arbiter acknowledges the records of both sides',
@@ -288,10 +300,9 @@ export const arbitrationMutants = ofCore([
     patches: [
       rewriteAnswers(effect => (effect.kind === 'send' && effect.message.kind === 'record' ? [] : [effect])),
     ],
-    alter: light,
+    alter: recordOnlyAtArbiter,
     caughtBy: /^G1:/,
     seed: 1,
-    lacksSeed: true,
   },
   {
     mistake: 'a record from the arbiter is taken without the log up to its barrier',
@@ -307,8 +318,9 @@ export const arbitrationMutants = ofCore([
         (real, message) => real(withoutBasis(message)),
       ),
     ],
+    alter: upgradeOnlyAtArbiter,
     caughtBy: /^(A[58]|C[35]|L3):/,
-    seed: 147,
+    seed: 1,
   },
   {
     mistake: 'a record from the arbiter is taken, and log that is not of its leader is kept',
@@ -323,8 +335,9 @@ export const arbitrationMutants = ofCore([
         ),
       ),
     ],
+    alter: truncationForArbitersRecord,
     caughtBy: /^L[1-4]:/,
-    seed: 174,
+    seed: 1,
   },
   {
     mistake:
@@ -343,9 +356,9 @@ export const arbitrationMutants = ofCore([
         },
       ),
     ],
-    alter: muffled,
+    alter: candidateWithRecordOnly,
     caughtBy: /^L[134]:/,
-    seed: 1_282,
+    seed: 1,
   },
   {
     mistake: 'a record of a later access mode is taken without the log that its leader began with',
@@ -360,9 +373,9 @@ export const arbitrationMutants = ofCore([
           }),
       ),
     ],
-    alter: muffled,
+    alter: missedSeal,
     caughtBy: /^M4:/,
-    seed: 3_539,
+    seed: 1,
   },
   {
     mistake: 'log that is being truncated for a record from the arbiter is taken for its leader’s',
@@ -377,11 +390,9 @@ export const arbitrationMutants = ofCore([
         ),
       ),
     ],
-    alter: combined(light, slowDisks),
-    // On a fast disk, most truncations are over before the leader itself is heard.
+    alter: truncationForArbitersRecord,
     caughtBy: /^L[148]:/,
     seed: 1,
-    lacksSeed: true,
   },
   {
     mistake: 'a replica is upgraded before it has the log',
@@ -411,8 +422,9 @@ export const arbitrationMutants = ofCore([
         },
       ),
     ],
+    alter: returnWithStalledDisk,
     caughtBy: /^A5:/,
-    seed: 130,
+    seed: 1,
   },
   {
     mistake: 'commits are counted on the old list while a replica comes back',
@@ -433,8 +445,9 @@ export const arbitrationMutants = ofCore([
     patches: [
       rewriteInputs(input => (input.kind === 'root-service' ? { ...input, reachable: true } : input)),
     ],
+    alter: onIsland,
     caughtBy: /^A9:/,
-    seed: 81,
+    seed: 1,
   },
   {
     mistake: 'a leader that stepped down for want of the root service stands again',
@@ -445,8 +458,9 @@ export const arbitrationMutants = ofCore([
         () => false,
       ),
     ],
+    alter: onIsland,
     caughtBy: /^A9:/,
-    seed: 81,
+    seed: 1,
   },
   {
     mistake: 'a restarted arbiter is not silent',
@@ -518,15 +532,18 @@ export const arbitrationMutants = ofCore([
   {
     mistake: 'the only member takes its log for committed, though an arbiter votes as well',
     patches: [
-      rewriteInputs(input =>
-        input.kind === 'boot' && input.meta.config.members.join() === input.self
-          ? { ...input, committed: input.end, tail: [] }
-          : input,
+      // In the driver, because the mistake is recovery's: the invariants must see the input that the core gets.
+      wrap(
+        StreamDriver.prototype,
+        it => it.step,
+        (real, input) => {
+          const isAlone = input.kind === 'boot' && input.meta.config.members.join() === input.self;
+          real(isAlone ? { ...input, committed: input.end, tail: [] } : input);
+        },
       ),
     ],
-    alter: combined(light, () => ({ members: 2 })),
+    alter: restartDuringDegrade,
     caughtBy: /^(L[1-4]|A8|K[12]):/,
     seed: 1,
-    lacksSeed: true,
   },
 ]);

@@ -15,6 +15,13 @@ import { during, misreport, pretend, wrap } from '../../patch.ts';
 import { MachineFaults } from '../faults.ts';
 import { calm, combined, lossy, stormy } from './conditions.ts';
 import { misreportDurable, ofCore, replica } from './parts.ts';
+import {
+  laggingCandidate,
+  lateGrants,
+  restartsWithOtherLeases,
+  staleMemberMeetsRecreated,
+  stuckLeaderDisk,
+} from './scripts.ts';
 
 const ignoresLease = wrap(
   LeasePromise.prototype,
@@ -32,8 +39,9 @@ export const electionMutants = ofCore([
         (real, from, vote) => real(from, vote.impaired ? vote : { ...vote, accepted: proposalId(0) }),
       ),
     ],
+    alter: laggingCandidate,
     caughtBy: /^(L[137]|L10|M[23]|K[12]):/,
-    seed: 147,
+    seed: 1,
   },
   {
     mistake: 'one voter votes for two in one proposal',
@@ -145,8 +153,9 @@ export const electionMutants = ofCore([
           }),
       ),
     ],
+    alter: staleMemberMeetsRecreated,
     caughtBy: /^(L[1-48]|E[1-6]|K[12]):/,
-    seed: 1_052,
+    seed: 1,
   },
   {
     mistake: 'a wiped volume keeps its vote',
@@ -214,8 +223,9 @@ export const electionMutants = ofCore([
         },
       ),
     ],
+    alter: restartsWithOtherLeases,
     caughtBy: /^(E[24]|E1[01]):/,
-    seed: 90,
+    seed: 1,
   },
   {
     mistake: 'the lease counts from when the answer came',
@@ -226,8 +236,9 @@ export const electionMutants = ofCore([
         (real, from, renewed) => real(from, { ...renewed, sentAt: replica().now }),
       ),
     ],
+    alter: lateGrants,
     caughtBy: /^(E2|E10):/,
-    seed: 565,
+    seed: 1,
   },
   {
     mistake: 'a leader renews its lease with a stuck disk',
@@ -242,8 +253,9 @@ export const electionMutants = ofCore([
         ),
       ),
     ],
+    alter: stuckLeaderDisk,
     caughtBy: /^E9:/,
-    seed: 71,
+    seed: 1,
   },
   {
     mistake: 'entries are taken outside the lease',

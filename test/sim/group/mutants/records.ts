@@ -9,6 +9,7 @@ import { RecordAcceptor } from '../../../../src/palf/record-acceptor.ts';
 import { during, misreport, pretend, wrap } from '../../patch.ts';
 import { combined, frequentFlashbacks, light, stormy } from './conditions.ts';
 import { leadership, ofCore, pretendPeers, replica, rewriteSends } from './parts.ts';
+import { removalBesideLaggard, slowFlashback, twoMissedFlashbacks } from './scripts.ts';
 
 const term = (): Leadership => must(leadership(), 'a leader that takes a request');
 
@@ -115,8 +116,9 @@ export const recordMutants = ofCore([
         },
       ),
     ],
+    alter: removalBesideLaggard,
     caughtBy: /^C6:/,
-    seed: 81,
+    seed: 1,
   },
   {
     mistake: 'a replica that was away ignores a flashback',
@@ -149,8 +151,9 @@ export const recordMutants = ofCore([
         },
       ),
     ],
+    alter: combined(twoMissedFlashbacks, ({ load }) => ({ load: { ...load, bodyBytesMax: 400 } })),
     caughtBy: /^(G2|M3|L1):/,
-    seed: 630,
+    seed: 1,
   },
   {
     mistake: 'a renewal reports log as committed that the flashback in progress truncates',
@@ -161,7 +164,8 @@ export const recordMutants = ofCore([
           : message,
       ),
     ],
+    alter: slowFlashback,
     caughtBy: /^L4:/,
-    seed: 547,
+    seed: 1,
   },
 ]);

@@ -14,6 +14,7 @@ import { Replica } from '../../../../src/palf/replica.ts';
 import { during, misreport, skip, wrap } from '../../patch.ts';
 import { calm, combined, frequentFlashbacks, outageOnly, rottingTails, stormy } from './conditions.ts';
 import { misreportDurable, misreportWanted, ofCore, replica, rewriteInputs } from './parts.ts';
+import { damagedFollowerWithoutLog, rebuildOnSlowDisk } from './scripts.ts';
 
 /** To a damaged replica, the leader that it has accepted seems new. */
 const forgetsAccepted = misreportWanted(({ impaired, accepted }) =>
@@ -30,8 +31,9 @@ export const repairMutants = ofCore([
         misreportDurable(({ impaired }) => ({ impaired })),
       ),
     ],
+    alter: rebuildOnSlowDisk,
     caughtBy: /^L8:/,
-    seed: 10_025,
+    seed: 1,
   },
   {
     mistake: 'an interrupted rebuild waits for a leader',
@@ -106,10 +108,9 @@ export const repairMutants = ofCore([
   {
     mistake: 'a replica that lost log is whole as soon as it has the record of its leader again',
     patches: [during(RecordAcceptor.prototype, it => it.onConfig, forgetsAccepted)],
-    alter: combined(stormy, rottingTails),
+    alter: damagedFollowerWithoutLog,
     caughtBy: /^(L[138]|L10):/,
     seed: 1,
-    lacksSeed: true,
   },
   {
     mistake: 'a repaired replica is whole before it has what it acknowledged',
@@ -120,10 +121,9 @@ export const repairMutants = ofCore([
         (real, mend) => real({ ...mend, end: lsn(0) }),
       ),
     ],
-    alter: combined(stormy, rottingTails),
+    alter: damagedFollowerWithoutLog,
     caughtBy: /^(L[34]|L10|K1):/,
     seed: 1,
-    lacksSeed: true,
   },
   {
     mistake: 'damaged log is repaired with what a flashback truncated',

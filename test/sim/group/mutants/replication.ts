@@ -9,7 +9,7 @@ import { Replica } from '../../../../src/palf/replica.ts';
 import { ReplicaLog } from '../../../../src/palf/replica-log.ts';
 import type { Leadership } from '../../../../src/palf/leadership.ts';
 import { during, misreport, pretend, wrap } from '../../patch.ts';
-import { combined, lossy, slowDisks, stormy } from './conditions.ts';
+import { combined, slowDisks, stormy } from './conditions.ts';
 import {
   alsoCommits,
   flushedAt,
@@ -20,6 +20,7 @@ import {
   replica,
   rewriteInputs,
 } from './parts.ts';
+import { latePush, pushOverAbandonedTail, writeToLearnerOnly, writeWithoutRecord } from './scripts.ts';
 
 /** A follower acknowledges log before it has accepted the leader's record. */
 const acknowledgesEarly = during(
@@ -89,10 +90,9 @@ export const replicationMutants = ofCore([
       acknowledgesEarly,
       alsoCommits(term => (term.isLeading && !term.isChanging ? anyAcknowledged(term) : null)),
     ],
-    alter: combined(stormy, lossy),
+    alter: writeWithoutRecord,
     caughtBy: /^(L[1347]|L10|K[12]):/,
     seed: 1,
-    lacksSeed: true,
   },
   {
     mistake: 'learners count for commit',
@@ -106,8 +106,9 @@ export const replicationMutants = ofCore([
         ];
       }),
     ],
+    alter: writeToLearnerOnly,
     caughtBy: /^L[34]:/,
-    seed: 45,
+    seed: 1,
   },
   {
     mistake: 'a push of a deposed leader is taken',
@@ -120,9 +121,10 @@ export const replicationMutants = ofCore([
           : input;
       }),
     ],
+    alter: latePush,
     // G6: a late push makes a follower's log longer while nobody writes.
     caughtBy: /^(L[1-478]|L10|E5|E11|C1|G6):/,
-    seed: 432,
+    seed: 1,
   },
   {
     mistake: 'what a push has in common with the log is told by its length alone',
@@ -136,10 +138,9 @@ export const replicationMutants = ofCore([
         },
       ),
     ],
-    alter: stormy,
+    alter: pushOverAbandonedTail,
     caughtBy: /^L[1-4]:/,
-    seed: 7,
-    lacksSeed: true,
+    seed: 1,
   },
   {
     mistake: 'a follower takes its whole log for its leader’s without comparing',
