@@ -5,9 +5,9 @@
  * Opening a directory makes the Linux client fetch its attributes (close-to-open consistency), and changed attributes
  * invalidate the lookups cached under it. That needs no write access. Any directory on the path may be cached as missing, so
  * they are opened from the top down. For clients that keep the failed lookup anyway, the directory listing is a second
- * source: a name that is listed is never reported as missing.
+ * source: a name that is listed is never reported as missing. A local file system needs none of this.
  */
-import { open, readdir, rename, rm, writeFile } from 'node:fs/promises';
+import { open, readdir, rename, rm, statfs, writeFile } from 'node:fs/promises';
 import { dirname, join, relative, sep } from 'node:path';
 import { nodeRandom } from '../../platform/random.ts';
 import { absent, errnoOf } from './errno.ts';
@@ -15,6 +15,10 @@ import { absent, errnoOf } from './errno.ts';
 const listingsMax = 16;
 /** Directory timestamps are coarse: a change this soon after another may leave them as they are. */
 const timestampTickMs = 50;
+/** Linux's `statfs` types of ext4, XFS, Btrfs, ZFS, F2FS and tmpfs. Any other may be remote. */
+const localTypes: ReadonlySet<number> = new Set([
+  0xef53, 0x58465342, 0x9123683e, 0x2fc12fc1, 0xf2f52010, 0x01021994,
+]);
 
 interface Listing {
   /** the directory's identity and timestamps */
@@ -41,7 +45,7 @@ export class FreshLookup {
         .catch((error: unknown) => (errnoOf(error) === 'ESTALE' ? access() : Promise.reject(error)))
         .catch(absent);
     const found = await attempt();
-    if (found !== undefined) return found;
+    if (found !== undefined || (await this.#isLocal())) return found;
     if (!(await this.#isListed(path))) return attempt();
     const revalidated = await attempt();
     if (revalidated !== undefined) return revalidated;
@@ -50,6 +54,11 @@ export class FreshLookup {
     this.#listings.delete(dirname(path));
     if (last !== undefined || !(await this.#isListed(path))) return last;
     throw hidden(path);
+  }
+
+  /** Asked each time, because a mount may come or go. Objects are linked into place, so they are on the root's file system. */
+  async #isLocal(): Promise<boolean> {
+    return localTypes.has((await statfs(this.#root).catch(absent))?.type ?? 0);
   }
 
   /** Revalidates each directory down to `path`, and looks for it in the last one. */

@@ -12,6 +12,9 @@ const client = vi.hoisted(() => ({
   /** opening a directory drops the lookups cached under it */
   closeToOpen: true,
   readOnly: false,
+  /** of the file system, as `statfs` reports it */
+  type: 0,
+  listings: 0,
 }));
 
 vi.mock('node:fs/promises', async original => {
@@ -44,12 +47,14 @@ vi.mock('node:fs/promises', async original => {
     },
     readdir: async (path: string, options: { withFileTypes: true }) => {
       opened(path);
+      client.listings += 1;
       return real.readdir(path, options);
     },
     stat: async (path: string) => {
       lookUp(path);
       return real.stat(path);
     },
+    statfs: async (path: string) => ({ ...(await real.statfs(path)), type: client.type }),
     unlink: async (path: string) => {
       lookUp(path);
       return real.unlink(path);
@@ -61,6 +66,8 @@ vi.mock('node:fs/promises', async original => {
   };
 });
 
+const [nfs, ext4] = [0x6969, 0xef53];
+
 let root: string;
 let store: ObjectDirectory;
 beforeEach(() => {
@@ -68,6 +75,7 @@ beforeEach(() => {
   mkdirSync(root);
   store = new ObjectDirectory(root);
   client.missing.clear();
+  Object.assign(client, { type: nfs, listings: 0 });
 });
 afterEach(() => rmSync(dirname(root), { recursive: true }));
 
@@ -115,3 +123,12 @@ test.each(['a', 't/a'])(
     await expect(store.get(key)).rejects.toThrow(/lookupcache=positive/);
   },
 );
+
+test('a missing object costs no listing on a local file system, until NFS is mounted there', async () => {
+  Object.assign(client, { closeToOpen: true, readOnly: true, type: ext4 });
+  expect(await store.get('t/a')).toBeUndefined();
+  expect(client.listings).toBe(0);
+  client.type = nfs;
+  writeElsewhere('t/a');
+  expect(await store.get('t/a')).toEqual(Uint8Array.of(120));
+});
