@@ -19,7 +19,12 @@ export class ObError extends Error {
 
   constructor(code: ErrorCode, details: ErrorDetails = {}, cause?: unknown) {
     const row = catalogue[code];
-    super(fill(row.message, details), cause === undefined ? undefined : { cause });
+    const message = fill(row.message, details);
+    const { stackTraceLimit } = Error;
+    // These are routine responses, thousands a second during a recovery. The stack is most of an error's cost.
+    if (row.kind === 'not-leader' || row.kind === 'unavailable') Error.stackTraceLimit = 0;
+    super(message, cause === undefined ? undefined : { cause });
+    Error.stackTraceLimit = stackTraceLimit;
     this.code = code;
     this.kind = row.kind;
     // The caller may know a better next step than the catalogue. As a detail, it crosses threads and wires.

@@ -207,8 +207,20 @@ export class LogStream implements LogAccess, ReplicatedLog {
 
   state(): LogState {
     const view = this.#now;
+    const { version, members, learners, degraded, arbiter } = view.governing;
+    // One literal: spreading another object into it costs several times as much.
     return {
-      ...coreState(view),
+      leader: view.leader,
+      isImpaired: view.impaired !== null,
+      config: { version, members, learners, degraded, arbiter },
+      proposalId: view.proposalId,
+      accessMode: view.accessMode,
+      modeVersion: view.modeVersion,
+      baseLsn: view.base.lsn,
+      end: view.committed,
+      maxLsn: view.maxLsn,
+      maxScn: view.maxScn,
+      proposalHistory: view.history,
       stream: this.#options.stream,
       role: this.#fatal === undefined ? view.role : 'follower',
       isActive: this.holdsLease(),
@@ -673,23 +685,4 @@ export class LogStream implements LogAccess, ReplicatedLog {
       ...details,
     });
   }
-}
-
-function coreState(
-  view: PalfView,
-): Omit<LogState, 'stream' | 'role' | 'isActive' | 'isStuck' | 'noRoom' | 'beginLsn'> {
-  const { version, members, learners, degraded, arbiter } = view.governing;
-  return {
-    leader: view.leader,
-    isImpaired: view.impaired !== null,
-    config: { version, members, learners, degraded, arbiter },
-    proposalId: view.proposalId,
-    accessMode: view.accessMode,
-    modeVersion: view.modeVersion,
-    baseLsn: view.base.lsn,
-    end: view.committed,
-    maxLsn: view.maxLsn,
-    maxScn: view.maxScn,
-    proposalHistory: view.history,
-  };
 }

@@ -231,13 +231,16 @@ function localReplica(
       },
     };
   if (userTenant === undefined) return closedReplica(file, failure);
-  return {
-    ...openReplica(file.tenant.id, file.replicaId, userTenant.replica),
-    transfer: to => transferAfterWrites(userTenant.replica, to, host),
-  };
+  const { replica } = userTenant;
+  return openReplica(file.tenant.id, file.replicaId, replica, to => transferAfterWrites(replica, to, host));
 }
 
-function openReplica(id: TenantId, replicaId: number, replica: TenantReplica): LocalReplica {
+function openReplica(
+  id: TenantId,
+  replicaId: number,
+  replica: TenantReplica,
+  transfer: LocalReplica['transfer'] = to => replica.log.transfer(to),
+): LocalReplica {
   const { log } = replica;
   return {
     tenantId: id,
@@ -245,12 +248,10 @@ function openReplica(id: TenantId, replicaId: number, replica: TenantReplica): L
     blockBytes: log.blockBytes,
     failure: null,
     damage: replica.damageInfo,
-    get isDormant() {
-      return log.isDormant;
-    },
+    isDormant: log.isDormant,
     state: () => log.state(),
     changeConfig: (change, expected) => log.changeConfig(change, expected),
-    transfer: to => log.transfer(to),
+    transfer,
     setPriority: priority => replica.setPriority(priority),
     recycle: () => log.recycle(),
     inform: news => log.inform(news),

@@ -205,6 +205,6 @@ export async function untilWritable({ clock }: TenantHost, userTenant: UserTenan
       const refused = leadership?.role.view().writesRefused ?? userTenant.replica.problem;
       throw refused ?? new ObError('OBS_SERVER_TENANT_BUSY', { tenant: userTenant.record.name });
     }
-    await sleep(clock, 1);
+    await sleep(clock, admitPollMs);
   }
 }
