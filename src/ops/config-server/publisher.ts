@@ -97,21 +97,20 @@ export class RoutePublisher {
 
   /** Samples the tenants that may have changed, and a few others. Resolves with their number. */
   async sampleTenants(): Promise<number> {
-    const { leaderState, measureLag } = this.#options;
+    const { self, feed, measureLag } = this.#options;
     // Nothing announces the changes of the sys tenant.
     this.#cursor.mark(sysTenantId);
     const { marked } = this.#cursor;
     const due = this.#cursor.take();
-    const { led = [], others = [] } = Object.groupBy(due, tenantId => {
-      const tenant = this.#tenants.get(tenantId);
-      return tenant !== undefined && leaderState(tenant) !== null ? 'led' : 'others';
-    });
+    const { led = [], others = [] } = Object.groupBy(due, tenantId =>
+      feed.routes.route(tenantId)?.leader === self ? 'led' : 'others',
+    );
     await measureLag(led, others);
     if (this.#stopped) return 0;
-    let isSurprised = false;
-    for (const tenantId of due) if (this.#sample(tenantId) && !marked.has(tenantId)) isSurprised = true;
-    // An unannounced change usually has a cause that many tenants share, such as a server or a source that is down.
-    if (isSurprised) for (const tenantId of this.#tenants.keys()) this.#cursor.mark(tenantId);
+    const unannounced = [...due].filter(tenantId => this.#sample(tenantId) && !marked.has(tenantId));
+    // Many such changes have a common cause, such as a server or a source that is down.
+    const suspects = unannounced.length >= sweptTenants / 10 ? this.#tenants.keys() : unannounced;
+    for (const tenantId of suspects) this.#cursor.mark(tenantId);
     return due.size;
   }
 

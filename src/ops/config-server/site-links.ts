@@ -65,6 +65,8 @@ interface Registration {
   /** what was last sent, apart from lag */
   state: string;
   servers: string;
+  /** how many of the tenant's links the source has been sent, or has sent itself */
+  links: number;
   dueAt: number;
   failures: number;
   /** set while it waits or runs */
@@ -147,22 +149,26 @@ export class SiteLinks {
     const known = this.#registrations.get(tenantId) ?? {
       state: '',
       servers: '',
+      links: 0,
       dueAt: 0,
       failures: 0,
       queue: null,
     };
     this.#registrations.set(tenantId, known);
     const { length: links } = this.#options.feed.routes.linksOf(tenantId);
-    const state = [source.site, source.state, role, writable, epoch, term, links].join();
+    const state = [source.site, source.state, role, writable, epoch, term].join();
     const servers = this.#servers();
     const isCurrent =
-      state === known.state && servers === known.servers && this.#options.clock.now() < known.dueAt;
+      state === known.state &&
+      links === known.links &&
+      servers === known.servers &&
+      this.#options.clock.now() < known.dueAt;
     const { site } = source;
     const hasLeftQueue = known.queue?.site !== site && known.queue?.waiting.delete(tenantId) === true;
     if (!hasLeftQueue && (known.queue !== null || isCurrent)) return;
     const queue: SourceQueue = this.#queues.get(site) ?? { site, waiting: new Map(), running: 0 };
     this.#queues.set(site, queue);
-    Object.assign(known, { state, servers, queue });
+    Object.assign(known, { state, servers, links, queue });
     queue.waiting.set(tenantId, () => this.#register(tenantId, name, known));
     if (queue.running < registrationsAtOnceMax) this.#work(queue).catch(this.#options.onFatal);
   }
@@ -195,15 +201,18 @@ export class SiteLinks {
   }
 
   async #register(tenantId: number, tenant: string, registration: Registration): Promise<void> {
-    const { sourceOf, clock, logger } = this.#options;
+    const { sourceOf, feed, clock, logger } = this.#options;
     // Spread by tenant id, or tenants that registered together would always be woken together.
     const periodMs = Math.min(registerMsMax, this.#registrations.size * registerMsPerTenant);
     let delayMs = Math.max(registerMsMin, periodMs * (1 - (tenantId % 1_000) / 2_000));
     try {
       const source = sourceOf(tenant);
-      if (source !== null) this.receive(tenantId, await source.exchange(this.message(tenantId, true)));
+      const response = await source?.exchange(this.message(tenantId, true));
+      const before = feed.routes.linksOf(tenantId).length;
+      if (source !== null) this.receive(tenantId, response);
+      const links = feed.routes.linksOf(tenantId);
+      registration.links += links.length - before;
       // A server that has only just started has not reported its address, and the source does not announce it later.
-      const links = this.#options.feed.routes.linksOf(tenantId);
       if (links.some(({ site }) => site.servers.some(({ sqlAddress }) => sqlAddress === null)))
         delayMs = backoffMs(registration.failures++, registerRetryMsMin, registerRetryMsMax);
       else registration.failures = 0;

@@ -61,7 +61,7 @@ function start({
     },
     knownServers: [],
     topology: () => topology,
-    leaderState: ({ tenantId }) => (sampled.add(tenantId), leader.state),
+    leaderState: ({ tenantId }) => (sampled.add(tenantId), leader[tenantId] ?? leader.state),
     progress: () => [],
     sourceOf,
   });
@@ -107,6 +107,18 @@ test('at rest only a few tenants are sampled, and a change that they show is the
   expect(new Set(routes.all().tenants.map(({ replicas }) => replicas[0].lagMs))).toEqual(new Set([5_000]));
 });
 
+test('one unannounced change does not cause all tenants to be sampled', async () => {
+  const { clock, leader, sampled, routes } = start({ count: 1_000 });
+  await advance(clock, 1_000);
+  leader[1_500] = { ...leader.state, writable: false };
+  for (let second = 0; second < 12; second++) {
+    sampled.clear();
+    await advance(clock, 1_000);
+    expect(sampled.size).toBeLessThanOrEqual(sweptTenants + 1);
+  }
+  expect(routes.route(1_500).writable).toBe(false);
+});
+
 test('lag is rounded up to one digit', () => {
   expect([null, 999, 1_000, 1_001, 9_500, 10_001, 123_456].map(roundedLagMs)).toEqual([
     null,
@@ -146,6 +158,18 @@ test.each([
   const { clock } = start({ exchange: () => Promise.reject(((attempts += 1), error)) });
   for (let second = 0; second < 50; second++) await advance(clock, 1_000);
   expect(attempts).toBe(expected);
+});
+
+test("a tenant registers again for a downstream site's link, but not for its source's own", async () => {
+  let attempts = 0;
+  const { clock, server } = start({
+    exchange: async () => ((attempts += 1), { links: [link(7, route('b'))] }),
+  });
+  for (let second = 0; second < 3; second++) await advance(clock, 1_000);
+  expect(attempts).toBe(1);
+  server.links.receive(1002, { links: [link(7, route('c'))] });
+  for (let second = 0; second < 3; second++) await advance(clock, 1_000);
+  expect(attempts).toBe(2);
 });
 
 test('many registrations are spread over time', async () => {
