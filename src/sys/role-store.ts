@@ -51,7 +51,7 @@ export class SysRoleStore implements RoleStore {
         const rows = await statements.query('SELECT row FROM __obs_role WHERE tenant_id = ?', this.#id);
         return { stored: false, row: roleRow(rows, this.#id) };
       }
-      await this.#write(statements, journal);
+      await this.#write(statements, journal, expected.operation?.id);
       return { stored: true, row: next };
     });
     if (outcome.stored && next.step !== null && next.step !== expected.step) this.#onStep(next.step);
@@ -82,22 +82,22 @@ export class SysRoleStore implements RoleStore {
   }
 
   /**
-   * The key is (operation, site, step). A repeat overwrites its entry in place, and the oldest operations are deleted.
+   * The key is (operation, site, step). A repeat overwrites its entry in place. The oldest operations are deleted, unless all
+   * entries belong to the `running` one.
    */
-  async #write({ run }: Statements, entries: readonly JournalEntry[]): Promise<void> {
-    for (const entry of entries) {
-      await run(
-        `INSERT INTO __obs_role_journal (tenant_id, operation_id, site, step, begun, entry)
-         VALUES (?, ?, ?, ?, (SELECT coalesce(max(begun), 0) + 1 FROM __obs_role_journal WHERE tenant_id = ?), ?)
-         ON CONFLICT (tenant_id, operation_id, site, step) DO UPDATE SET entry = excluded.entry`,
-        this.#id,
-        entry.operationId,
-        entry.site,
-        entry.step,
-        this.#id,
-        JSON.stringify(entry),
-      );
-    }
+  async #write({ run }: Statements, entries: readonly JournalEntry[], running?: string): Promise<void> {
+    if (entries.length === 0) return;
+    await run(
+      `INSERT INTO __obs_role_journal (tenant_id, operation_id, site, step, begun, entry)
+       SELECT ?, value ->> 'operationId', value ->> 'site', value ->> 'step',
+         (SELECT coalesce(max(begun), 0) + 1 FROM __obs_role_journal WHERE tenant_id = ?) + key, value
+       FROM json_each(?) WHERE true ORDER BY key
+       ON CONFLICT (tenant_id, operation_id, site, step) DO UPDATE SET entry = excluded.entry`,
+      this.#id,
+      this.#id,
+      JSON.stringify(entries),
+    );
+    if (entries.every(({ operationId }) => operationId === running)) return;
     await run(
       `DELETE FROM __obs_role_journal WHERE tenant_id = ? AND operation_id NOT IN (${latestOperations})`,
       this.#id,

@@ -79,6 +79,9 @@ test('a step journaled again keeps its place and shows its newest state', async 
   const journal = await roles.readJournal('op-1');
   expect(journal.map(({ step, state }) => `${step} ${state}`)).toEqual(['T0 done', 'T1 done', 'O3 running']);
   expect(await roles.readJournal('op-2')).toEqual([]);
+  const last = { ...entry('O4', 'done'), detail: 'a "quoted" \\ \u0000 é' };
+  await roles.writeJournal([entry('O4', 'running'), entry('O1', 'done'), last]);
+  expect((await roles.readJournal('op-1')).slice(3)).toEqual([last, entry('O1', 'done')]);
 });
 
 test('the journals of the newest operations are kept, those of older ones go', async () => {
