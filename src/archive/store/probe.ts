@@ -8,6 +8,13 @@ import type { Random } from '../../platform/random.ts';
 import { probeWriters } from '../limits.ts';
 import { sameBytes } from './object-key.ts';
 
+/** For a store that has passed `probeConditionalWrites`: throws what it throws unless it takes a write now. */
+export async function probeWrite(store: ObjectStore, random: Random): Promise<void> {
+  const key = `probe/${random.uuid()}`;
+  await store.putIfAbsent(key, new Uint8Array(1));
+  await store.delete(key);
+}
+
 /** Throws OBS_ARCHIVE_NO_CONDITIONAL_WRITES with the store's name. Leaves nothing behind when the store answers. */
 export async function probeConditionalWrites(store: ObjectStore, random: Random): Promise<void> {
   const refuse = (why: string) => new ObError('OBS_ARCHIVE_NO_CONDITIONAL_WRITES', { dest: store.name, why });

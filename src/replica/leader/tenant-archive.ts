@@ -11,7 +11,7 @@ import { Archiver, type ArchiverStatus } from '../../archive/archiver/driver.ts'
 import type { ArchiveFault } from '../../archive/archiver/language.ts';
 import type { Destination } from '../../archive/destination-pool.ts';
 import { EpochFence } from '../../archive/chain/epoch-fence.ts';
-import { probeConditionalWrites } from '../../archive/store/probe.ts';
+import { probeWrite } from '../../archive/store/probe.ts';
 import { RunBudget } from '../../archive/archiver/run-budget.ts';
 import { publicLocation } from '../../archive/store/location.ts';
 import { must } from '../../base/assert.ts';
@@ -255,7 +255,7 @@ export class TenantArchive implements ArchiveFence {
     });
     try {
       // An archive that already has all log needs a test write to prove that it accepts more.
-      await Promise.race([probeConditionalWrites(store, host.random), late.promise]);
+      await Promise.race([probeWrite(store, host.random), late.promise]);
     } finally {
       timer.cancel();
     }
