@@ -124,9 +124,12 @@ export class StreamRest implements LeaseUser {
   holdsLease({ peers, governing: { members } }: PalfView, now: MonoMs): boolean {
     const since = now - surelyKept(this.#leases.leaseMs);
     let votes = 1;
-    for (const { node, rest } of peers)
-      if (rest === 'parked' && members.includes(node) && (this.grantedAt(node) ?? since) > since) votes += 1;
-    return votes > 1 && votes * 2 > members.length;
+    for (const { node, rest } of peers) {
+      if (rest !== 'parked' || !members.includes(node) || (this.grantedAt(node) ?? since) <= since) continue;
+      votes += 1;
+      if (votes * 2 > members.length) return true;
+    }
+    return false;
   }
 
   /** This leader has parked followers, and the lease with each of their servers has expired. */
