@@ -330,6 +330,10 @@ export class Leadership {
     return this.#records.every(record => record.arbiter !== node);
   }
 
+  #hasVote(node: NodeId): boolean {
+    return this.#records.some(record => votersOf(record).includes(node));
+  }
+
   #syncPeers(): void {
     const { self, now } = this.#replica;
     const nodes = new Set(this.#records.flatMap(record => [...votersOf(record), ...replicasOf(record)]));
@@ -418,8 +422,7 @@ export class Leadership {
   onRenewed(from: NodeId, message: PalfMessageOf<'renewed'>): PeerProgress | undefined {
     const peer = this.#peers.get(from);
     if (peer === undefined || message.proposal !== this.proposal) return undefined;
-    const hasVote = this.#records.some(record => votersOf(record).includes(from));
-    if (!hasVote) peer.noticeRecreation(message, message.sentAt);
+    if (!this.#hasVote(from)) peer.noticeRecreation(message, message.sentAt);
     if (!peer.hear(message, this.#replica.now)) return undefined;
     peer.priority = message.priority;
     peer.isHealthy = message.healthy;
@@ -452,6 +455,7 @@ export class Leadership {
   onAck(from: NodeId, message: PalfMessageOf<'ack'>): void {
     const peer = this.#heard(from, message);
     if (peer === undefined) return;
+    if (!this.#hasVote(from)) peer.noticeMissingRecord(message);
     this.#replicator.onAck(peer, message);
     // The follower may just have received the log that the record requires.
     if (message.flushed < message.received) this.#sendRecordAgain(peer);

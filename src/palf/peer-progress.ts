@@ -5,7 +5,7 @@
 import type { ConfigVersion, LogPosition } from '../base/log-access.ts';
 import { type Lsn, lsn, type MonoMs, monoMs, type NodeId } from '../base/scalars.ts';
 import { compareVersions, noVersion } from '../codec/config-record.ts';
-import type { LogHealth } from '../codec/palf-message.ts';
+import type { LogHealth, PalfMessageOf } from '../codec/palf-message.ts';
 import type { PeerRest } from './inputs.ts';
 import { pushBytesInFlightMax, pushGroupsMax } from './limits.ts';
 
@@ -102,11 +102,23 @@ export class PeerProgress {
     this.#mendings = mendings;
   }
 
-  #forgetLog(): void {
+  /**
+   * Notices a replica without a vote that was recreated with the same count of losses. It acknowledges none of the log that it
+   * receives until it has this leader's record again. A delayed ack costs only a resent record, since it is in no quorum.
+   */
+  noticeMissingRecord({ flushed, received }: PalfMessageOf<'ack'>): void {
+    if (flushed === 0 && received > 0) this.#forgetAcks();
+  }
+
+  #forgetAcks(): void {
     this.flushed = lsn(0);
     this.received = lsn(0);
     this.hasAccepted = false;
     this.version = noVersion;
+  }
+
+  #forgetLog(): void {
+    this.#forgetAcks();
     this.forgetSent();
     this.next = undefined;
   }

@@ -98,9 +98,8 @@ export class Outages {
     const { rebuilds } = world.counts;
     world.rebuilds.begin(learner, leader.id);
     const isRebuilt = this.#reach(() => world.counts.rebuilds > rebuilds && isConverged(world));
-    // The leader hears of the rebuild with the next renewal. A learner that restarted answers none for a lease.
-    const { leaseMs, renewMs } = world.options;
-    world.runFor(Math.max(0, leaseMs - (learner.clock?.now() ?? leaseMs)) + renewMs * 2);
+    // The leader hears of the rebuild with the next renewal, unless the learner is still silent after a restart.
+    world.runFor(world.options.renewMs * 2);
     const config = leader.life?.log.state().config;
     if (!isRebuilt || config === undefined) return;
     world.makeAnew(learner, { ...config, learners: config.learners.filter(id => id !== learner.id) });

@@ -122,6 +122,28 @@ test('a learner that began a rebuild and was replaced by an empty replica gets t
   });
 });
 
+test.for([0, 3])(
+  'a learner that was replaced by an empty replica after %i writes can be promoted',
+  writes => {
+    const rig = three();
+    const leader = rig.elect();
+    for (let done = 0; done < writes; done++) rig.commit(leader);
+    const learner = rig.add('d', [], ['d']);
+    rig.boot(learner);
+    change(rig, leader, { kind: 'add-learner', node: learner.id });
+    rig.settle(leader).run(1_000);
+    rig.crash(learner);
+    const empty = rig.add('d', [], ['d']);
+    rig.boot(empty);
+    rig.commit(leader);
+    rig.run(10_000);
+    expect(empty.view.config).toEqual(leader.view.config);
+    expect(change(rig, leader, { kind: 'promote', node: empty.id })).toMatchObject({
+      kind: 'config-changed',
+    });
+  },
+);
+
 test('a member that began a rebuild and then lost its files stays ignored', () => {
   const { rig, leader, rebuilt } = settled();
   beginRebuild(rig, rebuilt);

@@ -14,7 +14,7 @@ import { Replica } from '../../../../src/palf/replica.ts';
 import { during, misreport, skip, wrap } from '../../patch.ts';
 import { calm, combined, frequentFlashbacks, outageOnly, rottingTails, stormy } from './conditions.ts';
 import { misreportDurable, misreportWanted, ofCore, replica, rewriteInputs } from './parts.ts';
-import { damagedFollowerWithoutLog, rebuildOnSlowDisk } from './scripts.ts';
+import { damagedFollowerWithoutLog, rebuildOnSlowDisk, recreatedLearner } from './scripts.ts';
 
 /** To a damaged replica, the leader that it has accepted seems new. */
 const forgetsAccepted = misreportWanted(({ impaired, accepted }) =>
@@ -72,6 +72,13 @@ export const repairMutants = ofCore([
     alter: combined(calm, () => ({ learners: 1 })),
     caughtBy: /^G8:/,
     seed: 3,
+  },
+  {
+    mistake: 'a leader does not resend its record to a learner that was recreated',
+    patches: [skip(PeerProgress.prototype, it => it.noticeMissingRecord)],
+    alter: recreatedLearner,
+    caughtBy: /^G8:/,
+    seed: 1,
   },
   {
     mistake: 'a damaged replica votes and leads',

@@ -6,6 +6,7 @@ import { perfectNet } from '../../../support/sim/member-net.ts';
 import { Director, logOf } from '../director.ts';
 import { deadlineFromNow } from '../ending.ts';
 import { g1 } from '../invariants/g1-a-leader-in-time.ts';
+import { g8 } from '../invariants/g8-no-dead-end.ts';
 import type { GroupNode } from '../node.ts';
 import { logDirectory } from '../platter.ts';
 import type { Alteration, SwarmOptions } from '../swarm.ts';
@@ -215,6 +216,17 @@ export const rebuildOnSlowDisk = scripted({}, (run, a, b) => {
   passLog();
   run.until('the end of the rebuild', () => counts.rebuilds > 0);
   b.disk.latency = latency;
+});
+
+/** A learner that never lost log is replaced by an empty replica. */
+export const recreatedLearner = scripted({ spares: 1 }, (run, a, _b, _c, d) => {
+  const { world } = run;
+  run.changeConfig(a, { kind: 'add-learner', node: d.id });
+  run.wait(1);
+  world.makeAnew(d, { ...logOf(a).state().config, learners: [] });
+  run.write(a);
+  const isCounted = () => a.view?.peers.every(({ flushed }) => flushed === a.platter.end().lsn) === true;
+  g8(world, deadlineFromNow(world), 'a learner that its leader counts', isCounted);
 });
 
 // --- arbitration ---
