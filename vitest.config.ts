@@ -1,5 +1,6 @@
 /** `npm test` runs the `quick:` projects and `npm run test:long` the `long:` ones. The directory of a test file decides which. */
 import { globSync, readFileSync } from 'node:fs';
+import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { defineConfig } from 'vitest/config';
 import { shardOptions } from './test/support/shards.ts';
@@ -31,6 +32,9 @@ const isolated = globSync(unitTests, { cwd: import.meta.dirname }).filter(path =
 );
 const unit = { testTimeout: 120_000, ...cached };
 
+/** Many quick tests wait for timers, so one more file than there are cores keeps the cores busy. Another worker count needs its own group. */
+const quick = { maxWorkers: availableParallelism() + 1, sequence: { groupOrder: 1 } };
+
 export const projects = [
   { name: 'quick:sim', include: ['test/sim/*.test.ts'], ...simulation },
   { name: 'quick:smoke', include: ['test/{smoke,compat}/**/*.test.ts'], ...servers },
@@ -52,7 +56,13 @@ export default defineConfig({
   test: {
     maxWorkers: '100%',
     projects: projects.map(project => ({
-      test: { pool: 'forks', ...shardOptions, ...timeouts, ...project },
+      test: {
+        pool: 'forks',
+        ...shardOptions,
+        ...timeouts,
+        ...(project.name.startsWith('quick:') && quick),
+        ...project,
+      },
     })),
   },
 });

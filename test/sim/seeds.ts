@@ -1,19 +1,19 @@
-/** The seeds that the tests run. `npm test` runs the kept and quick seeds, `npm run test:long` the long ones; none is in both. */
+/** The seeds that the tests run. `npm test` runs the quick seeds, `npm run test:long` the kept and long ones; none is in both. */
 import keptSeeds from './kept-seeds.json' with { type: 'json' };
 
 export const seedCounts = {
-  group: { quick: 30, long: 300 },
-  arbitration: { quick: 24, long: 100 },
-  harsh: { quick: 12, long: 48 },
-  crowded: { quick: 6, long: 30 },
-  overload: { quick: 1, long: 6 },
+  group: { quick: 10, long: 320 },
+  arbitration: { quick: 4, long: 120 },
+  harsh: { quick: 2, long: 58 },
+  crowded: { quick: 2, long: 34 },
+  overload: { quick: 0, long: 7 },
   sites: { quick: 30, long: 300 },
   switchovers: { quick: 30, long: 300 },
   failovers: { quick: 30, long: 300 },
   overrides: { quick: 100, long: 1_000 },
   protection: { quick: 30, long: 300 },
   quiet: { quick: 2, long: 20 },
-  clusters: { quick: 5, long: 30 },
+  clusters: { quick: 2, long: 33 },
   planned: { quick: 0, long: 3 },
 } as const;
 

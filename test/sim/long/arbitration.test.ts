@@ -2,6 +2,7 @@
 import { fork } from 'node:child_process';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { inShards } from '../../support/shards.ts';
 import { explorerMutants } from '../explore/mutants.ts';
 import type { GroupResult } from '../group/tally.ts';
 import { GroupWorld } from '../group/world.ts';
@@ -29,7 +30,7 @@ test(`${seedCounts.arbitration.long} seeds keep every invariant, and all are upg
   expect(totals['degradedCommits']).toBeGreaterThan(500);
 });
 
-test('a seed decides everything: 5 seeds run twice are the same', async () => {
+test('a seed decides everything: 5 seeds run twice are the same', { tags: 'shard4' }, async () => {
   for (let seed = 1_001; seed <= 1_005; seed++) expect(await run(seed)).toEqual(await run(seed));
 });
 
@@ -88,8 +89,11 @@ test('states that were not all are not called so', async () => {
   expect(await explore(['--states', '1000'])).toMatchObject({ code: 1, isComplete: false });
 });
 
-test.for(explorerMutants)('the explorer notices that $mistake', async ({ mistake, options, caughtBy }) => {
-  const { code, problem } = await explore(['--mutant', mistake, ...options]);
-  expect(code).toBe(1);
-  expect(problem).toMatch(caughtBy);
-});
+test.for(inShards('explorer mutants', explorerMutants))(
+  'the explorer notices that $mistake',
+  async ({ mistake, options, caughtBy }) => {
+    const { code, problem } = await explore(['--mutant', mistake, ...options]);
+    expect(code).toBe(1);
+    expect(problem).toMatch(caughtBy);
+  },
+);

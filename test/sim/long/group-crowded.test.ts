@@ -3,7 +3,9 @@ import { expect, test } from 'vitest';
 import { GroupWorld } from '../group/world.ts';
 import { longSeeds, seedCounts } from '../seeds.ts';
 
-test(`${seedCounts.crowded.long} crowded seeds keep every invariant, and leaders resume after an expired lease`, async () => {
+test(`${seedCounts.crowded.long} crowded seeds keep every invariant, and leaders resume after an expired lease`, {
+  tags: 'shard4',
+}, async () => {
   const totals: Record<string, number> = {};
   for (const seed of longSeeds('crowded')) {
     const world = new GroupWorld(seed, undefined, undefined, 'crowded');

@@ -41,6 +41,6 @@ test(`${seedCounts.group.long} seeds and more keep every invariant, and the repl
   ]);
 });
 
-test('a seed decides everything: 20 seeds run twice are the same', async () => {
+test('a seed decides everything: 20 seeds run twice are the same', { tags: 'shard4' }, async () => {
   for (let seed = 1_101; seed <= 1_120; seed++) expect(await run(seed)).toEqual(await run(seed));
 });

@@ -8,7 +8,9 @@ const run = (seed: number): Promise<RunResult> =>
     throw new Error(`replay: npm run sim -- --seed ${seed}`, { cause: error });
   });
 
-test(`${seedCounts.sites.long} seeds keep every invariant, and the sites become equal when the faults stop`, async () => {
+test(`${seedCounts.sites.long} seeds keep every invariant, and the sites become equal when the faults stop`, {
+  tags: 'shard1',
+}, async () => {
   const totals = { crashes: 0, switchovers: 0, failovers: 0, rebuilds: 0, corruptions: 0 };
   for (const seed of longSeeds('sites')) {
     const result = await run(seed);

@@ -1,14 +1,18 @@
 /** Many tenants on processors that take time: every outage ends, and its cost is linear. */
 import { expect, test } from 'vitest';
+import { inShards } from '../../support/shards.ts';
 import { OverloadWorld } from '../overload/world.ts';
 import { longSeeds } from '../seeds.ts';
 
-test.for(longSeeds('overload'))('npm run sim -- --swarm overload --seed %i', async seed => {
-  const { takeovers } = await new OverloadWorld(seed).run();
-  expect(takeovers).toBeGreaterThan(0);
-});
+test.for(inShards('overload', longSeeds('overload')))(
+  'npm run sim -- --swarm overload --seed %i',
+  async seed => {
+    const { takeovers } = await new OverloadWorld(seed).run();
+    expect(takeovers).toBeGreaterThan(0);
+  },
+);
 
-test('four times the tenants cost no more per tenant, and delay no client', async () => {
+test('four times the tenants cost no more per tenant, and delay no client', { tags: 'shard1' }, async () => {
   const afterKill = (tenants: number) =>
     new OverloadWorld(1, undefined, { tenants, active: 6, slowdown: 3 }).run();
   const [few, many] = [await afterKill(300), await afterKill(1_200)];

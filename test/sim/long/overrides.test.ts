@@ -4,7 +4,9 @@ import { overrideMutants } from '../role/override-mutants.ts';
 import { runOverrides } from '../role/override-run.ts';
 import { longSeeds, seedCounts } from '../seeds.ts';
 
-test(`${seedCounts.overrides.long} runs keep the invariants, and reach every outcome`, () => {
+test(`${seedCounts.overrides.long} runs keep the invariants, and reach every outcome`, {
+  tags: 'shard2',
+}, () => {
   const reached = longSeeds('overrides').flatMap(seed => Object.keys(runOverrides({ seed })));
   const ofCascades = ['resumed behind a standby', 'returned behind a standby', 'replaced'];
   expect(new Set(reached)).toEqual(

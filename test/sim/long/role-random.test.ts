@@ -21,11 +21,15 @@ function runSeed(seed: number, failover: boolean, mutant?: Mutant): string {
   }
 }
 
-test(`three sites keep the role invariants through ${seedCounts.switchovers.long} runs of switchovers under faults`, () => {
+test(`three sites keep the role invariants through ${seedCounts.switchovers.long} runs of switchovers under faults`, {
+  tags: 'shard1',
+}, () => {
   for (const seed of longSeeds('switchovers')) runSeed(seed, false);
 });
 
-test(`three sites keep the role invariants through ${seedCounts.failovers.long} runs with failovers under faults`, () => {
+test(`three sites keep the role invariants through ${seedCounts.failovers.long} runs with failovers under faults`, {
+  tags: 'shard4',
+}, () => {
   for (const seed of longSeeds('failovers')) runSeed(seed, true);
 });
 
