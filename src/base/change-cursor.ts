@@ -2,14 +2,22 @@
  * Selects the keys that a periodic task checks: those marked as changed, and a few of the others in rotation. Idle work
  * is therefore bounded, and an unannounced change is still found.
  */
+
+const fastRounds = 10;
+const slowShare = 0.2;
+
 export class ChangeCursor<Key> {
   readonly #keys: () => Iterator<Key>;
   readonly #sweepKeys: number;
+  readonly #slowsDown: boolean;
+  /** rounds since the rotation last began */
+  #rounds = 0;
   #marked = new Set<Key>();
   #sweep: Iterator<Key> | null = null;
 
-  /** `sweepKeys`: unmarked keys that each `take` adds. */
-  constructor(keys: () => Iterator<Key>, sweepKeys: number) {
+  /** `sweepKeys`: unmarked keys that each `take` adds. `slowsDown`: a rotation that outlasts `fastRounds` continues with fewer. */
+  constructor(keys: () => Iterator<Key>, sweepKeys: number, { slowsDown = false } = {}) {
+    this.#slowsDown = slowsDown;
     this.#keys = keys;
     this.#sweepKeys = sweepKeys;
   }
@@ -27,10 +35,13 @@ export class ChangeCursor<Key> {
     const taken = new Set(this.#marked);
     this.#marked = new Set();
     this.#sweep ??= this.#keys();
-    for (let count = 0; count < this.#sweepKeys; count += 1) {
+    this.#rounds += 1;
+    const share = this.#slowsDown && this.#rounds > fastRounds ? slowShare : 1;
+    for (let count = 0; count < this.#sweepKeys * share; count += 1) {
       const next = this.#sweep.next();
       if (next.done === true) {
         this.#sweep = null;
+        this.#rounds = 0;
         break;
       }
       taken.add(next.value);

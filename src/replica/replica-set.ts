@@ -106,7 +106,7 @@ export class ReplicaSet implements LocalReplicas {
 
   changes(): () => Iterable<TenantId> {
     const { registry } = this.#options;
-    const cursor = new ChangeCursor(() => registry.ids(), sweptReplicas);
+    const cursor = new ChangeCursor(() => registry.ids(), sweptReplicas, { slowsDown: true });
     for (const id of registry.ids()) cursor.mark(id);
     registry.onChange(id => cursor.mark(id));
     return () => [sysTenantId, ...cursor.take()];

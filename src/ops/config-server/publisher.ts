@@ -19,6 +19,9 @@ import {
 import { isSameRoute, siteRecordOf, unreportedRoute } from './records-core.ts';
 import type { RouteFeed } from './route-feed.ts';
 
+/** This many unannounced changes in one round suggest a common cause, such as a server or a source that is down. */
+const commonCauseChanges = 3;
+
 /** The state that a tenant's leader reports. */
 export interface LeaderState extends Pick<TenantRoute, 'role' | 'writable' | 'epoch' | 'term'> {
   /** the lag behind the primary; null if unknown */
@@ -51,7 +54,7 @@ export class RoutePublisher {
   /** the tenants of the catalog, and those of them that have routes */
   readonly #listed = new Set<number>();
   readonly #tenants = new Map<number, TenantEntry>();
-  readonly #cursor = new ChangeCursor(() => this.#tenants.keys(), sweptTenants);
+  readonly #cursor = new ChangeCursor(() => this.#tenants.keys(), sweptTenants, { slowsDown: true });
   /** tenants that changed recently, and until when they are sampled often */
   readonly #changing = new Map<number, number>();
   #timer: Timer | null = null;
@@ -108,8 +111,7 @@ export class RoutePublisher {
     await measureLag(led, others);
     if (this.#stopped) return 0;
     const unannounced = [...due].filter(tenantId => this.#sample(tenantId) && !marked.has(tenantId));
-    // Many such changes have a common cause, such as a server or a source that is down.
-    const suspects = unannounced.length >= sweptTenants / 10 ? this.#tenants.keys() : unannounced;
+    const suspects = unannounced.length >= commonCauseChanges ? this.#tenants.keys() : unannounced;
     for (const tenantId of suspects) this.#cursor.mark(tenantId);
     return due.size;
   }

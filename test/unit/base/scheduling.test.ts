@@ -45,3 +45,11 @@ test('a cursor gives marked keys once, and all keys in rotation while they come 
   keys.add(5).add(6);
   expect([1, 2, 3].map(() => [...cursor.take()])).toEqual([[4, 5], [6], [1, 2]]);
 });
+
+test('a long rotation slows down, still reaches every key, and begins again at full speed', () => {
+  const keys = Array.from({ length: 105 }, (_, key) => key);
+  const cursor = new ChangeCursor(() => keys.values(), 10, { slowsDown: true });
+  const rounds = Array.from({ length: 14 }, () => [...cursor.take()]);
+  expect(rounds.slice(9).map(({ length }) => length)).toEqual([10, 2, 2, 1, 10]);
+  expect(rounds.slice(0, 13).flat()).toEqual(keys);
+});
