@@ -187,7 +187,7 @@ export const electionMutants = ofCore([
     ],
     alter: combined(stormy, () => ({ hasShortLeases: true })),
     caughtBy: /^(E2|E1[01]):/,
-    seed: 1,
+    seed: 3,
   },
   {
     mistake: 'a voter that opens late takes its silence for over, however young its process is',

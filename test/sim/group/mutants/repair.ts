@@ -12,9 +12,14 @@ import { Receiver } from '../../../../src/palf/receiver.ts';
 import { RecordAcceptor } from '../../../../src/palf/record-acceptor.ts';
 import { Replica } from '../../../../src/palf/replica.ts';
 import { during, misreport, skip, wrap } from '../../patch.ts';
-import { calm, combined, frequentFlashbacks, outageOnly, rottingTails, stormy } from './conditions.ts';
+import { calm, combined, outageOnly, rottingTails, stormy } from './conditions.ts';
 import { misreportDurable, misreportWanted, ofCore, replica, rewriteInputs } from './parts.ts';
-import { damagedFollowerWithoutLog, rebuildOnSlowDisk, recreatedLearner } from './scripts.ts';
+import {
+  damagedFollowerWithoutLog,
+  rebuildOnSlowDisk,
+  recreatedLearner,
+  repairFromMissedFlashback,
+} from './scripts.ts';
 
 /** To a damaged replica, the leader that it has accepted seems new. */
 const forgetsAccepted = misreportWanted(({ impaired, accepted }) =>
@@ -146,9 +151,8 @@ export const repairMutants = ofCore([
         (real, at, who) => real(at, who && { ...who, lastCut: noVersion }),
       ),
     ],
-    alter: combined(rottingTails, frequentFlashbacks),
-    // Rot after a truncation that another replica has missed is rare unless there is much of both.
+    alter: repairFromMissedFlashback,
     caughtBy: /^(M3: \S+ shows LSN|L4: \S+ starts and calls|L1:)/,
-    seed: 3,
+    seed: 1,
   },
 ]);

@@ -186,22 +186,40 @@ export const slowFlashback = scripted({}, (run, a, _, c) => {
 
 // --- repair ---
 
+/** The leader writes, and the follower restarts with a flipped bit in the first of those writes. */
+function writeAndRot(run: Director, leader: GroupNode, follower: GroupNode): void {
+  const { counts, options } = run.world;
+  const { lsn } = follower.platter.end();
+  // Later groups prove that the damaged one was committed. The last group would pass for a torn write.
+  run.write(leader, 3);
+  run.kill(follower);
+  counts.rots += 1;
+  follower.isRotten = true;
+  const block = blockFileName(blockIdOf(lsn, options.blockBytes));
+  follower.disk.flipBit(`${logDirectory}/${block}`, 8 * (positionInBlock(lsn, options.blockBytes) + 16));
+  follower.boot();
+}
+
 /** A follower loses committed log to rot. It hears from its leader again, but gets no log for a while. */
 export const damagedFollowerWithoutLog = scripted({}, (run, a, b, c) => {
-  const { counts, options } = run.world;
-  const { lsn } = b.platter.end();
   run.lose({ kinds: ['push'], to: c });
-  // Later groups prove that the damaged one was committed. The last group would pass for a torn write.
-  run.write(a, 3);
-  run.kill(b);
-  counts.rots += 1;
-  b.isRotten = true;
-  const block = blockFileName(blockIdOf(lsn, options.blockBytes));
-  b.disk.flipBit(`${logDirectory}/${block}`, 8 * (positionInBlock(lsn, options.blockBytes) + 16));
+  writeAndRot(run, a, b);
   run.lose({ kinds: ['push', 'problem'], to: b });
-  b.boot();
   run.world.stepUntil(() => !b.isBooting);
   run.wait(3);
+});
+
+/** Log that was written after a flashback rots, and only a member that missed the flashback can answer the request for it. */
+export const repairFromMissedFlashback = scripted({}, (run, a, b, c) => {
+  const { scn } = logOf(a).state().end;
+  run.write(a, 3);
+  run.lose({ from: a, to: c });
+  run.changeModes(a, 'RAW_WRITE', 'FLASHBACK');
+  run.flashback(a, scn);
+  run.changeModes(a, 'APPEND');
+  run.lose({ kinds: ['problem'], from: a });
+  writeAndRot(run, a, b);
+  run.wait(2);
 });
 
 /** The leader's probes reach a follower during each write of its rebuild. */
