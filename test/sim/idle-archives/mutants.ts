@@ -70,7 +70,7 @@ const mutants: readonly Mutant[] = [
       })),
     ],
     caughtBy: /^H6:/,
-    seed: 1,
+    seed: 86,
   },
   {
     mistake: 'a reader reads the chain before the watermark',

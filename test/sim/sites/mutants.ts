@@ -247,7 +247,7 @@ export const logMutants: readonly Mutant[] = [
       keepsCommittedEnds,
     ],
     caughtBy: /is damaged/,
-    seed: 135,
+    seed: 300,
   },
   {
     mistake: 'a log forgets the eras of a snapshot’s source',
