@@ -320,7 +320,7 @@ export class BlockStore {
     try {
       const position = positionInBlock(from, this.blockBytes);
       const end = Math.min(await file.size(), position + bytesMax);
-      const zeros = new Uint8Array(Math.min(blockReadBytes, this.blockBytes));
+      const zeros = new Uint8Array(Math.min(blockReadBytes, Math.max(0, end - position)));
       for (let at = position; at < end; at += zeros.length)
         await writeOver(file, at, zeros.subarray(0, Math.min(zeros.length, end - at)), this.blockBytes);
     } finally {

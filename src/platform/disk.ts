@@ -129,6 +129,7 @@ export const nodeDisk: Disk = {
 };
 
 const durableFlags = constants.O_RDWR | constants.O_DSYNC;
+const smallReadBytes = 131_072;
 
 /** The system's error code of a failed file operation, or undefined. */
 export const codeOf = (error: unknown): string | undefined =>
@@ -148,7 +149,13 @@ class NodeFile implements DiskFile {
     this.#durable = descriptor;
   }
 
-  read(position: number, length: number): Promise<Uint8Array> {
+  /** Large buffers cause major garbage collections, and most block files are much smaller than one read. */
+  async read(position: number, length: number): Promise<Uint8Array> {
+    const leftBytes = length > smallReadBytes ? (await this.size()) - position : length;
+    return this.#read(position, Math.max(0, Math.min(length, leftBytes)));
+  }
+
+  #read(position: number, length: number): Promise<Uint8Array> {
     const bytes = new Uint8Array(length);
     return new Promise((resolve, reject) => {
       const readOn = (offset: number): void => {

@@ -109,3 +109,12 @@ test('files and directories are for their owner alone', async () => {
   const mode = (path: string) => statSync(`${root}/${path}`).mode & 0o777;
   expect([mode('d'), mode('d/a'), mode('d/b')]).toEqual([0o700, 0o600, 0o600]);
 });
+
+test('a large read of a small file allocates no more than the file', async () => {
+  const { disk, root } = (twins['the real disk'] as () => Twin)();
+  await disk.replaceFile(`${root}/a`, bytes('abc'));
+  const file = await disk.open(`${root}/a`, { create: false });
+  const [rest, beyond] = [await file.read(1, 4_000_000), await file.read(9, 4_000_000)];
+  await file.close();
+  expect([[...rest], rest.buffer.byteLength, beyond.length]).toEqual([[...bytes('bc')], 2, 0]);
+});
