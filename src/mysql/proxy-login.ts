@@ -36,6 +36,8 @@ const sessionClaim = anyClaim.extend({
   plugin: z.enum(['mysql_native_password', 'caching_sha2_password']),
   challenge: z.base64(),
   scramble: z.base64(),
+  /** after COM_CHANGE_USER, the challenge that identifies the client's connection */
+  firstChallenge: z.base64().optional(),
   /** the `_client_name` of the client's driver; proxies of 0.2.0 do not send it */
   clientName: z.string().max(64).optional(),
   /** the client is already logged in, and its session moves or adds a link; proxies of 0.2.0 do not send it */

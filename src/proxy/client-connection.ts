@@ -72,6 +72,7 @@ export class ClientConnection {
   #hasSetOption = false;
   #collation: number | undefined;
   #clientName: string | undefined;
+  #firstChallenge: string | undefined;
 
   constructor(id: number, socket: Socket, host: ConnectionHost) {
     this.id = id;
@@ -183,6 +184,7 @@ export class ClientConnection {
     this.#clientName ??= attempt.clientName;
     const client = {
       clientName: this.#clientName,
+      firstChallenge: this.#firstChallenge,
       connectionId: this.id,
       address,
       encrypted,
@@ -332,10 +334,11 @@ export class ClientConnection {
 
   /** As a new login on the same socket; a refused one ends the connection, as MySQL does. */
   async #changeUser(
-    { login: { capabilities } }: RoutedSession,
+    { login: { capabilities, client } }: RoutedSession,
     { payload, sequence }: Packet,
   ): Promise<void> {
     const change = decodeChangeUser(payload, capabilities);
+    this.#firstChallenge = client.firstChallenge ?? client.challenge;
     this.#leave();
     if (!(await this.#login(handshake => handshake.changeUser(change, capabilities, sequence + 1))))
       this.#channel.end();

@@ -207,7 +207,9 @@ export class Connection {
     }
     const loggedIn = await authenticateProxied(login, this.#channel, attempt, claim);
     const isLeaderLink = claim.purpose !== 'replica' && !this.#channel.closed;
-    const previous = isLeaderLink ? this.#host.replace(claim.challenge, this) : undefined;
+    const previous = isLeaderLink
+      ? this.#host.replace(claim.firstChallenge ?? claim.challenge, this)
+      : undefined;
     if (previous !== undefined) {
       // The proxy abandoned that connection, perhaps during a write. That write must not commit after the client has
       // read back.

@@ -22,7 +22,8 @@ export async function runOn({ site }: WholeFrontEnd, sql: string): Promise<reado
 }
 
 export async function startServer(name: string): Promise<WholeFrontEnd> {
-  const server = await startWholeFrontEnd({ proxyKey });
+  // A keep-alive would take the replica's SCN past writes that it lacks.
+  const server = await startWholeFrontEnd({ proxyKey }, { keepAliveMs: 3_600_000 });
   await runOn(server, `CREATE TABLE server AS SELECT '${name}' AS name`);
   await runOn(server, 'CREATE TABLE log (id INTEGER PRIMARY KEY, entry TEXT)');
   Object.defineProperty(server.report, 'scn', { get: () => server.site.engine.state().readableScn });

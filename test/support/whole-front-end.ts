@@ -8,6 +8,7 @@ import type { TenantAccess } from '../../src/sql/directory.ts';
 import type { MysqlFrontEndOptions } from '../../src/sql/front-end.ts';
 import { createStatementServices } from '../../src/sql/statement-services.ts';
 import { createInitialUsers } from '../../src/sql/users.ts';
+import type { EngineLimits } from '../../src/tenant/engine-limits.ts';
 import { rootPassword, startTestFrontEnd, type TestFrontEnd } from './front-end.ts';
 import { TenantSite } from './tenant-site.ts';
 
@@ -19,8 +20,9 @@ export interface WholeFrontEnd extends TestFrontEnd {
 
 export async function startWholeFrontEnd(
   options: Partial<MysqlFrontEndOptions> = {},
+  limits: Partial<EngineLimits> = {},
 ): Promise<WholeFrontEnd> {
-  const site = await TenantSite.open();
+  const site = await TenantSite.open({ engine: { limits } });
   const session = site.engine.openSession({ internal: true });
   await createInitialUsers(session, rootPassword, nodeRandom);
   await session.close();

@@ -96,27 +96,31 @@ describe('after an unknown outcome', () => {
     }
   });
 
-  test('a write that still runs on the lost connection ends before the read-back', async () => {
-    const proxy = await startProxyFor(a, b);
-    const [hasBegun, mayEnd] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
-    intercept(a, "VALUES ('late')", async () => {
-      hasBegun.resolve();
-      await mayEnd.promise;
-      await runOn(a, "INSERT INTO log (entry) SELECT 'late'");
-      throw new ObError('OBS_SQL_INTERRUPTED');
-    });
-    const client = await proxy.root();
-    await proxy.untilSplit(client);
-    const write = client.query(insert('late'));
-    await hasBegun.promise;
-    proxy.relay.cut();
-    await expect(write).rejects.toMatchObject({ errno: 4012 });
-    const readBack = rowOf(client, count('late'));
-    // A later session overtakes it.
-    await (await proxy.root()).query(insert('other'));
-    mayEnd.resolve();
-    expect(await readBack).toEqual([1]);
-  });
+  test.each(['nothing', 'a change of user'])(
+    'and %s, a write that still runs on the lost connection ends before the read-back',
+    async step => {
+      const entry = `late, then ${step}`;
+      const proxy = await startProxyFor(a, b);
+      const [hasBegun, mayEnd] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+      intercept(a, `VALUES ('${entry}')`, async () => {
+        hasBegun.resolve();
+        await mayEnd.promise;
+        await runOn(a, `INSERT INTO log (entry) SELECT '${entry}'`);
+        throw new ObError('OBS_SQL_INTERRUPTED');
+      });
+      const client = await proxy.root();
+      await proxy.untilSplit(client);
+      const write = client.query(insert(entry));
+      await hasBegun.promise;
+      proxy.relay.cut();
+      await expect(write).rejects.toMatchObject({ errno: 4012 });
+      const readBack = between[step](client).then(() => rowOf(client, count(entry)));
+      // A later session overtakes it.
+      for (let round = 0; round < 3; round++) await (await proxy.root()).query(insert('other'));
+      mayEnd.resolve();
+      expect(await readBack).toEqual([1]);
+    },
+  );
 
   test('the doubt passes to the next worker', async () => {
     const proxy = await startProxyFor(a, b);
