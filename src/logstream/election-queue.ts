@@ -4,7 +4,7 @@
  * delay the renewal of other leases, and so cause more elections.
  *
  * A turn has two parts: the election, and the time until the stream is quiet again. Urgent streams wait only for other elections;
- * all others wait for whole turns. Each recovery starts at the lowest limit, which leaves the processor to the streams in use. The
+ * all others wait for whole turns. Each recovery starts at a low limit, which leaves the processor to the streams in use. The
  * limit grows with each quick turn, and shrinks when a turn is slow or the event loop is late. After the first few,
  * the turns of idle streams are spread evenly: one limit's worth in each lease.
  *
@@ -18,6 +18,7 @@ import {
   electionLeasesSlow,
   electionsMax,
   electionsMin,
+  electionsOverloaded,
   settlingLeasesMax,
   settlingLeasesSlow,
 } from './limits.ts';
@@ -117,7 +118,7 @@ export class ElectionQueue {
   }
 
   #adjust(by: number): void {
-    this.#limit = Math.min(electionsMax, Math.max(electionsMin, this.#limit + by));
+    this.#limit = Math.min(electionsMax, Math.max(electionsOverloaded, this.#limit + by));
   }
 
   #admit(): void {
@@ -160,7 +161,10 @@ export class ElectionQueue {
   #hasRoom(rank: ElectionRank): boolean {
     if (rank === 'urgent') return this.#electing.size + 1 <= this.#limit + 2 * electionsMin;
     if (rank === 'owing') return this.#taken + 1 <= this.#limit + electionsMin;
-    return this.#permits > 0 && this.#taken + 1 <= (rank === 'transfer' ? electionsMin : this.#limit);
+    return (
+      this.#permits > 0 &&
+      this.#taken + 1 <= Math.min(this.#limit, rank === 'transfer' ? electionsMin : Infinity)
+    );
   }
 
   /** While streams wait, each tick permits one more turn, and ends the turns that take too long. */

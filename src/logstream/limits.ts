@@ -42,9 +42,10 @@ export const repairServesMax = 4;
 export const streamTickMs = 10;
 /** A wake-up that comes this much too late shows that the event loop has stalled. */
 export const loopStallMs = 50;
-/** Streams that one server has awake for recovery: the bounds of the adaptive limit. */
+/** Streams that one server has awake for recovery: the adaptive limit at first, its maximum, and its minimum. */
 export const electionsMin = 8;
 export const electionsMax = 64;
+export const electionsOverloaded = 3;
 /** An election that takes this part of a lease shows that a voter is busy, and shrinks the limit. */
 export const electionLeasesSlow = 0.1;
 /** Leases from an election until the stream is quiet: above the first the limit shrinks, and at the second the turn ends. */

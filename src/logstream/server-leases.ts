@@ -12,6 +12,7 @@ import {
   serverLeaseKey,
 } from '../codec/server-lease-message.ts';
 import type { RestNews } from '../palf/inputs.ts';
+import { Patience } from '../palf/patience.ts';
 import { type GrantorInput, ServerLeaseGrantor, type TicketEnd } from '../palf/server-lease-grantor.ts';
 import { type HolderInput, ServerLeaseHolder, type ServerLeaseTiming } from '../palf/server-lease-holder.ts';
 import type { Clock, Timer } from '../platform/clock.ts';
@@ -56,12 +57,21 @@ export class ServerLeases {
   readonly #users = new Map<string, LeaseUser>();
   readonly #holders = new Map<NodeId, ServerLeaseHolder<LeaseUser>>();
   readonly #grantors = new Map<NodeId, ServerLeaseGrantor>();
+  readonly #patience: Patience;
   #leaveNet: (() => void) | undefined;
   #epochs = 0;
   #armed: { readonly at: MonoMs; readonly timer: Timer } | undefined;
 
   constructor(options: ServerLeasesOptions) {
     this.#options = options;
+    this.#patience = new Patience(options.timing.renewMs);
+  }
+
+  /** `Patience`. A server whose connection has closed is not merely late, so nobody waits for it. */
+  patienceMs(now: MonoMs, awaited?: () => NodeId | null): number {
+    const ms = this.#patience.ms(now);
+    const node = ms === 0 ? null : (awaited?.() ?? null);
+    return node === null || this.#options.isConnected(node) ? ms : 0;
   }
 
   get leaseMs(): number {
@@ -120,8 +130,11 @@ export class ServerLeases {
     const message = decodeServerLease(bytes);
     if (message.kind === 'problem')
       this.#options.logger.warn({ from, what: message.what }, 'invalid message from another member');
-    else if (message.kind === 'grant') this.#stepHolder(from, { kind: 'grant', grant: message });
-    else this.#onHeartbeat(from, message);
+    else if (message.kind === 'grant') {
+      const now = this.#options.clock.now();
+      if (message.boot === this.#options.boot) this.#patience.note(now - message.sentAt, now);
+      this.#stepHolder(from, { kind: 'grant', grant: message });
+    } else this.#onHeartbeat(from, message);
     this.#arm();
   }
 
@@ -183,10 +196,14 @@ export class ServerLeases {
     const { clock, isConnected, timing } = this.#options;
     const now = clock.now();
     const isLate = now - dueAt > timing.renewMs / 2;
+    this.#patience.note(now - dueAt, now);
+    const patienceMs = this.patienceMs(now);
     for (const [node, { wakeAt = Infinity }] of this.#holders)
-      if (wakeAt <= now) this.#stepHolder(node, { kind: 'tick', isConnected: isConnected(node), isLate });
+      if (wakeAt <= now)
+        this.#stepHolder(node, { kind: 'tick', isConnected: isConnected(node), isLate, patienceMs });
+    const graceMs = isLate ? timing.renewMs : 0;
     for (const node of this.#grantors.keys())
-      this.#stepGrantor(node, { kind: 'tick', graceMs: isLate ? timing.renewMs : 0 });
+      this.#stepGrantor(node, { kind: 'tick', graceMs, patienceMs: this.patienceMs(now, () => node) });
     this.#armed = undefined;
     this.#arm();
   }

@@ -150,6 +150,8 @@ export class StreamDriver {
     this.#step(input);
   }
 
+  readonly #followed = (): NodeId | null => this.#core.followed;
+
   #deliverHeld(): void {
     for (let held = this.rest?.takeHeld(); held !== undefined; held = this.rest?.takeHeld()) {
       this.#overdueAlarm?.cancel();
@@ -161,7 +163,9 @@ export class StreamDriver {
     if (this.#hasFailed) return;
     try {
       this.#steppedAt = this.#clock.now();
-      const effects = this.#core.step(input, this.#steppedAt, this.rest?.grants(), this.#diskAliveAt());
+      const now = this.#steppedAt;
+      const patienceMs = this.#options.services?.leases.patienceMs(now, this.#followed);
+      const effects = this.#core.step(input, now, this.rest?.grants(), this.#diskAliveAt(), patienceMs);
       this.#view = undefined;
       if (input.kind === 'finishRebuild') this.#committed = undefined;
       for (const effect of effects) if (effect.kind === 'commitTo') this.#committed = effect.end;

@@ -87,7 +87,7 @@ export class Candidacy {
   }
 
   get wakeAt(): MonoMs {
-    return monoMs(Math.min(this.#nextTickAt, this.#deadline));
+    return monoMs(Math.min(this.#nextTickAt, this.#deadline + this.#replica.patienceMs));
   }
 
   /** Ends the candidacy. Later responses are ignored. */
@@ -106,9 +106,9 @@ export class Candidacy {
   }
 
   tick(): void {
-    const { now, settings } = this.#replica;
+    const { now, settings, patienceMs } = this.#replica;
     if (this.#isOver) return;
-    if (now >= this.#deadline || this.#replica.ioAgeMs >= settings.leaseMs)
+    if (now >= this.#deadline + patienceMs || this.#replica.ioAgeMs >= settings.leaseMs)
       return this.#giveUp('the election made no progress');
     if (now < this.#nextTickAt) return;
     this.#nextTickAt = monoMs(now + settings.renewMs);

@@ -92,12 +92,14 @@ export class PalfCore {
    * The only entry point. The effects must be executed in order.
    * @param grants the grants of the parked followers' servers as of `now`
    * @param diskAliveAt see `Replica.diskAliveAt`
+   * @param patienceMs see `Replica.patienceMs`
    */
   step(
     input: PalfInput,
     now: MonoMs,
     grants?: readonly ServerGrant[],
     diskAliveAt?: MonoMs,
+    patienceMs?: number,
   ): readonly PalfEffect[] {
     assert(this.#out.isEmpty, 'step does not recurse');
     if (input.kind === 'boot') this.#boot(input, now);
@@ -105,11 +107,17 @@ export class PalfCore {
       const parts = this.#booted;
       parts.replica.now = now;
       if (diskAliveAt !== undefined) parts.replica.diskAliveAt = diskAliveAt;
+      if (patienceMs !== undefined) parts.replica.patienceMs = patienceMs;
       if (grants !== undefined) this.#term?.quiet?.credit(grants);
       this.#dispatch(parts, input);
     }
     this.#endStep(this.#booted);
     return this.#out.take();
+  }
+
+  /** The leader, if that is another node. */
+  get followed(): NodeId | null {
+    return this.#isLeader ? null : (this.#parts?.replica.leader ?? null);
   }
 
   get #booted(): Parts {

@@ -93,12 +93,14 @@ export class Elector {
   }
 
   tick(): void {
-    const { now } = this.#replica;
+    const { now, leader, lease, patienceMs, settings } = this.#replica;
     const due = this.wakeAt;
     if (due === undefined || now < due) return;
+    const isLeaderLate = leader !== null && lease.to === leader && now < lease.until + patienceMs;
+    if (isLeaderLate) return this.#standStill(settings.renewMs / 2);
     if (this.#isEligible) return this.#canvass();
     if (this.#isDegraded && this.#isFit) this.#askArbiter();
-    this.#standStill(this.#replica.settings.renewMs);
+    this.#standStill(settings.renewMs);
   }
 
   get #isDegraded(): boolean {
@@ -149,10 +151,10 @@ export class Elector {
   // --- pre-vote ---
 
   #canvass(): void {
-    const { self, config, settings, rank, now, out, meta } = this.#replica;
+    const { self, config, settings, rank, now, out, meta, patienceMs } = this.#replica;
     this.#round += 1;
     this.#replica.leader = null;
-    this.#canvassAt = monoMs(now + roundMs(settings, rank));
+    this.#canvassAt = monoMs(now + roundMs(settings, rank) + Math.floor(patienceMs / 8));
     const message = {
       kind: 'canvass',
       proposal: meta.wanted.promised,

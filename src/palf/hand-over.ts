@@ -40,6 +40,8 @@ export interface HandOverHost {
 
 /** The number of leases that a term lasts before an automatic transfer. */
 const settledLeases = 4;
+/** Under overload it lasts this multiple of the patience longer, because a transfer costs as much as a takeover. */
+const settledPatiences = 16;
 /** The number of consecutive responses in which a member must qualify as better. */
 const sightings = 2;
 
@@ -137,7 +139,7 @@ export class HandOver {
 
   /** Checks whether a member that responded is a better leader. */
   onAnswer(peer: PeerProgress): void {
-    const { settings, now, isHealthy, mayQuiesce, log, out } = this.#replica;
+    const { settings, now, isHealthy, mayQuiesce, log, out, patienceMs } = this.#replica;
     const isAble =
       this.#leadership.agreed.members.includes(peer.node) &&
       this.#mayWin(peer) &&
@@ -146,8 +148,10 @@ export class HandOver {
     const isPreferred = peer.priority < settings.priority && !this.#stays;
     const isFitter = isAble && (isPreferred || !isHealthy);
     peer.fitterCount = isFitter ? peer.fitterCount + 1 : 0;
-    const mayWait = mayQuiesce && isHealthy && settings.priority < unfitPriority && !this.isSeeking;
-    const isDue = peer.fitterCount >= sightings && now >= this.#notBefore && !mayWait;
+    const isOptional = isHealthy && settings.priority < unfitPriority;
+    const mayWait = mayQuiesce && isOptional && !this.isSeeking;
+    const notBefore = this.#notBefore + (isOptional ? settledPatiences * patienceMs : 0);
+    const isDue = peer.fitterCount >= sightings && now >= notBefore && !mayWait;
     if (!isDue || this.#transfer !== undefined || this.#host.isBusy) return;
     peer.fitterCount = 0;
     if (settings.drainsBeforeTransfer && isHealthy) return out.successor(peer.node);

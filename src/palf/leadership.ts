@@ -15,8 +15,8 @@
  * has the log up to `start` (a term may be unable to open until a dead member is degraded).
  *
  * The leader orders entries and serves only while it holds its lease. When the lease expires, the term waits one more lease
- * period for a renewal and then ends. It ends at once on seeing a higher proposal, or if the local disk is unresponsive (E9,
- * E10).
+ * period for a renewal, longer under overload, and then ends. It ends at once on seeing a higher proposal, or if the local disk is
+ * unresponsive (E9, E10).
  */
 import { assert } from '../base/assert.ts';
 import type { ConfigVersion, LogPosition } from '../base/log-access.ts';
@@ -27,6 +27,7 @@ import type { PalfOutcome } from './effects.ts';
 import { lastCutVersion, overrunCut } from './flashback-cuts.ts';
 import type { LogReadResult, Token } from './inputs.ts';
 import { leaseEnd } from './lease.ts';
+import { serverLeaseGapMsMax } from './limits.ts';
 import { PeerProgress } from './peer-progress.ts';
 import { hasVoteQuorum, logQuorumValue, votersOf } from './quorum.ts';
 import type { Replica } from './replica.ts';
@@ -309,10 +310,10 @@ export class Leadership {
     return flushed === end && next?.lsn === end;
   }
 
-  /** With parked followers, ticks only watch unfinished work: they resend lost log, and notice a stuck disk or a lost lease. */
+  /** With parked followers, ticks only watch unfinished work: they resend lost log, and notice a stuck disk, or that the lease ends or returns. */
   get wakeAt(): MonoMs | undefined {
     for (const peer of this.#peers.values()) {
-      const isWatched = peer.rest === 'parked' && !(this.isIdle && this.isLevel(peer));
+      const isWatched = peer.rest === 'parked' && !(this.holdsLease && this.isIdle && this.isLevel(peer));
       if (peer.needsRenewals || isWatched) return this.#nextTickAt;
     }
     return this.#leaving.size === 0 ? undefined : this.#nextTickAt;
@@ -386,14 +387,16 @@ export class Leadership {
   }
 
   tick(): void {
-    const { now, settings, ioAgeMs } = this.#replica;
+    const { now, settings, ioAgeMs, patienceMs } = this.#replica;
     if (this.#isOver || now < this.#nextTickAt) return;
     this.#nextTickAt = renewalAt(now, settings);
     this.#committedAtTicks = [this.#replica.log.committed.lsn, this.#committedAtTicks[0]];
     if (this.wakeAt === undefined) return;
     if (this.#records.some(record => votersOf(record).length > 1)) {
       if (ioAgeMs >= settings.leaseMs) return this.#host.giveUp('the disk is unresponsive', settings.leaseMs);
-      if (now >= this.#leaseUntil + settings.leaseMs) return this.#host.giveUp('the lease expired', 0);
+      // After a longer gap another site may have been promoted, and only a new term runs the restart check (Q6).
+      const graceMs = Math.min(settings.leaseMs + patienceMs, serverLeaseGapMsMax - settings.leaseMs);
+      if (now >= this.#leaseUntil + graceMs) return this.#host.giveUp('the lease expired', 0);
     }
     // A sole voter's promise becomes durable with its first record.
     if (!this.#replica.isPromiseDurable) return;

@@ -122,9 +122,11 @@ export class QuietLeader {
   }
 
   get #mayRest(): boolean {
-    const { isHealthy, isClosing } = this.#replica;
-    const { isLeading, holdsLease, agreed } = this.#leadership;
-    if (!isLeading || !holdsLease || !isHealthy || isClosing || this.#host.isBusy()) return false;
+    const { isHealthy, isClosing, now, patienceMs } = this.#replica;
+    const { isLeading, leaseUntil, agreed } = this.#leadership;
+    // Under overload, renewals would be no quicker than the heartbeats, and would add to it.
+    if (!isLeading || now >= leaseUntil + patienceMs || !isHealthy || isClosing || this.#host.isBusy())
+      return false;
     // A flashback needs the followers' present checkpoints, and only renewals repeat them.
     return agreed.arbiter === null && !takesFlashback(agreed.accessMode);
   }

@@ -43,6 +43,8 @@ export class Replica {
   takeoverUntil: MonoMs = monoMs(0);
   /** The last time at which the disk completed another stream's write, or the event loop was late. */
   diskAliveAt: MonoMs = monoMs(0);
+  /** Added to the timeouts of a term and an election, and to the wait for a leader (`patience.ts`). */
+  patienceMs = 0;
   /** Durable log after the end was damaged, and its remains must be erased first. */
   #mustErase: boolean;
   #leader: NodeId | null = null;
@@ -145,9 +147,9 @@ export class Replica {
     return this.isMuted && this.config.arbiter !== null;
   }
 
-  /** True if the disk responds fast enough for a leader. */
+  /** True if the disk responds fast enough for a leader. Even under overload, this ends a renewal before the limit of E9. */
   get isHealthy(): boolean {
-    return this.ioAgeMs <= this.settings.leaseMs / 4;
+    return this.ioAgeMs <= (this.patienceMs > 0 ? 0.7 : 0.25) * this.settings.leaseMs;
   }
 
   /**

@@ -30,7 +30,7 @@ export type GrantorInput =
   /** The follower asks to be woken. This is ignored unless the lease has expired. */
   | { readonly kind: 'release'; readonly ticket: number }
   /** `graceMs` is the time that a stalled process needs to read what has arrived; otherwise it is 0. */
-  | { readonly kind: 'tick'; readonly graceMs: number }
+  | { readonly kind: 'tick'; readonly graceMs: number; readonly patienceMs?: number }
   | { readonly kind: 'end' };
 
 export type GrantorEffect =
@@ -118,6 +118,11 @@ export class ServerLeaseGrantor {
       case 'tick':
         if (this.#hasExpired) return [];
         if (now < (this.#graceUntil ?? this.#until)) return [];
+        // The next tick may have less patience, because the holder's connection has closed.
+        if (now < this.#until + (input.patienceMs ?? 0)) {
+          this.#graceUntil = monoMs(now + this.leaseMs / 8);
+          return [];
+        }
         if (input.graceMs === 0 || this.#graceUntil !== undefined) return this.#expire();
         this.#graceUntil = monoMs(now + input.graceMs);
         return [];

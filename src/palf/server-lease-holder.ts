@@ -11,7 +11,8 @@
  *
  * While the lease has expired, a few tickets are withdrawn at each heartbeat, and the session ends with the last. A server cannot
  * afford to wake thousands of streams at once, and after a mere stall the next grant renews those that remain. A grant after
- * a longer outage than `serverLeaseGapMsMax` ends the session instead (Q6).
+ * a longer outage than `serverLeaseGapMsMax` ends the session instead (Q6). Withdrawals cost work, so an overloaded
+ * server makes them later, and fewer (`patience.ts`).
  *
  * Offers are made only to a server that answers heartbeats, so streams keep their own renewals with release 0.1.0.
  */
@@ -29,6 +30,7 @@ import type { RestNews } from './inputs.ts';
 import {
   absentWakesMax,
   expiredWithdrawalsMax,
+  lateWithdrawalsMax,
   serverLeaseGapMsMax,
   serverLeaseIdleLeases,
   serverLeaseOffersMax,
@@ -49,7 +51,12 @@ export type HolderInput<S> =
   | { readonly kind: 'withdraw'; readonly stream: S }
   | { readonly kind: 'grant'; readonly grant: LeaseGrant }
   /** `isLate`: this process was stalled, and may not have read what has arrived. */
-  | { readonly kind: 'tick'; readonly isConnected: boolean; readonly isLate: boolean };
+  | {
+      readonly kind: 'tick';
+      readonly isConnected: boolean;
+      readonly isLate: boolean;
+      readonly patienceMs?: number;
+    };
 
 export type HolderEffect<S> =
   | { readonly kind: 'send'; readonly message: LeaseHeartbeat }
@@ -179,17 +186,21 @@ export class ServerLeaseHolder<S> {
     return effects;
   }
 
-  #tick({ isConnected, isLate }: HolderInput<S> & { kind: 'tick' }, now: MonoMs): HolderEffect<S>[] {
+  #tick(
+    { isConnected, isLate, patienceMs = 0 }: HolderInput<S> & { kind: 'tick' },
+    now: MonoMs,
+  ): HolderEffect<S>[] {
     const { leaseMs } = this.#timing;
     if (!isConnected) this.#knowsLeases = false;
     let effects: HolderEffect<S>[] = [];
-    if (now - this.#grantedAt >= leaseMs) {
+    if (now - this.#grantedAt >= leaseMs + (isConnected ? patienceMs : 0)) {
       // Waiting is safe: leases are computed from `grantedAt`, whether or not the streams are told.
       if (isLate && !this.#hasHadGrace) this.#hasHadGrace = true;
       else {
         // A server that is connected and has never answered is of an earlier release.
         this.#isDown = this.#knowsLeases || !isConnected;
-        if (this.#stamp !== null) effects = this.#withdrawExpired();
+        if (this.#stamp !== null)
+          effects = this.#withdrawExpired(patienceMs > 0 ? lateWithdrawalsMax : expiredWithdrawalsMax);
       }
     }
     if (!this.#isDown) this.#wakeAbsent(effects);
@@ -204,9 +215,9 @@ export class ServerLeaseHolder<S> {
     return [{ kind: 'send', message: this.#heartbeat(now) }, ...effects];
   }
 
-  #withdrawExpired(): HolderEffect<S>[] {
+  #withdrawExpired(count: number): HolderEffect<S>[] {
     if (this.#tickets.size <= expiredWithdrawalsMax) return this.#endSession();
-    return [...this.#tickets.keys()].slice(0, expiredWithdrawalsMax).map(stream => {
+    return [...this.#tickets.keys()].slice(0, count).map(stream => {
       this.#withdraw(stream);
       return this.#tellWithdrawn(stream, this.#isDown);
     });

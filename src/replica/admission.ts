@@ -68,7 +68,7 @@ export class Admission {
         if (this.#admitsAtPrimary(state, now >= deadline)) return;
         if (now >= deadline)
           throw state.isActive ? (replica.problem ?? notOpen('being opened')) : notLeader();
-        await this.#pause(admitPollMs);
+        await this.#pause(Math.max(admitPollMs, Math.floor((now - began) / 8)));
       } else if (index === null) {
         this.#leaderlessSince ??= now;
         if (now >= Math.min(deadline, this.#leaderlessSince + admitWaitMs)) throw notLeader();

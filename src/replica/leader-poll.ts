@@ -120,6 +120,7 @@ export interface LeaderPollOptions {
     | 'onStateChanged'
     | 'onCommitted'
     | 'isParked'
+    | 'isDormant'
     | 'parkedAsOf'
     | 'isCutOff'
     | 'isQuiet'
@@ -176,6 +177,8 @@ export class LeaderPoll {
   #ledSince: MonoMs | null = null;
   /** The policy that the followers may have received. */
   #policy: LeaderPolicy | null = null;
+  /** A follower was answered while the lease had lapsed. */
+  #isPolicyUnsure = false;
   #unwatchCommits: (() => void) | null = null;
   // --- as a follower ---
   #leader: NodeId | null = null;
@@ -290,9 +293,15 @@ export class LeaderPoll {
 
   /** Wakes the followers if the policy has changed. Also for each response, since the policy may change back before a sweep. */
   notePolicy(now: LeaderPolicy | null): void {
+    // Under overload the lease lapses often, and each woken follower would poll again.
+    if (this.#options.log.isCutOff) {
+      this.#isPolicyUnsure = true;
+      return this.touch();
+    }
     const last = this.#policy;
     const isSame = now?.keptFrom === last?.keptFrom && now?.delayMs === last?.delayMs;
-    if (isSame && now?.serves === last?.serves && now?.owes === last?.owes) return;
+    if (isSame && now?.serves === last?.serves && now?.owes === last?.owes && !this.#isPolicyUnsure) return;
+    this.#isPolicyUnsure = false;
     this.#policy = now;
     this.#options.log.stir();
   }
@@ -316,9 +325,14 @@ export class LeaderPoll {
     const leader = this.#leader;
     if (this.#isClosed || leader === null || this.#final !== null || this.#isAsking || this.#timer !== null)
       return;
-    const { host, polls } = this.#options;
+    const { host, log, polls } = this.#options;
     this.#timer = host.clock.after(Math.max(0, this.#dueAt - host.clock.now()), () => {
       this.#timer = null;
+      // The leader is lost, and the election of the next may wait for minutes.
+      if (log.isDormant) {
+        this.#dueAt = host.clock.now() + leaderPollMs;
+        return this.#schedule();
+      }
       this.#isAsking = true;
       polls
         .inTurn(leader, () => this.#ask(leader))

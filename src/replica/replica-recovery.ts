@@ -30,6 +30,7 @@ export class ReplicaRecovery {
   readonly #closing = Promise.withResolvers<void>();
   #closed = false;
   #priority: number;
+  #effectivePriority: number | undefined;
 
   constructor(replica: TenantReplica, engine: ReplicaEngine, { host, birth }: ReplicaOptions) {
     this.#replica = replica;
@@ -52,7 +53,10 @@ export class ReplicaRecovery {
 
   setPriority(priority: number): void {
     this.#priority = priority;
-    this.#replica.log.setPriority(priority + (this.damagedPage === null ? 0 : damagedPriority));
+    const effective = priority + (this.damagedPage === null ? 0 : damagedPriority);
+    // Any input wakes a dormant log.
+    if (effective !== this.#effectivePriority) this.#replica.log.setPriority(effective);
+    this.#effectivePriority = effective;
   }
 
   noteDamage(error: ObError): void {

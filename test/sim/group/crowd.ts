@@ -7,7 +7,7 @@ import { logStreamId, lsn, type NodeId, proposalId, tenantId } from '../../../sr
 import { noVersion } from '../../../src/codec/config-record.ts';
 import type { QuiesceOffer } from '../../../src/codec/server-lease-message.ts';
 import type { Candidate } from '../../../src/logstream/election-queue.ts';
-import { electionsMin } from '../../../src/logstream/limits.ts';
+import { electionsOverloaded } from '../../../src/logstream/limits.ts';
 import type { LeaseUser, Ticket } from '../../../src/logstream/server-leases.ts';
 import type { StreamServices } from '../../../src/logstream/stream-services.ts';
 import type { RestNews } from '../../../src/palf/inputs.ts';
@@ -111,7 +111,7 @@ export class Crowd {
   /** The longest that the stand-ins of a server hold up an election. */
   get delayMsMax(): number {
     const { streams, turnMsMax } = this.#options;
-    return Math.ceil(streams / electionsMin) * Math.max(turnMsMax, this.#world.options.leaseMs);
+    return Math.ceil(streams / electionsOverloaded) * Math.max(turnMsMax, this.#world.options.leaseMs);
   }
 
   /** Gives a process that starts now its stand-ins. They lead where the real stream does. */

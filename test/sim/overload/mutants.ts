@@ -5,6 +5,7 @@ import { StreamDriver } from '../../../src/logstream/stream-driver.ts';
 import { StreamRest } from '../../../src/logstream/stream-rest.ts';
 import { PalfCore } from '../../../src/palf/core.ts';
 import { HandOver } from '../../../src/palf/hand-over.ts';
+import { Patience } from '../../../src/palf/patience.ts';
 import type { Mutant } from '../mutation.ts';
 import { during, misreport, type Patch, skip, together, wrap } from '../patch.ts';
 
@@ -112,7 +113,13 @@ const mutants: readonly Mutant[] = [
     caughtBy: /^N7:/,
     seed: 6,
   },
+  {
+    mistake: 'timeouts do not grow under overload',
+    patches: [skip(Patience.prototype, it => it.note)],
+    caughtBy: /^N8:/,
+    seed: 7,
+  },
 ];
 
-/** A seed takes seconds, and the outages repeat after six. */
-export const overloadMutants = mutants.map(mutant => ({ ...mutant, seedsMax: 12 }));
+/** A seed takes seconds, and the outages repeat after seven. */
+export const overloadMutants = mutants.map(mutant => ({ ...mutant, seedsMax: 14 }));

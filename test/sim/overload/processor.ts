@@ -41,6 +41,11 @@ export class Processor implements SimTime {
     this.#freeAt = this.now + costMs[what] * this.#slowdown * (this.now < this.contendedUntil ? 3 : 1);
   }
 
+  /** Other work, such as clients' statements, takes this long. */
+  occupy(ms: number): void {
+    this.#freeAt = this.now + ms;
+  }
+
   stall(ms: number): void {
     this.#freeAt = this.now + ms;
     this.stalledUntil = this.#freeAt;

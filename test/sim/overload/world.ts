@@ -8,6 +8,7 @@
  * - N5: tenants that owe log to a standby or an archive do not wait for the idle ones.
  * - N6: few streams are awake at any time.
  * - N7: no leader gives up because of its disk, since every disk here is sound.
+ * - N8: servers that are only late keep nearly all their leaders.
  */
 import { must } from '../../../src/base/assert.ts';
 import { type Lsn, type NodeId, nodeId } from '../../../src/base/scalars.ts';
@@ -33,7 +34,15 @@ function overloadOptions(size = process.env['OBSTANDBY_SIM_TENANTS']): OverloadO
     : { tenants: Number(size), active: 50, slowdown: 3 };
 }
 
-const outages = ['kill', 'stall 5 s', 'stall 15 s', 'stall all', 'restart', 'contention'] as const;
+const outages = [
+  'kill',
+  'stall 5 s',
+  'stall 15 s',
+  'stall all',
+  'restart',
+  'contention',
+  'saturation',
+] as const;
 const members = ['a', 'b', 'c'].map(nodeId);
 const writeEveryMs = 500;
 const retryMs = 50;
@@ -179,6 +188,9 @@ export class OverloadWorld {
           this.#pass(3_000);
         }
         break;
+      case 'saturation':
+        this.#saturate();
+        break;
       case 'restart':
         for (const server of this.#live) this.#kill(server);
         for (const id of members) {
@@ -186,6 +198,21 @@ export class OverloadWorld {
           this.#start(id);
         }
     }
+  }
+
+  /** For 40 s, each turn of every event loop takes up to a lease. */
+  #saturate(): void {
+    const [until, before] = [this.loop.now + 40_000, this.counts.takeovers];
+    for (const { cpu } of this.#live) {
+      const turn = (): void => {
+        cpu.occupy(this.#random.between(300, 1_200));
+        if (cpu.now < until) cpu.after(0, turn);
+      };
+      cpu.after(0, turn);
+    }
+    this.#pass(45_000);
+    const takeovers = this.counts.takeovers - before;
+    hold('N8', takeovers <= this.options.active, () => `${takeovers} leaders of late servers were replaced`);
   }
 
   #watchService(): { readonly activeMs: number; readonly firstRequestMs: number } {

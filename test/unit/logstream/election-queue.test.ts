@@ -50,7 +50,7 @@ test('the rate grows while turns are quick, and shrinks when they are slow', () 
   expect(turnsIn(10 * leaseMs, leaseMs / 2)).toBeLessThan(12 * electionsMin);
 });
 
-test('each recovery starts at the lowest limit', () => {
+test('each recovery starts at a low limit', () => {
   const { running, enter, turnsIn } = rig();
   enter('any', 'first', 200);
   expect(turnsIn(10 * leaseMs, 10)).toBe(200);

@@ -4,7 +4,7 @@ import { must } from '../../../src/base/assert.ts';
 import { logStreamId, type NodeId, nodeId, tenantId } from '../../../src/base/scalars.ts';
 import { decodePalfMessage } from '../../../src/codec/palf-message-codec.ts';
 import { decodeServerLease, encodeServerLease } from '../../../src/codec/server-lease-message.ts';
-import { electionsMax } from '../../../src/logstream/limits.ts';
+import { electionsMax, electionsOverloaded } from '../../../src/logstream/limits.ts';
 import { LogStream } from '../../../src/logstream/log-stream.ts';
 import { streamServices } from '../../../src/logstream/stream-services.ts';
 import { palfSettingsDefault } from '../../../src/palf/settings.ts';
@@ -447,7 +447,7 @@ simulated('a slow voter does not start all elections at once', () => {
     candidatesMax = Math.max(candidatesMax, candidates.length);
     return fleet.b.logs.every(log => ['b', 'c'].includes(log.state().leader));
   };
-  expect(fleet.until(40_000, countCandidates)).toBe(true);
+  expect(fleet.until((streams / electionsOverloaded) * leaseMs, countCandidates)).toBe(true);
   expect(candidatesMax).toBeLessThanOrEqual(2 * electionsMax);
 });
 
