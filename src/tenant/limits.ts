@@ -87,6 +87,8 @@ export const commitBytesInFlightMax = 33_554_432;
 export const applyChunkBytesMax = 4_194_304;
 /** With more open databases than this, each closes as soon as it is idle. An open one has about seven descriptors. */
 export const openDatabasesMax = 1_024;
+/** The same for databases that were opened only for recovery: no client has used them, and their log has not grown. */
+export const recoveredDatabasesMax = 64;
 /** Worker threads per process. */
 export const workersMax = 64;
 /** Processes for potentially unbounded reads, and those that one tenant may use. Each runs one read; further reads wait. */

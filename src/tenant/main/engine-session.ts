@@ -28,7 +28,7 @@ import type { SessionHandle, Statement } from '../worker-messages.ts';
 
 export interface SessionHost extends TransactionHost {
   readonly tenant: string;
-  beginCall(): void;
+  beginCall(isClient: boolean): void;
   /** Returns the current leader term, or undefined on a follower, whose replies may be stale. */
   term(): number | undefined;
   forget(session: TenantSession): void;
@@ -224,7 +224,7 @@ export class TenantSession implements EngineSession {
     this.#busy = true;
     try {
       this.#transaction.stopIdleTimer();
-      this.#host.beginCall();
+      this.#host.beginCall(!this.#internal);
       this.#transaction.throwNotice();
       return await call();
     } finally {
@@ -344,7 +344,7 @@ export class TenantSession implements EngineSession {
   /** The fast path for a write on a free session. It does what `#run` does, with fewer promises. */
   #writeNow(statement: Statement, timeoutMs: number | undefined): Promise<StatementResult> {
     return new Promise((resolve, reject) => {
-      this.#host.beginCall();
+      this.#host.beginCall(!this.#internal);
       this.#host.refuseWrites();
       this.#busy = true;
       this.#limit.begin(timeoutMs);

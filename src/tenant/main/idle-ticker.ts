@@ -9,6 +9,7 @@ import type { Lsn } from '../../base/scalars.ts';
 import type { Clock, Timer } from '../../platform/clock.ts';
 import type { CheckpointSchedule } from './checkpoint-schedule.ts';
 import type { EngineLimits } from '../engine-limits.ts';
+import { openDatabasesMax, recoveredDatabasesMax } from '../limits.ts';
 import type { SuspendableChannel } from './suspendable-channel.ts';
 
 export interface IdleTickerOptions {
@@ -33,6 +34,8 @@ export class IdleTicker {
   /** The appended end at the last tick, or after its keep-alive. */
   #lastEnd: Lsn | undefined;
   #used = false;
+  /** A client has used the database since it opened, or its log has grown. */
+  #isInUse = false;
   /** The time since the last statement. */
   #idleMs = 0;
   /** The time since the log last grew, not counting this ticker's keep-alives. */
@@ -57,8 +60,9 @@ export class IdleTicker {
     this.#timer = undefined;
   }
 
-  busy(): void {
+  busy(isClient = false): void {
     this.#used = true;
+    this.#isInUse ||= isClient;
     this.wake();
   }
 
@@ -90,6 +94,7 @@ export class IdleTicker {
     const { end, maxLsn } = log.state();
     const hasGrown = this.#lastEnd !== maxLsn;
     this.#lastEnd = maxLsn;
+    this.#isInUse ||= hasGrown;
     const wasIdleMs = this.#idleMs;
     this.#quietMs = hasGrown ? 0 : this.#quietMs + limits.keepAliveMs;
     this.#idleMs = this.#used ? 0 : this.#idleMs + limits.keepAliveMs;
@@ -108,9 +113,8 @@ export class IdleTicker {
   #isDueToSuspend(): boolean {
     const { channel, limits, maySuspend } = this.#options;
     if (this.#isSuspending || channel.isSuspended || limits.closeAfterMs === 0) return false;
-    const afterMs = channel.isCrowded
-      ? Math.min(limits.restAfterMs, limits.closeAfterMs)
-      : limits.closeAfterMs;
+    const isCrowded = channel.openDatabases > (this.#isInUse ? openDatabasesMax : recoveredDatabasesMax);
+    const afterMs = isCrowded ? Math.min(limits.restAfterMs, limits.closeAfterMs) : limits.closeAfterMs;
     return Math.min(this.#idleMs, this.#quietMs, this.#refusedMs) >= afterMs && maySuspend();
   }
 
@@ -127,7 +131,8 @@ export class IdleTicker {
       if (this.#isRunning) await channel.suspend();
     } finally {
       this.#isSuspending = false;
-      if (!channel.isSuspended) this.#refusedMs = 0;
+      if (channel.isSuspended) this.#isInUse = false;
+      else this.#refusedMs = 0;
     }
   }
 

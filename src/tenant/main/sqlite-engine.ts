@@ -373,9 +373,9 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
     return { begun: this.#undosBegun, ended: this.#undosEnded };
   }
 
-  beginCall(): void {
+  beginCall(isClient: boolean): void {
     this.refuseAll();
-    this.#ticker.busy();
+    this.#ticker.busy(isClient);
   }
 
   refuseAll(): void {

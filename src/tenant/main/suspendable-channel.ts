@@ -7,7 +7,6 @@
 import { must } from '../../base/assert.ts';
 import { ObError } from '../../base/errors.ts';
 import type { Movable } from '../isolation/placement.ts';
-import { openDatabasesMax } from '../limits.ts';
 import type {
   OperationName,
   SuspendedDatabase,
@@ -54,9 +53,9 @@ export class SuspendableChannel implements WorkerChannel {
     return !this.isSuspended || this.#suspended?.mayHaveFamilies !== false;
   }
 
-  /** So many databases are open in this process that idle ones should close early. */
-  get isCrowded(): boolean {
-    return this.#options.pool.tenants > openDatabasesMax;
+  /** The databases that are open in this process. */
+  get openDatabases(): number {
+    return this.#options.pool.tenants;
   }
 
   send<Name extends OperationName>(

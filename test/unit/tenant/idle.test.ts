@@ -15,7 +15,7 @@ import {
 } from '../../../src/sql/users.ts';
 import { defineFamily } from '../../../src/tenant/column-families.ts';
 import { databasePath } from '../../../src/tenant/database-path.ts';
-import { suspendedScrubMs } from '../../../src/tenant/limits.ts';
+import { recoveredDatabasesMax, suspendedScrubMs } from '../../../src/tenant/limits.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import { outcomeOf, rows, run, runOnce, TenantSite } from '../../support/tenant-site.ts';
 
@@ -126,6 +126,22 @@ test('an idle database has no descriptor, worker or timer, and serves its old se
   await leader.openEngine();
   expect(await values(leader)).toEqual([1, 2, 3, 4]);
   expect(damage).toEqual([]);
+});
+
+test('among many open databases, one that only recovery has used closes early', async () => {
+  const patient = { clock, limits: { ...limits, restAfterMs: 1_000, closeAfterMs: 600_000 } };
+  const sites = [];
+  for (const name of ['used', 'recovered']) {
+    sites.push(await TenantSite.open({ mode: 'leader', directory: join(directory, name), engine: patient }));
+    vi.spyOn(sites.at(-1).engine.channel, 'openDatabases', 'get').mockReturnValue(recoveredDatabasesMax + 1);
+  }
+  open.push(...sites);
+  const [used, recovered] = sites;
+  await runOnce(used, 'SELECT 1');
+  await suspended(recovered);
+  await tick(10);
+  await used.engine.channel.ask('barrier', {});
+  expect(used.engine.state().isSuspended).toBe(false);
 });
 
 test('a request that is late for the close of its engine does not reopen the database', async () => {
