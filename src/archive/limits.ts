@@ -66,6 +66,8 @@ export const archiverWaitersMax = 1_024;
 export const archiverStopMs = 5_000;
 
 // --- idle tenants ---
+/** On an overloaded server an archiver gathers log for at least this long, unless a caller waits or a segment is full. */
+export const overloadedCollectMs = 5_000;
 /** An archiver goes quiet when its log has stood still for this long. */
 export const archiverQuietMs = 2_000;
 /** Interval at which a watermark writer looks for notices and renews its watermark. */
@@ -80,6 +82,8 @@ export const watermarkPollMs = 1_000;
 export const crowdedTenants = 500;
 export const crowdedRenewRounds = 3;
 export const crowdedPublishGapMs = 5_000;
+/** Lagging members that one round expels. A stall makes all lag at once, and each then reads its archive. */
+export const expelledPerRoundMax = 128;
 /** Standbys stop relying on a watermark whose renewal is overdue by this much. */
 export const watermarkLateMs = 10_000;
 /** A closed SCN that is this far behind the clock does not follow it. */

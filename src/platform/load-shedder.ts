@@ -15,6 +15,8 @@ const leaseShare = 0.1;
 /** Of each kind, admitted at one sample once the saturation is over. The whole queue at once would bring it back. */
 const drainPerSample = 32;
 const waitingMax = 1_024;
+/** Work that was cut back stays so for this long, since resuming it at once would bring the saturation back. */
+const recoveryMs = 5_000;
 
 /** `perSample` are admitted while the server is saturated. A login must end before the client's usual timeout of 10 s. */
 const kinds = {
@@ -37,6 +39,7 @@ export class LoadShedder {
   readonly #queues = new Map<WorkKind, Queue>();
   #sampledAt: MonoMs;
   #delayMs = 0;
+  #recoveredAt = 0;
 
   constructor(clock: Clock, leaseMs: number) {
     this.#clock = clock;
@@ -47,6 +50,11 @@ export class LoadShedder {
 
   get isSaturated(): boolean {
     return this.#delayMs > this.#leaseMs * leaseShare;
+  }
+
+  /** The server is saturated, or was a moment ago. */
+  get wasSaturated(): boolean {
+    return this.#sampledAt < this.#recoveredAt;
   }
 
   /** Resolves when the work may begin. Rejects with OBS_SERVER_OVERLOADED. */
@@ -74,6 +82,7 @@ export class LoadShedder {
     const lateMs = Math.min(now - this.#sampledAt - sampleMs, this.#leaseMs);
     this.#sampledAt = now;
     this.#delayMs += (lateMs - this.#delayMs) * smoothing;
+    if (this.isSaturated) this.#recoveredAt = now + recoveryMs;
     for (const [kind, queue] of this.#queues) {
       queue.credit += this.isSaturated ? kinds[kind].perSample : drainPerSample;
       for (const { resolve } of queue.waiting.splice(0, Math.floor(queue.credit))) resolve();

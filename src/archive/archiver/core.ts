@@ -47,6 +47,7 @@ import {
   archiverStalledMs,
   archiverStopMs,
   segmentTargetBytes,
+  overloadedCollectMs,
 } from '../limits.ts';
 import { OldObjects } from './old-objects-core.ts';
 import { Quiescence } from './quiescence-core.ts';
@@ -523,9 +524,10 @@ export class ArchiveCore {
     return now.mono >= this.#pendingSince + this.#collectMs();
   }
 
-  /** Half of the target is for gathering, half for the way to the media. */
+  /** Half of the target is for gathering, half for the way to the media. A batch costs as much as many commits. */
   #collectMs(): number {
-    return this.#settings.lagTargetMs / 2;
+    const { lagTargetMs, isOverloaded = false } = this.#settings;
+    return Math.max(lagTargetMs / 2, isOverloaded ? overloadedCollectMs : 0);
   }
 
   #batchPlan(now: ArchiverTime): BatchPlan {

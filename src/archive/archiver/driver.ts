@@ -51,6 +51,7 @@ export interface ArchiverOptions extends ArchiveAccess {
   /** begin a new round even where an open one could go on (ALTER SYSTEM ARCHIVELOG) */
   readonly newRound?: boolean;
   readonly idleMs?: number;
+  readonly isOverloaded?: () => boolean;
   /** log kept for an Optional archive that is behind; may change while the archiver runs */
   readonly optionalHoldBytes?: number;
   /** vouches for the archive while the log stands still; without it the archiver never goes quiet */
@@ -132,6 +133,9 @@ export class Archiver {
       lagTargetMs: options.lagTargetMs,
       idleMs: Math.max(options.lagTargetMs, options.idleMs ?? idleArchiveMsDefault),
       ...(options.watermark === undefined ? {} : { quietMs: archiverQuietMs }),
+      get isOverloaded() {
+        return options.isOverloaded?.() === true;
+      },
       get optionalHoldBytes() {
         return options.optionalHoldBytes ?? optionalHoldBytesDefault;
       },

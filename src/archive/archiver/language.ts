@@ -47,6 +47,8 @@ export interface ArchiverSettings {
   readonly binding: 'Optional' | 'Mandatory';
   readonly pieceSwitchMicros: number;
   readonly lagTargetMs: number;
+  /** may change at any step */
+  readonly isOverloaded?: boolean;
   /** log that holds keep-alives only may wait this long */
   readonly idleMs: number;
   /** go quiet when the log has stood still for this long; default: never */

@@ -25,6 +25,7 @@ import {
   publishGapMs,
   quietAuditMs,
   deletedNoticesMax,
+  expelledPerRoundMax,
   watermarkRetryMs,
   watermarkRoundMs,
   watermarkSweepMs,
@@ -69,6 +70,8 @@ export class WatermarkWriter {
   #anchor = 0;
   #needsAnchor = false;
   #rounds = 0;
+  /** The members that lagged in the last sample. Those that stay hold the watermark back. */
+  #lagging = 0;
   #roundAt = 0;
   #publishAt = 0;
   #auditAt = 0;
@@ -185,7 +188,8 @@ export class WatermarkWriter {
 
   async #round(): Promise<void> {
     this.#rounds += 1;
-    const renews = !this.#isCrowded || this.#rounds % crowdedRenewRounds === 0;
+    const renews =
+      !this.#isCrowded || this.#lagging > expelledPerRoundMax || this.#rounds % crowdedRenewRounds === 0;
     const samples = renews ? this.#sample() : [];
     await this.#readOwnObjects();
     for (const [ticket, closedScn] of samples) this.#book.renew(ticket, closedScn);
@@ -195,10 +199,11 @@ export class WatermarkWriter {
   #sample(): (readonly [number, Scn])[] {
     const now = this.#options.clock.wall();
     const samples: (readonly [number, Scn])[] = [];
+    this.#lagging = 0;
     for (const [ticket, member] of this.#members) {
       const closedScn = member.closedScn();
       if (closedScn !== null && followsClock(closedScn, now)) samples.push([ticket, closedScn]);
-      else this.#expel(ticket, false);
+      else if (closedScn === null || this.#lagging++ < expelledPerRoundMax) this.#expel(ticket, false);
     }
     return samples;
   }

@@ -366,6 +366,7 @@ export class TenantArchive implements ArchiveFence {
       pieceSwitchIntervalMs: dest.pieceSwitchIntervalMs,
       lagTargetMs: dest.lagTargetMs ?? host.settings.archiveLagTargetMs,
       newRound,
+      isOverloaded: () => host.load?.wasSaturated === true,
       // At most half of the quota, so that an unreachable Optional archive never stops the primary.
       get optionalHoldBytes() {
         return Math.min(optionalHoldBytesDefault, Math.floor(host.settings.logDiskBytesMax / 2));

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import { EpochFence } from '../../../../src/archive/chain/epoch-fence.ts';
 import { TenantLayout } from '../../../../src/archive/layout.ts';
-import { segmentTargetBytes } from '../../../../src/archive/limits.ts';
+import { overloadedCollectMs, segmentTargetBytes } from '../../../../src/archive/limits.ts';
 import { ManifestChain } from '../../../../src/archive/chain/manifest-chain.ts';
 import { must } from '../../../../src/base/assert.ts';
 import { ObError } from '../../../../src/base/errors.ts';
@@ -25,6 +25,22 @@ test('log is archived within the lag target, and the lag is told', async () => {
   await world.time.run(1_000);
   expect(archiver.status()).toMatchObject({ state: 'DOING', lagBytes: 0, archivedLsn: log.state().end.lsn });
   expect(archiver.status().checkpointScn).toBe(log.state().end.scn);
+});
+
+test('an overloaded server gathers log for longer, unless a caller waits', async () => {
+  const world = new ArchiveWorld(1);
+  const log = new MemoryClog();
+  const archiver = world.archiver(log, world.store('a'), { lagTargetMs: 1_000, isOverloaded: () => true });
+  archiver.start();
+  await world.time.run(50);
+  world.write(log, 10);
+  await world.time.run(overloadedCollectMs - 1_000);
+  expect(archiver.status().lagBytes).toBeGreaterThan(0);
+  await world.time.run(2_000);
+  expect(archiver.status().lagBytes).toBe(0);
+  world.write(log, 10);
+  await world.time.until(archiver.flushTo(log.state().end.lsn, 1_000));
+  expect(archiver.status().lagBytes).toBe(0);
 });
 
 test('keep-alives of an idle tenant are archived rarely, and at once with the first change', async () => {
