@@ -2,6 +2,8 @@
 
 /** The least time between two probes of a server. It is their interval while requests wait for a leader. */
 export const probeGapMs = 20;
+/** After a probe for many tenants, the gap is this long for each. */
+export const probeGapMsPerTenant = 4;
 /** Probe timeouts after which the connection to a hung server is replaced: the network may have dropped it. */
 export const hungReconnectTimeouts = 5;
 /** How long the route table may lack a tenant or its primary before a client is told so, and the polling interval. */

@@ -9,7 +9,7 @@ import { proxyCommand, replicaReportSchema } from '../mysql/proxy-frames.ts';
 import { decodeJson } from '../mysql/proxy-login.ts';
 import { type Clock, sleep } from '../platform/clock.ts';
 import type { Logger } from '../platform/logger.ts';
-import { hungReconnectTimeouts, probeGapMs } from './limits.ts';
+import { hungReconnectTimeouts, probeGapMs, probeGapMsPerTenant } from './limits.ts';
 import { type LinkOptions, type LinkOwner, ServerLink } from './server-link.ts';
 import type { ProxySettings } from './settings.ts';
 
@@ -102,7 +102,8 @@ export class ServerProbe implements LinkOwner {
       }
       this.#allDueAt = Math.min(this.#allDueAt, clock.now() + settings.probeIntervalMs);
       const interval = clock.after(Math.max(0, this.#allDueAt - clock.now()), () => this.hurry());
-      await Promise.all([sleep(clock, probeGapMs), this.#wake.promise]);
+      const gapMs = Math.max(probeGapMs, isForAll ? 0 : asked.length * probeGapMsPerTenant);
+      await Promise.all([sleep(clock, Math.min(gapMs, settings.probeIntervalMs)), this.#wake.promise]);
       interval.cancel();
     }
   }

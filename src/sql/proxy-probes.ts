@@ -17,6 +17,9 @@ const namesSchema = z.array(z.string());
 
 /** A proxy that waits for a leader probes many times a second. One of release 0.2.0 does so for all its tenants. */
 const queryGapMs = 200;
+/** The gap grows with the tenants that the proxy watches, to one query for each such time. */
+const queryGapMsPerTenant = 40;
+const queryGapMsMax = 5_000;
 
 /** The last probe query of each engine. All proxies share it. */
 const queries = new WeakMap<TenantEngine, { readonly began: MonoMs; isRunning: boolean }>();
@@ -28,13 +31,14 @@ export async function serveProbes(
   directory: TenantDirectory,
   clock: Clock,
 ): Promise<void> {
+  let gapMs = queryGapMs;
   const reportOf = (name: string): ReplicaReport => {
     try {
       const tenant = directory.find(name);
       const status = tenant?.status() ?? noReplica(null);
       if (claim.signedWith === 'tenant-key' && status.identity !== claim.identity) return noReplica(null);
       if (tenant === undefined || status.identity === null) return noReplica(status.leader);
-      return { ...status, stalledMs: query(tenant.engine, clock.now()) };
+      return { ...status, stalledMs: query(tenant.engine, clock.now(), gapMs) };
     } catch (error) {
       if (!isSurvivable(error)) throw error;
       return noReplica(leaderOf(error));
@@ -45,16 +49,17 @@ export async function serveProbes(
     const { payload } = packet;
     if (payload[0] !== proxyCommand.probe)
       throw new ObError('OBS_SQL_UNKNOWN_COMMAND', { command: payload[0] ?? 'none' });
-    const reports = decodeJson(namesSchema, payload.subarray(1), 'probe').map(reportOf);
-    await proxy.send(Buffer.from(JSON.stringify(reports)));
+    const names = decodeJson(namesSchema, payload.subarray(1), 'probe');
+    gapMs = Math.max(gapMs, Math.min(queryGapMsMax, names.length * queryGapMsPerTenant));
+    await proxy.send(Buffer.from(JSON.stringify(names.map(reportOf))));
   }
 }
 
 /** Starts a query unless one is running or has just run. Returns the age of a running one. */
-function query(engine: TenantEngine, now: MonoMs): number {
+function query(engine: TenantEngine, now: MonoMs, gapMs: number): number {
   const last = queries.get(engine);
   if (last?.isRunning === true) return now - last.began;
-  if (last !== undefined && now - last.began < queryGapMs) return 0;
+  if (last !== undefined && now - last.began < gapMs) return 0;
   const session = engine.openSession({ internal: true, weak: true });
   const started = { began: now, isRunning: true };
   queries.set(engine, started);

@@ -4,7 +4,7 @@
 export const changeSampleMs = 10;
 export const changeWindowMs = 1_000;
 /** With more tenants changing at once, the interval grows in proportion. */
-export const changeSampleTenants = 25;
+export const changeSampleTenants = 5;
 /** Intervals at which the topology, and the active tenants with the lag of their replicas, are sampled. */
 export const topologySampleMs = 200;
 export const tenantSampleMs = 1_000;
@@ -18,6 +18,9 @@ export const topologyMsPerTenant = 0.04;
 export const pruneMs = 60_000;
 /** Records in one response. It must fit a message between servers, together with the catalog. */
 export const changesBytesMax = 262_144;
+/** Watchers are told of this many changes at once, and of further ones at this interval. */
+export const changeBurst = 40;
+export const changeGapMs = 200;
 /** Watch requests that are held at once. */
 export const watchersMax = 4_096;
 /** How long one server's watch request waits at another, and the bounds of its backoff. */

@@ -2,8 +2,9 @@
 import { SiteRoutes } from '../../api/route-core.ts';
 import type { WatchRequest, WatchResponse } from '../../api/route-protocol.ts';
 import { ObError } from '../../base/errors.ts';
-import type { Clock } from '../../platform/clock.ts';
-import { changesBytesMax, watchersMax } from './limits.ts';
+import { Pacer } from '../../base/pacer.ts';
+import type { Clock, Timer } from '../../platform/clock.ts';
+import { changeBurst, changeGapMs, changesBytesMax, watchersMax } from './limits.ts';
 
 export class RouteFeed {
   readonly routes = new SiteRoutes();
@@ -11,6 +12,8 @@ export class RouteFeed {
   /** distinguishes this process's cursors from those of its predecessor */
   readonly #boot: string;
   readonly #waiting = new Set<() => void>();
+  readonly #pacer = new Pacer(changeBurst * changeGapMs);
+  #wakeTimer: Timer | null = null;
   #stopped = false;
 
   constructor(clock: Clock, boot: string) {
@@ -30,7 +33,7 @@ export class RouteFeed {
       ...changes,
       links: changes.links?.filter(({ expires }) => expires > this.time) ?? [],
     });
-    if (this.routes.version !== version) this.#wake();
+    if (this.routes.version !== version) this.#wakeSoon();
     return isMerged;
   }
 
@@ -61,6 +64,7 @@ export class RouteFeed {
 
   stop(): void {
     this.#stopped = true;
+    this.#wakeTimer?.cancel();
     this.#wake();
   }
 
@@ -74,6 +78,19 @@ export class RouteFeed {
       };
       const timer = this.#clock.after(waitMs, wake);
       this.#waiting.add(wake);
+    });
+  }
+
+  /** A recovery changes routes for minutes, and each response costs far more than a record in it. */
+  #wakeSoon(): void {
+    if (this.#wakeTimer !== null || this.#waiting.size === 0) return;
+    const now = this.#clock.now();
+    const waitMs = this.#pacer.waitMs(now);
+    this.#pacer.spend(now, changeGapMs);
+    if (waitMs === 0) return this.#wake();
+    this.#wakeTimer = this.#clock.after(waitMs, () => {
+      this.#wakeTimer = null;
+      this.#wake();
     });
   }
 

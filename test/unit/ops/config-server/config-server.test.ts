@@ -3,6 +3,8 @@ import { expect, test } from 'vitest';
 import { ObError } from '../../../../src/base/errors.ts';
 import { ConfigServer } from '../../../../src/ops/config-server/config-server.ts';
 import {
+  changeBurst,
+  changeGapMs,
   registrationPauseMs,
   registrationsAtOnceMax,
   sweptTenants,
@@ -81,6 +83,27 @@ test('a change that follows the notice reaches a watcher within 10 ms', async ()
     catalog: null,
     tenants: [{ leader: null, writable: false, term: 1 }],
   });
+});
+
+test('a watcher gets a long run of changes in few responses, and misses none', async () => {
+  const { clock, server, leader } = start();
+  const terms = [];
+  let { cursor } = await server.feed.watch({ cursor: null, waitMs: 0 });
+  const watching = (async () => {
+    while (terms.at(-1) !== 501) {
+      const response = await server.feed.watch({ cursor, waitMs: 5_000 });
+      terms.push(...response.tenants.map(({ term }) => term));
+      ({ cursor } = response);
+    }
+  })();
+  for (let term = 2; term <= 501; term += 1) {
+    leader.state = { ...leader.state, term };
+    server.publisher.changed(1002);
+    await advance(clock, 10);
+  }
+  await advance(clock, changeGapMs);
+  await watching;
+  expect(terms.length).toBeLessThan(changeBurst + 5_000 / changeGapMs + 5);
 });
 
 test('1,000 idle tenants cause no updates', async () => {
