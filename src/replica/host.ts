@@ -23,6 +23,7 @@ import type { TenantEngine } from '../tenant/engine.ts';
 import type { EngineLimits } from '../tenant/engine-limits.ts';
 import type { WorkerPool } from '../tenant/main/worker-pool.ts';
 import type { RetryQueue } from './leader/retry-queue.ts';
+import type { ClosedEndRequests } from './follower-scns.ts';
 import type { PollScheduler } from './poll-scheduler.ts';
 import type { SiteNames } from './site-names.ts';
 import type { SourceContacts } from './source-contacts.ts';
@@ -60,6 +61,7 @@ export interface ClusterPorts {
   readonly timing: Partial<Omit<PalfSettings, 'priority'>>;
   readonly services: StreamServices;
   readonly polls: PollScheduler;
+  readonly closedEnds: ClosedEndRequests;
   /** Returns null for an unknown node. */
   endpointsOf(node: NodeId): NodeEndpoints | null;
   /** Returns the nodes with a replica of that tenant, full replicas first. Empty for an unknown tenant. */

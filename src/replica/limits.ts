@@ -12,8 +12,9 @@ export const leaderPollRetryMs = 100;
 export const closedScnRefreshMs = 400;
 /** An export waits this long for its replica to become current, and then warns of its age. */
 export const exportCatchUpMs = 3_000;
-/** How long the metrics wait for the closed SCNs of other servers. */
+/** The timeout of a request for the closed SCNs of another server's leaders, and the tenants that one names. */
 export const followerScnsWaitMs = 500;
+export const followerScnsMax = 2_000;
 /** Interval at which the last contacts of quiet standbys are saved: at least this, and longer with many tenants. */
 export const contactsSaveMs = 10_000;
 export const contactsSaveMsPerTenant = 20;
@@ -76,6 +77,8 @@ export const sweptReplicas = 50;
 /** Leaderships that one server begins at once, and leaders that it returns to their primary zone at once. */
 export const takeoversAtOnceMax = 64;
 export const returnsAtOnceMax = 16;
+/** A server with more replicas than this avoids leading any until it has opened all. */
+export const quickStartReplicasMax = 8;
 /** A server with more replicas than this opens them on demand, after it has started to listen. */
 export const eagerReplicasMax = 64;
 /** Replicas that a server opens at once: before it listens, for clients, and for other servers. */

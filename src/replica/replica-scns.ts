@@ -23,12 +23,12 @@ interface Replica {
 export class ReplicaScns {
   readonly #replica: Replica;
   readonly #clock: Clock;
-  readonly #askLeader: (() => void) | null;
+  readonly #askLeader: () => void;
   #told: ClosedEnd | null = null;
   #askedAt = Number.NEGATIVE_INFINITY;
 
-  /** @param askLeader starts a leader poll, whose response goes to `told`; null in a cluster of one */
-  constructor(replica: Replica, clock: Clock, askLeader: (() => void) | null) {
+  /** @param askLeader starts a request to the leader, whose response goes to `told` */
+  constructor(replica: Replica, clock: Clock, askLeader: () => void) {
     this.#replica = replica;
     this.#clock = clock;
     this.#askLeader = askLeader;
@@ -60,7 +60,7 @@ export class ReplicaScns {
     const isDue = now - this.#askedAt >= closedScnRefreshMs;
     if (isDue && !this.#replica.leads && this.#clock.wall() - readable >= closedScnRefreshMs * 1_000) {
       this.#askedAt = now;
-      this.#askLeader?.();
+      this.#askLeader();
     }
     return readable;
   }

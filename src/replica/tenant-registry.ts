@@ -24,7 +24,7 @@ import { refuseForeignHolders } from '../tenant/pages/recovery-guard.ts';
 import { adviceOn, type ClosedTenant, retryMsOf } from './closed-tenant.ts';
 import { type DormantOptions, type DormantReplica, DormantReplicas } from './dormant-replicas.ts';
 import type { TenantHost } from './host.ts';
-import { eagerReplicasMax, openingsAtOnce, startFileReadsMax } from './limits.ts';
+import { eagerReplicasMax, openingsAtOnce, quickStartReplicasMax, startFileReadsMax } from './limits.ts';
 import type { ReplicaSpec } from './local-replicas.ts';
 import { askerOf, type Demand } from './open-queue.ts';
 import {
@@ -38,6 +38,9 @@ import {
 import type { ReplicaBirth } from './replica-log.ts';
 import { tenantPaths } from './tenant-paths.ts';
 import { UserTenant } from './user-tenant.ts';
+
+/** A server that is starting ranks with a stopped one. */
+const startingPriority = 1_000;
 
 /** A replica here, open or not. */
 export interface RegisteredReplica {
@@ -196,9 +199,12 @@ export class TenantRegistry {
       this.#busy.add(file.tenant.id);
     }
     if (files.length > eagerReplicasMax) return this.#leaveDormant(files);
+    // A leader here would be out of its clients' reach until all are open. The first heartbeat sets the real priorities.
+    const penalty =
+      this.#host.cluster !== null && files.length > quickStartReplicasMax ? startingPriority : 0;
     const open = async (): Promise<void> => {
       for (let file = files.shift(); file !== undefined && !this.#isClosed; file = files.shift()) {
-        await this.#openFirst(file);
+        await this.#openFirst({ ...file, priority: file.priority + penalty });
         await this.#tenants.get(file.tenant.id)?.replica.engineAttempted();
       }
     };

@@ -98,7 +98,11 @@ export class TenantReplica {
             log: { state: () => this.log.state() },
             onTold: (told, asked) => this.#onGuidance(told, asked),
           });
-    const askLeader = readIndex === null ? null : () => void readIndex.request().catch(host.onFatal);
+    const askLeader = (): void => {
+      const { leader } = this.log.state();
+      if (leader === null || leader === host.self) return;
+      host.cluster?.closedEnds.ask(leader, tenant.id).then(end => this.scns.told(end), host.onFatal);
+    };
     this.scns = new ReplicaScns(this, host.clock, askLeader);
     this.#admission = new Admission({
       replica: this,

@@ -21,6 +21,7 @@ import { nodeNet } from '../../src/platform/net.ts';
 import { nodeRandom } from '../../src/platform/random.ts';
 import type { TenantHost, TenantSettings } from '../../src/replica/host.ts';
 import { protectionProbeOp } from '../../src/replica/leader/member-releases.ts';
+import { ClosedEndRequests, closedEndsOp, serveClosedEnds } from '../../src/replica/follower-scns.ts';
 import { guideOp, serveGuide } from '../../src/replica/leader-poll.ts';
 import { PollScheduler } from '../../src/replica/poll-scheduler.ts';
 import { serveCopy } from '../../src/replica/rebuild.ts';
@@ -104,8 +105,9 @@ class Mesh {
           const { userTenant, verifier } = this.#reach(self, to);
           return verifier.serveReplica(() => userTenant.replica, body);
         }
-        const { userTenant } = this.#reach(self, to, op === guideOp);
+        const { userTenant } = this.#reach(self, to, op === guideOp || op === closedEndsOp);
         await new Promise<void>(resolve => setImmediate(resolve));
+        if (op === closedEndsOp) return serveClosedEnds({ replica: () => ({ userTenant }) }, body);
         return JSON.parse(JSON.stringify(serveGuide(() => userTenant.replica, body))) as unknown;
       },
       openStream: async (to: NodeId, _op: string, body: unknown): Promise<ByteStream> => {
@@ -506,6 +508,7 @@ export class TenantNodes {
         logger: silentLogger,
       }),
       polls: new PollScheduler(nodeClock),
+      closedEnds: new ClosedEndRequests(links, nodeClock),
       endpointsOf: (id: NodeId) => {
         const address = this.nodes.get(id)?.address ?? null;
         return {

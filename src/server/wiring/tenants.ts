@@ -24,7 +24,7 @@ import type { Transfers } from '../../ops/transfer-routes.ts';
 import { sleep } from '../../platform/clock.ts';
 import { streamServices } from '../../logstream/stream-services.ts';
 import { nodeRandom } from '../../platform/random.ts';
-import { closedEndsOp, serveClosedEnds } from '../../replica/follower-scns.ts';
+import { ClosedEndRequests, closedEndsOp, serveClosedEnds } from '../../replica/follower-scns.ts';
 import { SourceContacts } from '../../replica/source-contacts.ts';
 import type { ClusterPorts, TenantHost, TenantSettings } from '../../replica/host.ts';
 import { protectionProbeOp } from '../../replica/leader/member-releases.ts';
@@ -195,7 +195,7 @@ export class TenantComponents {
     calls.onRequest(sysReadOp, body => this.#serveSysRead(body));
     calls.onRequest(protectionProbeOp, () => Promise.resolve({}));
     calls.onRequest(guideOp, body => Promise.resolve(serveGuide(id => this.#replica(id), body)));
-    calls.onRequest(closedEndsOp, () => Promise.resolve(serveClosedEnds(this.registry)));
+    calls.onRequest(closedEndsOp, body => Promise.resolve(serveClosedEnds(this.registry, body)));
     this.#stops.push(
       calls.onRequest(verifyReplicaOp, body =>
         this.local.verifier.serveReplica(id => this.#replica(id), body),
@@ -350,6 +350,7 @@ export class TenantComponents {
         logger,
       }),
       polls: new PollScheduler(clock),
+      closedEnds: new ClosedEndRequests(links, clock),
       endpointsOf: node => this.control.node.endpointsOf(node),
       replicasOf: name => this.control.node.replicasOf(name),
     };

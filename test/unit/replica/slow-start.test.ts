@@ -8,6 +8,7 @@ import { encodePalfMessage } from '../../../src/codec/palf-message-codec.ts';
 import { createMetrics } from '../../../src/ops/metrics.ts';
 import { servingRole } from '../../../src/ops/probes.ts';
 import { TenantHandlers } from '../../../src/ops/tenant-handlers.ts';
+import { unfitPriority } from '../../../src/palf/settings.ts';
 import { sleep } from '../../../src/platform/clock.ts';
 import { nodeDisk } from '../../../src/platform/disk.ts';
 import { silentLogger } from '../../../src/platform/logger.ts';
@@ -90,9 +91,10 @@ async function restarted(count = eagerReplicasMax + 1, roles = []) {
   return { host, registry, births, hurried, handlers, opened, replicas: new ReplicaSet({ host, registry }) };
 }
 
-test('a server with few replicas opens all before it listens', async () => {
-  const { registry } = await restarted(eagerReplicasMax);
+test('a server with few replicas opens all before it listens, and attracts no leader meanwhile', async () => {
+  const { registry, births } = await restarted(eagerReplicasMax);
   expect(registry.userTenants).toHaveLength(eagerReplicasMax);
+  expect(births.get('t0').priority).toBeGreaterThan(unfitPriority);
 });
 
 test('with many, it opens them in the background, the most recently written first', async () => {
