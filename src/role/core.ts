@@ -44,6 +44,7 @@ export type RoleInput =
   | { readonly kind: 'epoch-seen'; readonly sign: EpochSign }
   /** An operator confirms that no other primary exists. */
   | { readonly kind: 'open-anyway' }
+  | { readonly kind: 'source-awake' }
   | { readonly kind: 'done'; readonly effectId: number; readonly outcome: Outcome<unknown> };
 
 export type RoleOutput =
@@ -102,6 +103,7 @@ export class RoleCore {
   readonly #notices = new Set<Notice>();
   /** The last epoch whose primary was searched for. */
   #searchedEpoch = 0;
+  #isSearchDeferred = false;
   #lane: Running | null = null;
   /** The restarted site is still determining its role. */
   #booting = false;
@@ -175,6 +177,9 @@ export class RoleCore {
         break;
       case 'open-anyway':
         this.#openAnyway = true;
+        break;
+      case 'source-awake':
+        if (this.#isSearchDeferred) this.#startErrands();
         break;
       case 'done': {
         const running = must(this.#waiting.get(input.effectId), 'procedure that waits for the effect');
@@ -527,6 +532,8 @@ export class RoleCore {
     if (archiveToFence(row) !== null && !isUnfinished(row))
       this.#startErrand('fence-archive', this.#fenceArchive());
     if (this.#booting) return;
+    this.#isSearchDeferred = this.#context.settings.awaitsSource === true;
+    if (this.#isSearchDeferred) return;
     // The search runs at every new epoch, and at every start because an address may have changed.
     if (row.epoch > this.#searchedEpoch && searches(row)) this.#startErrand('find-primary', this.#search());
     if (lacksLineage(row)) this.#startErrand('recover-lineage', recoverLineage(this.#context));

@@ -89,6 +89,11 @@ export class RoleDriver {
     this.#step({ kind: 'epoch-seen', sign });
   }
 
+  /** `RoleSettings.awaitsSource` has become false. */
+  sourceAwake(): void {
+    this.#step({ kind: 'source-awake' });
+  }
+
   /** Skips the restart check at an operator's request. */
   openAnyway(): void {
     this.#step({ kind: 'open-anyway' });

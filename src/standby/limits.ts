@@ -50,6 +50,10 @@ export const idleAfterMicros = 1_500_000;
 /** A beat covers no tenant whose closed SCN is further behind the clock: at a primary, and at a standby that is a source. */
 export const quietClosedLagMicrosMax = 1_000_000;
 export const quietRelayedLagMicrosMax = 3_000_000;
+/** Subscriptions that one beat wakes because they lag. The beat states the lag of the others. */
+export const beatWakesMax = 32;
+/** Awake subscriptions of a shared link that repeat a heartbeat without news every `peerHeartbeatMs`. More take turns. */
+export const stalledHeartbeatsMax = 64;
 /** Log that a tenant receives on the shared link before it gets a connection of its own. */
 export const sharedLinkBytesMax = 1_048_576;
 /** Pulls from one server that have a connection of their own; any further ones use the shared link. */
@@ -62,8 +66,10 @@ export const pullLoginsMax = 8;
 export const pullLoginsWaitingMax = 65_536;
 export const pullLoginBurst = 64;
 export const pullLoginGapMs = 5;
-/** The gap between the logins of standbys whose source was dormant at their last attempt. */
-export const repeatedLoginGapMs = 20;
+/** While more than `pullLoginBurst` wait, each login that finds its source dormant doubles the gap of the others, up to this. */
+export const dormantLoginGapMs = 500;
+/** A leader calls the standbys that are not connected after this long. */
+export const standbyCallMs = { afterTakeover: 1_500, afterCommit: 10_000 } as const;
 /** A standby reconnects first for this long after its last commit, or after its source, a client or an operator asked for it. */
 export const pullUrgentMs = 30_000;
 /** A tunnel is opened when this many tenants log in at one server within `tunnelIdleMs`, and is not used after that long a silence. */

@@ -3,11 +3,14 @@
  * subscriptions on it: their logs still end where their last heartbeats said. Pure.
  *
  * A beat states the worst value of any subscription that it covers. One that would make it much worse is woken first, and
- * sends heartbeats of its own. Must never cover a tenant whose role, lease or source has changed (D8).
+ * sends heartbeats of its own. A beat wakes only a few for that, because a stall makes all leaders of a server lag at once.
+ *
+ * Must never state more than holds for each covered tenant, or cover one whose role or source has changed (D8).
  */
 import { type Scn, scn, type WallMicros } from '../base/scalars.ts';
 import type { LinkBeat, QuietStatement } from '../codec/peer-message.ts';
 import {
+  beatWakesMax,
   idleAfterMicros,
   quietClosedLagMicrosMax,
   quietRelayedLagMicrosMax,
@@ -37,6 +40,7 @@ export class BeatBuilder {
   readonly #wall: WallMicros;
   readonly #direct = { closedScn: Number.POSITIVE_INFINITY, staleMicros: 0 };
   readonly #relayed = { closedScn: Number.POSITIVE_INFINITY, staleMicros: 0 };
+  #wakes = 0;
 
   constructor(wall: WallMicros) {
     this.#wall = wall;
@@ -48,9 +52,10 @@ export class BeatBuilder {
     const closedScn = source.closedScn();
     const staleMicros = source.staleMicros();
     const { isRelayed } = promise;
-    if (staleMicros > (isRelayed ? sourceSilenceMicros : 0)) return null;
-    if (this.#wall - closedScn > (isRelayed ? quietRelayedLagMicrosMax : quietClosedLagMicrosMax))
-      return null;
+    const isLagging =
+      staleMicros > (isRelayed ? sourceSilenceMicros : 0) ||
+      this.#wall - closedScn > (isRelayed ? quietRelayedLagMicrosMax : quietClosedLagMicrosMax);
+    if (isLagging && this.#wakes++ < beatWakesMax) return null;
     const worst = isRelayed ? this.#relayed : this.#direct;
     worst.closedScn = Math.min(worst.closedScn, closedScn);
     worst.staleMicros = Math.max(worst.staleMicros, staleMicros);

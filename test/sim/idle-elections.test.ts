@@ -2,6 +2,8 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { LogStream } from '../../src/logstream/log-stream.ts';
 import { shippingWaitMs } from '../../src/replica/limits.ts';
+import { pullUrgentMs } from '../../src/standby/limits.ts';
+import { SourceServers } from '../../src/standby/network/source-servers.ts';
 import { SimFleet } from './clusters/fleet.ts';
 
 test('followers know of unshipped log, and a takeover with nothing to do goes quiet at once and stays so', async () => {
@@ -41,5 +43,28 @@ test('followers know of unshipped log, and a takeover with nothing to do goes qu
     // The lease with the dead server has to expire first.
     expect(await scheduler.until(() => leader().log.isQuiet, 2_000)).toBe(true);
     expect(await scheduler.until(() => !leader().log.isQuiet, 4 * shippingWaitMs)).toBe(false);
+  });
+});
+
+test('a new leader calls a standby that waits behind others for its login', async () => {
+  onTestFinished(() => void vi.restoreAllMocks());
+  const fleet = new SimFleet();
+  const status = async () => (await fleet.call('tenant-show', { name: 'shop' }, fleet.standby)).standby;
+  await fleet.run(async () => {
+    await fleet.create('shop', 'zone2');
+    await fleet.protect('shop');
+    await fleet.scheduler.sleep(2 * pullUrgentMs);
+    const hurried = Promise.withResolvers();
+    const { login } = SourceServers.prototype;
+    vi.spyOn(SourceServers.prototype, 'hurry').mockImplementation(hurried.resolve);
+    vi.spyOn(SourceServers.prototype, 'login').mockImplementation(async function (...parameters) {
+      await hurried.promise;
+      return login.apply(this, parameters);
+    });
+    fleet.cluster.servers[1].kill();
+    await fleet.scheduler.sleep(1_000);
+    expect((await status()).transport).toBeNull();
+    await fleet.scheduler.sleep(7_000);
+    expect((await status()).transport).toBe('network');
   });
 });

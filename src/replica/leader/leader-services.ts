@@ -21,6 +21,7 @@ import { RetryTimer } from './retry-queue.ts';
 import { RolePeers } from './role-peers.ts';
 import { RoleTarget } from './role-target.ts';
 import { SharedProbe } from './shared-probe.ts';
+import { StandbyCall } from './standby-call.ts';
 import { StandbyProtection } from './standby-protection.ts';
 import { StandbyPull } from './standby-pull.ts';
 import { openingsOf, TenantArchive } from './tenant-archive.ts';
@@ -41,6 +42,7 @@ export class LeaderServices {
   readonly local: RoleTarget;
   readonly sharedProbe: SharedProbe;
   readonly retries: RetryTimer;
+  readonly standbyCall: StandbyCall;
   readonly #options: TenantLeaderOptions;
   readonly #stored: TenantStartState;
   readonly #link: PeerLink;
@@ -56,6 +58,8 @@ export class LeaderServices {
     this.#stored = stored;
     this.#link = new PeerLink({ host, localTenant: name, incarnation });
     this.#peers = this.#createPeers();
+    const present = () => host.followers(incarnation);
+    this.standbyCall = new StandbyCall({ host, log: replica.log, peers: this.#peers, present });
     this.releases = new MemberReleases(host, name);
     this.standbyProtection = new StandbyProtection({
       host,
@@ -118,7 +122,7 @@ export class LeaderServices {
     });
     this.#role = await RoleDriver.start({
       ports: { store, local, peers: this.#peers, archive, archives, timer },
-      settings: roleSettings(host, replica),
+      settings: roleSettings(host, replica, pull),
       clock: host.clock,
       onChange: view => {
         this.#row = view.row;
@@ -152,6 +156,7 @@ export class LeaderServices {
       onStatus: () => host.routeChanged?.(record.id),
       onEpoch: epoch => void this.#reportEpoch(epoch),
       isProtecting: () => this.#row !== null && protectionOf(this.#row).mode !== 'maximum-performance',
+      onSourceAwake: () => queueMicrotask(() => this.#role?.sourceAwake()),
       onConnected: connection => this.standbyProtection.follow(connection),
     });
   }
@@ -203,7 +208,10 @@ export class LeaderServices {
 }
 
 /** The getters follow a reload of the configuration. */
-const roleSettings = (host: TenantHost, replica: TenantReplica): RoleSettings => ({
+const roleSettings = (host: TenantHost, replica: TenantReplica, pull: StandbyPull): RoleSettings => ({
+  get awaitsSource() {
+    return pull.awaitsSource;
+  },
   get address() {
     return host.advertise();
   },

@@ -75,7 +75,9 @@ export function peerAdapter(leader: TenantLeader, options: TenantLeaderOptions):
       if (!openOps.has(op) && !isForwarded && !(await host.mayChangeRoles(replica.engine, peer.user))) {
         throw new ObError('OBS_PEER_NOT_PRIVILEGED', { user: peer.user, tenant: record.name, op });
       }
-      return role.control(op, body);
+      // A primary refuses to be pulled from until it has the response to its restart check.
+      if (op !== 'vouch') leader.pull.hurry();
+      return role.control(op, body).finally(() => leader.pull.hurry());
     },
     epochSeen: (epoch, peer) =>
       role.epochSeen({
@@ -97,7 +99,6 @@ async function rememberPeer(
 ): Promise<void> {
   leader.sharedProbe.noteLogin();
   leader.retries.hurry();
-  leader.pull.hurry();
   host.siteNames.learn(peer.site, peer.cluster);
   if (peer.address === null) return;
   const { address, site, localTenant } = peer;

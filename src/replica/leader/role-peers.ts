@@ -36,6 +36,8 @@ export interface RolePeersOptions {
 }
 
 export class RolePeers implements Peers {
+  /** A restart check has begun to ask the standbys. */
+  hasChecked = false;
   readonly #options: RolePeersOptions;
 
   constructor(options: RolePeersOptions) {
@@ -68,17 +70,27 @@ export class RolePeers implements Peers {
     this.#options.checkLogins?.hurry(this);
   }
 
-  async control(address: string, request: ControlRequest): Promise<ControlReply> {
-    const { link, checkLogins, knownEpoch, connectMs, requestMs, routesTo } = this.#options;
+  /** A request that only makes the site hurry, and does not list this one as its standby. */
+  async call(address: string): Promise<void> {
+    await this.#send(this.#options.link.unlisted(), address, { op: 'describe' });
+  }
+
+  control(address: string, request: ControlRequest): Promise<ControlReply> {
+    const { link } = this.#options;
+    // A primary that announces a switchover may be retired next, so no restart check there may wait for it.
+    return this.#send(request.op === 'heir-notice' ? link.unlisted() : link, address, request);
+  }
+
+  async #send(link: PeerLink, address: string, request: ControlRequest): Promise<ControlReply> {
+    const { checkLogins, knownEpoch, connectMs, requestMs, routesTo } = this.#options;
     if (request.op === 'describe' && this.#options.foundSilent?.(address) === true)
       throw new ObError('OBS_PEER_UNREACHABLE', {
         address,
         why: 'it did not respond to the probe of its site',
       });
-    // A primary that announces a switchover may be retired next, so no restart check there may wait for it.
-    const line = request.op === 'heir-notice' ? link.unlisted() : link;
+    this.hasChecked ||= request.op === 'vouch';
     const routes = await routesTo(address);
-    const login = (): Promise<PeerLogin> => line.login(address, routes, knownEpoch(), connectMs());
+    const login = (): Promise<PeerLogin> => link.login(address, routes, knownEpoch(), connectMs());
     const isCheck = request.op === 'vouch' && checkLogins !== undefined;
     const loggedIn = isCheck ? checkLogins.run(address, login, this) : login();
     if (isCheck && this.#options.isWanted?.() === true) this.hurry();

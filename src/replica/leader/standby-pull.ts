@@ -18,6 +18,7 @@ import type { SourceContact } from '../../role/row.ts';
 import { StandbyArchiveSource } from '../../standby/archive-source.ts';
 import type { ClosedEnd } from '../../standby/closed-scn.ts';
 import type { LocalApply } from '../../standby/follower-apply.ts';
+import { isWaking } from '../../standby/network/leader-connect.ts';
 import type { PeerConnection } from '../../standby/network/peer-connection.ts';
 import {
   type ArchiveSource,
@@ -62,6 +63,8 @@ export interface StandbyPullOptions {
   readonly isProtecting?: () => boolean;
   /** Called when the sync status changes. */
   readonly onStatus?: () => void;
+  /** Called when `awaitsSource` becomes false. */
+  readonly onSourceAwake?: () => void;
   readonly onConnected?: (connection: PeerConnection) => void;
 }
 
@@ -71,6 +74,8 @@ export class StandbyPull implements TenantPull {
   #sourceEnd: SourceEnd | null;
   #puller: StandbyPuller | null = null;
   #connection: PeerConnection | null = null;
+  #connections = 0;
+  #awaitsSource = false;
   #keepsSourceAwake = false;
   #urgentUntil = Number.NEGATIVE_INFINITY;
   #untrack: (() => void) | undefined;
@@ -119,6 +124,19 @@ export class StandbyPull implements TenantPull {
   /** The archive that the source last reported for its primary, without keys. */
   get reportedArchive(): string | null {
     return this.#archive;
+  }
+
+  /** The pull's open connection, if any, and the number of those that it has had. */
+  get session(): { readonly connection: PeerConnection | null; readonly serial: number } {
+    return {
+      connection: this.#connection?.open === true ? this.#connection : null,
+      serial: this.#connections,
+    };
+  }
+
+  /** The pull is waiting for a login, or for a dormant source. Other logins there would fare no better. */
+  get awaitsSource(): boolean {
+    return this.#awaitsSource;
   }
 
   /** The source, a client or an operator has asked for the tenant, so a lost connection is restored first. */
@@ -178,6 +196,7 @@ export class StandbyPull implements TenantPull {
   }
 
   async stop(): Promise<void> {
+    this.#endWait();
     await this.#puller?.stop();
     await this.#storing;
   }
@@ -213,6 +232,7 @@ export class StandbyPull implements TenantPull {
   async setSource(source: StoredRestoreSource | null): Promise<void> {
     await this.#options.storeSource(source);
     this.#source = source;
+    this.#endWait();
     this.#options.apply.setDelay(this.delayMs);
     await this.#puller?.setSources(this.#openSources());
   }
@@ -246,10 +266,12 @@ export class StandbyPull implements TenantPull {
 
   recoverUntil(until: Scn): void {
     this.#puller?.recoverUntil(until);
+    this.#endWait();
   }
 
   /** Stops pulling, and resolves with the SCN reached. */
   cancelRecovery(): Promise<Scn> {
+    this.#endWait();
     if (this.#puller === null) return Promise.resolve(this.#options.log.state().end.scn);
     return this.#puller.cancelRecovery();
   }
@@ -262,13 +284,40 @@ export class StandbyPull implements TenantPull {
     };
   }
 
+  #endWait(): void {
+    if (!this.#awaitsSource) return;
+    this.#awaitsSource = false;
+    this.#options.onSourceAwake?.();
+  }
+
   #networkSource(service: PeerRoute): NetworkSource {
+    const source = this.#linkSource(service);
+    return {
+      name: source.name,
+      addresses: source.addresses,
+      connect: async (address, knownEpoch) => {
+        this.#awaitsSource = true;
+        let isDormant = false;
+        try {
+          return await source.connect(address, knownEpoch);
+        } catch (error) {
+          isDormant = isObError(error) && isWaking(error);
+          throw error;
+        } finally {
+          if (!isDormant) this.#endWait();
+        }
+      },
+    };
+  }
+
+  #linkSource(service: PeerRoute): NetworkSource {
     return this.#options.link.source(
       service,
       {
         told: parseSiteAddress(this.sourceNodes ?? '') ?? [],
         onConnected: connection => {
           this.#connection = connection;
+          this.#connections += 1;
           connection.keepAwake(this.#keepsSourceAwake);
           this.#options.onConnected?.(connection);
         },

@@ -78,6 +78,7 @@ export class TenantLeader extends LeaderServices implements Leadership {
         onChange: () => replica.policyMayChange(),
       });
     leader.archive.awaitServe();
+    leader.standbyCall.start();
     leader.follow(role.view());
     return leader;
   }
@@ -249,6 +250,7 @@ export class TenantLeader extends LeaderServices implements Leadership {
     this.#stay(false);
     this.retries.setPaced(false);
     this.#shipping?.close();
+    this.standbyCall.close();
     this.protection.close();
     this.standbyProtection.close();
     await this.role.close();

@@ -122,16 +122,16 @@ function sourceOf({ host, registry }: TenantComponents, tenant: string): LinkSou
   const leadership = userTenant?.leadership ?? null;
   const route = leadership?.route ?? null;
   if (userTenant === undefined || leadership === null || route === null) return null;
-  // Each registration is a login, and nearly every step of a role change would cause one. Its last step still does.
-  if (leadership.role.view().row.switchoverStatus !== 'NORMAL') return null;
+  // Nearly every step of a role change would cause a registration. Its last step still does, and so does the pull's login.
+  const { pull } = leadership;
+  if (leadership.role.view().row.switchoverStatus !== 'NORMAL' || pull.awaitsSource) return null;
   return {
     site: route.addresses.map(addressText).sort().join(),
-    state: [...leadership.sourceAddresses, leadership.pull.status()?.status].join(),
+    state: [...leadership.sourceAddresses, pull.status()?.status, pull.session.serial].join(),
     async exchange(message) {
-      const addresses = joinAddresses(
-        route.addresses,
-        parseSiteAddress(leadership.pull.sourceNodes ?? '') ?? [],
-      );
+      const { connection: open } = pull.session;
+      if (open !== null) return open.control(registerOp, message, registerTimeoutMs);
+      const addresses = joinAddresses(route.addresses, parseSiteAddress(pull.sourceNodes ?? '') ?? []);
       // Without an address and an epoch, this login has no effect on roles or fencing.
       const link = new PeerLink({
         host,

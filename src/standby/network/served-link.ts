@@ -46,6 +46,10 @@ export class ServedLink extends Link {
     return this.#pingedAt;
   }
 
+  get awakeStreams(): number {
+    return this.streams.size - this.quiet.size;
+  }
+
   override attach(id: number, owner: StreamOwner): LinkStream | undefined {
     const stream = super.attach(id, owner);
     if (stream !== undefined) this.#options.onTrusted();

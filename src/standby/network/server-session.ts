@@ -164,7 +164,9 @@ export class ServerSession implements FollowerSession {
     run()
       .catch((error: unknown) => {
         if (isFatal(error)) this.#options.onFatal(error);
-        const level = isObError(error) && isLeaderless(error) ? 'debug' : 'warn';
+        const isRoutine =
+          isObError(error) && (isLeaderless(error) || error.code === 'OBS_ROLE_FENCE_PENDING');
+        const level = isRoutine ? 'debug' : 'warn';
         logger[level]({ err: error, site: peer.site, tenant: peer.tenant }, 'peer request failed');
         channel.send(errorMessage(id, error));
       })

@@ -6,19 +6,20 @@
  * side's limit on handshakes nor take the processor from its elections. A server that does not respond is probed by one
  * login at a time, and the others fail at once. Role changes log in directly and never wait here.
  *
- * A standby whose source was dormant asks again in a slower queue, because thousands may wait for minutes. Its source's restart check
- * moves it to the front.
+ * Thousands of standbys may wait for minutes for dormant sources, so their logins slow down while they fail. A new leader calls its
+ * standbys (`replica/leader/standby-call.ts`), which moves them to the front.
  */
 import { addressText, type NetAddress } from '../../base/address.ts';
 import { isObError, ObError } from '../../base/errors.ts';
+import { Pacer } from '../../base/pacer.ts';
 import { isSilence } from '../../base/silence.ts';
 import type { Timer } from '../../platform/clock.ts';
 import {
+  dormantLoginGapMs,
   pullLoginBurst,
   pullLoginGapMs,
   pullLoginsMax,
   pullLoginsWaitingMax,
-  repeatedLoginGapMs,
   separateSessionsMax,
   silentProbeGapMs,
   sourceServersMax,
@@ -84,14 +85,12 @@ class SourceServer implements ServerLinks {
   #opening: Promise<SourceLink> | null = null;
   readonly #urgent = new Set<Waiter>();
   readonly #waiting = new Set<Waiter>();
-  readonly #repeated = new Set<Waiter>();
-  /** The standbys whose source was dormant at their last attempt. */
-  readonly #refused = new WeakSet<object>();
   readonly #waiters = new WeakMap<object, Waiter>();
-  #repeatTimer: Timer | null = null;
   #logins = 0;
-  /** The time by which all logins so far would have begun, had each waited for its gap. */
-  #pacedUntil = 0;
+  readonly #pacer = new Pacer(pullLoginBurst * pullLoginGapMs);
+  /** The gap after a login that is not urgent, and the end of the current one. */
+  #gapMs = 0;
+  #gapUntil = 0;
   #timer: Timer | null = null;
   #responses = 0;
   #silence: { readonly error: ObError; readonly at: number } | null = null;
@@ -121,20 +120,21 @@ class SourceServer implements ServerLinks {
     login: () => Promise<PeerConnection>,
     pull: object,
   ): Promise<PeerConnection> {
-    const later = this.#refused.delete(pull) ? this.#repeated : this.#waiting;
     try {
-      const connection = await this.#inTurn(isUrgent ? this.#urgent : later, pull, login);
+      const connection = await this.#inTurn(isUrgent ? this.#urgent : this.#waiting, pull, login);
+      if (!isUrgent) this.#gapMs /= 2;
       connection.useLinks(this);
       return connection;
     } catch (error) {
-      if (isObError(error) && isWaking(error)) this.#refused.add(pull);
+      if (isObError(error) && isWaking(error))
+        this.#gapMs = Math.min(dormantLoginGapMs, 2 * Math.max(pullLoginGapMs, this.#gapMs));
       throw error;
     }
   }
 
   hurry(pull: object): void {
     const waiter = this.#waiters.get(pull);
-    if (waiter === undefined || !(this.#repeated.delete(waiter) || this.#waiting.delete(waiter))) return;
+    if (waiter === undefined || !this.#waiting.delete(waiter)) return;
     this.#urgent.add(waiter);
     this.#admit();
   }
@@ -169,41 +169,25 @@ class SourceServer implements ServerLinks {
     queue.add(waiter);
     this.#waiters.set(pull, waiter);
     this.#admit();
-    this.#repeatLater();
     return waiter.promise;
-  }
-
-  /** One repeated login joins the others after each gap, unless those have to wait. */
-  #repeatLater(): void {
-    if (this.#repeatTimer !== null || this.#repeated.size === 0) return;
-    this.#repeatTimer = this.#options.clock.after(repeatedLoginGapMs, () => {
-      this.#repeatTimer = null;
-      const [next] = this.#repeated;
-      if (next !== undefined && this.#waiting.size === 0) {
-        this.#repeated.delete(next);
-        this.#waiting.add(next);
-        this.#admit();
-      }
-      this.#repeatLater();
-    });
   }
 
   #admit(): void {
     const { clock } = this.#options;
-    while (this.#logins < pullLoginsMax && this.#timer === null) {
+    this.#timer?.cancel();
+    while (this.#logins < pullLoginsMax) {
       const queue = this.#urgent.size > 0 ? this.#urgent : this.#waiting;
       const [next] = queue;
       if (next === undefined) return;
       const now = clock.now();
-      const waitMs = this.#pacedUntil - now - pullLoginBurst * pullLoginGapMs;
+      const isSlowed = queue === this.#waiting && queue.size > pullLoginBurst;
+      const waitMs = Math.max(this.#pacer.waitMs(now), isSlowed ? Math.ceil(this.#gapUntil - now) : 0);
       if (waitMs > 0) {
-        this.#timer = clock.after(Math.ceil(waitMs), () => {
-          this.#timer = null;
-          this.#admit();
-        });
+        this.#timer = clock.after(waitMs, () => this.#admit());
         return;
       }
-      this.#pacedUntil = Math.max(this.#pacedUntil, now) + pullLoginGapMs;
+      this.#pacer.spend(now, pullLoginGapMs);
+      if (isSlowed) this.#gapUntil = now + Math.floor(this.#gapMs);
       this.#logins += 1;
       queue.delete(next);
       next.resolve();
@@ -217,7 +201,7 @@ class SourceServer implements ServerLinks {
 
   #fellSilent(error: ObError): void {
     this.#silence = { error, at: this.#options.clock.now() };
-    for (const queue of [this.#urgent, this.#waiting, this.#repeated]) {
+    for (const queue of [this.#urgent, this.#waiting]) {
       for (const waiter of queue) waiter.reject(error);
       queue.clear();
     }

@@ -16,7 +16,7 @@ import type { Lsn, RoleEpoch, Scn, WallMicros } from '../../base/scalars.ts';
 import type { PeerDescription } from '../../codec/peer-message.ts';
 import type { Clock, Timer } from '../../platform/clock.ts';
 import { type ClosedEnd, closedBefore, withClosed } from '../closed-scn.ts';
-import { peerChunkBytes, peerHeartbeatMs } from '../limits.ts';
+import { peerChunkBytes, peerHeartbeatMs, stalledHeartbeatsMax } from '../limits.ts';
 import { BeatBuilder, isIdle, type QuietPromise, type QuietSource } from '../quiet-rule.ts';
 import type { PeerTenantState } from './peer-tenant.ts';
 import type { QuietSubscription, ServedLink } from './served-link.ts';
@@ -59,6 +59,9 @@ export class Subscription implements QuietSubscription {
   #closed = false;
   #sentSinceHeartbeat = false;
   #toldEpoch: RoleEpoch | null = null;
+  #toldClosedScn: Scn | undefined;
+  /** The last heartbeat had no news: the source has no lease, is closed, or has lost its own source. */
+  #isStalled = false;
   #heartbeat: Timer | null = null;
 
   /** Starts sending within the constructor. */
@@ -183,6 +186,10 @@ export class Subscription implements QuietSubscription {
     this.#next = chunk.end.lsn;
     this.#creditBytes -= chunk.bytes.length;
     this.#sentSinceHeartbeat = true;
+    if (this.#isStalled) {
+      this.#isStalled = false;
+      this.#scheduleHeartbeat();
+    }
     channel.send({ kind: 'chunk', chunk, sourceEnd: withClosed(log.state().end, closedScn), staleMicros });
     const closed = closedBefore(chunk);
     if (closed > chunk.start.scn) this.#options.onClosed?.({ lsn: chunk.start.lsn, scn: closed });
@@ -192,6 +199,8 @@ export class Subscription implements QuietSubscription {
     const { log, channel, state } = this.#options;
     const { roleEpoch, staleMicros, closedScn } = state();
     this.#toldEpoch = roleEpoch;
+    this.#isStalled = closedScn === this.#toldClosedScn;
+    this.#toldClosedScn = closedScn;
     channel.send({
       kind: 'heartbeat',
       sourceEnd: withClosed(log.state().end, closedScn),
@@ -201,7 +210,9 @@ export class Subscription implements QuietSubscription {
   }
 
   #scheduleHeartbeat(): void {
-    this.#heartbeat = this.#options.clock.after(peerHeartbeatMs, () => {
+    const turns = this.#isStalled ? Math.ceil((this.#link?.awakeStreams ?? 1) / stalledHeartbeatsMax) : 1;
+    this.#heartbeat?.cancel();
+    this.#heartbeat = this.#options.clock.after(Math.max(1, turns) * peerHeartbeatMs, () => {
       if (this.#closed || this.#goQuiet()) return;
       // While chunks flow they carry the same datum.
       if (!this.#sentSinceHeartbeat) this.#sendHeartbeat();

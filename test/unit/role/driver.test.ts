@@ -1,11 +1,12 @@
 /** The driver around the role core: order of effects on the local tenant, refusal of writes, failures and closing. */
+import { setImmediate as turn } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { isObError, ObError } from '../../../src/base/errors.ts';
 import type { AccessMode } from '../../../src/base/log-access.ts';
 import { lsn, roleEpoch, scn, wallMicros } from '../../../src/base/scalars.ts';
 import { RoleDriver } from '../../../src/role/driver.ts';
 import type { LocalTenant, RolePorts } from '../../../src/role/ports.ts';
-import { newPrimaryRow, type RoleRow } from '../../../src/role/row.ts';
+import { newPrimaryRow, newStandbyRow, type RoleRow } from '../../../src/role/row.ts';
 
 const at = (value: number) => ({ lsn: lsn(value), scn: scn(value), checksum: 7 });
 
@@ -258,4 +259,25 @@ test('the notice of an heir is refused for an epoch so far ahead that it would n
     code: 'OBS_ROLE_REQUEST_INVALID',
   });
   await driver.close();
+});
+
+test('a standby searches for its primary only once its source is awake', async () => {
+  const site = new SlowSite();
+  site.row = newStandbyRow({ tenant: 'shop', incarnation: 'i', site: 'A' }, roleEpoch(1), []);
+  let searches = 0;
+  const sourceAddresses = async () => ((searches += 1), []);
+  const settings = { fenceRetryMs: 1, awaitsSource: true };
+  const driver = await RoleDriver.start({
+    ports: { ...site.ports, peers: { sourceAddresses } },
+    settings,
+    clock: { wall: () => wallMicros(2) },
+    onChange: () => {},
+    onFatal: expect.unreachable,
+  });
+  await turn();
+  expect([site.calls, searches]).toEqual([['start'], 0]);
+  settings.awaitsSource = false;
+  driver.sourceAwake();
+  await turn();
+  expect(searches).toBeGreaterThan(0);
 });

@@ -2,10 +2,10 @@
 import { expect, test } from 'vitest';
 import { ObError } from '../../../src/base/errors.ts';
 import {
+  dormantLoginGapMs,
   pullLoginBurst,
   pullLoginGapMs,
   pullLoginsMax,
-  repeatedLoginGapMs,
 } from '../../../src/standby/limits.ts';
 import { SourceServers } from '../../../src/standby/network/source-servers.ts';
 import { VirtualTime } from '../../support/sim/virtual-time.ts';
@@ -60,17 +60,25 @@ test('a server that does not respond fails all who wait, and is then probed by o
   );
 });
 
-test('standbys of dormant tenants ask again slowly, behind all others, until they are hurried', async () => {
+test('logins slow down while they find dormant tenants, but not one that is hurried, nor those after a success', async () => {
   const clock = new VirtualTime();
   const servers = new SourceServers({ clock });
-  const pulls = Array.from({ length: 200 }, (_, index) => ({ index }));
-  const dormant = () => Promise.reject(new ObError('OBS_PEER_NOT_READY', { isWaking: true }));
-  await clock.until(Promise.allSettled(pulls.map(pull => servers.login(address, false, dormant, pull))));
-  const [order, began] = [[], clock.now()];
-  const login = pull => servers.login(address, false, async () => order.push(pull.index) && connection, pull);
-  const all = Promise.all([...pulls, { index: 'new' }].map(login));
-  servers.hurry(pulls[150]);
-  await clock.until(all);
-  expect(new Set(order.slice(0, 2))).toEqual(new Set(['new', 150]));
-  expect(clock.now() - began).toBeGreaterThanOrEqual((pulls.length - 1) * repeatedLoginGapMs);
+  const pulls = Array.from({ length: 1_000 }, (_, index) => ({ index }));
+  const tried = [];
+  let isDormant = true;
+  const login = async pull => {
+    tried.push(pull.index);
+    if (isDormant) throw new ObError('OBS_PEER_NOT_READY', { isWaking: true });
+    return connection;
+  };
+  const all = Promise.allSettled(pulls.map(pull => servers.login(address, false, () => login(pull), pull)));
+  await clock.run(20 * dormantLoginGapMs);
+  expect(tried.length).toBeLessThan(40);
+  servers.hurry(pulls[900]);
+  await clock.run(1);
+  expect(tried).toContain(900);
+  isDormant = false;
+  await clock.run(4 * dormantLoginGapMs + pulls.length * pullLoginGapMs);
+  expect(tried).toHaveLength(pulls.length);
+  await all;
 });

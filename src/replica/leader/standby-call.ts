@@ -1,0 +1,65 @@
+/**
+ * Calls a tenant's standbys that are not connected: once after a takeover, and then while the log grows. A standby whose source was
+ * dormant may wait behind thousands of others for its next login, and any request from the source moves it to the front.
+ */
+import { isSurvivable } from '../../base/errors.ts';
+import type { LogStream } from '../../logstream/log-stream.ts';
+import type { Timer } from '../../platform/clock.ts';
+import { standbyCallMs } from '../../standby/limits.ts';
+import type { FollowerView } from '../../standby/network/peer-tenant.ts';
+import type { TenantHost } from '../host.ts';
+import type { RolePeers } from './role-peers.ts';
+
+export interface StandbyCallOptions {
+  readonly host: Pick<TenantHost, 'clock' | 'onFatal'>;
+  readonly log: Pick<LogStream, 'onCommitted'>;
+  readonly peers: Pick<RolePeers, 'followers' | 'call' | 'hasChecked'>;
+  /** The standbys that have connected in this term. */
+  readonly present: () => readonly FollowerView[];
+}
+
+export class StandbyCall {
+  readonly #options: StandbyCallOptions;
+  #unsubscribe: (() => void) | null = null;
+  /** Set until its round has ended. */
+  #timer: Timer | null = null;
+  /** All standbys that the sys tenant lists have connected in this term. */
+  #hasSeenAll = false;
+
+  constructor(options: StandbyCallOptions) {
+    this.#options = options;
+  }
+
+  start(): void {
+    const { log, peers } = this.#options;
+    this.#unsubscribe = log.onCommitted(() => this.#callAfter(standbyCallMs.afterCommit));
+    this.#callAfter(standbyCallMs.afterTakeover, () => !peers.hasChecked);
+  }
+
+  close(): void {
+    this.#unsubscribe?.();
+    this.#timer?.cancel();
+  }
+
+  #callAfter(ms: number, isNeeded = (): boolean => true): void {
+    const { clock, onFatal } = this.#options.host;
+    this.#timer ??= clock.after(ms, () => {
+      (isNeeded() ? this.#call() : Promise.resolve()).then(() => {
+        this.#timer = null;
+      }, onFatal);
+    });
+  }
+
+  async #call(): Promise<void> {
+    const { peers, present } = this.#options;
+    if (this.#hasSeenAll && present().every(({ connected }) => connected)) return;
+    const ignore = (error: unknown): undefined => {
+      if (!isSurvivable(error)) throw error;
+    };
+    const absent = (await peers.followers().catch(ignore))?.filter(
+      ({ site }) => !present().some(each => each.site === site && each.connected),
+    );
+    this.#hasSeenAll = absent?.length === 0;
+    for (const { address } of absent ?? []) await peers.call(address).catch(ignore);
+  }
+}
