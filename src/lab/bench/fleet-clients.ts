@@ -23,6 +23,7 @@ export class ActiveClients {
   readonly #clients: readonly Client[];
   readonly #running: Promise<unknown>;
   #isStopped = false;
+  #rest: Promise<unknown> = Promise.resolve();
   #pauseMs = 0;
 
   constructor(port: number, names: readonly string[]) {
@@ -50,6 +51,13 @@ export class ActiveClients {
     }
   }
 
+  /** The clients begin no write until `work` has ended. That time is no pause. */
+  async restDuring(work: Promise<void>): Promise<void> {
+    this.#rest = work.catch(() => {});
+    await work;
+    for (const client of this.#clients) client.acknowledgedAt = performance.now();
+  }
+
   async stop(): Promise<void> {
     if (this.#isStopped) return;
     this.#isStopped = true;
@@ -61,10 +69,11 @@ export class ActiveClients {
   async lostCommits(fleet: Fleet): Promise<number> {
     let lost = 0;
     for (const { name, acknowledged } of this.#clients) {
+      const expected = [...acknowledged];
       const stored = new Set(
         (await fleet.query(name, ['SELECT n FROM active'], fleet.proxy)).map(row => row['n']),
       );
-      lost += acknowledged.filter(n => !stored.has(n)).length;
+      lost += expected.filter(n => !stored.has(n)).length;
     }
     return lost;
   }
@@ -72,6 +81,7 @@ export class ActiveClients {
   async #write(client: Client): Promise<void> {
     await sleep(Math.random() * writeEveryMs);
     for (let n = 0; !this.#isStopped; n += 1) {
+      await this.#rest;
       const sentAt = performance.now();
       try {
         await client.pool.query(`INSERT INTO active VALUES (${n})`);

@@ -15,6 +15,8 @@ const activeMax = 50;
 /** Idle tenants that get their first write right after a fault. */
 const dormantSamples = 10;
 const parallelWrites = 16;
+/** The active clients can saturate a small machine, so they rest if work on all other tenants takes longer than this. */
+const loadedMsMax = 120_000;
 
 type Figures = Record<string, number>;
 
@@ -88,8 +90,9 @@ export class FleetEvents {
       await fleet.start();
     });
     await this.#writeDormant('dormantAfterRestartMs', this.#names);
-    await this.#timed('recoveredSeconds', () => fleet.untilWritable(this.#names));
-    await this.#timed('writtenSeconds', () => this.#writeAll());
+    await this.#timed('recoveredSeconds', () => this.#finish(fleet.untilWritable(this.#names)));
+    await this.#timed('writtenSeconds', () => this.#finish(this.#writeAll()));
+    this.#record('lostBeforeSwitchover', this.#lostCommits + (await this.#clients.lostCommits(fleet)));
     await this.#event('switchoverPauseSeconds', () =>
       this.#timed('switchoverSeconds', () => fleet.switchOver()),
     );
@@ -104,9 +107,14 @@ export class FleetEvents {
     const killed = performance.now();
     await this.#event('waitingClientSeconds', () => server.kill());
     await this.#writeDormant('dormantAfterKillMs', tenants);
-    await this.#fleet.untilWritable(this.#names);
+    await this.#finish(this.#fleet.untilWritable(this.#names));
     this.#record('writableSeconds', secondsSince(killed));
     await this.#event('rejoinPauseSeconds', () => this.#timed('restartSeconds', () => server.start()));
+  }
+
+  async #finish(work: Promise<void>): Promise<void> {
+    const isDone = await Promise.race([work.then(() => true), sleep(loadedMsMax, false, { ref: false })]);
+    if (!isDone) await this.#clients.restDuring(work);
   }
 
   /** The server with the most leaders, and its tenants. */
