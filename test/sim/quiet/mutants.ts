@@ -46,7 +46,7 @@ const mutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: /G9.*not told/,
-    seed: 2,
+    seed: 5,
   },
   {
     mistake: 'a beat states the closed SCN of the most current tenant',

@@ -206,7 +206,7 @@ export const electionMutants = ofCore([
     ],
     alter: combined(stormy, () => ({ opensLate: true })),
     caughtBy: /^E4:/,
-    seed: 2,
+    seed: 3,
   },
   {
     mistake: 'a restarted voter is silent for its own lease duration, not for the longest that it granted',

@@ -381,7 +381,7 @@ export const crowdMutants = ofCore(
         ),
       ],
       caughtBy: /^Q5:/,
-      seed: 2,
+      seed: 7,
     },
     {
       mistake: 'a stamp from before its offer confirms that a follower is parked',
