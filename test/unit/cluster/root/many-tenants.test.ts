@@ -1,6 +1,6 @@
 import { afterEach, expect, test, vi } from 'vitest';
 import { wallMicros } from '../../../../src/base/scalars.ts';
-import { movesAtOnceMax } from '../../../../src/cluster/limits.ts';
+import { movesAtOnceMax, tenantsMax } from '../../../../src/cluster/limits.ts';
 import { tenantChanges } from '../../../../src/cluster/topology-copy.ts';
 import { FakeCluster } from '../../../support/fake-cluster.ts';
 import { createTenant, failureOf } from '../../../support/root-requests.ts';
@@ -49,6 +49,20 @@ test('a topology of several messages reaches every server, and then only its cha
   for (const spy of [reads, ...visits]) spy.mockClear();
   await cluster.pass(5_000);
   expect([reads.mock.calls.length, visited().size]).toEqual([0, 0]);
+});
+
+test('a cluster that an earlier release filled beyond the limit keeps its tenants, and adds one only below it', async () => {
+  await addRows(tenantsMax + 1);
+  await cluster.pass(2_000);
+  expectSameTopology();
+  const { rootState, tenants } = cluster.rootService;
+  for (let drops = 0; drops < 2; drops++) {
+    expect(await failureOf(cluster, createTenant(cluster, 'late'))).toMatchObject({
+      code: 'OBS_CLUSTER_FULL',
+    });
+    await cluster.run(tenants.dropTenant(rootState.tenants[7]));
+  }
+  expect(cluster.placed(await createTenant(cluster, 'late', 'F@z1'))).toBe('node-1:F');
 });
 
 test('the old limit holds while a server is not upgraded, also when it is down and the root service has moved', async () => {
