@@ -5,8 +5,6 @@ import { type Fleet, password } from './fleet-sites.ts';
 
 const writeEveryMs = 200;
 const giveUpMs = 300_000;
-/** Error 4012: the write may or may not have committed. */
-const outcomeUnknown = 4012;
 
 interface Client {
   readonly name: string;
@@ -18,7 +16,7 @@ interface Client {
 }
 
 export class ActiveClients {
-  /** The number of failed writes by message, except those whose outcome is unknown. */
+  /** The number of failed writes by message. */
   readonly errors = new Map<string, number>();
   readonly #clients: readonly Client[];
   readonly #running: Promise<unknown>;
@@ -89,9 +87,8 @@ export class ActiveClients {
         this.#pauseMs = Math.max(this.#pauseMs, performance.now() - client.acknowledgedAt);
         Object.assign(client, { sentAt, acknowledgedAt: performance.now() });
       } catch (error) {
-        const { errno, message } = error as Error & { errno?: number };
-        const kind = message.replaceAll(/\d+/g, 'N');
-        if (errno !== outcomeUnknown) this.errors.set(kind, (this.errors.get(kind) ?? 0) + 1);
+        const kind = (error as Error).message.replaceAll(/\d+/g, 'N');
+        this.errors.set(kind, (this.errors.get(kind) ?? 0) + 1);
       }
       await sleep(writeEveryMs);
     }

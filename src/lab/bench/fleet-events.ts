@@ -94,7 +94,7 @@ export class FleetEvents {
     await this.#timed('writtenSeconds', () => this.#finish(this.#writeAll()));
     this.#record('lostBeforeSwitchover', this.#lostCommits + (await this.#clients.lostCommits(fleet)));
     await this.#event('switchoverPauseSeconds', () =>
-      this.#timed('switchoverSeconds', () => fleet.switchOver()),
+      this.#timed('switchoverSeconds', () => this.#finish(fleet.switchOver())),
     );
     await this.#clients.stop();
     const lostCommits = this.#lostCommits + (await this.#clients.lostCommits(fleet));
