@@ -50,8 +50,10 @@ export function selectTenants<Tenant extends { readonly name: string }>(
   return selected.sort((one, two) => (one.name < two.name ? -1 : 1));
 }
 
-export interface BatchOptions {
+export interface BatchOptions<Tenant> {
   readonly parallel: number;
+  /** Tenants with higher values start first. */
+  readonly priority?: (tenant: Tenant) => number;
   /** milliseconds on a monotonic clock */
   readonly now: () => number;
   readonly onOutcome?: (outcome: TenantOutcome, ended: number, total: number) => void;
@@ -61,10 +63,12 @@ export interface BatchOptions {
 export async function runBatch<Tenant extends { readonly name: string }, Result extends ActionResult>(
   tenants: readonly Tenant[],
   action: (tenant: Tenant) => Promise<Result>,
-  { parallel, now, onOutcome }: BatchOptions,
+  { parallel, priority = () => 0, now, onOutcome }: BatchOptions<Tenant>,
 ): Promise<(TenantOutcome & Partial<Result>)[]> {
   const outcomes: TenantOutcome[] = [];
-  const waiting = tenants.entries();
+  const waiting = [...tenants.entries()]
+    .sort(([, one], [, other]) => priority(other) - priority(one))
+    .values();
   let ended = 0;
   const work = async (): Promise<void> => {
     for (const [index, tenant] of waiting) {

@@ -74,6 +74,8 @@ export class RoleBatch {
     const { journal } = store.state;
     const outcomes = await runBatch(tenants, info => this.#change(info, request, journal), {
       parallel,
+      // The tenants in use do not wait for thousands of idle ones, whose logs stand still.
+      priority: ({ log }) => log.endScn,
       now: () => clock.now(),
       onOutcome: ({ tenant, state, detail, ms }, ended, total) => {
         const report: BatchReport = {

@@ -98,6 +98,18 @@ test.each(['failover', 'switchover', 'resume'])(
   },
 );
 
+test.each(['failover', 'switchover'])(
+  '%s begins with the tenants that were written last, and reports by name',
+  async kind => {
+    const { tenants, errors, promote, run } = site(['a', 'b', 'c']);
+    for (const [name, endScn] of Object.entries({ a: 1, b: 3, c: 2 }))
+      tenants.set(name, { ...tenants.get(name), log: { endScn } });
+    errors.set('a', interruption);
+    expect(await run(kind, { parallel: 1 })).toEqual(['failed', 'done', 'done']);
+    expect(promote.mock.calls.map(([name]) => name)).toEqual(['b', 'c', 'a']);
+  },
+);
+
 test('a dead site is probed once', async () => {
   const { isSourceSilent, promote, run } = site(['a', 'b', 'c'], true);
   await run('failover', { parallel: 1 });
