@@ -1,8 +1,8 @@
 /**
  * The replicas that a server with many of them has not opened since it started. Each opens on its first request, or on a message from
- * another member. The rest follow in the background (`open-queue.ts`), the most recently written first: those are the tenants that
- * were in use, and whose log may not have reached their standbys and archives. A tenant with a protection mode or an unfinished role
- * change opens as soon as the sys tenant has named it.
+ * another member. The rest follow in the background (`open-queue.ts`). The tenants that were in use go first, because their log may
+ * not have reached their standbys and archives. A tenant with a protection mode or an unfinished role change opens as soon as the sys
+ * tenant has named it.
  *
  * A dormant replica must never vote, acknowledge log, or be reported as missing.
  */
@@ -16,11 +16,13 @@ import type { LateOpen } from '../logstream/log-stream-options.ts';
 import { sleep } from '../platform/clock.ts';
 import type { RoleSummary } from '../sys/sys-store.ts';
 import type { TenantHost } from './host.ts';
-import { leadRetryMs, startFileReadsMax } from './limits.ts';
+import { inUseBeforeStartMs, leadRetryMs, startFileReadsMax } from './limits.ts';
 import { type Demand, OpenQueue } from './open-queue.ts';
 import type { ReplicaFile } from './replica-file.ts';
 import { userLogStream } from './replica-log.ts';
 import { tenantPaths } from './tenant-paths.ts';
+
+const unreadableMs = Number.MAX_SAFE_INTEGER;
 
 export interface DormantReplica {
   /** The election priority with which it will open. */
@@ -120,13 +122,17 @@ export class DormantReplicas {
     await this.#options.onOpened(id, entry.demand);
   }
 
+  /** The server that opens a tenant first usually wins its election, so each begins with the idle tenants that it should lead. */
   async #openInBackground(): Promise<void> {
     const withTime = async (id: TenantId) => ({ id, writtenMs: await this.#writtenMs(id) });
     const all = [];
     for await (const each of pipelined(this.#entries.keys(), startFileReadsMax, withTime)) all.push(each);
-    this.#queue.openInBackground(
-      all.sort((one, other) => other.writtenMs - one.writtenMs).map(({ id }) => id),
-    );
+    all.sort((one, other) => other.writtenMs - one.writtenMs);
+    const lastMs = all.find(({ writtenMs }) => writtenMs < unreadableMs)?.writtenMs ?? 0;
+    const inUse = all.filter(({ writtenMs }) => writtenMs > lastMs - inUseBeforeStartMs);
+    const priorityOf = (id: TenantId): number => this.#entries.get(id)?.priority ?? 0;
+    const idle = all.slice(inUse.length).sort((one, other) => priorityOf(one.id) - priorityOf(other.id));
+    this.#queue.openInBackground([...inUse, ...idle].map(({ id }) => id));
   }
 
   /** When the last log block was written. A replica that cannot be read goes first, so that its failure is reported soon. */
@@ -137,7 +143,7 @@ export class DormantReplicas {
       const last = (await disk.list(log)).findLast(name => blockIdOfFileName(name) !== undefined);
       return (await disk.modifiedMs?.(join(log, last ?? ''))) ?? 0;
     } catch {
-      return Number.MAX_SAFE_INTEGER;
+      return unreadableMs;
     }
   }
 

@@ -87,6 +87,8 @@ export const openingsAtOnce = { start: 8, client: 16, peer: 4 } as const;
 export const openTurnMsMax = 1_000;
 /** The pause after a background open: this multiple of its duration, and at least this long. */
 export const backgroundOpenPause = { factor: 2, msMin: 10 } as const;
+/** A replica counts as in use before a restart if it was written this shortly before the server's last write. */
+export const inUseBeforeStartMs = 30_000;
 /** Replica directories that a starting server reads at once. */
 export const startFileReadsMax = 16;
 /** A tenant's takeover and restart check go first for this long after a request for it. */

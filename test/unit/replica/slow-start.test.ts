@@ -31,7 +31,7 @@ const firstId = 1_002;
 const newest = 40;
 
 /** A restarted server with the replicas `t0` and up. It has opened `t40`, which was written last, and its clock stands still. */
-async function restarted(count = eagerReplicasMax + 1, roles = []) {
+async function restarted(count = eagerReplicasMax + 1, roles = [], priorityOf = () => 0) {
   const dataDirectory = mkdtempSync(join(tmpdir(), 'obstandby-start-'));
   onTestFinished(() => rmSync(dataDirectory, { recursive: true }));
   const write = (_, n) => {
@@ -39,13 +39,13 @@ async function restarted(count = eagerReplicasMax + 1, roles = []) {
     const { log } = tenantPaths(dataDirectory, tenant.id);
     mkdirSync(log, { recursive: true });
     writeFileSync(join(log, '000000000000.clog'), '');
-    utimesSync(join(log, '000000000000.clog'), 0, n === newest ? 9_999 : 1_000 - n);
+    utimesSync(join(log, '000000000000.clog'), 0, n === newest ? 1_003 : 1_000 - n * 10);
     const birth = { members: ['a'], learners: [] };
     const file = {
       replicaId: n + 1,
       tenant,
       blockBytes: 65_536,
-      priority: 0,
+      priority: priorityOf(n),
       birth,
       state: 'HERE',
       hasLog: true,
@@ -97,14 +97,14 @@ test('a server with few replicas opens all before it listens, and attracts no le
   expect(births.get('t0').priority).toBeGreaterThan(unfitPriority);
 });
 
-test('with many, it opens them in the background, the most recently written first', async () => {
-  const { host, registry, births, hurried } = await restarted();
+test('with many, it opens them in the background: those that were in use, then those that it should lead', async () => {
+  const { host, registry, births, hurried } = await restarted(undefined, [], n => n % 3);
   expect([...births.keys()]).toEqual(['t40']);
   while (registry.userTenants.length <= eagerReplicasMax) {
     host.clock.advance(10);
     await turn();
   }
-  expect([...births.keys()].slice(0, 4)).toEqual(['t40', 't0', 't1', 't2']);
+  expect([...births.keys()].slice(0, 6)).toEqual(['t40', 't0', 't1', 't2', 't3', 't6']);
   expect(hurried.size).toBe(0);
 });
 
