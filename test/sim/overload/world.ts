@@ -25,13 +25,15 @@ export interface OverloadOptions {
   readonly active: number;
   /** A slow processor overloads with fewer tenants. */
   readonly slowdown: number;
+  /** Every outage in turn, beginning with the seed's. A large site then needs only one first start. */
+  readonly hasAllOutages?: boolean;
 }
 
 /** The default is a few hundred tenants on slow processors. With a size, six servers share two cores. */
 function overloadOptions(size = process.env['OBSTANDBY_SIM_TENANTS']): OverloadOptions {
   return size === undefined
     ? { tenants: 600, active: 6, slowdown: 5 }
-    : { tenants: Number(size), active: 50, slowdown: 3 };
+    : { tenants: Number(size), active: 50, slowdown: 3, hasAllOutages: true };
 }
 
 const outages = [
@@ -55,8 +57,8 @@ const workMsPerTenantMax = 50;
 /** A commit, with its share of the renewals. */
 const commitWorkMs = 1.5;
 const awakeMax = members.length * (electionsMax + electionsMin);
-/** Bounds on waits, before the slowdown. */
-const waitMsMax = { active: 50, firstRequest: 300, owing: 1_500 };
+/** Bounds on waits, before the slowdown. A first request shares the processor with the active tenants. */
+const waitMsMax = { active: 50, firstRequest: 300, firstRequestPerActive: 10, owing: 1_500 };
 
 export class OverloadWorld {
   readonly options: OverloadOptions;
@@ -68,7 +70,7 @@ export class OverloadWorld {
       if (fields.why === 'the disk is unresponsive') this.counts.diskResignations += 1;
     },
   };
-  readonly #outage: (typeof outages)[number];
+  #outage: (typeof outages)[number];
   readonly #random: SimRandom;
   readonly #trace: ((line: string) => void) | undefined;
   readonly #stored;
@@ -129,10 +131,24 @@ export class OverloadWorld {
   }
 
   #run(): Record<string, number> {
-    const { tenants } = this.options;
     for (const id of members) this.#start(id);
     this.#recover('the first start');
     for (const tenant of this.#active) this.#keepWriting(tenant);
+    if (this.options.hasAllOutages !== true) return this.#runOutage();
+    const first = outages.indexOf(this.#outage);
+    const worst: Record<string, number> = {};
+    for (const outage of [...outages.slice(first), ...outages.slice(0, first)]) {
+      this.#outage = outage;
+      this.#electedInStall = 0;
+      const figures = this.#runOutage();
+      this.#trace?.(`recovered from ${outage}: ${JSON.stringify(figures)}`);
+      for (const [name, value] of Object.entries(figures)) worst[name] = Math.max(value, worst[name] ?? 0);
+    }
+    return worst;
+  }
+
+  #runOutage(): Record<string, number> {
+    const { tenants } = this.options;
     for (const server of this.#live)
       for (const tenant of this.#owing) server.replica(tenant).driver.turn?.setOwing(true);
     this.#pass(3_000 + this.#random.between(0, 1_000));
@@ -222,6 +238,7 @@ export class OverloadWorld {
     const hasWritten = () => this.#active.every(tenant => (this.#wroteAt.get(tenant) ?? 0) > began);
     const activeMs = this.#within('N3', activeMsMax, 'the active tenants write again', hasWritten);
     this.#pass(began + leaseWaitMs - this.loop.now);
+    const firstMsMax = Math.max(waitMsMax.firstRequest, waitMsMax.firstRequestPerActive * active) * slowdown;
     let firstRequestMs = 0;
     const ask = (): void => {
       const tenant = this.#random.between(Math.floor((tenants + active) / 2), tenants - 1);
@@ -233,7 +250,7 @@ export class OverloadWorld {
       };
       server.cpu.after(0, request);
       const what = `tenant ${tenant} serves a request to ${server.id}`;
-      const ms = this.#within('N4', waitMsMax.firstRequest * slowdown, what, () => this.#isServed(tenant));
+      const ms = this.#within('N4', firstMsMax, what, () => this.#isServed(tenant));
       firstRequestMs = Math.max(firstRequestMs, ms);
       this.#trace?.(`${Math.round(this.loop.now)} ms: ${what} in ${ms} ms`);
       isServed = true;
