@@ -54,7 +54,7 @@ vi.mock('node:fs/promises', async original => {
       lookUp(path);
       return real.stat(path);
     },
-    statfs: async (path: string) => ({ ...(await real.statfs(path)), type: client.type }),
+    statfs: async (path: string) => Object.assign(await real.statfs(path), { type: client.type }),
     unlink: async (path: string) => {
       lookUp(path);
       return real.unlink(path);
