@@ -67,7 +67,7 @@ cluster:
 
 # Consensus timing, which determines how quickly a failed leader is replaced.
 palf:
-  # Leader lease: how long a leader remains leader without a response from a majority. Use the same value on all servers; change it with a rolling restart. (200 … 4000)
+  # Leader lease: how long a leader remains leader without a response from a majority. Use the same value on all servers; change it with a rolling restart. Values above 1940 are refused unless renewMs or canvassMs is lowered. (200 … 4000)
   leaseMs: 1200
   # Interval between lease renewals. (20 … 1000)
   renewMs: 300

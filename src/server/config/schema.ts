@@ -135,7 +135,8 @@ export const configSchema = z.strictObject({
         leaseMsMax,
         1200,
         'Leader lease: how long a leader remains leader without a response from a majority. Use ' +
-          'the same value on all servers; change it with a rolling restart.',
+          'the same value on all servers; change it with a rolling restart. Values above 1940 are refused unless ' +
+          'renewMs or canvassMs is lowered.',
       ),
       renewMs: whole(20, 1000, 300, 'Interval between lease renewals.'),
       canvassMs: whole(10, 1000, 40, 'Delay between successive candidates in an election.'),
