@@ -150,3 +150,23 @@ test('a standby that was given another source during a failover follows again wh
     await here.close();
   }
 });
+
+test('a standby that stops does not warn of an unfinished role change', { timeout: 60_000 }, async () => {
+  const here = await TenantNodes.start({ site: 'here', count: 1 });
+  const there = await TenantNodes.start({ site: 'there', count: 1, standbyOf: here });
+  const warn = vi.spyOn(silentLogger, 'warn');
+  try {
+    await run(await here.writable(), 'CREATE TABLE t (id INTEGER)');
+    await there.settled(here);
+    const { userTenant } = await there.led();
+    await Promise.all([here.close(), there.close()]);
+    expect(userTenant.leadership).toBeNull();
+    expect(warn.mock.calls.map(([, message]) => message)).not.toContain(
+      'failed to store the log end of the source',
+    );
+  } finally {
+    warn.mockRestore();
+    await there.close();
+    await here.close();
+  }
+});

@@ -423,6 +423,8 @@ export class StandbyPull implements TenantPull {
       )
       .catch((error: unknown) => {
         this.#storedEnd = null;
+        // The term has ended, as it does for every standby when the server stops.
+        if (isObError(error, 'OBS_ROLE_STOPPED')) return;
         // A later failover's certificate then shows an older contact, which is still true.
         this.#options.host.logger.warn(
           { tenant: this.#options.tenant, error: String(error) },
