@@ -79,9 +79,10 @@ test('rollback --all undoes a switchover that a crash interrupted', { timeout },
   await Promise.all(other.servers.map(server => server.kill()));
   for (const server of other.servers) server.setEnvironment('OBSTANDBY_KILL_AT', null);
   await other.start();
+  // The tenant that was written last goes first.
   await until(
     'the sealed primary',
-    () => cluster.call('tenant-show', { name: 'shop-1' }),
+    () => cluster.call('tenant-show', { name: 'shop-2' }),
     info => info.role === 'STANDBY',
     waitMs,
   );
@@ -92,7 +93,7 @@ test('rollback --all undoes a switchover that a crash interrupted', { timeout },
     each => each.exitCode === 0,
     waitMs,
   );
-  expect(body.tenants).toMatchObject([{ detail: 'rolled back' }, { detail: 'cancelled before it started' }]);
+  expect(body.tenants).toMatchObject([{ detail: 'cancelled before it started' }, { detail: 'rolled back' }]);
   expect((await other.call('site-status', {})).interrupted).toBeNull();
   await Promise.all([untilRoles(cluster, ['PRIMARY', 'PRIMARY']), untilFollowing(other.servers[0], 2)]);
 });

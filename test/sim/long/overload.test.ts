@@ -7,8 +7,11 @@ import { longSeeds } from '../seeds.ts';
 test.for(inShards('overload', longSeeds('overload')))(
   'npm run sim -- --swarm overload --seed %i',
   async seed => {
-    const { takeovers } = await new OverloadWorld(seed).run();
-    expect(takeovers).toBeGreaterThan(0);
+    const world = new OverloadWorld(seed);
+    const { takeovers } = await world.run();
+    // Saturated servers may keep all their leaders (N8).
+    if (world.outage !== 'saturation') expect(takeovers).toBeGreaterThan(0);
+    expect(world.counts.commits).toBeGreaterThan(0);
   },
 );
 

@@ -70,7 +70,7 @@ export class OverloadWorld {
       if (fields.why === 'the disk is unresponsive') this.counts.diskResignations += 1;
     },
   };
-  #outage: (typeof outages)[number];
+  outage: (typeof outages)[number];
   readonly #random: SimRandom;
   readonly #trace: ((line: string) => void) | undefined;
   readonly #stored;
@@ -91,7 +91,7 @@ export class OverloadWorld {
 
   constructor(seed: number, trace?: (line: string) => void, options = overloadOptions()) {
     this.options = options;
-    this.#outage = must(outages[(seed - 1) % outages.length], 'an outage');
+    this.outage = must(outages[(seed - 1) % outages.length], 'an outage');
     this.#random = new SimRandom(seed);
     this.#trace = trace;
     this.#sampleMs = Math.max(500, options.tenants / 5);
@@ -135,10 +135,10 @@ export class OverloadWorld {
     this.#recover('the first start');
     for (const tenant of this.#active) this.#keepWriting(tenant);
     if (this.options.hasAllOutages !== true) return this.#runOutage();
-    const first = outages.indexOf(this.#outage);
+    const first = outages.indexOf(this.outage);
     const worst: Record<string, number> = {};
     for (const outage of [...outages.slice(first), ...outages.slice(0, first)]) {
-      this.#outage = outage;
+      this.outage = outage;
       this.#electedInStall = 0;
       const figures = this.#runOutage();
       this.#trace?.(`recovered from ${outage}: ${JSON.stringify(figures)}`);
@@ -157,7 +157,7 @@ export class OverloadWorld {
     const began = this.loop.now;
     this.#breakDown();
     const times = this.#watchService();
-    if (this.#outage === 'kill') {
+    if (this.outage === 'kill') {
       this.#recover('a kill');
       this.#start(
         must(
@@ -166,7 +166,7 @@ export class OverloadWorld {
         ),
       );
     }
-    this.#recover(this.#outage);
+    this.#recover(this.outage);
     const recoveryMs = this.loop.now - began;
     const activeWorkMs = (this.counts.commits - before.commits) * commitWorkMs;
     const workMsPerTenant = (this.#workMs - workBefore - activeWorkMs) / tenants;
@@ -178,14 +178,14 @@ export class OverloadWorld {
   /** Returns when a majority runs again. */
   #breakDown(): void {
     const victim = this.server(this.#random.pick(members));
-    this.#trace?.(`${this.#outage}, at ${victim.id}`);
-    switch (this.#outage) {
+    this.#trace?.(`${this.outage}, at ${victim.id}`);
+    switch (this.outage) {
       case 'kill':
         this.#kill(victim);
         break;
       case 'stall 5 s':
       case 'stall 15 s':
-        victim.cpu.stall(this.#outage === 'stall 5 s' ? 5_000 : 15_000);
+        victim.cpu.stall(this.outage === 'stall 5 s' ? 5_000 : 15_000);
         break;
       case 'stall all':
         for (const { cpu } of this.#live) cpu.stall(10_000);
@@ -257,7 +257,7 @@ export class OverloadWorld {
     };
     for (let count = 0; count < 4; count++) ask();
     // After a restart, the layer above finds out what is owed.
-    if (this.#outage !== 'restart') {
+    if (this.outage !== 'restart') {
       const areServed = () => this.#owing.every(tenant => this.#isServed(tenant));
       this.#within('N5', waitMsMax.owing * slowdown, 'the owing tenants have leaders', areServed);
     }
@@ -312,7 +312,7 @@ export class OverloadWorld {
   #within(id: string, msMax: number, what: string, isReached: () => boolean): number {
     const began = this.loop.now;
     while (!isReached()) {
-      hold(id, this.loop.now - began < msMax, () => `after ${this.#outage}, too late: ${what}`);
+      hold(id, this.loop.now - began < msMax, () => `after ${this.outage}, too late: ${what}`);
       this.#pass(10);
       if (this.loop.now - this.#countedAt > this.#sampleMs) this.#countAwake();
     }

@@ -1,5 +1,6 @@
 /** G6: a group that is whole comes to rest, and stays there: no election, no record, no log that grows. */
 import { replicasOf } from '../../../../src/codec/config-record.ts';
+import { patienceHalfLifeMs, patienceMsMax, patiencePerDelay } from '../../../../src/palf/limits.ts';
 import { describe } from '../ending.ts';
 import type { GroupWorld } from '../world.ts';
 import { hold } from './invariant.ts';
@@ -16,11 +17,10 @@ export function g6(world: GroupWorld): void {
   const { leaseMs, quietMs } = world.options;
   // An idle leader moves to its primary zone after the elections of all other streams.
   const queueMs = world.quiescence.crowd?.delayMsMax ?? 0;
-  const bound = loop.now + leaseMs * settlingLeasesMax + 2 * queueMs;
+  const bound = loop.now + leaseMs * settlingLeasesMax + 2 * queueMs + deferralMs(world);
   const stillMs = () => loop.now - Math.max(world.movedAt, world.healedAt ?? 0);
-  world.runUntil(
-    () => loop.now > bound || (stillMs() > leaseMs * restLeasesMin + queueMs && isConverged(world)),
-  );
+  const restMs = () => leaseMs * restLeasesMin + queueMs + deferralMs(world);
+  world.runUntil(() => loop.now > bound || (stillMs() > restMs() && isConverged(world)));
   hold('G6', loop.now <= bound, () => `it does not come to rest: ${describe(world)}`);
   const before = stillLife(world);
   world.note('--- nothing may happen from here on');
@@ -28,6 +28,15 @@ export function g6(world: GroupWorld): void {
   const after = stillLife(world);
   hold('G6', before === after, () => `not quiet: ${before} became ${after}`);
   hold('G6', isConverged(world), () => `not converged any more: ${describe(world)}`);
+}
+
+/** A leader whose server was late defers its move to a better member, at most until its patience has decayed. */
+function deferralMs(world: GroupWorld): number {
+  const leader = world.leader();
+  if (world.options.quiescence === null || leader?.life === undefined) return 0;
+  const { members } = leader.life.log.state().config;
+  if (members.every(id => world.node(id).priority >= leader.priority)) return 0;
+  return patienceHalfLifeMs * Math.log2(patienceMsMax / patiencePerDelay / world.options.renewMs);
 }
 
 function stillLife(world: GroupWorld): string {
