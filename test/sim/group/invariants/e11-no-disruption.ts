@@ -19,8 +19,8 @@ export const e11: MakeInvariant = world => {
   >();
   /** when each voter learned that a leader or candidate wants the lease of a proposal no more */
   const letGo = new Map<string, MonoMs>();
-  /** who asked each voter for a proposal */
-  const preparedBy = new Map<string, NodeId>();
+  /** who asked each voter for a promise or a lease in a proposal */
+  const askedBy = new Map<string, NodeId>();
   const nameOf = (self: NodeId, from: NodeId, message: { proposal: ProposalId; sentAt: MonoMs }) =>
     `${self} ${from} ${message.proposal} ${message.sentAt}`;
   return {
@@ -46,15 +46,15 @@ export const e11: MakeInvariant = world => {
         if (message.kind === 'prepare') {
           letGo.set(`${self} anybody ${message.released}`, now);
           // Who handed over may have had this voter's word for an earlier proposal as well.
-          const isSame = word?.leader === preparedBy.get(`${self} ${message.released}`);
+          const isSame = word?.leader === askedBy.get(`${self} ${message.released}`);
           if (
             word !== undefined &&
             (isSame ? message.released >= word.proposal : message.released === word.proposal)
           )
             words.delete(self);
-          preparedBy.set(`${self} ${message.proposal}`, from);
         }
         if (message.kind === 'prepare' || message.kind === 'renew') {
+          askedBy.set(`${self} ${message.proposal}`, from);
           const name = nameOf(self, from, message);
           const { leaseMs } = message;
           asked.set(name, { first: asked.get(name)?.first ?? now, last: now, leaseMs });
