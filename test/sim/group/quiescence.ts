@@ -38,6 +38,7 @@ export class Quiescence {
   readonly #random: SimRandom;
   /** nodes whose present process is of a release without quiescence */
   readonly #old = new Set<GroupNode>();
+  readonly #patienceMs = new Map<GroupNode, () => number>();
   #down: GroupNode | undefined;
 
   constructor(world: GroupWorld) {
@@ -62,6 +63,7 @@ export class Quiescence {
     const { quiescence } = this.#world.options;
     this.#old.delete(node);
     this.previous.delete(node);
+    this.#patienceMs.delete(node);
     if (quiescence === null || (quiescence.hasOldRelease && this.#random.chance(1, 3))) {
       this.#old.add(node);
       return { timing };
@@ -76,6 +78,7 @@ export class Quiescence {
       boot: `${node.id} ${this.#world.loop.steps}`,
       logger: silentLogger,
     });
+    this.#patienceMs.set(node, () => services.leases.patienceMs(clock.now()));
     // Another stream, so that the server answers heartbeats while this replica is not open.
     services.leases.join({
       key: { tenantId: tenantId(1), stream: logStreamId(1) },
@@ -87,6 +90,11 @@ export class Quiescence {
     this.crowd?.fill(node, clock, services);
     const { afterMs } = quiescence;
     return { timing: { ...timing, quiesceAfterMs: afterMs }, services, releaseAfterMs: afterMs };
+  }
+
+  /** The node's server has been late, and adds time to its timeouts. */
+  isPatient(node: GroupNode): boolean {
+    return (this.#patienceMs.get(node)?.() ?? 0) > 0;
   }
 
   /** How long clients only read from now on; mostly 0. */

@@ -1,6 +1,5 @@
 /** G6: a group that is whole comes to rest, and stays there: no election, no record, no log that grows. */
 import { replicasOf } from '../../../../src/codec/config-record.ts';
-import { patienceHalfLifeMs, patienceMsMax, patiencePerDelay } from '../../../../src/palf/limits.ts';
 import { describe } from '../ending.ts';
 import type { GroupWorld } from '../world.ts';
 import { hold } from './invariant.ts';
@@ -17,10 +16,15 @@ export function g6(world: GroupWorld): void {
   const { leaseMs, quietMs } = world.options;
   // An idle leader moves to its primary zone after the elections of all other streams.
   const queueMs = world.quiescence.crowd?.delayMsMax ?? 0;
-  const bound = loop.now + leaseMs * settlingLeasesMax + 2 * queueMs + deferralMs(world);
+  const bound = loop.now + leaseMs * settlingLeasesMax + 2 * queueMs;
   const stillMs = () => loop.now - Math.max(world.movedAt, world.healedAt ?? 0);
-  const restMs = () => leaseMs * restLeasesMin + queueMs + deferralMs(world);
-  world.runUntil(() => loop.now > bound || (stillMs() > restMs() && isConverged(world)));
+  let deferredAt = 0;
+  world.runUntil(() => {
+    if (defersTransfer(world)) deferredAt = loop.now;
+    const isStill =
+      stillMs() > leaseMs * restLeasesMin + queueMs && loop.now - deferredAt > 2 * leaseMs + queueMs;
+    return loop.now > bound || (isStill && isConverged(world));
+  });
   hold('G6', loop.now <= bound, () => `it does not come to rest: ${describe(world)}`);
   const before = stillLife(world);
   world.note('--- nothing may happen from here on');
@@ -30,13 +34,11 @@ export function g6(world: GroupWorld): void {
   hold('G6', isConverged(world), () => `not converged any more: ${describe(world)}`);
 }
 
-/** A leader whose server was late defers its move to a better member, at most until its patience has decayed. */
-function deferralMs(world: GroupWorld): number {
+/** A leader whose server was late defers its move to a better member. */
+function defersTransfer(world: GroupWorld): boolean {
   const leader = world.leader();
-  if (world.options.quiescence === null || leader?.life === undefined) return 0;
-  const { members } = leader.life.log.state().config;
-  if (members.every(id => world.node(id).priority >= leader.priority)) return 0;
-  return patienceHalfLifeMs * Math.log2(patienceMsMax / patiencePerDelay / world.options.renewMs);
+  if (leader?.life === undefined || !world.quiescence.isPatient(leader)) return false;
+  return leader.life.log.state().config.members.some(id => world.node(id).priority < leader.priority);
 }
 
 function stillLife(world: GroupWorld): string {
