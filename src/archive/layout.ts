@@ -28,6 +28,7 @@ const digits = (value: number, width: number): string => {
 /** Any text as a part of a key: what is not `[A-Za-z0-9._-]` becomes `=XX` per UTF-8 byte. */
 export const keyPart = (text: string): string => {
   assert(text !== '', 'a part of a key is not empty');
+  if (/^[\w-]+$/.test(text)) return text;
   return [...new TextEncoder().encode(text)]
     .map(byte => {
       const character = String.fromCharCode(byte);

@@ -82,7 +82,7 @@ export const watermarkPollMs = 1_000;
 export const crowdedTenants = 500;
 export const crowdedRenewRounds = 3;
 export const crowdedPublishGapMs = 5_000;
-/** Lagging members that one round expels. A stall makes all lag at once, and each then reads its archive. */
+/** Lagging members that one round expels. Each then reads its archive. */
 export const expelledPerRoundMax = 128;
 /** Standbys stop relying on a watermark whose renewal is overdue by this much. */
 export const watermarkLateMs = 10_000;

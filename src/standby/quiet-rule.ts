@@ -3,7 +3,7 @@
  * subscriptions on it: their logs still end where their last heartbeats said. Pure.
  *
  * A beat states the worst value of any subscription that it covers. One that would make it much worse is woken first, and
- * sends heartbeats of its own. A beat wakes only a few for that, because a stall makes all leaders of a server lag at once.
+ * sends heartbeats of its own. A beat wakes only a few for that, and none while most lag (`base/outliers.ts`).
  *
  * Must never state more than holds for each covered tenant, or cover one whose role or source has changed (D8).
  */
@@ -40,10 +40,16 @@ export class BeatBuilder {
   readonly #wall: WallMicros;
   readonly #direct = { closedScn: Number.POSITIVE_INFINITY, staleMicros: 0 };
   readonly #relayed = { closedScn: Number.POSITIVE_INFINITY, staleMicros: 0 };
-  #wakes = 0;
+  readonly #wakesMax: number;
+  #lagging = 0;
 
-  constructor(wall: WallMicros) {
+  constructor(wall: WallMicros, wakesMax = beatWakesMax) {
     this.#wall = wall;
+    this.#wakesMax = wakesMax;
+  }
+
+  get lagging(): number {
+    return this.#lagging;
   }
 
   /** Covers a subscription and returns its closed SCN. Null if it must be woken instead. */
@@ -55,7 +61,7 @@ export class BeatBuilder {
     const isLagging =
       staleMicros > (isRelayed ? sourceSilenceMicros : 0) ||
       this.#wall - closedScn > (isRelayed ? quietRelayedLagMicrosMax : quietClosedLagMicrosMax);
-    if (isLagging && this.#wakes++ < beatWakesMax) return null;
+    if (isLagging && this.#lagging++ < this.#wakesMax) return null;
     const worst = isRelayed ? this.#relayed : this.#direct;
     worst.closedScn = Math.min(worst.closedScn, closedScn);
     worst.staleMicros = Math.max(worst.staleMicros, staleMicros);

@@ -10,6 +10,7 @@
  * having seen every claim up to that SCN.
  */
 import { isSurvivable } from '../../base/errors.ts';
+import { areOutliers } from '../../base/outliers.ts';
 import { type MonoMs, type Scn, scn } from '../../base/scalars.ts';
 import type { Clock, Timer } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/logger.ts';
@@ -199,12 +200,16 @@ export class WatermarkWriter {
   #sample(): (readonly [number, Scn])[] {
     const now = this.#options.clock.wall();
     const samples: (readonly [number, Scn])[] = [];
-    this.#lagging = 0;
+    const lagging: number[] = [];
     for (const [ticket, member] of this.#members) {
       const closedScn = member.closedScn();
-      if (closedScn !== null && followsClock(closedScn, now)) samples.push([ticket, closedScn]);
-      else if (closedScn === null || this.#lagging++ < expelledPerRoundMax) this.#expel(ticket, false);
+      if (closedScn === null) this.#expel(ticket, false);
+      else if (followsClock(closedScn, now)) samples.push([ticket, closedScn]);
+      else lagging.push(ticket);
     }
+    this.#lagging = lagging.length;
+    if (areOutliers(lagging.length, this.#members.size, expelledPerRoundMax))
+      for (const ticket of lagging.slice(0, expelledPerRoundMax)) this.#expel(ticket, false);
     return samples;
   }
 

@@ -4,9 +4,11 @@
  * A subscription that the beat cannot cover is woken first. Its heartbeat then precedes the beat on the same connection, so
  * the standby never applies a beat to it (D8).
  */
+import { areOutliers } from '../../base/outliers.ts';
 import type { WallMicros } from '../../base/scalars.ts';
 import type { PeerMessage } from '../../codec/peer-message.ts';
 import type { Clock } from '../../platform/clock.ts';
+import { beatWakesMax } from '../limits.ts';
 import { BeatBuilder } from '../quiet-rule.ts';
 import { Link, type LinkStream, type StreamOwner } from './link.ts';
 import type { PeerChannel } from './peer-channel.ts';
@@ -62,9 +64,16 @@ export class ServedLink extends Link {
     if (advertised !== this.#advertised) for (const subscription of this.quiet) subscription.wake();
     this.#advertised = advertised;
     this.#pingedAt = this.clock.wall();
-    const beat = new BeatBuilder(this.#pingedAt);
-    for (const subscription of this.quiet) subscription.joinBeat(beat);
+    let beat = this.#collectBeat(0);
+    if (beat.lagging > 0 && areOutliers(beat.lagging, this.quiet.size, beatWakesMax))
+      beat = this.#collectBeat(beatWakesMax);
     this.send({ kind: 'link-beat', ...beat.beat() });
     return true;
+  }
+
+  #collectBeat(wakesMax: number): BeatBuilder {
+    const beat = new BeatBuilder(this.#pingedAt, wakesMax);
+    for (const subscription of this.quiet) subscription.joinBeat(beat);
+    return beat;
   }
 }
