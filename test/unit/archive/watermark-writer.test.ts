@@ -1,10 +1,13 @@
 import { expect, test } from 'vitest';
-import { expelledPerRoundMax, watermarkRoundMs } from '../../../src/archive/limits.ts';
+import { crowdedTenants, expelledPerRoundMax, watermarkRoundMs } from '../../../src/archive/limits.ts';
 import { WatermarkWriter } from '../../../src/archive/watermark/writer.ts';
 import { silentLogger } from '../../../src/platform/logger.ts';
 import { VirtualTime } from '../../support/sim/virtual-time.ts';
 
-test('when all members lag, a few are expelled in each round, and the watermark waits for the others', async () => {
+test.each([
+  ['all members lag, none is expelled', 5, 0],
+  ['a minority lags, a few are expelled in each round', 2, expelledPerRoundMax],
+])('when %s, and the watermark waits for the others', async (_, laggingFifths, expected) => {
   const clock = new VirtualTime();
   const store = { put: async () => {}, list: async () => [], get: async () => undefined };
   const writer = new WatermarkWriter({
@@ -21,15 +24,17 @@ test('when all members lag, a few are expelled in each round, and the watermark 
     audit: async () => 1,
     settle: async () => {},
   };
-  for (let count = 0; count < 3 * expelledPerRoundMax; count += 1) writer.join(member);
+  const current = { ...member, closedScn: () => clock.wall() };
+  for (let count = 0; count < crowdedTenants - 1; count += 1)
+    writer.join(count % 5 < laggingFifths ? member : current);
   await clock.run(1_000);
   stalledAt = clock.wall();
   await clock.run(watermarkRoundMs);
-  expect(expelled).toBe(expelledPerRoundMax);
+  expect(expelled).toBe(expected);
   expect(writer.publishedScn(2 * expelledPerRoundMax)).toBeLessThanOrEqual(stalledAt);
   const resumedAt = clock.wall();
   stalledAt = null;
   await clock.run(2 * watermarkRoundMs);
-  expect(expelled).toBe(expelledPerRoundMax);
+  expect(expelled).toBe(expected);
   expect(writer.publishedScn(2 * expelledPerRoundMax)).toBeGreaterThan(resumedAt);
 });
