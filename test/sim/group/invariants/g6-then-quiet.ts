@@ -1,5 +1,6 @@
 /** G6: a group that is whole comes to rest, and stays there: no election, no record, no log that grows. */
 import { replicasOf } from '../../../../src/codec/config-record.ts';
+import { patienceHalfLifeMs } from '../../../../src/palf/limits.ts';
 import { describe } from '../ending.ts';
 import type { GroupWorld } from '../world.ts';
 import { hold } from './invariant.ts';
@@ -9,6 +10,8 @@ import { isConverged } from './l11-replicas-end-equal.ts';
 const settlingLeasesMax = 40;
 /** It is at rest when nothing has moved for so long. */
 const restLeasesMin = 6;
+/** By then the patience of a server that was late has decayed, even with the shortest renewals. */
+const deferralMsMax = 5 * patienceHalfLifeMs;
 
 /** Runs the world to its end. */
 export function g6(world: GroupWorld): void {
@@ -16,16 +19,17 @@ export function g6(world: GroupWorld): void {
   const { leaseMs, quietMs } = world.options;
   // An idle leader moves to its primary zone after the elections of all other streams.
   const queueMs = world.quiescence.crowd?.delayMsMax ?? 0;
-  const bound = loop.now + leaseMs * settlingLeasesMax + 2 * queueMs;
+  const settledBy = loop.now + leaseMs * settlingLeasesMax + 2 * queueMs;
   const stillMs = () => loop.now - Math.max(world.movedAt, world.healedAt ?? 0);
   let deferredAt = 0;
+  const bound = () => settledBy + (deferredAt > 0 ? deferralMsMax : 0);
   world.runUntil(() => {
     if (defersTransfer(world)) deferredAt = loop.now;
     const isStill =
       stillMs() > leaseMs * restLeasesMin + queueMs && loop.now - deferredAt > 2 * leaseMs + queueMs;
-    return loop.now > bound || (isStill && isConverged(world));
+    return loop.now > bound() || (isStill && isConverged(world));
   });
-  hold('G6', loop.now <= bound, () => `it does not come to rest: ${describe(world)}`);
+  hold('G6', loop.now <= bound(), () => `it does not come to rest: ${describe(world)}`);
   const before = stillLife(world);
   world.note('--- nothing may happen from here on');
   world.runFor(quietMs);
