@@ -460,6 +460,7 @@ export class RoleCore {
   #learn(row: RoleRow): void {
     if (row.revision < this.#row.revision) return;
     this.#row = row;
+    if (this.#fencing !== null && !mustStop(row, this.#fencing)) this.#fencing = null;
     // The refusal concerned the epoch that this site has lost. A later promotion runs its own checks.
     if (!holdsWrites(row)) this.#unconfirmed = null;
     else for (const notice of this.#notices) this.#stopFor(notice);
@@ -513,7 +514,6 @@ export class RoleCore {
 
   #end(running: Running, outcome: Outcome<CommandResult | ControlReply | undefined>): void {
     if (this.#lane === running) this.#lane = null;
-    if (this.#fencing !== null && !mustStop(this.#row, this.#fencing)) this.#fencing = null;
     for (const token of running.tokens) {
       if (outcome.kind === 'failed') this.#outputs.push({ kind: 'reply', token, outcome });
       else if (outcome.value !== undefined) {

@@ -64,8 +64,9 @@ test('a standby is drilled; after its failover, the old primary and a third stan
       const twoOperators = await Promise.allSettled(
         [1, 2].map(() => c.api.call('reinstate', { name, source: sourceTo(b) })),
       );
-      const done = twoOperators.flatMap(each => (each.status === 'fulfilled' ? each.value : []));
-      expect(done.filter(({ action }) => action === 'rewind')).toMatchObject([{ lostTransactions: 3 }]);
+      const ends = twoOperators.map(each => (each.status === 'fulfilled' ? each.value : String(each.reason)));
+      const rewinds = ends.filter(({ action }) => action === 'rewind');
+      expect(rewinds, JSON.stringify(ends)).toMatchObject([{ lostTransactions: 3 }]);
 
       for (const point of ['reinstate:saved', 'reinstate:copied']) {
         a.setEnvironment('OBSTANDBY_KILL_AT', point);

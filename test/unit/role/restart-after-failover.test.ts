@@ -171,3 +171,22 @@ test.each([
   restart(world);
   expect(primaries(world)).toEqual(['A']);
 });
+
+test('an old primary that lost nothing can take the role back before it has reported to the new primary', () => {
+  const world = new World({ sites: 2, transport: 'network', check: checkAll });
+  world.write();
+  world.settle();
+  world.crash('A');
+  command(world, 'B', 'activate');
+  world.start('A');
+  const a = world.site('A');
+  const { epoch, site, openings } = world.site('B').row;
+  world.epochSeen(a, { epoch, site, openings, address: world.site('B').address, certainty: 'opened' });
+  const report = () => a.pending.find(({ effect }) => JSON.stringify(effect).includes('report-suffix'));
+  runUntil(world, () => report() !== undefined);
+  must(report(), 'the report').waiting = true;
+  expect(a.row).toMatchObject({ role: 'STANDBY', fenced: null, epoch: 2 });
+
+  expect(refusalOf(world, command(world, 'A', 'switchover'))).toBeNull();
+  expect(primaries(world)).toEqual(['A']);
+});
