@@ -128,7 +128,9 @@ async function connectPrimary(
   let failure: ObError | null = null;
   for (const route of routes) {
     try {
-      const connection = await link.connect(route, row.epoch, host.settings.probeMs);
+      // The first route is the likeliest, and a new primary is busy right after a failover. The others are only probed.
+      const timeoutMs = route === routes[0] ? undefined : host.settings.probeMs;
+      const connection = await link.connect(route, row.epoch, timeoutMs);
       const { role, switchoverStatus, roleEpoch, cluster } = connection.peer;
       if (role === 'PRIMARY' && switchoverStatus === 'NORMAL' && roleEpoch >= row.epoch)
         return { connection, route };
