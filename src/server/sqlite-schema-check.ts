@@ -6,7 +6,7 @@ import Database from 'better-sqlite3';
 import { ObError } from '../base/errors.ts';
 import { storesRows, virtualTableOf } from '../base/virtual-table.ts';
 import { registerFunctions } from '../builtins/functions/registry.ts';
-import { quoteName } from '../sql/dialect/fragment.ts';
+import { quoteName } from '../sql/dialect/print/fragment.ts';
 
 interface SchemaObject {
   readonly type: 'table' | 'virtual' | 'index' | 'view';

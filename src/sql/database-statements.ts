@@ -6,7 +6,7 @@
 import { ObError } from '../base/errors.ts';
 import type { EngineSession, TenantEngine } from '../tenant/engine.ts';
 import type { DatabaseInfo, DatabaseNames } from './database-names.ts';
-import { visibleObjects } from './dialect/information-schema.ts';
+import { visibleObjects } from './dialect/session/information-schema.ts';
 import { firstRow, withInternalSession, writeInternally } from './internal-session.ts';
 import type { DatabasePlan } from './plan.ts';
 import { holds } from './privileges.ts';

@@ -3,7 +3,7 @@
  * when the transaction takes the writer. Frameworks set one for each nested block, also around reads.
  */
 import { ObError } from '../base/errors.ts';
-import { quoteName } from './dialect/fragment.ts';
+import { quoteName } from './dialect/print/fragment.ts';
 import { pendingSavepointsMax, pendingSavepointTextMax } from './limits.ts';
 import type { EnginePlan } from './plan.ts';
 import { tableKey } from './table-shapes.ts';

@@ -1,7 +1,7 @@
 /** Bundles the dialect, the views and the administration statements for the front-end. One instance per process. */
 import type { Clock } from '../platform/clock.ts';
 import { executeAdmin } from './admin/execute.ts';
-import { loadTableShape } from './dialect/table-shape.ts';
+import { loadTableShape } from './dialect/schema/table-shape.ts';
 import { MysqlDialect } from './dialect/translate.ts';
 import type { StatementServices } from './plan.ts';
 import { TranslationThreads } from './translation/translation-threads.ts';

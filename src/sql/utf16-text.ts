@@ -5,7 +5,7 @@
 import { must } from '../base/assert.ts';
 import { sqliteTokens } from '../base/sqlite-script.ts';
 import { functionPrefix } from '../builtins/functions/definition.ts';
-import { quoteName } from './dialect/fragment.ts';
+import { quoteName } from './dialect/print/fragment.ts';
 import type { Plan } from './plan.ts';
 
 /** Matches the tokens of a whole operand, where `( )` stands for a group: a literal, a column, a call or a group. */

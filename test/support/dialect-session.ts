@@ -3,7 +3,7 @@ import { takeExtraChanges, takeWarnings } from '../../src/builtins/functions/def
 import Database from 'better-sqlite3';
 import type { Cell } from '../../src/base/cell.ts';
 import { wallMicros } from '../../src/base/scalars.ts';
-import { loadTableShape } from '../../src/sql/dialect/table-shape.ts';
+import { loadTableShape } from '../../src/sql/dialect/schema/table-shape.ts';
 import { MysqlDialect } from '../../src/sql/dialect/translate.ts';
 import type { DialectContext, Plan, PlanParameter, RowsAnswer, TableShape } from '../../src/sql/plan.ts';
 import { registerFunctions } from '../../src/builtins/functions/registry.ts';

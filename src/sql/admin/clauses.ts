@@ -3,7 +3,7 @@ import { parseDuration } from '../../base/duration.ts';
 import { ObError } from '../../base/errors.ts';
 import { parseMoment } from '../../base/moment.ts';
 import { type Scn, scn, scnUnlimited } from '../../base/scalars.ts';
-import type { TokenCursor } from '../dialect/token-cursor.ts';
+import type { TokenCursor } from '../dialect/lex/token-cursor.ts';
 import type { RecoveryBound, TenantList } from './statement.ts';
 
 export function optionalEquals(cursor: TokenCursor): void {

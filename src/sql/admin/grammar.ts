@@ -4,8 +4,8 @@
  * literal.
  */
 import { ObError } from '../../base/errors.ts';
-import type { StatementText } from '../dialect/statement-text.ts';
-import { TokenCursor } from '../dialect/token-cursor.ts';
+import type { StatementText } from '../dialect/lex/statement-text.ts';
+import { TokenCursor } from '../dialect/lex/token-cursor.ts';
 import { durationMs, optionalEquals, TenantClauses, until } from './clauses.ts';
 import type { AdminStatement } from './statement.ts';
 import { parseTenantStatement } from './tenant-grammar.ts';

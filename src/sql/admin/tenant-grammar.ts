@@ -4,7 +4,7 @@
  */
 import type { TenantPlacement } from '../../api/cluster-types.ts';
 import { ObError } from '../../base/errors.ts';
-import type { TokenCursor } from '../dialect/token-cursor.ts';
+import type { TokenCursor } from '../dialect/lex/token-cursor.ts';
 import { optionalEquals } from './clauses.ts';
 import type { AdminStatement, PlacementClauses } from './statement.ts';
 

@@ -2,7 +2,7 @@
 import { countFunction } from '../../builtins/values/value-functions.ts';
 import type { TableShape } from '../plan.ts';
 import type { Assignment } from './assignments.ts';
-import { type Fragment, joined, quoteName, sql } from './fragment.ts';
+import { type Fragment, joined, quoteName, sql } from './print/fragment.ts';
 
 /** For the WHERE of an upsert; always true. */
 export function countingChanged(assignments: readonly Assignment[]): Fragment {

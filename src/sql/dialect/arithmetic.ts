@@ -6,7 +6,7 @@ import { fixedText, formatDecimal, parseDecimal } from '../../base/decimal.ts';
 import { decimalFunction, settleFunction } from '../../builtins/values/decimal-arithmetic.ts';
 import { divisorFunction } from '../../builtins/values/value-functions.ts';
 import type { Change } from './comparisons.ts';
-import { type Fragment, joined, quoteText, sql } from './fragment.ts';
+import { type Fragment, joined, quoteText, sql } from './print/fragment.ts';
 import { functionRewrites } from './functions.ts';
 import { numberConversion } from './implicit-casts.ts';
 import { afterSigns, type Chain, rankOf, readChain } from './operator-chains.ts';

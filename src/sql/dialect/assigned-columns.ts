@@ -5,7 +5,7 @@
 import { ObError } from '../../base/errors.ts';
 import { rememberingFunction } from '../../tenant/remembered-id.ts';
 import { assignedTextMax } from '../limits.ts';
-import { type Fragment, sql, textOf } from './fragment.ts';
+import { type Fragment, sql, textOf } from './print/fragment.ts';
 
 const notSupported = (what: string): ObError => new ObError('OBS_SQL_NOT_SUPPORTED', { what });
 

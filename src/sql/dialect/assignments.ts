@@ -1,10 +1,10 @@
 /** Translates the SET list of UPDATE and of ON DUPLICATE KEY UPDATE. */
 import { AssignedColumns } from './assigned-columns.ts';
-import { strictColumn } from './column-values.ts';
-import { type Fragment, joined, quoteName, sql, trimmed } from './fragment.ts';
+import { strictColumn } from './print/column-values.ts';
+import { type Fragment, joined, quoteName, sql, trimmed } from './print/fragment.ts';
 import type { Rewriter } from './rewriter.ts';
-import { knownShape, type ShapeLookup } from './shape-lookup.ts';
-import { TokenCursor } from './token-cursor.ts';
+import { knownShape, type ShapeLookup } from './bind/shape-lookup.ts';
+import { TokenCursor } from './lex/token-cursor.ts';
 import {
   hasMoment,
   orZero,

@@ -4,7 +4,7 @@
  */
 import { functionPrefix } from '../../builtins/functions/definition.ts';
 import { callAt, isMoment } from './expression-types.ts';
-import { type Fragment, joined, quoteText, sql, textOf } from './fragment.ts';
+import { type Fragment, joined, quoteText, sql, textOf } from './print/fragment.ts';
 import { functionRewrites } from './functions.ts';
 import { castArguments, isReadableMoment } from './implicit-casts.ts';
 import { matchType } from './predicates.ts';

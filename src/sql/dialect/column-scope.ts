@@ -5,13 +5,13 @@
  */
 import type { ValueType } from '../../builtins/values/value-type.ts';
 import type { TableShape } from '../plan.ts';
-import { type TypedColumn, typedColumns } from './column-values.ts';
+import { type TypedColumn, typedColumns } from './print/column-values.ts';
 import { haveOneType, isColumn, NameOrigins, type Origin, type ScopeTable } from './name-origins.ts';
 import { selectListEnds, selectModifiers } from './rewrite-words.ts';
 import { hasAlias } from './select-items.ts';
-import { knownShapes, type ShapeLookup } from './shape-lookup.ts';
-import type { StatementText } from './statement-text.ts';
-import { tableReferences } from './table-references.ts';
+import { knownShapes, type ShapeLookup } from './bind/shape-lookup.ts';
+import type { StatementText } from './lex/statement-text.ts';
+import { tableReferences } from './lex/table-references.ts';
 
 export class ColumnScope {
   readonly statement: StatementText;

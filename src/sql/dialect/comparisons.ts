@@ -8,11 +8,11 @@
  */
 import { addColumnValue, addPatternSubject } from './column-comparisons.ts';
 import type { ColumnScope } from './column-scope.ts';
-import { type Fragment, quoteText, sql } from './fragment.ts';
+import { type Fragment, quoteText, sql } from './print/fragment.ts';
 import { textsOfMoment } from './moments.ts';
 import { type ItemOf, type Operand, readOperand } from './operands.ts';
 import type { Rewriter } from './rewriter.ts';
-import type { StatementText } from './statement-text.ts';
+import type { StatementText } from './lex/statement-text.ts';
 
 /** By the token where the operand begins. */
 export type Change =

@@ -2,7 +2,7 @@
  * Operations on decimals that floating point gets wrong: 20.895 is a little less in binary, and would be rounded down. Each
  * one first scales its operand to the exact number of units. They use only SQLite's own functions.
  */
-import { type Fragment, sql } from './fragment.ts';
+import { type Fragment, sql } from './print/fragment.ts';
 
 /** Extra digits kept beyond the last significant one when the operand's scale is unknown. */
 export const guardDigits = 6;

@@ -5,7 +5,7 @@ import { expressionEnd } from './select-items.ts';
 import { compounds, isColumn, type Origin } from './name-origins.ts';
 import { readOperand } from './operands.ts';
 import { selectListEnds } from './rewrite-words.ts';
-import type { StatementText } from './statement-text.ts';
+import type { StatementText } from './lex/statement-text.ts';
 
 export interface ExactNumber {
   readonly scale: number;

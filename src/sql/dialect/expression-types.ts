@@ -11,7 +11,7 @@ import { isColumn } from './name-origins.ts';
 import { readOperand, readValue } from './operands.ts';
 import { readChain } from './operator-chains.ts';
 import { selectListEnds } from './rewrite-words.ts';
-import type { StatementText } from './statement-text.ts';
+import type { StatementText } from './lex/statement-text.ts';
 
 type Range = readonly [from: number, to: number];
 

@@ -9,7 +9,7 @@ import { functionPrefix } from '../../builtins/functions/definition.ts';
 import { statisticalAggregates } from '../../builtins/functions/statistics.ts';
 import { rememberingFunction } from '../../tenant/remembered-id.ts';
 import { lockFunctions } from '../plan.ts';
-import { type Fragment, joined, quoteText, type SessionValue, sql, textOf } from './fragment.ts';
+import { type Fragment, joined, quoteText, type SessionValue, sql, textOf } from './print/fragment.ts';
 import { addInterval, dateFormat, extractUnit, microsOf, timestampDifference } from './time-functions.ts';
 
 /** Takes the rewritten arguments. Returns null for an unknown number of arguments, which leaves the call unchanged. */

@@ -4,9 +4,9 @@
  */
 import { ObError } from '../../base/errors.ts';
 import type { LexicalMode } from '../plan.ts';
-import { type ShapeLookup, TableNeeded } from './shape-lookup.ts';
-import { StatementText } from './statement-text.ts';
-import { TokenCursor } from './token-cursor.ts';
+import { type ShapeLookup, TableNeeded } from './bind/shape-lookup.ts';
+import { StatementText } from './lex/statement-text.ts';
+import { TokenCursor } from './lex/token-cursor.ts';
 
 const modifiers = ['low_priority', 'high_priority', 'delayed', 'ignore', 'into'];
 

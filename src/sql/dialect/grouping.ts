@@ -5,10 +5,10 @@
 import type { ColumnScope } from './column-scope.ts';
 import { expressionEnd } from './select-items.ts';
 import { aggregates } from './having.ts';
-import type { Token } from './lexer.ts';
+import type { Token } from './lex/lexer.ts';
 import { readValue } from './operands.ts';
 import { selectListEnds } from './rewrite-words.ts';
-import type { StatementText } from './statement-text.ts';
+import type { StatementText } from './lex/statement-text.ts';
 
 type Range = readonly [from: number, to: number];
 

@@ -2,7 +2,7 @@
 import { statisticalAggregates } from '../../builtins/functions/statistics.ts';
 import { isNoFunction, selectListEnds, selectModifiers } from './rewrite-words.ts';
 import { hasAlias } from './select-items.ts';
-import type { StatementText } from './statement-text.ts';
+import type { StatementText } from './lex/statement-text.ts';
 
 /** The token range of each select item's expression, by lower-case name. */
 export type ItemNames = ReadonlyMap<string, readonly [number, number]>;

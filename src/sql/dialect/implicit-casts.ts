@@ -10,7 +10,7 @@ import { isString, type ValueType } from '../../builtins/values/value-type.ts';
 import { exactValue } from './arithmetic.ts';
 import { decimalText } from './decimal-operations.ts';
 import { isMoment } from './expression-types.ts';
-import { type Fragment, joined, quoteText, sql } from './fragment.ts';
+import { type Fragment, joined, quoteText, sql } from './print/fragment.ts';
 import { documentCast, jsonText } from './json-values.ts';
 import { readOperand } from './operands.ts';
 import type { Rewriter } from './rewriter.ts';

@@ -3,7 +3,7 @@
  * expression, so a statement must not call the server's version there.
  */
 import { ObError } from '../../base/errors.ts';
-import { type Fragment, textOf, trimmed } from './fragment.ts';
+import { type Fragment, textOf, trimmed } from './print/fragment.ts';
 import type { Rewriter } from './rewriter.ts';
 
 /** Without comments, quotes around names, qualifiers, spaces and letter case. */

@@ -19,14 +19,14 @@ import {
   strictColumn,
   type TypedColumn,
   typedColumns,
-} from './column-values.ts';
+} from './print/column-values.ts';
 import { decimalText } from './decimal-operations.ts';
-import { type Fragment, joined, quoteName, quoteText, sql, trimmed } from './fragment.ts';
+import { type Fragment, joined, quoteName, quoteText, sql, trimmed } from './print/fragment.ts';
 import { Rewriter } from './rewriter.ts';
-import { knownShape, type ShapeLookup } from './shape-lookup.ts';
-import type { StatementText } from './statement-text.ts';
-import { TokenCursor } from './token-cursor.ts';
-import { raising } from './type-checks.ts';
+import { knownShape, type ShapeLookup } from './bind/shape-lookup.ts';
+import type { StatementText } from './lex/statement-text.ts';
+import { TokenCursor } from './lex/token-cursor.ts';
+import { raising } from './print/type-checks.ts';
 import {
   defaultOf,
   hasFraction,

@@ -5,12 +5,12 @@
 import { must } from '../../base/assert.ts';
 import { ObError } from '../../base/errors.ts';
 import type { TableShape } from '../plan.ts';
-import { type Fragment, joined, quoteName, sql, trimmed } from './fragment.ts';
+import { type Fragment, joined, quoteName, sql, trimmed } from './print/fragment.ts';
 import { rewriteAssignments } from './assignments.ts';
 import { Rewriter } from './rewriter.ts';
-import { knownShapes, type ShapeLookup } from './shape-lookup.ts';
-import type { StatementText } from './statement-text.ts';
-import { TokenCursor } from './token-cursor.ts';
+import { knownShapes, type ShapeLookup } from './bind/shape-lookup.ts';
+import type { StatementText } from './lex/statement-text.ts';
+import { TokenCursor } from './lex/token-cursor.ts';
 
 interface JoinedTable {
   /** its alias, or else its name */

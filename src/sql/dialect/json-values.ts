@@ -4,7 +4,7 @@
  */
 import { functionPrefix } from '../../builtins/functions/definition.ts';
 import { callAt } from './expression-types.ts';
-import { type Fragment, joined, sql, textOf } from './fragment.ts';
+import { type Fragment, joined, sql, textOf } from './print/fragment.ts';
 import { functionRewrites } from './functions.ts';
 import type { Rewriter } from './rewriter.ts';
 

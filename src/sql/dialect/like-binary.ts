@@ -1,8 +1,8 @@
 /** Case-sensitive LIKE. SQLite's LIKE ignores case, so this uses GLOB, which has different wildcards. */
 import { ObError } from '../../base/errors.ts';
-import { type Fragment, quoteText, sql } from './fragment.ts';
+import { type Fragment, quoteText, sql } from './print/fragment.ts';
 import { isNoFunction } from './rewrite-words.ts';
-import type { StatementText } from './statement-text.ts';
+import type { StatementText } from './lex/statement-text.ts';
 
 function globOf(pattern: string): string {
   return pattern.replaceAll(/\\([^])|[%_*?[]/g, (found: string, escaped: string | undefined) => {

@@ -4,11 +4,11 @@
  */
 import { dialectNestingMax } from '../limits.ts';
 import type { TableShape } from '../plan.ts';
-import { type TypedColumn, typedColumns } from './column-values.ts';
+import { type TypedColumn, typedColumns } from './print/column-values.ts';
 import { selectListEnds, selectModifiers } from './rewrite-words.ts';
 import { expressionEnd, hasAlias, isPlainColumn } from './select-items.ts';
-import type { StatementText } from './statement-text.ts';
-import { derivedTables } from './table-references.ts';
+import type { StatementText } from './lex/statement-text.ts';
+import { derivedTables } from './lex/table-references.ts';
 
 type Range = readonly [from: number, to: number];
 

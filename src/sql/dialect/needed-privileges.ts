@@ -4,7 +4,7 @@
  */
 import type { Privilege } from '../plan.ts';
 import { updatesJoin } from './joined-writes.ts';
-import type { StatementText } from './statement-text.ts';
+import type { StatementText } from './lex/statement-text.ts';
 
 export const reading: readonly Privilege[] = ['SELECT'];
 

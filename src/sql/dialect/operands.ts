@@ -4,7 +4,7 @@
  * or a CAST.
  */
 import { introducedLiterals, isNoFunction } from './rewrite-words.ts';
-import type { StatementText } from './statement-text.ts';
+import type { StatementText } from './lex/statement-text.ts';
 
 /**
  * `number`: computed, or a literal; `text`: a value that may be text; `either`: a call whose value is of its arguments' type;

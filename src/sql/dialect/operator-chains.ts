@@ -1,6 +1,6 @@
 /** Splits an arithmetic expression into its values and operators, and knows MySQL's precedence of those. */
 import { readValue } from './operands.ts';
-import type { StatementText } from './statement-text.ts';
+import type { StatementText } from './lex/statement-text.ts';
 
 type Range = readonly [from: number, to: number];
 

@@ -1,5 +1,5 @@
 /** The rewriter's output buffer. It records where each operand starts, so that an operator can rewrite its left operand. */
-import type { Fragment, Piece } from './fragment.ts';
+import type { Fragment, Piece } from './print/fragment.ts';
 
 /** operators that bind tighter than a product */
 const tight = new Set(['||', '->', '->>']);

@@ -1,7 +1,7 @@
 /** Rewrites the predicates that SQLite lacks: REGEXP, MEMBER OF, and comparisons with ANY or ALL rows of a subquery. */
 import { functionPrefix } from '../../builtins/functions/definition.ts';
 import type { Change } from './comparisons.ts';
-import { type Fragment, sql, trimmed } from './fragment.ts';
+import { type Fragment, sql, trimmed } from './print/fragment.ts';
 import { textCast } from './implicit-casts.ts';
 import { documentArgument, valueAsJson } from './json-values.ts';
 import { type Operand, readOperand } from './operands.ts';

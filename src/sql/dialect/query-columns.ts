@@ -1,7 +1,7 @@
 /** The types of a query's result columns, for a view or a table that is defined by it. */
 import type { ColumnScope } from './column-scope.ts';
 import { compounds } from './name-origins.ts';
-import type { TypedColumn } from './column-values.ts';
+import type { TypedColumn } from './print/column-values.ts';
 import { computedTypeText } from './expression-types.ts';
 import { selectListEnds, selectModifiers } from './rewrite-words.ts';
 import type { Rewriter } from './rewriter.ts';

@@ -16,13 +16,13 @@ import { ColumnScope } from './column-scope.ts';
 import { addChanges, type Change, convertedOperand } from './comparisons.ts';
 import { type ExactNumber, ExactNumbers } from './exact-numbers.ts';
 import { typeOf } from './expression-types.ts';
-import { type Fragment, joined, quoteBytes, quoteName, quoteText, sql, trimmed } from './fragment.ts';
+import { type Fragment, joined, quoteBytes, quoteName, quoteText, sql, trimmed } from './print/fragment.ts';
 import { bareFunctions } from './functions.ts';
 import { ungroupedColumn } from './grouping.ts';
 import { aggregates, type ItemNames, itemUses, namesForHaving } from './having.ts';
 import { IndexedExpressions } from './indexed-expressions.ts';
-import { virtualTable } from './information-schema.ts';
-import type { Token } from './lexer.ts';
+import { virtualTable } from './session/information-schema.ts';
+import type { Token } from './lex/lexer.ts';
 import { binaryPattern } from './like-binary.ts';
 import { isColumn } from './name-origins.ts';
 import { beginsOperand, type ItemOf, readOperand } from './operands.ts';
@@ -50,8 +50,8 @@ import { mayHaveManyRows, onlyRow } from './scalar-subqueries.ts';
 import { aliasBreakers, isCountOfTable, isPlainColumn } from './select-items.ts';
 import { SelectList } from './select-list.ts';
 import { localTime, zonedWords } from './session-zone.ts';
-import type { ShapeLookup } from './shape-lookup.ts';
-import type { StatementText } from './statement-text.ts';
+import type { ShapeLookup } from './bind/shape-lookup.ts';
+import type { StatementText } from './lex/statement-text.ts';
 import {
   indexHintEnd,
   isCompoundMember,
@@ -61,7 +61,7 @@ import {
   lockingClauseEnd,
   standsAsTable,
 } from './token-roles.ts';
-import { tableReferences } from './table-references.ts';
+import { tableReferences } from './lex/table-references.ts';
 
 const comparesJson = /^(=|<=>|<>|!=|<=?|>=?|in|between)$/;
 

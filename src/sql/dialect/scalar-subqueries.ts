@@ -1,9 +1,9 @@
 /** A subquery that stands for one value must have at most one row (error 1242). SQLite would take its first. */
 import { manyRowsFunction } from '../../builtins/values/value-functions.ts';
-import { type Fragment, sql } from './fragment.ts';
+import { type Fragment, sql } from './print/fragment.ts';
 import { aggregates } from './having.ts';
 import { isNoFunction, selectListEnds } from './rewrite-words.ts';
-import type { StatementText } from './statement-text.ts';
+import type { StatementText } from './lex/statement-text.ts';
 
 const beforeValue = /^(select|distinct|where|having|on|and|or|not|when|then|else|by|between|like)$/;
 const multiplying: ReadonlySet<string> = new Set(['group', 'union', 'over']);

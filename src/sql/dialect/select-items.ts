@@ -1,6 +1,6 @@
 /** Classifies a select item from its tokens. SQLite names some result columns as MySQL does; the others need an alias. */
 import { bareFunctions } from './functions.ts';
-import type { StatementText } from './statement-text.ts';
+import type { StatementText } from './lex/statement-text.ts';
 import { isIntervalUnit } from './time-functions.ts';
 
 const intervalWord = new Set(['interval']);

@@ -8,7 +8,7 @@ import { compounds } from './name-origins.ts';
 import type { ColumnScope } from './column-scope.ts';
 import { convertedOperand } from './comparisons.ts';
 import { computedTypeText } from './expression-types.ts';
-import { type Fragment, quoteName, sql, textOf, trimmed } from './fragment.ts';
+import { type Fragment, quoteName, sql, textOf, trimmed } from './print/fragment.ts';
 import { isExtraction, jsonText } from './json-values.ts';
 import { readOperand } from './operands.ts';
 import { expressionEnd, hasAlias, isPlainColumn } from './select-items.ts';

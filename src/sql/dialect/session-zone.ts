@@ -3,7 +3,7 @@
  * UTC. A TIMESTAMP that is only selected is converted as the result is encoded. A session in UTC needs none of this.
  */
 import { localFunction, utcFunction } from '../../builtins/values/value-functions.ts';
-import { type Fragment, quoteText, sql } from './fragment.ts';
+import { type Fragment, quoteText, sql } from './print/fragment.ts';
 import { functionRewrites } from './functions.ts';
 
 export const localTime = (utc: Fragment, zone: string): Fragment =>

@@ -11,7 +11,7 @@ import { roundEvenFunction } from '../../builtins/values/value-functions.ts';
 import { decimalCall, exactArgument, summedScaleMax } from './arithmetic.ts';
 import { guardDigits, toDigits } from './decimal-operations.ts';
 import { castScale } from './exact-numbers.ts';
-import { type Fragment, joined, sql, textOf, trimmed } from './fragment.ts';
+import { type Fragment, joined, sql, textOf, trimmed } from './print/fragment.ts';
 import { castTo, groupConcat } from './functions.ts';
 import { momentCast, numberCast, textCast } from './implicit-casts.ts';
 import { documentCast, rewriteJsonCall } from './json-values.ts';

@@ -2,7 +2,7 @@
 import { ObError } from '../../base/errors.ts';
 import { functionPrefix } from '../../builtins/functions/definition.ts';
 import { unitsOf } from '../../builtins/functions/moment-arithmetic.ts';
-import { type Fragment, quoteText, sql, textOf } from './fragment.ts';
+import { type Fragment, quoteText, sql, textOf } from './print/fragment.ts';
 
 /** unit → [SQLite's unit, how many of it, keeps a bare date a date] */
 const intervalUnits: Readonly<Record<string, readonly [string, string, boolean]>> = {

@@ -1,7 +1,7 @@
 /** What a token is in its statement, judged by the tokens around it. */
 import { isNoFunction, tableIntroducers } from './rewrite-words.ts';
 import { aliasBreakers } from './select-items.ts';
-import type { StatementText } from './statement-text.ts';
+import type { StatementText } from './lex/statement-text.ts';
 
 /** `(SELECT …) UNION (SELECT …)`: SQLite takes no brackets around the members of a compound. */
 export function isCompoundMember(statement: StatementText, at: number): boolean {

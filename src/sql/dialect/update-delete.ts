@@ -1,12 +1,12 @@
 /** Translates single-table UPDATE and DELETE. The multi-table forms are in `joined-writes.ts`. */
 import type { TableShape } from '../plan.ts';
 import { type Assignment, assignmentList, rewriteAssignments, type UpdatedRow } from './assignments.ts';
-import { type Fragment, quoteName, sql, textOf, trimmed } from './fragment.ts';
+import { type Fragment, quoteName, sql, textOf, trimmed } from './print/fragment.ts';
 import { rewriteJoinedDelete, rewriteJoinedUpdate, updatesJoin } from './joined-writes.ts';
 import { Rewriter } from './rewriter.ts';
-import { knownShape, type ShapeLookup } from './shape-lookup.ts';
-import type { StatementText } from './statement-text.ts';
-import { TokenCursor } from './token-cursor.ts';
+import { knownShape, type ShapeLookup } from './bind/shape-lookup.ts';
+import type { StatementText } from './lex/statement-text.ts';
+import { TokenCursor } from './lex/token-cursor.ts';
 import { rowIdKey } from './written-values.ts';
 
 const updateEnds = new Set(['where', 'order', 'limit', 'returning', 'from']);

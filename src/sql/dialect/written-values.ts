@@ -1,15 +1,15 @@
 /** What a value of INSERT or UPDATE means in its column: DEFAULT, a zero that generates an id, and conversion to the column's type. */
 import { must } from '../../base/assert.ts';
 import type { TableColumn, TableShape } from '../plan.ts';
-import { implicitDefault } from './column-definition.ts';
-import { inZone, storedDefault, storedLiteral, storing, type TypedColumn } from './column-values.ts';
-import { type Fragment, quoteName, quoteText, sql, trimmed } from './fragment.ts';
+import { implicitDefault } from './schema/column-definition.ts';
+import { inZone, storedDefault, storedLiteral, storing, type TypedColumn } from './print/column-values.ts';
+import { type Fragment, quoteName, quoteText, sql, trimmed } from './print/fragment.ts';
 import { columnCast } from './implicit-casts.ts';
-import type { Token } from './lexer.ts';
+import type { Token } from './lex/lexer.ts';
 import { momentFor, textsOfMoment } from './moments.ts';
 import type { Rewriter } from './rewriter.ts';
-import { knownShape, type ShapeLookup } from './shape-lookup.ts';
-import type { StatementText } from './statement-text.ts';
+import { knownShape, type ShapeLookup } from './bind/shape-lookup.ts';
+import type { StatementText } from './lex/statement-text.ts';
 
 interface Filled {
   readonly table: string;

@@ -1,5 +1,5 @@
 /** Detects from its tokens, before it is rewritten, which virtual schemas a statement references. */
-import type { StatementText } from '../dialect/statement-text.ts';
+import type { StatementText } from '../dialect/lex/statement-text.ts';
 import { viewNames } from './view-definitions.ts';
 
 export interface MentionedViews {

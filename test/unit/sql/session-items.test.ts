@@ -3,7 +3,7 @@ import { type Connection, createConnection } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { scrambleOf } from '../../support/scramble.ts';
 import { command } from '../../../src/mysql/wire-constants.ts';
-import { effectiveVariables } from '../../../src/sql/dialect/variables.ts';
+import { effectiveVariables } from '../../../src/sql/dialect/session/variables.ts';
 import { counterItems, snapshotItems } from '../../../src/sql/session-items.ts';
 import { writePragmas } from '../../../src/tenant/write-pragmas.ts';
 import { rootPassword } from '../../support/front-end.ts';

@@ -1,8 +1,8 @@
 import Database from 'better-sqlite3';
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { finish, trimmed } from '../../../../src/sql/dialect/fragment.ts';
-import { isPlain } from '../../../../src/sql/dialect/plain-statement.ts';
+import { finish, trimmed } from '../../../../src/sql/dialect/print/fragment.ts';
+import { isPlain } from '../../../../src/sql/dialect/fast/plain-statement.ts';
 import { Rewriter } from '../../../../src/sql/dialect/rewriter.ts';
 import { rewriteDelete, rewriteUpdate } from '../../../../src/sql/dialect/update-delete.ts';
 import { statementText } from '../../../support/statement-text.ts';

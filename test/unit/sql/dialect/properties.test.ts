@@ -1,7 +1,7 @@
 /** Seeded properties of the lexer and the rewriter. */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { lex } from '../../../../src/sql/dialect/lexer.ts';
+import { lex } from '../../../../src/sql/dialect/lex/lexer.ts';
 import { DialectSession } from '../../../support/dialect-session.ts';
 
 const runs = { seed: 20_240_131, numRuns: 300 };

@@ -1,6 +1,6 @@
 /** The statements of sysbench's OLTP scripts, as its text mode and its prepared mode send them. */
 import { expect, test } from 'vitest';
-import { isPlain } from '../../../../src/sql/dialect/plain-statement.ts';
+import { isPlain } from '../../../../src/sql/dialect/fast/plain-statement.ts';
 import { DialectSession } from '../../../support/dialect-session.ts';
 
 const createTable = `CREATE TABLE sbtest1(

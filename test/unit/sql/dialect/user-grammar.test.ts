@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { parseUserStatement } from '../../../../src/sql/dialect/user-grammar.ts';
+import { parseUserStatement } from '../../../../src/sql/dialect/session/user-grammar.ts';
 import { statementText } from '../../../support/statement-text.ts';
 
 const parse = (text: string): unknown => parseUserStatement(statementText(text));

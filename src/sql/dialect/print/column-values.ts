@@ -1,0 +1,169 @@
+/**
+ * Applies a column's MySQL type to the values that a statement stores in it. A literal is converted and checked during
+ * translation. Any other value is wrapped in a function that does the same when SQLite has computed it.
+ */
+import type { Cell } from '../../../base/cell.ts';
+import { ObError } from '../../../base/errors.ts';
+import { storedValue } from '../../../builtins/values/coercion.ts';
+import { adjustFunction, storeFunction, zonedFunction } from '../../../builtins/values/value-functions.ts';
+import { type ValueType, valueType } from '../../../builtins/values/value-type.ts';
+import type { TableColumn, TableShape } from '../../plan.ts';
+import { type Fragment, quoteCell, quoteName, quoteText, sql, textOf } from './fragment.ts';
+import type { StatementText } from '../lex/statement-text.ts';
+import { checkedInTrigger } from './type-checks.ts';
+
+/** The type of a column of an earlier release. Only an ENUM's members are known, from its CHECK. */
+function earlierType(shape: TableShape, column: TableColumn): string {
+  const [, choices = ''] = shape.sql.split(`CHECK (${quoteName(column.name)} COLLATE BINARY IN (`);
+  const members = /^(?:'(?:[^']|'')*'(?:, )?)+/.exec(choices)?.[0];
+  return members === undefined ? '' : `enum(${members})`;
+}
+
+export interface TypedColumn {
+  readonly column: TableColumn;
+  readonly type: ValueType;
+  readonly typeText: string;
+  /** every stored value has the canonical form of `type`; a column of an earlier release may hold anything */
+  readonly strict: boolean;
+  readonly portable: boolean;
+  /** under IGNORE: an invalid value is replaced by the nearest valid one, with a warning */
+  readonly adjusts?: boolean;
+  /** the session's time zone, for a column whose values depend on it */
+  readonly zone?: string;
+}
+
+const typedByShape = new WeakMap<TableShape, ReadonlyMap<string, TypedColumn>>();
+
+export function typedColumns(shape: TableShape): ReadonlyMap<string, TypedColumn> {
+  const known = typedByShape.get(shape);
+  if (known !== undefined) return known;
+  const columns = new Map(
+    shape.columns.map(column => {
+      const strict = column.mysqlType !== undefined;
+      const text = column.mysqlType ?? earlierType(shape, column);
+      return [
+        column.name.toLowerCase(),
+        { column, type: valueType(text), typeText: text, strict, portable: shape.portable === true },
+      ];
+    }),
+  );
+  typedByShape.set(shape, columns);
+  return columns;
+}
+
+/** Undefined for a column that the table lacks, or whose values are stored as they come. */
+export function strictColumn(
+  shape: TableShape | null,
+  name: string | undefined,
+  adjusts = false,
+): TypedColumn | undefined {
+  const typed =
+    shape === null || name === undefined ? undefined : typedColumns(shape).get(name.toLowerCase());
+  if (typed?.strict !== true || typed.type.kind === 'any') return undefined;
+  return adjusts ? { ...typed, adjusts } : typed;
+}
+
+export const inZone = (typed: TypedColumn, zone: string | undefined): TypedColumn =>
+  zone !== undefined && /^(datetime|timestamp)$/.test(typed.type.kind) ? { ...typed, zone } : typed;
+
+export function storingAs(value: Fragment, type: string, column: string, adjusts = false): Fragment {
+  // SQLite's string functions return binary data as text, which JavaScript would decode as UTF-8.
+  const isComputed = value.some(piece => typeof piece === 'string');
+  const given = isComputed && valueType(type).kind === 'blob' ? sql`CAST(${value} AS BLOB)` : value;
+  return sql`${adjusts ? adjustFunction : storeFunction}(${given}, ${quoteText(type)}, ${quoteText(column)})`;
+}
+
+/**
+ * The SQLite text of a default as a column of the type stores it; the same text unless it is a literal that the type changes.
+ * Throws OBS_SQL_INVALID_DEFAULT.
+ */
+export function storedConstant(text: string, type: string | undefined, column: string): string {
+  const isQuoted = /^'(?:[^']|'')*'$/.test(text);
+  if (type === undefined || !(isQuoted || /^-?[\d.]+$/.test(text))) return text;
+  const given = isQuoted ? text.slice(1, -1).replaceAll("''", "'") : text;
+  try {
+    const stored = storedValue(/^-?\d+$/.test(text) ? BigInt(text) : given, valueType(type), column);
+    const isNumber = typeof stored === 'number' || typeof stored === 'bigint';
+    return stored === given || (isNumber && Number(stored) === Number(given)) ? text : quoteCell(stored);
+  } catch (error) {
+    throw new ObError('OBS_SQL_INVALID_DEFAULT', { column }, error);
+  }
+}
+
+/** The conversions that SQLite's own functions can do. */
+function portableStoring(value: Fragment, type: ValueType): Fragment {
+  if (type.kind === 'decimal' && type.scale > 0) return sql`round(${value}, ${String(type.scale)})`;
+  if (type.kind === 'integer') return sql`iif(typeof(${value}) = 'integer', ${value}, round(${value}))`;
+  if (type.kind === 'blob') return sql`CAST(${value} AS BLOB)`;
+  if (!('digits' in type) || type.kind === 'time') return value;
+  if (type.digits === 0)
+    return sql`ifnull(${type.kind === 'date' ? 'date' : 'datetime'}(${value}), ${value})`;
+  const padded = sql`iif(length(${value}) > 19, ${value}, datetime(${value}) || '.') || '000000'`;
+  return sql`ifnull(substr(${padded}, 1, ${String(20 + type.digits)}), ${value})`;
+}
+
+export function storing(value: Fragment, typed: TypedColumn): Fragment {
+  const { column, type, typeText, adjusts, zone } = typed;
+  if (typed.portable) {
+    const convert = (given: Fragment) => portableStoring(given, type);
+    return adjusts === true ? convert(value) : checkedInTrigger(value, type, column.name, convert);
+  }
+  const storesUtc = type.kind === 'timestamp' ? '1' : '0';
+  const given =
+    zone === undefined ? value : sql`${zonedFunction}(${value}, ${quoteText(zone)}, ${storesUtc})`;
+  return storingAs(given, typeText, column.name, adjusts);
+}
+
+/** The default of a column in strict mode. SQLite computes the current time in UTC, and a literal was declared in UTC. */
+export function storedDefault(typed: TypedColumn): Fragment {
+  const { column, zone, type } = typed;
+  const value = column.autoIncrement ? 'NULL' : `(${column.defaultSql ?? 'NULL'})`;
+  const isUtc = type.kind === 'timestamp' || /current_timestamp|'now'/i.test(value);
+  return storing([zone !== undefined && isUtc ? `${value} || 'Z'` : value], typed);
+}
+
+/** The tokens [from, to) as the column stores them; null unless they are one literal. Throws the errors of strict mode. */
+export function storedLiteral(
+  statement: StatementText,
+  from: number,
+  to: number,
+  typed: TypedColumn,
+): Fragment | null {
+  const value = literalValue(statement, from, to, typed.type);
+  if (value === undefined || typed.zone !== undefined) return null;
+  try {
+    return [quoteCell(storedValue(value, typed.type, typed.column.name))];
+  } catch (error) {
+    if (typed.adjusts === true) return storing([quoteCell(value)], typed);
+    throw error;
+  }
+}
+
+/** A number with a fraction stays text, so that no digit is lost before it is rounded. */
+function literalValue(statement: StatementText, from: number, to: number, type: ValueType): Cell | undefined {
+  const sign = statement.symbol(from) === '-' ? '-' : '';
+  const token = from + sign.length + 1 === to ? statement.tokens[to - 1] : undefined;
+  if (token?.kind === 'number')
+    return /^\d{1,65}$/.test(token.text) ? BigInt(sign + token.text) : sign + token.text;
+  if (token === undefined || sign !== '') return undefined;
+  if (token.kind === 'string') return token.text;
+  if (token.bytes === null) return token.lower === 'null' ? null : undefined;
+  return type.kind === 'integer' ? BigInt(`0x0${Buffer.from(token.bytes).toString('hex')}`) : token.bytes;
+}
+
+/**
+ * The SQL text of the value for a column that an INSERT omits; undefined where SQLite's default is right.
+ * Throws OBS_SQL_NO_DEFAULT.
+ */
+export function omittedValue(shape: TableShape, typed: TypedColumn): string | undefined {
+  const { column, type, strict } = typed;
+  if (!strict || column.generated || column.autoIncrement || column.fillsKey === true) return undefined;
+  if (column.defaultSql !== null) {
+    // SQLite keeps a default as it was written, which need not be the canonical form.
+    const isCanonical = /^null$/i.test(column.defaultSql) || !('digits' in type || type.kind === 'blob');
+    return isCanonical ? undefined : textOf(storedDefault(typed));
+  }
+  if (!column.notNull || shape.attached.some(({ sql }) => /\bBEFORE INSERT\b/i.test(sql))) return undefined;
+  if (type.kind === 'enum') return quoteText(type.members[0] ?? '');
+  throw new ObError('OBS_SQL_NO_DEFAULT', { column: column.name });
+}

@@ -1,0 +1,27 @@
+/** Warns where a table's text will compare differently than in MySQL. SQLite has two collations: bytes, and ASCII without case. */
+import { ObError } from '../../../base/errors.ts';
+import type { TableDefinition } from './create-table.ts';
+import type { StatementText } from '../lex/statement-text.ts';
+
+const asciiOnlyWarning = (collation: string): ObError =>
+  new ObError('OBS_SQL_COLLATION_ASCII', { collation });
+
+export function warnOfNamedCollations({ tokens, warnings }: StatementText): void {
+  const named = tokens.flatMap((token, at) => {
+    const name =
+      token.lower === 'collate' ? tokens[tokens[at + 1]?.text === '=' ? at + 2 : at + 1] : undefined;
+    return name !== undefined && /_ci$/i.test(name.text) ? [name.text.toLowerCase()] : [];
+  });
+  warnings.push(...[...new Set(named)].map(asciiOnlyWarning));
+}
+
+/** MySQL's default collation ignores case, so a text column without any collation differs from it. */
+export function warnOfBinaryDefault({ warnings }: StatementText, { columns }: TableDefinition): void {
+  const column = columns.find(
+    ({ collation, declared }) =>
+      collation === null &&
+      declared.collation === undefined &&
+      /^(\w*char|\w*text)\b/.test(declared.type ?? ''),
+  );
+  if (column !== undefined) warnings.push(new ObError('OBS_SQL_COLLATION_BINARY', { column: column.name }));
+}

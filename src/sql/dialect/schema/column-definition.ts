@@ -1,0 +1,450 @@
+/**
+ * Translates a column definition of CREATE TABLE or ALTER TABLE … ADD from MySQL to SQLite. The declared type keeps its
+ * MySQL name, because clients read it back, unless SQLite would derive an affinity that changes values (VARBINARY '007' must
+ * not become 7).
+ */
+import { ObError } from '../../../base/errors.ts';
+import {
+  type Declaration,
+  decimalCheckName,
+  declarationComment,
+  withSource,
+} from '../../../base/stored-schema.ts';
+import { valueType } from '../../../builtins/values/value-type.ts';
+import { storedConstant } from '../print/column-values.ts';
+import { guardDigits, toDigits } from '../decimal-operations.ts';
+import { finish, quoteName, quoteText, textOf, trimmed } from '../print/fragment.ts';
+import { mysqlString, portableText } from '../lex/portable-text.ts';
+import { collationOf, Rewriter } from '../rewriter.ts';
+import { TokenCursor } from '../lex/token-cursor.ts';
+import { typeConstraints } from '../print/type-checks.ts';
+import { hasFraction } from '../written-values.ts';
+
+export interface ColumnDefinition {
+  readonly name: string;
+  readonly type: string;
+  readonly declared: Declaration;
+  /** an integer type, which can be the table's row id */
+  readonly integer: boolean;
+  readonly autoIncrement: boolean;
+  readonly primaryKey: boolean;
+  readonly unique: boolean;
+  readonly notNull: boolean;
+  readonly defaultSql: string | null;
+  readonly onUpdateNow: boolean;
+  readonly collation: string | null;
+  /** CHECK, REFERENCES, GENERATED …, as SQLite text that follows the rest */
+  readonly clauses: readonly string[];
+}
+
+const integerTypes = new Set([
+  'tinyint',
+  'smallint',
+  'mediumint',
+  'int',
+  'integer',
+  'bigint',
+  'int1',
+  'int2',
+  'int3',
+  'int4',
+  'int8',
+]);
+/** types whose name alone gives SQLite the wrong affinity */
+const replacedTypes: Readonly<Record<string, string>> = {
+  bool: 'TINYINT(1)',
+  boolean: 'TINYINT(1)',
+  serial: 'BIGINT UNSIGNED',
+  binary: 'BLOB',
+  varbinary: 'BLOB',
+  geometry: 'BLOB',
+  point: 'BLOB',
+  linestring: 'BLOB',
+  polygon: 'BLOB',
+  vector: 'BLOB',
+  set: 'VARCHAR',
+  json: 'JSON TEXT',
+  string: 'TEXT',
+};
+
+/** MySQL's own names for its synonyms. */
+const typeNames: ReadonlyMap<string, string> = new Map(
+  Object.entries({
+    bool: 'tinyint(1)',
+    boolean: 'tinyint(1)',
+    serial: 'bigint unsigned',
+    integer: 'int',
+    int1: 'tinyint',
+    int2: 'smallint',
+    int3: 'mediumint',
+    int4: 'int',
+    int8: 'bigint',
+    dec: 'decimal',
+    numeric: 'decimal',
+    fixed: 'decimal',
+    real: 'double',
+    nchar: 'char',
+    nvarchar: 'varchar',
+    string: 'text',
+  }),
+);
+
+function reportedType(word: string, size: string, choices: readonly string[], unsigned: boolean): string {
+  const name = typeNames.get(word) ?? word;
+  if (choices.length > 0) return `${name}(${choices.map(mysqlString).join(',')})`;
+  let shown = size.replaceAll(/\s/g, '');
+  if (integerTypes.has(name) && (name !== 'tinyint' || shown !== '(1)' || unsigned)) shown = '';
+  else if (name === 'decimal' && !shown.includes(',')) shown = `(${shown.slice(1, -1) || 10},0)`;
+  else if (/^(char|binary|bit)$/.test(name)) shown ||= '(1)';
+  else if (name === 'year' || (/time/.test(name) && shown === '(0)')) shown = '';
+  return `${name}${shown}${unsigned ? ' unsigned' : ''}`;
+}
+
+interface ColumnType {
+  readonly reported?: string;
+  readonly text: string;
+  readonly integer: boolean;
+  readonly serial: boolean;
+  /** values of an ENUM, else none */
+  readonly choices: readonly string[];
+}
+
+const stringsIn = (cursor: TokenCursor, from: number, to: number): string[] =>
+  cursor.statement.tokens.slice(from, to).flatMap(token => (token.kind === 'string' ? [token.text] : []));
+
+function columnType(cursor: TokenCursor): ColumnType {
+  let word = cursor.word();
+  if (word === '') throw cursor.error();
+  cursor.at++;
+  if (word === 'national' || word === 'long')
+    word = cursor.word() === '' ? word : cursor.name().toLowerCase();
+  if (word === 'double') cursor.take('precision');
+  if (word === 'character' || word === 'char') word = cursor.take('varying') ? 'varchar' : 'char';
+  let size = '';
+  let choices: string[] = [];
+  if (cursor.symbol() === '(') {
+    const [from, to] = cursor.brackets();
+    choices = stringsIn(cursor, from, to);
+    size = `(${cursor.statement.source(from, to)})`;
+  }
+  const integer = integerTypes.has(word);
+  const unsigned = typeAttributes(cursor);
+  const reported = reportedType(word, size, choices, unsigned);
+  if (word === 'enum') {
+    const longest = choices.reduce((most, choice) => Math.max(most, choice.length), 1);
+    return { reported, text: `VARCHAR(${longest})`, integer: false, serial: false, choices };
+  }
+  const replaced = Object.hasOwn(replacedTypes, word) ? replacedTypes[word] : undefined;
+  if (replaced !== undefined)
+    return { reported, text: replaced, integer: word === 'serial', serial: word === 'serial', choices: [] };
+  const keepsSize = !integer || (word === 'tinyint' && size === '(1)');
+  const text = `${word.toUpperCase()}${integer && unsigned ? ' UNSIGNED' : keepsSize ? size : ''}`;
+  return { reported, text, integer, serial: false, choices: [] };
+}
+
+function typeAttributes(cursor: TokenCursor): boolean {
+  let unsigned = false;
+  for (;;) {
+    if (cursor.takeOne('unsigned', 'zerofill') !== undefined) unsigned = true;
+    else if (cursor.takeOne('signed', 'ascii', 'unicode', 'byte') !== undefined) continue;
+    else if (cursor.word() === 'binary') cursor.at++;
+    else if (cursor.take('character', 'set') || cursor.take('charset')) cursor.nameOrString();
+    else return unsigned;
+  }
+}
+
+/** SQLite text of the tokens [from, to). Session values are not allowed in a table's definition. */
+function definitionSql(cursor: TokenCursor, from: number, to: number): string {
+  const { sql, parameters } = finish(trimmed(new Rewriter(cursor.statement).range(from, to)));
+  if (parameters.length > 0) throw cursor.statement.errorAt(from);
+  return sql;
+}
+
+/** A parenthesised expression of a check, a generated column or a key. It keeps its MySQL text, unless the two read the same. */
+function storedExpression(
+  cursor: TokenCursor,
+  from: number,
+  to: number,
+  sql = definitionSql(cursor, from, to),
+): string {
+  const text = portableText(cursor.statement, from + 1, to - 1);
+  const isSame = sql.replaceAll('"', '`') === `(${text})` && !/\w\(/.test(sql);
+  return isSame ? sql : `(${withSource(text, sql.slice(1, -1))})`;
+}
+
+/** The expression of a generated column, rounded to the column's type: SQLite would keep every digit. */
+function generatedExpression(cursor: TokenCursor, from: number, to: number, typeText: string): string {
+  const { statement } = cursor;
+  const type = valueType(typeText);
+  const scale = type.kind === 'decimal' ? type.scale : 0;
+  const isExact = type.kind === 'decimal' || type.kind === 'integer';
+  const isDeclared = statement.find(to, cursor.end, new Set(['sqlite_type'])) === cursor.end;
+  if (!isExact || !isDeclared || (scale === 0 && !hasFraction(statement, from, to)))
+    return storedExpression(cursor, from, to);
+  const value = [definitionSql(cursor, from, to)];
+  return storedExpression(cursor, from, to, textOf(toDigits('round', value, scale, guardDigits)));
+}
+
+function defaultValue(cursor: TokenCursor): string {
+  const from = cursor.at;
+  const token = cursor.peek();
+  if (token === undefined) throw cursor.error();
+  if (cursor.symbol() === '(') {
+    cursor.brackets();
+    return definitionSql(cursor, from, cursor.at);
+  }
+  if (cursor.symbol() === '-' || cursor.symbol() === '+') cursor.at++;
+  const isCall = cursor.symbol(1) === '(';
+  cursor.at++;
+  if (isCall) cursor.brackets();
+  if (/^(current_timestamp|now|localtime|localtimestamp)$/.test(token.lower)) {
+    const digits = isCall && cursor.at - from > 3;
+    return digits ? `(${definitionSql(cursor, from, cursor.at)})` : 'CURRENT_TIMESTAMP';
+  }
+  const text = definitionSql(cursor, from, cursor.at);
+  return isCall ? `(${text})` : text;
+}
+
+export function referenceClause(cursor: TokenCursor): string {
+  cursor.expect('references');
+  let text = `REFERENCES ${quoteName(cursor.qualifiedName().name)}`;
+  if (cursor.symbol() === '(')
+    text += ` (${keyColumns(cursor)
+      .map(column => quoteName(column.name))
+      .join(', ')})`;
+  for (;;) {
+    if (cursor.take('match')) {
+      cursor.name();
+    } else if (
+      cursor.word() === 'on' &&
+      (cursor.word(1) === 'delete' || cursor.word(1) === 'update') &&
+      cursor.word(2) !== 'current_timestamp'
+    ) {
+      const event = cursor.word(1).toUpperCase();
+      cursor.at += 2;
+      const action = cursor.expectOne('cascade', 'restrict', 'set', 'no');
+      if (action === 'set') text += ` ON ${event} SET ${cursor.expectOne('null', 'default').toUpperCase()}`;
+      else if (action === 'no') {
+        cursor.expect('action');
+        text += ` ON ${event} NO ACTION`;
+      } else text += ` ON ${event} ${action.toUpperCase()}`;
+    } else if (cursor.take('deferrable', 'initially', 'deferred')) {
+      text += ' DEFERRABLE INITIALLY DEFERRED';
+    } else {
+      return text;
+    }
+  }
+}
+
+/** `(a, b(10) DESC, (lower(c)))` of a key: names, or expressions as SQL text. */
+export function keyColumns(cursor: TokenCursor): { readonly name: string; readonly sql: string }[] {
+  const [from, to] = cursor.brackets();
+  return cursor.statement.list(from, to).map(([start, end]) => {
+    const token = cursor.statement.tokens[start];
+    if (token === undefined || start >= end) throw cursor.error();
+    const last = cursor.statement.word(end - 1);
+    const direction = last === 'desc' ? ' DESC' : '';
+    if (cursor.statement.symbol(start) === '(')
+      return {
+        name: 'functional_index',
+        sql: `${storedExpression(cursor, start, cursor.statement.partner(start) + 1)}${direction}`,
+      };
+    if (token.kind !== 'word' && token.kind !== 'quoted') throw cursor.statement.errorAt(start);
+    const prefix =
+      cursor.statement.symbol(start + 1) === '('
+        ? ` ${declarationComment({ prefix: new TokenCursor(cursor.statement, start + 2, end).integer() })}`
+        : '';
+    return { name: token.text, sql: `${quoteName(token.text)}${prefix}${direction}` };
+  });
+}
+
+/** Integers up to this are exact in floating point. */
+const exactMax = 2 ** 53;
+/** Fraction digits beyond this are left to rounding, because those of a sum differ anyway. */
+const watchedFractionMax = 4;
+
+/**
+ * SQLite stores a fractional DECIMAL in floating point, which is exact to 15 digits. If the type allows more, this
+ * clause rejects values that are too large to keep their fraction, unless they have at most 15 digits. Null if all
+ * values fit.
+ */
+function digitsClause(name: string, type: string): string | null {
+  const [, precision, scale = 0] =
+    /^(?:DEC|DECIMAL|NUMERIC|FIXED)\(\s*(\d+)\s*(?:,\s*(\d+)\s*)?\)/.exec(type) ?? [];
+  if (precision === undefined || Number(precision) <= 15) return null;
+  const column = quoteName(name);
+  const max = Math.floor(exactMax / 10 ** Math.min(Number(scale), watchedFractionMax));
+  // An integer that should have a fraction has lost it: SQLite stores it as an integer.
+  const exact = Number(scale) === 0 ? "<> 'real'" : "= 'text'";
+  return (
+    `CONSTRAINT "${decimalCheckName}" CHECK (typeof(${column}) ${exact} OR ${column} BETWEEN -${max} AND ${max} ` +
+    `OR ${column} = CAST(printf('%.15g', ${column}) AS REAL))`
+  );
+}
+
+export function columnDefinition(cursor: TokenCursor): ColumnDefinition {
+  const name = cursor.name();
+  const typeAt = cursor.at;
+  let type: ColumnType = cursor.done
+    ? { text: '', integer: false, serial: false, choices: [] }
+    : columnType(cursor);
+  const clauses: string[] = [];
+  if (type.choices.length > 0)
+    clauses.push(`CHECK (${quoteName(name)} COLLATE BINARY IN (${type.choices.map(quoteText).join(', ')}))`);
+  const digits = digitsClause(name, type.text);
+  if (digits !== null) clauses.push(digits);
+  let autoIncrement = type.serial;
+  let unique = type.serial;
+  let primaryKey = false;
+  let notNull = type.serial;
+  let defaultSql: string | null = null;
+  const declared: { -readonly [Key in keyof Declaration]: Declaration[Key] } = { type: type.reported };
+  // VARCHAR(9) BINARY
+  const isBinary = cursor.statement.find(typeAt + 1, cursor.at, new Set(['binary'])) < cursor.at;
+  let collation: string | null = isBinary ? 'BINARY' : null;
+  while (!cursor.done && cursor.symbol() !== ',') {
+    if (cursor.take('not', 'null')) notNull = true;
+    else if (cursor.take('null')) notNull = false;
+    else if (cursor.take('default')) {
+      ({ defaultSql, defaultExpression: declared.defaultExpression } = defaultClause(cursor));
+    } else if (cursor.take('comment')) declared.comment = cursor.string() || undefined;
+    else if (cursor.takeOne('auto_increment', 'autoincrement') !== undefined) autoIncrement = true;
+    else if (cursor.take('primary', 'key') || cursor.take('key')) primaryKey = true;
+    else if (cursor.take('unique')) {
+      cursor.take('key');
+      unique = true;
+    } else if (cursor.take('on', 'update')) {
+      declared.onUpdate = currentTime(cursor);
+      if (declared.onUpdate === undefined) throw cursor.error();
+      cursor.at++;
+      if (cursor.symbol() === '(') cursor.brackets();
+    } else if (cursor.take('collate')) {
+      declared.collation = collationName(cursor.nameOrString());
+      collation = collationOf(declared.collation);
+    } else if (cursor.take('sqlite_type')) {
+      type = { ...type, text: cursor.string() };
+      if (!/^[\w ]*(\([\d\s,+-]*\))?$/.test(type.text)) throw cursor.statement.errorAt(cursor.at - 1);
+      declared.type = undefined;
+    } else if (cursor.word() === 'references') clauses.push(referenceClause(cursor));
+    else if (!columnOption(cursor, clauses, type.reported ?? '')) throw cursor.error();
+  }
+  if (primaryKey && !autoIncrement && type.text === 'INTEGER') declared.fillsKey = true;
+  return {
+    name,
+    type: type.text,
+    integer: type.integer,
+    autoIncrement,
+    primaryKey,
+    unique,
+    notNull,
+    defaultSql,
+    onUpdateNow: declared.onUpdate !== undefined,
+    declared,
+    collation,
+    clauses,
+  };
+}
+
+export function defaultClause(cursor: TokenCursor): {
+  defaultSql: string;
+  defaultExpression: string | undefined;
+} {
+  const { statement, at } = cursor;
+  const defaultExpression =
+    cursor.symbol() === '(' ? portableText(statement, at, statement.partner(at) + 1) : currentTime(cursor);
+  return { defaultExpression, defaultSql: defaultValue(cursor) };
+}
+
+/** MySQL's spelling of the current time at the cursor; undefined for any other token. */
+function currentTime(cursor: TokenCursor): string | undefined {
+  if (!/^(current_timestamp|now|localtime|localtimestamp)$/.test(cursor.word())) return undefined;
+  const digits = cursor.symbol(1) === '(' ? Number(cursor.peek(2)?.text) : 0;
+  return digits > 0 ? `CURRENT_TIMESTAMP(${digits})` : 'CURRENT_TIMESTAMP';
+}
+
+/** A collation name that is safe to print unquoted in SHOW CREATE TABLE. */
+export function collationName(written: string): string {
+  if (/^\w+_(ci|cs|ks|bin)$/i.test(written)) return written.toLowerCase();
+  return collationOf(written) === 'NOCASE' ? 'utf8mb4_general_ci' : 'utf8mb4_bin';
+}
+
+/** Parses CHECK, GENERATED and the options that have no effect. False for any other word. */
+function columnOption(cursor: TokenCursor, clauses: string[], type: string): boolean {
+  if (cursor.take('character', 'set') || cursor.take('charset')) {
+    cursor.nameOrString();
+  } else if (cursor.takeOne('visible', 'invisible', 'virtual') !== undefined) {
+    return true;
+  } else if (cursor.takeOne('column_format', 'storage') !== undefined) {
+    cursor.name();
+  } else if (cursor.word() === 'constraint' || cursor.word() === 'check') {
+    const isNamed = cursor.take('constraint') && cursor.word() !== 'check';
+    const named = isNamed ? `CONSTRAINT ${quoteName(cursor.name())} ` : '';
+    cursor.expect('check');
+    clauses.push(named + checkClause(cursor));
+  } else if (cursor.word() === 'generated' || cursor.word() === 'as') {
+    if (cursor.take('generated')) cursor.expect('always');
+    cursor.expect('as');
+    const from = cursor.at;
+    cursor.brackets();
+    const expression = generatedExpression(cursor, from, cursor.at, type);
+    const stored = cursor.takeOne('stored', 'persistent') === undefined ? '' : ' STORED';
+    clauses.push(`GENERATED ALWAYS AS ${expression}${stored}`);
+  } else {
+    return false;
+  }
+  return true;
+}
+
+export function checkClause(cursor: TokenCursor): string {
+  const from = cursor.at;
+  cursor.brackets();
+  const text = `CHECK ${storedExpression(cursor, from, cursor.at)}`;
+  if (cursor.take('not', 'enforced'))
+    throw new ObError('OBS_SQL_NOT_SUPPORTED', { what: 'CHECK … NOT ENFORCED' });
+  cursor.take('enforced');
+  return text;
+}
+
+/**
+ * MySQL's implicit zero value for a NOT NULL column. It fills existing rows after ALTER TABLE … ADD, and missing values
+ * with IGNORE.
+ */
+export function implicitDefault(type: string): string {
+  if (/int|^(decimal|numeric|float|double|real|bit|year)/i.test(type)) return '0';
+  if (/^json/i.test(type)) return "'null'";
+  if (/^date$/i.test(type)) return "'0000-00-00'";
+  if (/^time\b/i.test(type)) return "'00:00:00'";
+  return /^(datetime|timestamp)/i.test(type) ? "'0000-00-00 00:00:00'" : "''";
+}
+
+/** The default as the column stores it. SQLite's schema has it as it was declared. Throws OBS_SQL_INVALID_DEFAULT. */
+export const convertedDefault = ({ defaultSql, declared, name }: ColumnDefinition): string | null =>
+  defaultSql === null ? null : storedConstant(defaultSql, declared.type, name);
+
+export function refuseInvalidDefaults(columns: readonly ColumnDefinition[]): void {
+  for (const column of columns) convertedDefault(column);
+}
+
+export const isGenerated = (column: ColumnDefinition): boolean =>
+  column.clauses.some(clause => clause.startsWith('GEN'));
+
+/** The column as SQLite text. `rowId`: it is the table's only primary key and an integer. */
+export function columnSql(column: ColumnDefinition, rowId: boolean, inPrimaryKey: boolean): string {
+  const parts = [quoteName(column.name)];
+  if (column.type !== '') parts.push(declarationComment(column.declared));
+  if (rowId) {
+    parts.push('INTEGER PRIMARY KEY');
+    if (column.autoIncrement) parts.push('AUTOINCREMENT');
+    else parts.push('NOT NULL');
+  } else {
+    if (column.type !== '') parts.push(column.type);
+    if (column.notNull || inPrimaryKey) parts.push('NOT NULL');
+  }
+  if (column.defaultSql !== null && !column.autoIncrement) parts.push('DEFAULT', column.defaultSql);
+  if (column.collation !== null && !rowId) parts.push('COLLATE', column.collation);
+  parts.push(...column.clauses);
+  const { type } = column.declared;
+  if (type !== undefined && (column.autoIncrement || isGenerated(column)))
+    parts.push(...typeConstraints(column.name, type, column.autoIncrement));
+  return parts.join(' ');
+}

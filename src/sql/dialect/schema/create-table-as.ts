@@ -1,0 +1,89 @@
+/** Runs CREATE TABLE … AS: declares the columns as the query's, and then inserts its rows as INSERT … SELECT does. */
+import { ObError } from '../../../base/errors.ts';
+import type { AlterPlan, LexicalMode, SchemaQuery } from '../../plan.ts';
+import { rewriteCreateTable } from './create-table.ts';
+import { finish, quoteName, trimmed } from '../print/fragment.ts';
+import { rewriteInsert } from '../insert.ts';
+import { reading } from '../needed-privileges.ts';
+import { defaultMode, mysqlName, portableText } from '../lex/portable-text.ts';
+import { type QueryColumn, queryColumns } from '../query-columns.ts';
+import { Rewriter } from '../rewriter.ts';
+import type { ShapeLookup } from '../bind/shape-lookup.ts';
+import { copiedColumnLine } from '../session/show-create.ts';
+import { StatementText } from '../lex/statement-text.ts';
+import { loadTableShape, withShapes } from './table-shape.ts';
+import { TokenCursor } from '../lex/token-cursor.ts';
+
+/** Only a plain read of tables is sure to keep NULL out of their NOT NULL columns. */
+const mayAddNull = (statement: StatementText): boolean =>
+  statement.tokens.some(
+    ({ lower }, at) =>
+      /^(left|right|full|group)$/.test(lower) ||
+      (lower === 'select' && statement.symbol(at - 1) === '(') ||
+      (lower !== '' &&
+        statement.symbol(at + 1) === '(' &&
+        /^(count|sum|avg|min|max|group_concat)$/.test(lower)),
+  );
+
+function translated(
+  statement: StatementText,
+  from: number,
+  shapeOf: ShapeLookup,
+): { sql: string; columns: readonly QueryColumn[] } {
+  const rewriter = new Rewriter(statement, shapeOf);
+  const end = statement.tokens.length;
+  const { sql, parameters } = finish(trimmed(rewriter.range(from, end)));
+  if (parameters.length > 0)
+    throw new ObError('OBS_SQL_NOT_SUPPORTED', { what: 'session values in CREATE TABLE … AS' });
+  return { sql, columns: rewriter.scope === null ? [] : queryColumns(rewriter, rewriter.scope, from, end) };
+}
+
+function columnLine(name: string, column: QueryColumn | undefined, isNullable: boolean): string {
+  const { origin, type } = column ?? {};
+  if (origin !== undefined) return copiedColumnLine(origin.shape, origin.typed.column, name, isNullable);
+  return type === undefined ? mysqlName(name) : `${mysqlName(name)} ${type}`;
+}
+
+/** Null for any other statement. */
+export function planCreateTableAs(
+  statement: StatementText,
+  shapeOf: ShapeLookup,
+  { timeZone }: LexicalMode,
+): AlterPlan | null {
+  const cursor = new TokenCursor(statement);
+  if (!cursor.take('create', 'table')) return null;
+  const ifNotExists = cursor.take('if', 'not', 'exists');
+  const { name: table } = cursor.qualifiedName();
+  if (cursor.word() === 'like' || (cursor.symbol() === '(' && cursor.word(1) !== 'select')) return null;
+  while (!cursor.done && !/^(as|select|with)$/.test(cursor.word()) && cursor.symbol() !== '(') cursor.at++;
+  cursor.take('as');
+  if (cursor.done) throw cursor.error();
+  const known = translated(statement, cursor.at, shapeOf).columns;
+  const untyped = known.find(({ type, origin }) => type === undefined && origin === undefined);
+  if (untyped !== undefined || known.length === 0) {
+    const which =
+      untyped === undefined
+        ? 'the new columns have no declared type and accept'
+        : `column '${untyped.name}' has no declared type and accepts`;
+    statement.warnOnce(new ObError('OBS_SQL_DIFFERS', { what: `${which} any value` }));
+  }
+  const apply = async (query: SchemaQuery): Promise<void> => {
+    if (ifNotExists && (await loadTableShape(query, table)) !== null) return;
+    const { sql, columns } = await withShapes(query, current => translated(statement, cursor.at, current));
+    const names = (await query(`SELECT * FROM (${sql}) LIMIT 0`)).columns.map(({ name }) => name);
+    const found = names.map(name => columns.find(column => column.name.toLowerCase() === name.toLowerCase()));
+    if (found.every(column => column?.type === undefined)) {
+      await query(`CREATE TABLE ${quoteName(table)} AS SELECT * FROM (${sql})`);
+      return;
+    }
+    const lines = names.map((name, at) => columnLine(name, found[at], mayAddNull(statement)));
+    const create = new StatementText(`CREATE TABLE ${mysqlName(table)} (${lines.join(', ')})`, defaultMode);
+    for (const step of rewriteCreateTable(create, () => null, false, null)) await query(step);
+    const insert = new StatementText(
+      `INSERT INTO ${mysqlName(table)} ${portableText(statement, cursor.at, cursor.end)}`,
+      { ...defaultMode, timeZone },
+    );
+    await query(finish(await withShapes(query, current => rewriteInsert(insert, current))).sql);
+  };
+  return { kind: 'alter', alsoNeeds: reading, apply };
+}

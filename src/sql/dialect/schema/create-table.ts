@@ -1,0 +1,422 @@
+/**
+ * Translates CREATE TABLE. Keys become indexes (`indexes.ts`), and the declaration is kept in comments
+ * (`stored-schema.ts`). An integer primary key is the rowid, and AUTO_INCREMENT never reuses an id. ON UPDATE
+ * CURRENT_TIMESTAMP is implemented with triggers. Table options other than COLLATE, COMMENT and AUTO_INCREMENT are ignored.
+ */
+import { ObError } from '../../../base/errors.ts';
+import { type Declaration, declarationComment, freeConstraintName } from '../../../base/stored-schema.ts';
+import { valueType } from '../../../builtins/values/value-type.ts';
+import type { TableShape } from '../../plan.ts';
+import { shapeOrThrow } from './alter-table.ts';
+import { warnOfBinaryDefault } from './collation-warnings.ts';
+import {
+  type ColumnDefinition,
+  collationName,
+  checkClause,
+  columnDefinition,
+  columnSql,
+  keyColumns,
+  referenceClause,
+  refuseInvalidDefaults,
+} from './column-definition.ts';
+import { quoteName, quoteText } from '../print/fragment.ts';
+import { createKeySql, indexName, type KeyDefinition } from './indexes.ts';
+import { definitionAt, mustCreate, nativeStatements } from './native-definitions.ts';
+import { collationOf } from '../rewriter.ts';
+import { knownShape, type ShapeLookup, TableNeeded } from '../bind/shape-lookup.ts';
+import type { StatementText } from '../lex/statement-text.ts';
+import { draftOf } from './table-rebuild.ts';
+import { TokenCursor } from '../lex/token-cursor.ts';
+
+export interface TableDefinition {
+  options: Declaration;
+  columns: ColumnDefinition[];
+  keys: KeyDefinition[];
+  primaryKey: KeyDefinition | null;
+  constraints: {
+    readonly name: string | null;
+    /** SQLite text from CHECK or FOREIGN KEY on */
+    readonly sql: string;
+    /** the index that a foreign key gets unless another index begins with its columns */
+    readonly key?: KeyDefinition;
+  }[];
+}
+
+/** Name of the trigger that sets a table's ON UPDATE columns. Its companion triggers add a number to this name. */
+export const stampName = (table: string): string => indexName(table, 'on update');
+
+/** Reads from such a trigger's text which columns it sets. */
+export const stampedColumns = (triggerSql: string): string[] =>
+  [...triggerSql.matchAll(/NEW\."((?:[^"]|"")+)" IS OLD\."(?:[^"]|"")+" AND/g)].map(match =>
+    (match[1] ?? '').replaceAll('""', '"'),
+  );
+
+/** The current time with the fraction digits of a declared type. SQLite's clock has milliseconds. */
+function currentTimeAs(typeText = ''): string {
+  const type = valueType(typeText);
+  if (!('digits' in type) || type.digits === 0) return "datetime('now')";
+  return `substr(strftime('%Y-%m-%d %H:%M:%f', 'now') || '000', 1, ${20 + type.digits})`;
+}
+
+/**
+ * The triggers that maintain ON UPDATE CURRENT_TIMESTAMP columns. Their text is canonical, so it is recognised when a
+ * table is renamed. The last one sets the timestamp when one of the `others` changed. The rest restore a value that the
+ * statement assigned explicitly, even if it equals the old value. They must run after it, and SQLite runs the newest
+ * trigger first.
+ */
+export function stampTriggers(
+  table: string,
+  stamped: readonly string[],
+  others: readonly string[],
+  typeOf: (column: string) => string | undefined,
+): readonly string[] {
+  const quoted = quoteName(table);
+  const head = (number: string): string =>
+    `CREATE TRIGGER ${quoteName(stampName(table) + number)} AFTER UPDATE`;
+  const names = stamped.map(quoteName);
+  const kept = names.map(
+    (name, index) =>
+      `${head(` ${index + 1}`)} OF ${name} ON ${quoted} WHEN NEW.${name} IS OLD.${name} ` +
+      `BEGIN UPDATE ${quoted} SET ${name} = NEW.${name} WHERE rowid = NEW.rowid AND ${name} IS NOT NEW.${name}; END`,
+  );
+  const row = (version: string): string =>
+    `(${others.map(name => `${version}.${quoteName(name)} COLLATE BINARY`).join(', ')})`;
+  const changed = others.length === 0 ? 'false' : `${row('NEW')} IS NOT ${row('OLD')}`;
+  const stamps = stamped.map(name => [quoteName(name), currentTimeAs(typeOf(name))] as const);
+  const unchanged = stamps.map(([name, now]) => `(NEW.${name} IS OLD.${name} AND NEW.${name} IS NOT ${now})`);
+  const assignments = stamps.map(
+    ([name, now]) => `${name} = CASE WHEN NEW.${name} IS OLD.${name} THEN ${now} ELSE NEW.${name} END`,
+  );
+  return [
+    ...kept,
+    `${head('')} ON ${quoted} WHEN ${changed} AND (${unchanged.join(' OR ')}) ` +
+      `BEGIN UPDATE ${quoted} SET ${assignments.join(', ')} WHERE rowid = NEW.rowid; END`,
+  ];
+}
+
+/**
+ * Returns the statements that create the table and its indexes; they run as one unit. Throws OBS_SQL_PARSE,
+ * OBS_SQL_NOT_SUPPORTED.
+ */
+export function rewriteCreateTable(
+  statement: StatementText,
+  shapeOf: ShapeLookup,
+  isDump: boolean,
+  defaultCollation: string | null | undefined,
+): readonly string[] {
+  const cursor = new TokenCursor(statement);
+  cursor.expect('create');
+  if (cursor.takeOne('temporary', 'temp') !== undefined)
+    throw new ObError('OBS_SQL_NOT_SUPPORTED', { what: 'CREATE TEMPORARY TABLE' });
+  cursor.expect('table');
+  const ifNotExists = cursor.take('if', 'not', 'exists');
+  const table = cursor.qualifiedName().name;
+  const head = `CREATE TABLE ${ifNotExists ? 'IF NOT EXISTS ' : ''}${quoteName(table)}`;
+  const copied = likedTable(cursor);
+  const native = nativeStatements(statement, definitionAt(statement, cursor.at), /^(table|index|unique)$/);
+  if (native.length > 0)
+    return nativeTable(cursor, table, native, ifNotExists ? knownShape(table, shapeOf) : null);
+  if (defaultCollation === undefined) throw new TableNeeded();
+  const definition =
+    copied === null
+      ? tableDefinition(cursor, isDump, defaultCollation)
+      : copyOf(shapeOrThrow(shapeOf, copied));
+  warnOfBinaryDefault(statement, definition);
+  const select = statement.find(cursor.at, cursor.end, new Set(['select']));
+  if (select < cursor.end)
+    throw new ObError('OBS_SQL_NOT_SUPPORTED', { what: 'CREATE TABLE with columns and a query' });
+  const known = ifNotExists ? shapeOf(table) : null;
+  if (known === undefined) throw new TableNeeded(table);
+  if (known === null) refuseInvalidDefaults(definition.columns);
+  const statements = [
+    ...tableStatements(
+      head,
+      table,
+      ifNotExists,
+      definition,
+      statement.find(cursor.at, cursor.end, new Set(['strict'])) < cursor.end,
+    ),
+    ...firstSequence(cursor, table, definition),
+  ];
+  // An existing table is left unchanged. Another client may create it meanwhile, so the other statements also use IF
+  // NOT EXISTS.
+  return known === null ? statements : statements.slice(0, 1);
+}
+
+function likedTable(cursor: TokenCursor): string | null {
+  const isBracketed = cursor.symbol() === '(' && cursor.word(1) === 'like';
+  if (isBracketed) cursor.at++;
+  if (!cursor.take('like')) return null;
+  const { name } = cursor.qualifiedName();
+  if (isBracketed) cursor.expectSymbol(')');
+  cursor.expectEnd();
+  return name;
+}
+
+/** As in MySQL, a copy has no foreign keys, and its checks get new names. */
+function copyOf(shape: TableShape): TableDefinition {
+  const definition = draftOf(shape, false);
+  return { ...definition, constraints: definition.constraints.map(check => ({ ...check, name: null })) };
+}
+
+export function tableOptions({ statement, at, end }: TokenCursor): Declaration {
+  const valueOf = (word: string): string | undefined => {
+    const option = new TokenCursor(statement, statement.find(at, end, new Set([word])), end);
+    if (!option.take(word)) return undefined;
+    option.takeSymbol('=');
+    return option.nameOrString();
+  };
+  const [collation, comment] = [valueOf('collate'), valueOf('comment')];
+  return {
+    ...(collation === undefined ? {} : { collation: collationName(collation) }),
+    ...(comment === undefined ? {} : { comment }),
+  };
+}
+
+/** Applies a dump's AUTO_INCREMENT option, so that the ids of deleted rows are not reused. */
+function firstSequence(cursor: TokenCursor, table: string, { columns }: TableDefinition): readonly string[] {
+  const last = columns.some(({ autoIncrement }) => autoIncrement) ? nextIdOption(cursor) : undefined;
+  return last === undefined || last === '0' ? [] : [newSequenceSql(table, last)];
+}
+
+/** `lastGivenId` of the AUTO_INCREMENT among the table options from the cursor on. */
+export function nextIdOption({ statement, at, end }: TokenCursor): string | undefined {
+  const option = new TokenCursor(statement, statement.find(at, end, new Set(['auto_increment'])), end);
+  return option.take('auto_increment') ? lastGivenId(option) : undefined;
+}
+
+const largestId = 2n ** 63n - 1n;
+
+/** The id before the one in `AUTO_INCREMENT [=] n`, as digits: it may exceed JavaScript's safe integers. */
+export function lastGivenId(cursor: TokenCursor): string {
+  cursor.takeSymbol('=');
+  const token = cursor.peek();
+  if (token?.kind !== 'number' || !/^\d{1,20}$/.test(token.text)) throw cursor.error();
+  cursor.at++;
+  const next = BigInt(token.text);
+  if (next === 0n) return '0';
+  return String(next > largestId ? largestId : next - 1n);
+}
+
+/** Makes ids start after `last`, unless the table has already generated one. */
+export function newSequenceSql(table: string, last: string): string {
+  const stored = quoteText(table);
+  return `INSERT INTO sqlite_sequence (name, seq) SELECT ${stored}, ${last} WHERE NOT EXISTS (SELECT 1 FROM sqlite_sequence WHERE name = ${stored})`;
+}
+
+export const isText = (type: string): boolean => /^(?!JSON).*(CHAR|TEXT)/i.test(type);
+
+export function withCollation(column: ColumnDefinition, collation: string | undefined): ColumnDefinition {
+  if (column.collation !== null || !isText(column.type) || collation === undefined) return column;
+  const declared = { ...column.declared, collation };
+  return { ...column, declared, collation: collationOf(collation) === 'NOCASE' ? 'NOCASE' : null };
+}
+
+/** The statements that a dump carries in place of the definition. `known`: the table that IF NOT EXISTS found. */
+function nativeTable(
+  cursor: TokenCursor,
+  table: string,
+  statements: readonly string[],
+  known: TableShape | null,
+): readonly string[] {
+  mustCreate('TABLE', table, statements[0]);
+  if (known !== null) return [];
+  const last = nextIdOption(cursor);
+  return last === undefined ? statements : [...statements, newSequenceSql(table, last)];
+}
+
+/** Reads the parenthesised definition, and looks at the options after it. `isDump`: a FULLTEXT or SPATIAL key is left out with a warning,
+ * so that the table and its rows still load. */
+export function tableDefinition(
+  outer: TokenCursor,
+  isDump = false,
+  defaultCollation: string | null = null,
+): TableDefinition {
+  const { statement } = outer;
+  const [from, to] = outer.brackets();
+  const options = {
+    ...(defaultCollation === null ? {} : { collation: defaultCollation }),
+    ...tableOptions(outer),
+  };
+  const definition: TableDefinition = { options, columns: [], keys: [], primaryKey: null, constraints: [] };
+  for (const [start, end] of statement.list(from, to)) {
+    const cursor = new TokenCursor(statement, start, end);
+    if (cursor.done) throw cursor.error();
+    if (isDump && /^(fulltext|spatial)$/.test(cursor.word())) {
+      statement.warnings.push(
+        new ObError('OBS_SQL_NOT_SUPPORTED', { what: `${cursor.word().toUpperCase()} keys` }),
+      );
+      continue;
+    }
+    if (!tableConstraint(cursor, definition))
+      definition.columns.push(withCollation(columnDefinition(cursor), options.collation));
+    cursor.expectEnd();
+  }
+  if (definition.columns.length === 0) throw statement.errorAt(to);
+  return definition;
+}
+
+const keyWords = new Set([
+  'key',
+  'index',
+  'primary',
+  'unique',
+  'foreign',
+  'check',
+  'constraint',
+  'fulltext',
+  'spatial',
+]);
+
+/** Parses a key or constraint; false for a column definition. A bare word `key` is a column if a type follows. */
+export function tableConstraint(cursor: TokenCursor, definition: TableDefinition): boolean {
+  if (!keyWords.has(cursor.word())) return false;
+  let constraint: string | null = null;
+  if (cursor.take('constraint') && !/^(primary|unique|foreign|check)$/.test(cursor.word()))
+    constraint = cursor.name();
+  switch (cursor.word()) {
+    case 'primary':
+      cursor.expect('primary', 'key');
+      definition.primaryKey = keyRest(cursor, true, null);
+      return true;
+    case 'unique':
+      cursor.at++;
+      cursor.takeOne('key', 'index');
+      definition.keys.push(keyRest(cursor, true, constraint));
+      return true;
+    case 'key':
+    case 'index':
+      cursor.at++;
+      definition.keys.push(keyRest(cursor, false, null));
+      return true;
+    case 'fulltext':
+    case 'spatial':
+      throw new ObError('OBS_SQL_NOT_SUPPORTED', { what: `${cursor.word().toUpperCase()} keys` });
+    case 'foreign': {
+      cursor.expect('foreign', 'key');
+      const index = cursor.symbol() === '(' ? null : cursor.name();
+      const key = { name: constraint ?? index, unique: false, columns: keyColumns(cursor) };
+      const columns = key.columns.map(column => quoteName(column.name)).join(', ');
+      definition.constraints.push({
+        name: constraint,
+        sql: `FOREIGN KEY (${columns}) ${referenceClause(cursor)}`,
+        key,
+      });
+      return true;
+    }
+    case 'check':
+      cursor.at++;
+      definition.constraints.push({ name: constraint, sql: checkClause(cursor) });
+      return true;
+    default:
+      throw cursor.error();
+  }
+}
+
+/** Parses `[name] [USING BTREE] (columns) [options]` after KEY. */
+export function keyRest(cursor: TokenCursor, unique: boolean, constraint: string | null): KeyDefinition {
+  let name = constraint;
+  if (cursor.symbol() !== '(' && cursor.word() !== 'using') name = cursor.name();
+  if (cursor.take('using')) cursor.name();
+  const columns = keyColumns(cursor);
+  while (!cursor.done && cursor.symbol() !== ',') {
+    if (cursor.takeOne('using', 'key_block_size') !== undefined) {
+      cursor.takeSymbol('=');
+      cursor.at++;
+    } else if (cursor.take('comment')) {
+      cursor.string();
+    } else if (cursor.takeOne('visible', 'invisible', 'local', 'global') === undefined) {
+      throw cursor.error();
+    }
+  }
+  return { name, unique, columns };
+}
+
+export function tableStatements(
+  head: string,
+  table: string,
+  ifNotExists: boolean,
+  definition: TableDefinition,
+  strict: boolean,
+): readonly string[] {
+  const { columns, keys, constraints } = definition;
+  const inline = columns.filter(column => column.primaryKey);
+  const primary =
+    definition.primaryKey?.columns.map(column => column.name) ?? inline.map(column => column.name);
+  const generated = columns.filter(column => column.autoIncrement);
+  if (generated.length > 1)
+    throw new ObError('OBS_SQL_NOT_SUPPORTED', { what: 'two AUTO_INCREMENT columns' });
+  const isPrimary = (column: ColumnDefinition): boolean =>
+    primary.some(name => name.toLowerCase() === column.name.toLowerCase());
+  const rowId = rowIdColumn(columns, primary, generated[0]);
+  const lines = columns.map(column => columnSql(column, column === rowId, isPrimary(column)));
+  const allKeys = [...keys];
+  const primarySql = definition.primaryKey?.columns.map(column => column.sql) ?? primary.map(quoteName);
+  if (primary.length > 0 && rowId === undefined) lines.push(`PRIMARY KEY (${primarySql.join(', ')})`);
+  else if (primary.length > 1 || (rowId !== undefined && primary.length === 1 && !isPrimary(rowId)))
+    allKeys.unshift({
+      name: 'primary_key',
+      unique: true,
+      columns: primary.map(name => ({ name, sql: quoteName(name) })),
+    });
+  for (const column of columns)
+    if (column.unique && column !== rowId)
+      allKeys.push({
+        name: null,
+        unique: true,
+        columns: [{ name: column.name, sql: quoteName(column.name) }],
+      });
+  const isDeclared = ({ name }: { name: string }): boolean =>
+    columns.some(
+      column => column.name.toLowerCase() === name.toLowerCase() && column.declared.type !== undefined,
+    );
+  const names = constraints.map(({ name }) => name);
+  for (const { name, sql, key } of constraints) {
+    const given = name ?? freeConstraintName(`${table}_${key === undefined ? 'chk' : 'ibfk'}_`, names);
+    names.push(given);
+    lines.push(`CONSTRAINT ${quoteName(given)} ${sql}`);
+    const indexed = [primary, ...allKeys.map(other => other.columns.map(column => column.name))];
+    const serves = (other: readonly string[]) =>
+      key?.columns.every((column, at) => column.name.toLowerCase() === other[at]?.toLowerCase());
+    // A copy of a table without declarations gets no index that the original lacks.
+    if (key !== undefined && !indexed.some(serves) && key.columns.some(isDeclared)) allKeys.push(key);
+  }
+  const options =
+    Object.keys(definition.options).length === 0 ? '' : `${declarationComment(definition.options)} `;
+  const statements = [`${head} (${options}${lines.join(', ')})${strict ? ' STRICT' : ''}`];
+  const taken = new Set<string>();
+  const caseless = columns.filter(column => column.collation === 'NOCASE').map(column => column.name);
+  for (const key of allKeys)
+    statements.push(...createKeySql(table, freeKeyName(key, taken), key, caseless, ifNotExists));
+  const stamped = columns.filter(column => column.onUpdateNow).map(column => column.name);
+  if (stamped.length === 0) return statements;
+  const others = columns.filter(column => !column.onUpdateNow).map(column => column.name);
+  const triggers = stampTriggers(
+    table,
+    stamped,
+    others,
+    name => columns.find(column => column.name === name)?.declared.type,
+  );
+  const create = ifNotExists ? 'CREATE TRIGGER IF NOT EXISTS' : 'CREATE TRIGGER';
+  return [...statements, ...triggers.map(trigger => trigger.replace('CREATE TRIGGER', create))];
+}
+
+/** The column that is the row id: the generated one, or a primary key of one integer column. */
+function rowIdColumn(
+  columns: readonly ColumnDefinition[],
+  primary: readonly string[],
+  generated: ColumnDefinition | undefined,
+): ColumnDefinition | undefined {
+  if (generated !== undefined) return generated;
+  const only = primary.length === 1 ? primary[0]?.toLowerCase() : undefined;
+  return columns.find(column => column.integer && column.name.toLowerCase() === only);
+}
+
+/** As in MySQL, an unnamed key is named after its first column, with _2, _3 … if that name is taken. */
+export function freeKeyName(key: KeyDefinition, taken: Set<string>): string {
+  const base = key.name ?? key.columns[0]?.name ?? 'key';
+  let name = base;
+  for (let count = 2; taken.has(name.toLowerCase()); count++) name = `${base}_${count}`;
+  taken.add(name.toLowerCase());
+  return name;
+}

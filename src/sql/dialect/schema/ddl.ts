@@ -1,0 +1,235 @@
+/**
+ * Translates CREATE of tables and indexes, DROP of tables and views, RENAME and TRUNCATE. A translation that consists of
+ * several SQLite statements runs as one unit.
+ */
+import { ObError } from '../../../base/errors.ts';
+import type { DatabasePlan, DialectContext } from '../../plan.ts';
+import { refuseShadowTable, shapeOrThrow } from './alter-table.ts';
+import { keyRest, rewriteCreateTable, tableOptions } from './create-table.ts';
+import { quoteName, quoteText } from '../print/fragment.ts';
+import { rewriteCreateFullText } from './full-text.ts';
+import { caselessColumns, createKeySql, hasUniquePrefix } from './indexes.ts';
+import { type ShapeLookup, TableNeeded } from '../bind/shape-lookup.ts';
+import type { StatementText } from '../lex/statement-text.ts';
+import { renameTable } from './table-shape.ts';
+import { TokenCursor } from '../lex/token-cursor.ts';
+
+const notSupported = (what: string): ObError => new ObError('OBS_SQL_NOT_SUPPORTED', { what });
+
+/** CREATE DATABASE or DROP DATABASE; null for any other statement. A character set and other options are ignored. */
+export function planDatabase(statement: StatementText): DatabasePlan | null {
+  const cursor = new TokenCursor(statement);
+  const action = cursor.takeOne('create', 'alter', 'drop');
+  // OR REPLACE changes nothing: a database that has tables is never dropped.
+  if (action === 'create') cursor.take('or', 'replace');
+  if (action === undefined || cursor.takeOne('database', 'schema') === undefined) return null;
+  const conditional = action === 'create' ? cursor.take('if', 'not', 'exists') : cursor.take('if', 'exists');
+  const isUnnamed = action === 'alter' && /^(default|character|charset|collate)$/.test(cursor.word());
+  const name = isUnnamed ? '' : cursor.name();
+  if (action === 'drop') cursor.expectEnd();
+  if (
+    action === 'alter' &&
+    statement.find(cursor.at, cursor.end, new Set(['read', 'encryption'])) < cursor.end
+  )
+    throw new ObError('OBS_SQL_NOT_SUPPORTED', { what: 'this option of ALTER DATABASE' });
+  const { collation } = tableOptions(cursor);
+  return { kind: 'database', action, name, conditional, ...(collation === undefined ? {} : { collation }) };
+}
+
+/** Null for any other statement. An empty list means that the statement has nothing to do here. */
+export function rewriteDdl(
+  statement: StatementText,
+  shapeOf: ShapeLookup,
+  { checksForeignKeys, isDump }: { readonly checksForeignKeys: boolean; readonly isDump: boolean },
+  defaultCollation: DialectContext['defaultCollation'],
+): readonly string[] | null {
+  const cursor = new TokenCursor(statement);
+  switch (cursor.word()) {
+    case 'create':
+      return create(cursor, shapeOf, isDump, defaultCollation);
+    case 'drop':
+      return drop(cursor, shapeOf, checksForeignKeys);
+    case 'rename':
+      return cursor.word(1) === 'table' ? rename(cursor, shapeOf) : null;
+    case 'truncate':
+      return truncate(cursor, shapeOf, checksForeignKeys);
+    default:
+      return null;
+  }
+}
+
+const refusedObjects = new Set(['procedure', 'function', 'event', 'server', 'fulltext', 'spatial']);
+
+function create(
+  cursor: TokenCursor,
+  shapeOf: ShapeLookup,
+  isDump: boolean,
+  defaultCollation: DialectContext['defaultCollation'],
+): readonly string[] | null {
+  const { statement } = cursor;
+  const second = cursor.word(1);
+  if (second === 'table' || second === 'temporary' || second === 'temp')
+    return rewriteCreateTable(statement, shapeOf, isDump, defaultCollation);
+  if (second === 'unique' || second === 'index') return createIndex(cursor, shapeOf);
+  if (second === 'virtual') return [rewriteCreateFullText(cursor)];
+  const kind = statement.word(second === 'definer' ? statement.find(1, cursor.end, refusedObjects) : 1);
+  if (refusedObjects.has(kind)) throw notSupported(`CREATE ${kind.toUpperCase()}`);
+  return null;
+}
+
+function createIndex(cursor: TokenCursor, shapeOf: ShapeLookup): readonly string[] {
+  cursor.expect('create');
+  const unique = cursor.take('unique');
+  cursor.expect('index');
+  const ifNotExists = cursor.take('if', 'not', 'exists');
+  const key = cursor.name();
+  if (cursor.take('using')) cursor.name();
+  cursor.expect('on');
+  const table = cursor.qualifiedName().name;
+  refuseShadowTable(shapeOf, table);
+  const definition = keyRest(new TokenCursor(cursor.statement, cursor.at, indexEnd(cursor)), unique, key);
+  const caseless = hasUniquePrefix(definition) ? caselessColumns(shapeOrThrow(shapeOf, table)) : [];
+  return createKeySql(table, key, definition, caseless, ifNotExists);
+}
+
+/** ALGORITHM= and LOCK= after an index do not affect the result. */
+const indexEnd = (cursor: TokenCursor): number =>
+  cursor.statement.find(cursor.at, cursor.end, new Set(['algorithm', 'lock']));
+
+function drop(
+  cursor: TokenCursor,
+  shapeOf: ShapeLookup,
+  checksForeignKeys: boolean,
+): readonly string[] | null {
+  cursor.expect('drop');
+  if (cursor.take('temporary')) return dropTemporary(cursor);
+  const kind = cursor.takeOne('table', 'tables', 'view', 'procedure', 'function', 'event');
+  switch (kind) {
+    case 'table':
+    case 'tables':
+      return dropNames(cursor, 'TABLE', shapeOf, checksForeignKeys);
+    case 'view':
+      return dropNames(cursor, 'VIEW', shapeOf, false);
+    case undefined:
+      return null;
+    default:
+      if (cursor.take('if', 'exists')) return [];
+      throw notSupported(`DROP ${kind.toUpperCase()}`);
+  }
+}
+
+/** There are no temporary tables, and a permanent table of the same name is not meant. */
+function dropTemporary(cursor: TokenCursor): readonly string[] {
+  if (cursor.takeOne('table', 'tables') === undefined) throw cursor.error();
+  if (cursor.take('if', 'exists')) return [];
+  throw new ObError('OBS_SQL_UNKNOWN_TABLE', { table: cursor.qualifiedName().name });
+}
+
+/** With IF EXISTS, DROP TABLE ignores a view and DROP VIEW ignores a table. Dumps rely on this. */
+function dropNames(
+  cursor: TokenCursor,
+  kind: 'TABLE' | 'VIEW',
+  shapeOf: ShapeLookup,
+  checksForeignKeys: boolean,
+): readonly string[] {
+  const ifExists = cursor.take('if', 'exists');
+  const names: string[] = [];
+  do names.push(cursor.qualifiedName().name);
+  while (cursor.takeSymbol(','));
+  cursor.takeOne('restrict', 'cascade');
+  cursor.expectEnd();
+  const needed = ifExists || checksForeignKeys;
+  const unknown = needed ? names.filter(name => shapeOf(name) === undefined) : [];
+  if (unknown.length > 0) throw new TableNeeded(...unknown);
+  const meant = names.filter(name => {
+    const shape = ifExists ? shapeOf(name) : null;
+    return shape === null || shape?.view === (kind === 'VIEW');
+  });
+  const ordered = checksForeignKeys ? childrenFirst(meant, shapeOf) : meant;
+  return ordered.map(name => `DROP ${kind} ${ifExists ? 'IF EXISTS ' : ''}${quoteName(name)}`);
+}
+
+/**
+ * With foreign keys on, SQLite deletes a table's rows before dropping it, which triggers the foreign key actions of
+ * referencing rows. MySQL never touches those, so a table is dropped only together with or after the tables that
+ * reference it. Throws OBS_SQL_TABLE_REFERENCED.
+ */
+function childrenFirst(names: readonly string[], shapeOf: ShapeLookup): readonly string[] {
+  const left = new Map(names.map(name => [name.toLowerCase(), name]));
+  const childrenOf = (table: string): readonly string[] => shapeOf(table)?.referencedBy ?? [];
+  for (const table of names) {
+    const child = childrenOf(table).find(other => !left.has(other.toLowerCase()));
+    if (child !== undefined) throw new ObError('OBS_SQL_TABLE_REFERENCED', { table, child });
+  }
+  const ordered: string[] = [];
+  const take = (table: string): void => {
+    // This also ends the recursion if tables reference each other.
+    if (!left.delete(table.toLowerCase())) return;
+    childrenOf(table).forEach(take);
+    ordered.push(table);
+  };
+  names.forEach(take);
+  return ordered;
+}
+
+/** RENAME TABLE a TO b, c TO d. A table renamed twice in one statement (a swap) is followed by its new name. */
+function rename(cursor: TokenCursor, shapeOf: ShapeLookup): readonly string[] {
+  cursor.expect('rename', 'table');
+  const statements: string[] = [];
+  const moved = new Map<string, string>();
+  do {
+    const from = cursor.qualifiedName().name;
+    cursor.expect('to');
+    const to = cursor.qualifiedName().name;
+    const original = moved.get(from.toLowerCase()) ?? from;
+    const shape = shapeOrThrow(shapeOf, original);
+    statements.push(...renameTable(original === from ? shape : renamedShape(shape, from), to));
+    moved.delete(from.toLowerCase());
+    moved.set(to.toLowerCase(), original);
+  } while (cursor.takeSymbol(','));
+  cursor.expectEnd();
+  return statements;
+}
+
+/** The shape as it is after an earlier rename of the same statement. */
+function renamedShape(shape: ReturnType<typeof shapeOrThrow>, name: string): ReturnType<typeof shapeOrThrow> {
+  const before = quoteName(shape.name);
+  const after = quoteName(name);
+  return {
+    ...shape,
+    name,
+    attached: shape.attached.map(item => {
+      const newName = item.name.startsWith(`${shape.name}$`)
+        ? name + item.name.slice(shape.name.length)
+        : item.name;
+      return {
+        ...item,
+        name: newName,
+        sql: item.sql
+          .replace(quoteName(item.name), quoteName(newName))
+          .replaceAll(` ON ${before} `, ` ON ${after} `)
+          .replaceAll(` UPDATE ${before} SET `, ` UPDATE ${after} SET `),
+      };
+    }),
+  };
+}
+
+function truncate(cursor: TokenCursor, shapeOf: ShapeLookup, checksForeignKeys: boolean): readonly string[] {
+  cursor.expect('truncate');
+  cursor.take('table');
+  const table = cursor.qualifiedName().name;
+  cursor.expectEnd();
+  const shape = shapeOrThrow(shapeOf, table);
+  const [child] = checksForeignKeys ? shape.referencedBy : [];
+  if (child !== undefined) throw new ObError('OBS_SQL_TRUNCATE_REFERENCED', { table: shape.name, child });
+  const emptied = `DELETE FROM ${quoteName(shape.name)}`;
+  const generates = shape.columns.some(column => column.autoIncrement);
+  // TRUNCATE fires no triggers.
+  const triggers = shape.attached.filter(item => item.kind === 'trigger' && /\bDELETE ON\b/i.test(item.sql));
+  return [
+    ...triggers.map(item => `DROP TRIGGER ${quoteName(item.name)}`),
+    emptied,
+    ...(generates ? [`DELETE FROM sqlite_sequence WHERE name = ${quoteText(shape.name)}`] : []),
+    ...triggers.map(item => item.sql),
+  ];
+}

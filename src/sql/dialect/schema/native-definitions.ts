@@ -1,0 +1,99 @@
+/**
+ * Carries through a dump what was written for SQLite, and MySQL's syntax would lose or change. SHOW CREATE adds the SQLite text
+ * after the word SQLITE_DEFINITION, and CREATE runs that text.
+ */
+import { ObError } from '../../../base/errors.ts';
+import { sqliteTokens } from '../../../base/sqlite-script.ts';
+import { definitionClause, isNativeTrigger, partsOf, unquoted } from '../../../base/stored-schema.ts';
+import { functionPrefix } from '../../../builtins/functions/definition.ts';
+import type { TableShape } from '../../plan.ts';
+import { ownVersion } from '../lex/lexer.ts';
+import type { StatementText } from '../lex/statement-text.ts';
+import { TokenCursor } from '../lex/token-cursor.ts';
+
+const definitionWord = new Set(['sqlite_definition']);
+
+/** Whether MySQL's CREATE TABLE cannot express the table itself. */
+export function isNativeTable({ sql }: TableShape): boolean {
+  const { parts, tail } = partsOf(sql);
+  return (
+    /WITHOUT/i.test(tail) || parts.some(({ words }) => words.includes('CONFLICT') || words.includes('RTRIM'))
+  );
+}
+
+/** The MySQL dialect declares each column in a comment. Before 0.2.0 it wrote one line, with quoted names and upper-case types. */
+const isFromMysql = (sql: string): boolean =>
+  sql.includes('/*mysql ') ||
+  (!sql.includes('\n') &&
+    partsOf(sql).parts.every(({ text }) => /^(".*?" [A-Z]{2}|CONSTRAINT |[A-Z]+ (KEY )?\()/.test(text)));
+
+/** An adopted table may name a collation of its application, which CREATE would refuse. */
+const hasForeignCollation = (sql: string): boolean =>
+  partsOf(sql).parts.some(({ words }) =>
+    words.some((word, at) => words[at - 1] === 'COLLATE' && !/^(BINARY|NOCASE|RTRIM)$/.test(unquoted(word))),
+  );
+
+/** What SHOW CREATE TABLE adds after the table's options. MySQL ignores it. */
+export function nativeTableClause(shape: TableShape): string {
+  const indexes = shape.attached.filter(({ kind }) => kind === 'index').map(({ sql }) => sql);
+  const isNeeded =
+    !isFromMysql(shape.sql) ||
+    isNativeTable(shape) ||
+    [shape.sql, ...indexes].some(sql => /^(STRICT|WHERE)\b/i.test(partsOf(sql).tail));
+  return isNeeded && !hasForeignCollation(shape.sql)
+    ? ` /*!${ownVersion} ${definitionClause([shape.sql, ...indexes])} */`
+    : '';
+}
+
+/** Syntax that MySQL lacks or evaluates differently, and every function but the common ones. */
+const sqliteSyntax =
+  /[[|/%]|==|\b(notnull|isnull|glob|like|is(?!( not)? null)|collate|indexed|materialized|nulls|values|filter)\b|\b(?!(count|sum|avg|min|max|coalesce|ifnull)\()\w+\(/i;
+
+export const isNativeView = ({ sql }: TableShape): boolean =>
+  !sql.includes('/*mysql ') &&
+  !sql.includes(functionPrefix) &&
+  sqliteSyntax.test(sql.replaceAll(/'[^']*'|"[^"]*"/g, ' '));
+
+/** What SHOW CREATE VIEW adds. A dump creates a view last, which would drop the triggers that it has loaded before. */
+export function nativeViewClause(shape: TableShape): string {
+  const triggers = shape.attached.filter(({ name, sql }) => isNativeTrigger(name, sql)).map(({ sql }) => sql);
+  const statements = isNativeView(shape) ? [shape.sql, ...triggers] : triggers;
+  return statements.length === 0 ? '' : ` ${definitionClause(statements)}`;
+}
+
+/** Throws OBS_SQL_NOT_SUPPORTED unless `sql` creates the object that the MySQL statement names. */
+export function mustCreate(kind: 'TABLE' | 'VIRTUAL TABLE' | 'VIEW', name: string, sql = ''): void {
+  const pattern = new RegExp(
+    `^CREATE ${kind}\\s+("(?:[^"]|"")*"|'[^']*'|\`[^\`]*\`|\\[[^\\]]*\\]|[^\\s(]+)`,
+    'i',
+  );
+  if (unquoted(pattern.exec(sql)?.[1]).toLowerCase() !== name.toLowerCase())
+    throw new ObError('OBS_SQL_NOT_SUPPORTED', {
+      what: `the SQLITE_DEFINITION of another ${kind.toLowerCase()}`,
+    });
+}
+
+/** Where the clause begins, from `from` on; the end of the statement if it has none. */
+export function definitionAt(statement: StatementText, from: number): number {
+  const at = statement.find(from, statement.tokens.length, definitionWord);
+  return statement.tokens[at + 1]?.kind === 'string' ? at : statement.tokens.length;
+}
+
+/** The statements of the clause at `at`. Each must create one of `kinds`. */
+export function nativeStatements(statement: StatementText, at: number, kinds: RegExp): readonly string[] {
+  const cursor = new TokenCursor(statement, at + 1);
+  const statements: string[] = [];
+  while (!cursor.done) {
+    if (statements.length > 0) cursor.expectSymbol(',');
+    const sql = cursor.string();
+    const [verb, kind] = sqliteTokens(sql);
+    // A query would need the SELECT privilege, which only triggers and views require.
+    const hasQuery =
+      !/^(trigger|view)$/.test(kind?.text ?? '') &&
+      [...sqliteTokens(sql)].some(({ text }) => text === 'select');
+    if (verb?.text !== 'create' || !kinds.test(kind?.text ?? '') || hasQuery)
+      throw new ObError('OBS_SQL_NOT_SUPPORTED', { what: 'this statement after SQLITE_DEFINITION' });
+    statements.push(sql);
+  }
+  return statements;
+}

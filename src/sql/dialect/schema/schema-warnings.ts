@@ -1,0 +1,74 @@
+/** Warns of the parts of a definition that are not kept, or that other programs cannot evaluate. */
+import { ObError } from '../../../base/errors.ts';
+import { functionPrefix } from '../../../builtins/functions/definition.ts';
+import type { StatementText } from '../lex/statement-text.ts';
+
+/** INVISIBLE is not reserved: after these, it is a name. */
+const nameIntroducers = /^(add|column|modify|change|drop|after|to|key|index|table|on|references|exists)$/;
+const keyWord = /^(key|index|unique)$/;
+
+function isKeyComment(statement: StatementText, at: number): boolean {
+  if (statement.word(1) !== 'table' || /^(btree|hash)$/.test(statement.word(at - 1))) return true;
+  if (statement.symbol(at - 1) !== ')') return false;
+  const open = statement.partner(at - 1);
+  return keyWord.test(statement.word(open - 1)) || keyWord.test(statement.word(open - 2));
+}
+
+function droppedAt(statement: StatementText, at: number): string | undefined {
+  switch (statement.word(at)) {
+    case 'zerofill':
+      return 'The padding of ZEROFILL';
+    case 'invisible': {
+      const isName = nameIntroducers.test(statement.word(at - 1)) || /[^)]/.test(statement.symbol(at - 1));
+      return isName ? undefined : 'INVISIBLE';
+    }
+    case 'comment':
+      return statement.tokens[at + 1]?.kind === 'string' && isKeyComment(statement, at)
+        ? 'The comment of a key'
+        : undefined;
+    default:
+      return undefined;
+  }
+}
+
+/** Reads tokens, because ALTER TABLE is parsed only while it runs. */
+export function warnOfDroppedOptions(statement: StatementText): void {
+  if (!/^(table|index|unique)$/.test(statement.word(1))) return;
+  for (const what of new Set(statement.tokens.flatMap((_, at) => droppedAt(statement, at) ?? [])))
+    statement.warnings.push(new ObError('OBS_SQL_NOT_KEPT', { what }));
+}
+
+const caseDifference = 'changes ASCII letters only';
+const fractionDifference = 'drops the fraction of a second';
+/** A stored definition calls SQLite's own functions, so that other programs can read the file. */
+const approximations: ReadonlyMap<string, string> = new Map([
+  ...['upper', 'lower', 'ucase', 'lcase'].map(name => [name, caseDifference] as const),
+  ...['interval', 'timestampadd', 'timediff', 'unix_timestamp', 'from_unixtime'].map(
+    name => [name, fractionDifference] as const,
+  ),
+  ...['->>', 'json_unquote'].map(
+    name => [name, "gives 1, 0 and NULL for JSON's true, false and null"] as const,
+  ),
+]);
+
+export function warnOfApproximations(statement: StatementText): void {
+  if (!/^(create|alter)$/.test(statement.word(0))) return;
+  const used = statement.tokens.map(({ lower }, at) =>
+    statement.symbol(at + 1) === '(' || lower === 'interval' ? lower : statement.symbol(at),
+  );
+  for (const [name, difference] of approximations)
+    if (used.includes(name))
+      statement.warnings.push(
+        new ObError('OBS_SQL_DIFFERS', {
+          what: `${name.toUpperCase()} in a stored definition ${difference}`,
+        }),
+      );
+}
+
+const serverCall = new RegExp(String.raw`\b${functionPrefix}(\w+)\(`);
+
+/** `sql`: the SQLite text that a view or a trigger stores. */
+export function warnOfServerFunction({ warnings }: StatementText, sql: string): void {
+  const name = serverCall.exec(sql)?.[1];
+  if (name !== undefined) warnings.push(new ObError('OBS_SQL_SERVER_FUNCTION', { name: name.toUpperCase() }));
+}

@@ -1,0 +1,111 @@
+/** The changes of ALTER TABLE as edits of a table's definition. Pure; `table-rebuild.ts` applies the result. */
+import { ObError } from '../../../base/errors.ts';
+import { type ColumnDefinition, defaultClause } from './column-definition.ts';
+import { isText, type TableDefinition, tableConstraint, withCollation } from './create-table.ts';
+import { sameName } from './table-rebuild.ts';
+import type { TokenCursor } from '../lex/token-cursor.ts';
+
+function positionOf(draft: TableDefinition, column: string): number {
+  const at = draft.columns.findIndex(({ name }) => sameName(name, column));
+  if (at < 0) throw new ObError('OBS_SQL_NO_SUCH_COLUMN', { column });
+  return at;
+}
+
+/** Puts a column where FIRST or AFTER at the cursor says, or else at `usual`. */
+export function placeColumn(
+  draft: TableDefinition,
+  column: ColumnDefinition,
+  cursor: TokenCursor,
+  usual: number,
+): void {
+  if (column.primaryKey && draft.primaryKey !== null) throw new ObError('OBS_SQL_MULTIPLE_PRIMARY_KEYS');
+  let at = usual;
+  if (cursor.take('first')) at = 0;
+  else if (cursor.take('after')) at = positionOf(draft, cursor.name()) + 1;
+  draft.columns.splice(at, 0, withCollation(column, draft.options.collation));
+}
+
+export function modifyColumn(draft: TableDefinition, column: ColumnDefinition, cursor: TokenCursor): void {
+  const at = positionOf(draft, column.name);
+  const [old = column] = draft.columns.splice(at, 1);
+  placeColumn(draft, { ...column, name: old.name }, cursor, at);
+}
+
+/** `column SET DEFAULT value` or `column DROP DEFAULT`. */
+export function alterDefault(draft: TableDefinition, cursor: TokenCursor): void {
+  const at = positionOf(draft, cursor.name());
+  const isSet = cursor.expectOne('set', 'drop') === 'set';
+  cursor.expect('default');
+  const { defaultSql, defaultExpression } = isSet
+    ? defaultClause(cursor)
+    : { defaultSql: null, defaultExpression: undefined };
+  draft.columns = draft.columns.map((column, index) =>
+    index === at ? { ...column, defaultSql, declared: { ...column.declared, defaultExpression } } : column,
+  );
+}
+
+/** The column leaves its keys, and a key without columns goes. */
+export function dropColumn(draft: TableDefinition, name: string): void {
+  if (!draft.columns.some(column => sameName(column.name, name)))
+    throw new ObError('OBS_SQL_NO_SUCH_INDEX', { index: name });
+  if (draft.constraints.some(({ key }) => key?.columns.some(part => sameName(part.name, name))))
+    throw new ObError('OBS_SQL_NEEDED_BY_FOREIGN_KEY', { name });
+  const [old] = draft.columns.splice(positionOf(draft, name), 1);
+  const without = (keys: TableDefinition['keys']): TableDefinition['keys'] =>
+    keys
+      .map(key => ({ ...key, columns: key.columns.filter(part => !sameName(part.name, name)) }))
+      .filter(key => key.columns.length > 0);
+  draft.keys = without(draft.keys);
+  draft.primaryKey = without(draft.primaryKey === null ? [] : [draft.primaryKey])[0] ?? null;
+  // As in MySQL, a check goes with the only column that it reads.
+  const reads = (sql: string, column: string): boolean =>
+    (sql.replaceAll(/\/\*[^*]*\*\/|'[^']*'/g, '').match(/"[^"]*"|[\w$]+/g) ?? []).some(word =>
+      sameName(word.replaceAll('"', ''), column),
+    );
+  draft.constraints = draft.constraints.filter(
+    ({ key, sql }) =>
+      key !== undefined ||
+      !reads(sql, old?.name ?? name) ||
+      draft.columns.some(other => reads(sql, other.name)),
+  );
+}
+
+export function addConstraint(draft: TableDefinition, cursor: TokenCursor): void {
+  const { primaryKey } = draft;
+  const names = draft.constraints.map(({ name }) => name);
+  tableConstraint(cursor, draft);
+  if (primaryKey !== null && primaryKey !== draft.primaryKey)
+    throw new ObError('OBS_SQL_MULTIPLE_PRIMARY_KEYS');
+  for (const part of draft.primaryKey?.columns ?? []) positionOf(draft, part.name);
+  const name = draft.constraints[names.length]?.name ?? null;
+  if (name !== null && names.some(other => sameName(other, name)))
+    throw new ObError('OBS_SQL_CONSTRAINT_EXISTS', { name });
+}
+
+export function dropPrimaryKey(draft: TableDefinition): void {
+  if (draft.primaryKey === null) throw new ObError('OBS_SQL_NO_SUCH_INDEX', { index: 'PRIMARY' });
+  draft.primaryKey = null;
+}
+
+export function dropConstraint(
+  draft: TableDefinition,
+  kind: 'foreign' | 'check' | 'constraint',
+  name: string,
+): void {
+  const count = draft.constraints.length + draft.keys.length;
+  draft.constraints = draft.constraints.filter(
+    other => !sameName(other.name, name) || kind === (other.key === undefined ? 'foreign' : 'check'),
+  );
+  if (kind === 'constraint' && draft.constraints.length + draft.keys.length === count)
+    draft.keys = draft.keys.filter(key => !(key.unique && sameName(key.name, name)));
+  if (draft.constraints.length + draft.keys.length === count)
+    throw new ObError('OBS_SQL_NO_SUCH_INDEX', { index: name });
+}
+
+/** CONVERT TO: every text column takes the collation. */
+export function convertTexts(draft: TableDefinition, collation: string): void {
+  draft.options = { ...draft.options, collation };
+  draft.columns = draft.columns.map(column =>
+    isText(column.type) ? withCollation({ ...column, collation: null }, collation) : column,
+  );
+}

@@ -1,0 +1,129 @@
+/**
+ * Rebuilds a table for the changes that SQLite cannot make in place. A draft starts as the table's own SHOW CREATE TABLE, is edited,
+ * and then replaces the table. The rows pass through a copy, because renaming a table would redirect the views, triggers and
+ * foreign keys that name it. The caller holds one write transaction with foreign keys off.
+ */
+import { ObError } from '../../../base/errors.ts';
+import { partsOf } from '../../../base/stored-schema.ts';
+import { isString, valueType } from '../../../builtins/values/value-type.ts';
+import type { SchemaQuery, TableColumn, TableShape } from '../../plan.ts';
+import {
+  type ColumnDefinition,
+  convertedDefault,
+  implicitDefault,
+  isGenerated,
+  refuseInvalidDefaults,
+} from './column-definition.ts';
+import { stampName, type TableDefinition, tableDefinition, tableStatements } from './create-table.ts';
+import { storedConstant, storingAs } from '../print/column-values.ts';
+import { decimalText } from '../decimal-operations.ts';
+import { quoteName, quoteText, textOf } from '../print/fragment.ts';
+import { isNativeTable } from './native-definitions.ts';
+import { defaultMode } from '../lex/portable-text.ts';
+import { declaredTable } from '../session/show-create.ts';
+import { StatementText } from '../lex/statement-text.ts';
+import { TokenCursor } from '../lex/token-cursor.ts';
+
+export const sameName = (a: string | null, b: string): boolean => a?.toLowerCase() === b.toLowerCase();
+
+export function draftOf(shape: TableShape, withForeignKeys = true): TableDefinition {
+  if (!shape.sql.startsWith('CREATE TABLE') || isNativeTable(shape))
+    throw new ObError('OBS_SQL_NOT_SUPPORTED', {
+      what: `rebuilding or copying ${shape.name}, which is not an ordinary table`,
+    });
+  const cursor = new TokenCursor(new StatementText(declaredTable(shape, withForeignKeys), defaultMode), 3);
+  const draft = tableDefinition(cursor);
+  draft.columns = draft.columns.map((column, at) =>
+    shape.columns[at]?.fillsKey === true
+      ? { ...column, declared: { ...column.declared, fillsKey: true } }
+      : column,
+  );
+  return draft;
+}
+
+/** What the existing rows get for a column; undefined leaves it to the new table. */
+function valueFor(column: ColumnDefinition, isKept: boolean): string | undefined {
+  if (isGenerated(column)) return undefined;
+  if (isKept) return column.autoIncrement ? `nullif(${quoteName(column.name)}, 0)` : quoteName(column.name);
+  if (column.autoIncrement) return undefined;
+  return convertedDefault(column) ?? (column.notNull ? zeroOf(column) : undefined);
+}
+
+/** The values of the column `old` as another type stores them. */
+function converted(value: string, old: TableColumn, type: string): string {
+  const [from, to] = [valueType(old.mysqlType ?? ''), valueType(type)];
+  if (!isString(to)) return textOf(storingAs([value], type, old.name));
+  // Text is passed as bytes, so that invalid UTF-8 is refused and not replaced.
+  const text =
+    from.kind === 'decimal' && from.scale > 0
+      ? decimalText([value], from.scale)
+      : [`iif(typeof(${value}) = 'text', CAST(${value} AS BLOB), ${value})`];
+  return textOf(storingAs(text, type, old.name));
+}
+
+export const zeroOf = (column: ColumnDefinition): string =>
+  /^enum\(('(?:[^']|'')*')/.exec(column.declared.type ?? '')?.[1] ??
+  storedConstant(implicitDefault(column.type), column.declared.type, column.name);
+
+/** `dropped`: lower-case names whose values go, even if a new column has the name. */
+export async function rebuildTable(
+  query: SchemaQuery,
+  shape: TableShape,
+  draft: TableDefinition,
+  dropped: ReadonlySet<string>,
+): Promise<void> {
+  refuseInvalidDefaults(draft.columns);
+  const keys = [...draft.keys, ...(draft.primaryKey === null ? [] : [draft.primaryKey])];
+  const hasKey = ({ name, primaryKey, unique }: ColumnDefinition): boolean =>
+    primaryKey || unique || keys.some(key => key.columns.some(part => sameName(part.name, name)));
+  if (draft.columns.some(column => column.autoIncrement && !hasKey(column)))
+    throw new ObError('OBS_SQL_AUTO_COLUMN_WITHOUT_KEY');
+  const [table, copy] = [quoteName(shape.name), quoteName(`${shape.name}$rebuild`)];
+  const before = (name: string) =>
+    dropped.has(name.toLowerCase()) ? undefined : shape.columns.find(old => sameName(old.name, name));
+  const filled: [string, string][] = [];
+  for (const column of draft.columns) {
+    const [name, old] = [quoteName(column.name), before(column.name)];
+    const isKey =
+      column.primaryKey || draft.primaryKey?.columns.some(part => sameName(part.name, column.name));
+    const losesNull = old?.notNull === false && (column.notNull || isKey === true) && !column.autoIncrement;
+    if (losesNull && (await query(`SELECT 1 FROM ${table} WHERE ${name} IS NULL LIMIT 1`)).rows.length > 0)
+      throw new ObError('OBS_SQL_COLUMN_HAS_NULL', { column: column.name });
+    // An id of 0 is kept in a column that generated ids already.
+    const value = old?.autoIncrement === true ? name : valueFor(column, old !== undefined);
+    if (value === undefined) continue;
+    const { type } = column.declared;
+    const converts = old !== undefined && type !== undefined && type !== old.mysqlType;
+    filled.push([name, converts ? converted(value, old, type) : value]);
+  }
+  const generates =
+    draft.columns.some(column => column.autoIncrement) && shape.columns.some(old => old.autoIncrement);
+  const stored = quoteText(shape.name);
+  const sequence = generates
+    ? (await query(`SELECT seq FROM sqlite_sequence WHERE name = ${stored}`)).rows
+    : [];
+  const isStrict = /STRICT/i.test(partsOf(shape.sql).tail);
+  const [create = '', ...attached] = tableStatements(
+    `CREATE TABLE ${table}`,
+    shape.name,
+    false,
+    draft,
+    isStrict,
+  );
+  if (filled.length === 0) filled.push(['rowid', 'NULL']);
+  for (const sql of [
+    `CREATE TABLE ${copy} AS SELECT * FROM ${table}`,
+    `DROP TABLE ${table}`,
+    create,
+    ...sequence.map(
+      ([last]) => `INSERT INTO sqlite_sequence (name, seq) VALUES (${stored}, ${String(last)})`,
+    ),
+    `INSERT INTO ${table} (${filled.map(([name]) => name).join(', ')}) SELECT ${filled.map(([, value]) => value).join(', ')} FROM ${copy}`,
+    `DROP TABLE ${copy}`,
+    ...attached,
+    ...shape.attached
+      .filter(item => item.kind === 'trigger' && !item.name.startsWith(stampName(shape.name)))
+      .map(item => item.sql),
+  ])
+    await query(sql);
+}

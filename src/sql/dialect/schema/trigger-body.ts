@@ -1,0 +1,160 @@
+/**
+ * Flattens the body of a MySQL trigger into steps: SQLite statements, each with the conditions of the IFs around it. Supports INSERT,
+ * REPLACE, UPDATE, DELETE, SET NEW.column, SIGNAL, BEGIN and IF. Anything else is refused by name.
+ */
+import { ObError } from '../../../base/errors.ts';
+import { type Fragment, finish, quoteText, trimmed } from '../print/fragment.ts';
+import { rewriteInsert } from '../insert.ts';
+import { Rewriter } from '../rewriter.ts';
+import { portableLookup, type ShapeLookup } from '../bind/shape-lookup.ts';
+import type { StatementText } from '../lex/statement-text.ts';
+import { TokenCursor } from '../lex/token-cursor.ts';
+import { rewriteDelete, rewriteUpdate } from '../update-delete.ts';
+
+export interface TriggerStep {
+  readonly conditions: readonly string[];
+  /** a statement, or with `assigns` a value */
+  readonly sql: string;
+  /** the column of SET NEW.column */
+  readonly assigns?: string;
+}
+
+export const refusedInTrigger = (what: string): ObError =>
+  new ObError('OBS_SQL_NOT_SUPPORTED', { what: `${what} in a trigger` });
+
+function storedSql(fragment: Fragment): string {
+  const { sql, parameters } = finish(trimmed(fragment));
+  if (parameters.length > 0) throw refusedInTrigger('variables and session values');
+  return sql;
+}
+
+export function newColumns(statement: StatementText, from: number, to: number): readonly string[] {
+  return statement.tokens
+    .slice(from, to)
+    .filter(
+      (_, at) =>
+        statement.symbol(from + at - 1) === '.' &&
+        statement.tokens[from + at - 2]?.text.toLowerCase() === 'new',
+    )
+    .map(token => token.text.toLowerCase());
+}
+
+const blockEnds = new Set(['end', 'else', 'elseif']);
+
+export class TriggerBody {
+  readonly steps: TriggerStep[] = [];
+  readonly #cursor: TokenCursor;
+  readonly #shapeOf: ShapeLookup;
+  readonly #parse: (text: string) => StatementText;
+  /** columns that may have been assigned on the way here: SQLite's NEW still has their old values */
+  #assigned: readonly string[] = [];
+
+  /** Reads one statement at the cursor. `parse` reads a part of the text in the client's mode. */
+  constructor(cursor: TokenCursor, shapeOf: ShapeLookup, parse: (text: string) => StatementText) {
+    this.#cursor = cursor;
+    this.#shapeOf = portableLookup(shapeOf);
+    this.#parse = parse;
+    this.#statement([]);
+  }
+
+  #statement(conditions: readonly string[]): void {
+    const cursor = this.#cursor;
+    if (cursor.take('begin')) {
+      this.#block(conditions);
+      cursor.expect('end');
+    } else if (cursor.take('if')) this.#branches(conditions);
+    else {
+      const from = cursor.at;
+      while (!cursor.done && cursor.symbol() !== ';') cursor.at++;
+      this.#simple(new TokenCursor(cursor.statement, from, cursor.at), conditions);
+    }
+  }
+
+  #block(conditions: readonly string[]): void {
+    while (!blockEnds.has(this.#cursor.word())) {
+      this.#statement(conditions);
+      this.#cursor.expectSymbol(';');
+    }
+  }
+
+  #branches(outer: readonly string[]): void {
+    const cursor = this.#cursor;
+    const [before, firstStep] = [this.#assigned, this.steps.length];
+    const [after, failed] = [[...before], [...outer]];
+    const branch = (conditions: readonly string[]): void => {
+      this.#block(conditions);
+      after.push(...this.#assigned);
+      this.#assigned = before;
+    };
+    do {
+      const from = cursor.at;
+      while (!cursor.done && cursor.word() !== 'then')
+        cursor.at = Math.max(cursor.at, cursor.statement.partner(cursor.at)) + 1;
+      const condition = this.#expression(from, cursor.at);
+      cursor.expect('then');
+      branch([...failed, `(${condition})`]);
+      failed.push(`(${condition}) IS NOT TRUE`);
+    } while (cursor.take('elseif'));
+    if (cursor.take('else')) branch(failed);
+    cursor.expect('end', 'if');
+    this.#assigned = [...new Set(after)];
+    // Each step evaluates the conditions again, and an earlier step may have changed what a query finds.
+    if (this.steps.length > firstStep + 1 && failed.slice(outer.length).some(sql => /\bselect\b/i.test(sql)))
+      throw refusedInTrigger('a subquery in an IF around several statements');
+  }
+
+  #expression(from: number, to: number): string {
+    this.#mustNotReadAssigned(from, to);
+    return storedSql(new Rewriter(this.#cursor.statement).range(from, to));
+  }
+
+  #mustNotReadAssigned(from: number, to: number): void {
+    const column = newColumns(this.#cursor.statement, from, to).find(name => this.#assigned.includes(name));
+    if (column !== undefined) throw refusedInTrigger(`reading NEW.${column} after assigning it`);
+  }
+
+  #simple(cursor: TokenCursor, conditions: readonly string[]): void {
+    const { statement, at, end } = cursor;
+    const verb = cursor.takeOne('insert', 'replace', 'update', 'delete', 'set', 'signal');
+    if (verb === undefined)
+      throw cursor.word() === '' ? cursor.error() : refusedInTrigger(cursor.word().toUpperCase());
+    if (verb === 'signal') this.steps.push({ conditions, sql: signal(cursor) });
+    else if (verb === 'set') {
+      for (const [from, to] of statement.list(cursor.at, end))
+        this.#assignment(new TokenCursor(statement, from, to), conditions);
+    } else {
+      this.#mustNotReadAssigned(at, end);
+      const rewrite = {
+        insert: rewriteInsert,
+        replace: rewriteInsert,
+        update: rewriteUpdate,
+        delete: rewriteDelete,
+      }[verb];
+      this.steps.push({
+        conditions,
+        sql: storedSql(rewrite(this.#parse(statement.source(at, end)), this.#shapeOf)),
+      });
+    }
+  }
+
+  #assignment(cursor: TokenCursor, conditions: readonly string[]): void {
+    if (cursor.peek()?.text.toLowerCase() !== 'new' || cursor.symbol(1) !== '.')
+      throw refusedInTrigger('variables');
+    const { name } = cursor.qualifiedName();
+    if (!cursor.takeSymbol(':=')) cursor.expectSymbol('=');
+    this.steps.push({ conditions, assigns: name, sql: this.#expression(cursor.at, cursor.end) });
+    this.#assigned = [...this.#assigned, name.toLowerCase()];
+  }
+}
+
+function signal(cursor: TokenCursor): string {
+  cursor.expect('sqlstate');
+  cursor.take('value');
+  if (cursor.string() !== '45000') throw refusedInTrigger("SIGNAL of a state other than '45000'");
+  if (cursor.done) return "SELECT RAISE(ABORT, 'Unhandled user-defined exception condition')";
+  const isLiteral =
+    cursor.take('set', 'message_text') && cursor.takeSymbol('=') && cursor.peek()?.kind === 'string';
+  if (!isLiteral || cursor.at + 1 !== cursor.end)
+    throw refusedInTrigger('SIGNAL with anything but a literal MESSAGE_TEXT');
+  return `SELECT RAISE(ABORT, ${quoteText(cursor.string())})`;
+}

@@ -1,0 +1,116 @@
+/**
+ * Runs CREATE VIEW. A view is translated for the column types of its tables, and records those of its own columns. So it is translated
+ * again when ALTER TABLE changes them, or when a view that it reads is replaced.
+ */
+import { ObError } from '../../../base/errors.ts';
+import { splitSource, withSource } from '../../../base/stored-schema.ts';
+import type { AlterPlan, SchemaQuery } from '../../plan.ts';
+import { dialectNestingMax } from '../../limits.ts';
+import { finish, quoteName, trimmed } from '../print/fragment.ts';
+import { definitionAt, mustCreate, nativeStatements } from './native-definitions.ts';
+import { reading } from '../needed-privileges.ts';
+import { defaultMode, mysqlName, portableText } from '../lex/portable-text.ts';
+import { queryColumns } from '../query-columns.ts';
+import { Rewriter } from '../rewriter.ts';
+import { warnOfServerFunction } from './schema-warnings.ts';
+import { portableLookup, type ShapeLookup } from '../bind/shape-lookup.ts';
+import { StatementText } from '../lex/statement-text.ts';
+import { tableReferences } from '../lex/table-references.ts';
+import { withShapes } from './table-shape.ts';
+import { TokenCursor } from '../lex/token-cursor.ts';
+import { triggerPrivileges } from './triggers.ts';
+
+const viewWord = new Set(['view']);
+const withWord = new Set(['with']);
+const optionsMax = 12;
+
+function viewBody(statement: StatementText, from: number, shapeOf: ShapeLookup): string {
+  const cursor = new TokenCursor(statement, from);
+  const names = cursor.symbol() === '(' ? `(${statement.source(...cursor.brackets())}) ` : '';
+  cursor.expect('as');
+  let end = definitionAt(statement, cursor.at);
+  if (statement.word(end - 1) === 'option' && statement.word(end - 2) === 'check') {
+    end = statement.find(cursor.at + 1, end, withWord);
+    statement.warnOnce(new ObError('OBS_SQL_NOT_KEPT', { what: 'WITH CHECK OPTION' }));
+  }
+  const rewriter = new Rewriter(statement, portableLookup(shapeOf));
+  const { sql, parameters } = finish(trimmed(rewriter.range(cursor.at, end)));
+  if (parameters.length > 0)
+    throw new ObError('OBS_SQL_NOT_SUPPORTED', { what: 'parameters and session values in a view' });
+  const columns = rewriter.scope === null ? [] : queryColumns(rewriter, rewriter.scope, cursor.at, end);
+  const computed = columns.find(({ type, origin }) => origin === undefined && type?.startsWith('decimal'));
+  if (computed !== undefined)
+    statement.warnOnce(
+      new ObError('OBS_SQL_DIFFERS', {
+        what: `the view returns '${computed.name}' as a DOUBLE, without trailing zeros`,
+      }),
+    );
+  // A qualified table name would not be found by a copy with another database name.
+  const isPortable = tableReferences(statement).every(
+    ({ database, use }) => database === null || use === 'create',
+  );
+  if (!isPortable) return `${names}AS ${sql}`;
+  const types = columns.flatMap(({ name, type }) =>
+    type === undefined || names !== '' ? [] : [[name.toLowerCase(), type] as const],
+  );
+  return withSource(portableText(statement, from, end), `${names}AS ${sql}`, Object.fromEntries(types));
+}
+
+/** Null for any other statement. */
+export function planCreateView(statement: StatementText, shapeOf: ShapeLookup): AlterPlan | null {
+  const limit = Math.min(optionsMax, statement.tokens.length);
+  const view = statement.find(1, limit, viewWord);
+  if (
+    statement.word(0) !== 'create' ||
+    view === limit ||
+    !/^(view|or|algorithm|definer|sql)$/.test(statement.word(1))
+  )
+    return null;
+  const replaces = statement.word(1) === 'or' && statement.word(2) === 'replace';
+  const cursor = new TokenCursor(statement, view + 1);
+  const ifNotExists = cursor.take('if', 'not', 'exists');
+  const { name } = cursor.qualifiedName();
+  const clauseAt = definitionAt(statement, cursor.at);
+  const isNative = clauseAt === cursor.at && !cursor.done;
+  const native = nativeStatements(statement, clauseAt, isNative ? /^(view|trigger)$/ : /^trigger$/);
+  if (isNative) mustCreate('VIEW', name, native[0]);
+  else warnOfServerFunction(statement, viewBody(statement, cursor.at, shapeOf));
+  const apply = async (query: SchemaQuery): Promise<void> => {
+    const [[old] = []] = (await query('SELECT type FROM sqlite_schema WHERE lower(name) = lower(?)', [name]))
+      .rows;
+    if (replaces && old === 'view') await query(`DROP VIEW ${quoteName(name)}`);
+    else if (ifNotExists && old !== undefined) return;
+    if (!isNative) {
+      const body = await withShapes(query, current => viewBody(statement, cursor.at, current));
+      await query(`CREATE VIEW ${quoteName(name)} ${body}`);
+    }
+    for (const sql of native) await query(sql);
+    await retranslateViews(query, name);
+  };
+  return { kind: 'alter', alsoNeeds: native.length > Number(isNative) ? triggerPrivileges : reading, apply };
+}
+
+/** Translates the views again that read a table or a view, and those that read them. */
+export async function retranslateViews(query: SchemaQuery, table: string, depth = 0): Promise<void> {
+  // Views may read each other in a circle.
+  if (depth > dialectNestingMax) return;
+  const { rows } = await query(
+    "SELECT name, sql FROM sqlite_schema WHERE type = 'view' AND instr(lower(sql), lower(?)) > 0 AND lower(name) <> lower(?)",
+    [table, table],
+  );
+  for (const [name = '', sql = ''] of rows.map(row => row.map(String))) {
+    const head = `CREATE VIEW ${quoteName(name)} `;
+    const { text } = splitSource(sql.slice(head.length));
+    if (text === undefined) continue;
+    const statement = new StatementText(`CREATE VIEW ${mysqlName(name)} ${text}`, defaultMode);
+    const renewed = head + (await withShapes(query, shapeOf => viewBody(statement, 3, shapeOf)));
+    if (renewed === sql) continue;
+    const triggers = await query(
+      "SELECT sql FROM sqlite_schema WHERE type = 'trigger' AND lower(tbl_name) = lower(?) ORDER BY rowid",
+      [name],
+    );
+    for (const step of [`DROP VIEW ${quoteName(name)}`, renewed, ...triggers.rows.map(String)])
+      await query(step);
+    await retranslateViews(query, name, depth + 1);
+  }
+}

@@ -1,0 +1,198 @@
+/** SHOW CREATE TABLE: generates MySQL DDL, with the declared types, that recreates the table here or in MySQL. */
+import {
+  partsOf,
+  splitSource,
+  type StoredColumn,
+  storedTable,
+  unquoted,
+} from '../../../base/stored-schema.ts';
+import type { TableColumn, TableKey, TableShape } from '../../plan.ts';
+import { isText, stampedColumns, stampName } from '../schema/create-table.ts';
+import { quoteName, quoteText } from '../print/fragment.ts';
+import { nativeVirtualTable } from '../schema/full-text.ts';
+import { functionRewrites } from '../functions.ts';
+import { indexName } from '../schema/indexes.ts';
+import { ownVersion } from '../lex/lexer.ts';
+import { isNativeView, nativeTableClause, nativeViewClause } from '../schema/native-definitions.ts';
+import { mysqlString, mysqlName as name } from '../lex/portable-text.ts';
+
+const defaultCollation = 'utf8mb4_bin';
+
+const mysqlTypes =
+  /^((tiny|small|medium|big)?int(\(\d+\))?( unsigned)?|(tiny|medium|long)(text|blob)|(var)?char\(\d+\)|char|date|(datetime|timestamp|time|year|bit|decimal|numeric|float|double|real)(\([\d, ]+\))?|bool(ean)?)$/;
+
+/** For a column without a declaration: its type if MySQL has that, else one that holds the values of its affinity. */
+function columnType({ autoIncrement, declaredType }: TableColumn): string {
+  const type = declaredType.toLowerCase();
+  if (autoIncrement) return 'bigint';
+  if (type === 'integer') return 'int';
+  if (type === 'json text') return 'json';
+  if (mysqlTypes.test(type)) return type;
+  if (type.includes('int')) return 'bigint';
+  if (type.includes('blob')) return 'longblob';
+  return /real|floa|doub|^num|^dec/.test(type) ? 'double' : 'longtext';
+}
+
+function columnLine(
+  column: TableColumn,
+  stored: StoredColumn | undefined,
+  { primary, stamped, tableCollation }: { primary: boolean; stamped: boolean; tableCollation: string },
+): string {
+  const parts = [name(column.name), stored?.type ?? columnType(column)];
+  const collation =
+    stored?.collation ?? (stored?.caseless === true ? 'utf8mb4_general_ci' : defaultCollation);
+  if (collation !== tableCollation && (isText(column.declaredType) || stored?.caseless === true))
+    parts.push(`COLLATE ${collation}`);
+  if (stored?.generated !== undefined)
+    parts.push(
+      `GENERATED ALWAYS AS ${inParentheses(stored.generated)} ${stored.stored ? 'STORED' : 'VIRTUAL'}`,
+    );
+  if (column.notNull || primary) parts.push('NOT NULL');
+  if (column.autoIncrement) parts.push('AUTO_INCREMENT');
+  else if (column.defaultSql !== null)
+    parts.push(`DEFAULT ${stored?.defaultExpression ?? mysqlDefault(column.defaultSql)}`);
+  else if (!column.notNull && !primary && !column.generated) parts.push('DEFAULT NULL');
+  if (stamped) parts.push(`ON UPDATE ${stored?.onUpdate ?? 'CURRENT_TIMESTAMP'}`);
+  if (stored?.comment !== undefined) parts.push(`COMMENT ${mysqlString(stored.comment)}`);
+  // Such a column may hold values that its MySQL type would reject or round, and its copy must take them too.
+  if (column.mysqlType === undefined)
+    parts.push(`/*!${ownVersion} SQLITE_TYPE ${mysqlString(column.declaredType)} */`);
+  return parts.join(' ');
+}
+
+/** A column for CREATE TABLE … AS, which copies its type, collation and default, and none of its other properties. */
+export function copiedColumnLine(
+  shape: TableShape,
+  column: TableColumn,
+  newName: string,
+  isNullable: boolean,
+): string {
+  const stored = storedTable(shape.name, shape.sql).columns[column.name];
+  if (shape.view && column.mysqlType !== undefined) return `${name(newName)} ${column.mysqlType}`;
+  const copy = {
+    ...column,
+    name: newName,
+    notNull: !isNullable && (column.notNull || column.autoIncrement),
+    defaultSql: column.autoIncrement ? '0' : column.defaultSql,
+    autoIncrement: false,
+    generated: false,
+  };
+  return columnLine(copy, stored && { ...stored, generated: undefined }, {
+    primary: false,
+    stamped: false,
+    tableCollation: defaultCollation,
+  });
+}
+
+/**
+ * An expression or query of SQLite's as this dialect reads it. What means something else in MySQL is written so that the rewriter
+ * leaves it alone: two operators as OPERATOR(…), and function names in quotes.
+ */
+const mysqlText = (text: string): string =>
+  text.replaceAll(
+    /'(?:[^']|'')*'|"(?:[^"]|"")*"|`[^`]*`|\/\*[^]*?\*\/|--.*| ?(?:\|\||\/(?!\*)) ?|\b\w+(?=\()/g,
+    found => {
+      if (found.startsWith("'")) return found.replaceAll('\\', '\\\\');
+      if (/^["`]/.test(found)) return name(unquoted(found));
+      if (/^(\/\*|--)/.test(found)) return ' ';
+      if (/^\w/.test(found)) return functionRewrites.has(found.toLowerCase()) ? name(found) : found;
+      return ` OPERATOR(${found.trim()}) `;
+    },
+  );
+
+function declaredText(stored: string): string {
+  const { text, sql } = splitSource(stored);
+  return text ?? mysqlText(sql);
+}
+
+const inParentheses = (stored: string): string => `(${declaredText(stored.slice(1, -1))})`;
+
+/** An SQLite default in MySQL's spelling: literals and CURRENT_TIMESTAMP stay, expressions stand in brackets. */
+function mysqlDefault(text: string): string {
+  if (/^'(?:[^']|'')*'$/.test(text)) return text.replaceAll('\\', '\\\\');
+  return /^(-?[\d.]+|null|true|false|current_timestamp)$/i.test(text)
+    ? text.toUpperCase()
+    : `(${mysqlText(text.replace(/^\(([^]*)\)$/, '$1'))})`;
+}
+
+function keyLine(shape: TableShape, key: TableKey): string {
+  const { parts, tail } = partsOf(shape.attached.find(item => item.name === key.index)?.sql ?? '');
+  const columns = key.columns.map((column, at) => {
+    const { text = '', words = [], declaration = {} } = parts[at] ?? {};
+    const direction = column.descending ? ' DESC' : '';
+    if (column.name !== null && !words.includes('COLLATE'))
+      return `${name(column.name)}${declaration.prefix === undefined ? '' : `(${declaration.prefix})`}${direction}`;
+    const expression = text.replace(/\s+(ASC|DESC)$/i, '');
+    const isGrouped =
+      (words[0] ?? '').startsWith('(') && words.slice(1).every(word => /^(ASC|DESC)$/.test(word));
+    return `${isGrouped ? inParentheses(expression) : `(${mysqlText(expression)})`}${direction}`;
+  });
+  // MySQL has no partial index. A part that is NULL for the other rows keeps what a unique one refuses.
+  if (key.unique && /^WHERE\b/i.test(tail)) columns.push(`(CASE WHEN${mysqlText(tail.slice(5))} THEN 1 END)`);
+  return `${key.unique ? 'UNIQUE ' : ''}KEY ${name(key.name)} (${columns.join(',')})`;
+}
+
+/** As it was declared, unless SQLite has edited it since, when a table or column was renamed. */
+export function showCreateView(shape: TableShape): string {
+  const { name: view, sql } = shape;
+  if (isNativeView(shape)) return `CREATE VIEW ${name(view)}${nativeViewClause(shape)}`;
+  const head = `CREATE VIEW ${quoteName(view)} `;
+  const text = sql.startsWith(head)
+    ? `CREATE VIEW ${name(view)} ${declaredText(sql.slice(head.length))}`
+    : mysqlText(sql);
+  return text + nativeViewClause(shape);
+}
+
+/** A query for the text of CREATE TABLE: the next id changes with every INSERT, so it is read when it is asked for. */
+export function showCreateTable(shape: TableShape): string {
+  const text =
+    shape.fullText === true ? quoteText(nativeVirtualTable(shape) ?? mysqlText(shape.sql)) : tableText(shape);
+  return `SELECT ${quoteText(shape.name)} AS "Table", ${text} AS "Create Table"`;
+}
+
+function tableText(shape: TableShape): string {
+  const next = shape.columns.some(({ autoIncrement }) => autoIncrement)
+    ? `ifnull((SELECT 'AUTO_INCREMENT=' || (min(seq, ${2n ** 63n - 2n}) + 1) || ' ' FROM sqlite_sequence WHERE name = ${quoteText(shape.name)} AND seq > 0), '')`
+    : "''";
+  return `${quoteText(`${definition(shape)} ENGINE=InnoDB `)} || ${next} || ${quoteText(options(shape) + nativeTableClause(shape))}`;
+}
+
+function options(shape: TableShape): string {
+  const { collation = defaultCollation, comment = '' } = storedTable(shape.name, shape.sql);
+  const commented = comment === '' ? '' : ` COMMENT=${mysqlString(comment)}`;
+  return `DEFAULT CHARSET=${collation.split('_')[0]} COLLATE=${collation}${commented}`;
+}
+
+/** CREATE TABLE without the next id, and without foreign keys if it is for a copy. */
+export const declaredTable = (shape: TableShape, withForeignKeys = true): string =>
+  `${definition(withForeignKeys ? shape : { ...shape, foreignKeys: [] })} ${options(shape)}`;
+
+function definition(shape: TableShape): string {
+  const stored = storedTable(shape.name, shape.sql);
+  // A generated id is SQLite's primary key, so a declared key of other columns is an index.
+  const moved = shape.keys.find(key => key.index === indexName(shape.name, 'primary_key'));
+  const primary = moved?.columns.map(column => column.name ?? '') ?? shape.primaryKey;
+  const stamp = shape.attached.find(item => item.kind === 'trigger' && item.name === stampName(shape.name));
+  const stamped = new Set(stamp === undefined ? [] : stampedColumns(stamp.sql));
+  const lines = shape.columns.map(column =>
+    columnLine(column, stored.columns[column.name], {
+      primary: primary.includes(column.name) || column.autoIncrement,
+      stamped: stamped.has(column.name),
+      tableCollation: stored.collation ?? defaultCollation,
+    }),
+  );
+  if (primary.length > 0) lines.push(`PRIMARY KEY (${primary.map(name).join(',')})`);
+  for (const key of shape.keys) if (key.name !== 'PRIMARY' && key !== moved) lines.push(keyLine(shape, key));
+  shape.foreignKeys.toReversed().forEach((key, at) => {
+    const { name: constraint = '', deferred = false } = stored.foreignKeys[at] ?? {};
+    const to = key.to.length === 0 ? '' : ` (${key.to.map(name).join(', ')})`;
+    const onDelete = key.onDelete === 'NO ACTION' ? '' : ` ON DELETE ${key.onDelete}`;
+    const onUpdate = key.onUpdate === 'NO ACTION' ? '' : ` ON UPDATE ${key.onUpdate}`;
+    lines.push(
+      `CONSTRAINT ${name(constraint)} FOREIGN KEY (${key.from.map(name).join(', ')}) REFERENCES ${name(key.table)}${to}${onDelete}${onUpdate}${deferred ? ' DEFERRABLE INITIALLY DEFERRED' : ''}`,
+    );
+  });
+  for (const check of stored.checks)
+    lines.push(`CONSTRAINT ${name(check.name)} CHECK ${inParentheses(check.sql)}`);
+  return `CREATE TABLE ${name(shape.name)} (\n  ${lines.join(',\n  ')}\n)`;
+}

@@ -1,0 +1,129 @@
+/** Parses BEGIN, COMMIT, ROLLBACK, savepoints, table locks, USE, KILL, and the statements that are accepted as no-ops. */
+import { ObError } from '../../../base/errors.ts';
+import { isSystemDatabase } from '../../database-names.ts';
+import type { Plan } from '../../plan.ts';
+import { quoteName } from '../print/fragment.ts';
+import type { StatementText } from '../lex/statement-text.ts';
+import { TokenCursor } from '../lex/token-cursor.ts';
+
+/** Null when the statement is none of these. */
+export function planTransaction(statement: StatementText): readonly Plan[] | null {
+  const cursor = new TokenCursor(statement);
+  const verb = cursor.word();
+  switch (verb) {
+    case 'begin': {
+      cursor.at++;
+      const mode = cursor.takeOne('work', 'immediate', 'deferred', 'exclusive');
+      const immediate = mode === 'immediate' || mode === 'exclusive';
+      cursor.take('transaction');
+      cursor.expectEnd();
+      return [{ kind: 'begin', readOnly: false, ...(immediate && { immediate }) }];
+    }
+    case 'start':
+      return [startTransaction(cursor)];
+    case 'commit':
+    case 'rollback':
+      return [endTransaction(cursor, verb)];
+    case 'savepoint':
+    case 'release':
+      return [savepoint(cursor, verb)];
+    case 'use': {
+      cursor.at++;
+      const schema = cursor.nameOrString();
+      cursor.expectEnd();
+      return [
+        {
+          kind: 'use',
+          schema: isSystemDatabase(schema) ? schema.toLowerCase() : schema,
+        },
+      ];
+    }
+    case 'kill': {
+      cursor.at++;
+      const query = cursor.takeOne('connection', 'query') === 'query';
+      const connectionId = cursor.integer();
+      cursor.expectEnd();
+      return [{ kind: 'kill', connectionId, query }];
+    }
+    case 'lock':
+    case 'unlock':
+      cursor.at++;
+      if (cursor.expectOne('table', 'tables', 'instance') === 'instance') return [{ kind: 'ok' }];
+      return [verb === 'lock' ? lockTables(cursor) : { kind: 'unlock' }];
+    case 'flush':
+      cursor.at = statement.find(0, cursor.end, new Set(['with']));
+      return [cursor.take('with', 'read', 'lock') ? lockedRead : { kind: 'ok' }];
+    case 'do':
+      return [{ kind: 'ok' }];
+    default:
+      return null;
+  }
+}
+
+/** Nobody is kept from writing; but whoever asks for that, as dumps do, sees one state of all tables. */
+const lockedRead: Plan = { kind: 'begin', readOnly: true, locksTables: true };
+
+/** Restored dumps lock for WRITE, and may count on what that commits. There is one writer at a time anyhow, for each transaction. */
+function lockTables({ statement, at, end }: TokenCursor): Plan {
+  const writes = statement
+    .list(at, end)
+    .some(([from, to]) => statement.find(from + 1, to, new Set(['write'])) < to);
+  return writes ? { kind: 'unlock', locksAgain: true } : lockedRead;
+}
+
+function startTransaction(cursor: TokenCursor): Plan {
+  cursor.expect('start');
+  if (cursor.word() === 'slave' || cursor.word() === 'replica')
+    throw new ObError('OBS_SQL_NOT_SUPPORTED', { what: `START ${cursor.word().toUpperCase()}` });
+  cursor.expect('transaction');
+  let access: 'only' | 'write' | undefined;
+  let snapshot = false;
+  while (!cursor.done) {
+    if (cursor.take('read')) access = cursor.expectOne('only', 'write');
+    else {
+      cursor.expect('with', 'consistent', 'snapshot');
+      snapshot = true;
+    }
+    if (!cursor.done) cursor.expectSymbol(',');
+  }
+  if (access === 'write')
+    return { kind: 'begin', readOnly: false, writes: true, ...(snapshot && { snapshot }) };
+  const readOnly = access === 'only';
+  return snapshot && !readOnly ? { kind: 'begin', readOnly, snapshot } : { kind: 'begin', readOnly };
+}
+
+function endTransaction(cursor: TokenCursor, kind: 'commit' | 'rollback'): Plan {
+  cursor.at++;
+  cursor.takeOne('work', 'transaction');
+  if (kind === 'rollback' && cursor.take('to')) {
+    cursor.take('savepoint');
+    const name = cursor.name();
+    cursor.expectEnd();
+    return {
+      kind: 'engine',
+      class: 'savepoint',
+      sql: `ROLLBACK TO ${quoteName(name)}`,
+      savepointWanted: name,
+    };
+  }
+  let chain = false;
+  if (cursor.take('and')) {
+    chain = !cursor.take('no');
+    cursor.expect('chain');
+  }
+  if (cursor.take('no')) cursor.expect('release');
+  else if (cursor.word() === 'release')
+    throw new ObError('OBS_SQL_NOT_SUPPORTED', { what: 'COMMIT RELEASE' });
+  cursor.expectEnd();
+  return chain ? { kind, chain } : { kind };
+}
+
+function savepoint(cursor: TokenCursor, verb: 'savepoint' | 'release'): Plan {
+  cursor.at++;
+  if (verb === 'release') cursor.take('savepoint');
+  const name = cursor.name();
+  cursor.expectEnd();
+  const plan = { kind: 'engine', class: 'savepoint' } as const;
+  if (verb === 'savepoint') return { ...plan, sql: `SAVEPOINT ${quoteName(name)}` };
+  return { ...plan, sql: `RELEASE ${quoteName(name)}`, savepointWanted: name };
+}
