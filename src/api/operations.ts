@@ -8,6 +8,7 @@
  */
 
 import { z } from 'zod';
+import { tenantCollations } from '../base/collations.ts';
 import { historyPerModuleMax, localityLengthMax, verifyRateDefault, verifyRateMin } from '../base/limits.ts';
 import { scn } from '../base/scalars.ts';
 import type { ArbitrationRecords, ServerEventInfo } from './cluster-types.ts';
@@ -84,6 +85,7 @@ export const operations = {
       ifNotExists: z.boolean().default(false),
       pageBytes: z.int().min(512).max(65_536).optional(),
       autoVacuum: z.boolean().optional(),
+      collation: z.enum(tenantCollations).optional(),
       rootPassword: z.string().max(256).optional(),
       ...placement,
     }),

@@ -55,6 +55,7 @@ export interface ServerOperations extends SiteOperations, FleetOperations {
       ifNotExists: boolean;
       pageBytes?: number;
       autoVacuum?: boolean;
+      collation?: string;
       rootPassword?: string;
       /** Set by the router, and used as the tenant's incarnation: a retry recognises a tenant that it created itself. */
       creationId?: string;

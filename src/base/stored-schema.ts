@@ -4,6 +4,7 @@
  * object moves or drops the comment with it. Objects without a comment are described by their SQLite text alone.
  */
 import { crc32 } from 'node:zlib';
+import type { Weights } from './collations.ts';
 import { sqliteTokens } from './sqlite-script.ts';
 
 /** The stored fields of a comment. Their names must not change. */
@@ -11,6 +12,8 @@ export interface Declaration {
   /** MySQL's column type in lower case, such as `enum('a','b')`. */
   readonly type?: string | undefined;
   readonly collation?: string | undefined;
+  /** Absent from the `_ci` columns of releases up to 0.2.0, which ignore the case of ASCII letters only. */
+  readonly weights?: Weights | undefined;
   readonly comment?: string | undefined;
   /** MySQL's text of a computed default, such as `CURRENT_TIMESTAMP(6)` or `(uuid())`. */
   readonly defaultExpression?: string | undefined;
@@ -30,6 +33,8 @@ export interface Declaration {
   };
   /** The column was declared as `INTEGER PRIMARY KEY`, which SQLite fills when an INSERT omits it. */
   readonly fillsKey?: boolean | undefined;
+  /** The index stands for a FULLTEXT key. */
+  readonly fullText?: boolean;
   /** The number of indexed characters of a key part. */
   readonly prefix?: number | undefined;
 }
@@ -77,11 +82,11 @@ function declarationIn(comment: string): Declaration {
 export const declarationOf = (sql: string): Declaration =>
   declarationIn(/^CREATE (?:TRIGGER|VIEW) "(?:[^"]|"")+" (\/\*mysql [^*]*\*\/)/.exec(sql)?.[1] ?? '');
 
-/** Whether a trigger was written for SQLite, and is not part of a MySQL trigger or of an ON UPDATE column. */
+/** Whether a trigger was written for SQLite, and is not part of a MySQL trigger, an ON UPDATE column or a FULLTEXT key. */
 export const isNativeTrigger = (name: string, sql: string): boolean =>
   /^CREATE TRIGGER/i.test(sql) &&
   declarationOf(sql).trigger === undefined &&
-  !/\$(step \d+$|on update)/.test(name);
+  !/\$(step \d+$|on update|fulltext \w+$)/.test(name);
 
 /** SQLite statements as a clause of MySQL text. It opens and closes no comment, since dumps write it inside one. */
 export function definitionClause(statements: readonly string[]): string {

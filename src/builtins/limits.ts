@@ -4,3 +4,9 @@ export const statementWarningsMax = 64;
 export const patternMatchMsMax = 1_000;
 /** Nesting of a JSON document that a function inspects, as in MySQL. */
 export const jsonDepthMax = 100;
+
+/** Steps of one LIKE beyond a few passes over its text: about a second. A function cannot be interrupted. */
+export const likeStepsMax = 1e8;
+
+/** Words and operators of one full-text query. */
+export const searchTermsMax = 200;

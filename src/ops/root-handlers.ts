@@ -32,6 +32,7 @@ export interface RootHandlersOptions {
   readonly random: Random;
   readonly load?: LoadShedder | undefined;
   readonly pageBytes: number;
+  readonly collation?: string | undefined;
   readonly scheduler: () => Scheduler;
   readonly site: () => SiteOperations;
 }
@@ -66,6 +67,7 @@ export class RootHandlers implements Omit<RootOperations, keyof FleetOperations>
       incarnation,
       pageBytes,
       autoVacuum: options.autoVacuum === true,
+      collation: options.collation ?? this.#options.collation,
       rootPassword,
       ...placeOf(options),
     });

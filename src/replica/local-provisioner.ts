@@ -25,8 +25,8 @@ export interface LocalProvisionerOptions {
   readonly host: TenantHost;
   readonly registry: TenantRegistry;
   readonly staging: Staging;
-  /** Creates the users of a new tenant. The SQL front-end supplies it, since it owns the users. */
-  readonly createUsers: (engine: TenantEngine, rootPassword: string) => Promise<void>;
+  /** Creates the users of a new tenant, and stores its default collation. The SQL front-end supplies it, since it owns both. */
+  readonly createUsers: (engine: TenantEngine, rootPassword: string, collation?: string) => Promise<void>;
 }
 
 /** What a copy follows, where it comes from, and how far it goes. */
@@ -43,13 +43,13 @@ export class LocalProvisioner implements Provisioner {
     this.#options = options;
   }
 
-  async finish(id: TenantId, rootPassword: string, autoVacuum: boolean): Promise<void> {
+  async finish(id: TenantId, rootPassword: string, autoVacuum: boolean, collation?: string): Promise<void> {
     const { host, registry, createUsers } = this.#options;
     const userTenant = registry.replica(id)?.userTenant;
     if (userTenant === undefined) throw new ObError('OBS_SERVER_NO_SUCH_TENANT', { tenant: id });
     await untilWritable(host, userTenant);
     if (autoVacuum) await turnOnAutoVacuum(userTenant.engine);
-    await createUsers(userTenant.engine, rootPassword);
+    await createUsers(userTenant.engine, rootPassword, collation);
     // After this checkpoint the files show that there was a log, so a missing one is an error and is not recreated.
     await userTenant.engine.checkpoint();
   }

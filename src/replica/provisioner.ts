@@ -46,13 +46,14 @@ export const copyOrderSchema = z.object({
 export const finishOrderSchema = z.object({
   tenantId: tenantShape,
   autoVacuum: z.boolean().default(false),
+  collation: z.string().max(64).optional(),
   /** An encrypted `{rootPassword}`. */
   sealed: z.string(),
 });
 
 export interface Provisioner {
   /** Resolves when the tenant, which this server leads, accepts writes and has its users. The call is idempotent. */
-  finish(tenant: TenantId, rootPassword: string, autoVacuum: boolean): Promise<void>;
+  finish(tenant: TenantId, rootPassword: string, autoVacuum: boolean, collation?: string): Promise<void>;
   /** Makes the one replica of a tenant from a copy, with its rows in the sys tenant. */
   copy(
     record: StoredTenant,

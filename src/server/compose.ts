@@ -419,6 +419,8 @@ async function listenForSql(
     operations,
     operationsFor,
     services,
+    hasOlderServer: () =>
+      parts.control.node.topology?.servers.some(server => /^0\.[12]\./.test(server.version)) === true,
     limits: frontEndLimitsOf(config),
     observer: instruments,
     logger,

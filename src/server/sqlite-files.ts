@@ -7,8 +7,10 @@ import { join } from 'node:path';
 import Database from 'better-sqlite3';
 import { openObjectStore } from '../archive/store/open.ts';
 import { parseStoreLocation } from '../archive/store/location.ts';
+import { withCollated, withoutCollated } from '../base/collations.ts';
 import { isObError, ObError } from '../base/errors.ts';
 import { scn } from '../base/scalars.ts';
+import { registerFunctions } from '../builtins/functions/registry.ts';
 import { nodeClock as clock } from '../platform/clock.ts';
 import { nodeRandom as random } from '../platform/random.ts';
 import { copyArchive } from '../replica/transfer/database-copy.ts';
@@ -36,6 +38,7 @@ export async function prepareAdoption(source: string, path: string, dialect: Dia
     const { warnings, bytes } = withDatabase(path, database => {
       // A tenant's own file brings its users with it; the new tenant gets its own.
       dropServerTables(database);
+      rewriteSchema(database, withCollated);
       const found = checkSchema(database, source);
       mustBeIntact(database);
       for (const sql of storeDialectSql(dialect)) database.exec(sql);
@@ -57,6 +60,7 @@ export function finishExport(path: string): void {
   withDatabase(path, database => {
     database.pragma('journal_mode = DELETE');
     if (dropServerTables(database) === 0) throw new Error('the tenant did not exist yet at that time');
+    rewriteSchema(database, withoutCollated);
   });
 }
 
@@ -97,6 +101,25 @@ function withDatabase<Result>(path: string, use: (database: Database.Database) =
   } finally {
     database.close();
   }
+}
+
+/** Changes the text of indexes, views and triggers in place, which keeps the order in which triggers fire. */
+function rewriteSchema(database: Database.Database, rewrite: (sql: string) => string): void {
+  const changed = database
+    .prepare<[], { type: string; name: string; sql: string }>(
+      "SELECT type, name, sql FROM sqlite_schema WHERE type <> 'table' AND sql NOT NULL",
+    )
+    .all()
+    .filter(({ sql }) => rewrite(sql) !== sql);
+  if (changed.length === 0) return;
+  registerFunctions(database);
+  database.unsafeMode(true).pragma('writable_schema = ON');
+  const update = database.prepare('UPDATE sqlite_schema SET sql = ? WHERE type = ? AND name = ?');
+  for (const { type, name, sql } of changed) update.run(rewrite(sql), type, name);
+  database.pragma('writable_schema = RESET');
+  database.unsafeMode(false);
+  for (const { type, name } of changed)
+    if (type === 'index') database.exec(`REINDEX "${name.replaceAll('"', '""')}"`);
 }
 
 function mustBeIntact(database: Database.Database): void {

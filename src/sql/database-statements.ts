@@ -16,12 +16,15 @@ import type { SessionOwner } from './session-state.ts';
 export const readDatabaseInfo = (engine: TenantEngine): Promise<DatabaseInfo> =>
   withInternalSession(engine, { weak: true }, databaseInfoOf);
 
-/** The client's own transaction must have ended. Only a statement that changes the stored name needs a privilege and the writer. */
+/**
+ * The client's own transaction must have ended. Only a statement that changes the stored name needs a privilege and the writer.
+ * Returns the tenant's default collation.
+ */
 export async function executeDatabaseStatement(
   plan: DatabasePlan,
   names: DatabaseNames,
   owner: SessionOwner,
-): Promise<void> {
+): Promise<string | null> {
   const { action, name, collation = null } = plan;
   const seen = await readDatabaseInfo(owner.tenant.engine);
   if (action === 'alter') {
@@ -31,16 +34,20 @@ export async function executeDatabaseStatement(
   // CREATE DATABASE IF NOT EXISTS changes nothing about a database that has tables.
   const chooses = collation !== null && (action === 'alter' || seen.empty);
   if (chooses && collation !== seen.collation) await storeCollation(collation, owner);
+  return chooses ? collation : seen.collation;
 }
 
 async function storeCollation(collation: string, { tenant, privileges }: SessionOwner): Promise<void> {
   if (!holds(privileges, 'DDL')) throw new ObError('OBS_SQL_PRIVILEGE', { privilege: 'DDL' });
   await tenant.admit();
-  await writeInternally(tenant.engine, async session => {
+  await storeTenantCollation(tenant.engine, collation);
+}
+
+export const storeTenantCollation = (engine: TenantEngine, collation: string): Promise<void> =>
+  writeInternally(engine, async session => {
     await firstRow(session, 'CREATE TABLE IF NOT EXISTS __obs_collation (name TEXT)');
     await firstRow(session, 'REPLACE INTO __obs_collation (rowid, name) VALUES (1, ?)', collation);
   });
-}
 
 async function storeName(
   { action, name, conditional }: DatabasePlan & { readonly action: 'create' | 'drop' },

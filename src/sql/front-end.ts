@@ -43,6 +43,7 @@ export interface MysqlFrontEndOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly observer?: SqlObserver;
+  readonly hasOlderServer?: () => boolean;
   /** without it, no proxy can log in */
   readonly proxyKey?: string;
   readonly proxyTokens?: ProxyTokens;
@@ -66,6 +67,7 @@ export class MysqlFrontEnd implements ConnectionHost {
   readonly random: Random;
   readonly logger: Logger;
   readonly observer: SqlObserver | undefined;
+  readonly hasOlderServer: (() => boolean) | undefined;
   /** Changed as a whole when the certificate is renewed; a login keeps what it began with. */
   login: LoginOptions;
   readonly writer = new PacketWriter();
@@ -92,6 +94,7 @@ export class MysqlFrontEnd implements ConnectionHost {
     this.random = options.random;
     this.logger = options.logger;
     this.observer = options.observer;
+    this.hasOlderServer = options.hasOlderServer;
     this.#address = options.address;
     this.#onFatal = options.onFatal;
     this.#startedAt = options.clock.now();

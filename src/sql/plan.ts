@@ -7,6 +7,7 @@
 import type { ProcedureName } from '../api/client-protocol.ts';
 import type { ServerOperations } from '../api/operations.ts';
 import type { Cell, Column } from '../base/cell.ts';
+import type { Weights } from '../base/collations.ts';
 import type { ObError } from '../base/errors.ts';
 import type { WallMicros } from '../base/scalars.ts';
 import type { RowStream } from '../tenant/engine.ts';
@@ -95,6 +96,7 @@ export interface Assignment {
   /** lower case, without `@` */
   readonly name: string;
   readonly value: Cell;
+  readonly column?: number;
   /** `= DEFAULT`, for a variable whose default means more than its value */
   readonly unsets?: true;
 }
@@ -201,7 +203,8 @@ type Action =
   | { readonly kind: 'unlock'; readonly locksAgain?: boolean }
   /** `chain`: begin again at once */
   | { readonly kind: 'commit' | 'rollback'; readonly chain?: boolean }
-  | { readonly kind: 'set'; readonly assignments: readonly Assignment[] }
+  /** `values`: the query that computes the values of the assignments that have a `column` */
+  | { readonly kind: 'set'; readonly assignments: readonly Assignment[]; readonly values?: EnginePlan }
   | { readonly kind: 'use'; readonly schema: string }
   | DatabasePlan
   | LockPlan
@@ -230,6 +233,8 @@ export interface TableColumn {
   readonly bytewise?: boolean;
   /** declared with a `_ci` collation, or in a table that has one */
   readonly caseless?: boolean;
+  /** of a `_ci` column; absent if it ignores the case of ASCII letters only, as those of releases up to 0.2.0 do */
+  readonly weights?: Weights;
   readonly fillsKey?: boolean;
   readonly notNull: boolean;
   readonly defaultSql: string | null;
@@ -242,6 +247,7 @@ export interface TableKey {
   readonly index: string;
   readonly name: string;
   readonly unique: boolean;
+  readonly fullText?: true;
   /** `name` null: an expression */
   readonly columns: readonly { readonly name: string | null; readonly descending: boolean }[];
 }

@@ -65,6 +65,8 @@ export class SessionState implements DialectContext {
   loadedDatabaseName = false;
   /** read with that name */
   defaultCollation: string | null | undefined;
+  /** the tenant's default, as this session last saw it */
+  tenantCollation: string | null = null;
   /** counts changes of the warnings and the database names */
   version = 0;
   #warnings: readonly Warning[] = [];
@@ -149,6 +151,9 @@ export class SessionState implements DialectContext {
     if (name === 'global.ob_write_timeout') return msMax * 1_000;
     if (name === 'ob_write_timeout')
       return Math.round(Math.min(this.settings.chosenTimeoutMs(true) ?? msMax, msMax) * 1_000);
+    if (name === 'collation_connection')
+      return this.settings.variable(name) ?? this.tenantCollation ?? undefined;
+    if (/^(global\.)?collation_/.test(name)) return this.tenantCollation ?? undefined;
     return this.settings.variable(name);
   }
 

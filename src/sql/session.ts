@@ -7,6 +7,7 @@
  */
 import { unreachable } from '../base/assert.ts';
 import type { Cell, Column } from '../base/cell.ts';
+import { withoutWeights } from '../base/collations.ts';
 import { isObError, ObError, reviveError } from '../base/errors.ts';
 import { status } from '../mysql/wire-constants.ts';
 import type { DoneResult, EngineSession, StatementResult } from '../tenant/engine.ts';
@@ -204,7 +205,8 @@ export class Session {
       const running = this.#transaction.engine.execute(request);
       const result = await (takesWriter(plan) ? running : this.#transaction.reading.answer(running));
       return this.#executed(plan, result, parameters);
-    } catch (error) {
+    } catch (failure) {
+      const error = withDatabaseName(failure, this.#state.schema ?? this.#state.tenant);
       this.#state.noteError(error);
       throw error;
     }
@@ -357,9 +359,14 @@ export class Session {
       case 'rollback':
         await this.#transaction.end(plan.kind, plan.chain === true);
         return plainOk;
-      case 'set':
-        for (const assignment of plan.assignments) await this.#assign(assignment);
+      case 'set': {
+        const values = plan.values === undefined ? [] : await this.#firstRow(plan.values, parameters);
+        for (const { column, ...assignment } of plan.assignments)
+          await this.#assign(
+            column === undefined ? assignment : { ...assignment, value: values[column] ?? null },
+          );
         return plainOk;
+      }
       case 'use':
         this.#state.version++;
         if (!this.#state.databases.useKnown(plan.schema))
@@ -368,7 +375,7 @@ export class Session {
       case 'database':
         this.#state.version++;
         await this.#transaction.commitOpen();
-        await executeDatabaseStatement(plan, this.#state.databases, this.owner);
+        this.#state.tenantCollation = await executeDatabaseStatement(plan, this.#state.databases, this.owner);
         return plainOk;
       case 'alter':
         return this.#alter(plan);
@@ -454,7 +461,7 @@ export class Session {
     const keepsReal = (position: number): boolean =>
       this.settings.dialect === 'sqlite' || unconvertedPositions(plan, this.#state).has(position);
     return {
-      sql: plan.sql,
+      sql: plan.class === 'ddl' ? this.#storable(plan.sql) : plan.sql,
       parameters: bindTyped(plan, parameters, keepsReal),
       requestId: applyClause(plan, parameters, this.#state, this.#host.clock),
       rowsMax: this.#host.limits.resultRowsMax,
@@ -466,6 +473,15 @@ export class Session {
       // The engine has the last word on a statement that the dialect took for a read.
       readOnly: !mayWrite(plan),
     };
+  }
+
+  /** A server of release 0.2.0 may lead the tenant next, and could not write to a table whose index calls a function that it lacks. */
+  #storable(sql: string): string {
+    if (this.#host.hasOlderServer?.() !== true || !/^(CREATE|ALTER) /.test(sql)) return sql;
+    const older = withoutWeights(sql);
+    if (older !== sql && this.warningCount === 0)
+      this.#state.addWarnings([new ObError('OBS_SQL_COLLATION_ASCII')]);
+    return older;
   }
 
   #executed(plan: EnginePlan, result: StatementResult, parameters: readonly Cell[]): StatementAnswer {
@@ -630,7 +646,7 @@ export class Session {
       const encoding = await engine.execute({ sql: 'PRAGMA encoding', parameters: [], rowsMax });
       const isUtf16 = encoding.kind === 'rows' && encoding.rows[0]?.[0] !== 'UTF-8';
       await plan.apply(async (text, parameters = []) => {
-        const sql = isUtf16 ? withUtf8Conversions(text) : text;
+        const sql = this.#storable(isUtf16 ? withUtf8Conversions(text) : text);
         const result = await engine.execute({ sql, parameters, rowsMax, timeoutMs });
         return result.kind === 'rows' ? result : { kind: 'rows', columns: [], rows: [] };
       });
@@ -698,3 +714,13 @@ export class Session {
 }
 
 const quoted = (name: string): string => `\`${name.replaceAll('`', '``')}\``;
+
+/** The engine knows the database of a violated foreign key only as `main`. */
+function withDatabaseName(error: unknown, name: string): unknown {
+  if (!isObError(error, 'OBS_SQL_FOREIGN_KEY') && !isObError(error, 'OBS_SQL_FOREIGN_KEY_PARENT'))
+    return error;
+  const { code, details } = error as ObError;
+  return new ObError(code, {
+    constraint: String(details['constraint']).replace(/^ \(`main`/, () => ` (${quoted(name)}`),
+  });
+}

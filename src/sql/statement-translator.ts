@@ -103,6 +103,7 @@ export class StatementTranslator {
           const { storedName, collation } = await readDatabaseInfo(this.#state.owner.tenant.engine);
           this.#state.databases.stored = storedName;
           this.#state.defaultCollation = collation;
+          this.#state.tenantCollation = collation;
           this.#state.loadedDatabaseName = true;
         }
         const read = (name: string) => this.#services.loadTableShape(this.#query, name);
@@ -123,7 +124,11 @@ export class StatementTranslator {
 
   /** Call at login. The dialect is a session variable from then on, so it moves with the session. */
   async useTenantDialect(): Promise<void> {
-    if (!this.#state.sys) this.#tenant = await readTenantDialect(this.#state.owner.tenant.engine);
+    if (!this.#state.sys) {
+      const tenant = await readTenantDialect(this.#state.owner.tenant.engine);
+      this.#tenant = tenant;
+      this.#state.tenantCollation = tenant.collation;
+    }
     this.resetDialect();
   }
 

@@ -89,18 +89,19 @@ function fromTypeCheck(text: string): ObError | undefined {
 function fromConstraint(error: SqliteError, sql: string): ObError {
   const { code, message } = error;
   const about = message.slice(message.indexOf(': ') + 2);
-  switch (code) {
+  // SQLite implements RESTRICT as a trigger.
+  switch (message === 'FOREIGN KEY constraint failed' ? 'SQLITE_CONSTRAINT_FOREIGNKEY' : code) {
     case 'SQLITE_CONSTRAINT_PRIMARYKEY':
     case 'SQLITE_CONSTRAINT_UNIQUE':
     case 'SQLITE_CONSTRAINT_ROWID':
-      return new ObError('OBS_SQL_DUPLICATE_KEY', { key: about }, error);
+      return new ObError('OBS_SQL_DUPLICATE_KEY', { value: '…', key: about }, error);
     case 'SQLITE_CONSTRAINT_NOTNULL':
       return new ObError('OBS_SQL_NOT_NULL', { column: about.slice(about.indexOf('.') + 1) }, error);
     case 'SQLITE_CONSTRAINT_FOREIGNKEY':
       // SQLite does not say which side failed, but the kind of statement usually implies it.
       return firstWord(sql) === 'DELETE'
-        ? new ObError('OBS_SQL_FOREIGN_KEY_PARENT', {}, error)
-        : new ObError('OBS_SQL_FOREIGN_KEY', {}, error);
+        ? new ObError('OBS_SQL_FOREIGN_KEY_PARENT', { constraint: '' }, error)
+        : new ObError('OBS_SQL_FOREIGN_KEY', { constraint: '' }, error);
     case 'SQLITE_CONSTRAINT_CHECK':
       return fromTypeCheck(about) ?? new ObError('OBS_SQL_CHECK', { constraint: about }, error);
     case 'SQLITE_CONSTRAINT_TRIGGER':

@@ -6,6 +6,7 @@
  * PRAGMAs), creates per-connection state (TEMP objects, per-connection PRAGMAs), or ends a shared transaction (BEGIN, COMMIT).
  * It fails closed: unknown keywords are rejected, with SQLite's own message for a typo.
  */
+import { isCollated } from '../base/collations.ts';
 import { ObError } from '../base/errors.ts';
 import { firstToken, sqliteTokens, tokenName } from '../base/sqlite-script.ts';
 import { autoVacuumSql } from './auto-vacuum.ts';
@@ -183,7 +184,7 @@ function guardCreate(next: NextToken, sql: string): StatementKind {
     }
     word = next().kind;
   }
-  if (word === 'table' || word === 'index') refuseStoredFunctions(sql);
+  if (word === 'table' || word === 'index') refuseStoredFunctions(sql, word === 'index');
   let object = next();
   if (object.kind === 'if') {
     next();
@@ -194,14 +195,14 @@ function guardCreate(next: NextToken, sql: string): StatementKind {
 }
 
 /** Other programs could not read a table or an index whose definition calls a function of this server. */
-function refuseStoredFunctions(sql: string): void {
+function refuseStoredFunctions(sql: string, isIndex = false): void {
   let depth = 0;
   for (const token of sqliteTokens(sql)) {
     depth += Number(token.text === '(') - Number(token.text === ')');
     // The query of CREATE TABLE … AS is not stored.
     if (token.text === 'select' && depth === 0) return;
     const name = token.text === "'" ? '' : tokenName(sql, token);
-    if (name.startsWith(functionPrefix)) {
+    if (name.startsWith(functionPrefix) && !(isIndex && isCollated(name))) {
       const what = `${name.slice(functionPrefix.length).toUpperCase()}() in the definition of a table or an index`;
       throw new ObError('OBS_SQL_NOT_SUPPORTED', { what });
     }

@@ -91,9 +91,14 @@ export const sqlValueErrors = {
   },
   OBS_SQL_COLLATION_ASCII: {
     message:
-      "Collation '{collation}' ignores the case of ASCII letters only; other characters and accents compare as bytes",
-    hint: 'Where that matters, store a normalised copy of the text and compare that.',
+      'A server of the cluster runs an older release, so this collation ignores the case of ASCII letters only',
+    hint: 'Upgrade every server, then run ALTER TABLE … CONVERT TO CHARACTER SET utf8mb4 COLLATE with this collation.',
     mysql: { number: 1235, sqlState: '42000' },
+  },
+  OBS_SQL_NO_FULL_TEXT_KEY: {
+    message: "Can't find FULLTEXT index matching the column list",
+    hint: 'Name exactly the columns of one FULLTEXT key in MATCH, or add such a key.',
+    mysql: { number: 1191, sqlState: 'HY000' },
   },
   OBS_SQL_COLLATION_BINARY: {
     message: "Column '{column}' has no collation and compares case-sensitively, unlike in MySQL",

@@ -208,7 +208,7 @@ export const sqlErrors = {
     mysql: { number: 1105, sqlState: 'HY000' },
   },
   OBS_SQL_DUPLICATE_KEY: {
-    message: "Duplicate entry for key '{key}'",
+    message: "Duplicate entry '{value}' for key '{key}'",
     hint: 'Use another value, or update the existing row.',
     mysql: { number: 1062, sqlState: '23000' },
   },
@@ -218,12 +218,12 @@ export const sqlErrors = {
     mysql: { number: 1048, sqlState: '23000' },
   },
   OBS_SQL_FOREIGN_KEY: {
-    message: 'Cannot add or update a child row: a foreign key constraint fails',
+    message: 'Cannot add or update a child row: a foreign key constraint fails{constraint}',
     hint: 'Insert the parent row first.',
     mysql: { number: 1452, sqlState: '23000' },
   },
   OBS_SQL_FOREIGN_KEY_PARENT: {
-    message: 'Cannot delete or update a parent row: a foreign key constraint fails',
+    message: 'Cannot delete or update a parent row: a foreign key constraint fails{constraint}',
     hint: 'Delete the child rows first.',
     mysql: { number: 1451, sqlState: '23000' },
   },

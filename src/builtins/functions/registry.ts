@@ -1,10 +1,11 @@
 /**
  * Registers the JavaScript functions on a connection. Replication is physical, so a replica never evaluates them. Other
- * programs lack them, so the statement guard keeps them out of tables and indexes.
+ * programs lack them, so the statement guard keeps them out of tables and indexes, except those of collations.
  */
 import type { Database } from 'better-sqlite3';
 import type { Cell } from '../../base/cell.ts';
 import { decimalFunctions } from '../values/decimal-arithmetic.ts';
+import { collationFunctions } from '../values/sort-keys.ts';
 import { valueFunctions } from '../values/value-functions.ts';
 import { clientFunctions } from './client-functions.ts';
 import { type Accumulator, type FunctionTable, functionPrefix } from './definition.ts';
@@ -12,6 +13,7 @@ import { statisticalAggregates } from './statistics.ts';
 import { schemaFunctions } from './schema.ts';
 import { serverVersions } from './server-versions.ts';
 import { stringOperations } from './strings.ts';
+import { textSearchFunctions } from './text-search.ts';
 
 const tables: readonly FunctionTable[] = [
   clientFunctions,
@@ -21,6 +23,8 @@ const tables: readonly FunctionTable[] = [
   valueFunctions,
   decimalFunctions,
   serverVersions,
+  collationFunctions,
+  textSearchFunctions,
 ];
 
 export function registerFunctions(connection: Database): void {

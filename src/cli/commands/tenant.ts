@@ -2,6 +2,7 @@
 import { Option } from 'commander';
 import type { TenantPlacement } from '../../api/cluster-types.ts';
 import { must } from '../../base/assert.ts';
+import { tenantCollations } from '../../base/collations.ts';
 import type { ApiClient } from '../../client/api-client.ts';
 import { awakeTenant } from '../awake-tenant.ts';
 import type { CliCommand } from '../cli-command.ts';
@@ -18,6 +19,7 @@ interface CreateOptions extends CommonOptions, TenantPlacement {
   readonly fromSqlite?: string;
   readonly dialect?: 'mysql' | 'sqlite';
   readonly autoVacuum?: boolean;
+  readonly collation?: string;
   readonly passwordFile?: string;
 }
 
@@ -43,7 +45,7 @@ export function addTenant(program: CliCommand): void {
       new Option(
         '--from-sqlite <path>',
         'adopt a SQLite database, a dump, or every database of a directory',
-      ).conflicts(['pageBytes', 'autoVacuum']),
+      ).conflicts(['pageBytes', 'autoVacuum', 'collation']),
     )
     .addOption(
       new Option('--dialect <name>', 'SQL dialect of an adopted tenant (default: sqlite)').choices([
@@ -54,6 +56,12 @@ export function addTenant(program: CliCommand): void {
     .option('--if-not-exists', 'succeed if the tenant already exists')
     .option('--page-bytes <n>', 'SQLite page size: a power of two from 512 to 65536')
     .option('--auto-vacuum', 'shrink the database file on each commit that frees pages')
+    .addOption(
+      new Option(
+        '--collation <name>',
+        'default collation of new tables (default: tenant.collation of the server)',
+      ).choices(tenantCollations),
+    )
     .option(
       '--password-file <file>',
       "file containing the password of the tenant's root user (default: $OBSTANDBY_PASSWORD)",
@@ -83,6 +91,7 @@ export function addTenant(program: CliCommand): void {
         ifNotExists: options.ifNotExists === true,
         ...(options.pageBytes === undefined ? {} : { pageBytes: Number(options.pageBytes) }),
         ...(options.autoVacuum === true ? { autoVacuum: true } : {}),
+        ...(options.collation === undefined ? {} : { collation: options.collation }),
         ...(rootPassword === undefined ? {} : { rootPassword }),
         ...placementOf(options),
       });

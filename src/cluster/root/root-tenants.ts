@@ -59,11 +59,12 @@ export class RootTenants {
       readonly incarnation: string;
       readonly pageBytes: number;
       readonly autoVacuum?: boolean;
+      readonly collation?: string | undefined;
       readonly rootPassword: string;
     },
   ): Promise<void> {
     const { options, rootState } = this.#context;
-    const { name, incarnation, pageBytes, autoVacuum, rootPassword } = request;
+    const { name, incarnation, pageBytes, autoVacuum, collation, rootPassword } = request;
     const createTime = options.clock.wall();
     const id = await this.#make(
       { name, incarnation, createTime, pageBytes },
@@ -83,6 +84,7 @@ export class RootTenants {
         const body = {
           tenantId: record.id,
           autoVacuum: autoVacuum === true,
+          ...(collation === undefined ? {} : { collation }),
           sealed: options.seal({ rootPassword }),
         };
         await options.leaders.ask(record.id, `tenant '${name}'`, 'tenant.finish', body, call);

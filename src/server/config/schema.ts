@@ -6,6 +6,7 @@
  * default.
  */
 import { z } from 'zod';
+import { tenantCollations } from '../../base/collations.ts';
 import { leaseMsMax } from '../../base/limits.ts';
 import {
   address,
@@ -221,6 +222,10 @@ export const configSchema = z.strictObject({
         .register(notes, {
           description: 'SQLite page size of new tenants: a power of two from 512 to 65536.',
         }),
+      collation: z.enum(tenantCollations).nullable().default(null).register(notes, {
+        description:
+          'Default collation of tenants that are created empty and name none, such as utf8mb4_0900_ai_ci. Unset: text compares as bytes.',
+      }),
     },
     'The SQLite engine.',
   ),

@@ -79,6 +79,7 @@ export interface ClusterComponentsOptions {
   /** of new tenants */
   readonly blockBytes: number;
   readonly pageBytes: number;
+  readonly collation: string | undefined;
   readonly reached: (point: string) => void;
   readonly onFatal: (error: unknown) => void;
 }
@@ -219,9 +220,14 @@ export class ClusterComponents {
       return local.tenantInfo(tenantId, true);
     });
     calls.onRequest('tenant.finish', async body => {
-      const { tenantId, autoVacuum, sealed } = parseBody(finishOrderSchema, body);
+      const { tenantId, autoVacuum, collation, sealed } = parseBody(finishOrderSchema, body);
       mustLead(tenantId);
-      await works.finish(tenantId, parseBody(password, this.#open(sealed)).rootPassword, autoVacuum);
+      await works.finish(
+        tenantId,
+        parseBody(password, this.#open(sealed)).rootPassword,
+        autoVacuum,
+        collation,
+      );
     });
     calls.onRequest('tenant.copy', (body, _from, progress) => {
       const { record, replicaId, sealed } = parseBody(copyOrderSchema, body);

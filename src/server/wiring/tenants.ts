@@ -44,6 +44,7 @@ import { verifyReplicaOp } from '../../replica/verify/messages.ts';
 import { LoneCalls, type NodeCalls } from '../../rpc/node-calls.ts';
 import type { NodeLinks } from '../../rpc/node-links.ts';
 import { SecretBox } from '../../rpc/secret-box.ts';
+import { storeTenantCollation } from '../../sql/database-statements.ts';
 import { createInitialUsers, readUser } from '../../sql/users.ts';
 import { LoginLimiter } from '../../standby/network/login-limiter.ts';
 import { serveSysRead, sysReadOp } from '../../sys/remote-engine.ts';
@@ -329,6 +330,7 @@ export class TenantComponents {
       leaseMs: config.palf.leaseMs,
       blockBytes: config.log.blockBytes,
       pageBytes: config.tenant.pageBytes,
+      collation: config.tenant.collation ?? undefined,
       reached: host.reached,
       onFatal: host.onFatal,
     });
@@ -434,7 +436,8 @@ async function hasUsers(engine: TenantEngine): Promise<boolean> {
   }
 }
 
-async function makeUsers(engine: TenantEngine, rootPassword: string): Promise<void> {
+async function makeUsers(engine: TenantEngine, rootPassword: string, collation?: string): Promise<void> {
+  if (collation !== undefined) await storeTenantCollation(engine, collation);
   const session = engine.openSession({ internal: true });
   try {
     await createInitialUsers(session, rootPassword, nodeRandom);

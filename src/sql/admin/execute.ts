@@ -24,12 +24,13 @@ export async function executeAdmin(statement: AdminStatement, context: AdminCont
   const own = (tenant: string | null): string => tenant ?? context.tenant;
   switch (statement.kind) {
     case 'create-tenant': {
-      const { name, ifNotExists, pageBytes, autoVacuum, rootPassword, placement } = statement;
+      const { name, ifNotExists, pageBytes, autoVacuum, collation, rootPassword, placement } = statement;
       await operations.createTenant({
         name,
         ifNotExists,
         ...(pageBytes === null ? {} : { pageBytes }),
         ...(autoVacuum === undefined ? {} : { autoVacuum }),
+        ...(collation === undefined ? {} : { collation }),
         ...(rootPassword === null ? {} : { rootPassword }),
         ...placementOf(placement),
       });

@@ -19,6 +19,7 @@ export type AdminStatement =
       readonly ifNotExists: boolean;
       readonly pageBytes: number | null;
       readonly autoVacuum?: boolean;
+      readonly collation?: string;
       readonly rootPassword: string | null;
       readonly placement: PlacementClauses;
     }

@@ -61,6 +61,7 @@ const optionValues = new Map<string, (cursor: TokenCursor) => TenantOptions>([
 interface TenantOptions extends TenantPlacement {
   readonly pageBytes?: number;
   readonly autoVacuum?: boolean;
+  readonly collation?: string;
   readonly rootPassword?: string;
   readonly source?: string;
 }
@@ -98,11 +99,12 @@ function oneOption(cursor: TokenCursor): TenantOptions {
   }
   if (!['character', 'charset', 'default', 'collate', 'comment'].includes(name)) throw cursor.error();
   cursor.take('default');
+  const isCollation = cursor.word() === 'collate';
   if (cursor.take('character')) cursor.expect('set');
   else cursor.at++;
   optionalEquals(cursor);
-  cursor.nameOrString();
-  return {};
+  const value = cursor.nameOrString().toLowerCase();
+  return isCollation && /^\w{1,60}_(ci|cs|bin)$/.test(value) ? { collation: value } : {};
 }
 
 function pageSize(cursor: TokenCursor): number {
@@ -115,9 +117,21 @@ function createTenant(cursor: TokenCursor): AdminStatement {
   const ifNotExists = cursor.take('if', 'not', 'exists');
   const name = cursor.nameOrString();
   const sourceAt = cursor.statement.find(cursor.at, cursor.end, new Set(['log_restore_source']));
-  const { source, pageBytes = null, autoVacuum, rootPassword = null, ...placement } = tenantOptions(cursor);
+  const {
+    source,
+    pageBytes = null,
+    autoVacuum,
+    collation,
+    rootPassword = null,
+    ...placement
+  } = tenantOptions(cursor);
   if (source !== undefined) throw cursor.statement.errorAt(sourceAt);
-  const settings = { pageBytes, rootPassword, ...(autoVacuum === undefined ? {} : { autoVacuum }) };
+  const settings = {
+    pageBytes,
+    rootPassword,
+    ...(autoVacuum === undefined ? {} : { autoVacuum }),
+    ...(collation === undefined ? {} : { collation }),
+  };
   return { kind: 'create-tenant', name, ifNotExists, ...settings, placement: placementOf(placement) };
 }
 
@@ -142,7 +156,7 @@ function alterTenant(cursor: TokenCursor): AdminStatement {
   const name = cursor.nameOrString();
   cursor.take('set');
   const at = cursor.at;
-  const { pageBytes, autoVacuum, rootPassword, source, ...options } = tenantOptions(cursor);
+  const { pageBytes, autoVacuum, collation: _, rootPassword, source, ...options } = tenantOptions(cursor);
   const hasOthers = (pageBytes ?? autoVacuum ?? rootPassword ?? source) !== undefined;
   if (hasOthers || Object.keys(options).length === 0) throw cursor.statement.errorAt(at);
   return { kind: 'alter-tenant', name, placement: placementOf(options) };

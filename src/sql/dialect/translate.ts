@@ -43,7 +43,6 @@ import { Rewriter } from './rewriter.ts';
 import { warnOfApproximations, warnOfDroppedOptions } from './schema/schema-warnings.ts';
 import { planSessionQuery } from './session/session-queries.ts';
 import { sessionValue } from './session/session-values.ts';
-import { planSet } from './session/set-statement.ts';
 import { planShow } from './session/show.ts';
 import { StatementText } from './lex/statement-text.ts';
 import { planTransaction } from './session/transactions.ts';
@@ -150,7 +149,7 @@ export class MysqlDialect implements Dialect {
     }
     const { statement, databases } = checkDatabases(new StatementText(text, context), context);
     if (statement.tokens.length === 0) return [{ kind: 'ok' }];
-    const sessionQuery = planSessionQuery(statement, part => this.translate(part, context));
+    const sessionQuery = planSessionQuery(statement, context, part => this.translate(part, context));
     if (sessionQuery !== null) return sessionQuery;
     const used = new Map<string, TableShape | null>();
     const shapeOf: ShapeLookup = name => {
@@ -350,7 +349,6 @@ function planOther(statement: StatementText, shapeOf: ShapeLookup, context: Dial
   if (transaction !== null) return transaction;
   const maintenance = planMaintenance(statement, shapeOf, context);
   if (maintenance !== null) return maintenance;
-  if (statement.word(0) === 'set') return [planSet(statement, context)];
   const user = parseUserStatement(statement);
   if (user !== null) return [{ kind: 'user', statement: user }];
   const admin = parseAdminStatement(statement, context.sys);

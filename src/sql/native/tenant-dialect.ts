@@ -20,16 +20,24 @@ export const storeDialectSql = (dialect: DialectName): readonly string[] => [
   `REPLACE INTO __obs_dialect (rowid, name) VALUES (1, '${dialect}')`,
 ];
 
-/** Also reads the encoding of the database's text, which translation depends on too. */
+/** Also reads the encoding of the database's text and its default collation, which translation depends on too. */
 export const readTenantDialect = (
   engine: TenantEngine,
-): Promise<{ readonly dialect: DialectName; readonly isUtf16: boolean }> =>
+): Promise<{ readonly dialect: DialectName; readonly isUtf16: boolean; readonly collation: string | null }> =>
   withInternalSession(engine, { weak: true }, async session => {
-    const sql = "SELECT count(*), length(CAST('a' AS BLOB)) FROM sqlite_schema WHERE name = '__obs_dialect'";
-    const [hasTable, letterBytes] = await firstRow(session, sql);
+    const [hasDialect, hasCollation, letterBytes] = await firstRow(
+      session,
+      "SELECT sum(name = '__obs_dialect'), sum(name = '__obs_collation'), length(CAST('a' AS BLOB)) FROM sqlite_schema",
+    );
     const [name] =
-      Number(hasTable) === 0 ? [] : await firstRow(session, 'SELECT name FROM __obs_dialect LIMIT 1');
-    return { dialect: name === 'sqlite' ? 'sqlite' : 'mysql', isUtf16: Number(letterBytes) === 2 };
+      Number(hasDialect) === 0 ? [] : await firstRow(session, 'SELECT name FROM __obs_dialect LIMIT 1');
+    const [collation] =
+      Number(hasCollation) === 0 ? [] : await firstRow(session, 'SELECT name FROM __obs_collation');
+    return {
+      dialect: name === 'sqlite' ? 'sqlite' : 'mysql',
+      isUtf16: Number(letterBytes) === 2,
+      collation: typeof collation === 'string' ? collation : null,
+    };
   });
 
 export const storeTenantDialect = (engine: TenantEngine, dialect: DialectName): Promise<void> =>

@@ -24,6 +24,7 @@ import type { StatementKind } from '../statement-guard.ts';
 import type { SessionHandle, Statement, WorkerOperations } from '../worker-messages.ts';
 import {
   type BatchOutcome,
+  explainedError,
   type GuardedStatement,
   runBatch,
   runOneByOne,
@@ -239,8 +240,9 @@ export class StatementRunner {
         if (kind === 'unknown') throw unknownStatement();
         return runUndoable(writer, prepared, statement);
       } catch (error) {
+        const explained = explainedError(error, writer, { statement, kind });
         writer.rolledBack();
-        throw error;
+        throw explained;
       } finally {
         if (kind === 'savepoint') writer.rolledBack();
         if (changesSchema(kind)) this.#schemaTouched = true;

@@ -15,6 +15,7 @@ import { bindable } from './cells.ts';
 import type { StatementResult } from '../engine.ts';
 import { beginStatement } from '../isolation/interrupt-check.ts';
 import { runOnce } from '../request-slots.ts';
+import { withViolatedKey } from './key-violations.ts';
 import type { SqlConnection } from './sql-connection.ts';
 import { isSqliteError, statementError } from '../sqlite-errors.ts';
 import type { PreparedStatement } from './statement-cache.ts';
@@ -98,11 +99,24 @@ function runStatement(writer: SqlConnection, one: GuardedStatement, place: 'shar
         : runUndoable(writer, prepared, statement);
     return { kind: 'done', result };
   } catch (error) {
+    const explained = explainedError(error, writer, one);
     writer.commitFailed();
-    return { kind: 'failed', error: statementError(error, statement.sql) };
+    return { kind: 'failed', error: statementError(explained, statement.sql) };
   } finally {
     if (kind === 'schema' || kind === 'alone') writer.schemaMayHaveChanged();
   }
+}
+
+/** The server's own statements are left alone, since their values may be secrets. */
+export function explainedError(
+  error: unknown,
+  writer: SqlConnection,
+  { statement, kind }: GuardedStatement,
+): unknown {
+  if (statement.internal || !isSqliteError(error, 'SQLITE_CONSTRAINT')) return error;
+  const bound = bindable(statement.parameters);
+  const mayRepeat = (): boolean => !writer.statement(statement.sql, kind).mayRunLong(bound);
+  return withViolatedKey(error, writer.connection, statement.sql, bound, mayRepeat);
 }
 
 /**

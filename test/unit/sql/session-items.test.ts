@@ -54,6 +54,7 @@ const variables = {
   character_set_client: 'latin1',
   character_set_connection: 'latin1',
   character_set_results: 'latin1',
+  collation_connection: 'utf8mb4_unicode_ci',
   foreign_key_checks: '0',
   innodb_lock_wait_timeout: '7',
   interactive_timeout: '700',

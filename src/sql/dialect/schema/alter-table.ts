@@ -7,7 +7,9 @@ import { storedTable } from '../../../base/stored-schema.ts';
 import type { Plan, SchemaQuery, TableShape } from '../../plan.ts';
 import { type ColumnDefinition, columnDefinition, columnSql, convertedDefault } from './column-definition.ts';
 import {
+  caselessOf,
   freeKeyName,
+  fullTextKey,
   keyRest,
   lastGivenId,
   newSequenceSql,
@@ -21,8 +23,8 @@ import {
 } from './create-table.ts';
 import { quoteName, quoteText } from '../print/fragment.ts';
 import { caselessColumns, createKeySql, dropKeySql, type KeyDefinition, renameKeySql } from './indexes.ts';
+import { mysqlName } from '../lex/portable-text.ts';
 import { vacuumSql } from './maintenance.ts';
-import { mayBeShadow } from './shadow-tables.ts';
 import type { StatementText } from '../lex/statement-text.ts';
 import {
   addConstraint,
@@ -48,11 +50,6 @@ export function shapeOrThrow(shapeOf: ShapeLookup, table: string): TableShape {
   const shape = knownShape(table, shapeOf);
   if (shape === null) throw new ObError('OBS_SQL_NO_SUCH_TABLE', { table });
   return shape;
-}
-
-/** SQLite would index a shadow table, and a unique key there fails a write that is half done. Throws as `shapeOrThrow`. */
-export function refuseShadowTable(shapeOf: ShapeLookup, table: string): void {
-  if (mayBeShadow(table)) shapeOrThrow(shapeOf, table);
 }
 
 /** Null for any other statement. ENGINE or FORCE alone is how MySQL's tools reclaim a table's free space. */
@@ -152,7 +149,10 @@ class Alteration {
       if (known.includes(JSON.stringify(key))) continue;
       if ((await loadTableShape(this.#query, key.table)) === null)
         throw new ObError('OBS_SQL_NO_REFERENCED_TABLE', { table: key.table });
-      if (await this.#isViolated(name, id)) throw new ObError('OBS_SQL_FOREIGN_KEY');
+      if (await this.#isViolated(name, id))
+        throw new ObError('OBS_SQL_FOREIGN_KEY', {
+          constraint: ` (${mysqlName(name)}, CONSTRAINT ${mysqlName(storedTable(name, this.#shape.sql).foreignKeys.at(-1 - id)?.name ?? '')})`,
+        });
     }
   }
 
@@ -233,9 +233,9 @@ class Alteration {
       'partition',
     );
     if (kind === 'partition') throw notSupported('ALTER TABLE … ADD PARTITION');
-    if (kind === 'unique' || kind === 'index' || kind === 'key') {
-      if (kind === 'unique') cursor.takeOne('index', 'key');
-      const key = keyRest(cursor, kind === 'unique', constraint);
+    if (kind === 'unique' || kind === 'index' || kind === 'key' || kind === 'fulltext') {
+      if (kind === 'unique' || kind === 'fulltext') cursor.takeOne('index', 'key');
+      const key = kind === 'fulltext' ? fullTextKey(cursor) : keyRest(cursor, kind === 'unique', constraint);
       return this.#inPlace(shape => addKeySql(shape, key));
     }
     if (kind !== undefined) {
@@ -379,9 +379,13 @@ function columnBeforePosition(cursor: TokenCursor): ColumnDefinition {
   return column;
 }
 
-function addKeySql(shape: TableShape, key: KeyDefinition): readonly string[] {
+function addKeySql(
+  shape: TableShape,
+  key: KeyDefinition,
+  caseless = caselessColumns(shape),
+): readonly string[] {
   const name = key.name ?? freeKeyName(key, new Set(shape.keys.map(other => other.name.toLowerCase())));
-  return createKeySql(shape.name, name, key, caselessColumns(shape));
+  return createKeySql(shape.name, name, key, caseless);
 }
 
 /** Recreates the ON UPDATE triggers for these columns. They name every column, and SQLite drops none that a trigger names. */
@@ -416,7 +420,7 @@ function appendColumn(shape: TableShape, written: ColumnDefinition): readonly st
   const names = [...shape.columns.map(({ name }) => name), column.name];
   return [
     `ALTER TABLE ${quoteName(shape.name)} ADD COLUMN ${columnSql(filled, false, false)}`,
-    ...(column.unique ? addKeySql(shape, key) : []),
+    ...(column.unique ? addKeySql(shape, key, caselessOf([column])) : []),
     ...stampsAnew(shape, names, column.onUpdateNow ? [column] : []),
   ];
 }

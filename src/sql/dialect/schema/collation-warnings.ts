@@ -1,10 +1,13 @@
-/** Warns where a table's text will compare differently than in MySQL. SQLite has two collations: bytes, and ASCII without case. */
+/** Warns where a table's text will compare differently than in MySQL. */
+import { exactWeightsOf, weightsOf } from '../../../base/collations.ts';
 import { ObError } from '../../../base/errors.ts';
 import type { TableDefinition } from './create-table.ts';
 import type { StatementText } from '../lex/statement-text.ts';
 
-const asciiOnlyWarning = (collation: string): ObError =>
-  new ObError('OBS_SQL_COLLATION_ASCII', { collation });
+function inexactWarning(collation: string): ObError {
+  const nearest = weightsOf(collation) === 'uca900' ? 'utf8mb4_0900_ai_ci' : 'utf8mb4_0900_as_ci';
+  return new ObError('OBS_SQL_DIFFERS', { what: `${collation} compares as ${nearest} does` });
+}
 
 export function warnOfNamedCollations({ tokens, warnings }: StatementText): void {
   const named = tokens.flatMap((token, at) => {
@@ -12,7 +15,9 @@ export function warnOfNamedCollations({ tokens, warnings }: StatementText): void
       token.lower === 'collate' ? tokens[tokens[at + 1]?.text === '=' ? at + 2 : at + 1] : undefined;
     return name !== undefined && /_ci$/i.test(name.text) ? [name.text.toLowerCase()] : [];
   });
-  warnings.push(...[...new Set(named)].map(asciiOnlyWarning));
+  warnings.push(
+    ...[...new Set(named)].filter(name => exactWeightsOf(name) === undefined).map(inexactWarning),
+  );
 }
 
 /** MySQL's default collation ignores case, so a text column without any collation differs from it. */

@@ -3,6 +3,7 @@
  * (`stored-schema.ts`). An integer primary key is the rowid, and AUTO_INCREMENT never reuses an id. ON UPDATE
  * CURRENT_TIMESTAMP is implemented with triggers. Table options other than COLLATE, COMMENT and AUTO_INCREMENT are ignored.
  */
+import { weightsOf } from '../../../base/collations.ts';
 import { ObError } from '../../../base/errors.ts';
 import { type Declaration, declarationComment, freeConstraintName } from '../../../base/stored-schema.ts';
 import { valueType } from '../../../builtins/values/value-type.ts';
@@ -20,9 +21,8 @@ import {
   refuseInvalidDefaults,
 } from './column-definition.ts';
 import { quoteName, quoteText } from '../print/fragment.ts';
-import { createKeySql, indexName, type KeyDefinition } from './indexes.ts';
+import { type CaselessColumns, createKeySql, indexName, type KeyDefinition } from './indexes.ts';
 import { definitionAt, mustCreate, nativeStatements } from './native-definitions.ts';
-import { collationOf } from '../rewriter.ts';
 import { knownShape, type ShapeLookup, TableNeeded } from '../bind/shape-lookup.ts';
 import type { StatementText } from '../lex/statement-text.ts';
 import { draftOf } from './table-rebuild.ts';
@@ -166,7 +166,8 @@ export function tableOptions({ statement, at, end }: TokenCursor): Declaration {
     option.takeSymbol('=');
     return option.nameOrString();
   };
-  const [collation, comment] = [valueOf('collate'), valueOf('comment')];
+  const isBinary = /^binary$/i.test(valueOf('charset') ?? valueOf('set') ?? '');
+  const [collation, comment] = [valueOf('collate') ?? (isBinary ? 'binary' : undefined), valueOf('comment')];
   return {
     ...(collation === undefined ? {} : { collation: collationName(collation) }),
     ...(comment === undefined ? {} : { comment }),
@@ -206,11 +207,22 @@ export function newSequenceSql(table: string, last: string): string {
 
 export const isText = (type: string): boolean => /^(?!JSON).*(CHAR|TEXT)/i.test(type);
 
-export function withCollation(column: ColumnDefinition, collation: string | undefined): ColumnDefinition {
-  if (column.collation !== null || !isText(column.type) || collation === undefined) return column;
-  const declared = { ...column.declared, collation };
-  return { ...column, declared, collation: collationOf(collation) === 'NOCASE' ? 'NOCASE' : null };
+/** Completes a column that is being declared, with the table's collation unless it names its own. */
+export function withCollation(column: ColumnDefinition, inherited: string | undefined): ColumnDefinition {
+  const collation = column.collation === null ? inherited : column.declared.collation;
+  if (!isText(column.type) || collation === undefined) return column;
+  const weights = weightsOf(collation);
+  const hasWeights = /^\w*(char|text)\b/.test(column.declared.type ?? '');
+  const declared = { ...column.declared, collation, weights: hasWeights ? weights : undefined };
+  return { ...column, declared, collation: column.collation ?? (weights === undefined ? null : 'NOCASE') };
 }
+
+export const caselessOf = (columns: readonly ColumnDefinition[]): CaselessColumns =>
+  new Map(
+    columns.flatMap(({ name, collation, declared }) =>
+      collation === 'NOCASE' ? [[name.toLowerCase(), declared.weights] as const] : [],
+    ),
+  );
 
 /** The statements that a dump carries in place of the definition. `known`: the table that IF NOT EXISTS found. */
 function nativeTable(
@@ -221,11 +233,18 @@ function nativeTable(
 ): readonly string[] {
   mustCreate('TABLE', table, statements[0]);
   if (known !== null) return [];
+  const { statement } = cursor;
+  const searches = statement.list(...cursor.brackets()).flatMap(([from, to]) => {
+    const item = new TokenCursor(statement, from, to);
+    if (!item.take('fulltext', 'key')) return [];
+    const key = fullTextKey(item);
+    return createKeySql(table, freeKeyName(key, new Set()), key, new Map());
+  });
   const last = nextIdOption(cursor);
-  return last === undefined ? statements : [...statements, newSequenceSql(table, last)];
+  return [...statements, ...searches, ...(last === undefined ? [] : [newSequenceSql(table, last)])];
 }
 
-/** Reads the parenthesised definition, and looks at the options after it. `isDump`: a FULLTEXT or SPATIAL key is left out with a warning,
+/** Reads the parenthesised definition, and looks at the options after it. `isDump`: a SPATIAL key is left out with a warning,
  * so that the table and its rows still load. */
 export function tableDefinition(
   outer: TokenCursor,
@@ -242,7 +261,7 @@ export function tableDefinition(
   for (const [start, end] of statement.list(from, to)) {
     const cursor = new TokenCursor(statement, start, end);
     if (cursor.done) throw cursor.error();
-    if (isDump && /^(fulltext|spatial)$/.test(cursor.word())) {
+    if (isDump && cursor.word() === 'spatial') {
       statement.warnings.push(
         new ObError('OBS_SQL_NOT_SUPPORTED', { what: `${cursor.word().toUpperCase()} keys` }),
       );
@@ -290,6 +309,10 @@ export function tableConstraint(cursor: TokenCursor, definition: TableDefinition
       definition.keys.push(keyRest(cursor, false, null));
       return true;
     case 'fulltext':
+      cursor.at++;
+      cursor.takeOne('key', 'index');
+      definition.keys.push(fullTextKey(cursor));
+      return true;
     case 'spatial':
       throw new ObError('OBS_SQL_NOT_SUPPORTED', { what: `${cursor.word().toUpperCase()} keys` });
     case 'foreign': {
@@ -330,6 +353,13 @@ export function keyRest(cursor: TokenCursor, unique: boolean, constraint: string
     }
   }
   return { name, unique, columns };
+}
+
+/** As `keyRest`, after FULLTEXT KEY. */
+export function fullTextKey(cursor: TokenCursor, name: string | null = null): KeyDefinition {
+  if (cursor.statement.find(cursor.at, cursor.end, new Set(['with'])) < cursor.end)
+    throw new ObError('OBS_SQL_NOT_SUPPORTED', { what: 'FULLTEXT keys WITH PARSER' });
+  return { ...keyRest(cursor, false, name), fullText: true };
 }
 
 export function tableStatements(
@@ -375,7 +405,12 @@ export function tableStatements(
     const given = name ?? freeConstraintName(`${table}_${key === undefined ? 'chk' : 'ibfk'}_`, names);
     names.push(given);
     lines.push(`CONSTRAINT ${quoteName(given)} ${sql}`);
-    const indexed = [primary, ...allKeys.map(other => other.columns.map(column => column.name))];
+    const indexed = [
+      primary,
+      ...allKeys
+        .filter(other => other.fullText !== true)
+        .map(other => other.columns.map(column => column.name)),
+    ];
     const serves = (other: readonly string[]) =>
       key?.columns.every((column, at) => column.name.toLowerCase() === other[at]?.toLowerCase());
     // A copy of a table without declarations gets no index that the original lacks.
@@ -385,7 +420,12 @@ export function tableStatements(
     Object.keys(definition.options).length === 0 ? '' : `${declarationComment(definition.options)} `;
   const statements = [`${head} (${options}${lines.join(', ')})${strict ? ' STRICT' : ''}`];
   const taken = new Set<string>();
-  const caseless = columns.filter(column => column.collation === 'NOCASE').map(column => column.name);
+  const caseless = caselessOf(columns);
+  if (rowId === undefined) {
+    const key = { name: null, unique: true, columns: primary.map(name => ({ name, sql: quoteName(name) })) };
+    // SQLite makes the first index of a primary key itself.
+    statements.push(...createKeySql(table, 'PRIMARY', key, caseless, ifNotExists).slice(1));
+  }
   for (const key of allKeys)
     statements.push(...createKeySql(table, freeKeyName(key, taken), key, caseless, ifNotExists));
   const stamped = columns.filter(column => column.onUpdateNow).map(column => column.name);

@@ -4,11 +4,12 @@
  */
 import { ObError } from '../../../base/errors.ts';
 import type { DatabasePlan, DialectContext } from '../../plan.ts';
-import { refuseShadowTable, shapeOrThrow } from './alter-table.ts';
-import { keyRest, rewriteCreateTable, tableOptions } from './create-table.ts';
+import { shapeOrThrow } from './alter-table.ts';
+import { fullTextKey, keyRest, rewriteCreateTable, tableOptions } from './create-table.ts';
 import { quoteName, quoteText } from '../print/fragment.ts';
 import { rewriteCreateFullText } from './full-text.ts';
-import { caselessColumns, createKeySql, hasUniquePrefix } from './indexes.ts';
+import { dropSearchSql, fullTextKeys, searchTable } from './full-text-keys.ts';
+import { caselessColumns, createKeySql } from './indexes.ts';
 import { type ShapeLookup, TableNeeded } from '../bind/shape-lookup.ts';
 import type { StatementText } from '../lex/statement-text.ts';
 import { renameTable } from './table-shape.ts';
@@ -58,7 +59,7 @@ export function rewriteDdl(
   }
 }
 
-const refusedObjects = new Set(['procedure', 'function', 'event', 'server', 'fulltext', 'spatial']);
+const refusedObjects = new Set(['procedure', 'function', 'event', 'server', 'spatial']);
 
 function create(
   cursor: TokenCursor,
@@ -70,7 +71,7 @@ function create(
   const second = cursor.word(1);
   if (second === 'table' || second === 'temporary' || second === 'temp')
     return rewriteCreateTable(statement, shapeOf, isDump, defaultCollation);
-  if (second === 'unique' || second === 'index') return createIndex(cursor, shapeOf);
+  if (second === 'unique' || second === 'fulltext' || second === 'index') return createIndex(cursor, shapeOf);
   if (second === 'virtual') return [rewriteCreateFullText(cursor)];
   const kind = statement.word(second === 'definer' ? statement.find(1, cursor.end, refusedObjects) : 1);
   if (refusedObjects.has(kind)) throw notSupported(`CREATE ${kind.toUpperCase()}`);
@@ -79,17 +80,16 @@ function create(
 
 function createIndex(cursor: TokenCursor, shapeOf: ShapeLookup): readonly string[] {
   cursor.expect('create');
-  const unique = cursor.take('unique');
+  const kind = cursor.takeOne('unique', 'fulltext');
   cursor.expect('index');
   const ifNotExists = cursor.take('if', 'not', 'exists');
   const key = cursor.name();
   if (cursor.take('using')) cursor.name();
   cursor.expect('on');
   const table = cursor.qualifiedName().name;
-  refuseShadowTable(shapeOf, table);
-  const definition = keyRest(new TokenCursor(cursor.statement, cursor.at, indexEnd(cursor)), unique, key);
-  const caseless = hasUniquePrefix(definition) ? caselessColumns(shapeOrThrow(shapeOf, table)) : [];
-  return createKeySql(table, key, definition, caseless, ifNotExists);
+  const rest = new TokenCursor(cursor.statement, cursor.at, indexEnd(cursor));
+  const definition = kind === 'fulltext' ? fullTextKey(rest, key) : keyRest(rest, kind === 'unique', key);
+  return createKeySql(table, key, definition, caselessColumns(shapeOrThrow(shapeOf, table)), ifNotExists);
 }
 
 /** ALGORITHM= and LOCK= after an index do not affect the result. */
@@ -138,15 +138,18 @@ function dropNames(
   while (cursor.takeSymbol(','));
   cursor.takeOne('restrict', 'cascade');
   cursor.expectEnd();
-  const needed = ifExists || checksForeignKeys;
-  const unknown = needed ? names.filter(name => shapeOf(name) === undefined) : [];
+  const unknown = names.filter(name => shapeOf(name) === undefined);
   if (unknown.length > 0) throw new TableNeeded(...unknown);
   const meant = names.filter(name => {
     const shape = ifExists ? shapeOf(name) : null;
     return shape === null || shape?.view === (kind === 'VIEW');
   });
   const ordered = checksForeignKeys ? childrenFirst(meant, shapeOf) : meant;
-  return ordered.map(name => `DROP ${kind} ${ifExists ? 'IF EXISTS ' : ''}${quoteName(name)}`);
+  return ordered.flatMap(name => {
+    const shape = shapeOf(name);
+    const searches = shape ? fullTextKeys(shape).flatMap(key => dropSearchSql(shape.name, key.name)) : [];
+    return [...searches, `DROP ${kind} ${ifExists ? 'IF EXISTS ' : ''}${quoteName(name)}`];
+  });
 }
 
 /**
@@ -229,6 +232,7 @@ function truncate(cursor: TokenCursor, shapeOf: ShapeLookup, checksForeignKeys: 
   return [
     ...triggers.map(item => `DROP TRIGGER ${quoteName(item.name)}`),
     emptied,
+    ...fullTextKeys(shape).map(key => `DELETE FROM ${searchTable(shape.name, key.name)}`),
     ...(generates ? [`DELETE FROM sqlite_sequence WHERE name = ${quoteText(shape.name)}`] : []),
     ...triggers.map(item => item.sql),
   ];

@@ -1,18 +1,21 @@
 /**
  * The SQLite indexes of a key. They are named `table$key`, because index names are per table in MySQL and per database in SQLite.
  * A key on a prefix indexes the whole column, so that lookups can use it. If it is unique, a second, hidden index on the prefix
- * enforces that.
+ * enforces that. A key with `_ci` columns has a hidden index on their sort keys too, which queries use and an export removes.
  */
+import { collated, type Weights } from '../../../base/collations.ts';
 import { ObError } from '../../../base/errors.ts';
 import { partsOf, storedTable } from '../../../base/stored-schema.ts';
 import type { TableShape } from '../../plan.ts';
 import { quoteName } from '../print/fragment.ts';
-import { prefixIndexSuffix } from './shadow-tables.ts';
+import { createFullTextSql, dropSearchSql, renameSearchSql } from './full-text-keys.ts';
+import { collatedIndexSuffix, prefixIndexSuffix } from './shadow-tables.ts';
 import { findKey } from './table-shape.ts';
 
 export interface KeyDefinition {
   readonly name: string | null;
   readonly unique: boolean;
+  readonly fullText?: boolean;
   readonly columns: readonly { readonly name: string; readonly sql: string }[];
 }
 
@@ -20,37 +23,55 @@ export const indexName = (table: string, key: string): string => `${table}$${key
 
 const prefixOf = (sql: string): number | undefined => partsOf(`(${sql})`).parts[0]?.declaration.prefix;
 
-export const hasUniquePrefix = (key: KeyDefinition): boolean =>
-  key.unique && key.columns.some(({ sql }) => prefixOf(sql) !== undefined);
+/** The columns that compare without case, by lower-case name. Those without weights use SQLite's `NOCASE` alone. */
+export type CaselessColumns = ReadonlyMap<string, Weights | undefined>;
 
-/** `caseless`: the columns that compare without case. */
 export function createKeySql(
   table: string,
   name: string,
   key: KeyDefinition,
-  caseless: readonly string[],
+  caseless: CaselessColumns,
   ifNotExists = false,
 ): readonly string[] {
+  const condition = ifNotExists ? 'IF NOT EXISTS ' : '';
+  if (key.fullText === true)
+    return createFullTextSql(
+      table,
+      name,
+      key.columns.map(column => column.name),
+      condition,
+    );
   const create = (suffix: string, parts: readonly string[]): string =>
-    `CREATE ${key.unique ? 'UNIQUE ' : ''}INDEX ${ifNotExists ? 'IF NOT EXISTS ' : ''}${quoteName(indexName(table, name) + suffix)} ON ${quoteName(table)} (${parts.join(', ')})`;
-  const whole = create(
-    '',
-    key.columns.map(({ sql }) => sql),
-  );
-  if (!hasUniquePrefix(key)) return [whole];
-  const prefixes = key.columns.map(({ name: column, sql }) => {
-    const length = prefixOf(sql);
-    const collation = caseless.some(other => other.toLowerCase() === column.toLowerCase())
-      ? ' COLLATE NOCASE'
-      : '';
-    return length === undefined ? sql : `substr(${quoteName(column)}, 1, ${length})${collation}`;
-  });
-  return [whole, create(prefixIndexSuffix, prefixes)];
+    `CREATE ${key.unique ? 'UNIQUE ' : ''}INDEX ${condition}${quoteName(indexName(table, name) + suffix)} ON ${quoteName(table)} (${parts.join(', ')})`;
+  const parts = (cutsPrefixes: boolean): readonly string[] =>
+    key.columns.map(({ name: column, sql }) => {
+      const [length, weights] = [
+        cutsPrefixes ? prefixOf(sql) : undefined,
+        caseless.get(column.toLowerCase()),
+      ];
+      const value = length === undefined ? quoteName(column) : `substr(${quoteName(column)}, 1, ${length})`;
+      if (weights !== undefined)
+        return `${collated('key', weights)}(${value})${sql.endsWith(' DESC') ? ' DESC' : ''}`;
+      if (length === undefined) return sql;
+      return caseless.has(column.toLowerCase()) ? `${value} COLLATE NOCASE` : value;
+    });
+  const hasWeights = key.columns.some(column => caseless.get(column.name.toLowerCase()) !== undefined);
+  const hasUniquePrefix = key.unique && key.columns.some(({ sql }) => prefixOf(sql) !== undefined);
+  return [
+    create(
+      '',
+      key.columns.map(({ sql }) => sql),
+    ),
+    ...(hasWeights ? [create(collatedIndexSuffix, parts(false))] : []),
+    ...(hasUniquePrefix ? [create(prefixIndexSuffix, parts(true))] : []),
+  ];
 }
 
-export const caselessColumns = ({ name, sql }: TableShape): readonly string[] =>
-  Object.entries(storedTable(name, sql).columns).flatMap(([column, { caseless }]) =>
-    caseless ? [column] : [],
+export const caselessColumns = ({ name, sql }: TableShape): CaselessColumns =>
+  new Map(
+    Object.entries(storedTable(name, sql).columns).flatMap(([column, { caseless, weights }]) =>
+      caseless ? [[column.toLowerCase(), weights] as const] : [],
+    ),
   );
 
 /** Throws OBS_SQL_NO_SUCH_INDEX, and OBS_SQL_NOT_SUPPORTED for a key that SQLite keeps in the table's definition. */
@@ -62,17 +83,29 @@ function indexesOf(shape: TableShape, key: string): TableShape['attached'] {
       what: 'this change of a key that is part of the table definition',
     });
   return shape.attached.filter(
-    ({ kind, name }) => kind === 'index' && (name === index || name === index + prefixIndexSuffix),
+    ({ kind, name }) =>
+      kind === 'index' &&
+      ['', prefixIndexSuffix, collatedIndexSuffix].some(suffix => name === index + suffix),
   );
 }
 
-export const dropKeySql = (shape: TableShape, key: string): readonly string[] =>
+const dropIndexes = (shape: TableShape, key: string): readonly string[] =>
   indexesOf(shape, key).map(({ name }) => `DROP INDEX ${quoteName(name)}`);
 
+export function dropKeySql(shape: TableShape, name: string): readonly string[] {
+  const key = findKey(shape, name);
+  return [
+    ...dropIndexes(shape, name),
+    ...(key?.fullText === true ? dropSearchSql(shape.name, key.name) : []),
+  ];
+}
+
 export function renameKeySql(shape: TableShape, from: string, to: string): readonly string[] {
+  const key = findKey(shape, from);
   const renamed = indexesOf(shape, from).map(({ name, sql }) => {
-    const index = indexName(shape.name, to) + (name.endsWith(prefixIndexSuffix) ? prefixIndexSuffix : '');
+    const index = indexName(shape.name, to) + name.slice(key?.index.length);
     return sql.replace(/(?<=INDEX )(?:"(?:[^"]|"")+"|\S+)/i, () => quoteName(index));
   });
-  return [...dropKeySql(shape, from), ...renamed];
+  const search = key?.fullText === true ? renameSearchSql(shape.name, key, shape.name, to) : [];
+  return [...dropIndexes(shape, from), ...renamed, ...search];
 }

@@ -35,7 +35,9 @@ const hasForeignCollation = (sql: string): boolean =>
 
 /** What SHOW CREATE TABLE adds after the table's options. MySQL ignores it. */
 export function nativeTableClause(shape: TableShape): string {
-  const indexes = shape.attached.filter(({ kind }) => kind === 'index').map(({ sql }) => sql);
+  const indexes = shape.attached
+    .filter(({ kind, sql }) => kind === 'index' && partsOf(sql).declaration.fullText !== true)
+    .map(({ sql }) => sql);
   const isNeeded =
     !isFromMysql(shape.sql) ||
     isNativeTable(shape) ||

@@ -1,4 +1,5 @@
 /** Warns of the parts of a definition that are not kept, or that other programs cannot evaluate. */
+import { withoutCollated } from '../../../base/collations.ts';
 import { ObError } from '../../../base/errors.ts';
 import { functionPrefix } from '../../../builtins/functions/definition.ts';
 import type { StatementText } from '../lex/statement-text.ts';
@@ -69,6 +70,6 @@ const serverCall = new RegExp(String.raw`\b${functionPrefix}(\w+)\(`);
 
 /** `sql`: the SQLite text that a view or a trigger stores. */
 export function warnOfServerFunction({ warnings }: StatementText, sql: string): void {
-  const name = serverCall.exec(sql)?.[1];
+  const name = serverCall.exec(withoutCollated(sql))?.[1];
   if (name !== undefined) warnings.push(new ObError('OBS_SQL_SERVER_FUNCTION', { name: name.toUpperCase() }));
 }

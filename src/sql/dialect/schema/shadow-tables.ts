@@ -9,6 +9,14 @@ export const assigningTable = 'obstandby$assigning';
 /** Also hidden: the index that makes a key's prefix unique (`indexes.ts`) has the key's name and this suffix. */
 export const prefixIndexSuffix = '$unique prefix';
 
+/** Also hidden: the index on the sort keys of a key's `_ci` columns. */
+export const collatedIndexSuffix = '$collated';
+
+/** Also hidden: the FTS5 table of a FULLTEXT key (`full-text-keys.ts`). Its triggers add their event to its name. */
+export const fullTextSuffix = '$fulltext';
+
+export const isFullTextTrigger = (name: string): boolean => /\$fulltext \w+$/.test(name);
+
 /** Of the full-text and R*Tree modules. */
 const shadowSuffixes =
   '_data _idx _content _docsize _config _segments _segdir _stat _node _parent _rowid'.split(' ');
@@ -22,6 +30,3 @@ export const isNoShadowSql = `(type <> 'table' OR lower(name) NOT IN (SELECT low
   .join(
     ', ',
   )}) WHERE ${isFullTextSql}) OR name NOT IN (SELECT name FROM pragma_table_list WHERE type = 'shadow'))`;
-
-export const mayBeShadow = (table: string): boolean =>
-  shadowSuffixes.some(suffix => table.toLowerCase().endsWith(suffix));

@@ -18,6 +18,8 @@ import { stampName, type TableDefinition, tableDefinition, tableStatements } fro
 import { storedConstant, storingAs } from '../print/column-values.ts';
 import { decimalText } from '../decimal-operations.ts';
 import { quoteName, quoteText, textOf } from '../print/fragment.ts';
+import { dropSearchSql, fullTextKeys } from './full-text-keys.ts';
+import { isFullTextTrigger } from './shadow-tables.ts';
 import { isNativeTable } from './native-definitions.ts';
 import { defaultMode } from '../lex/portable-text.ts';
 import { declaredTable } from '../session/show-create.ts';
@@ -33,11 +35,13 @@ export function draftOf(shape: TableShape, withForeignKeys = true): TableDefinit
     });
   const cursor = new TokenCursor(new StatementText(declaredTable(shape, withForeignKeys), defaultMode), 3);
   const draft = tableDefinition(cursor);
-  draft.columns = draft.columns.map((column, at) =>
-    shape.columns[at]?.fillsKey === true
-      ? { ...column, declared: { ...column.declared, fillsKey: true } }
-      : column,
-  );
+  draft.columns = draft.columns.map((column, at) => {
+    const { fillsKey, weights } = shape.columns[at] ?? {};
+    return {
+      ...column,
+      declared: { ...column.declared, weights, ...(fillsKey === true ? { fillsKey } : {}) },
+    };
+  });
   return draft;
 }
 
@@ -113,6 +117,7 @@ export async function rebuildTable(
   if (filled.length === 0) filled.push(['rowid', 'NULL']);
   for (const sql of [
     `CREATE TABLE ${copy} AS SELECT * FROM ${table}`,
+    ...fullTextKeys(shape).flatMap(key => dropSearchSql(shape.name, key.name)),
     `DROP TABLE ${table}`,
     create,
     ...sequence.map(
@@ -123,6 +128,7 @@ export async function rebuildTable(
     ...attached,
     ...shape.attached
       .filter(item => item.kind === 'trigger' && !item.name.startsWith(stampName(shape.name)))
+      .filter(item => !isFullTextTrigger(item.name))
       .map(item => item.sql),
   ])
     await query(sql);

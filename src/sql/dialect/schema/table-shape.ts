@@ -10,14 +10,22 @@ import { declarationOf, partsOf, storedTable } from '../../../base/stored-schema
 import { statementError } from '../../../tenant/sqlite-errors.ts';
 import type { SchemaQuery, TableColumn, TableKey, TableShape } from '../../plan.ts';
 import { quoteName } from '../print/fragment.ts';
-import { isFullTextSql, isNoShadowSql, prefixIndexSuffix } from './shadow-tables.ts';
+import { fullTextKeys, renameSearchSql } from './full-text-keys.ts';
+import {
+  collatedIndexSuffix,
+  fullTextSuffix,
+  isFullTextSql,
+  isFullTextTrigger,
+  isNoShadowSql,
+  prefixIndexSuffix,
+} from './shadow-tables.ts';
 import { type ShapeLookup, TableNeeded } from '../bind/shape-lookup.ts';
 
 const text = (cell: Cell | undefined): string => (typeof cell === 'string' ? cell : String(cell ?? ''));
 
 /** The shape of a table or view; null when there is none of that name, or it is a hidden or a shadow table. */
 export async function loadTableShape(query: SchemaQuery, name: string): Promise<TableShape | null> {
-  if (/^(__obs_|sqlite_)/i.test(name)) return null;
+  if (/^(__obs_|sqlite_)/i.test(name) || name.endsWith(fullTextSuffix)) return null;
   const found = await query(
     `SELECT name, type, sql, ${isFullTextSql} FROM sqlite_schema WHERE lower(name) = lower(?) AND type IN ('table', 'view') AND ${isNoShadowSql}`,
     [name],
@@ -53,6 +61,9 @@ export async function loadTableShape(query: SchemaQuery, name: string): Promise<
   ];
   const stored = storedTable(text(storedName), text(createSql));
   const viewTypes = new Map(Object.entries(declarationOf(text(createSql)).types ?? {}));
+  const fullTextIndexes = attached.rows.flatMap(([kind, index, sql]) =>
+    kind === 'index' && partsOf(text(sql)).declaration.fullText === true ? [index] : [],
+  );
   return {
     name: text(storedName),
     view: type === 'view',
@@ -69,6 +80,7 @@ export async function loadTableShape(query: SchemaQuery, name: string): Promise<
         fillsKey = false,
         bytewise = false,
         caseless = false,
+        weights,
       } = stored.columns[column.name] ?? {};
       if (mysqlType === undefined || isDeclared !== true) return column;
       return {
@@ -77,6 +89,7 @@ export async function loadTableShape(query: SchemaQuery, name: string): Promise<
         fillsKey,
         bytewise,
         caseless,
+        ...(weights === undefined ? {} : { weights }),
         defaultSql: noDefault === true ? null : column.defaultSql,
       };
     }),
@@ -84,9 +97,9 @@ export async function loadTableShape(query: SchemaQuery, name: string): Promise<
       .filter(column => Number(column[4]) > 0)
       .sort((a, b) => Number(a[4]) - Number(b[4]))
       .map(column => text(column[0])),
-    keys: tableKeys(text(storedName), keys.rows).filter(
-      (key, _, all) => !all.some(other => other.index + prefixIndexSuffix === key.index),
-    ),
+    keys: tableKeys(text(storedName), keys.rows)
+      .filter(({ index }) => !index.endsWith(prefixIndexSuffix) && !index.endsWith(collatedIndexSuffix))
+      .map(key => (fullTextIndexes.includes(key.index) ? { ...key, fullText: true } : key)),
     attached: attached.rows.map(([kind, attachedName, sql]) => ({
       kind: kind === 'trigger' ? 'trigger' : 'index',
       name: text(attachedName),
@@ -210,7 +223,7 @@ export const findKey = (shape: TableShape, name: string): TableKey | undefined =
  */
 export function renameTable(shape: TableShape, newName: string): readonly string[] {
   const prefix = `${shape.name}$`;
-  const moved = shape.attached.filter(item => item.name.startsWith(prefix));
+  const moved = shape.attached.filter(item => item.name.startsWith(prefix) && !isFullTextTrigger(item.name));
   const oldQuoted = quoteName(shape.name);
   const newQuoted = quoteName(newName);
   return [
@@ -222,5 +235,6 @@ export function renameTable(shape: TableShape, newName: string): readonly string
         .replaceAll(` ON ${oldQuoted} `, ` ON ${newQuoted} `)
         .replaceAll(` UPDATE ${oldQuoted} SET `, ` UPDATE ${newQuoted} SET `),
     ),
+    ...fullTextKeys(shape).flatMap(key => renameSearchSql(shape.name, key, newName)),
   ];
 }

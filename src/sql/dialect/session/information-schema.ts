@@ -2,18 +2,30 @@
  * Emulates the parts of information_schema that clients and drivers use. Each table reference is replaced by a subquery over
  * SQLite's schema, so any query works, including joins, and sees the statement's snapshot. Hidden system tables are omitted.
  */
+import { listedCollations } from '../../../base/collations.ts';
 import { ObError } from '../../../base/errors.ts';
 import { functionPrefix } from '../../../builtins/functions/definition.ts';
 import type { MentionedViews } from '../../views/view-names.ts';
 import { type Fragment, quoteName, quoteText, sql } from '../print/fragment.ts';
 import type { Token } from '../lex/lexer.ts';
 import { tableAliasBreakers } from '../rewrite-words.ts';
-import { assigningTable, isFullTextSql, isNoShadowSql, prefixIndexSuffix } from '../schema/shadow-tables.ts';
+import {
+  assigningTable,
+  collatedIndexSuffix,
+  fullTextSuffix,
+  isFullTextSql,
+  isNoShadowSql,
+  prefixIndexSuffix,
+} from '../schema/shadow-tables.ts';
 
 const schema: Fragment = [{ kind: 'session', value: { kind: 'schema-name' } }];
 
+const tenantCollation: Fragment = [
+  { kind: 'session', value: { kind: 'system-variable', name: 'collation_database' } },
+];
+
 const visible = (name: string): string =>
-  `${name} NOT GLOB 'sqlite_*' AND ${name} NOT GLOB '[_][_]obs[_]*' AND ${name} <> '${assigningTable}'`;
+  `${name} NOT GLOB 'sqlite_*' AND ${name} NOT GLOB '[_][_]obs[_]*' AND ${name} <> '${assigningTable}' AND ${name} NOT GLOB '*${fullTextSuffix}'`;
 
 const objects = `(SELECT name, type, sql FROM sqlite_schema WHERE type IN ('table', 'view') AND ${visible('name')} AND ${isNoShadowSql})`;
 
@@ -40,9 +52,10 @@ const keyName = `CASE WHEN ${isPrimaryIndex} THEN 'PRIMARY' WHEN l.name GLOB 'sq
 /** row-id keys have no index in SQLite; clients expect one named PRIMARY */
 const keyParts =
   `SELECT t.name AS table_name, ${keyName} AS key_name, l."unique" AS is_unique, i.seqno + 1 AS position, i.name AS column_name, i."desc" AS descending, ${isPrimaryIndex} AS is_primary, ` +
-  `${functionPrefix}declared_prefix((SELECT sql FROM sqlite_schema WHERE name = l.name), i.seqno) AS prefix ` +
-  `FROM ${objects} AS t, pragma_index_list(t.name) AS l, pragma_index_xinfo(l.name) AS i WHERE t.type = 'table' AND i.key = 1 AND l.name NOT GLOB '*${prefixIndexSuffix}' ` +
-  `UNION ALL SELECT t.name, 'PRIMARY', 1, c.pk, c.name, 0, 1, NULL FROM ${objects} AS t, pragma_table_info(t.name) AS c ` +
+  `${functionPrefix}declared_prefix((SELECT sql FROM sqlite_schema WHERE name = l.name), i.seqno) AS prefix, ` +
+  `iif(l.partial AND EXISTS (SELECT 1 FROM sqlite_schema WHERE name = l.name || '${fullTextSuffix}'), 'FULLTEXT', 'BTREE') AS index_type ` +
+  `FROM ${objects} AS t, pragma_index_list(t.name) AS l, pragma_index_xinfo(l.name) AS i WHERE t.type = 'table' AND i.key = 1 AND l.name NOT GLOB '*${prefixIndexSuffix}' AND l.name NOT GLOB '*${collatedIndexSuffix}' ` +
+  `UNION ALL SELECT t.name, 'PRIMARY', 1, c.pk, c.name, 0, 1, NULL, 'BTREE' FROM ${objects} AS t, pragma_table_info(t.name) AS c ` +
   `WHERE t.type = 'table' AND c.pk > 0 AND NOT EXISTS (SELECT 1 FROM pragma_index_list(t.name) AS l WHERE ${isPrimaryIndex})`;
 
 const baseType = `coalesce(${ofColumn('type')}, lower(CASE WHEN c.type = '' THEN 'text' WHEN c.type = 'INTEGER' THEN 'int' WHEN c.type = 'JSON TEXT' THEN 'json' ELSE c.type END))`;
@@ -88,10 +101,23 @@ const rows = (columns: readonly string[], values: readonly (readonly (string | n
     .join(', ')}))`,
 ];
 
+export const collationRows: readonly (readonly (string | number)[])[] = [
+  ...listedCollations.map(([name, id, pads]) => [
+    name,
+    'utf8mb4',
+    id,
+    name === 'utf8mb4_bin' ? 'Yes' : '',
+    'Yes',
+    1,
+    pads ? 'PAD SPACE' : 'NO PAD',
+  ]),
+  ['binary', 'binary', 63, 'Yes', 'Yes', 1, 'NO PAD'],
+];
+
 const tables: ReadonlyMap<string, Fragment> = new Map<string, Fragment>([
   [
     'schemata',
-    sql`(SELECT 'def' AS CATALOG_NAME, column1 AS SCHEMA_NAME, 'utf8mb4' AS DEFAULT_CHARACTER_SET_NAME, 'utf8mb4_bin' AS DEFAULT_COLLATION_NAME, NULL AS SQL_PATH, 'NO' AS DEFAULT_ENCRYPTION FROM (VALUES ('information_schema'), ('oceanbase'), (${schema})))`,
+    sql`(SELECT 'def' AS CATALOG_NAME, column1 AS SCHEMA_NAME, 'utf8mb4' AS DEFAULT_CHARACTER_SET_NAME, ${tenantCollation} AS DEFAULT_COLLATION_NAME, NULL AS SQL_PATH, 'NO' AS DEFAULT_ENCRYPTION FROM (VALUES ('information_schema'), ('oceanbase'), (${schema})))`,
   ],
   [
     'tables',
@@ -103,7 +129,7 @@ const tables: ReadonlyMap<string, Fragment> = new Map<string, Fragment>([
   ],
   [
     'statistics',
-    sql`(SELECT 'def' AS TABLE_CATALOG, ${schema} AS TABLE_SCHEMA, table_name AS TABLE_NAME, 1 - is_unique AS NON_UNIQUE, ${schema} AS INDEX_SCHEMA, key_name AS INDEX_NAME, position AS SEQ_IN_INDEX, column_name AS COLUMN_NAME, CASE descending WHEN 1 THEN 'D' ELSE 'A' END AS COLLATION, 0 AS CARDINALITY, prefix AS SUB_PART, NULL AS PACKED, CASE is_primary WHEN 1 THEN '' ELSE 'YES' END AS NULLABLE, 'BTREE' AS INDEX_TYPE, '' AS COMMENT, '' AS INDEX_COMMENT, 'YES' AS IS_VISIBLE, NULL AS EXPRESSION FROM (${keyParts}))`,
+    sql`(SELECT 'def' AS TABLE_CATALOG, ${schema} AS TABLE_SCHEMA, table_name AS TABLE_NAME, 1 - is_unique AS NON_UNIQUE, ${schema} AS INDEX_SCHEMA, key_name AS INDEX_NAME, position AS SEQ_IN_INDEX, column_name AS COLUMN_NAME, CASE descending WHEN 1 THEN 'D' ELSE 'A' END AS COLLATION, 0 AS CARDINALITY, prefix AS SUB_PART, NULL AS PACKED, CASE is_primary WHEN 1 THEN '' ELSE 'YES' END AS NULLABLE, index_type AS INDEX_TYPE, '' AS COMMENT, '' AS INDEX_COMMENT, 'YES' AS IS_VISIBLE, NULL AS EXPRESSION FROM (${keyParts}))`,
   ],
   [
     'key_column_usage',
@@ -142,11 +168,7 @@ const tables: ReadonlyMap<string, Fragment> = new Map<string, Fragment>([
     'collations',
     rows(
       ['COLLATION_NAME', 'CHARACTER_SET_NAME', 'ID', 'IS_DEFAULT', 'IS_COMPILED', 'SORTLEN', 'PAD_ATTRIBUTE'],
-      [
-        ['utf8mb4_bin', 'utf8mb4', 46, 'Yes', 'Yes', 1, 'NO PAD'],
-        ['utf8mb4_general_ci', 'utf8mb4', 45, '', 'Yes', 1, 'PAD SPACE'],
-        ['binary', 'binary', 63, 'Yes', 'Yes', 1, 'NO PAD'],
-      ],
+      collationRows,
     ),
   ],
   [

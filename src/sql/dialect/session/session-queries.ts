@@ -1,11 +1,12 @@
 /**
- * Plans the two kinds of SELECT that the session completes: a call of a lock function, and SQL_CALC_FOUND_ROWS. Each is made
+ * Plans the statements that the session completes: SET, a call of a lock function, and SQL_CALC_FOUND_ROWS. Each is made
  * of ordinary queries, which `translate` plans.
  */
 import { ObError } from '../../../base/errors.ts';
-import { type EnginePlan, lockFunctions, type Plan } from '../../plan.ts';
+import { type DialectContext, type EnginePlan, lockFunctions, type Plan } from '../../plan.ts';
 import type { StatementText } from '../lex/statement-text.ts';
 import { TokenCursor } from '../lex/token-cursor.ts';
+import { planSet } from './set-statement.ts';
 
 type Translate = (text: string) => readonly Plan[];
 
@@ -14,7 +15,16 @@ const limitWord = new Set(['limit']);
 const selectOptions = /^(all|distinct|distinctrow|high_priority|straight_join|sql_\w+)$/;
 
 /** Null for any other statement. */
-export function planSessionQuery(statement: StatementText, translate: Translate): readonly Plan[] | null {
+export function planSessionQuery(
+  statement: StatementText,
+  context: DialectContext,
+  translate: Translate,
+): readonly Plan[] | null {
+  if (statement.word(0) === 'set') {
+    const { plan, expressions } = planSet(statement, context);
+    if (plan.kind !== 'set' || expressions.length === 0) return [plan];
+    return withQuery(translate(`SELECT ${expressions.join(', ')}`), values => [{ ...plan, values }]);
+  }
   if (statement.word(0) !== 'select' && statement.word(0) !== 'do') return null;
   for (let at = 1; selectOptions.test(statement.word(at)); at++)
     if (statement.word(at) === 'sql_calc_found_rows') return planCounted(statement, at, translate);

@@ -1,10 +1,10 @@
 /**
- * Parses all forms of SET into assignments and their values. A value is a literal, a variable or one of the few functions
- * that dumps use. Result sizes are checked before evaluation, because a short statement can reference a large variable many
- * times.
+ * Parses all forms of SET into assignments and their values. Literals, variables and the few functions that drivers and dumps use are
+ * evaluated here, and any other expression by a query. Result sizes are checked before evaluation, because a short statement can
+ * reference a large variable many times.
  */
 import type { Cell } from '../../../base/cell.ts';
-import { ObError } from '../../../base/errors.ts';
+import { isObError, ObError } from '../../../base/errors.ts';
 import { replacedPieceBytes, searchStepsPerByte } from '../../limits.ts';
 import type { Assignment, DialectContext, Plan, UserStatement } from '../../plan.ts';
 import { bytesOf } from '../../session-settings.ts';
@@ -15,13 +15,19 @@ import { VariableRoom } from './variable-room.ts';
 import { isIsolationVariable } from '../../isolation.ts';
 import { effectiveVariables, readOnlyVariables, splitVariable, systemVariables } from './variables.ts';
 
-/** The plan of one SET statement. Throws OBS_SQL_PARSE, OBS_SQL_UNKNOWN_VARIABLE, OBS_SQL_READ_ONLY_VARIABLE, OBS_SQL_VARIABLE_BYTES. */
-export function planSet(statement: StatementText, context: DialectContext): Plan {
-  const plan = parseSet(statement, context);
-  if (plan.kind !== 'set') return plan;
-  for (const { name } of plan.assignments.filter(isIgnored))
-    statement.warnings.push(new ObError('OBS_SQL_SETTING_IGNORED', { name }));
-  return plan;
+/**
+ * The plan of one SET statement, and the expressions that its assignments with a `column` need. Throws OBS_SQL_PARSE,
+ * OBS_SQL_UNKNOWN_VARIABLE, OBS_SQL_READ_ONLY_VARIABLE, OBS_SQL_VARIABLE_BYTES.
+ */
+export function planSet(
+  statement: StatementText,
+  context: DialectContext,
+): { plan: Plan; expressions: readonly string[] } {
+  const expressions: string[] = [];
+  const plan = parseSet(statement, context, expressions);
+  const ignored = plan.kind === 'set' ? plan.assignments.filter(isIgnored) : [];
+  const warnings = ignored.map(({ name }) => new ObError('OBS_SQL_SETTING_IGNORED', { name }));
+  return { plan: warnings.length === 0 ? plan : { ...plan, warnings }, expressions };
 }
 
 /** Restoring a variable's default asks for nothing. */
@@ -31,11 +37,9 @@ function isIgnored({ scope, name, value }: Assignment): boolean {
   return String(value).toLowerCase() !== String(systemVariables.get(name)).toLowerCase();
 }
 
-function parseSet(statement: StatementText, context: DialectContext): Plan {
+function parseSet(statement: StatementText, context: DialectContext, expressions: string[]): Plan {
   const cursor = new TokenCursor(statement);
   cursor.expect('set');
-  if (cursor.take('names')) return names(cursor);
-  if (cursor.take('character', 'set') || cursor.take('charset')) return names(cursor);
   if (cursor.word() === 'password') return { kind: 'user', statement: setPassword(cursor) };
   if (cursor.word() === 'role' || (cursor.word() === 'default' && cursor.word(1) === 'role'))
     return { kind: 'ok' };
@@ -48,27 +52,34 @@ function parseSet(statement: StatementText, context: DialectContext): Plan {
     const part = new TokenCursor(statement, from, to);
     const named = part.takeOne('session', 'local', 'global', 'persist', 'persist_only');
     if (named !== undefined) scope = named === 'session' || named === 'local' ? 'session' : 'global';
-    assignments.push(assignment(part, scope, context, room));
+    if (
+      part.take('names') ||
+      part.take('character', 'set') ||
+      part.take('char', 'set') ||
+      part.take('charset')
+    )
+      assignments.push(...names(part));
+    else
+      assignments.push(
+        assignment(part, scope, context, () => valueOrColumn(part, context, room, expressions)),
+      );
     part.expectEnd();
   }
   if (assignments.length === 0) throw cursor.error();
   return { kind: 'set', assignments };
 }
 
-function names(cursor: TokenCursor): Plan {
+function names(cursor: TokenCursor): readonly Assignment[] {
   const given = cursor.take('default') ? 'utf8mb4' : cursor.nameOrString();
-  const collation = cursor.take('collate') ? cursor.nameOrString() : null;
-  cursor.expectEnd();
-  const session = (name: string, value: string): Assignment => ({ scope: 'session', name, value });
-  return {
-    kind: 'set',
-    assignments: [
-      session('character_set_client', given),
-      session('character_set_connection', given),
-      session('character_set_results', given),
-      ...(collation === null ? [] : [session('collation_connection', collation)]),
-    ],
-  };
+  // NULL stands for the tenant's default.
+  const collation = cursor.take('collate') && !cursor.take('default') ? cursor.nameOrString() : null;
+  const session = (name: string, value: Cell): Assignment => ({ scope: 'session', name, value });
+  return [
+    session('character_set_client', given),
+    session('character_set_connection', given),
+    session('character_set_results', given),
+    session('collation_connection', collation),
+  ];
 }
 
 /** SET [SESSION | GLOBAL] TRANSACTION ISOLATION LEVEL … , READ ONLY | READ WRITE. Without a scope they are the next transaction's. */
@@ -103,13 +114,13 @@ function assignment(
   cursor: TokenCursor,
   scope: Assignment['scope'],
   context: DialectContext,
-  room: VariableRoom,
+  given: () => Pick<Assignment, 'value' | 'column'>,
 ): Assignment {
   const token = cursor.peek();
   if (token?.kind === 'user-variable') {
     cursor.at++;
     equals(cursor);
-    return { scope: 'user', name: token.text.toLowerCase(), value: value(cursor, context, room) };
+    return { scope: 'user', name: token.text.toLowerCase(), ...given() };
   }
   let target = scope;
   let name: string;
@@ -125,12 +136,13 @@ function assignment(
   if (!systemVariables.has(name)) throw new ObError('OBS_SQL_UNKNOWN_VARIABLE', { name });
   const inherited = target === 'global' ? undefined : context.variable(`global.${name}`);
   const isDefault = cursor.take('default');
-  const given = isDefault ? (inherited ?? systemVariables.get(name) ?? null) : value(cursor, context, room);
+  const usual = inherited ?? systemVariables.get(name) ?? null;
+  const assigned = isDefault ? { value: usual } : given();
   if (readOnlyVariables.has(name)) throw new ObError('OBS_SQL_READ_ONLY_VARIABLE', { name });
   return {
     scope: target,
     name,
-    value: given,
+    ...assigned,
     ...(isDefault && name === 'ob_query_timeout' && { unsets: true }),
   };
 }
@@ -139,7 +151,27 @@ function equals(cursor: TokenCursor): void {
   if (!cursor.takeSymbol(':=')) cursor.expectSymbol('=');
 }
 
-/** A value to the end of the range. */
+function valueOrColumn(
+  cursor: TokenCursor,
+  context: DialectContext,
+  room: VariableRoom,
+  expressions: string[],
+): Pick<Assignment, 'value' | 'column'> {
+  const { statement, at, end } = cursor;
+  if (cursor.done) throw cursor.error();
+  try {
+    const simple = value(cursor, context, room);
+    cursor.expectEnd();
+    return { value: simple };
+  } catch (error) {
+    if (!isObError(error, 'OBS_SQL_PARSE')) throw error;
+    cursor.at = end;
+    const text = statement.text.slice(statement.tokens[at]?.start, statement.tokens[end - 1]?.end);
+    return { value: null, column: expressions.push(`(${text})`) - 1 };
+  }
+}
+
+/** Throws OBS_SQL_PARSE for an expression that needs a query. */
 function value(cursor: TokenCursor, context: DialectContext, room: VariableRoom): Cell {
   const token = cursor.peek();
   if (token === undefined) throw cursor.error();
@@ -177,7 +209,7 @@ function value(cursor: TokenCursor, context: DialectContext, room: VariableRoom)
     case 'word':
       return wordValue(cursor, token.text, context, room);
     case 'parameter':
-      throw new ObError('OBS_SQL_NOT_SUPPORTED', { what: 'parameters in SET' });
+      throw cursor.error();
   }
 }
 
@@ -190,9 +222,14 @@ function wordValue(cursor: TokenCursor, word: string, context: DialectContext, r
   const lower = word.toLowerCase();
   if (cursor.symbol() === '(') {
     const [from, to] = cursor.brackets();
-    const args = cursor.statement
-      .list(from, to)
-      .map(([start, end]) => value(new TokenCursor(cursor.statement, start, end), context, room));
+    const args = cursor.statement.list(from, to).map(([start, end]) => {
+      const argument = new TokenCursor(cursor.statement, start, end);
+      const cell = value(argument, context, room);
+      argument.expectEnd();
+      return cell;
+    });
+    const isText = args.every(argument => argument !== null && !(argument instanceof Uint8Array));
+    if (!isText && lower !== 'ifnull' && lower !== 'coalesce') throw cursor.error();
     const texts = (): readonly string[] => args.map(argument => textOf(argument, room));
     if (lower === 'concat') return joined(texts(), '', room);
     if (lower === 'concat_ws') {
@@ -207,10 +244,9 @@ function wordValue(cursor: TokenCursor, word: string, context: DialectContext, r
     if (lower === 'last_insert_id' && args.length === 0) return context.lastInsertId;
     if (lower === 'database' || lower === 'schema') return context.schema;
     if (lower === 'connection_id') return context.connectionId;
-    if (lower === 'now' || lower === 'current_timestamp')
-      return new Date(context.wall / 1000).toISOString().slice(0, 19).replace('T', ' ');
-    throw new ObError('OBS_SQL_NOT_SUPPORTED', { what: `${word.toUpperCase()}() in SET` });
+    throw cursor.error();
   }
+  if (/^(current_\w+|local(time|timestamp)|utc_\w+)$/.test(lower)) throw cursor.error();
   if (lower === 'null') return null;
   if (lower === 'true' || lower === 'on') return 1;
   if (lower === 'false' || lower === 'off') return 0;
@@ -219,10 +255,8 @@ function wordValue(cursor: TokenCursor, word: string, context: DialectContext, r
 
 function textOf(value: Cell, room: VariableRoom): string {
   if (typeof value === 'string') return value;
-  if (value instanceof Uint8Array)
-    throw new ObError('OBS_SQL_NOT_SUPPORTED', { what: 'functions of binary values in SET' });
   room.take(bytesOf(value));
-  return String(value ?? '');
+  return String(value);
 }
 
 function joined(texts: readonly string[], separator: string, room: VariableRoom): string {

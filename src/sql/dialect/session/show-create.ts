@@ -129,7 +129,7 @@ function keyLine(shape: TableShape, key: TableKey): string {
   });
   // MySQL has no partial index. A part that is NULL for the other rows keeps what a unique one refuses.
   if (key.unique && /^WHERE\b/i.test(tail)) columns.push(`(CASE WHEN${mysqlText(tail.slice(5))} THEN 1 END)`);
-  return `${key.unique ? 'UNIQUE ' : ''}KEY ${name(key.name)} (${columns.join(',')})`;
+  return `${key.unique ? 'UNIQUE ' : key.fullText === true ? 'FULLTEXT ' : ''}KEY ${name(key.name)} (${columns.join(',')})`;
 }
 
 /** As it was declared, unless SQLite has edited it since, when a table or column was renamed. */

@@ -20,6 +20,7 @@ import {
   trimmed,
 } from '../print/fragment.ts';
 import {
+  collationRows,
   columnRowsOf,
   informationSchemaNames,
   isTextColumn,
@@ -280,7 +281,7 @@ class ShowPlanner {
     const columns =
       `table_name AS "Table", 1 - is_unique AS "Non_unique", key_name AS "Key_name", position AS "Seq_in_index", column_name AS "Column_name", ` +
       `CASE descending WHEN 1 THEN 'D' ELSE 'A' END AS "Collation", 0 AS "Cardinality", prefix AS "Sub_part", NULL AS "Packed", ` +
-      `CASE is_primary WHEN 1 THEN '' ELSE 'YES' END AS "Null", 'BTREE' AS "Index_type", '' AS "Comment", '' AS "Index_comment", 'YES' AS "Visible", NULL AS "Expression"`;
+      `CASE is_primary WHEN 1 THEN '' ELSE 'YES' END AS "Null", index_type AS "Index_type", '' AS "Comment", '' AS "Index_comment", 'YES' AS "Visible", NULL AS "Expression"`;
     return enginePlan(
       sql`SELECT * FROM (SELECT ${columns} FROM ${keyRowsOf(shape.name)} ORDER BY is_primary DESC, key_name, position)${this.#filter('Key_name')}`,
       this.#context,
@@ -293,9 +294,11 @@ class ShowPlanner {
     if (kind === 'database' || kind === 'schema') {
       cursor.take('if', 'not', 'exists');
       const name = cursor.name();
+      const collation = this.#context.variable('collation_database');
+      const collate = collation === undefined ? '' : ` COLLATE ${String(collation)}`;
       return answer(
         ['Database', 'Create Database'],
-        [[name, `CREATE DATABASE ${'`'}${name}${'`'} DEFAULT CHARACTER SET = utf8mb4`]],
+        [[name, `CREATE DATABASE ${'`'}${name}${'`'} DEFAULT CHARACTER SET = utf8mb4${collate}`]],
       );
     }
     const { name } = cursor.qualifiedName();
@@ -414,8 +417,8 @@ class ShowPlanner {
         );
       case 'collation':
         return this.#known(
-          ['Collation', 'Charset', 'Id', 'Default', 'Compiled', 'Sortlen'],
-          [['utf8mb4_bin', 'utf8mb4', 46, 'Yes', 'Yes', 1]],
+          ['Collation', 'Charset', 'Id', 'Default', 'Compiled', 'Sortlen', 'Pad_attribute'],
+          collationRows,
         );
       case 'privileges':
         return noRows(['Privilege', 'Context', 'Comment']);

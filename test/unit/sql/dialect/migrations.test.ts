@@ -207,12 +207,12 @@ test('a generated column takes DEFAULT, and any value from a dump', async () => 
   expect((await rows('SELECT twice FROM t')).flat()).toEqual([2, 4, 6, 8]);
 });
 
-test('a FULLTEXT key is left out only while a dump loads', async () => {
+test('a SPATIAL key is left out only while a dump loads', async () => {
   const { session, run, show } = await sessionWith();
-  const create = 'CREATE TABLE t (a TEXT, FULLTEXT KEY k (a))';
-  await expect(run(create)).rejects.toThrow(/FULLTEXT/);
+  const create = 'CREATE TABLE t (a POINT, SPATIAL KEY k (a))';
+  await expect(run(create)).rejects.toThrow(/SPATIAL/);
   session.variables.set('foreign_key_checks', 0);
-  await expect(run(create)).rejects.toThrow(/FULLTEXT/);
+  await expect(run(create)).rejects.toThrow(/SPATIAL/);
   session.variables.set('unique_checks', 0);
   await run(create);
   expect(await show('t')).not.toContain('KEY');

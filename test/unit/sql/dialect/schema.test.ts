@@ -228,8 +228,8 @@ test('a column is added where it was asked for', async () => {
 });
 
 test.each([
-  'ALTER TABLE t ADD FULLTEXT KEY (a)',
-  'CREATE TABLE x (a TEXT, FULLTEXT KEY (a))',
+  'ALTER TABLE t ADD SPATIAL KEY (a)',
+  'CREATE TABLE x (a TEXT, FULLTEXT KEY (a) WITH PARSER ngram)',
   'CREATE TRIGGER g BEFORE INSERT ON t FOR EACH ROW CALL p()',
   'CREATE DEFINER = root@localhost PROCEDURE p() BEGIN SELECT 1; END',
 ])('%s is refused by name', async text => {
@@ -372,7 +372,7 @@ test('a text column that is added later compares as the other texts of its table
     await session.run(`ALTER TABLE ${table} ${more}`);
     await session.run(`INSERT INTO ${table} (id, email, token) VALUES (1, 'Bob@x.org', 'a')`);
     const again = session.run(`INSERT INTO ${table} (id, email, token) VALUES (2, 'bob@x.org', 'A')`);
-    if (table === 'caseless') await expect(again).rejects.toThrow('caseless.email');
+    if (table === 'caseless') await expect(again).rejects.toThrow('caseless$email');
     else await again;
   }
 });

@@ -296,7 +296,7 @@ test.each([
     ],
   ],
   ["SET @a = REPLACE('a-b-', '-', '$&$&')", [{ scope: 'user', name: 'a', value: 'a$&$&b$&$&' }]],
-  ["SET @a = CONCAT_WS(', ', 'a', -5, NULL)", [{ scope: 'user', name: 'a', value: 'a, -5, ' }]],
+  ["SET @a = CONCAT_WS(', ', 'a', -5, '')", [{ scope: 'user', name: 'a', value: 'a, -5, ' }]],
   [
     'SET @OLD=@@FOREIGN_KEY_CHECKS, FOREIGN_KEY_CHECKS=0',
     [
@@ -366,7 +366,6 @@ test.each([
   ['CREATE INDEX i ON t ((LAST_INSERT_ID(a)))', /doesn't support LAST_INSERT_ID with a value/],
   ['UPDATE t SET a = __obs_last_insert_id(5)', /doesn't support the function __obs_last_insert_id/],
   ['SET @x = LAST_INSERT_ID(5)', /doesn't support LAST_INSERT_ID/],
-  ["SET @x = CONCAT(x'41', 'b')", /doesn't support functions of binary values in SET/],
   ['UPDATE t SET a = RAND() * 9, b = a', /doesn't support reading 'a' after it was assigned/],
   ['UPDATE t SET b = UUID(), a = LENGTH(t.b)', /doesn't support reading 'b' after it was assigned/],
   ['UPDATE t SET a = LAST_INSERT_ID(a + 1), b = a', /doesn't support reading 'a' after it was assigned/],

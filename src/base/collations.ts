@@ -1,0 +1,75 @@
+/**
+ * Names the case-insensitive collations and their SQL functions. The binding cannot register a collation with SQLite, so such a column
+ * is `NOCASE` there, and statements and indexes compare a function's sort key instead. These names are stored in schemas.
+ */
+
+export const allWeights = ['general', 'uca400', 'uca520', 'uca900', 'uca900as'] as const;
+/** The table of character weights that a collation uses. */
+export type Weights = (typeof allWeights)[number];
+
+/** The collations that SHOW COLLATION lists, with MySQL's ids. */
+export const listedCollations: readonly (readonly [name: string, id: number, pads: boolean])[] = [
+  ['utf8mb4_bin', 46, false],
+  ['utf8mb4_general_ci', 45, true],
+  ['utf8mb4_unicode_ci', 224, true],
+  ['utf8mb4_unicode_520_ci', 246, true],
+  ['utf8mb4_0900_ai_ci', 255, false],
+  ['utf8mb4_0900_as_ci', 305, false],
+];
+
+/** A tenant can be created with one of these. */
+export const tenantCollations: readonly string[] = listedCollations.map(([name]) => name);
+
+const exactWeights: ReadonlyMap<string, Weights> = new Map([
+  ['general_ci', 'general'],
+  ['unicode_ci', 'uca400'],
+  ['unicode_520_ci', 'uca520'],
+  ['0900_ai_ci', 'uca900'],
+  ['0900_as_ci', 'uca900as'],
+]);
+
+/** Undefined for a collation that is not MySQL's exactly, such as that of one language. */
+export const exactWeightsOf = (collation: string): Weights | undefined =>
+  exactWeights.get(collation.toLowerCase().replace(/^(utf\w+?|ucs2|ascii)_/, ''));
+
+/** Undefined for a collation that compares bytes. An unknown one heeds accents unless its name says otherwise, so that it merges few values. */
+export function weightsOf(collation: string): Weights | undefined {
+  if (!/_ci$/i.test(collation)) return undefined;
+  return exactWeightsOf(collation) ?? (/_ai_ci$/i.test(collation) ? 'uca900' : 'uca900as');
+}
+
+/**
+ * `key(text)` sorts as the text does. `tag(text)` does too, and `untag` gives the text back, for MIN and MAX. `like` has the arguments
+ * of SQLite's. The keys of a pattern's matches lie between `from(pattern, escape)` and `below(pattern, escape)`.
+ */
+export type CollatedOperation = 'key' | 'tag' | 'untag' | 'like' | 'from' | 'below';
+
+export const collated = (operation: CollatedOperation, weights: Weights): string =>
+  `obs_mysql_${operation}_${weights}`;
+
+const functionName = `obs_mysql_(?:key|tag|untag|like)_(?:${allWeights.join('|')})`;
+const wholeName = new RegExp(`^${functionName}$`);
+
+/** Whether a schema may call this function although other programs lack it: `withoutCollated` removes it for them. */
+export const isCollated = (name: string): boolean => wholeName.test(name);
+
+const quotedOrComment = String.raw`'[^']*'|"[^"]*"|\x60[^\x60]*\x60|/\*[^]*?\*/`;
+const calls = new RegExp(String.raw`${quotedOrComment}|\b(${functionName})(?=\()`, 'g');
+const removedCalls = new RegExp(String.raw`/\*(${functionName})\*/(?:like)?(?=\()|${quotedOrComment}`, 'g');
+
+/** Turns the names of these functions into comments. Their arguments then compare by `NOCASE`, which merges fewer values. */
+export const withoutCollated = (sql: string): string =>
+  sql.replaceAll(calls, (found, name?: string) =>
+    name === undefined ? found : `/*${name}*/${name.includes('_like_') ? 'like' : ''}`,
+  );
+
+/** Undoes `withoutCollated`. */
+export const withCollated = (sql: string): string =>
+  sql.replaceAll(removedCalls, (found, name?: string) => name ?? found);
+
+/** A definition as release 0.2.0 would have stored it: its `_ci` columns ignore the case of ASCII letters only. */
+export const withoutWeights = (sql: string): string =>
+  withoutCollated(sql).replaceAll(new RegExp(quotedOrComment, 'g'), found => {
+    if (isCollated(found.slice(2, -2))) return '';
+    return found.startsWith('/*mysql ') ? found.replace(/,"weights":"\w+"/, '') : found;
+  });

@@ -1,0 +1,90 @@
+/** Columns, tables and tenants with a case-insensitive collation. The expected values are those of MySQL 8.4. */
+import { createHash } from 'node:crypto';
+import { expect, test } from 'vitest';
+import { weightTables } from '../../../src/builtins/values/weight-tables.ts';
+import { useSqlClient } from '../../support/sql-client.ts';
+
+let hasOlderServer = false;
+const { rows, firsts, failure } = useSqlClient({ hasOlderServer: () => hasOlderServer });
+
+test('the weights that indexes store never change', () => {
+  expect(createHash('sha256').update(JSON.stringify(weightTables)).digest('hex')).toBe(
+    'c889ddea5ed04956265f588e56fc9dc1e859d4a5b7d95d126d7199cda5966305',
+  );
+});
+
+test.each([
+  ['general_ci', 'Émile', 'emile ', true],
+  ['general_ci', 'ß', 's', true],
+  ['general_ci', 'Ørn', 'orn', false],
+  ['unicode_ci', 'ß', 'SS', true],
+  ['unicode_ci', '🍣', '🍺', true],
+  ['unicode_520_ci', '🍣', '🍺', false],
+  ['unicode_520_ci', 'Łódź', 'lodz ', true],
+  ['0900_ai_ci', 'ΣΟΦΌΣ', 'σοφος', true],
+  ['0900_ai_ci', 'é', 'e\u0301', true],
+  ['0900_ai_ci', 'a', 'a ', false],
+  ['0900_as_ci', 'É', 'é', true],
+  ['0900_as_ci', 'é', 'e', false],
+  ['bin', 'a', 'A', false],
+])('in a key of utf8mb4_%s, %j and %j are the same: %j', async (collation, one, other, isSame) => {
+  for (const key of ['PRIMARY KEY (v)', 'UNIQUE (n, v DESC)', 'UNIQUE (v(8))']) {
+    await rows(
+      `DROP TABLE IF EXISTS t; CREATE TABLE t (n INT DEFAULT 0, v VARCHAR(20), ${key}) COLLATE utf8mb4_${collation}`,
+    );
+    await rows('INSERT INTO t (v) VALUES (?)', [one]);
+    expect(await failure('INSERT INTO t (v) VALUES (?)', [other])).toMatch(isSame ? /^1062 / : 'no error');
+  }
+});
+
+test('keys keep their collation through schema changes, and their hidden indexes stay hidden', async () => {
+  await rows(`CREATE TABLE old (id INT PRIMARY KEY, a VARCHAR(9)) COLLATE utf8mb4_0900_ai_ci; CREATE UNIQUE INDEX one ON old (a);
+    ALTER TABLE old ADD b VARCHAR(9) UNIQUE, RENAME KEY one TO two, RENAME COLUMN a TO c; RENAME TABLE old TO t; INSERT INTO t VALUES (1, 'é', 'é')`);
+  for (const change of ['DO 0', 'ALTER TABLE t MODIFY id BIGINT']) {
+    await rows(change);
+    expect(await failure("INSERT INTO t VALUES (2, 'E', 'x')")).toBe(
+      "1062 Duplicate entry 'E' for key 't.two'",
+    );
+    expect(await failure("INSERT INTO t VALUES (2, 'x', 'E')")).toBe(
+      "1062 Duplicate entry 'E' for key 't.b'",
+    );
+  }
+  expect(await firsts('SELECT index_name FROM information_schema.statistics ORDER BY 1')).toEqual([
+    'PRIMARY',
+    'b',
+    'two',
+  ]);
+  await rows("DROP INDEX two ON t; ALTER TABLE t DROP COLUMN b; INSERT INTO t VALUES (2, 'E')");
+  expect(await failure('ALTER TABLE t ADD UNIQUE (c)')).toMatch(/^1062 /);
+});
+
+test('beside an older server a table is stored as that release does, and stays so until it is converted', async () => {
+  hasOlderServer = true;
+  await rows('CREATE TABLE t (n INT, v VARCHAR(9) UNIQUE) COLLATE utf8mb4_general_ci').finally(
+    () => (hasOlderServer = false),
+  );
+  expect(String(await rows('SHOW WARNINGS'))).toContain('ASCII letters only');
+  expect(
+    await firsts("SELECT name FROM sqlite_schema WHERE sql LIKE '%obs_mysql%' OR sql LIKE '%weights%'"),
+  ).toEqual([]);
+  await rows("INSERT INTO t VALUES (1, 'é'), (2, 'E'); ALTER TABLE t MODIFY n BIGINT");
+  expect(await firsts("SELECT n FROM t WHERE v = 'e'")).toEqual([2]);
+  expect(await failure('ALTER TABLE t CONVERT TO CHARACTER SET utf8mb4 COLLATE utf8mb4_general_ci')).toMatch(
+    /^1062 /,
+  );
+});
+
+test("the tenant's default is reported, and reaches new tables unless they are binary", async () => {
+  const reported =
+    'SELECT @@collation_database, @@collation_connection, MAX(default_collation_name) FROM information_schema.schemata';
+  expect(await rows(reported)).toEqual([Array(3).fill('utf8mb4_bin')]);
+  await rows(
+    'ALTER DATABASE COLLATE utf8mb4_unicode_ci; CREATE TABLE t (v TEXT); CREATE TABLE u (v TEXT) DEFAULT CHARSET=binary',
+  );
+  expect(await rows(reported)).toEqual([Array(3).fill('utf8mb4_unicode_ci')]);
+  expect(await firsts('SELECT collation_name FROM information_schema.columns ORDER BY table_name')).toEqual([
+    'utf8mb4_unicode_ci',
+    'utf8mb4_bin',
+  ]);
+  await rows('ALTER DATABASE COLLATE utf8mb4_bin');
+});
