@@ -8,6 +8,27 @@ import { type Fragment, quoteName, quoteText, sql } from './fragment.ts';
 
 const integerMax = 2n ** 63n - 1n;
 
+/** A time with colons, or that of a date, with any fraction; otherwise NULL. SQLite's own functions know only the times of a day. */
+const timeOf = (v: string): string =>
+  `CASE WHEN ${v} GLOB '????-??-?? *' THEN iif(time(${v}) NOT NULL, substr(${v}, 12), NULL) WHEN ${v} GLOB '*[^0-9:.-]*' OR abs(CAST(${v} AS INTEGER)) > 838 THEN NULL ` +
+  `WHEN ${v} GLOB '[0-9]:[0-5][0-9]:[0-5][0-9]*' THEN '0' || ${v} WHEN ${v} GLOB '*[0-9]:[0-5][0-9]:[0-5][0-9]*' THEN ${v} WHEN ${v} GLOB '*:*' THEN time(${v}) END`;
+
+/** The stored form of a valid TIME, YEAR or SET; undefined for other types. */
+function canonical(v: string, type: ValueType): string | undefined {
+  if (type.kind === 'year')
+    return `iif(CAST(${v} AS INTEGER) BETWEEN 1 AND 99, (${v} + 30) % 100 + 1970, ${v})`;
+  if (type.kind === 'time') {
+    const padded = `time || iif(instr(time, '.'), '', '.') || '000000'`;
+    return `(SELECT substr(${padded}, 1, instr(time, ':') + ${type.digits === 0 ? 5 : 6 + type.digits}) FROM (SELECT ${timeOf(v)} AS time))`;
+  }
+  if (type.kind !== 'set') return undefined;
+  const members = type.members.map((member, at) => {
+    const has = `iif(typeof(${v}) = 'integer', ${v} >> ${at} & 1, instr(',' || lower(${v}) || ',', lower(${quoteText(`,${member},`)})))`;
+    return `iif(${has}, ${quoteText(`,${member}`)}, '')`;
+  });
+  return `iif(${v} IS NULL, NULL, substr(${members.join(' || ')}, 2))`;
+}
+
 /** The conditions under which the type refuses the value `v`. ENUM has a CHECK of its own. */
 function violations(v: string, type: ValueType): (readonly [string, TypeViolation])[] {
   const number = `CAST(${v} AS NUMERIC)`;
@@ -25,7 +46,31 @@ function violations(v: string, type: ValueType): (readonly [string, TypeViolatio
       return Number.isFinite(type.length) ? [[`length(rtrim(${v})) > ${type.length}`, 'Data too long']] : [];
     case 'text':
     case 'blob':
-      return [[`octet_length(${v}) > ${type.length}`, 'Data too long']];
+      // octet_length() needs SQLite 3.43.
+      return [[`length(CAST(${v} AS BLOB)) > ${type.length}`, 'Data too long']];
+    case 'bit':
+      return [[`typeof(${v}) = 'integer' AND ${v} NOT BETWEEN 0 AND ${type.max}`, 'Data too long']];
+    case 'year':
+      return [
+        noNumber,
+        [`${number} NOT BETWEEN 0 AND 99 AND ${number} NOT BETWEEN 1901 AND 2155`, 'Out of range value'],
+      ];
+    case 'time':
+      return [[`${timeOf(v)} IS NULL AND ${v} NOT NULL`, 'Invalid date']];
+    case 'set': {
+      // The members that occur must account for the whole list.
+      const list = `(',' || replace(lower(${v}), ',', ',,') || ',')`;
+      const lengths = type.members.map(
+        member => `length(${list}) - length(replace(${list}, lower(${quoteText(`,${member},`)}), ''))`,
+      );
+      const isBeyond = `${v} >> ${type.members.length} <> 0`;
+      return [
+        [
+          `iif(typeof(${v}) = 'integer', ${isBeyond}, ${v} <> '' AND length(${list}) <> ${lengths.join(' + ')})`,
+          'Data truncated',
+        ],
+      ];
+    }
     case 'date':
     case 'datetime':
     case 'timestamp':
@@ -56,7 +101,7 @@ export function checkedInTrigger(
     ([condition, violation]) => `WHEN ${condition} THEN ${raising(violation, column)} `,
   );
   if (checks.length === 0) return convert(value);
-  return sql`(SELECT CASE ${checks.join('')}ELSE ${convert(['v'])} END FROM (SELECT ${value} AS v))`;
+  return sql`(SELECT CASE ${checks.join('')}ELSE ${canonical('v', type) ?? convert(['v'])} END FROM (SELECT ${value} AS v))`;
 }
 
 /** The constraints of a generated column, or of one that generates ids. `storedTable` hides them by their names. */
