@@ -245,7 +245,7 @@ test('several plans of one statement happen together or not at all', async () =>
   const session = open();
   await expect(run(session, insert(1), insert(1))).rejects.toMatchObject({
     code: 'OBS_SQL_DUPLICATE_KEY',
-    message: "Duplicate entry '1' for key 't.PRIMARY'",
+    message: "Duplicate entry '…' for key 't.id'",
   });
   expect(await rows(session, 'SELECT id FROM t')).toEqual([]);
   await run(session, insert(1), insert(2));
