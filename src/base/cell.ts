@@ -2,10 +2,25 @@
 
 export type Cell = null | number | bigint | string | Uint8Array;
 
+/** The values are those of the MySQL protocol's column flags. */
+export const columnAttribute = {
+  notNull: 1,
+  primaryKey: 2,
+  uniqueKey: 4,
+  multipleKey: 8,
+  autoIncrement: 512,
+} as const;
+
 export interface Column {
   readonly name: string;
   /** The declared type of the origin column in upper case, or null for an expression. */
   readonly declaredType: string | null;
   readonly table: string | null;
   readonly originColumn: string | null;
+  /** the table's name in the statement */
+  readonly alias?: string | undefined;
+  /** the most characters of a value, where the type does not say */
+  readonly length?: number | undefined;
+  /** bits of `columnAttribute` */
+  readonly attributes?: number;
 }

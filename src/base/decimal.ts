@@ -41,6 +41,13 @@ export function fixedText(value: number | bigint, scale: number, rounds: boolean
   return formatDecimal(rounded(decimal, rounds ? scale : Math.max(scale, decimal.scale)));
 }
 
+/** A DOUBLE as MySQL writes it: with an exponent from 1e15 on, and below 1e-15. */
+export function doubleText(value: number): string {
+  const size = Math.abs(value);
+  if (size >= 1e15 || (size < 1e-15 && size > 0)) return value.toExponential().replace('e+', 'e');
+  return size < 1e-6 ? fixedText(value, 0, false) : String(value);
+}
+
 /** A computed double without its last bits, which would decide how a half is rounded to `scale`. */
 export const withoutNoise = (value: number | bigint, scale: number): string =>
   typeof value === 'number' && Math.abs(value) < 10 ** (exactDigits - 1 - scale)

@@ -1,6 +1,8 @@
 /** Fixed limits of the functions in `builtins`. */
 
 export const statementWarningsMax = 64;
+/** Characters of LPAD and RPAD. MySQL too gives NULL beyond its largest packet. */
+export const paddedLengthMax = 67_108_864;
 export const patternMatchMsMax = 1_000;
 /** Nesting of a JSON document that a function inspects, as in MySQL. */
 export const jsonDepthMax = 100;

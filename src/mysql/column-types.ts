@@ -3,7 +3,7 @@
  * the values of the complete result and widened until all of them fit. A client therefore never receives a value that is
  * invalid for its column type.
  *
- * Integers are LONG unless a value needs LONGLONG, because drivers convert every LONGLONG to a big integer.
+ * Integers without a declared type are LONG unless a value needs LONGLONG, because drivers convert every LONGLONG to a big integer.
  */
 import type { Cell, Column } from '../base/cell.ts';
 import { parseJson } from '../codec/json-bytes.ts';
@@ -36,69 +36,65 @@ const textual = (code: number, length: number, flags = 0): ColumnType => ({
   charset: charset.utf8mb4,
   flags,
   length,
-  decimals: 31,
+  decimals: 0,
 });
 
+/** The decimals of a value that has no fixed scale. */
+const notFixed = 31;
+const lengthMax = 0xff_ff_ff_ff;
+/** Lengths count bytes, and a character may take four. */
+const inBytes = (characters: number): number => Math.min(4 * characters, lengthMax);
+
 const tiny = binary(type.tiny, 4);
-const boolean = binary(type.tiny, 1);
-const short = binary(type.short, 6);
-const int24 = binary(type.int24, 9);
 const long = binary(type.long, 11);
 const longlong = binary(type.longlong, 20);
-const year = binary(type.year, 4);
-const double: ColumnType = { ...binary(type.double, 22), decimals: 31 };
+const double: ColumnType = { ...binary(type.double, 22), decimals: notFixed };
 const decimal: ColumnType = binary(type.newDecimal, 65);
-const date = binary(type.date, 10);
-const datetime = binary(type.datetime, 26);
-const timestamp = binary(type.timestamp, 26);
-const time = binary(type.time, 17);
 const varString = textual(type.varString, 262_140);
-const char = textual(type.string, 1_020);
-const text = textual(type.blob, 0xff_ff_ff_ff, columnFlag.blob);
-const blob: ColumnType = { ...binary(type.blob, 0xff_ff_ff_ff), flags: columnFlag.blob | columnFlag.binary };
-const json: ColumnType = { ...blob, type: type.json, charset: charset.utf8mb4 };
+const char = textual(type.string, 4);
+const text = (length: number): ColumnType => textual(type.blob, inBytes(length), columnFlag.blob);
+const blobOf = (length: number): ColumnType => ({
+  ...binary(type.blob, length),
+  flags: columnFlag.blob | columnFlag.binary,
+});
+const blob = blobOf(lengthMax);
 /** For a type that MySQL lacks, such as INT8 or ANY. It gives way to the type of the values. */
 const unknown: ColumnType = { ...varString };
 const nothing: ColumnType = { ...binary(type.null, 0) };
 
 const declared: ReadonlyMap<string, ColumnType> = new Map([
   ['TINYINT', tiny],
-  ['BOOL', boolean],
-  ['BOOLEAN', boolean],
-  ['SMALLINT', short],
-  ['MEDIUMINT', int24],
+  ['BOOL', { ...tiny, length: 1 }],
+  ['BOOLEAN', { ...tiny, length: 1 }],
+  ['SMALLINT', binary(type.short, 6)],
+  ['MEDIUMINT', binary(type.int24, 9)],
   ['INT', long],
   ['INTEGER', long],
   ['BIGINT', longlong],
   ['SERIAL', longlong],
   ['BIT', longlong],
-  ['YEAR', year],
+  ['YEAR', { ...binary(type.year, 4), flags: columnFlag.unsigned }],
   ['FLOAT', double],
   ['DOUBLE', double],
   ['REAL', double],
   ['DECIMAL', decimal],
   ['NUMERIC', decimal],
   ['DEC', decimal],
-  ['DATE', date],
-  ['DATETIME', datetime],
-  ['TIMESTAMP', timestamp],
-  ['TIME', time],
+  ['DATE', binary(type.date, 10)],
+  ['DATETIME', binary(type.datetime, 19)],
+  ['TIMESTAMP', binary(type.timestamp, 19)],
+  ['TIME', binary(type.time, 10)],
   ['CHAR', char],
   ['VARCHAR', varString],
   ['ENUM', { ...char, flags: columnFlag.enum }],
   ['SET', { ...char, flags: columnFlag.set }],
-  ['TEXT', text],
-  ['TINYTEXT', text],
-  ['MEDIUMTEXT', text],
-  ['LONGTEXT', text],
-  ['CLOB', text],
-  ['JSON', json],
-  ['BLOB', blob],
-  ['TINYBLOB', blob],
-  ['MEDIUMBLOB', blob],
-  ['LONGBLOB', blob],
-  ['BINARY', { ...blob, type: type.string, flags: columnFlag.binary }],
-  ['VARBINARY', { ...blob, type: type.varString, flags: columnFlag.binary }],
+  ['CLOB', text(lengthMax)],
+  ['JSON', { ...blob, type: type.json, charset: charset.utf8mb4 }],
+  ['BINARY', binary(type.string, 1)],
+  ['VARBINARY', binary(type.varString, 65_535)],
+  ...Object.entries({ TINY: 2 ** 8 - 1, '': 2 ** 16 - 1, MEDIUM: 2 ** 24 - 1, LONG: lengthMax }).flatMap(
+    ([size, length]) => [[`${size}TEXT`, text(length)] as const, [`${size}BLOB`, blobOf(length)] as const],
+  ),
 ]);
 
 const declaredTypesOfColumns = new WeakMap<Column, ColumnType>();
@@ -107,25 +103,53 @@ const declaredTypesOfColumns = new WeakMap<Column, ColumnType>();
 export function declaredColumnType(column: Column): ColumnType {
   let known = declaredTypesOfColumns.get(column);
   if (known === undefined) {
-    known = parseDeclaredType(column);
+    known =
+      column.declaredType === null ? varString : parseDeclaredType(column.declaredType.toUpperCase(), column);
     declaredTypesOfColumns.set(column, known);
   }
   return known;
 }
 
-function parseDeclaredType(column: Column): ColumnType {
-  if (column.declaredType === null) return varString;
-  const upper = column.declaredType.toUpperCase();
-  if (/^TINYINT\s*\(\s*1\s*\)/.test(upper)) return boolean;
-  const word = /^[A-Z_]+/.exec(upper)?.[0] ?? '';
-  const known = declared.get(word) ?? unknown;
-  const size = /^(?:VAR)?(CHAR|BINARY)\((\d{1,5})\)/.exec(upper);
-  if (size !== null) return { ...known, length: Number(size[2]) * (size[1] === 'CHAR' ? 4 : 1) };
-  if (known === decimal)
-    return { ...decimal, decimals: Number(/,\s*(\d+)/.exec(upper)?.[1] ?? 0), rounds: column.table === null };
-  return /\bUNSIGNED\b/.test(upper) && isInteger(known)
-    ? { ...known, flags: known.flags | columnFlag.unsigned }
-    : known;
+function parseDeclaredType(
+  declaration: string,
+  { table, length: given, attributes = 0 }: Column,
+): ColumnType {
+  const [, name = '', size, scale = '0'] =
+    /^([A-Z_]+)\s*(?:\(\s*(\d{1,5})\s*(?:,\s*(\d+))?)?/.exec(declaration) ?? [];
+  const known = declared.get(name);
+  if (known === undefined) return unknown;
+  const isUnsigned = /\bUNSIGNED\b/.test(declaration) && (isInteger(known) || known === decimal);
+  const flagged = { ...known, flags: known.flags | attributes | (isUnsigned ? columnFlag.unsigned : 0) };
+  if (known === decimal) {
+    const length = Number(size ?? 10) + Math.sign(Number(scale)) + Number(!isUnsigned);
+    return { ...flagged, length, decimals: Number(scale), rounds: table === null };
+  }
+  if (isTemporal(known)) {
+    const decimals = Math.min(Number(size ?? 0), 6);
+    return { ...flagged, length: known.length + decimals + Math.sign(decimals), decimals };
+  }
+  if (isInteger(known)) {
+    const isBoolean = known === tiny && size === '1';
+    const isShorter = isUnsigned && known !== longlong;
+    return { ...flagged, length: given ?? (isBoolean ? 1 : known.length - Number(isShorter)) };
+  }
+  if (known === double) return { ...flagged, length: given ?? known.length };
+  if (known.type === type.json)
+    return given === undefined ? flagged : { ...flagged, length: inBytes(given), decimals: notFixed };
+  const characters = given ?? (size === undefined || known.type === type.blob ? undefined : Number(size));
+  const length =
+    characters === undefined
+      ? known.length
+      : known.charset === charset.binary
+        ? Math.min(characters, lengthMax)
+        : inBytes(characters);
+  if (table !== null) return { ...flagged, length };
+  const code = name.startsWith('LONG')
+    ? type.longBlob
+    : name.startsWith('MEDIUM') && known.type === type.blob
+      ? type.mediumBlob
+      : known.type;
+  return { ...flagged, type: code, length, decimals: notFixed };
 }
 
 /** The declared type, widened until every value of the column fits. */
@@ -134,9 +158,11 @@ export function columnTypeOf(column: Column, rows: Rows, position: number): Colu
   const seen = survey(rows, position);
   if (column.declaredType === null) return seen.any ? typeOfValues(seen) : nothing;
   const promised = declaredColumnType(column);
-  if (!seen.any) return promised;
-  if (promised === unknown) return typeOfValues(seen);
-  return fits(promised, seen, rows, position) ? promised : widened(promised, seen);
+  if (seen.any && promised === unknown) return typeOfValues(seen);
+  if (seen.any && !fits(promised, seen, rows, position)) return widened(promised, seen);
+  // An outer join of the SQLite dialect may give NULL for any column.
+  const isOptional = seen.nulls && (promised.flags & columnFlag.notNull) !== 0;
+  return isOptional ? { ...promised, flags: promised.flags & ~columnFlag.notNull } : promised;
 }
 
 /** The type for a result of which only the first rows are known. An expression gets room for the values that may follow. */
@@ -154,8 +180,7 @@ export function stillFits(
   protocol: 'text' | 'binary',
 ): boolean {
   const isNumeric = isInteger(column) || column.type === type.double || column.type === type.newDecimal;
-  const isTemporal = [date, datetime, timestamp, time].some(each => each.type === column.type);
-  if (!isNumeric && !(isTemporal && protocol === 'binary')) return true;
+  if (!isNumeric && !(isTemporal(column) && protocol === 'binary')) return true;
   // In text, an integer is its digits, whatever its width.
   const wanted = protocol === 'text' && isInteger(column) ? longlong : column;
   return fits(wanted, survey(rows, position), rows, position);
@@ -163,6 +188,7 @@ export function stillFits(
 
 interface Survey {
   any: boolean;
+  nulls: boolean;
   integers: boolean;
   /** integers beyond 2^53, which a double would round */
   wide: boolean;
@@ -176,6 +202,7 @@ interface Survey {
 function survey(rows: Rows, position: number): Survey {
   const seen: Survey = {
     any: false,
+    nulls: false,
     integers: false,
     wide: false,
     reals: false,
@@ -186,7 +213,10 @@ function survey(rows: Rows, position: number): Survey {
   };
   for (const row of rows) {
     const value = row[position];
-    if (value === null || value === undefined) continue;
+    if (value === null || value === undefined) {
+      seen.nulls = true;
+      continue;
+    }
     seen.any = true;
     if (typeof value === 'number' || typeof value === 'bigint') {
       // An integer beyond 2^53 arrives as a bigint: a number that large is a real.
@@ -206,6 +236,9 @@ function survey(rows: Rows, position: number): Survey {
 }
 
 const isInteger = (column: ColumnType): boolean => column.type === type.year || signedBits.has(column.type);
+
+const temporalTypes: ReadonlySet<number> = new Set([type.date, type.datetime, type.timestamp, type.time]);
+const isTemporal = (column: ColumnType): boolean => temporalTypes.has(column.type);
 
 const signedBits: ReadonlyMap<number, number> = new Map([
   [type.tiny, 8],

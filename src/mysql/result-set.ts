@@ -3,7 +3,7 @@
  * pass over the rows per column to choose its type and one pass to write them, without allocating per row.
  */
 import type { Cell, Column } from '../base/cell.ts';
-import { fixedText } from '../base/decimal.ts';
+import { doubleText, fixedText } from '../base/decimal.ts';
 import { ObError } from '../base/errors.ts';
 import { encodeEnd } from './answers.ts';
 import type { CharacterSet } from './character-sets.ts';
@@ -167,7 +167,7 @@ function encodeDefinition(writer: PacketWriter, column: Column, shape: ColumnTyp
   writer
     .lengthEncodedText('def')
     .lengthEncodedText(table === '' ? '' : frame.schema)
-    .lengthEncodedText(table)
+    .lengthEncodedText(column.alias ?? table)
     .lengthEncodedText(table);
   encodeAsText(writer, frame.characterSet?.encode(column.name) ?? column.name);
   writer
@@ -260,6 +260,6 @@ function encodeAsText(writer: PacketWriter, value: Exclude<Cell, null>): void {
 
 /** MySQL writes 1e100 as 1e100 and has no infinities; SQLite's become the largest double's neighbours in text. */
 function realText(value: number): string {
-  if (Number.isFinite(value)) return String(value).replace('e+', 'e');
+  if (Number.isFinite(value)) return doubleText(value);
   return value > 0 ? '1.7976931348623157e308' : '-1.7976931348623157e308';
 }

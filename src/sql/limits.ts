@@ -38,8 +38,15 @@ export const scramIterations = 4_096;
 /** Tokens in one query text. A bulk INSERT of 64 MiB has fewer. */
 export const dialectTokensMax = 8_388_608;
 export const dialectNestingMax = 200;
-/** Steps of one rewrite, and pieces of its text. Some constructs repeat their operands, so nesting them multiplies both. */
-export const rewriteStepsMax = (tokens: number): number => 200_000 + 20 * tokens;
+/** SQLite's own limits. The height counts the levels of operators, as in `a OR b OR c`. */
+export const expressionHeightMax = 1_000;
+export const argumentsMax = 1_000;
+export const resultColumnsMax = 2_000;
+export const joinedTablesMax = 64;
+/** Steps of printing one statement. Some constructs repeat their operands, so nesting them multiplies the steps. */
+export const translationStepsMax = (tokens: number): number => 1_000_000 + 50 * tokens;
+/** Characters of a translated statement: below the longest string of JavaScript. */
+export const translatedTextMax = 268_435_456;
 /** Characters that a SET clause may grow by when assigned columns are replaced by their expressions. */
 export const assignedTextMax = 1_048_576;
 export const dialectStatementsMax = 10_000;

@@ -17,7 +17,7 @@ export type ClientParameters = readonly Cell[] & { readonly doubles?: ReadonlySe
 export function bind(wanted: readonly PlanParameter[] | undefined, given: readonly Cell[]): readonly Cell[] {
   if (wanted === undefined) return given;
   return wanted.map(parameter => {
-    if (parameter.kind === 'value') return parameter.value;
+    if (parameter.kind !== 'client') return parameter.kind === 'value' ? parameter.value : null;
     const value = given[parameter.index];
     if (value === undefined) {
       throw new ObError('OBS_SQL_PARAMETER_COUNT', {

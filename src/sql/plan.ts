@@ -28,7 +28,10 @@ export type StatementClass =
 
 export type PlanParameter =
   /** the client's n-th `?`, from 0 */
-  { readonly kind: 'client'; readonly index: number } | { readonly kind: 'value'; readonly value: Cell };
+  | { readonly kind: 'client'; readonly index: number }
+  | { readonly kind: 'value'; readonly value: Cell }
+  /** the one value of the statement's first plan; see `write-steps.ts` */
+  | { readonly kind: 'first-result' };
 
 /** Where the id of an inserted row comes from: its table, the statement, or the client's n-th `?`, which may leave it to the table. */
 export type IdSource = 'made' | 'given' | number;
@@ -38,10 +41,17 @@ interface Warned {
   readonly warnings?: readonly ObError[];
 }
 
-/** A result column that is computed, and its type. A negative `column` counts from the end. */
+/** What the dialect knows of a result column. */
 export interface ResultType {
-  readonly column: number;
-  readonly type: string;
+  /** undefined: its values decide */
+  readonly type: string | undefined;
+  /** the most characters of a value */
+  readonly length: number | undefined;
+  readonly nullable: boolean;
+  /** it is a table's column, of which the engine knows the type and the keys */
+  readonly isStored: boolean;
+  /** that table's name in the statement */
+  readonly table: string | undefined;
 }
 
 export interface EnginePlan extends Warned {
@@ -57,6 +67,7 @@ export interface EnginePlan extends Warned {
   readonly locking?: boolean;
   /** of an INSERT into a table that generates ids: where those of its rows come from, in order; none: all are made */
   readonly ids?: readonly IdSource[];
+  /** of its first columns, in order */
   readonly resultTypes?: readonly ResultType[];
   /** depends on text and sql_mode alone: the session may keep it with a prepared statement */
   readonly stable?: boolean;

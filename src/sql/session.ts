@@ -24,7 +24,6 @@ import type {
   Plan,
   PlanAnswer,
   Privilege,
-  ResultType,
   RowsAnswer,
   SchemaQuery,
   SessionRow,
@@ -34,6 +33,7 @@ import { commitsFirst, mayWrite } from './plan-writes.ts';
 import { PreparedStatements } from './prepared-statements.ts';
 import { holds, privilegeOf } from './privileges.ts';
 import { withTypes } from './result-types.ts';
+import { areSteps, runSteps } from './write-steps.ts';
 import { mayNameTable } from '../tenant/statement-guard.ts';
 import {
   isIsolationVariable,
@@ -266,7 +266,10 @@ export class Session {
     if (plans.length !== 1 || plan === undefined) return [];
     if (plan.kind === 'rows' || plan.kind === 'lock') return plan.columns;
     return plan.kind === 'engine'
-      ? (await this.#transaction.call(engine => engine.describe(plan.sql))).columns
+      ? withTypes(
+          (await this.#transaction.call(engine => engine.describe(plan.sql))).columns,
+          plan.resultTypes,
+        )
       : [];
   }
 
@@ -324,10 +327,12 @@ export class Session {
     if (begins) await this.#transaction.beginImplicit();
     let answer: StatementAnswer = plainOk;
     try {
-      for (const plan of plans) {
-        answer = isEngine(plan)
-          ? await this.#execute(plan, parameters)
-          : await this.#runPlan(plan, parameters);
+      if (areSteps(plans)) {
+        const changes = await runSteps(enginePlans, plan => this.#execute(plan, parameters));
+        answer = this.#answer({ kind: 'ok', changes });
+      } else {
+        for (const plan of plans)
+          answer = await (isEngine(plan) ? this.#execute(plan, parameters) : this.#runPlan(plan, parameters));
       }
       if (ends) await this.#transaction.call(engine => engine.commit());
       return answer;
@@ -490,25 +495,23 @@ export class Session {
     if (result.warnings !== undefined) this.#state.addWarnings(result.warnings.map(reviveError));
     if (result.kind === 'done') return this.#done(plan, result, parameters);
     this.#state.noteRows(result.rows.length);
-    const types =
-      result.realColumns === undefined
-        ? plan.resultTypes
-        : [...(plan.resultTypes ?? []), ...this.#realTypes(plan, result)];
-    const rows = types === undefined ? result : { ...result, columns: withTypes(result.columns, types) };
+    const typed = withTypes(result.columns, plan.resultTypes);
+    const columns =
+      result.realColumns === undefined ? typed : this.#withReals(plan, typed, result.realColumns);
+    const rows = columns === result.columns ? result : { ...result, columns };
     return result.rest === undefined
       ? rows
       : { ...rows, rest: this.#state.noting(result.rest, plan.foundRows === undefined) };
   }
 
   /** In the MySQL dialect a computed REAL may stand for an integer, as FLOOR's does, so only stored and bound ones count. */
-  #realTypes(
-    plan: EnginePlan,
-    { columns, realColumns = [] }: Extract<StatementResult, { kind: 'rows' }>,
-  ): ResultType[] {
+  #withReals(plan: EnginePlan, columns: readonly Column[], reals: readonly number[]): readonly Column[] {
     const keepsAll = this.settings.dialect === 'sqlite' || unconvertedPositions(plan, this.#state).size > 0;
-    return realColumns
-      .filter(at => keepsAll || columns[at]?.table !== null)
-      .map(column => ({ column, type: 'DOUBLE' }));
+    const isReal = ({ table, declaredType }: Column): boolean =>
+      table !== null || (keepsAll && declaredType === null);
+    return columns.map((column, at) =>
+      reals.includes(at) && isReal(column) ? { ...column, declaredType: 'DOUBLE' } : column,
+    );
   }
 
   /** A statement that uses a table is a transaction of its own, which uses up the settings that were made for one. */

@@ -81,13 +81,15 @@ export class DialectSession {
   /** Runs one statement. Throws the plan's error, or SQLite's. */
   async run(text: string, parameters: readonly Cell[] = []): Promise<Answered> {
     let answer: Answered = { columns: [], rows: [], changes: 0 };
+    let first: Cell | undefined;
     for (const plan of await this.plans(text)) {
       if (plan.kind === 'error') throw plan.error;
       if (plan.kind === 'rows')
         answer = { columns: plan.columns.map(({ name }) => name), rows: plan.rows, changes: 0 };
       if (plan.kind === 'alter') await this.#alter(plan);
       if (plan.kind !== 'engine') continue;
-      answer = this.#execute(plan.sql, bound(plan.parameters, parameters));
+      answer = this.#execute(plan.sql, bound(plan.parameters, parameters, first));
+      first ??= answer.rows[0]?.[0];
       if (plan.class === 'ddl') this.#shapes = new Map();
     }
     return answer;
@@ -130,9 +132,17 @@ export class DialectSession {
   }
 }
 
-function bound(wanted: readonly PlanParameter[] | undefined, given: readonly Cell[]): readonly Cell[] {
+function bound(
+  wanted: readonly PlanParameter[] | undefined,
+  given: readonly Cell[],
+  first: Cell = null,
+): readonly Cell[] {
   if (wanted === undefined) return given;
   return wanted.map(parameter =>
-    parameter.kind === 'value' ? parameter.value : (given[parameter.index] ?? null),
+    parameter.kind === 'value'
+      ? parameter.value
+      : parameter.kind === 'first-result'
+        ? first
+        : (given[parameter.index] ?? null),
   );
 }

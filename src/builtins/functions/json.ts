@@ -10,6 +10,7 @@ import {
   type PathStep,
   valuesAt,
 } from '../values/json-document.ts';
+import { jsonKey } from '../values/json-order.ts';
 import {
   asText,
   type ClientFunction,
@@ -126,14 +127,14 @@ export const jsonVersions: ClientFunctions = {
     if (values[0] === undefined) return null;
     return formatJson(paths.length > 1 || paths.flat().some(isWildcard) ? values : values[0]);
   }, any),
-  // A number stays one, so that it compares as one with a parameter.
-  json_scalar: strict(value => {
-    const text = asText(value);
-    if (text.startsWith('"')) return JSON.parse(text) as string;
-    if (/^-?\d{1,18}$/.test(text)) return BigInt(text);
-    if (/^[[{]/.test(text)) return formatJson(parse('json_unquote', text));
-    return /^-?\d+[.e]/i.test(text) ? Number(text) : text;
+  json_unquote: strict(text => {
+    const value = parse('json_unquote', text);
+    return typeof value === 'string' && value.startsWith('"')
+      ? (JSON.parse(value) as string)
+      : formatJson(value);
   }),
+  json_key: strict(text => jsonKey(parse('json comparison', text))),
+  json_replace: editing('json_replace', (old, value) => old && value),
   json_set: editing('json_set', (_, value) => value),
   json_insert: editing('json_insert', (old, value) => old ?? value),
   member_of: strict((value, array) =>

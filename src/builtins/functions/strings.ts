@@ -3,6 +3,7 @@ import { isUtf8 } from 'node:buffer';
 import { createHash } from 'node:crypto';
 import { isIPv4 } from 'node:net';
 import { crc32 } from 'node:zlib';
+import { paddedLengthMax } from '../limits.ts';
 import {
   asBytes,
   asInteger,
@@ -110,6 +111,17 @@ export const stringVersions: ClientFunctions = {
               .join('')}'`,
           ),
   },
+  pad: strict((isLeft, value, width, fill = ' ') => {
+    const [all, filling, count] = [characters(value), characters(fill), asInteger(width)];
+    if (count < 0 || count > paddedLengthMax) return null;
+    if (count <= all.length) return like(value, all.slice(0, count).join(''));
+    if (filling.length === 0) return '';
+    const missing = count - all.length;
+    const padding =
+      filling.join('').repeat(Math.floor(missing / filling.length)) +
+      filling.slice(0, missing % filling.length).join('');
+    return like(value, isLeft === 1n ? padding + all.join('') : all.join('') + padding);
+  }, 4),
   substring: strict((value, position, length = Number.MAX_SAFE_INTEGER) => {
     const [all, at] = [characters(value), asInteger(position)];
     const start = at < 0 ? all.length + at : at - 1;

@@ -24,9 +24,10 @@ export const settleFunction = `${functionPrefix}settle`;
 export const decimalSumFunction = `${functionPrefix}decimal_sum`;
 
 const unitsMax = 1e15;
+const digitsMax = 99;
 const commonScaleMax = 8;
 /** digits of a quotient beyond those of its dividend and of the result */
-const quotientDigits = 12;
+const quotientDigits = 24;
 const zero: Decimal = { units: 0n, scale: 0 };
 
 function decimalOf(value: Value): Decimal {
@@ -52,11 +53,21 @@ const aligned =
 const add = aligned((left, right) => left + right);
 const subtract = aligned((left, right) => left - right);
 
-function clamped({ units, scale }: Decimal, precision: Decimal): Decimal {
-  const max = 10n ** precision.units - 1n;
+function clamped({ units, scale }: Decimal, precision: bigint): Decimal {
+  const max = 10n ** precision - 1n;
   if (magnitude(units) <= max) return { units, scale };
   warn('OBS_SQL_OUT_OF_RANGE', { column: 'CAST' });
   return { units: units < 0n ? -max : max, scale };
+}
+
+/** A negative number of digits gives tens, hundreds and so on. */
+function toDigits(
+  value: Decimal,
+  digits: Decimal,
+  shorten: (value: Decimal, to: number) => Decimal,
+): Decimal {
+  const to = Math.max(-digitsMax, Math.min(digitsMax, Number(rounded(digits, 0).units)));
+  return to >= value.scale ? value : rounded(shorten(value, to), Math.max(0, to));
 }
 
 /** `r` rounds to a number of digits, `t` truncates to it, and `c` clamps to a precision. */
@@ -69,12 +80,13 @@ const operations: Readonly<Record<string, (left: Decimal, right: Decimal, scale:
     const scale = Math.max(left.scale, shown) + quotientDigits;
     return { units: rounded(left, scale + right.scale).units / right.units, scale };
   },
-  r: (value, digits) => rounded(value, Number(digits.units % 100n)),
+  r: (value, digits) => toDigits(value, digits, rounded),
   t: (value, digits) =>
-    digits.units >= value.scale
-      ? value
-      : { units: value.units / 10n ** (BigInt(value.scale) - digits.units), scale: Number(digits.units) },
-  c: (value, precision) => clamped(value, { units: precision.units % 100n, scale: 0 }),
+    toDigits(value, digits, ({ units, scale }, to) => ({
+      units: units / 10n ** BigInt(scale - to),
+      scale: to,
+    })),
+  c: (value, precision, scale) => clamped(rounded(value, scale), precision.units % 100n),
 };
 
 /** Null after a division by zero. Products bind tighter than the other operators. */

@@ -10,7 +10,7 @@ const delimited = new RegExp(
 );
 const compact = /^(\d{4}|\d\d)(\d\d)(\d\d)(?:T?(\d\d)(\d\d)(\d\d)(?:\.(\d*))?)?$/;
 const delimitedTime = /^(-?)(?:(\d\d?) )?(\d{1,3}):(\d\d?)(?::(\d\d?))?(?:\.(\d*))?$/;
-const compactTime = /^(-?)()(?:(\d{1,3})??(\d\d?))??(\d\d?)(?:\.(\d*))?$/;
+const compactTime = /^(-?)()(?:(\d{1,3}(?=\d{4}\b))?(\d\d?(?=\d\d\b)))?(\d\d?)(?:\.(\d*))?$/;
 const timeSecondsMax = 838 * 3_600 + 59 * 60 + 59;
 
 const two = (value: number): string => String(value).padStart(2, '0');

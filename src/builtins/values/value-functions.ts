@@ -1,7 +1,8 @@
 /** The SQL functions through which statements apply MySQL's column types to values that only SQLite computes. */
 import type { Cell } from '../../base/cell.ts';
+import { doubleText, fixedText } from '../../base/decimal.ts';
 import { ObError } from '../../base/errors.ts';
-import { asText, leadingNumber } from '../functions/arguments.ts';
+import { leadingNumber } from '../functions/arguments.ts';
 import {
   countChanges,
   failOnWarning,
@@ -26,8 +27,9 @@ export const manyRowsFunction = `${functionPrefix}many_rows`;
 export const countFunction = `${functionPrefix}count_changes`;
 /** `(value)`: the same value, with a warning if it is zero */
 export const divisorFunction = `${functionPrefix}divisor`;
-/** `(value)`: a text as a number, with a warning if it is none; and a number as MySQL writes it */
+/** `(value)`: a text as a number, with a warning if it is none */
 export const numberFunction = `${functionPrefix}number`;
+/** `(value, scale)`: a number as MySQL writes it; without a scale, as a DOUBLE */
 export const textFunction = `${functionPrefix}text`;
 /** `(value, isUnsigned)`: the result of integer arithmetic; fails where SQLite has overflowed into floating point, or below zero */
 export const integerFunction = `${functionPrefix}integer`;
@@ -37,6 +39,10 @@ export const unsignedFunction = `${functionPrefix}unsigned`;
 export const roundEvenFunction = `${functionPrefix}round_even`;
 /** `(value, length)`: the value for a comparison with stored datetimes of that length */
 export const momentFunction = `${functionPrefix}moment`;
+
+/** `(value)`: any value as one that JSON keeps exactly, and back */
+export const packFunction = `${functionPrefix}pack`;
+export const unpackFunction = `${functionPrefix}unpack`;
 
 /** `(datetime, zone)`: from UTC to the zone, and back */
 export const localFunction = `${functionPrefix}local`;
@@ -51,6 +57,17 @@ function zoned(value: Cell, zone: Cell, storesUtc: Cell): Cell {
   const isUtc = /:\d\d(\.\d*)?(Z|[-+]\d\d:\d\d)$/.test(String(value));
   if (isUtc === (storesUtc === 1n)) return datetime;
   return (isUtc ? toLocal : toUtc)(datetime, String(zone));
+}
+
+const packed = (value: number | string | Uint8Array): string =>
+  typeof value === 'number'
+    ? `r${value}`
+    : `${typeof value === 'string' ? 't' : 'b'}${Buffer.from(value).toString('base64')}`;
+
+function unpacked(text: string): Cell {
+  if (text.startsWith('r')) return Number(text.slice(1));
+  const bytes = Buffer.from(text.slice(1), 'base64');
+  return text.startsWith('t') ? bytes.toString() : bytes;
 }
 
 export const valueFunctions: FunctionTable = {
@@ -74,7 +91,15 @@ export const valueFunctions: FunctionTable = {
     },
   },
   number: { scalar: value => (value === null ? null : leadingNumber(value)) },
-  text: { scalar: value => (typeof value === 'number' ? asText(value).replace('e+', 'e') : value) },
+  text: {
+    scalar: (value, scale) => {
+      if (typeof value !== 'number' && typeof value !== 'bigint') return value;
+      if (scale !== undefined) return fixedText(value, Number(scale), true);
+      return typeof value === 'number' ? doubleText(value) : value;
+    },
+  },
+  pack: { scalar: value => (value === null || typeof value === 'bigint' ? value : packed(value)) },
+  unpack: { scalar: value => (typeof value === 'string' ? unpacked(value) : value) },
   adjust: {
     scalar: (value, typeText, column) => {
       const type = valueType(String(typeText));
@@ -119,11 +144,14 @@ export const valueFunctions: FunctionTable = {
   },
   round_even: {
     scalar: (value, digits) => {
-      if (typeof value !== 'number') return value;
+      if (value === null || digits === null) return null;
+      if (typeof value !== 'number' && Number(digits) >= 0) return value;
       const unit = 10 ** Number(digits);
-      const nearest = Math.round(value * unit);
-      const isOddHalf = nearest - value * unit === 0.5 && nearest % 2 !== 0;
-      return Number.isFinite(nearest) ? (nearest - Number(isOddHalf)) / unit : value;
+      const nearest = Math.round(Number(value) * unit);
+      const isOddHalf = nearest - Number(value) * unit === 0.5 && nearest % 2 !== 0;
+      const whole = nearest - Number(isOddHalf);
+      if (Number(digits) < 0) return whole === 0 ? 0 : whole * 10 ** -Number(digits);
+      return Number.isFinite(nearest) ? whole / unit : value;
     },
   },
   local: { scalar: (value, zone) => (typeof value === 'string' ? toLocal(value, String(zone)) : value) },

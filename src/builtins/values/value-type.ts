@@ -26,6 +26,10 @@ export type ValueType =
 
 export const isString = ({ kind }: ValueType): boolean => kind === 'chars' || kind === 'text';
 
+/** The characters of the longest value of an ENUM or a SET. */
+export const longestMember = ({ kind, members }: Extract<ValueType, { members: unknown }>): number =>
+  kind === 'set' ? members.join().length : members.reduce((most, { length }) => Math.max(most, length), 0);
+
 interface Declaration {
   readonly size: number | undefined;
   readonly scale: number | undefined;

@@ -17,9 +17,7 @@ import type {
   LexicalMode,
   Plan,
   PlanParameter,
-  Privilege,
   ResultType,
-  StatementClass,
   TableShape,
 } from '../plan.ts';
 import { bytesOf } from '../session-settings.ts';
@@ -28,18 +26,16 @@ import { planAlterTable } from './schema/alter-table.ts';
 import { warnOfNamedCollations } from './schema/collation-warnings.ts';
 import { planCreateTableAs } from './schema/create-table-as.ts';
 import { planDatabase, rewriteDdl } from './schema/ddl.ts';
-import { bindTemplate, type Fragment, finish, sql, type Template, trimmed } from './print/fragment.ts';
-import { withoutGeneratedValues } from './generated-values.ts';
-import { insertedIds, mayCommandFullText, rewriteInsert } from './insert.ts';
+import { connectionCollation, resultTypesOf, translateData, type Translation } from './data-statements.ts';
+import { bindTemplate, finish, type Template } from './print/fragment.ts';
 import { type ShapeLookup, TableNeeded } from './bind/shape-lookup.ts';
 import { lex } from './lex/lexer.ts';
 import { planMaintenance } from './schema/maintenance.ts';
 import { definitionAt } from './schema/native-definitions.ts';
-import { alsoNeededToChange, hasQuery, reading, verbBehindWith } from './needed-privileges.ts';
+import { hasQuery, reading } from './schema/reading.ts';
 import { checkDatabases } from './session/other-databases.ts';
 import { plainUpdate, readsAsWritten } from './fast/plain-columns.ts';
 import { isPlain } from './fast/plain-statement.ts';
-import { Rewriter } from './rewriter.ts';
 import { warnOfApproximations, warnOfDroppedOptions } from './schema/schema-warnings.ts';
 import { planSessionQuery } from './session/session-queries.ts';
 import { sessionValue } from './session/session-values.ts';
@@ -47,13 +43,16 @@ import { planShow } from './session/show.ts';
 import { StatementText } from './lex/statement-text.ts';
 import { planTransaction } from './session/transactions.ts';
 import { planTrigger } from './schema/triggers.ts';
-import { rewriteDelete, rewriteUpdate } from './update-delete.ts';
 import { parseUserStatement } from './session/user-grammar.ts';
 import { VariableRoom } from './session/variable-room.ts';
 import { planCreateView } from './schema/views.ts';
 
-interface KeptTemplate extends Omit<DataStatement, 'fragment'> {
-  readonly template: Template;
+interface KeptTemplate extends Omit<Translation, 'steps' | 'query'> {
+  readonly templates: readonly Template[];
+  readonly parameterCount: number;
+  readonly resultTypes: readonly ResultType[];
+  /** it reads the views of `oceanbase` */
+  readonly view: boolean;
   readonly weak: boolean;
   readonly warnings: readonly ObError[];
   /** the shapes it was translated with; a template is used only while they are the ones of the session */
@@ -157,22 +156,29 @@ export class MysqlDialect implements Dialect {
       if (shape !== undefined) used.set(name, shape);
       return shape;
     };
-    const made = dataTemplate(statement, shapeOf, context);
-    if (made === null) return withWarnings(planOther(statement, shapeOf, context), statement.warnings);
-    const template = finish(made.fragment);
-    const { weak } = statement;
+    if (!isDataStatement(statement))
+      return withWarnings(planOther(statement, shapeOf, context), statement.warnings);
+    const views = isQuery(statement) ? mentionedViews(statement, context.schema) : undefined;
+    // The process that reads the views of `oceanbase` has only SQLite's functions.
+    const options =
+      views?.kind === 'oceanbase' ? {} : { shapeOf, views, collation: connectionCollation(context) };
+    const { steps, query, ...translation } = translateData(statement, options);
+    const templates = steps.map(step => finish(step, statement.tokens.length));
     const entry: KeptTemplate = {
-      ...made,
-      weak,
+      ...translation,
+      templates,
+      parameterCount: statement.parameterCount,
+      resultTypes: query === null ? [] : resultTypesOf(query),
+      view: views?.kind === 'oceanbase',
+      weak: statement.weak,
       warnings: statement.warnings,
-      template,
       shapes: [...used],
       databases,
       plans: null,
       mode,
       used: false,
     };
-    const fixed = template.parameters.every(parameter => parameter.kind === 'client');
+    const fixed = templates.every(isFixed);
     const finished = fixed ? { ...entry, plans: plansOf(entry, context) } : entry;
     if (inOwnDatabase && mayComeAgain(statement)) this.#keep(text, finished);
     return plansOf(finished, context);
@@ -215,7 +221,9 @@ function modeOf(context: DialectContext): string {
     (context.pipesAsConcat ? 8 : 0) +
     (context.noAutoValueOnZero ? 16 : 0);
   const { schema, timeZone } = context;
-  if (timeZone !== undefined) return `${lexical} ${timeZone} ${schema}`;
+  const collation = connectionCollation(context)?.name;
+  if (timeZone !== undefined || collation !== undefined)
+    return `${lexical} ${timeZone} ${collation} ${schema}`;
   return schema === 'oceanbase' || schema === 'information_schema'
     ? `${lexical}${schema}`
     : (modeNames[lexical] ?? '');
@@ -235,20 +243,23 @@ function withSessionValues(template: Template, context: DialectContext): readonl
 const withWarnings = (plans: readonly Plan[], warnings: readonly ObError[]): readonly Plan[] =>
   warnings.length === 0 ? plans : plans.map((plan, index) => (index === 0 ? { ...plan, warnings } : plan));
 
+/** Whether it takes no value from the session. */
+const isFixed = ({ parameters }: Template): boolean => parameters.every(({ kind }) => kind !== 'session');
+
 function plansOf(kept: KeptTemplate, context: DialectContext): readonly Plan[] {
   if (kept.plans !== null) return kept.plans;
-  const { sql } = kept.template;
-  const onlyClient = kept.template.parameters.every(
-    (parameter, index) => parameter.kind === 'client' && parameter.index === index,
-  );
-  const parameters = onlyClient ? {} : { parameters: withSessionValues(kept.template, context) };
-  if (kept.view) return [{ kind: 'view', sql, ...parameters }];
-  const independent =
-    context.timeZone === undefined &&
-    kept.shapes.length === 0 &&
-    kept.template.parameters.every(parameter => parameter.kind === 'client');
-  return [
-    {
+  return kept.templates.map((template, step): Plan => {
+    const { sql } = template;
+    // A translation may drop a parameter, and one of several statements takes only some.
+    const isAsGiven =
+      template.parameters.length === kept.parameterCount &&
+      template.parameters.every(
+        (parameter, index) => parameter.kind === 'client' && parameter.index === index,
+      );
+    const parameters = isAsGiven ? {} : { parameters: withSessionValues(template, context) };
+    if (kept.view) return { kind: 'view', sql, ...parameters };
+    const independent = context.timeZone === undefined && kept.shapes.length === 0 && isFixed(template);
+    return {
       kind: 'engine',
       class: kept.class,
       ...(kept.alsoNeeds.length > 0 ? { alsoNeeds: kept.alsoNeeds } : {}),
@@ -258,89 +269,18 @@ function plansOf(kept: KeptTemplate, context: DialectContext): readonly Plan[] {
       ...(kept.ids === undefined ? {} : { ids: kept.ids }),
       ...(kept.resultTypes.length > 0 ? { resultTypes: kept.resultTypes } : {}),
       ...(kept.weak ? { weak: true } : {}),
-      ...(kept.warnings.length > 0 ? { warnings: kept.warnings } : {}),
+      ...(kept.warnings.length > 0 && step === 0 ? { warnings: kept.warnings } : {}),
       ...(independent ? { stable: true } : {}),
-    },
-  ];
-}
-
-interface DataStatement {
-  readonly fragment: Fragment;
-  readonly class: StatementClass;
-  readonly alsoNeeds: readonly Privilege[];
-  readonly view: boolean;
-  readonly locking: boolean;
-  readonly resultTypes: readonly ResultType[];
-  readonly ids: EnginePlan['ids'] | undefined;
-}
-
-/** SELECT, INSERT, UPDATE, DELETE and their kin; null for every other statement. */
-function dataTemplate(
-  statement: StatementText,
-  shapeOf: ShapeLookup,
-  context: DialectContext,
-): DataStatement | null {
-  const alsoNeeds = (kind: StatementClass, verb: number): readonly Privilege[] => {
-    const needed = alsoNeededToChange(statement, verb);
-    // some commands empty the index, or take rows out of it
-    return kind === 'insert' && mayCommandFullText(statement, verb, shapeOf) ? [...needed, 'DELETE'] : needed;
-  };
-  const written = (kind: StatementClass, fragment: Fragment): DataStatement => ({
-    fragment,
-    class: kind,
-    alsoNeeds: alsoNeeds(kind, 0),
-    view: false,
-    locking: false,
-    resultTypes: [],
-    ids: undefined,
+    };
   });
-  const first = statement.word(0) === '' && statement.symbol(0) === '(' ? 'select' : statement.word(0);
-  switch (first) {
-    case 'insert':
-    case 'replace': {
-      const insert = withoutGeneratedValues(statement, shapeOf, context);
-      const ids = insertedIds(insert, 0, shapeOf);
-      const fragment = rewriteInsert(insert, shapeOf);
-      if (insert !== statement) statement.warnings.push(...insert.warnings);
-      return { ...written('insert', fragment), ids };
-    }
-    case 'update':
-      return written('update', rewriteUpdate(statement, shapeOf));
-    case 'delete':
-      return written('delete', rewriteDelete(statement, shapeOf));
-    case 'select':
-    case 'values':
-    case 'with': {
-      const views = mentionedViews(statement, context.schema);
-      const rewriter = new Rewriter(statement, views.kind === null ? shapeOf : undefined);
-      const verb = first === 'with' ? verbBehindWith(statement) : 0;
-      const kind = changingVerbs.get(statement.word(verb)) ?? 'select';
-      const write = kind === 'update' ? rewriteUpdate : kind === 'insert' ? rewriteInsert : undefined;
-      const fragment =
-        write !== undefined && views.kind === null
-          ? sql`${trimmed(rewriter.range(0, verb))} ${write(statement, shapeOf, verb)}`
-          : trimmed(rewriter.rangeWithViews(views));
-      return {
-        fragment,
-        class: kind,
-        alsoNeeds: kind === 'select' ? [] : alsoNeeds(kind, verb),
-        view: views.kind === 'oceanbase',
-        locking: rewriter.notes.locking,
-        resultTypes: rewriter.notes.resultTypes ?? [],
-        ids: kind === 'insert' ? insertedIds(statement, verb, shapeOf) : undefined,
-      };
-    }
-    default:
-      return null;
-  }
 }
 
-const changingVerbs: ReadonlyMap<string, StatementClass> = new Map([
-  ['insert', 'insert'],
-  ['replace', 'insert'],
-  ['update', 'update'],
-  ['delete', 'delete'],
-]);
+/** After WITH, it may be a write too. */
+const isQuery = (statement: StatementText): boolean =>
+  /^(select|values|with)$/.test(statement.word(0)) || statement.symbol(0) === '(';
+
+const isDataStatement = (statement: StatementText): boolean =>
+  isQuery(statement) || /^(insert|replace|update|delete)$/.test(statement.word(0));
 
 const adminPlan = (statement: AdminStatement): readonly Plan[] => [{ kind: 'admin', statement }];
 
@@ -366,7 +306,7 @@ function planOther(statement: StatementText, shapeOf: ShapeLookup, context: Dial
   const alter =
     planAlterTable(statement, shapeOf, checksForeignKeys) ??
     planCreateView(statement, shapeOf) ??
-    planTrigger(statement, shapeOf, context);
+    planTrigger(statement, shapeOf);
   if (alter !== null) return [alter];
   // Dumps begin by turning both checks off. Migrations turn off the first alone.
   const isDump = !checksForeignKeys && isOff(context, 'unique_checks');

@@ -134,10 +134,10 @@ export class PreparedStatement {
     this.#columns ??= this.#statement.columns().map(column => ({
       name: column.name,
       // A hidden column without a type, such as the rank of FTS5, reports an empty one.
-      declaredType:
-        (this.#declaredTypes.of(column.table, column.column) ?? column.type)?.toUpperCase() || null,
+      declaredType: column.type?.toUpperCase() || null,
       table: column.table,
       originColumn: column.column,
+      ...this.#declaredTypes.of(column.table, column.column),
     }));
     return this.#columns;
   }

@@ -35,7 +35,7 @@ test.each(['BEGIN', 'SET autocommit = 0'])(
     await add(other, 1, 1);
     expect(await balance(client, 1)).toBe(101);
     await other.query('UPDATE account SET balance = 0; INSERT INTO account VALUES (5, 0)');
-    expect(await rowsOf(client, 'SELECT count(*), sum(balance) FROM account')).toEqual([[4, 401]]);
+    expect(await rowsOf(client, 'SELECT count(*), sum(balance) FROM account')).toEqual([[4, '401']]);
     await client.query('COMMIT');
     expect(await balance(client, 1)).toBe(0);
   },

@@ -27,9 +27,62 @@ test.each([
   expect((await rowsOf(client, 'SELECT v FROM k ORDER BY id')).flat()).toEqual(values);
 });
 
+const tables = async () => [
+  (await rowsOf(client, 'SELECT v FROM k ORDER BY id')).flat(),
+  (await rowsOf(client, 'SELECT bonus FROM p ORDER BY id')).flat(),
+];
+
 test.each([
-  ['UPDATE k, p SET v = 1, bonus = 1', 1235],
-  ['DELETE k, p FROM k, p', 1235],
+  [
+    'UPDATE k JOIN p ON p.id = k.id SET v = bonus, bonus = -? WHERE k.id = ?',
+    [5, 2],
+    2,
+    [
+      [1, 200, 3],
+      [100, -5],
+    ],
+  ],
+  ['DELETE k, p FROM k JOIN p ON p.id = k.p WHERE p.id = ?', [1], 3, [[3], [200]]],
+  ['DELETE a, b FROM k a, k b WHERE a.id = ? AND b.id = a.id + 1', [1], 2, [[3], [100, 200]]],
+  [
+    'DELETE FROM k, p USING k LEFT JOIN p ON p.id = k.p WHERE k.id = ?',
+    [3],
+    1,
+    [
+      [1, 2],
+      [100, 200],
+    ],
+  ],
+])('%s changes several tables', async (sql, parameters, affectedRows, rows) => {
+  expect((await client.execute(sql, parameters))[0]).toMatchObject({ affectedRows });
+  expect(await tables()).toEqual(rows);
+});
+
+test.each(['SELECT 1', 'BEGIN'])(
+  'after %s, a write that fails in its second table changes neither',
+  async first => {
+    await client.query(first);
+    await expect(client.query('UPDATE k, p SET k.v = 0, p.id = 2 WHERE p.id = 1')).rejects.toMatchObject({
+      errno: 1062,
+    });
+    await client.query('COMMIT');
+    expect(await tables()).toEqual([
+      [1, 2, 3],
+      [100, 200],
+    ]);
+  },
+);
+
+test('several tables get their values unchanged, and children are deleted before their parents', async () => {
+  await client.query(`CREATE TABLE c (p INT, b BLOB, f DOUBLE, s TEXT, FOREIGN KEY (p) REFERENCES p (id)); INSERT INTO c (p) VALUES (1);
+    UPDATE p JOIN c ON c.p = p.id SET bonus = 1, b = x'00ff', f = 0.1e0 + 0.2e0, s = 'é\\0"'`);
+  expect(await rowsOf(client, 'SELECT b, f, s FROM c')).toEqual([[Buffer.of(0, 255), 0.1 + 0.2, 'é\0"']]);
+  await client.query('DELETE p, c FROM p JOIN c ON c.p = p.id; DROP TABLE c');
+  expect(await rowsOf(client, 'SELECT id FROM p')).toEqual([[2]]);
+});
+
+test.each([
+  ['DELETE k, x FROM k, p', 1146],
   ['UPDATE k, p SET id = 1', 1052],
   ['DELETE k FROM k, p WHERE 1 LIMIT 1', 1064],
 ])('%s is refused', async (sql, errno) => {

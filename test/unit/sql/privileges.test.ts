@@ -53,16 +53,19 @@ test('rights taken from a user who is connected cannot be taken back by him', as
 test('who may read nothing sees the schema, and no table by way of a condition on it', async () => {
   const guest = await userWith('guest', '');
   for (const text of [
-    'SHOW TABLES WHERE 0 UNION SELECT secret FROM customer',
     "SHOW TABLES WHERE 'hidden' IN (SELECT secret FROM customer)",
     "SHOW TABLES WHERE (1, 'hidden') IN customer",
     "SHOW COLUMNS FROM customer WHERE (1, 'hidden') NOT IN `customer`",
     'SHOW INDEX FROM customer WHERE EXISTS (SELECT 1 FROM customer)',
-    'SHOW TABLE STATUS WHERE 0 UNION ALL SELECT secret, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18 FROM customer',
-    "SHOW VARIABLES WHERE 0 UNION SELECT secret, '' FROM customer",
     'EXPLAIN SELECT secret FROM customer',
   ])
     await expect(guest.query(text), text).rejects.toMatchObject(denied);
+  for (const text of [
+    'SHOW TABLES WHERE 0 UNION SELECT secret FROM customer',
+    'SHOW TABLE STATUS WHERE 0 UNION ALL SELECT secret, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18 FROM customer',
+    "SHOW VARIABLES WHERE 0 UNION SELECT secret, '' FROM customer",
+  ])
+    await expect(guest.query(text), text).rejects.toMatchObject({ errno: 1064 });
   for (const text of [
     "SHOW TABLES WHERE Tables_in_acme IN ('customer', 'select')",
     "SHOW TABLES IN acme LIKE 'cust%'",

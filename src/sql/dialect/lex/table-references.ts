@@ -213,6 +213,9 @@ function readKeyword(statement: StatementText, at: number, level: Level): number
       return expect(level.from, level.from);
     case 'join':
       return expect('read', 'read');
+    case 'using':
+      // DELETE FROM t USING tables
+      return level.from === 'change' && statement.symbol(at + 1) !== '(' ? expect('read', 'read') : at;
     case 'straight_join':
       return level.list === null ? at + 1 : expect('read', 'read');
     case 'update':

@@ -2,14 +2,21 @@
  * Applies a column's MySQL type to the values that a statement stores in it. A literal is converted and checked during
  * translation. Any other value is wrapped in a function that does the same when SQLite has computed it.
  */
-import type { Cell } from '../../../base/cell.ts';
 import { ObError } from '../../../base/errors.ts';
 import { storedValue } from '../../../builtins/values/coercion.ts';
 import { adjustFunction, storeFunction, zonedFunction } from '../../../builtins/values/value-functions.ts';
 import { type ValueType, valueType } from '../../../builtins/values/value-type.ts';
 import type { TableColumn, TableShape } from '../../plan.ts';
-import { type Fragment, quoteCell, quoteName, quoteText, sql, textOf } from './fragment.ts';
-import type { StatementText } from '../lex/statement-text.ts';
+import {
+  called,
+  type Fragment,
+  isParameter,
+  quoteCell,
+  quoteName,
+  quoteText,
+  sql,
+  textOf,
+} from './fragment.ts';
 import { checkedInTrigger } from './type-checks.ts';
 
 /** The type of a column of an earlier release. Only an ENUM's members are known, from its CHECK. */
@@ -68,9 +75,9 @@ export const inZone = (typed: TypedColumn, zone: string | undefined): TypedColum
 
 export function storingAs(value: Fragment, type: string, column: string, adjusts = false): Fragment {
   // SQLite's string functions return binary data as text, which JavaScript would decode as UTF-8.
-  const isComputed = value.some(piece => typeof piece === 'string');
+  const isComputed = !isParameter(value);
   const given = isComputed && valueType(type).kind === 'blob' ? sql`CAST(${value} AS BLOB)` : value;
-  return sql`${adjusts ? adjustFunction : storeFunction}(${given}, ${quoteText(type)}, ${quoteText(column)})`;
+  return called(adjusts ? adjustFunction : storeFunction, given, quoteText(type), quoteText(column));
 }
 
 /**
@@ -120,35 +127,6 @@ export function storedDefault(typed: TypedColumn): Fragment {
   const value = column.autoIncrement ? 'NULL' : `(${column.defaultSql ?? 'NULL'})`;
   const isUtc = type.kind === 'timestamp' || /current_timestamp|'now'/i.test(value);
   return storing([zone !== undefined && isUtc ? `${value} || 'Z'` : value], typed);
-}
-
-/** The tokens [from, to) as the column stores them; null unless they are one literal. Throws the errors of strict mode. */
-export function storedLiteral(
-  statement: StatementText,
-  from: number,
-  to: number,
-  typed: TypedColumn,
-): Fragment | null {
-  const value = literalValue(statement, from, to, typed.type);
-  if (value === undefined || typed.zone !== undefined) return null;
-  try {
-    return [quoteCell(storedValue(value, typed.type, typed.column.name))];
-  } catch (error) {
-    if (typed.adjusts === true) return storing([quoteCell(value)], typed);
-    throw error;
-  }
-}
-
-/** A number with a fraction stays text, so that no digit is lost before it is rounded. */
-function literalValue(statement: StatementText, from: number, to: number, type: ValueType): Cell | undefined {
-  const sign = statement.symbol(from) === '-' ? '-' : '';
-  const token = from + sign.length + 1 === to ? statement.tokens[to - 1] : undefined;
-  if (token?.kind === 'number')
-    return /^\d{1,65}$/.test(token.text) ? BigInt(sign + token.text) : sign + token.text;
-  if (token === undefined || sign !== '') return undefined;
-  if (token.kind === 'string') return token.text;
-  if (token.bytes === null) return token.lower === 'null' ? null : undefined;
-  return type.kind === 'integer' ? BigInt(`0x0${Buffer.from(token.bytes).toString('hex')}`) : token.bytes;
 }
 
 /**

@@ -12,13 +12,14 @@ import {
 } from '../../../base/stored-schema.ts';
 import { valueType } from '../../../builtins/values/value-type.ts';
 import { storedConstant } from '../print/column-values.ts';
-import { guardDigits, toDigits } from '../decimal-operations.ts';
-import { finish, quoteName, quoteText, textOf, trimmed } from '../print/fragment.ts';
+import { portableDigits } from '../print/decimals.ts';
+import { finish, quoteName, quoteText, textOf } from '../print/fragment.ts';
 import { mysqlString, portableText } from '../lex/portable-text.ts';
-import { collationOf, Rewriter } from '../rewriter.ts';
+import { translateExpression } from '../data-statements.ts';
+import { collationOf } from '../print/collations.ts';
+import type { Token } from '../lex/lexer.ts';
 import { TokenCursor } from '../lex/token-cursor.ts';
 import { typeConstraints } from '../print/type-checks.ts';
-import { hasFraction } from '../written-values.ts';
 
 export interface ColumnDefinition {
   readonly name: string;
@@ -155,9 +156,9 @@ function typeAttributes(cursor: TokenCursor): boolean {
 
 /** SQLite text of the tokens [from, to). Session values are not allowed in a table's definition. */
 function definitionSql(cursor: TokenCursor, from: number, to: number): string {
-  const { sql, parameters } = finish(trimmed(new Rewriter(cursor.statement).range(from, to)));
+  const { sql, parameters } = finish(translateExpression(cursor.statement, [from, to]));
   if (parameters.length > 0) throw cursor.statement.errorAt(from);
-  return sql;
+  return cursor.statement.symbol(from) === '(' ? `(${sql})` : sql;
 }
 
 /** A parenthesised expression of a check, a generated column or a key. It keeps its MySQL text, unless the two read the same. */
@@ -172,6 +173,9 @@ function storedExpression(
   return isSame ? sql : `(${withSource(text, sql.slice(1, -1))})`;
 }
 
+const bringsFraction = ({ kind, text }: Token): boolean =>
+  kind === 'number' ? /[.e]/i.test(text) : kind === 'symbol' && text === '/';
+
 /** The expression of a generated column, rounded to the column's type: SQLite would keep every digit. */
 function generatedExpression(cursor: TokenCursor, from: number, to: number, typeText: string): string {
   const { statement } = cursor;
@@ -179,10 +183,10 @@ function generatedExpression(cursor: TokenCursor, from: number, to: number, type
   const scale = type.kind === 'decimal' ? type.scale : 0;
   const isExact = type.kind === 'decimal' || type.kind === 'integer';
   const isDeclared = statement.find(to, cursor.end, new Set(['sqlite_type'])) === cursor.end;
-  if (!isExact || !isDeclared || (scale === 0 && !hasFraction(statement, from, to)))
+  if (!isExact || !isDeclared || (scale === 0 && !statement.tokens.slice(from, to).some(bringsFraction)))
     return storedExpression(cursor, from, to);
   const value = [definitionSql(cursor, from, to)];
-  return storedExpression(cursor, from, to, textOf(toDigits('round', value, scale, guardDigits)));
+  return storedExpression(cursor, from, to, textOf(portableDigits('round', value, scale, 0)));
 }
 
 function defaultValue(cursor: TokenCursor): string {

@@ -2,45 +2,31 @@
 import { ObError } from '../../../base/errors.ts';
 import type { AlterPlan, LexicalMode, SchemaQuery } from '../../plan.ts';
 import { rewriteCreateTable } from './create-table.ts';
-import { finish, quoteName, trimmed } from '../print/fragment.ts';
-import { rewriteInsert } from '../insert.ts';
-import { reading } from '../needed-privileges.ts';
+import { finish, quoteName } from '../print/fragment.ts';
+import { reading } from './reading.ts';
 import { defaultMode, mysqlName, portableText } from '../lex/portable-text.ts';
-import { type QueryColumn, queryColumns } from '../query-columns.ts';
-import { Rewriter } from '../rewriter.ts';
+import { type DefinedColumn, definedColumns, translateData, translateQuery } from '../data-statements.ts';
 import type { ShapeLookup } from '../bind/shape-lookup.ts';
 import { copiedColumnLine } from '../session/show-create.ts';
 import { StatementText } from '../lex/statement-text.ts';
 import { loadTableShape, withShapes } from './table-shape.ts';
 import { TokenCursor } from '../lex/token-cursor.ts';
 
-/** Only a plain read of tables is sure to keep NULL out of their NOT NULL columns. */
-const mayAddNull = (statement: StatementText): boolean =>
-  statement.tokens.some(
-    ({ lower }, at) =>
-      /^(left|right|full|group)$/.test(lower) ||
-      (lower === 'select' && statement.symbol(at - 1) === '(') ||
-      (lower !== '' &&
-        statement.symbol(at + 1) === '(' &&
-        /^(count|sum|avg|min|max|group_concat)$/.test(lower)),
-  );
-
 function translated(
   statement: StatementText,
   from: number,
   shapeOf: ShapeLookup,
-): { sql: string; columns: readonly QueryColumn[] } {
-  const rewriter = new Rewriter(statement, shapeOf);
-  const end = statement.tokens.length;
-  const { sql, parameters } = finish(trimmed(rewriter.range(from, end)));
+): { sql: string; columns: readonly DefinedColumn[] } {
+  const { fragment, query } = translateQuery(statement, { shapeOf }, [from, statement.tokens.length]);
+  const { sql, parameters } = finish(fragment, statement.tokens.length);
   if (parameters.length > 0)
     throw new ObError('OBS_SQL_NOT_SUPPORTED', { what: 'session values in CREATE TABLE … AS' });
-  return { sql, columns: rewriter.scope === null ? [] : queryColumns(rewriter, rewriter.scope, from, end) };
+  return { sql, columns: definedColumns(query) };
 }
 
-function columnLine(name: string, column: QueryColumn | undefined, isNullable: boolean): string {
-  const { origin, type } = column ?? {};
-  if (origin !== undefined) return copiedColumnLine(origin.shape, origin.typed.column, name, isNullable);
+function columnLine(name: string, column: DefinedColumn | undefined): string {
+  const { origin, type, nullable = true } = column ?? {};
+  if (origin !== undefined) return copiedColumnLine(origin.shape, origin.typed.column, name, nullable);
   return type === undefined ? mysqlName(name) : `${mysqlName(name)} ${type}`;
 }
 
@@ -76,14 +62,16 @@ export function planCreateTableAs(
       await query(`CREATE TABLE ${quoteName(table)} AS SELECT * FROM (${sql})`);
       return;
     }
-    const lines = names.map((name, at) => columnLine(name, found[at], mayAddNull(statement)));
+    const lines = names.map((name, at) => columnLine(name, found[at]));
     const create = new StatementText(`CREATE TABLE ${mysqlName(table)} (${lines.join(', ')})`, defaultMode);
     for (const step of rewriteCreateTable(create, () => null, false, null)) await query(step);
     const insert = new StatementText(
       `INSERT INTO ${mysqlName(table)} ${portableText(statement, cursor.at, cursor.end)}`,
       { ...defaultMode, timeZone },
     );
-    await query(finish(await withShapes(query, current => rewriteInsert(insert, current))).sql);
+    await query(
+      finish(await withShapes(query, current => translateData(insert, { shapeOf: current }).steps)).sql,
+    );
   };
   return { kind: 'alter', alsoNeeds: reading, apply };
 }

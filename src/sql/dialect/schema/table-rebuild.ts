@@ -16,7 +16,7 @@ import {
 } from './column-definition.ts';
 import { stampName, type TableDefinition, tableDefinition, tableStatements } from './create-table.ts';
 import { storedConstant, storingAs } from '../print/column-values.ts';
-import { decimalText } from '../decimal-operations.ts';
+import { decimalText } from '../print/decimals.ts';
 import { quoteName, quoteText, textOf } from '../print/fragment.ts';
 import { dropSearchSql, fullTextKeys } from './full-text-keys.ts';
 import { isFullTextTrigger } from './shadow-tables.ts';

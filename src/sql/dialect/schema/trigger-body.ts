@@ -3,13 +3,11 @@
  * REPLACE, UPDATE, DELETE, SET NEW.column, SIGNAL, BEGIN and IF. Anything else is refused by name.
  */
 import { ObError } from '../../../base/errors.ts';
-import { type Fragment, finish, quoteText, trimmed } from '../print/fragment.ts';
-import { rewriteInsert } from '../insert.ts';
-import { Rewriter } from '../rewriter.ts';
+import { type Fragment, finish, quoteText } from '../print/fragment.ts';
+import { translateData, translateExpression, type TranslationOptions } from '../data-statements.ts';
 import { portableLookup, type ShapeLookup } from '../bind/shape-lookup.ts';
 import type { StatementText } from '../lex/statement-text.ts';
 import { TokenCursor } from '../lex/token-cursor.ts';
-import { rewriteDelete, rewriteUpdate } from '../update-delete.ts';
 
 export interface TriggerStep {
   readonly conditions: readonly string[];
@@ -23,7 +21,7 @@ export const refusedInTrigger = (what: string): ObError =>
   new ObError('OBS_SQL_NOT_SUPPORTED', { what: `${what} in a trigger` });
 
 function storedSql(fragment: Fragment): string {
-  const { sql, parameters } = finish(trimmed(fragment));
+  const { sql, parameters } = finish(fragment);
   if (parameters.length > 0) throw refusedInTrigger('variables and session values');
   return sql;
 }
@@ -44,16 +42,14 @@ const blockEnds = new Set(['end', 'else', 'elseif']);
 export class TriggerBody {
   readonly steps: TriggerStep[] = [];
   readonly #cursor: TokenCursor;
-  readonly #shapeOf: ShapeLookup;
-  readonly #parse: (text: string) => StatementText;
+  readonly #options: TranslationOptions;
   /** columns that may have been assigned on the way here: SQLite's NEW still has their old values */
   #assigned: readonly string[] = [];
 
-  /** Reads one statement at the cursor. `parse` reads a part of the text in the client's mode. */
-  constructor(cursor: TokenCursor, shapeOf: ShapeLookup, parse: (text: string) => StatementText) {
+  /** Reads one statement at the cursor, for a trigger on `table`. */
+  constructor(cursor: TokenCursor, shapeOf: ShapeLookup, table: string) {
     this.#cursor = cursor;
-    this.#shapeOf = portableLookup(shapeOf);
-    this.#parse = parse;
+    this.#options = { shapeOf: portableLookup(shapeOf), triggerTable: table };
     this.#statement([]);
   }
 
@@ -105,7 +101,7 @@ export class TriggerBody {
 
   #expression(from: number, to: number): string {
     this.#mustNotReadAssigned(from, to);
-    return storedSql(new Rewriter(this.#cursor.statement).range(from, to));
+    return storedSql(translateExpression(this.#cursor.statement, [from, to], this.#options));
   }
 
   #mustNotReadAssigned(from: number, to: number): void {
@@ -124,16 +120,8 @@ export class TriggerBody {
         this.#assignment(new TokenCursor(statement, from, to), conditions);
     } else {
       this.#mustNotReadAssigned(at, end);
-      const rewrite = {
-        insert: rewriteInsert,
-        replace: rewriteInsert,
-        update: rewriteUpdate,
-        delete: rewriteDelete,
-      }[verb];
-      this.steps.push({
-        conditions,
-        sql: storedSql(rewrite(this.#parse(statement.source(at, end)), this.#shapeOf)),
-      });
+      const { steps } = translateData(statement, this.#options, [at, end]);
+      this.steps.push(...steps.map(step => ({ conditions, sql: storedSql(step) })));
     }
   }
 

@@ -7,7 +7,7 @@
  */
 import { ObError } from '../../../base/errors.ts';
 import { declarationComment, declarationOf } from '../../../base/stored-schema.ts';
-import type { AlterPlan, LexicalMode, Privilege, SchemaQuery, TableShape } from '../../plan.ts';
+import type { AlterPlan, Privilege, SchemaQuery, TableShape } from '../../plan.ts';
 import { storing, strictColumn } from '../print/column-values.ts';
 import { stampedColumns, stampName } from './create-table.ts';
 import { quoteName, textOf } from '../print/fragment.ts';
@@ -29,11 +29,7 @@ const marked = (statement: string): string =>
   `INSERT INTO ${marks} VALUES (NULL); ${statement}; DELETE FROM ${marks} WHERE rowid = (SELECT max(rowid) FROM ${marks})`;
 
 /** Null for any other statement. */
-export function planTrigger(
-  statement: StatementText,
-  shapeOf: ShapeLookup,
-  mode: LexicalMode,
-): AlterPlan | null {
+export function planTrigger(statement: StatementText, shapeOf: ShapeLookup): AlterPlan | null {
   const cursor = new TokenCursor(statement);
   if (cursor.take('drop', 'trigger')) return planDrop(cursor);
   if (!cursor.take('create')) return null;
@@ -55,7 +51,7 @@ export function planTrigger(
     return { kind: 'alter', alsoNeeds: triggerPrivileges, apply };
   }
   const body = portableText(statement, cursor.at, cursor.end);
-  const { steps } = new TriggerBody(cursor, shapeOf, text => new StatementText(text, mode));
+  const { steps } = new TriggerBody(cursor, shapeOf, table);
   cursor.expectEnd();
   const assigns = steps.flatMap(step => step.assigns?.toLowerCase() ?? []);
   if (assigns.length > 0 && (timing === 'AFTER' || event === 'DELETE'))
@@ -95,7 +91,7 @@ export async function retranslateTriggers(query: SchemaQuery, changed: string): 
     const stored = await storedTriggers(query, name);
     await query('SAVEPOINT retranslation');
     try {
-      const plan = await withShapes(query, shapeOf => planTrigger(statement, shapeOf, defaultMode));
+      const plan = await withShapes(query, shapeOf => planTrigger(statement, shapeOf));
       for (const step of stored) await query(`DROP TRIGGER ${quoteName(step)}`);
       await plan?.apply(query);
       // After a rename, the declared text names what is gone. Preparing a write finds that out.

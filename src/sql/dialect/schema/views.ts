@@ -5,13 +5,13 @@
 import { ObError } from '../../../base/errors.ts';
 import { splitSource, withSource } from '../../../base/stored-schema.ts';
 import type { AlterPlan, SchemaQuery } from '../../plan.ts';
+import type { Query } from '../bind/typed-tree.ts';
 import { dialectNestingMax } from '../../limits.ts';
-import { finish, quoteName, trimmed } from '../print/fragment.ts';
+import { finish, quoteName } from '../print/fragment.ts';
 import { definitionAt, mustCreate, nativeStatements } from './native-definitions.ts';
-import { reading } from '../needed-privileges.ts';
+import { reading } from './reading.ts';
 import { defaultMode, mysqlName, portableText } from '../lex/portable-text.ts';
-import { queryColumns } from '../query-columns.ts';
-import { Rewriter } from '../rewriter.ts';
+import { definedColumns, translateQuery } from '../data-statements.ts';
 import { warnOfServerFunction } from './schema-warnings.ts';
 import { portableLookup, type ShapeLookup } from '../bind/shape-lookup.ts';
 import { StatementText } from '../lex/statement-text.ts';
@@ -24,6 +24,9 @@ const viewWord = new Set(['view']);
 const withWord = new Set(['with']);
 const optionsMax = 12;
 
+/** A dump first creates each view as a row of constants, whose types are not those of its columns. */
+const isPlaceholder = ({ body }: Query): boolean => body.kind === 'select' && body.from === null;
+
 function viewBody(statement: StatementText, from: number, shapeOf: ShapeLookup): string {
   const cursor = new TokenCursor(statement, from);
   const names = cursor.symbol() === '(' ? `(${statement.source(...cursor.brackets())}) ` : '';
@@ -33,11 +36,14 @@ function viewBody(statement: StatementText, from: number, shapeOf: ShapeLookup):
     end = statement.find(cursor.at + 1, end, withWord);
     statement.warnOnce(new ObError('OBS_SQL_NOT_KEPT', { what: 'WITH CHECK OPTION' }));
   }
-  const rewriter = new Rewriter(statement, portableLookup(shapeOf));
-  const { sql, parameters } = finish(trimmed(rewriter.range(cursor.at, end)));
+  const { fragment, query } = translateQuery(statement, { shapeOf: portableLookup(shapeOf), isView: true }, [
+    cursor.at,
+    end,
+  ]);
+  const { sql, parameters } = finish(fragment);
   if (parameters.length > 0)
     throw new ObError('OBS_SQL_NOT_SUPPORTED', { what: 'parameters and session values in a view' });
-  const columns = rewriter.scope === null ? [] : queryColumns(rewriter, rewriter.scope, cursor.at, end);
+  const columns = isPlaceholder(query) ? [] : definedColumns(query);
   const computed = columns.find(({ type, origin }) => origin === undefined && type?.startsWith('decimal'));
   if (computed !== undefined)
     statement.warnOnce(

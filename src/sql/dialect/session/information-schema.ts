@@ -3,12 +3,8 @@
  * SQLite's schema, so any query works, including joins, and sees the statement's snapshot. Hidden system tables are omitted.
  */
 import { listedCollations } from '../../../base/collations.ts';
-import { ObError } from '../../../base/errors.ts';
 import { functionPrefix } from '../../../builtins/functions/definition.ts';
-import type { MentionedViews } from '../../views/view-names.ts';
-import { type Fragment, quoteName, quoteText, sql } from '../print/fragment.ts';
-import type { Token } from '../lex/lexer.ts';
-import { tableAliasBreakers } from '../rewrite-words.ts';
+import { type Fragment, quoteText, sql } from '../print/fragment.ts';
 import {
   assigningTable,
   collatedIndexSuffix,
@@ -210,31 +206,6 @@ const tables: ReadonlyMap<string, Fragment> = new Map<string, Fragment>([
   ['column_statistics', empty('SCHEMA_NAME TABLE_NAME COLUMN_NAME HISTOGRAM')],
   ['libraries', empty('LIBRARY_CATALOG LIBRARY_SCHEMA LIBRARY_NAME')],
 ]);
-
-/**
- * The subquery that replaces a table of oceanbase or information_schema; null for a user table. `following`: the token
- * after its name.
- */
-export function virtualTable(
-  parts: readonly Token[],
-  following: Token | undefined,
-  views: MentionedViews,
-): Fragment | null {
-  const qualifier = parts.length === 2 ? (parts[0]?.text.toLowerCase() ?? '') : '';
-  const name = parts.at(-1)?.text ?? '';
-  if (qualifier === 'oceanbase') return [`oceanbase.${quoteName(name)}`];
-  const isInformation = qualifier === 'information_schema';
-  const assumed = parts.length === 1 && views.kind === 'information_schema' && views.unqualified;
-  if (!isInformation && !assumed) return null;
-  const table = informationSchemaTable(name);
-  if (table === undefined) {
-    if (isInformation) throw new ObError('OBS_SQL_NO_SUCH_TABLE', { table: `information_schema.${name}` });
-    return null;
-  }
-  const aliased =
-    following?.kind === 'quoted' || (following?.kind === 'word' && !tableAliasBreakers.has(following.lower));
-  return aliased ? table : sql`${table} AS ${quoteName(name)}`;
-}
 
 export const informationSchemaTable = (name: string): Fragment | undefined => tables.get(name.toLowerCase());
 

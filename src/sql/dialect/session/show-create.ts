@@ -10,7 +10,6 @@ import type { TableColumn, TableKey, TableShape } from '../../plan.ts';
 import { isText, stampedColumns, stampName } from '../schema/create-table.ts';
 import { quoteName, quoteText } from '../print/fragment.ts';
 import { nativeVirtualTable } from '../schema/full-text.ts';
-import { functionRewrites } from '../functions.ts';
 import { indexName } from '../schema/indexes.ts';
 import { ownVersion } from '../lex/lexer.ts';
 import { isNativeView, nativeTableClause, nativeViewClause } from '../schema/native-definitions.ts';
@@ -84,8 +83,11 @@ export function copiedColumnLine(
   });
 }
 
+/** Functions of SQLite whose names mean something else in MySQL. */
+const homonyms = /^(concat|format|hex|json_type|length|log|mod|round|timediff)$/i;
+
 /**
- * An expression or query of SQLite's as this dialect reads it. What means something else in MySQL is written so that the rewriter
+ * An expression or query of SQLite's as this dialect reads it. What means something else in MySQL is written so that the translation
  * leaves it alone: two operators as OPERATOR(…), and function names in quotes.
  */
 const mysqlText = (text: string): string =>
@@ -95,7 +97,7 @@ const mysqlText = (text: string): string =>
       if (found.startsWith("'")) return found.replaceAll('\\', '\\\\');
       if (/^["`]/.test(found)) return name(unquoted(found));
       if (/^(\/\*|--)/.test(found)) return ' ';
-      if (/^\w/.test(found)) return functionRewrites.has(found.toLowerCase()) ? name(found) : found;
+      if (/^\w/.test(found)) return homonyms.test(found) ? name(found) : found;
       return ` OPERATOR(${found.trim()}) `;
     },
   );

@@ -11,13 +11,13 @@ import { mayNameTable } from '../../../tenant/statement-guard.ts';
 import { shapeOrThrow } from '../schema/alter-table.ts';
 import {
   type Fragment,
+  bindTemplate,
   finish,
   quoteCell,
   quoteName,
   quoteText,
   sql,
   textOf,
-  trimmed,
 } from '../print/fragment.ts';
 import {
   collationRows,
@@ -33,8 +33,8 @@ import {
   visibleObjects,
 } from './information-schema.ts';
 import type { ShapeLookup } from '../bind/shape-lookup.ts';
-import { hasQuery, reading } from '../needed-privileges.ts';
-import { Rewriter } from '../rewriter.ts';
+import { hasQuery, reading } from '../schema/reading.ts';
+import { translateData, translateExpression } from '../data-statements.ts';
 import { schemaName, sessionValue, systemValue } from './session-values.ts';
 import { showCreateTable, showCreateView } from './show-create.ts';
 import type { StatementText } from '../lex/statement-text.ts';
@@ -88,8 +88,7 @@ function describe(cursor: TokenCursor, shapeOf: ShapeLookup, context: DialectCon
   if (cursor.take('for', 'connection'))
     throw new ObError('OBS_SQL_NOT_SUPPORTED', { what: 'EXPLAIN FOR CONNECTION' });
   if (explained.has(cursor.word()) || cursor.symbol() === '(') {
-    const rewriter = new Rewriter(cursor.statement);
-    const query = trimmed(rewriter.range(cursor.at, cursor.end));
+    const [query = []] = translateData(cursor.statement, { shapeOf }, [cursor.at, cursor.end]).steps;
     return enginePlan(sql`EXPLAIN QUERY PLAN ${query}`, context);
   }
   const table = cursor.qualifiedName();
@@ -106,11 +105,7 @@ function describe(cursor: TokenCursor, shapeOf: ShapeLookup, context: DialectCon
 
 function enginePlan(fragment: Fragment, context: DialectContext): EnginePlan {
   const template = finish(fragment);
-  const parameters = template.parameters.map(parameter =>
-    parameter.kind === 'client'
-      ? parameter
-      : { kind: 'value' as const, value: sessionValue(parameter.value, context) },
-  );
+  const parameters = bindTemplate(template, value => sessionValue(value, context));
   return {
     kind: 'engine',
     class: 'show',
@@ -218,7 +213,7 @@ class ShowPlanner {
       return sql` WHERE ${quoteName(name)} LIKE ${quoteText(pattern)} ESCAPE '\\'`;
     }
     if (cursor.word() === 'where')
-      return sql` ${trimmed(new Rewriter(cursor.statement).range(cursor.at, cursor.end))}`;
+      return sql` WHERE ${translateExpression(cursor.statement, [cursor.at + 1, cursor.end])}`;
     cursor.expectEnd();
     return [];
   }

@@ -109,10 +109,12 @@ test.each(['LOWER(name)', "doc->>'$.s'", 'DATE(name)'])('an index of %s stays in
   expect(JSON.stringify(session.database.prepare(`EXPLAIN QUERY PLAN ${sql}`).all())).toContain(
     't$x (<expr>=?)',
   );
+  const plan = await session.run(`EXPLAIN DELETE FROM t WHERE ${expression} = 'x'`);
+  expect(plan.rows.join()).toContain('t$x (<expr>=?)');
   await session.run('DROP INDEX x ON t');
 });
 
-test.each(['(x % score)', 'id > ALL (SELECT x)', "LPAD(x, 3, '0')"])(
+test.each(['(x ^ score)', 'id > ALL (SELECT x)', "LOCATE('a', name, x)"])(
   '%s is refused when nesting multiplies it',
   async form => {
     const nested = Array.from({ length: 40 }).reduce((inner: string) => form.replace('x', inner), 'score');

@@ -194,6 +194,8 @@ test.each([
   ["BINARY(login) IN ('BOB', 'x')", ['BOB']],
   ["BINARY CASE WHEN 1 THEN login END = 'Bob' AND 1", ['Bob']],
   ["login LIKE BINARY 'Bo%'", ['Bob']],
+  ["login LIKE BINARY CONCAT('B', 'o%')", ['Bob']],
+  ["login LIKE BINARY 'a|_%' ESCAPE '|'", ['a_[*]?\\z']],
   ["login NOT LIKE BINARY '%b' AND login LIKE 'b_b'", ['BOB']],
   ["(BINARY users.login LIKE '_o' 'b') AND 1", ['Bob', 'bob']],
   [String.raw`login LIKE BINARY 'a\_[*]?\\\\%'`, ['a_[*]?\\z']],

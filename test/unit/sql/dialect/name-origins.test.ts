@@ -23,7 +23,7 @@ test.each([
   ['v', '(SELECT v * rate AS v FROM (SELECT price AS v, rate FROM t) a) b', '0.079750'],
   ['price', '(SELECT q.* FROM (SELECT * FROM t) q) r', '1.10'],
   ['rate, (SELECT price AS rate FROM t)', 't', '0.07251.10'],
-  ['(SELECT price FROM t WHERE 0 UNION SELECT rate FROM t) * 2', 't', '0.145'],
+  ['(SELECT price FROM t WHERE 0 UNION SELECT rate FROM t) * 2', 't', '0.1450'],
   ['SUM(id + 1)', '(SELECT id FROM t UNION ALL SELECT 5) q', '8'],
   ['price * 3', 't WHERE EXISTS (SELECT 1 FROM u)', '3.30'],
   ['id', "t WHERE d = '2024-1-31' AND id IN (SELECT id FROM u)", '1'],

@@ -1,24 +1,14 @@
 import Database from 'better-sqlite3';
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { finish, trimmed } from '../../../../src/sql/dialect/print/fragment.ts';
+import { finish } from '../../../../src/sql/dialect/print/fragment.ts';
 import { isPlain } from '../../../../src/sql/dialect/fast/plain-statement.ts';
-import { Rewriter } from '../../../../src/sql/dialect/rewriter.ts';
-import { rewriteDelete, rewriteUpdate } from '../../../../src/sql/dialect/update-delete.ts';
+import { translateData } from '../../../../src/sql/dialect/data-statements.ts';
 import { statementText } from '../../../support/statement-text.ts';
 
 /** The slow way's text, and what differs in spelling only made equal. */
 function slow(text: string): string {
-  const statement = statementText(text);
-  const first = statement.word(0);
-  const noShape = (): null => null;
-  const fragment =
-    first === 'update'
-      ? rewriteUpdate(statement, noShape)
-      : first === 'delete'
-        ? rewriteDelete(statement, noShape)
-        : trimmed(new Rewriter(statement).range(0, statement.tokens.length));
-  return finish(fragment).sql;
+  return finish(translateData(statementText(text), { shapeOf: () => null }).steps).sql;
 }
 
 /** What the result's columns are called; null when SQLite does not take the text. */

@@ -392,7 +392,7 @@ test('SHOW CREATE gives expressions that mean the same when they are read again'
     await session.run('SHOW CREATE VIEW v'),
   ];
   const before = await read();
-  expect(before).toMatchObject([{ rows: [[2.5, 2, '5||"\\', 2, 'x\\3/3.5']] }, {}, {}]);
+  expect(before).toMatchObject([{ rows: [[2.5, 2, '5||"\\', 2, 'x\\3/3.5000']] }, {}, {}]);
   const table = String((await session.run('SHOW CREATE TABLE t')).rows[0]?.[1]);
   const view = String((await session.run('SHOW CREATE VIEW v')).rows[0]?.[1]);
   await session.run('DROP VIEW v');

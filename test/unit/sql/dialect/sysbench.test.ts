@@ -66,7 +66,6 @@ test('text: oltp_insert sends 0 for the generated id', async () => {
 test.each([
   ['SELECT c FROM sbtest1 WHERE id=?', [50]],
   ['SELECT c FROM sbtest1 WHERE id BETWEEN ? AND ?', [1, 2]],
-  ['SELECT SUM(k) FROM sbtest1 WHERE id BETWEEN ? AND ?', [1, 2]],
   ['SELECT c FROM sbtest1 WHERE id BETWEEN ? AND ? ORDER BY c', [1, 2]],
   ['SELECT DISTINCT c FROM sbtest1 WHERE id BETWEEN ? AND ? ORDER BY c', [1, 2]],
   ['DELETE FROM sbtest1 WHERE id=?', [1]],
@@ -87,6 +86,13 @@ test.each([
   const update = `UPDATE sbtest1 SET ${column}=${value} WHERE id=?`;
   expect(await session.plans(update)).toBe(await session.plans(update));
   expect((await session.run(update, parameters)).changes).toBe(1);
+});
+
+test('prepared: a SUM, whose type depends on its table, is translated once', async () => {
+  const session = await prepared();
+  const sum = 'SELECT SUM(k) FROM sbtest1 WHERE id BETWEEN ? AND ?';
+  expect(await session.plans(sum)).toBe(await session.plans(sum));
+  expect((await session.run(sum, [1, 2])).rows).toEqual([[3]]);
 });
 
 test('text: an UPDATE with a valid literal runs as it is', async () => {

@@ -15,7 +15,7 @@ const tellsMadeId = tellsId.replace('NULL', 'excluded."id"');
 test.each([
   // plain in both
   ['SELECT a FROM t WHERE id = 1', 'SELECT a FROM t WHERE id = 1'],
-  ['SELECT count(*) FROM t', 'SELECT count(*) FROM t'],
+  ['SELECT a FROM t WHERE b = ? ORDER BY c', 'SELECT a FROM t WHERE b = ? ORDER BY c'],
   // names, literals, comments
   ['SELECT `a`, `t`.`b` FROM `t`', 'SELECT "a", "t"."b" FROM "t"'],
   ['SELECT a FROM app.t', 'SELECT a FROM t'],
@@ -38,17 +38,17 @@ test.each([
   ['SELECT * FROM t STRAIGHT_JOIN u ON t.id = u.id', 'SELECT * FROM t JOIN u ON t.id = u.id'],
   // operators
   ['SELECT a FROM t WHERE a <=> NULL && b = "x"', `SELECT a FROM t WHERE a IS NULL AND b = 'x'`],
-  ['SELECT a DIV 2 AS h, a MOD 2 AS m FROM t', 'SELECT CAST((a / 2) AS INTEGER) AS h, a % 2 AS m FROM t'],
+  ['SELECT a FROM t WHERE a DIV 2 = 7 MOD 2', 'SELECT a FROM t WHERE CAST((a / 2) AS INTEGER) = 7 % 2'],
   ['SELECT a/2 FROM t', 'SELECT a * 1.0 / 2 AS "a/2" FROM t'],
-  ['SELECT a FROM t WHERE !a', 'SELECT a FROM t WHERE (NOT a)'],
+  ['SELECT a FROM t WHERE !a', 'SELECT a FROM t WHERE NOT a'],
   ["SELECT a FROM t WHERE b LIKE '10\\%'", "SELECT a FROM t WHERE b LIKE '10\\%' ESCAPE '\\'"],
   [
     "SELECT a FROM t WHERE b COLLATE utf8mb4_general_ci = 'X'",
-    "SELECT a FROM t WHERE b COLLATE NOCASE = 'X'",
+    "SELECT a FROM t WHERE obs_mysql_key_general(b COLLATE NOCASE) = obs_mysql_key_general('X')",
   ],
   // functions; an item that was rewritten keeps the name MySQL shows
   ["SELECT CONCAT(a, '-', b) FROM t", `SELECT (a || '-' || b) AS "CONCAT(a, '-', b)" FROM t`],
-  ['SELECT LEFT(b, 2) x FROM t', 'SELECT substr(b, 1, 2) x FROM t'],
+  ['SELECT LEFT(b, 2) x FROM t', 'SELECT substr(b, 1, 2) AS x FROM t'],
   ['SELECT CHAR_LENGTH(b) FROM t', 'SELECT length(b) AS "CHAR_LENGTH(b)" FROM t'],
   ['SELECT a FROM t WHERE c > NOW()', "SELECT a FROM t WHERE c > datetime('now')"],
   [
@@ -64,8 +64,8 @@ test.each([
     "SELECT group_concat(b, '; ' ORDER BY a DESC) AS g FROM t",
   ],
   [
-    'SELECT IFNULL(a, 0), COALESCE(a, b), IF(a, 1, 2) FROM t',
-    'SELECT IFNULL(a, 0), COALESCE(a, b), IF(a, 1, 2) FROM t',
+    'SELECT IFNULL(a, 0) AS x, IF(a, 1, 2) AS y, count(*) FROM t',
+    'SELECT ifnull(a, 0) AS x, iif(a, 1, 2) AS y, count(*) AS "count(*)" FROM t',
   ],
   [
     "SELECT TRIM(LEADING '0' FROM b) AS x, SUBSTRING(b FROM 2) AS y FROM t",
@@ -352,9 +352,8 @@ test.each([
   ['\n\n  FROB', /line 3, character 5/],
   ['SELECT @@no_such_thing', /Unknown system variable 'no_such_thing'/],
   ['SET version = 1', /read only variable/],
-  ["SELECT a FROM t WHERE MATCH (b) AGAINST ('x')", /doesn't support MATCH/],
-  ['DELETE FROM t WHERE b LIKE BINARY ?', /doesn't support LIKE with BINARY/],
-  ["DELETE FROM t WHERE b LIKE BINARY 'a|%' ESCAPE '|'", /doesn't support LIKE with BINARY/],
+  ["SELECT a FROM t WHERE MATCH (b) AGAINST ('x')", /Can't find FULLTEXT index/],
+  ["DELETE FROM t WHERE b LIKE BINARY 'a|%' ESCAPE b", /doesn't support a case-sensitive LIKE/],
   ['SELECT @a := 1', /assigning variables inside a query/],
   ['UPDATE t SET a = 1 WHERE id = LAST_INSERT_ID(5)', /doesn't support LAST_INSERT_ID with a value/],
   ['UPDATE t SET a = (SELECT LAST_INSERT_ID(5))', /doesn't support LAST_INSERT_ID with a value/],
@@ -374,7 +373,10 @@ test.each([
     `UPDATE t SET a = 1${', a = a + a'.repeat(40)}`,
     /doesn't support this many references between assignments/,
   ],
-  ['DELETE t, u FROM t JOIN u ON 1', /changing several tables/],
+  [
+    'CREATE TRIGGER g AFTER INSERT ON u FOR EACH ROW DELETE t, u FROM t JOIN u ON 1',
+    /changing several tables/,
+  ],
   ['CALL p()', /doesn't support CALL/],
   ['PRAGMA journal_mode = delete', /doesn't support PRAGMA/],
   ["ATTACH 'x' AS y", /doesn't support ATTACH/],

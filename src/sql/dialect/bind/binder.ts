@@ -1,0 +1,237 @@
+/**
+ * Binds expressions: resolves their names, finds the operation of each call, and infers types. A name or a function that it does not
+ * know is left for SQLite to resolve or to refuse.
+ */
+import { ObError } from '../../../base/errors.ts';
+import { expressionHeightMax } from '../../limits.ts';
+import type { TableShape } from '../../plan.ts';
+import type { MentionedViews } from '../../views/view-names.ts';
+import type { StatementText } from '../lex/statement-text.ts';
+import type { Arguments } from '../operations/operation.ts';
+import { operationOf } from '../operations/table.ts';
+import { notSupported } from '../parse/parser.ts';
+import type * as syntax from '../parse/tree.ts';
+import type { CallClauses, Expression, Name, SortKey, Window } from '../parse/tree.ts';
+import { nameSql, nestedTooDeeply, quoteName } from '../print/fragment.ts';
+import { bindQuery } from './queries.ts';
+import { columnValue, fieldOf, fieldsNamed, lower, type Scope } from './scope.ts';
+import type { ShapeLookup } from './shape-lookup.ts';
+import type { Source, Value } from './typed-tree.ts';
+import {
+  binary,
+  boolean,
+  type Collation,
+  decimal,
+  double,
+  integer,
+  nullType,
+  orNull,
+  type SqlType,
+  text,
+  unknown,
+} from './types.ts';
+
+export interface BindOptions {
+  /** Without it, no name has a type. */
+  readonly shapeOf?: ShapeLookup | undefined;
+  readonly views?: MentionedViews | undefined;
+  /** of literals and parameters */
+  readonly collation?: Collation | undefined;
+  /** the session's time zone; undefined for UTC */
+  readonly zone?: string | undefined;
+}
+
+function numberType(written: string): SqlType {
+  if (/e/i.test(written)) return { ...double, length: written.length };
+  const point = written.indexOf('.');
+  const digits = written.length - Number(written.startsWith('-'));
+  if (point >= 0) return decimal(digits - 1, written.length - point - 1);
+  return digits < 19 || BigInt.asIntN(64, BigInt(written)) === BigInt(written)
+    ? integer(digits + 1)
+    : decimal(digits, 0);
+}
+
+const charactersOf = (value: string): number =>
+  value.length - (value.length > 1_000 ? 0 : (value.match(/[\ud800-\udbff]/g)?.length ?? 0));
+
+export class Binder {
+  readonly statement: StatementText;
+  readonly options: BindOptions;
+  /** every table that has been bound */
+  readonly sources: Source[] = [];
+  /** those of the stored tables that have an index of an expression */
+  readonly indexedTables = new Set<TableShape>();
+  /** a subquery or an existing row has been read, which a write needs a privilege for */
+  reads = false;
+  #height = 0;
+
+  constructor(statement: StatementText, options: BindOptions) {
+    this.statement = statement;
+    this.options = options;
+  }
+
+  /** Bounds the recursion of this stage and the next. */
+  nested<Result>(bind: () => Result): Result {
+    if (++this.#height > expressionHeightMax) throw nestedTooDeeply();
+    const result = bind();
+    this.#height--;
+    return result;
+  }
+
+  value(expression: Expression, scope: Scope): Value {
+    const { collation } = this.options;
+    switch (expression.kind) {
+      case 'number':
+        return { kind: 'number', text: expression.text, type: numberType(expression.text) };
+      case 'string':
+        return {
+          kind: 'string',
+          text: expression.text,
+          type: text(charactersOf(expression.text), collation),
+        };
+      case 'bytes':
+        return { ...expression, type: binary(expression.bytes.length) };
+      case 'null':
+        return { kind: 'null', type: nullType };
+      case 'true':
+      case 'false':
+        return { kind: expression.kind, type: boolean };
+      case 'word':
+        return { ...expression, type: { ...unknown, nullable: false } };
+      case 'parameter':
+      case 'variable':
+        return { ...expression, type: collation === undefined ? unknown : { ...unknown, collation } };
+      case 'name':
+        return this.#name(expression.path, scope);
+      case 'row': {
+        const values = this.nested(() => expression.values.map(value => this.value(value, scope)));
+        return {
+          kind: 'row',
+          values,
+          type: { ...unknown, nullable: values.some(({ type }) => type.nullable) },
+        };
+      }
+      case 'query': {
+        const query = this.nested(() => bindQuery(this, expression.query, scope));
+        const { body } = query;
+        const type = body.outputs.list[0]?.type ?? unknown;
+        return {
+          kind: 'query',
+          query,
+          type: orNull(type, body.kind !== 'select' || body.from !== null || body.where !== null),
+        };
+      }
+      case 'call':
+        return this.nested(() => this.#call(expression, scope));
+    }
+  }
+
+  optional(expression: Expression | null, scope: Scope): Value | null {
+    return expression === null ? null : this.value(expression, scope);
+  }
+
+  sortKeys(keys: readonly SortKey<Expression>[], scope: Scope): SortKey<Value>[] {
+    return keys.map(({ value, direction }) => ({ value: this.value(value, scope), direction }));
+  }
+
+  window({ base, partition, order, frame }: Window<Expression>, scope: Scope): Window<Value> {
+    return {
+      base,
+      partition: partition.map(value => this.value(value, scope)),
+      order: this.sortKeys(order, scope),
+      frame: frame.map(part => (typeof part === 'string' ? part : this.value(part, scope))),
+    };
+  }
+
+  #call(call: syntax.Call, around: Scope): Value {
+    const [first] = call.args;
+    if (call.name === 'values' && first?.kind === 'name') return this.#newValue(first.path, around);
+    if (call.name === 'last_insert_id' && first !== undefined && around.assigned === undefined)
+      throw notSupported('LAST_INSERT_ID with a value outside SET of UPDATE');
+    if (call.name === 'in table') this.reads = true;
+    const operation = operationOf(call);
+    // Inside an aggregate, a name means a column.
+    const scope = operation.isAggregate === true ? { ...around, hidingItems: undefined } : around;
+    const args = call.args.map(arg => this.value(arg, scope)) as readonly Value[] as Arguments<Value>;
+    const clauses = call.clauses && this.#clauses(call.clauses, scope);
+    const type = operation.type(args, clauses);
+    // Whatever is computed from a TIMESTAMP is in the session's zone already.
+    const isLocal = type.kind === 'timestamp' && this.options.zone !== undefined;
+    return {
+      kind: 'call',
+      operation,
+      args,
+      clauses,
+      syntax: call,
+      type: isLocal ? { ...type, kind: 'datetime' } : type,
+    };
+  }
+
+  #clauses(clauses: CallClauses<Expression>, scope: Scope): CallClauses<Value> {
+    const { order, filter, over } = clauses;
+    return {
+      ...clauses,
+      order: this.sortKeys(order, scope),
+      filter: this.optional(filter, scope),
+      over: over !== null && 'partition' in over ? this.window(over, scope) : over,
+    };
+  }
+
+  /** A column of the row that an upsert could not insert. */
+  #newValue(path: readonly Name[], scope: Scope | null): Value {
+    if (scope === null) throw notSupported('VALUES() outside ON DUPLICATE KEY UPDATE');
+    if (scope.newRow === undefined) return this.#newValue(path, scope.outer);
+    const { source, renamed } = scope.newRow;
+    const name = path.at(-1) ?? { kind: 'word', text: '' };
+    const original = renamed.get(lower(name));
+    const field = fieldOf(source, original?.toLowerCase() ?? lower(name));
+    const sql = `excluded.${original === undefined ? nameSql(name) : quoteName(original)}`;
+    // It is no column of a table, so it has no affinity.
+    return { kind: 'column', type: field?.output.type ?? unknown, sql, isStored: false };
+  }
+
+  #name(path: readonly Name[], innermost: Scope): Value {
+    // `session/other-databases.ts` has checked the database.
+    const shown = path.slice(-2);
+    const sql = shown.map(nameSql).join('.');
+    const [name = '', table] = shown.map(lower).reverse();
+    const item = (items: Scope['items']): Value | undefined =>
+      table === undefined ? items?.get(name) : undefined;
+    const asItem = (value: Value): Value => ({
+      kind: 'item',
+      sql,
+      value,
+      type: { ...value.type, unrounded: false },
+    });
+    const hiding = item(innermost.hidingItems);
+    if (hiding !== undefined) return asItem(hiding);
+    for (let scope: Scope | null = innermost; scope !== null; scope = scope.outer) {
+      const { newRow } = scope;
+      const isOfNewRow =
+        table === undefined
+          ? newRow?.renamed.has(name)
+          : table === 'excluded' || table === newRow?.source.name?.text.toLowerCase();
+      if (newRow !== undefined && isOfNewRow === true) return this.#newValue(path, scope);
+      const [field, other] = fieldsNamed(scope, table, name);
+      if (field !== undefined && other === undefined) {
+        this.reads = true;
+        return scope.assigned?.(field, scope !== innermost) ?? columnValue(field, sql);
+      }
+      // SQLite reports a name that is ambiguous, and resolves one that may belong to a table that only it knows.
+      const mayOwn = ({ name: own, outputs }: Source) =>
+        table === undefined ? !outputs.isComplete : own !== null && lower(own) === table;
+      if (other !== undefined || scope.sources.some(mayOwn)) break;
+      const value = item(scope.items);
+      if (value !== undefined)
+        return scope === innermost
+          ? asItem(value)
+          : { kind: 'column', type: value.type, sql, isStored: false };
+    }
+    this.reads = true;
+    return { kind: 'column', type: unknown, sql, isStored: true };
+  }
+
+  warnOnce(...warning: ConstructorParameters<typeof ObError>): void {
+    this.statement.warnOnce(new ObError(...warning));
+  }
+}

@@ -1,0 +1,147 @@
+/** Binds table references: stored tables, system tables, common table expressions, derived tables and joins. */
+import { ObError } from '../../../base/errors.ts';
+import { joinedTablesMax } from '../../limits.ts';
+import { notSupported } from '../parse/parser.ts';
+import { tableReferences } from '../lex/table-references.ts';
+import type { StatementText } from '../lex/statement-text.ts';
+import type * as syntax from '../parse/tree.ts';
+import type { Name } from '../parse/tree.ts';
+import { type Fragment, nameSql, quoteName } from '../print/fragment.ts';
+import { informationSchemaTable } from '../session/information-schema.ts';
+import type { Binder } from './binder.ts';
+import { bindQuery } from './queries.ts';
+import { lower, outputsOfTable, type Scope, sourceOf, unknownOutputs } from './scope.ts';
+import { knownShape } from './shape-lookup.ts';
+import type { Field, From, Outputs, Source } from './typed-tree.ts';
+
+export interface Tables {
+  readonly from: From;
+  readonly sources: readonly Source[];
+  /** the columns of `*`, in MySQL's order */
+  readonly fields: readonly Field[];
+  readonly merged: readonly Field[];
+}
+
+export const fieldsOf = (source: Source): Field[] => source.outputs.list.map(output => ({ source, output }));
+
+/** `beside`: the tables to the left, which the arguments of a table-valued function may read. */
+export function bindTables(
+  binder: Binder,
+  from: syntax.From,
+  outer: Scope,
+  beside: readonly Source[] = [],
+): Tables {
+  if (from.kind === 'join') return binder.nested(() => bindJoin(binder, from, outer));
+  const bound =
+    from.kind === 'table'
+      ? bindTable(binder, from, { outer, sources: beside })
+      : bindDerived(binder, from, outer);
+  binder.sources.push(bound.source);
+  return { from: bound, sources: [bound.source], fields: fieldsOf(bound.source), merged: [] };
+}
+
+/** The outputs under the names of a column list, if there is one. */
+export function renamed(outputs: Outputs, names: readonly Name[]): Outputs {
+  if (names.length === 0) return outputs;
+  if (!outputs.isComplete) return unknownOutputs;
+  return {
+    isComplete: true,
+    list: outputs.list.map((output, at) => ({ ...output, name: names[at]?.text ?? output.name })),
+  };
+}
+
+type Single = Exclude<From, { kind: 'join' }>;
+
+function bindDerived(binder: Binder, from: Extract<syntax.From, { kind: 'derived' }>, outer: Scope): Single {
+  const query = binder.nested(() => bindQuery(binder, from.query, outer));
+  const source = sourceOf(from.alias, renamed(query.body.outputs, from.columns));
+  return { kind: 'derived', source, query, isRenamed: from.columns.length > 0 };
+}
+
+function commonTable(scope: Scope | null, name: string): Outputs | undefined {
+  return scope === null ? undefined : (scope.commonTables?.get(name) ?? commonTable(scope.outer, name));
+}
+
+function bindTable(binder: Binder, table: syntax.TableName, scope: Scope): Single {
+  const { name, alias, database } = table;
+  const args = table.args?.map(arg => binder.value(arg, scope)) ?? null;
+  const bound = (sql: Fragment, source: Source, as = alias): Single => ({
+    kind: 'table',
+    source,
+    sql,
+    args,
+    suffix: `${as === null ? '' : ` AS ${nameSql(as)}`}${table.hint}`,
+  });
+  const common = database === null ? commonTable(scope, lower(name)) : undefined;
+  if (common !== undefined) return bound([nameSql(name)], sourceOf(alias ?? name, common));
+  const system = systemTable(binder, table);
+  if (system !== undefined)
+    return bound(
+      system,
+      sourceOf(alias ?? name, unknownOutputs),
+      alias ?? { kind: 'quoted', text: name.text },
+    );
+  return bound([nameSql(name)], storedSource(binder, table));
+}
+
+/** Throws TableNeeded. */
+export function storedSource(binder: Binder, table: syntax.TableName): Source {
+  const [{ statement }, { shapeOf }] = [binder, binder.options];
+  const { name, alias, database } = table;
+  if (database !== null && !isChecked(statement, table))
+    throw new ObError('OBS_SQL_NO_SUCH_TABLE', { table: `${database.text}.${name.text}` });
+  const shape = shapeOf === undefined || table.args !== null ? null : knownShape(name.text, shapeOf);
+  if (shape?.keys.some(key => key.columns.some(column => column.name === null)) === true)
+    binder.indexedTables.add(shape);
+  return sourceOf(alias ?? name, outputsOfTable(shape), shape);
+}
+
+const checkedTables = new WeakMap<StatementText, ReadonlySet<number>>();
+
+/** A table's database is dropped, so `session/other-databases.ts` must have seen it. */
+function isChecked(statement: StatementText, { at }: syntax.TableName): boolean {
+  const checked = checkedTables.get(statement) ?? new Set(tableReferences(statement).map(({ from }) => from));
+  checkedTables.set(statement, checked);
+  return checked.has(at);
+}
+
+/** The SQLite text of a table of `oceanbase` or `information_schema`. */
+function systemTable(
+  { options: { views } }: Binder,
+  { database, name }: syntax.TableName,
+): Fragment | undefined {
+  const isAssumed = views?.kind === 'information_schema' && views.unqualified;
+  if (database === null) return isAssumed ? informationSchemaTable(name.text) : undefined;
+  if (lower(database) === 'oceanbase') return [`oceanbase.${quoteName(name.text)}`];
+  if (lower(database) !== 'information_schema') return undefined;
+  const table = informationSchemaTable(name.text);
+  if (table === undefined)
+    throw new ObError('OBS_SQL_NO_SUCH_TABLE', { table: `information_schema.${name.text}` });
+  return table;
+}
+
+function bindJoin(binder: Binder, join: Extract<syntax.From, { kind: 'join' }>, outer: Scope): Tables {
+  const { operator, using } = join;
+  const left = bindTables(binder, join.left, outer);
+  const right = bindTables(binder, join.right, outer, left.sources);
+  if (operator === 'LEFT JOIN' || operator === 'FULL JOIN')
+    for (const source of right.sources) source.isOptional = true;
+  if (operator === 'RIGHT JOIN' || operator === 'FULL JOIN')
+    for (const source of left.sources) source.isOptional = true;
+  const sources = [...left.sources, ...right.sources];
+  if (sources.length > joinedTablesMax) throw notSupported(`more than ${joinedTablesMax} tables in a join`);
+  const merged = [...left.merged, ...right.merged];
+  const on = binder.optional(join.on, { outer, sources, merged });
+  const from: From = { kind: 'join', operator, left: left.from, right: right.from, on, using };
+  if (using !== 'natural' && using.length === 0)
+    return { from, sources, merged, fields: [...left.fields, ...right.fields] };
+
+  // The common columns come first, and belong to the side whose rows are all kept.
+  const [kept, other] = operator === 'RIGHT JOIN' ? [right.fields, left.fields] : [left.fields, right.fields];
+  const nameOf = ({ output }: Field): string => output.name.toLowerCase();
+  const named = new Set(using === 'natural' ? other.map(nameOf) : using.map(lower));
+  const names = new Set(kept.map(nameOf).filter(name => named.has(name)));
+  const isCommon = (field: Field): boolean => names.has(nameOf(field));
+  const fields = [...kept.filter(isCommon), ...[...kept, ...other].filter(field => !isCommon(field))];
+  return { from, sources, fields, merged: [...merged, ...other.filter(isCommon)] };
+}

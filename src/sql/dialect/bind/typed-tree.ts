@@ -1,0 +1,166 @@
+/** The tree that the binder returns: every name is resolved, every call has its operation, and every value has its type. */
+import type { TableShape } from '../../plan.ts';
+import type { Arguments, Operation } from '../operations/operation.ts';
+import type * as syntax from '../parse/tree.ts';
+import type { CallClauses, JoinOperator, Limit, Name, SortKey, Window } from '../parse/tree.ts';
+import type { TypedColumn } from '../print/column-values.ts';
+import type { Fragment } from '../print/fragment.ts';
+import type { SqlType } from './types.ts';
+
+export type Value = { readonly type: SqlType } & (
+  | syntax.Literal
+  | syntax.Placeholder
+  | ColumnValue
+  /** a select item that an alias or a position stands for; `sql` is that name or number */
+  | { readonly kind: 'item'; readonly sql: string; readonly value: Value }
+  /** a value that has been printed already */
+  | { readonly kind: 'printed'; readonly sql: Fragment }
+  | { readonly kind: 'row'; readonly values: readonly Value[] }
+  | { readonly kind: 'query'; readonly query: Query }
+  | Call
+);
+
+export interface ColumnValue {
+  readonly kind: 'column';
+  readonly type: SqlType;
+  readonly sql: string;
+  /** absent for a name that only SQLite can resolve */
+  readonly field?: Field;
+  /** SQLite converts what it is compared with to its type, and may have an index of it */
+  readonly isStored: boolean;
+}
+
+export interface Call {
+  readonly kind: 'call';
+  readonly type: SqlType;
+  readonly operation: Operation;
+  readonly args: Arguments<Value>;
+  readonly clauses: CallClauses<Value> | undefined;
+  readonly syntax: syntax.Call;
+  /** only its truth matters, and a row for which it is false is left out */
+  readonly isCondition?: true;
+}
+
+/** A column of a table or of a query's result. */
+export interface Output {
+  readonly name: string;
+  readonly type: SqlType;
+  /** the table's column, if this is one or passes one on unchanged */
+  readonly origin?: { readonly shape: TableShape; readonly typed: TypedColumn } | undefined;
+}
+
+export interface Outputs {
+  readonly list: readonly Output[];
+  /** False if there may be more columns, as after the `*` of a table that only SQLite knows. */
+  readonly isComplete: boolean;
+}
+
+/** A table as one query names it. */
+export interface Source {
+  /** its alias, or else its name */
+  readonly name: Name | null;
+  readonly shape: TableShape | null;
+  readonly outputs: Outputs;
+  /** an outer join may give NULL for its columns; set while the join is bound */
+  isOptional: boolean;
+}
+
+export interface Field {
+  readonly source: Source;
+  readonly output: Output;
+}
+
+export interface Query {
+  readonly with: With | null;
+  readonly body: QueryBody;
+  readonly order: readonly SortKey<Value>[];
+  readonly limit: Limit<Value> | null;
+}
+
+export interface With {
+  readonly recursive: boolean;
+  readonly tables: readonly (Omit<syntax.With['tables'][number], 'query'> & { readonly query: Query })[];
+}
+
+export type QueryBody = { readonly outputs: Outputs } & (
+  | Select
+  | { readonly kind: 'values'; readonly rows: readonly (readonly Value[])[] }
+  | { readonly kind: 'nested'; readonly query: Query }
+  | {
+      readonly kind: 'compound';
+      readonly members: readonly QueryBody[];
+      readonly operators: readonly string[];
+      readonly isRecursive: boolean;
+    }
+);
+
+export interface Select {
+  readonly kind: 'select';
+  readonly outputs: Outputs;
+  readonly distinct: boolean;
+  readonly items: readonly SelectItem[];
+  readonly from: From | null;
+  readonly where: Value | null;
+  readonly group: readonly Value[];
+  readonly having: Value | null;
+  readonly windows: readonly { readonly name: Name; readonly window: Window<Value> }[];
+  /** it has GROUP BY or an aggregate */
+  readonly isGrouped: boolean;
+}
+
+export type SelectItem =
+  | {
+      readonly kind: 'star';
+      readonly table: Name | null;
+      readonly values: readonly Value[];
+      readonly isComplete: boolean;
+    }
+  | { readonly kind: 'value'; readonly value: Value; readonly alias: Name | null; readonly name: string };
+
+export type From =
+  /** `sql`: its name, or the query that stands for a system table */
+  | {
+      readonly kind: 'table';
+      readonly source: Source;
+      readonly sql: Fragment;
+      readonly args: readonly Value[] | null;
+      readonly suffix: string;
+    }
+  | { readonly kind: 'derived'; readonly source: Source; readonly query: Query; readonly isRenamed: boolean }
+  | {
+      readonly kind: 'join';
+      readonly operator: JoinOperator;
+      readonly left: From;
+      readonly right: From;
+      readonly on: Value | null;
+      readonly using: readonly Name[] | 'natural';
+    };
+
+/** The values directly inside a value, but not those of a subquery. */
+export function childrenOf(value: Value): readonly Value[] {
+  if (value.kind === 'call') return value.args;
+  if (value.kind === 'item') return [value.value];
+  return value.kind === 'row' ? value.values : [];
+}
+
+export const contains = (value: Value, test: (value: Value) => boolean): boolean =>
+  test(value) || childrenOf(value).some(child => contains(child, test));
+
+export const isAggregate = (value: Value): boolean =>
+  value.kind === 'call' && value.operation.isAggregate === true && (value.clauses?.over ?? null) === null;
+
+export const isCall = <Named extends string>(
+  value: Value,
+  ...names: readonly Named[]
+): value is Call & { readonly syntax: { readonly name: Named } } =>
+  value.kind === 'call' && names.some(name => name === value.syntax.name);
+
+/** The value of an integer literal. */
+export const constantOf = (value: Value | undefined): number | undefined =>
+  value?.kind === 'number' && value.type.kind === 'integer' ? Number(value.text) : undefined;
+
+/** The text of a keyword, a string or a number; empty for any other value. */
+export const wordOf = (value: Value | undefined): string =>
+  value !== undefined && 'text' in value ? value.text : '';
+
+export const printed = (sql: Fragment, type: SqlType): Value => ({ kind: 'printed', sql, type });

@@ -1,0 +1,209 @@
+/** Translates a query, a write or an expression: parses it, loads its tables, binds it and prints it. */
+import { weightsOf } from '../../base/collations.ts';
+import { isSystemDatabase } from '../database-names.ts';
+import type { DialectContext, IdSource, Privilege, ResultType, StatementClass } from '../plan.ts';
+import type { MentionedViews } from '../views/view-names.ts';
+import { Binder } from './bind/binder.ts';
+import { bindQuery, bindWith, resultValues } from './bind/queries.ts';
+import { emptyScope, lower, outputsOfTable, type Scope, sourceOf } from './bind/scope.ts';
+import { knownShape, knownShapes, type ShapeLookup } from './bind/shape-lookup.ts';
+import { isCall, type Output, type Query, type Value } from './bind/typed-tree.ts';
+import { binary, type Collation, declarationOfType, orNull } from './bind/types.ts';
+import type { StatementText } from './lex/statement-text.ts';
+import { parseExpression } from './parse/expressions.ts';
+import { Parser } from './parse/parser.ts';
+import { parseStatement } from './parse/statements.ts';
+import type { Statement } from './parse/tree.ts';
+import { bare, type Fragment } from './print/fragment.ts';
+import { Printer } from './print/printer.ts';
+import { printQuery, printWith } from './print/queries.ts';
+import { translateInsert } from './writes/insert.ts';
+import { translateJoinedWrite } from './writes/joined.ts';
+import { translateDelete, translateUpdate } from './writes/update-delete.ts';
+import type { Write } from './writes/write.ts';
+
+/** The tokens [from, to) of a statement. */
+export type TokenRange = readonly [from: number, to: number];
+
+export interface TranslationOptions {
+  /** Without it no name has a type, and only SQLite's own functions are used where they will do, as with a portable one. */
+  readonly shapeOf?: ShapeLookup | undefined;
+  readonly views?: MentionedViews | undefined;
+  readonly collation?: Collation | undefined;
+  /** the table whose rows NEW and OLD are */
+  readonly triggerTable?: string;
+  /** the query defines a view */
+  readonly isView?: true;
+}
+
+export interface Translation {
+  readonly class: StatementClass;
+  /** One statement, or several that run together. */
+  readonly steps: readonly Fragment[];
+  readonly alsoNeeds: readonly Privilege[];
+  readonly locking: boolean;
+  readonly ids: readonly IdSource[] | undefined;
+  /** null for a write */
+  readonly query: Query | null;
+}
+
+/** The collation of literals and parameters; undefined if they compare as bytes. */
+export function connectionCollation(context: DialectContext): Collation | undefined {
+  const chosen = context.variable('collation_connection');
+  const name = typeof chosen === 'string' ? weightsOf(chosen) : undefined;
+  return name && { name, origin: 'connection' };
+}
+
+/** Asks for all the tables of what has been parsed at once, because a statement may ask only a few times. Throws TableNeeded. */
+function prepare(parser: Parser, options: TranslationOptions): { printer: Printer; scope: Scope } {
+  const { shapeOf, triggerTable } = options;
+  const isPortable = shapeOf === undefined || shapeOf.portable === true;
+  const binder = new Binder(parser.statement, {
+    ...options,
+    zone: isPortable ? undefined : parser.statement.timeZone,
+  });
+  const printer = new Printer(binder, isPortable);
+  if (shapeOf === undefined) return { printer, scope: emptyScope };
+  const stored = parser.tables.filter(({ database, name }) =>
+    database === null
+      ? !parser.commonTables.has(lower(name)) && options.views?.unqualified !== true
+      : !isSystemDatabase(database.text),
+  );
+  knownShapes(
+    [...stored.map(({ name }) => name.text), ...(triggerTable === undefined ? [] : [triggerTable])],
+    shapeOf,
+  );
+  if (triggerTable === undefined) return { printer, scope: emptyScope };
+  // NEW and OLD have the types of their table's columns, but no affinity.
+  const outputs = {
+    isComplete: true,
+    list: outputsOfTable(knownShape(triggerTable, shapeOf)).list.map(({ name, type }) => ({ name, type })),
+  };
+  return {
+    printer,
+    scope: { outer: null, sources: ['new', 'old'].map(text => sourceOf({ kind: 'word', text }, outputs)) },
+  };
+}
+
+/** Throws OBS_SQL_PARSE, OBS_SQL_NOT_SUPPORTED, TableNeeded. */
+export function translateExpression(
+  statement: StatementText,
+  range: TokenRange,
+  options: TranslationOptions = {},
+): Fragment {
+  const parser = new Parser(statement, ...range);
+  const expression = parseExpression(parser);
+  parser.expectEnd();
+  const { printer, scope } = prepare(parser, options);
+  return bare(printer.value(printer.binder.value(expression, scope)));
+}
+
+function translateWrite(
+  printer: Printer,
+  write: Exclude<Statement, { kind: 'query' }>,
+  scope: Scope,
+  reportsIds: boolean,
+): Write {
+  if (write.kind === 'insert') return translateInsert(printer, write, scope, reportsIds);
+  const { tables } = write;
+  if (tables.kind !== 'table' || (write.kind === 'delete' && write.targets.length > 0))
+    return translateJoinedWrite(printer, write, scope);
+  return write.kind === 'update'
+    ? translateUpdate(printer, write, tables, scope)
+    : translateDelete(printer, write, tables, scope);
+}
+
+/** A query or a write. Throws OBS_SQL_PARSE, OBS_SQL_NOT_SUPPORTED, TableNeeded, and the errors of strict mode. */
+export function translateData(
+  statement: StatementText,
+  options: TranslationOptions,
+  range: TokenRange = [0, statement.tokens.length],
+): Translation {
+  const parser = new Parser(statement, ...range);
+  const tree = parseStatement(parser);
+  const { printer, scope } = prepare(parser, options);
+  const { binder } = printer;
+  if (tree.kind === 'query') {
+    const query = bindQuery(binder, tree.query, scope);
+    const steps = [printQuery(printer, query, options.isView === true ? 'view' : 'client')];
+    return { class: 'select', steps, alsoNeeds: [], locking: parser.locks, ids: undefined, query };
+  }
+  const common = bindWith(binder, tree.with, scope);
+  // The engine allows the function that reports an id only in a statement that starts with its verb.
+  const { steps, needs, ids } = translateWrite(
+    printer,
+    tree,
+    common.scope,
+    tree.with === null && range[0] === 0 && !printer.isPortable,
+  );
+  const prefix = printWith(printer, common.with);
+  return {
+    class: tree.kind,
+    steps: steps.map((step, at) => (at === 0 ? [prefix, step] : step)),
+    alsoNeeds: binder.reads ? [...needs, 'SELECT'] : needs,
+    locking: false,
+    ids,
+    query: null,
+  };
+}
+
+/** As `translateData`, where only a query may stand. */
+export function translateQuery(
+  statement: StatementText,
+  options: TranslationOptions,
+  range: TokenRange,
+): { fragment: Fragment; query: Query } {
+  const { steps, query } = translateData(statement, options, range);
+  if (query === null) throw statement.errorAt(range[0]);
+  return { fragment: steps, query };
+}
+
+/** A result column of a query that defines a view or a table. */
+export interface DefinedColumn {
+  readonly name: string;
+  /** MySQL's type; undefined where it is not known */
+  readonly type: string | undefined;
+  readonly nullable: boolean;
+  readonly origin: Output['origin'];
+}
+
+export const definedColumns = ({ body }: Query): DefinedColumn[] =>
+  body.outputs.list.map(({ name, type, origin }) => ({
+    name,
+    type:
+      origin === undefined
+        ? declarationOfType(type)
+        : origin.typed.strict
+          ? origin.typed.typeText
+          : undefined,
+    nullable: type.nullable,
+    origin,
+  }));
+
+/** What SQLite does not know of a query's result columns. */
+export function resultTypesOf({ body }: Query): ResultType[] {
+  const values: readonly (Value | undefined)[] =
+    body.kind === 'select' ? resultValues(body.items).map(({ value }) => value) : [];
+  return body.outputs.list.map(({ type: given, origin }, at) => {
+    const value = values[at];
+    const table = value?.kind === 'column' ? value.field?.source.name?.text : undefined;
+    // BINARY leaves a value text in SQLite.
+    const type =
+      value !== undefined && isCall(value, 'binary') && given.kind === 'text'
+        ? orNull(binary(4 * given.length))
+        : given;
+    const declaration =
+      declarationOfType(type) ??
+      (type.kind === 'text' ? 'varchar' : type.kind === 'binary' ? 'varbinary' : undefined);
+    return {
+      type:
+        origin?.typed.strict === true
+          ? origin.typed.typeText.replace(/\('.*/s, '').toUpperCase()
+          : declaration?.toUpperCase(),
+      length: Number.isNaN(type.length) ? undefined : type.length,
+      nullable: type.nullable,
+      isStored: origin !== undefined || (value?.kind === 'column' && type.kind === 'unknown'),
+      table,
+    };
+  });
+}

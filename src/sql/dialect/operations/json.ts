@@ -1,0 +1,127 @@
+/** JSON functions and operators. A value of the type is the text of its document. */
+import { type Call, type Value, wordOf } from '../bind/typed-tree.ts';
+import { bigint, boolean, json, orNull, type SqlType, text } from '../bind/types.ts';
+import { asDocument, asJsonValue, asText } from '../print/conversions.ts';
+import { called, type Fragment, infix, rank, sql } from '../print/fragment.ts';
+import type { Printer } from '../print/printer.ts';
+import {
+  custom,
+  define,
+  type Form,
+  many,
+  named,
+  onServer,
+  type Operation,
+  type Operations,
+  server,
+} from './operation.ts';
+
+/** The text of a JSON string compares by its bytes. */
+const unquotedType: SqlType = {
+  ...orNull(text(json.length + 1, { name: 'binary', origin: 'column' })),
+  name: 'longtext',
+};
+
+/** SQLite's paths have no wildcards and no `last`, and do not take a scalar for an array of itself. A path that is no literal may have any. */
+const isSqlitePath = (path: Value): boolean =>
+  path.kind === 'string' && !/\*|\[\s*(last|0\s*\])|\sto\s/.test(path.text);
+
+const extracted: Exclude<Form, string> = ([document, ...paths], { args }) =>
+  args.length === 2 && isSqlitePath(args[1])
+    ? infix(document, '->', paths[0], rank.concatenation)
+    : server('json_extract', document, ...paths);
+
+/** SQLite's operators also take a key or a position for a path. */
+const arrow: Exclude<Form, string> = (args, call, printer) =>
+  wordOf(call.args[1]).startsWith('$')
+    ? extracted(args, call, printer)
+    : infix(args[0], '->', args[1], rank.concatenation);
+
+const sqliteArrow: Form = ([document, path], { syntax }) =>
+  infix(document, syntax.name, path, rank.concatenation);
+
+const unquoted = (document: Fragment): Fragment => server('json_unquote', document);
+
+/** A text that is not in quotes stays as it is. */
+function unquote({ args: [value] }: Call, printer: Printer): Fragment {
+  if (value.type.kind === 'json' && !printer.isPortable) return unquoted(printer.value(value));
+  const given = value.type.kind === 'json' ? printer.value(value) : asText(printer, value);
+  if (value.kind === 'call' && value.syntax.name === 'json_extract') return sql`CAST(${given} AS TEXT)`;
+  return sql`CASE WHEN ${given} GLOB '"*"' THEN json_extract(${given}, '$') ELSE CAST(${given} AS TEXT) END`;
+}
+
+const quoted = (printer: Printer, value: Value): Fragment =>
+  called('json_quote', asJsonValue(printer, value));
+
+/** `(document, path, value, …)`. SQLite's functions would create the missing parents of a path. */
+const editing = (isInSqlite: boolean): Operation =>
+  custom(
+    3,
+    many,
+    () => json,
+    ({ args: [document, ...pairs], syntax: { name } }, printer) => {
+      const isPlain =
+        isInSqlite &&
+        (printer.isPortable || pairs.every((path, at) => at % 2 === 1 || /^\$\.\w+$/.test(wordOf(path))));
+      const rest = pairs.map((arg, at) =>
+        at % 2 === 0 ? printer.value(arg) : (isPlain ? asJsonValue : quoted)(printer, arg),
+      );
+      return (isPlain ? called : server)(name, asDocument(printer, document), ...rest);
+    },
+  );
+
+function object({ args }: Call, printer: Printer): Fragment {
+  const key = (value: Value): Fragment =>
+    value.kind === 'string' || printer.isPortable
+      ? printer.value(value)
+      : sql`CAST(${asText(printer, value)} AS TEXT)`;
+  return called(
+    'json_object',
+    ...args.map((arg, at) => (at % 2 === 0 ? key(arg) : asJsonValue(printer, arg))),
+  );
+}
+
+const jsonType =
+  "CASE json_type({0}) WHEN 'text' THEN 'STRING' WHEN 'real' THEN 'DOUBLE' WHEN 'true' THEN 'BOOLEAN' WHEN 'false' THEN 'BOOLEAN' ELSE upper(json_type({0})) END";
+
+export const jsonOperations: Operations = {
+  json_extract: define('document any...', json, 'json_extract({*})', extracted),
+  '->': define('document any', json, sqliteArrow, arrow),
+  '->>': define('document any', unquotedType, sqliteArrow, (args, call, printer) =>
+    unquoted(arrow(args, call, printer)),
+  ),
+  json_unquote: custom(1, 1, () => unquotedType, unquote),
+  json_quote: define(
+    'any',
+    ([{ type }]) => orNull(text(6 * type.length + 2)),
+    'json_quote({0})',
+    'iif({0} IS NULL, NULL, json_quote({0}))',
+  ),
+  json_array: define('jsonValue?...', json, 'json_array({*})'),
+  json_object: custom(0, many, () => json, object),
+  ...named('json_set json_insert json_replace', editing(true)),
+  json_array_append: editing(false),
+  json_remove: define('document any...', json, 'json_remove({*})'),
+  json_merge_patch: define('document document...', json, args =>
+    args.reduce((target, patch) => called('json_patch', target, patch)),
+  ),
+  json_keys: define('document any?', json),
+  json_type: define('document', orNull(text(17)), jsonType),
+  json_valid: define('document', orNull(boolean), 'json_valid({0})'),
+  json_length: define('document any?', orNull(bigint)),
+  json_depth: define('document', orNull(bigint)),
+  json_contains: define('document document any?', orNull(bigint)),
+  json_contains_path: define('document any any...', orNull(bigint)),
+  json_overlaps: define('document document', orNull(boolean), onServer),
+  'member of': custom(
+    2,
+    2,
+    () => orNull(boolean),
+    ({ args: [value, array] }, printer) =>
+      server(
+        'member_of',
+        sql`iif(${printer.value(value)} IS NULL, NULL, ${quoted(printer, value)})`,
+        asDocument(printer, array),
+      ),
+  ),
+};

@@ -1,0 +1,145 @@
+/** LIKE, regular expressions and full-text search. */
+import { collated } from '../../../base/collations.ts';
+import { ObError } from '../../../base/errors.ts';
+import { type Call, type Value, wordOf } from '../bind/typed-tree.ts';
+import { boolean, commonCollation, double, orNull, text, unknown } from '../bind/types.ts';
+import { notSupported } from '../parse/parser.ts';
+import { weightsIn } from '../print/collations.ts';
+import { asText } from '../print/conversions.ts';
+import {
+  bare,
+  called,
+  type Fragment,
+  grouped,
+  infix,
+  quoteName,
+  quoteText,
+  rank,
+  sql,
+} from '../print/fragment.ts';
+import type { Printer } from '../print/printer.ts';
+import { matchSql } from '../schema/full-text-keys.ts';
+import { custom, define, many, maybe, type Operations, server, strictly, typesOf } from './operation.ts';
+
+/** A match heeds case only in a binary string, after BINARY, or in a column that declares a binary collation itself. */
+const heedsCase = (values: readonly Value[]): boolean =>
+  values.some(({ type }) => type.kind === 'binary') ||
+  commonCollation(typesOf(values.filter(({ type }) => type.kind !== 'enum')))?.name === 'binary';
+
+/** SQLite's LIKE ignores case, and its GLOB has other wildcards. */
+function globOf(pattern: string, escape: string): string {
+  let [glob, isEscaped] = ['', false];
+  for (const [at, character] of Array.from(pattern).entries()) {
+    const isWild = !isEscaped && (character === '%' || character === '_');
+    isEscaped = !isEscaped && character === escape && at < pattern.length - 1;
+    if (isEscaped) continue;
+    glob += isWild ? (character === '%' ? '*' : '?') : /[*?[]/.test(character) ? `[${character}]` : character;
+  }
+  return glob;
+}
+
+/** The same for a pattern that SQLite computes. Escaped characters are replaced by private-use characters meanwhile. */
+function globOfValue(pattern: Fragment, escape: string): Fragment {
+  const escaped =
+    escape === ''
+      ? []
+      : [escape, '%', '_'].map((character, at) => [character, String.fromCodePoint(0x10_fff0 + at)] as const);
+  const steps = [
+    ...escaped.map(([character, mark]) => [escape + character, mark]),
+    ...(escape === '' ? [] : [[escape, '']]),
+    ['[', '[[]'],
+    ['*', '[*]'],
+    ['?', '[?]'],
+    ['%', '*'],
+    ['_', '?'],
+    ...escaped.map(([character, mark]) => [mark, globOf(escape + character, escape)]),
+  ];
+  return steps.reduce(
+    (text, [from = '', to = '']) => called('replace', text, quoteText(from), quoteText(to)),
+    pattern,
+  );
+}
+
+/** SQLite's patterns match no blob. */
+const matched = (printer: Printer, value: Value): Fragment =>
+  value.type.kind === 'binary' ? sql`CAST(${printer.value(value)} AS TEXT)` : asText(printer, value);
+
+function like({ args: [value, pattern, escape], isCondition }: Call, printer: Printer): Fragment {
+  const [subject, given, mark] = [matched(printer, value), matched(printer, pattern), printer.value(escape)];
+  if (heedsCase([value, pattern])) {
+    if (escape.kind !== 'string') throw notSupported('a case-sensitive LIKE whose ESCAPE is not a literal');
+    const glob =
+      pattern.kind === 'string'
+        ? [quoteText(globOf(pattern.text, escape.text))]
+        : globOfValue(given, escape.text);
+    return infix(subject, 'GLOB', glob, rank.equality);
+  }
+  const weights = weightsIn(printer, commonCollation([value.type, pattern.type]));
+  if (weights !== undefined) {
+    const match = called(collated('like', weights), given, subject, mark);
+    const hasPrefix =
+      pattern.kind === 'parameter' || (pattern.kind === 'string' && /^[^%_]/.test(pattern.text));
+    if (isCondition !== true || !hasPrefix || value.kind !== 'column' || printer.isPortable) return match;
+    // The range of the pattern's prefix lets SQLite use the index of the column's keys.
+    const [key, bound] = [
+      called(collated('key', weights), subject),
+      (side: 'from' | 'below') => called(collated(side, weights), given, mark),
+    ];
+    return grouped(rank.and, sql`${match} AND ${key} >= ${bound('from')} AND ${key} < ${bound('below')}`);
+  }
+  // In SQLite no character escapes unless the statement names it.
+  const needsEscape =
+    escape.kind !== 'string' ||
+    (escape.text !== '' && (pattern.kind !== 'string' || pattern.text.includes(escape.text)));
+  return grouped(rank.equality, [
+    bare(infix(subject, 'LIKE', given, rank.equality)),
+    needsEscape ? sql` ESCAPE ${mark}` : '',
+  ]);
+}
+
+/** A leading `c` or `i` of the match type gives the default, which a later one overrides. */
+const regexpLike = define('text text text?', orNull(boolean), ([value, pattern, ...type], { args }) => {
+  const usual = [heedsCase(args.slice(0, 2)) ? "'c'" : "'i'"];
+  return server(
+    'regexp_like',
+    value,
+    pattern,
+    type.reduce((first, second) => infix(first, '||', second, rank.concatenation), usual),
+  );
+});
+
+function search({ args: [query, mode, ...columns], isCondition }: Call, printer: Printer): Fragment {
+  if (wordOf(mode) === 'expansion') throw notSupported('WITH QUERY EXPANSION');
+  const fields = columns.flatMap(column => (column.kind === 'column' ? (column.field ?? []) : []));
+  const source = fields[0]?.source;
+  const isOfOneTable = fields.length === columns.length && fields.every(field => field.source === source);
+  if (!isOfOneTable || !source?.shape || source.name === null) throw new ObError('OBS_SQL_NO_FULL_TEXT_KEY');
+  const names = fields.map(({ output }) => output.name);
+  return matchSql(
+    source.shape,
+    quoteName(source.name.text),
+    names,
+    asText(printer, query),
+    wordOf(mode) === 'boolean',
+    isCondition === true,
+  );
+}
+
+export const patterns: Operations = {
+  like: custom(3, 3, strictly(boolean), like),
+  regexp: regexpLike,
+  regexp_like: regexpLike,
+  regexp_substr: define(
+    'text text',
+    maybe(([{ type }]) => text(type.length, type.collation)),
+  ),
+  regexp_replace: define(
+    'text text text',
+    maybe(([{ type }]) => text(2 ** 24, type.collation)),
+  ),
+  'match against': custom(3, many, () => double, search),
+  'sqlite glob': define('any any', boolean, ([value, pattern]) =>
+    infix(value, 'GLOB', pattern, rank.equality),
+  ),
+  'sqlite match': define('any any', unknown, ([table, query]) => infix(table, 'MATCH', query, rank.equality)),
+};

@@ -1,0 +1,54 @@
+/** The one table of functions and operators, by the names that the parser gives them. */
+import { ObError } from '../../../base/errors.ts';
+import { clientFunctions } from '../../../builtins/functions/client-functions.ts';
+import { unknown } from '../bind/types.ts';
+import type { Call } from '../parse/tree.ts';
+import { nameSql } from '../print/fragment.ts';
+import { aggregates } from './aggregates.ts';
+import { arithmetic } from './arithmetic.ts';
+import { casts } from './casts.ts';
+import { conditions } from './conditions.ts';
+import { dates } from './dates.ts';
+import { jsonOperations } from './json.ts';
+import { custom, many, type Operation } from './operation.ts';
+import { patterns } from './patterns.ts';
+import { sessionFunctions } from './session.ts';
+import { strings } from './strings.ts';
+
+const table: ReadonlyMap<string, Operation> = new Map(
+  [
+    aggregates,
+    arithmetic,
+    casts,
+    conditions,
+    dates,
+    jsonOperations,
+    patterns,
+    sessionFunctions,
+    strings,
+  ].flatMap(Object.entries<Operation>),
+);
+
+/** SQLite evaluates the call as it stands, or refuses it. */
+const native = custom(
+  0,
+  many,
+  () => unknown,
+  (call, printer) =>
+    printer.call(
+      call.syntax.written === undefined ? call.syntax.name : nameSql(call.syntax.written),
+      call.args.map(arg => printer.value(arg)),
+      call.clauses,
+    ),
+);
+const nativeAggregate: Operation = { ...native, isAggregate: true };
+const nativeAggregates = /^(total|string_agg|median|percentile\w*|jsonb?_group_(array|object))$/;
+
+/** With another number of arguments, a name means SQLite's function, as in `date(x, 'unixepoch')` or `max(a, b)`. */
+export function operationOf({ name, args }: Call): Operation {
+  const operation = table.get(name);
+  if (operation !== undefined && args.length >= operation.least && args.length <= operation.most)
+    return operation;
+  if (Object.hasOwn(clientFunctions, name)) throw new ObError('OBS_SQL_FUNCTION_ARGUMENTS', { name });
+  return nativeAggregates.test(name) ? nativeAggregate : native;
+}

@@ -1,0 +1,131 @@
+/** The cursor that the grammar's functions share. It bounds their recursion, and notes what later stages need before they start. */
+import { ObError } from '../../../base/errors.ts';
+import { dialectNestingMax } from '../../limits.ts';
+import { TokenCursor } from '../lex/token-cursor.ts';
+import type { Name, TableName } from './tree.ts';
+
+export const wordSet = (words: string): ReadonlySet<string> => new Set(words.trim().split(/\s+/));
+
+export const notSupported = (what: string): ObError => new ObError('OBS_SQL_NOT_SUPPORTED', { what });
+
+/** Reserved in both MySQL and SQLite. Any other word may be a name, as it could in earlier releases. */
+const reserved = wordSet(`
+  all and as between case collate default distinct else except exists from group having in intersect into is join limit not null on or
+  order select set table then union using values when where`);
+
+/** After a table or a select item, these begin a clause instead of being an alias. */
+const clauseWords = wordSet(
+  'cross for force full ignore indexed inner left lock natural partition returning right straight_join use',
+);
+
+export class Parser extends TokenCursor {
+  /** every table that the statement names, and the names of its common table expressions in lower case */
+  readonly tables: TableName[] = [];
+  readonly commonTables = new Set<string>();
+  /** the statement has FOR UPDATE, FOR SHARE or LOCK IN SHARE MODE */
+  locks = false;
+  #depth = 0;
+
+  /** Throws OBS_SQL_PARSE where the text nests too deeply. A pair of parentheses may take two levels. */
+  nested<Result>(parse: () => Result): Result {
+    if (++this.#depth > 2 * dialectNestingMax) throw this.error();
+    const result = parse();
+    this.#depth--;
+    return result;
+  }
+
+  list<Item>(parse: (parser: Parser) => Item): Item[] {
+    const items = [parse(this)];
+    while (this.takeSymbol(',')) items.push(parse(this));
+    return items;
+  }
+
+  inParentheses<Result>(parse: (parser: Parser) => Result): Result {
+    this.expectSymbol('(');
+    const result = this.nested(() => parse(this));
+    this.expectSymbol(')');
+    return result;
+  }
+
+  /** `(a, b)` or `()` */
+  parenthesisedList<Item>(parse: (parser: Parser) => Item): Item[] {
+    return this.inParentheses(() => (this.symbol() === ')' ? [] : this.list(parse)));
+  }
+
+  get isAtName(): boolean {
+    const token = this.peek();
+    if (token?.kind !== 'word') return token?.kind === 'quoted' || this.symbol() === '[';
+    return !reserved.has(token.lower) || this.symbol(1) === '.';
+  }
+
+  identifier(): Name {
+    if (!this.isAtName) throw this.error();
+    return this.anyName();
+  }
+
+  /** Also a reserved word, as after a dot. */
+  anyName(): Name {
+    const token = this.peek();
+    if (token !== undefined && this.takeSymbol('[')) {
+      // SQLite's quotes
+      while (!this.done && this.symbol() !== ']') this.at++;
+      const text = this.statement.text.slice(token.end, this.peek()?.start);
+      this.expectSymbol(']');
+      return { kind: 'quoted', text };
+    }
+    if (token?.kind !== 'word' && token?.kind !== 'quoted') throw this.error();
+    this.at++;
+    return token;
+  }
+
+  /** `a`, `t.a` or `db.t.a`. It stops before `.*`. */
+  path(): Name[] {
+    const path = [this.identifier()];
+    while (path.length < 3 && this.symbol(1) !== '*' && this.takeSymbol('.')) path.push(this.anyName());
+    return path;
+  }
+
+  /** An optional `(a, b)`. */
+  columnNames(): Name[] {
+    return this.symbol() === '(' ? this.parenthesisedList(() => this.identifier()) : [];
+  }
+
+  alias(): Name | null {
+    const isMarked = this.take('as');
+    if (this.peek()?.kind === 'string') return { kind: 'quoted', text: this.string() };
+    const beginsClause = clauseWords.has(this.word()) || (this.word() === 'window' && this.word(2) === 'as');
+    return isMarked || (this.isAtName && !beginsClause) ? this.identifier() : null;
+  }
+
+  /** Whether a query begins here. */
+  get isAtQuery(): boolean {
+    const word = this.word();
+    if (word === 'values') return this.word(1) === 'row' || this.#isAtRows();
+    return word === 'select' || (word === 'with' && this.symbol(1) === '');
+  }
+
+  /** Whether the parenthesis here encloses a query, as in `((SELECT 1) UNION SELECT 2)`, and not `((SELECT 1) + 2)`. */
+  get isAtSubquery(): boolean {
+    const { at, statement } = this;
+    while (this.symbol() === '(' && this.symbol(1) === '(') {
+      const next = statement.partner(this.at + 1) + 1;
+      if (
+        statement.symbol(next) !== ')' &&
+        !/^(union|except|intersect|order|limit)$/.test(statement.word(next))
+      )
+        break;
+      this.at++;
+    }
+    const isQuery = this.takeSymbol('(') && this.isAtQuery;
+    this.at = at;
+    return isQuery;
+  }
+
+  /** SQLite's `VALUES (…)`, as opposed to the function `VALUES(column)`. */
+  #isAtRows(): boolean {
+    const kind = this.peek(2)?.kind;
+    const isColumn =
+      (kind === 'word' || kind === 'quoted') && this.symbol(3) === ')' && this.word(2) !== 'null';
+    return this.symbol(1) === '(' && !isColumn;
+  }
+}

@@ -1,0 +1,88 @@
+/**
+ * Applies collations. SQLite knows that of a column, and ignores the case of ASCII letters with NOCASE. A collation with weights is the
+ * server's: its texts are compared by their keys, of which the column's keys have indexes.
+ */
+import { collated, type Weights, weightsOf } from '../../../base/collations.ts';
+import type { Value } from '../bind/typed-tree.ts';
+import type { Collation } from '../bind/types.ts';
+import { bare, called, type Fragment, grouped, rank, sql } from './fragment.ts';
+import type { Printer } from './printer.ts';
+
+/** MySQL's collation as one of SQLite's: `_bin` compares bytes, the others ignore the case of ASCII letters. */
+export const collationOf = (name: string): 'BINARY' | 'NOCASE' =>
+  /_ci$/i.test(name) || /^nocase$/i.test(name) ? 'NOCASE' : 'BINARY';
+
+/** The collation that `COLLATE name` chooses. */
+export const chosenCollation = (name: string): Collation => ({
+  name: weightsOf(name) ?? (collationOf(name) === 'NOCASE' ? 'nocase' : 'binary'),
+  origin: 'clause',
+});
+
+export const ignoresCase = (collation: Collation | undefined): boolean =>
+  collation !== undefined && collation.name !== 'binary' && collation.name !== 'default';
+
+/** Undefined where SQLite's own collations apply. A check, a generated column or an index has no others. */
+export function weightsIn({ binder }: Printer, collation: Collation | undefined): Weights | undefined {
+  const name = collation?.name;
+  const isSqlites = name === undefined || name === 'binary' || name === 'default' || name === 'nocase';
+  return isSqlites || binder.options.shapeOf === undefined ? undefined : name;
+}
+
+export const collating = (value: Fragment, name: 'BINARY' | 'NOCASE'): Fragment =>
+  grouped(rank.collation, sql`${bare(value, rank.collation - 1)} COLLATE ${name}`);
+
+/** SQLite knows the collation of a column and of a COLLATE clause, but passes none through a function. */
+const carriesCollation = (value: Value): boolean =>
+  value.kind === 'column' || (value.kind === 'call' && value.syntax.name === 'collate');
+
+/** `sql`, which is the text of `value`, with its collation as far as SQLite has it. */
+export const withCollation = (sql: Fragment, value: Value): Fragment =>
+  ignoresCase(value.type.collation) &&
+  value.type.collation?.origin !== 'connection' &&
+  value.type.kind === 'text' &&
+  !carriesCollation(value)
+    ? collating(sql, 'NOCASE')
+    : sql;
+
+/** What the text of `value` is sorted and grouped by. */
+export function collationKey(printer: Printer, sql: Fragment, value: Value): Fragment {
+  const weights =
+    value.type.kind === 'text' && value.type.collation?.origin !== 'connection'
+      ? weightsIn(printer, value.type.collation)
+      : undefined;
+  return weights === undefined ? withCollation(sql, value) : called(collated('key', weights), sql);
+}
+
+/** The texts of `values`, so that SQLite compares the first with the others in `collation`. */
+export function comparableTexts(
+  printer: Printer,
+  texts: readonly Fragment[],
+  values: readonly Value[],
+  collation: Collation | undefined,
+): readonly Fragment[] {
+  const weights = weightsIn(printer, collation);
+  if (weights !== undefined) return texts.map(text => called(collated('key', weights), text));
+  const [first] = values;
+  if (first === undefined || collation === undefined || collation.origin === 'clause') return texts;
+  const isCaseless = ignoresCase(collation);
+  const isKnown = isCaseless
+    ? first.kind === 'column' && ignoresCase(first.type.collation)
+    : !values.some(({ type }) => ignoresCase(type.collation));
+  return isKnown ? texts : texts.with(0, collating(texts[0] ?? [], isCaseless ? 'NOCASE' : 'BINARY'));
+}
+
+/** The least or the greatest of texts in a collation. `choose` prints SQLite's min or max. */
+export function extremeText(
+  printer: Printer,
+  texts: readonly Fragment[],
+  collation: Collation | undefined,
+  choose: (texts: readonly Fragment[]) => Fragment,
+): Fragment {
+  const weights = weightsIn(printer, collation);
+  if (weights === undefined)
+    return choose(ignoresCase(collation) ? texts.map(text => collating(text, 'NOCASE')) : texts);
+  return called(
+    collated('untag', weights),
+    choose(texts.map(text => called(collated('tag', weights), text))),
+  );
+}

@@ -1,0 +1,203 @@
+/**
+ * MySQL's implicit conversions: each prints a value as a number, a text, a date or a document. In SQLite a DECIMAL is an integer or the
+ * nearest double, a date or a time is its canonical text, an ENUM or a SET is the text of its members, and JSON is the document's text.
+ */
+import { parseDecimal } from '../../../base/decimal.ts';
+import { momentText, readMoment } from '../../../builtins/functions/moments.ts';
+import { settleFunction } from '../../../builtins/values/decimal-arithmetic.ts';
+import { canonicalDatetime } from '../../../builtins/values/temporal.ts';
+import { numberFunction, roundEvenFunction, textFunction } from '../../../builtins/values/value-functions.ts';
+import { functionPrefix } from '../../../builtins/functions/definition.ts';
+import { isCall, type Value } from '../bind/typed-tree.ts';
+import { hasDate, isTemporal, isTextual, type SqlType } from '../bind/types.ts';
+import { decimalCall, decimalText, exactChain, losesDigits } from './decimals.ts';
+import {
+  called,
+  type Fragment,
+  grouped,
+  infix,
+  joined,
+  numberSql,
+  quoteText,
+  rank,
+  sql,
+} from './fragment.ts';
+import type { Printer } from './printer.ts';
+
+type Convert = (printer: Printer, value: Value) => Fragment;
+
+const any: Convert = (printer, value) => printer.value(value);
+
+/** Rounded to its scale, as MySQL shows or stores it. */
+export const settled: Convert = (printer, value) => {
+  const { unrounded, scale } = value.type;
+  if (unrounded !== true) return printer.value(value);
+  if (printer.isPortable) return called('round', printer.value(value), String(scale));
+  const exact = exactChain(printer, value, true);
+  return exact === null
+    ? called(settleFunction, printer.value(value), String(scale))
+    : decimalCall('r', scale, [exact, [String(scale)]]);
+};
+
+/** The number that a text starts with. */
+const leadingNumberText = (text: string): string =>
+  /^\s*\+?(-?(?:\d+\.?\d*|\.\d+)(?:e[-+]?\d+)?)/i.exec(text)?.[1] ?? '0';
+
+const numberOfBytes = (bytes: Uint8Array): string =>
+  String(BigInt(`0x0${Buffer.from(bytes.subarray(-8)).toString('hex')}`));
+
+/** SQLite itself reads the leading number of a text in arithmetic, so a value of unknown type needs nothing. */
+export const asNumber: Convert = (printer, value) => {
+  const { type } = value;
+  if (value.kind === 'bytes' && value.isHexadecimal) return [numberOfBytes(value.bytes)];
+  if (
+    value.kind === 'string' &&
+    !printer.isPortable &&
+    (!printer.checksOperands || parseDecimal(value.text) !== null)
+  )
+    return numberSql(leadingNumberText(value.text));
+  const given = printer.value(value);
+  const members = type.members ?? [];
+  if (type.kind === 'enum')
+    return sql`CASE ${given}${members.map((member, at) => ` WHEN ${quoteText(member)} THEN ${at + 1}`).join('')} END`;
+  if (type.kind === 'set') {
+    const bit = (member: string, at: number) =>
+      sql`((instr(',' || ${given} || ',', ${quoteText(`,${member},`)}) > 0) << ${at})`;
+    return sql`(${joined(members.map(bit), ' | ')})`;
+  }
+  if (isTemporal(type)) {
+    const undashed = type.kind === 'time' ? given : sql`replace(${given}, '-', '')`;
+    return sql`CAST(replace(replace(${undashed}, ':', ''), ' ', '') AS NUMERIC)`;
+  }
+  if (printer.isPortable) return given;
+  if (type.kind === 'json') return sql`CAST(${given} ->> '$' AS NUMERIC)`;
+  if (type.kind !== 'text' && type.kind !== 'binary') return given;
+  return printer.checksOperands ? called(numberFunction, given) : sql`CAST(${given} AS REAL)`;
+};
+
+/** A number is rounded, and a text is cut at its point. */
+export const asInteger: Convert = (printer, value) => {
+  const { kind, scale } = value.type;
+  if (printer.isPortable) return asNumber(printer, value);
+  if (kind === 'text' && !printer.checksOperands) return sql`CAST(${printer.value(value)} AS INTEGER)`;
+  if (kind === 'double' || kind === 'json')
+    return sql`CAST(${called(roundEvenFunction, asNumber(printer, value), '0')} AS INTEGER)`;
+  if (kind === 'text') return sql`CAST(${asNumber(printer, value)} AS INTEGER)`;
+  return scale > 0 ? decimalCall('r', 0, [asExact(printer, value), ['0']]) : asNumber(printer, value);
+};
+
+/** With all its digits, for a function that also takes a number as text. */
+export const asExact: Convert = (printer, value) => {
+  if (printer.isPortable) return asNumber(printer, value);
+  if (
+    value.kind === 'number' &&
+    (losesDigits(value.text) || (value.type.kind === 'decimal' && value.type.scale === 0))
+  )
+    return [quoteText(value.text)];
+  return exactChain(printer, value, true) ?? asNumber(printer, value);
+};
+
+/** SQLite takes a text for the number that it starts with, too. */
+export const asTruth: Convert = (printer, value) =>
+  value.type.kind === 'text' ? printer.value(value) : asNumber(printer, value);
+
+export const asText: Convert = (printer, value) => {
+  const { kind, scale } = value.type;
+  if (value.kind === 'number' && kind === 'decimal' && /^-?(0|[1-9]\d*)\.\d*[1-9]\d*$/.test(value.text))
+    return [quoteText(value.text)];
+  if (kind === 'decimal' && scale > 0) {
+    const number = settled(printer, value);
+    return printer.isPortable ? decimalText(number, scale) : called(textFunction, number, String(scale));
+  }
+  if (kind === 'json') return asNormalJson(printer, value);
+  const mayBeReal = kind === 'double' || kind === 'number' || (kind === 'decimal' && value.kind !== 'column');
+  return mayBeReal && !printer.isPortable ? called(textFunction, printer.value(value)) : printer.value(value);
+};
+
+/** In the stored form, which SQLite's date functions read. A column of an earlier release is left to them as it is. */
+export const asDate: Convert = (printer, value) => {
+  const isValid =
+    value.kind === 'string' &&
+    /^\d{4}\D0?[1-9]\d?\D0?[1-9]/.test(value.text) &&
+    canonicalDatetime(value.text, 6) !== null;
+  const moment = isValid ? readMoment(value.text) : null;
+  if (moment !== null) return [quoteText(momentText(moment) ?? '')];
+  const isReadable = isTemporal(value.type) || (value.kind === 'column' && value.type.kind === 'unknown');
+  return printer.isPortable || isReadable
+    ? printer.value(value)
+    : called(`${functionPrefix}datetime`, printer.value(value));
+};
+
+/** The text of a document. In a stored definition, JSON_EXTRACT is SQLite's, which gives a string without its quotes. */
+export const asDocument: Convert = (printer, value) => {
+  if (!printer.isPortable || !isCall(value, 'json_extract') || printer.binder.options.shapeOf === undefined)
+    return printer.value(value);
+  const [document, path] = value.args;
+  return value.args.length > 2
+    ? printer.value(value)
+    : infix(asDocument(printer, document), '->', printer.value(path), rank.concatenation);
+};
+
+/** With MySQL's spacing and order of keys, which a column has already. */
+export const asNormalJson: Convert = (printer, value) =>
+  printer.isPortable || value.kind === 'column'
+    ? asDocument(printer, value)
+    : called(`${functionPrefix}json`, printer.value(value));
+
+/** Whether JSON takes the value for `true` or `false`. */
+export const isBoolean = ({ type }: Value): boolean => type.isBoolean === true;
+
+/** As an argument of SQLite's JSON functions, which take a text for a string unless `json()` has marked it. */
+export const asJsonValue: Convert = (printer, value) => {
+  const { type } = value;
+  if (value.kind === 'true' || value.kind === 'false') return [`json('${value.kind}')`];
+  if (type.kind === 'json') return called('json', asDocument(printer, value));
+  if (printer.isPortable) return printer.value(value);
+  if (isBoolean(value))
+    return sql`json(CASE ${printer.value(value)} WHEN 1 THEN 'true' WHEN 0 THEN 'false' END)`;
+  if (type.kind === 'double') return sql`CAST(${printer.value(value)} AS REAL)`;
+  return isTemporal(type) && type.kind !== 'date'
+    ? widened(printer.value(value), type, 6)
+    : settled(printer, value);
+};
+
+/** A date or a time with more fraction digits, and a date with a time of day. */
+function widened(value: Fragment, from: SqlType, scale: number): Fragment {
+  const zeros = `${from.kind === 'date' ? ' 00:00:00' : ''}${from.scale === 0 && scale > 0 ? '.' : ''}${'0'.repeat(scale - from.scale)}`;
+  return zeros === '' ? value : sql`(${value} || '${zeros}')`;
+}
+
+/** As a value of `type`, which `commonType` has derived from its own and others. */
+export function asType(printer: Printer, value: Value, type: SqlType): Fragment {
+  const from = value.type;
+  if (from.kind === 'null' || from.kind === 'unknown') return printer.value(value);
+  if (type.kind === 'json') return asDocument(printer, value);
+  if (type.kind === 'text')
+    return isTextual(from) || isTemporal(from)
+      ? printer.value(value)
+      : sql`CAST(${asText(printer, value)} AS TEXT)`;
+  if (type.kind === 'binary' && from.kind !== 'binary') return sql`CAST(${asText(printer, value)} AS BLOB)`;
+  if (type.kind === 'time' || (hasDate(type) && type.kind !== 'date'))
+    return widened(printer.value(value), from, type.scale);
+  return printer.value(value);
+}
+
+/** A value without the affinity of its column or its CAST, so that SQLite converts nothing that it is compared with. */
+export const withoutAffinity = (value: Fragment): Fragment => grouped(rank.sign, sql`+${value}`);
+
+/** The conversions that the signatures of operations name. */
+export const conversions = {
+  any,
+  number: asNumber,
+  integer: asInteger,
+  exact: asExact,
+  truth: asTruth,
+  text: asText,
+  date: asDate,
+  document: asDocument,
+  jsonValue: asJsonValue,
+  /** a keyword as a string */
+  word: (_, value) => [quoteText(value.kind === 'word' ? value.text : '')],
+} satisfies Record<string, Convert>;
+
+export type Conversion = keyof typeof conversions;

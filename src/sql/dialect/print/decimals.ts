@@ -1,0 +1,86 @@
+/** Prints exact arithmetic on DECIMAL values, which the server's function computes. One call evaluates a whole chain of operators. */
+import { fixedText, formatDecimal, parseDecimal } from '../../../base/decimal.ts';
+import { decimalFunction } from '../../../builtins/values/decimal-arithmetic.ts';
+import { type Call, isCall, type Value } from '../bind/typed-tree.ts';
+import { asNumeric, isExact } from '../bind/types.ts';
+import { asExact } from './conversions.ts';
+import { called, type Fragment, sql } from './fragment.ts';
+import type { Printer } from './printer.ts';
+
+/** SQLite limits the arguments of a call. */
+const operandsMax = 100;
+/** MySQL's div_precision_increment */
+export const divisionDigits = 4;
+
+/** Whether a double cannot hold a literal with a fraction. */
+export function losesDigits(text: string): boolean {
+  const written = text.length > 16 && /^-?\d*\.\d+$/.test(text) ? parseDecimal(text) : null;
+  return written !== null && fixedText(Number(text), written.scale, false) !== formatDecimal(written);
+}
+
+/** Each character of `operators` stands between two operands. `mayBeText`: the result may be text, which keeps all its digits. */
+export const decimalCall = (
+  operators: string,
+  scale: number,
+  operands: readonly Fragment[],
+  mayBeText = false,
+): Fragment => called(decimalFunction, `'${operators}'`, String(scale), mayBeText ? '1' : '0', ...operands);
+
+/** Whether SQLite's own operator could lose digits. A parameter takes part exactly, but a column of an earlier release does not. */
+function isDecimalOperation(value: Value): value is Call {
+  if (!isCall(value, '+', '-', '*', '/', '%')) return false;
+  if (value.type.kind === 'decimal') return value.type.scale > 0;
+  const isKnown = (arg: Value): boolean =>
+    arg.kind === 'parameter' || arg.type.kind === 'number' || isExact(asNumeric(arg.type));
+  return value.type.kind === 'number' && value.type.scale > 0 && value.args.every(isKnown);
+}
+
+/** MySQL computes a quotient to whole groups of nine digits, and cuts it there. */
+function quotientDigits({ args: [dividend, divisor] }: Call): number {
+  const inGroups = (digits: number): number => Math.ceil(digits / 9) * 9;
+  const [left, right] = [dividend, divisor].map(({ type }) =>
+    type.unrounded === true ? inGroups(type.scale) : type.scale,
+  ) as [number, number];
+  return Math.min(72, inGroups(Math.max(inGroups(left) + inGroups(right), left + right + divisionDigits)));
+}
+
+/** Null unless the value is arithmetic with a DECIMAL fraction. */
+export function exactChain(printer: Printer, value: Value, mayBeText: boolean): Fragment | null {
+  if (printer.isPortable || !isDecimalOperation(value)) return null;
+  const { scale, kind } = value.type;
+  const [left, right] = value.args;
+  if (value.syntax.name === '/' && kind === 'decimal')
+    return decimalCall(
+      '/t',
+      scale,
+      [asExact(printer, left), asExact(printer, right), [String(quotientDigits(value))]],
+      mayBeText,
+    );
+  const operands: Fragment[] = [];
+  let operators = '';
+  // The function gives products their precedence, so an operand joins the chain wherever it needs no parentheses.
+  const add = (each: Value, joining: string): void => {
+    if (!isDecimalOperation(each) || !joining.includes(each.syntax.name) || operands.length >= operandsMax)
+      return void operands.push(asExact(printer, each));
+    const isSum = '+-'.includes(each.syntax.name);
+    add(each.args[0], isSum ? '+-*%' : '*%');
+    operators += each.syntax.name;
+    add(each.args[1], isSum ? '*%' : '');
+  };
+  add(value, value.syntax.name);
+  return decimalCall(operators, scale, operands, mayBeText);
+}
+
+export const decimalText = (value: Fragment, scale: number): Fragment =>
+  sql`iif(${value} IS NULL, NULL, printf('%.${scale}f', ${value}))`;
+
+/** ROUND or TRUNCATE with SQLite's own functions. 20.895 is a little less in binary, so the value is first scaled to its units. */
+export function portableDigits(
+  how: 'round' | 'trunc',
+  value: Fragment,
+  digits: number,
+  scale: number,
+): Fragment {
+  const guard = Math.max(scale - digits, 6);
+  return [`(${how}(round(`, value, ` * 1e${digits}, ${guard})) / 1e${digits})`];
+}

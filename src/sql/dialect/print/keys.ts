@@ -1,0 +1,68 @@
+/** Prints what values are grouped and sorted by, where SQLite's order of their stored forms is not MySQL's. */
+import { functionPrefix } from '../../../builtins/functions/definition.ts';
+import { isCall, type Value } from '../bind/typed-tree.ts';
+import type { SortKey } from '../parse/tree.ts';
+import { collationKey, weightsIn } from './collations.ts';
+import { asDocument, asNumber, settled } from './conversions.ts';
+import { bare, called, type Fragment, infix, joined, rank, sql } from './fragment.ts';
+import type { Printer } from './printer.ts';
+
+/**
+ * An SQLite value that is ordered as MySQL orders documents. That of a JSON number or string is the number or the text, so it compares
+ * with SQL values too. SQLite's own extraction comes close.
+ */
+export function jsonKey(printer: Printer, value: Value): Fragment {
+  if (!printer.isPortable) return called(`${functionPrefix}json_key`, printer.value(value));
+  if (isCall(value, 'json_extract')) return printer.value(value);
+  const [document, path] = isCall(value, '->')
+    ? [value.args[0], printer.value(value.args[1])]
+    : [value, ["'$'"]];
+  return infix(asDocument(printer, document), '->>', path, rank.concatenation);
+}
+
+/** Whether equal values of the type may differ in SQLite, whatever their COLLATE clause. */
+export const needsGroupKey = (printer: Printer, { type }: Pick<Value, 'type'>): boolean =>
+  type.kind === 'text' &&
+  weightsIn(printer, type.collation) !== undefined &&
+  type.collation?.origin !== 'connection';
+
+export const needsSortKey = (printer: Printer, value: Value): boolean =>
+  needsGroupKey(printer, value) ||
+  /^(enum|set|json)$/.test(value.type.kind) ||
+  (value.type.kind === 'time' && !printer.isPortable);
+
+/** A select item is printed by its name or position where it can be, so that it is computed once. */
+function reference(printer: Printer, value: Value): Fragment {
+  if (value.kind === 'item') {
+    // SQLite would look for the name of a selected column in all tables.
+    const { value: meant } = value;
+    const name = value.sql.replaceAll('"', '').toLowerCase();
+    const isItsName =
+      meant.kind === 'column' && meant.sql.replaceAll('"', '').toLowerCase().endsWith(`.${name}`);
+    return [isItsName ? meant.sql : value.sql];
+  }
+  // The order of TIMESTAMPs is that of UTC.
+  if (value.kind === 'column') return printer.stored(value);
+  return collationKey(printer, settled(printer, value), value);
+}
+
+const meantBy = (value: Value): Value => (value.kind === 'item' ? value.value : value);
+
+/** For GROUP BY, PARTITION BY and DISTINCT. */
+export function groupKey(printer: Printer, value: Value): Fragment {
+  if (needsGroupKey(printer, value)) return collationKey(printer, printer.value(value), value);
+  return value.type.kind === 'json' ? jsonKey(printer, meantBy(value)) : reference(printer, value);
+}
+
+function sortKey(printer: Printer, value: Value): Fragment {
+  const indexed = printer.indexes.find(value);
+  if (indexed !== null) return printer.value(indexed);
+  const isNumbered = /^(enum|set|time)$/.test(value.type.kind) && needsSortKey(printer, value);
+  return isNumbered ? asNumber(printer, value) : groupKey(printer, value);
+}
+
+export const sortKeys = (printer: Printer, keys: readonly SortKey<Value>[]): Fragment =>
+  joined(
+    keys.map(({ value, direction }) => sql`${bare(sortKey(printer, value))}${direction}`),
+    ', ',
+  );

@@ -1,0 +1,131 @@
+/** Prints typed values as SQLite text. The table of operations prints each call; `queries.ts` prints queries. */
+import { ObError } from '../../../base/errors.ts';
+import { localFunction } from '../../../builtins/values/value-functions.ts';
+import { translationStepsMax } from '../../limits.ts';
+import type { Binder } from '../bind/binder.ts';
+import type { Value } from '../bind/typed-tree.ts';
+import type { CallClauses, Window } from '../parse/tree.ts';
+import { settled } from './conversions.ts';
+import { losesDigits } from './decimals.ts';
+import {
+  bare,
+  called,
+  type Fragment,
+  joined,
+  listed,
+  nameSql,
+  nestedTooDeeply,
+  quoteBytes,
+  quoteText,
+  sql,
+  numberSql,
+} from './fragment.ts';
+import { ExpressionIndexes } from './indexes.ts';
+import { groupKey, sortKeys } from './keys.ts';
+import { printScalarQuery } from './queries.ts';
+
+export class Printer {
+  readonly binder: Binder;
+  readonly indexes: ExpressionIndexes;
+  /** only SQLite's own functions should be used, as in a stored definition */
+  isPortable: boolean;
+  /** the value goes into a strict column, so a zero divisor or a text that is no number must be reported */
+  checksOperands = false;
+  #stepsLeft: number;
+
+  constructor(binder: Binder, isPortable: boolean) {
+    this.binder = binder;
+    this.isPortable = isPortable;
+    this.indexes = new ExpressionIndexes(this);
+    this.#stepsLeft = translationStepsMax(binder.statement.tokens.length);
+  }
+
+  /** The session's time zone; undefined for UTC, and in a stored definition. */
+  get zone(): string | undefined {
+    return this.binder.options.zone;
+  }
+
+  /** Prints with other settings. */
+  with<Result>(
+    settings: Partial<Pick<Printer, 'isPortable' | 'checksOperands'>>,
+    print: () => Result,
+  ): Result {
+    const { isPortable, checksOperands } = this;
+    Object.assign(this, settings);
+    try {
+      return print();
+    } finally {
+      Object.assign(this, { isPortable, checksOperands });
+    }
+  }
+
+  warn(...warning: ConstructorParameters<typeof ObError>): void {
+    this.binder.statement.warnOnce(new ObError(...warning));
+  }
+
+  /** A value as the session sees it. */
+  value(value: Value): Fragment {
+    const stored = this.stored(value);
+    const isUtc = value.type.kind === 'timestamp' && value.kind !== 'item';
+    return isUtc && this.zone !== undefined ? called(localFunction, stored, quoteText(this.zone)) : stored;
+  }
+
+  /** The same, except that a TIMESTAMP column stays in UTC. */
+  stored(value: Value): Fragment {
+    if (--this.#stepsLeft < 0) throw nestedTooDeeply();
+    switch (value.kind) {
+      case 'number':
+        if (losesDigits(value.text)) this.warn('OBS_SQL_DECIMAL_ROUNDED');
+        return numberSql(value.text);
+      case 'string':
+        return [quoteText(value.text)];
+      case 'bytes':
+        return [quoteBytes(value.bytes)];
+      case 'null':
+      case 'true':
+      case 'false':
+        return [value.kind.toUpperCase()];
+      case 'word':
+        return [value.text];
+      case 'parameter':
+        return [{ kind: 'client', index: value.index }];
+      case 'variable':
+        return [{ kind: 'session', value: value.value }];
+      case 'column':
+        return [value.sql];
+      case 'item':
+        return settled(this, value.value);
+      case 'printed':
+        return value.sql;
+      case 'row':
+        return sql`(${listed(value.values.map(each => this.value(each)))})`;
+      case 'query':
+        return printScalarQuery(this, value.query);
+      case 'call':
+        return value.operation.print(value, this);
+    }
+  }
+
+  /** A call of a function of SQLite, with the clauses of an aggregate or a window function. */
+  call(name: string, args: readonly Fragment[], clauses: CallClauses<Value> | undefined): Fragment {
+    if (clauses === undefined) return [`${name}(`, listed(args), ')'];
+    const { distinct, order, filter, over } = clauses;
+    return [
+      `${name}(${distinct ? 'DISTINCT ' : ''}`,
+      listed(args),
+      order.length === 0 ? '' : sql` ORDER BY ${sortKeys(this, order)}`,
+      ')',
+      filter === null ? '' : sql` FILTER (WHERE ${bare(this.value(filter))})`,
+      over === null ? '' : sql` OVER ${'partition' in over ? this.window(over) : nameSql(over)}`,
+    ];
+  }
+
+  window({ base, partition, order, frame }: Window<Value>): Fragment {
+    const parts: Fragment[] = base === null ? [] : [[nameSql(base)]];
+    if (partition.length > 0)
+      parts.push(sql`PARTITION BY ${listed(partition.map(value => groupKey(this, value)))}`);
+    if (order.length > 0) parts.push(sql`ORDER BY ${sortKeys(this, order)}`);
+    for (const part of frame) parts.push(typeof part === 'string' ? [part] : this.value(part));
+    return sql`(${joined(parts, ' ')})`;
+  }
+}

@@ -1,0 +1,49 @@
+/** MySQL counts a row twice that REPLACE replaces or that ON DUPLICATE KEY UPDATE changes. SQLite counts it once, so these conditions add the rest. */
+import { countFunction } from '../../../builtins/values/value-functions.ts';
+import type { TableShape } from '../../plan.ts';
+import { outputsOfTable } from '../bind/scope.ts';
+import type { Value } from '../bind/typed-tree.ts';
+import { unknown } from '../bind/types.ts';
+import { comparableTexts } from '../print/collations.ts';
+import { bare, type Fragment, joined, quoteName, sql } from '../print/fragment.ts';
+import type { Printer } from '../print/printer.ts';
+import type { StoredAssignment } from './assignments.ts';
+
+/** For the WHERE of an upsert; always true. */
+export function countingChanged(assignments: readonly StoredAssignment[]): Fragment {
+  const differences = assignments.map(
+    ({ columns, value }) =>
+      sql`${columns.length === 1 ? `${quoteName(columns.join())} COLLATE BINARY` : `(${columns.map(quoteName).join(', ')})`} IS NOT (${bare(value)})`,
+  );
+  return sql`${countFunction}(${joined(differences, ' OR ')})`;
+}
+
+/** The same rows of REPLACE, which count the rows that they replace. `names`: the columns of their values. */
+export function countingReplaced(
+  printer: Printer,
+  rows: Fragment,
+  shape: TableShape,
+  names: readonly string[],
+): Fragment {
+  const values = new Map(names.map((name, at) => [name.toLowerCase(), `new.c${at}`]));
+  const isGiven = (name: string): boolean => values.has(name.toLowerCase());
+  const valueOf = (name: string): string => values.get(name.toLowerCase()) ?? '';
+  const isSame = (name: string): Fragment => {
+    const type = outputsOfTable(shape).list.find(output => output.name === name)?.type ?? unknown;
+    const old: Value = { kind: 'column', type, sql: `old.${quoteName(name)}`, isStored: true };
+    return joined(comparableTexts(printer, [[old.sql], [valueOf(name)]], [old], type.collation), ' = ');
+  };
+  const unique = shape.keys
+    .filter(key => key.unique && key.name !== 'PRIMARY')
+    .map(key => key.columns.map(({ name }) => name ?? ''));
+  const matches = [shape.primaryKey, ...unique]
+    .filter(key => key.length > 0 && key.every(isGiven))
+    .map(key => joined(key.map(isSame), ' AND '));
+  if (matches.length === 0) return rows;
+  // MySQL counts once where a row is replaced by its equal.
+  const columns = shape.columns.filter(({ generated }) => !generated).map(({ name }) => name);
+  const old = columns.map(name => `old.${quoteName(name)} COLLATE BINARY`).join(', ');
+  const differs = columns.every(isGiven) ? ` AND (${old}) IS NOT (${columns.map(valueOf).join(', ')})` : '';
+  const replaced = sql`(SELECT count(*) FROM ${quoteName(shape.name)} AS old WHERE (${joined(matches, ' OR ')})${differs})`;
+  return sql`WITH "new rows"(${names.map((_, at) => `c${at}`).join(', ')}) AS MATERIALIZED (${rows}) SELECT * FROM "new rows" AS new WHERE ${countFunction}(${replaced})`;
+}

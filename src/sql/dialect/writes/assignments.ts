@@ -1,0 +1,92 @@
+/**
+ * Translates the SET list of UPDATE and of an upsert. MySQL assigns from left to right: in `SET a = a + 1, b = a`, `b` gets the new
+ * value of `a`. SQLite evaluates all assignments on the old row, so a column that was assigned before is replaced by its expression.
+ */
+import { rememberingFunction } from '../../../tenant/remembered-id.ts';
+import { assignedTextMax } from '../../limits.ts';
+import type { Scope } from '../bind/scope.ts';
+import { printed, type Source } from '../bind/typed-tree.ts';
+import { notSupported } from '../parse/parser.ts';
+import type { Assignment, WrittenValue } from '../parse/tree.ts';
+import { bare, type Fragment, joined, quoteName, sql, textOf } from '../print/fragment.ts';
+import { readBack } from '../print/lenient-columns.ts';
+import type { Printer } from '../print/printer.ts';
+import { destinationOf, orZero, writtenValue } from './stored-values.ts';
+
+export interface StoredAssignment {
+  /** several: SQLite's `(a, b) = (SELECT …)` */
+  readonly columns: readonly string[];
+  readonly value: Fragment;
+  /** it reads the column that it assigns */
+  readonly readsItself: boolean;
+}
+
+export const assignmentList = (assignments: readonly StoredAssignment[]): Fragment =>
+  joined(
+    assignments.map(({ columns, value }) => {
+      const names = columns.map(quoteName).join(', ');
+      return sql`${columns.length === 1 ? names : `(${names})`} = ${bare(value)}`;
+    }),
+    ', ',
+  );
+
+/** `(a, b) = (1, 2)` as two assignments. */
+function single({
+  columns,
+  value,
+}: Assignment): { readonly columns: readonly string[]; readonly value: WrittenValue }[] {
+  const names = columns.map(path => path.at(-1)?.text ?? '');
+  if (value.kind !== 'row' || value.values.length !== names.length) return [{ columns: names, value }];
+  return value.values.map((each, at) => ({ columns: names.slice(at, at + 1), value: each }));
+}
+
+const literals = /'(?:[^']|'')*'/g;
+/** Evaluating these twice would give two different values, or store a value twice. */
+const changing = new RegExp(`\\b(?:random|randomblob|${rememberingFunction})\\(`, 'i');
+
+export interface AssignmentOptions {
+  readonly target: Source;
+  readonly scope: Scope;
+  /** UPDATE IGNORE */
+  readonly ignores: boolean;
+  /** as in SQLite's own upsert, and in a join */
+  readonly readsOldRow?: true;
+}
+
+export function translateAssignments(
+  printer: Printer,
+  assignments: readonly Assignment[],
+  { target, scope, ignores, readsOldRow }: AssignmentOptions,
+): StoredAssignment[] {
+  const assigned = new Map<string, Fragment>();
+  const read = new Set<string>();
+  let length = 0;
+  const earlierValue: Scope['assigned'] = ({ source, output: { name, type } }, isInSubquery) => {
+    if (source === target) read.add(name);
+    const value = source === target && readsOldRow !== true ? assigned.get(name) : undefined;
+    if (value === undefined) return undefined;
+    if (isInSubquery) throw notSupported(`a subquery that reads '${name}' after its assignment`);
+    const text = textOf(value);
+    if (changing.test(text.replaceAll(literals, '')))
+      throw notSupported(`reading '${name}' after it was assigned a non-deterministic value`);
+    // Each value may contain the previous one twice, so the total length is limited.
+    length += text.length;
+    if (length > assignedTextMax) throw notSupported('this many references between assignments');
+    return printed(value, { ...type, nullable: true });
+  };
+  const inner = { ...scope, assigned: earlierValue };
+  return assignments.flatMap(single).map(({ columns, value: written }) => {
+    const destination = destinationOf(
+      printer,
+      columns.length === 1 ? target.shape : null,
+      columns[0] ?? '',
+      ignores,
+    );
+    read.clear();
+    const value = orZero(writtenValue(printer, written, destination, inner), destination);
+    const { column, typed } = destination;
+    if (column !== undefined)
+      assigned.set(column.name, typed === undefined ? readBack(value, column) : value);
+    return { columns, value, readsItself: column !== undefined && read.has(column.name) };
+  });
+}

@@ -1,0 +1,62 @@
+/** Finds out which rows of an INSERT have their ids generated, and how the statement reports the first of them. */
+import { rememberingFunction } from '../../../tenant/remembered-id.ts';
+import type { IdSource, TableShape } from '../../plan.ts';
+import type { Insert, WrittenValue } from '../parse/tree.ts';
+import { type Fragment, quoteName, sql } from '../print/fragment.ts';
+import { isZero, rowIdKey } from './stored-values.ts';
+
+export interface GeneratedId {
+  readonly column: string;
+  /** as `ids` of the plan */
+  readonly sources: readonly IdSource[];
+}
+
+const areMade = (sources: readonly IdSource[]): boolean => sources.every(source => source === 'made');
+
+/**
+ * The value of an expression or query is unknown. If it were NULL but counted as supplied, LAST_INSERT_ID() would keep the id of an
+ * older row.
+ */
+function sourceOf(value: WrittenValue, keepsZero: boolean): IdSource {
+  if (value.kind === 'parameter') return value.index;
+  const isLiteral = value.kind === 'string' || value.kind === 'number' || value.kind === 'bytes';
+  return isLiteral && (keepsZero || !isZero(value)) ? 'given' : 'made';
+}
+
+/**
+ * The column whose ids are generated: that of AUTO_INCREMENT, or else a key that is SQLite's row id, which SQLite fills when the
+ * statement does not. `names`: the columns of the rows' values.
+ */
+export function generatedId(
+  { source, resolution }: Insert,
+  shape: TableShape | null,
+  names: readonly string[],
+  keepsZero: boolean,
+): GeneratedId | undefined {
+  const generated = shape?.columns.find(({ autoIncrement }) => autoIncrement)?.name;
+  const column = generated ?? (shape === null ? undefined : rowIdKey(shape));
+  if (column === undefined) return undefined;
+  const at = names.findIndex(name => name.toLowerCase() === column.toLowerCase());
+  if (source.kind === 'query')
+    return generated === undefined && at >= 0 ? undefined : { column, sources: [] };
+  // Without sources, the session counts the affected rows. Those of REPLACE do not tell how many it has inserted.
+  if (at < 0 && resolution !== 'REPLACE') return { column, sources: [] };
+  const sources = source.rows.map(({ [at]: value }) =>
+    value === undefined ? 'made' : generated === undefined ? 'given' : sourceOf(value, keepsZero),
+  );
+  return generated === undefined && !areMade(sources) ? undefined : { column, sources };
+}
+
+/** An id is also generated for a row that IGNORE skips, so the first used id cannot be derived from the count. Its row reports it instead. */
+export const firstUsedId = (id: GeneratedId | undefined): Fragment =>
+  id === undefined || !areMade(id.sources)
+    ? []
+    : sql` RETURNING ${rememberingFunction}(NULL, ${quoteName(id.column)}) AS ${rememberingFunction}`;
+
+/** Reports the id of the row that an upsert has found. It is an always-true condition, because assigning the id would trigger foreign key checks. */
+export function foundId(id: GeneratedId | undefined): Fragment {
+  if (id === undefined) return [];
+  const name = quoteName(id.column);
+  const isGiven = id.sources.length > 0 && id.sources.every(source => source === 'given');
+  return sql` AND ${rememberingFunction}(${name}, ${isGiven ? 'NULL' : `excluded.${name}`}) IS NOT NULL`;
+}

@@ -1,0 +1,225 @@
+/**
+ * Translates INSERT and REPLACE. The table's schema determines what a value means (DEFAULT in any column; 0 or a parameter in an
+ * AUTO_INCREMENT column), what an omitted column gets, and whether there is an insert id to report.
+ */
+import { ObError } from '../../../base/errors.ts';
+import { nullErrorFunction } from '../../../builtins/values/value-functions.ts';
+import type { Privilege, TableShape } from '../../plan.ts';
+import { bindQuery } from '../bind/queries.ts';
+import { lower, type Scope } from '../bind/scope.ts';
+import { storedSource } from '../bind/tables.ts';
+import { unknown } from '../bind/types.ts';
+import type { Insert, Query, WrittenValue } from '../parse/tree.ts';
+import { omittedValue, typedColumns } from '../print/column-values.ts';
+import { called, type Fragment, joined, listed, quoteName, quoteText, sql } from '../print/fragment.ts';
+import type { Printer } from '../print/printer.ts';
+import { columnsOf, printQuery, reading } from '../print/queries.ts';
+import { raising } from '../print/type-checks.ts';
+import { countingReplaced } from './affected-rows.ts';
+import { firstUsedId, generatedId } from './generated-ids.ts';
+import {
+  convertedValue,
+  defaultOf,
+  type Destination,
+  destinationOf,
+  isZero,
+  orZero,
+  rowIdKey,
+  writtenValue,
+} from './stored-values.ts';
+import { upsertClauses } from './upsert.ts';
+import { returningClause, tableSql, type Write } from './write.ts';
+
+interface Target {
+  readonly printer: Printer;
+  readonly insert: Insert;
+  readonly shape: TableShape | null;
+  /** in the order of a row's values */
+  readonly destinations: readonly Destination[];
+  /** columns that the statement omits and SQLite would not fill as MySQL does */
+  readonly omitted: readonly { readonly name: string; readonly value: string }[];
+}
+
+/**
+ * SQLite takes no value for a generated column, where MySQL allows DEFAULT. MariaDB's dumps contain the computed values, so under a
+ * dump's sql_mode any value is dropped and computed again. Throws OBS_SQL_GENERATED_VALUE.
+ */
+function withoutGeneratedValues(
+  { binder: { statement } }: Printer,
+  insert: Insert,
+  shape: TableShape | null,
+): Insert {
+  const { source } = insert;
+  if (source.kind !== 'rows' || shape?.columns.some(column => column.generated) !== true) return insert;
+  const columns = insert.columns?.map(name => typedColumns(shape).get(lower(name))?.column) ?? shape.columns;
+  // Earlier releases took a row without the generated columns.
+  if (source.rows.some(row => row.length !== columns.length)) return insert;
+  const isDump = statement.noAutoValueOnZero && statement.parameterCount === 0;
+  const isKept = (value: WrittenValue, at: number): boolean => {
+    const column = columns[at];
+    if (column?.generated !== true) return true;
+    if (value.kind === 'default' || isDump) return false;
+    throw new ObError('OBS_SQL_GENERATED_VALUE', { column: column.name, table: shape.name });
+  };
+  const names = insert.columns?.filter((_, at) => columns[at]?.generated !== true) ?? [];
+  return {
+    ...insert,
+    columns: names.length === 0 ? null : names,
+    source: { kind: 'rows', rows: source.rows.map(row => row.filter(isKept)) },
+  };
+}
+
+function targetOf(printer: Printer, insert: Insert, shape: TableShape | null): Target {
+  const ignores = insert.resolution === 'IGNORE';
+  const stored = shape?.columns.filter(({ generated }) => !generated) ?? [];
+  const destination = (name: string): Destination => destinationOf(printer, shape, name, ignores);
+  const destinations = (insert.columns?.map(({ text }) => text) ?? stored.map(({ name }) => name)).map(
+    destination,
+  );
+  const given = new Set(destinations.map(({ column }) => column));
+  // SQLite reports an unknown column, which says more than the missing one would.
+  const missing = shape === null || given.has(undefined) ? [] : stored.filter(column => !given.has(column));
+  const omitted = missing.flatMap(({ name }) => {
+    const value = implicitValue(shape, destination(name));
+    return value === undefined ? [] : [{ name, value }];
+  });
+  return { printer, insert, shape, destinations, omitted };
+}
+
+/** The value of a column for which a row has none; undefined where SQLite's default is right. Throws OBS_SQL_NO_DEFAULT. */
+function implicitValue(shape: TableShape | null, { column, typed, zero }: Destination): string | undefined {
+  if (zero !== undefined && column?.defaultSql === null) return zero;
+  return shape === null || typed === undefined ? undefined : omittedValue(shape, typed);
+}
+
+/** For a column that takes no NULL, SQLite would generate a row id, REPLACE would store the default, and IGNORE would skip the row. */
+function notNull({ insert, shape }: Target, value: Fragment, destination: Destination): Fragment {
+  const { typed } = destination;
+  if (typed === undefined || shape === null || insert.resolution === 'IGNORE')
+    return orZero(value, destination);
+  const { name, autoIncrement, fillsKey, notNull: isRequired } = typed.column;
+  const isFilledBySqlite =
+    (insert.resolution === 'REPLACE' && isRequired) || (name === rowIdKey(shape) && !typed.portable);
+  if (!isFilledBySqlite || autoIncrement || fillsKey === true) return value;
+  return called(
+    'IFNULL',
+    value,
+    typed.portable ? raising('NULL', name) : called(nullErrorFunction, quoteText(name)),
+  );
+}
+
+/** 0 in an AUTO_INCREMENT column generates an id, as NULL does. */
+const generatesForZero = ({ printer }: Target, { column }: Destination): boolean =>
+  column?.autoIncrement === true && !printer.binder.statement.noAutoValueOnZero;
+
+/** Some drivers bind every value as text, which a strict column has converted already. */
+function zeroAsNull(target: Target, value: Fragment, destination: Destination): Fragment {
+  if (!generatesForZero(target, destination)) return value;
+  return destination.typed === undefined
+    ? called('NULLIF', called('NULLIF', value, '0'), "'0'")
+    : called('NULLIF', value, '0');
+}
+
+const unknownDestination: Destination = { name: '', column: undefined, typed: undefined, zero: undefined };
+
+function rowValue(target: Target, written: WrittenValue, destination: Destination, scope: Scope): Fragment {
+  if (isZero(written) && generatesForZero(target, destination)) return ['NULL'];
+  const value = writtenValue(target.printer, written, destination, scope);
+  if (written.kind === 'string' || written.kind === 'number' || written.kind === 'bytes') return value;
+  return notNull(
+    target,
+    written.kind === 'parameter' ? zeroAsNull(target, value, destination) : value,
+    destination,
+  );
+}
+
+const omittedValues = ({ omitted }: Target): string => omitted.map(({ value }) => `, ${value}`).join('');
+
+function listedRows(target: Target, rows: readonly (readonly WrittenValue[])[], scope: Scope): Fragment {
+  const { destinations, shape } = target;
+  const end = `${omittedValues(target)})`;
+  const defaultValue = (destination: Destination): Fragment => {
+    const value = implicitValue(shape, destination);
+    return value === undefined ? orZero(defaultOf(destination.column), destination) : [value];
+  };
+  const row = (values: readonly WrittenValue[]): Fragment => [
+    '(',
+    listed(
+      values.length === 0
+        ? destinations.map(defaultValue)
+        : values.map((value, at) => rowValue(target, value, destinations[at] ?? unknownDestination, scope)),
+    ),
+    end,
+  ];
+  return ['VALUES ', joined(rows.map(row), ', ')];
+}
+
+function queriedRows(target: Target, syntax: Query, scope: Scope): Fragment {
+  const { printer, destinations } = target;
+  const query = bindQuery(printer.binder, syntax, scope);
+  const checksOperands = !printer.isPortable && destinations.some(({ typed }) => typed !== undefined);
+  const rows = printer.with({ checksOperands }, () => printQuery(printer, query, 'expression'));
+  const columns = columnsOf(query.body.outputs);
+  const values = destinations.map((destination, at) => {
+    const value = convertedValue(
+      printer,
+      columns[at] ?? { kind: 'column', type: unknown, sql: `c${at}`, isStored: false },
+      destination,
+    );
+    return destination.typed === undefined
+      ? orZero(value, destination)
+      : notNull(target, zeroAsNull(target, value, destination), destination);
+  });
+  const isUnchanged = target.omitted.length === 0 && values.every((value, at) => value[0] === `c${at}`);
+  return isUnchanged ? rows : reading(rows, values.length, [listed(values), omittedValues(target)]);
+}
+
+/** Some commands to an FTS5 table empty its index, or take rows out of it. A command names the column that has the table's name. */
+const mayCommandFullText = ({ insert, shape }: Target): boolean =>
+  shape?.fullText === true && insert.columns?.some(name => lower(name) === shape.name.toLowerCase()) === true;
+
+/** `reportsIds`: the statement may call the function that reports an id to the session. */
+export function translateInsert(printer: Printer, given: Insert, scope: Scope, reportsIds: boolean): Write {
+  const source = storedSource(printer.binder, given.table);
+  const { shape } = source;
+  const insert = withoutGeneratedValues(printer, given, shape);
+  const target = targetOf(printer, insert, shape);
+  const { resolution, source: origin } = insert;
+  const names = [...target.destinations, ...target.omitted].map(({ name }) => name);
+  const id = generatedId(insert, shape, names, printer.binder.statement.noAutoValueOnZero);
+  const upsert = upsertClauses(printer, insert, source, scope, reportsIds ? id : undefined);
+  const returning = returningClause(printer, insert.returning, source, scope);
+  const hasTail = upsert.length + returning.length > 0;
+
+  const needs: Privilege[] = resolution === 'REPLACE' || mayCommandFullText(target) ? ['DELETE'] : [];
+  if (insert.onDuplicate.length > 0 || insert.onConflict.some(({ assignments }) => assignments.length > 0))
+    needs.push('UPDATE');
+  const head = `${resolution === 'REPLACE' ? 'REPLACE' : resolution === null ? 'INSERT' : `INSERT OR ${resolution}`} INTO ${tableSql(insert.table)}`;
+  const written = (rest: Fragment): Write => ({
+    steps: [[head, rest, upsert, returning]],
+    needs,
+    ids: id?.sources,
+  });
+
+  const isOneRow = origin.kind === 'rows' && origin.rows.length === 1;
+  const isAsDeclared = target.destinations.every(
+    ({ typed, zero }) => typed === undefined && zero === undefined,
+  );
+  if (isOneRow && origin.rows[0]?.length === 0 && isAsDeclared && upsert.length === 0)
+    return written([' DEFAULT VALUES']);
+  const columns = insert.columns === null ? ' ' : ` (${names.map(quoteName).join(', ')}) `;
+  const rows =
+    origin.kind === 'rows'
+      ? listedRows(target, origin.rows, scope)
+      : queriedRows(target, origin.query, scope);
+  // SQLite would take the ON of an upsert for that of a join.
+  if (hasTail)
+    return written([columns, origin.kind === 'rows' ? rows : sql`SELECT * FROM (${rows}) WHERE true`]);
+  if (resolution === 'IGNORE' && !isOneRow && reportsIds) return written([columns, rows, firstUsedId(id)]);
+  if (resolution !== 'REPLACE' || shape === null || printer.isPortable) return written([columns, rows]);
+  if (origin.kind === 'rows' || id === undefined)
+    return written([columns, countingReplaced(printer, rows, shape, names)]);
+  // The session derives the first generated id from the count.
+  printer.warn('OBS_SQL_DIFFERS', { what: 'this REPLACE counts a replaced row once' });
+  return written([columns, rows]);
+}

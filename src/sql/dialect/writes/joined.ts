@@ -1,0 +1,147 @@
+/**
+ * Translates multi-table UPDATE and DELETE. The join runs as a query that yields the keys of the targets' rows, and their new values,
+ * before any row changes. With one target it is a subquery. With several it is a statement of its own, which packs its rows into one
+ * JSON array, and the statement of each target takes that array as its parameter.
+ */
+import { ObError } from '../../../base/errors.ts';
+import { packFunction, unpackFunction } from '../../../builtins/values/value-functions.ts';
+import type { TableShape } from '../../plan.ts';
+import { fieldsNamed, lower, type Scope } from '../bind/scope.ts';
+import { bindTables } from '../bind/tables.ts';
+import type { Source } from '../bind/typed-tree.ts';
+import { notSupported } from '../parse/parser.ts';
+import type { Assignment, Delete, Update } from '../parse/tree.ts';
+import { called, type Fragment, joined, listed, quoteName, sql } from '../print/fragment.ts';
+import type { Printer } from '../print/printer.ts';
+import { clause, printCondition, printFrom } from '../print/queries.ts';
+import { translateAssignments } from './assignments.ts';
+import type { Write } from './write.ts';
+
+/** What a statement does to one table. */
+interface Change {
+  readonly shape: TableShape;
+  /** what it needs of each joined row: the key, then the new values */
+  readonly values: readonly Fragment[];
+  /** `rows` is a query of those values, as `v0`, `v1` and so on */
+  statement(rows: Fragment): Fragment;
+}
+
+const keysOf = (shape: TableShape): readonly string[] =>
+  /\)[^)]*\bWITHOUT\s+ROWID\b[^)]*$/i.test(shape.sql) ? shape.primaryKey.map(quoteName) : ['_rowid_'];
+
+/** A derived table or a common table expression cannot be a target. */
+function targetOf(
+  source: Source | undefined,
+  name: string,
+): { shape: TableShape; keys: readonly string[]; keyValues: Fragment[] } {
+  if (source?.shape === undefined || source.shape === null)
+    throw new ObError('OBS_SQL_NO_SUCH_TABLE', { table: name });
+  const keys = keysOf(source.shape);
+  return {
+    shape: source.shape,
+    keys,
+    keyValues: keys.map(key => [`${quoteName(source.name?.text ?? '')}.${key}`]),
+  };
+}
+
+function deletion(source: Source | undefined, name: string): Change {
+  const { shape, keys, keyValues } = targetOf(source, name);
+  return {
+    shape,
+    values: keyValues,
+    statement: rows => sql`DELETE FROM ${quoteName(shape.name)} WHERE (${keys.join(', ')}) IN (${rows})`,
+  };
+}
+
+function update(
+  printer: Printer,
+  { resolution }: Update,
+  target: Source,
+  list: readonly Assignment[],
+  scope: Scope,
+): Change {
+  const { shape, keys, keyValues } = targetOf(target, target.name?.text ?? '');
+  const assignments = translateAssignments(printer, list, {
+    target,
+    scope,
+    ignores: resolution === 'IGNORE',
+    readsOldRow: true,
+  });
+  const sets = assignments
+    .map(({ columns }, at) => `${quoteName(columns.join())} = changed.v${keys.length + at}`)
+    .join(', ');
+  const table = quoteName(shape.name);
+  const matches = keys.map((key, at) => `${table}.${key} = changed.v${at}`).join(' AND ');
+  return {
+    shape,
+    values: [...keyValues, ...assignments.map(({ value }) => value)],
+    statement: rows =>
+      sql`UPDATE${resolution === null ? '' : ` OR ${resolution}`} ${table} SET ${sets} FROM (${rows}) AS changed WHERE ${matches}`,
+  };
+}
+
+/** The table whose column an assignment sets. */
+function assignedTable({ columns: [path = []] }: Assignment, scope: Scope): Source {
+  const [name = '', table] = path.map(lower).reverse();
+  const [field, other] = fieldsNamed(scope, table, name).filter(({ source }) => source.shape !== null);
+  if (field === undefined)
+    throw new ObError('OBS_SQL_NO_SUCH_COLUMN', { column: path.map(({ text }) => text).join('.') });
+  if (other !== undefined) throw new ObError('OBS_SQL_AMBIGUOUS_COLUMN', { column: field.output.name });
+  return field.source;
+}
+
+/** Rows that reference others are deleted first. */
+const childrenFirst = (changes: readonly Change[]): Change[] => {
+  const referencing = ({ shape }: Change, depth = changes.length): number =>
+    Math.max(
+      0,
+      ...changes
+        .filter(other => depth > 0 && shape.referencedBy.includes(other.shape.name))
+        .slice(0, 1)
+        .map(other => 1 + referencing(other, depth - 1)),
+    );
+  return changes.toSorted((a, b) => referencing(a) - referencing(b));
+};
+
+const numbered = (values: readonly Fragment[]): Fragment =>
+  joined(
+    values.map((value, at) => sql`${value} AS v${at}`),
+    ', ',
+  );
+
+export function translateJoinedWrite(printer: Printer, statement: Update | Delete, outer: Scope): Write {
+  const { binder } = printer;
+  binder.reads = true;
+  const tables = bindTables(binder, statement.tables, outer);
+  const scope: Scope = { outer, sources: tables.sources, merged: tables.merged };
+  const changes =
+    statement.kind === 'update'
+      ? [...Map.groupBy(statement.assignments, each => assignedTable(each, scope))].map(([target, list]) =>
+          update(printer, statement, target, list, scope),
+        )
+      : childrenFirst(
+          statement.targets.map(name =>
+            deletion(
+              tables.sources.find(source => source.name !== null && lower(source.name) === lower(name)),
+              name.text,
+            ),
+          ),
+        );
+  const join = sql` FROM ${printFrom(printer, tables.from)}${clause('WHERE', printCondition(printer, binder.optional(statement.where, scope)))}`;
+  const needs = statement.resolution === 'REPLACE' ? (['DELETE'] as const) : [];
+  if (changes.length === 1)
+    return {
+      steps: changes.map(change => change.statement(sql`SELECT ${numbered(change.values)}${join}`)),
+      needs,
+    };
+  if (printer.isPortable) throw notSupported('changing several tables with one statement of a trigger');
+
+  const packed = changes.map(({ values }) =>
+    called('json_array', ...values.map(value => called(packFunction, value))),
+  );
+  const steps = changes.map((change, table) => {
+    const values = change.values.map((_, at) => called(unpackFunction, `value ->> '$[${table}][${at}]'`));
+    return change.statement(sql`SELECT ${numbered(values)} FROM json_each(${[{ kind: 'first-result' }]})`);
+  });
+  return { steps: [sql`SELECT json_group_array(json_array(${listed(packed)}))${join}`, ...steps], needs };
+}

@@ -1,0 +1,133 @@
+/** What a value of INSERT or UPDATE means in its column: DEFAULT, a zero that generates an id, and conversion to the column's type. */
+import type { Cell } from '../../../base/cell.ts';
+import { storedValue } from '../../../builtins/values/coercion.ts';
+import type { ValueType } from '../../../builtins/values/value-type.ts';
+import type { TableColumn, TableShape } from '../../plan.ts';
+import type { Scope } from '../bind/scope.ts';
+import type { Value } from '../bind/typed-tree.ts';
+import { isNumeric, isTemporal } from '../bind/types.ts';
+import type { WrittenValue } from '../parse/tree.ts';
+import {
+  inZone,
+  storedDefault,
+  storing,
+  strictColumn,
+  type TypedColumn,
+  typedColumns,
+} from '../print/column-values.ts';
+import { asDocument, asExact, asNumber, asText } from '../print/conversions.ts';
+import { called, type Fragment, quoteCell, quoteName } from '../print/fragment.ts';
+import { lenientValue } from '../print/lenient-columns.ts';
+import type { Printer } from '../print/printer.ts';
+import { implicitDefault } from '../schema/column-definition.ts';
+
+/** A column that a statement writes. */
+export interface Destination {
+  /** as the statement names it */
+  readonly name: string;
+  /** undefined if the table has no such column, which SQLite will report */
+  readonly column: TableColumn | undefined;
+  /** undefined unless the column is strict */
+  readonly typed: TypedColumn | undefined;
+  /** under IGNORE: the value that takes the place of NULL */
+  readonly zero: string | undefined;
+}
+
+export function destinationOf(
+  printer: Printer,
+  shape: TableShape | null,
+  name: string,
+  ignores: boolean,
+): Destination {
+  const column = shape === null ? undefined : typedColumns(shape).get(name.toLowerCase())?.column;
+  const typed = strictColumn(shape, name, ignores);
+  return {
+    name,
+    column,
+    typed: typed && inZone(typed, printer.zone),
+    zero: ignores ? zeroOf(column, shape) : undefined,
+  };
+}
+
+export const orZero = (value: Fragment, { zero }: Destination): Fragment =>
+  zero === undefined ? value : called('IFNULL', value, zero);
+
+/** Some clients write every value as text. */
+export const isZero = (value: WrittenValue): boolean =>
+  value.kind === 'string' ? value.text === '0' : value.kind === 'number' && Number(value.text) === 0;
+
+/** The value as its column stores it. Throws the errors of strict mode for a literal. */
+export function writtenValue(
+  printer: Printer,
+  written: WrittenValue,
+  destination: Destination,
+  scope: Scope,
+): Fragment {
+  const { typed, column } = destination;
+  if (written.kind === 'default') return typed === undefined ? defaultOf(column) : storedDefault(typed);
+  const literal = typed === undefined || typed.zone !== undefined ? undefined : cellOf(written, typed.type);
+  if (literal === undefined || typed === undefined)
+    return convertedValue(printer, printer.binder.value(written, scope), destination);
+  try {
+    return [quoteCell(storedValue(literal, typed.type, typed.column.name))];
+  } catch (error) {
+    if (typed.adjusts === true) return storing([quoteCell(literal)], typed);
+    throw error;
+  }
+}
+
+export function convertedValue(printer: Printer, value: Value, { typed, column }: Destination): Fragment {
+  if (typed === undefined) return lenientValue(printer.value(value), value, column);
+  return storing(
+    printer.with({ checksOperands: !printer.isPortable }, () => forType(printer, value, typed.type)),
+    typed,
+  );
+}
+
+/** A text is left to the store function, which says what is wrong with it. */
+function forType(printer: Printer, value: Value, { kind }: ValueType): Fragment {
+  const { type } = value;
+  if (kind === 'chars' || kind === 'text' || kind === 'blob') return asText(printer, value);
+  if (kind === 'json') return asDocument(printer, value);
+  if (kind === 'decimal' && isNumeric(type)) return asExact(printer, value);
+  const isCounted = type.members !== undefined || type.kind === 'json' || isTemporal(type);
+  return isCounted && /^(integer|decimal|float)$/.test(kind)
+    ? asNumber(printer, value)
+    : printer.value(value);
+}
+
+/** Undefined unless the value is a literal. A number with a fraction stays text, so that no digit is lost before it is rounded. */
+function cellOf(value: WrittenValue, type: ValueType): Cell | undefined {
+  switch (value.kind) {
+    case 'number':
+      return /^-?\d{1,65}$/.test(value.text) ? BigInt(value.text) : value.text;
+    case 'string':
+      return value.text;
+    case 'bytes':
+      return type.kind === 'integer' ? BigInt(`0x0${Buffer.from(value.bytes).toString('hex')}`) : value.bytes;
+    case 'null':
+      return null;
+    default:
+      return undefined;
+  }
+}
+
+export const defaultOf = (column: TableColumn | undefined): Fragment =>
+  column === undefined || column.autoIncrement || column.defaultSql === null
+    ? ['NULL']
+    : [`(${column.defaultSql})`];
+
+/** What MySQL's IGNORE stores in the column for NULL, where SQLite's leaves the row out; undefined: it takes NULL, or makes an id. */
+function zeroOf(column: TableColumn | undefined, shape: TableShape | null): string | undefined {
+  if (column?.notNull !== true || column.generated || column.autoIncrement || shape === null)
+    return undefined;
+  const isFilled = column.mysqlType === undefined || column.fillsKey === true;
+  if (isFilled && rowIdKey(shape) === column.name) return undefined;
+  // the first value of an ENUM
+  const [, choices = ''] = shape.sql.split(`CHECK (${quoteName(column.name)} COLLATE BINARY IN (`);
+  return /^'(?:[^']|'')*'/.exec(choices)?.[0] ?? implicitDefault(column.declaredType);
+}
+
+/** The primary key that is the row id itself: SQLite keeps an index for every other one. */
+export const rowIdKey = ({ primaryKey, keys }: TableShape): string | undefined =>
+  keys.some(({ name }) => name === 'PRIMARY') ? undefined : primaryKey[0];

@@ -1,0 +1,100 @@
+/** Translates UPDATE and DELETE of one table. */
+import type { TableShape } from '../../plan.ts';
+import { bindLimit } from '../bind/queries.ts';
+import type { Scope } from '../bind/scope.ts';
+import { bindTables, storedSource } from '../bind/tables.ts';
+import type { Source } from '../bind/typed-tree.ts';
+import type { Delete, TableName, Update } from '../parse/tree.ts';
+import { type Fragment, quoteName, sql } from '../print/fragment.ts';
+import { sortKeys } from '../print/keys.ts';
+import type { Printer } from '../print/printer.ts';
+import { clause, printCondition, printFrom, printLimit } from '../print/queries.ts';
+import { assignmentList, type StoredAssignment, translateAssignments } from './assignments.ts';
+import { rowIdKey } from './stored-values.ts';
+import { returningClause, tableSql, type Write } from './write.ts';
+
+/** The clauses from WHERE on. SQLite takes an ORDER BY only with a LIMIT. */
+function selection(
+  printer: Printer,
+  { where, returning, order, limit }: Update | Delete,
+  target: Source,
+  scope: Scope,
+): Fragment {
+  const { binder } = printer;
+  if (where !== null || order.length > 0) binder.reads = true;
+  return [
+    clause('WHERE', printCondition(printer, binder.optional(where, scope))),
+    returningClause(printer, returning, target, scope),
+    clause('ORDER BY', sortKeys(printer, binder.sortKeys(order, scope))),
+    order.length > 0 && limit === null ? ' LIMIT -1' : printLimit(printer, bindLimit(binder, limit, scope)),
+  ];
+}
+
+export function translateDelete(printer: Printer, statement: Delete, table: TableName, outer: Scope): Write {
+  const target = storedSource(printer.binder, table);
+  return {
+    steps: [
+      sql`DELETE FROM ${tableSql(table)}${selection(printer, statement, target, { outer, sources: [target] })}`,
+    ],
+    needs: [],
+  };
+}
+
+export function translateUpdate(printer: Printer, update: Update, table: TableName, outer: Scope): Write {
+  const { binder } = printer;
+  const { resolution } = update;
+  const target = storedSource(binder, table);
+  const others = update.from === null ? null : bindTables(binder, update.from, outer);
+  if (others !== null) binder.reads = true;
+  const scope: Scope = { outer, sources: [target, ...(others?.sources ?? [])] };
+  const assignments = translateAssignments(printer, update.assignments, {
+    target,
+    scope,
+    ignores: resolution === 'IGNORE',
+  });
+  const { shape } = target;
+  const isOrdered =
+    update.order.length > 0 && resolution === null && others === null && update.returning.length === 0;
+  if (isOrdered && shape !== null && dependsOnOrder(shape, assignments)) {
+    // SQLite updates rows in its own order, but inserts them in that of the query. Each of these meets itself.
+    const columns = shape.columns.flatMap(({ name, generated }) => (generated ? [] : quoteName(name)));
+    const names = (shape.primaryKey.length === 0 ? ['_rowid_', ...columns] : columns).join(', ');
+    const rows = sql`SELECT ${names} FROM ${tableSql(table)}${selection(printer, { ...update, where: update.where ?? { kind: 'true' } }, target, scope)}`;
+    return {
+      steps: [
+        sql`INSERT INTO ${tableSql({ ...table, hint: '' })} (${names}) ${rows} ON CONFLICT DO UPDATE SET ${assignmentList(assignments)}`,
+      ],
+      needs: [],
+    };
+  }
+  const from = clause('FROM', others && printFrom(printer, others.from));
+  const head = `UPDATE${resolution === null ? '' : ` OR ${resolution}`} ${tableSql(table)}`;
+  return {
+    steps: [
+      sql`${head} SET ${assignmentList(assignments)}${from}${selection(printer, update, target, scope)}`,
+    ],
+    needs: resolution === 'REPLACE' ? ['DELETE'] : [],
+  };
+}
+
+/** Whether a unique key is shifted, as in `SET position = position + 1`, and an insert of each row would have no effect of its own. */
+function dependsOnOrder(shape: TableShape, assignments: readonly StoredAssignment[]): boolean {
+  const unique = shape.keys.flatMap(key => (key.unique ? key.columns.map(({ name }) => name ?? '') : []));
+  const keyed = new Set([...shape.primaryKey, ...unique].map(name => name.toLowerCase()));
+  // A native primary key may hold NULL, which meets no row.
+  const isIdentified = shape.columns.every(
+    column =>
+      column.mysqlType !== undefined ||
+      column.notNull ||
+      rowIdKey(shape) === column.name ||
+      !shape.primaryKey.includes(column.name),
+  );
+  const firesOnInsert = shape.attached.some(
+    ({ kind, sql }) => kind === 'trigger' && /(?<!AFTER\s+)\bINSERT\s+ON\b/i.test(sql),
+  );
+  return (
+    isIdentified &&
+    !firesOnInsert &&
+    assignments.some(({ columns, readsItself }) => readsItself && keyed.has(columns.join().toLowerCase()))
+  );
+}
