@@ -24,6 +24,8 @@ export interface Declaration {
   readonly source?: { readonly text: string; readonly checksum: number };
   /** The MySQL types of a view's columns, by lower-case name. */
   readonly types?: Readonly<Record<string, string>>;
+  /** The weights of those of a view's columns that have any. */
+  readonly columnWeights?: Readonly<Record<string, Weights>>;
   readonly trigger?: {
     readonly timing: string;
     readonly event: string;
@@ -44,9 +46,13 @@ export function declarationComment(declaration: Declaration): string {
 }
 
 /** `sql` after a comment that holds the MySQL text it was translated from. */
-export function withSource(text: string, sql: string, types: Declaration['types'] = {}): string {
-  const typed = Object.keys(types).length === 0 ? {} : { types };
-  return `${declarationComment({ source: { text, checksum: crc32(sql) }, ...typed })} ${sql}`;
+export function withSource(
+  text: string,
+  sql: string,
+  columns: Pick<Declaration, 'types' | 'columnWeights'> = {},
+): string {
+  const known = Object.entries(columns).filter(([, byName]) => Object.keys(byName).length > 0);
+  return `${declarationComment({ source: { text, checksum: crc32(sql) }, ...Object.fromEntries(known) })} ${sql}`;
 }
 
 /** Undoes `withSource`. `text` is undefined without a comment, and once SQLite has edited `sql` because something was renamed. */

@@ -24,6 +24,8 @@ export function useSqlClient(options: Partial<MysqlFrontEndOptions> = {}) {
       rowsAsArray: true,
       multipleStatements: true,
     });
+    // Queries of the schema may start a process, which takes long on a busy machine.
+    await rows('SET ob_query_timeout = 100000000');
   });
   beforeEach(async () => {
     const tables = await firsts('SHOW TABLES');

@@ -7,6 +7,7 @@ import {
   partsOf,
   splitSource,
   storedTable,
+  unquoted,
 } from '../../base/stored-schema.ts';
 import { storesRows, virtualTableOf } from '../../base/virtual-table.ts';
 import type { FunctionTable } from './definition.ts';
@@ -48,7 +49,10 @@ export const schemaFunctions: FunctionTable = {
   declared_text: {
     scalar: stored => {
       const { text, sql } = splitSource(String(stored ?? ''));
-      return text ?? sql;
+      // Programs look for MySQL's quotes to find the columns that a check reads.
+      const requoted = (found: string): string =>
+        found.startsWith('"') ? `\`${unquoted(found).replaceAll('`', '``')}\`` : found;
+      return text ?? sql.replaceAll(/'[^']*'|"(?:[^"]|"")*"/g, requoted);
     },
   },
   declared_prefix: {

@@ -30,6 +30,7 @@ export interface TranslationOptions {
   readonly shapeOf?: ShapeLookup | undefined;
   readonly views?: MentionedViews | undefined;
   readonly collation?: Collation | undefined;
+  readonly fillsOmitted?: boolean;
   /** the table whose rows NEW and OLD are */
   readonly triggerTable?: string;
   /** the query defines a view */
@@ -53,6 +54,10 @@ export function connectionCollation(context: DialectContext): Collation | undefi
   const name = typeof chosen === 'string' ? weightsOf(chosen) : undefined;
   return name && { name, origin: 'connection' };
 }
+
+/** The client has chosen a sql_mode that is not strict, as WordPress does. */
+export const isLenient = (context: DialectContext): boolean =>
+  !/strict_|traditional/i.test(String(context.variable('sql_mode') ?? 'strict_'));
 
 /** Asks for all the tables of what has been parsed at once, because a statement may ask only a few times. Throws TableNeeded. */
 function prepare(parser: Parser, options: TranslationOptions): { printer: Printer; scope: Scope } {

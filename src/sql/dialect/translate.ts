@@ -26,7 +26,13 @@ import { planAlterTable } from './schema/alter-table.ts';
 import { warnOfNamedCollations } from './schema/collation-warnings.ts';
 import { planCreateTableAs } from './schema/create-table-as.ts';
 import { planDatabase, rewriteDdl } from './schema/ddl.ts';
-import { connectionCollation, resultTypesOf, translateData, type Translation } from './data-statements.ts';
+import {
+  connectionCollation,
+  isLenient,
+  resultTypesOf,
+  translateData,
+  type Translation,
+} from './data-statements.ts';
 import { bindTemplate, finish, type Template } from './print/fragment.ts';
 import { type ShapeLookup, TableNeeded } from './bind/shape-lookup.ts';
 import { lex } from './lex/lexer.ts';
@@ -161,7 +167,9 @@ export class MysqlDialect implements Dialect {
     const views = isQuery(statement) ? mentionedViews(statement, context.schema) : undefined;
     // The process that reads the views of `oceanbase` has only SQLite's functions.
     const options =
-      views?.kind === 'oceanbase' ? {} : { shapeOf, views, collation: connectionCollation(context) };
+      views?.kind === 'oceanbase'
+        ? {}
+        : { shapeOf, views, collation: connectionCollation(context), fillsOmitted: isLenient(context) };
     const { steps, query, ...translation } = translateData(statement, options);
     const templates = steps.map(step => finish(step, statement.tokens.length));
     const entry: KeptTemplate = {
@@ -219,7 +227,8 @@ function modeOf(context: DialectContext): string {
     (context.ansiQuotes ? 2 : 0) +
     (context.textIsBytes ? 4 : 0) +
     (context.pipesAsConcat ? 8 : 0) +
-    (context.noAutoValueOnZero ? 16 : 0);
+    (context.noAutoValueOnZero ? 16 : 0) +
+    (isLenient(context) ? 32 : 0);
   const { schema, timeZone } = context;
   const collation = connectionCollation(context)?.name;
   if (timeZone !== undefined || collation !== undefined)
@@ -229,7 +238,7 @@ function modeOf(context: DialectContext): string {
     : (modeNames[lexical] ?? '');
 }
 
-const modeNames: readonly string[] = Array.from({ length: 32 }, (_, lexical) => String(lexical));
+const modeNames: readonly string[] = Array.from({ length: 64 }, (_, lexical) => String(lexical));
 
 function withSessionValues(template: Template, context: DialectContext): readonly PlanParameter[] {
   const room = new VariableRoom();

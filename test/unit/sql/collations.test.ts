@@ -88,3 +88,73 @@ test("the tenant's default is reported, and reaches new tables unless they are b
   ]);
   await rows('ALTER DATABASE COLLATE utf8mb4_bin');
 });
+
+const names = `CREATE TABLE t (id INT PRIMARY KEY, v VARCHAR(20), KEY (v)) COLLATE utf8mb4_0900_ai_ci;
+  INSERT INTO t VALUES (1, 'Zoë'), (2, 'émile'), (3, 'EMILE'), (4, 'Ångström'), (5, 'Straße'), (6, '50%'), (7, NULL);
+  CREATE TABLE u (v VARCHAR(20), n INT) COLLATE utf8mb4_0900_ai_ci; INSERT INTO u VALUES ('ZOE', 8), ('strasse', 9)`;
+
+test.each([
+  ["SELECT id FROM t WHERE v = 'Emile' ORDER BY id", [2, 3]],
+  ["SELECT id FROM t WHERE v IN ('zoe', 'STRASSE') ORDER BY id", [1, 5]],
+  ["SELECT id FROM t WHERE v BETWEEN 'a' AND 'f' ORDER BY id", [2, 3, 4]],
+  ["SELECT id FROM t WHERE v <> 'zoe' AND v > 'f'", [5]],
+  ["SELECT id FROM t WHERE (v, id) = ('emile', 2)", [2]],
+  ["SELECT id FROM t WHERE v LIKE 'ÉM%' ORDER BY id", [2, 3]],
+  ["SELECT id FROM t WHERE v LIKE '%STR_M'", [4]],
+  ["SELECT id FROM t WHERE v LIKE 'strass%' OR v LIKE '50!%' ESCAPE '!'", [6]],
+  ["SELECT id FROM t WHERE v = BINARY 'émile' OR v COLLATE utf8mb4_0900_as_ci = 'ZOË' ORDER BY id", [1, 2]],
+  ["SELECT id FROM t WHERE CONCAT(v, '!') = 'zoe!'", [1]],
+  ['SELECT id FROM t WHERE v IN (SELECT v FROM u) ORDER BY id', [1, 5]],
+  ['SELECT n FROM t JOIN u ON u.v = t.v ORDER BY n', [8, 9]],
+  ['SELECT n FROM t JOIN u USING (v) ORDER BY n', [8, 9]],
+  ['SELECT n FROM t NATURAL JOIN u ORDER BY n', [8, 9]],
+  ['SELECT id FROM t ORDER BY v, id', [7, 6, 4, 2, 3, 5, 1]],
+  ['SELECT v FROM t WHERE id > 2 ORDER BY 1 DESC LIMIT 3', ['Straße', 'EMILE', 'Ångström']],
+  ['SELECT COUNT(*) FROM t WHERE id < 4 GROUP BY v ORDER BY v', [2, 1]],
+  ['SELECT v FROM t LEFT JOIN u USING (v) WHERE n > 8', ['Straße']],
+  ['SELECT * FROM t RIGHT JOIN u USING (v) ORDER BY v', ['strasse', 'ZOE']],
+  ['SELECT COLLATION(LOWER(v)) FROM u LIMIT 1', ['utf8mb4_0900_ai_ci']],
+  ['SELECT COUNT(DISTINCT v) FROM t', [5]],
+  ['SELECT COUNT(*) FROM (SELECT DISTINCT v FROM t) AS d', [6]],
+  ['SELECT COUNT(*) FROM (SELECT v FROM t UNION SELECT v FROM u) AS d', [6]],
+  ['SELECT CONCAT(MIN(v), MAX(v)) FROM t WHERE id < 6', ['ÅngströmZoë']],
+  ['SELECT COUNT(*) OVER (PARTITION BY v) FROM t WHERE id < 4 ORDER BY id', [1, 2, 2]],
+  ["SELECT CASE v WHEN 'zoe' THEN FIELD(v, 'x', 'ZOE') + STRCMP(v, 'Zoe') END FROM t WHERE id = 1", [2]],
+  ["SELECT 'é' = 'E' COLLATE utf8mb4_general_ci", [1]],
+])('%s', async (sql, expected) => {
+  await rows(names);
+  expect(await firsts(sql)).toEqual(expected);
+});
+
+test('writes, parameters and views compare by the collation too', async () => {
+  await rows(
+    `${names}; CREATE UNIQUE INDEX one ON u (v); INSERT INTO u VALUES ('zoë', 0) ON DUPLICATE KEY UPDATE n = n + 10`,
+  );
+  await rows(
+    "UPDATE t SET id = id + 10 WHERE v = 'zoe'; DELETE FROM t WHERE v = 'emile'; CREATE VIEW w AS SELECT id, v FROM t WHERE v = 'ZOE'",
+  );
+  expect(await firsts('SELECT n FROM u WHERE v = ? OR v LIKE ? ORDER BY n', ['Zoé', 'ŚT%'])).toEqual([9, 18]);
+  expect([await firsts("SELECT id FROM w WHERE v = 'zóe'"), await firsts('SELECT COUNT(*) FROM t')]).toEqual([
+    [11],
+    [5],
+  ]);
+  await rows('DROP VIEW w');
+});
+
+test.each(["WHERE v = 'e'", "WHERE v IN ('a', 'b')", "WHERE v LIKE 'e%'", 'ORDER BY v LIMIT 1'])(
+  '%s uses the key',
+  async clause => {
+    await rows(names);
+    const plan = String(await rows(`EXPLAIN SELECT * FROM t ${clause}`));
+    expect(plan).toMatch(/USING (COVERING )?INDEX t\$v\$collated/);
+    expect(plan).not.toContain('TEMP B-TREE');
+  },
+);
+
+test('literals compare by the collation of the connection', async () => {
+  const compared = "SELECT 'a' = 'A' UNION ALL SELECT 1 FROM DUAL WHERE 'é' LIKE 'E'";
+  expect([await firsts(compared), await firsts("SELECT 1 WHERE 'a' = 'A'")]).toEqual([[0], []]);
+  await rows('SET NAMES utf8mb4 COLLATE utf8mb4_unicode_ci');
+  expect([await firsts(compared), await firsts("SELECT 1 WHERE 'a' = 'A'")]).toEqual([[1, 1], [1]]);
+  await rows('SET NAMES utf8mb4');
+});

@@ -56,3 +56,10 @@ test.each([
   expect(await failure(sql)).toBe(message);
   expect(await rows('SELECT * FROM books')).toEqual([[1, 2]]);
 });
+
+test("a check names its columns in MySQL's quotes, by which Django finds them", async () => {
+  await rows('CREATE TABLE t (`n` INT CHECK (`n` >= 0))');
+  expect(await firsts('SELECT check_clause FROM information_schema.check_constraints')).toEqual([
+    '(`n` >= 0)',
+  ]);
+});

@@ -34,3 +34,15 @@ test('a value that fails assigns nothing', async () => {
   expect(await failure('SET @a = 2, @b = 1 +')).toMatch(/^1064 /);
   expect(await rows('SELECT @a')).toEqual([[1]]);
 });
+
+test('without a strict sql_mode, an INSERT may omit a column that has no default', async () => {
+  const insert = 'INSERT INTO t (id) VALUES (NULL)';
+  await rows(
+    "CREATE TABLE t (id INT AUTO_INCREMENT PRIMARY KEY, n INT NOT NULL, s TEXT NOT NULL, o INT); SET sql_mode = ''",
+  );
+  await rows(insert);
+  expect((await rows('SHOW WARNINGS')).map(([, number]) => number)).toContain(1364);
+  expect(await rows('SELECT * FROM t')).toEqual([[1, 0, '', null]]);
+  await rows('SET sql_mode = DEFAULT');
+  expect(await failure(insert)).toMatch(/^1364 /);
+});

@@ -37,6 +37,8 @@ export interface BindOptions {
   readonly views?: MentionedViews | undefined;
   /** of literals and parameters */
   readonly collation?: Collation | undefined;
+  /** sql_mode is not strict, so INSERT may omit a column that has no default */
+  readonly fillsOmitted?: boolean;
   /** the session's time zone; undefined for UTC */
   readonly zone?: string | undefined;
 }
@@ -215,7 +217,12 @@ export class Binder {
       const [field, other] = fieldsNamed(scope, table, name);
       if (field !== undefined && other === undefined) {
         this.reads = true;
-        return scope.assigned?.(field, scope !== innermost) ?? columnValue(field, sql);
+        // A common column of a join is ambiguous for SQLite once USING has become ON.
+        const isCommon =
+          table === undefined &&
+          scope.merged?.some(({ output }) => output.name.toLowerCase() === name) === true &&
+          !field.source.isOptional;
+        return scope.assigned?.(field, scope !== innermost) ?? columnValue(field, isCommon ? undefined : sql);
       }
       // SQLite reports a name that is ambiguous, and resolves one that may belong to a table that only it knows.
       const mayOwn = ({ name: own, outputs }: Source) =>

@@ -1,6 +1,8 @@
 /** Binds table references: stored tables, system tables, common table expressions, derived tables and joins. */
+import { allWeights } from '../../../base/collations.ts';
 import { ObError } from '../../../base/errors.ts';
 import { joinedTablesMax } from '../../limits.ts';
+import { call } from '../parse/expressions.ts';
 import { notSupported } from '../parse/parser.ts';
 import { tableReferences } from '../lex/table-references.ts';
 import type { StatementText } from '../lex/statement-text.ts';
@@ -143,5 +145,22 @@ function bindJoin(binder: Binder, join: Extract<syntax.From, { kind: 'join' }>, 
   const names = new Set(kept.map(nameOf).filter(name => named.has(name)));
   const isCommon = (field: Field): boolean => names.has(nameOf(field));
   const fields = [...kept.filter(isCommon), ...[...kept, ...other].filter(field => !isCommon(field))];
-  return { from, sources, fields, merged: [...merged, ...other.filter(isCommon)] };
+  const tables = { from, sources, fields, merged: [...merged, ...other.filter(isCommon)] };
+  const common = [...kept, ...other].filter(isCommon);
+  const isSpelledOut =
+    common.some(({ output }) => allWeights.some(weights => weights === output.type.collation?.name)) &&
+    operator !== 'FULL JOIN' &&
+    sources.every(({ name, outputs }) => name !== null && outputs.isComplete) &&
+    common.length === 2 * names.size &&
+    (using === 'natural' || names.size === named.size);
+  if (!isSpelledOut) return tables;
+  // SQLite's USING would compare without the collation's weights.
+  const columnOf = ({ source, output }: Field): syntax.Expression => ({
+    kind: 'name',
+    path: [source.name?.text ?? '', output.name].map(text => ({ kind: 'quoted', text })),
+  });
+  const condition = [...names]
+    .map(name => call('=', ...common.filter(field => nameOf(field) === name).map(columnOf)))
+    .reduce((all, next) => call('and', all, next));
+  return { ...tables, from: { ...from, on: binder.value(condition, { outer, sources }), using: [] } };
 }

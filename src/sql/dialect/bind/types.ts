@@ -266,7 +266,7 @@ export function columnType({ column, type, typeText, strict }: TypedColumn, isOf
   const declared = strict || type.kind === 'enum' ? declaredType(type, typeText) : unknown;
   const name =
     column.weights ?? (column.caseless === true ? 'nocase' : column.bytewise === true ? 'binary' : 'default');
-  const hasCollation = isTextual(declared) && strict && !isOfView;
+  const hasCollation = isTextual(declared) && strict && (!isOfView || column.weights !== undefined);
   return {
     ...declared,
     nullable: !column.notNull && !column.autoIncrement,

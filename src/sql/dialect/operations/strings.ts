@@ -13,7 +13,13 @@ import {
   text,
   unknown,
 } from '../bind/types.ts';
-import { chosenCollation, collating, collationOf, ignoresCase } from '../print/collations.ts';
+import {
+  chosenCollation,
+  collating,
+  collationOf,
+  ignoresCase,
+  nameOfCollation,
+} from '../print/collations.ts';
 import { asInteger, asText } from '../print/conversions.ts';
 import { called, type Fragment, infix, joined, quoteText, rank, sql } from '../print/fragment.ts';
 import type { Printer } from '../print/printer.ts';
@@ -286,5 +292,8 @@ export const strings: Operations = {
       ),
   ),
   charset: { ...define('any', text(64), "'utf8mb4'"), type: () => ascii(64) },
-  collation: { ...define('any', text(64), () => [quoteText('utf8mb4_bin')]), type: () => ascii(64) },
+  collation: {
+    ...define('any', text(64), (_, { args: [{ type }] }) => [quoteText(nameOfCollation(type))]),
+    type: () => ascii(64),
+  },
 };

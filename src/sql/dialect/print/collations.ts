@@ -2,9 +2,9 @@
  * Applies collations. SQLite knows that of a column, and ignores the case of ASCII letters with NOCASE. A collation with weights is the
  * server's: its texts are compared by their keys, of which the column's keys have indexes.
  */
-import { collated, type Weights, weightsOf } from '../../../base/collations.ts';
+import { collated, tenantCollations, type Weights, weightsOf } from '../../../base/collations.ts';
 import type { Value } from '../bind/typed-tree.ts';
-import type { Collation } from '../bind/types.ts';
+import type { Collation, SqlType } from '../bind/types.ts';
 import { bare, called, type Fragment, grouped, rank, sql } from './fragment.ts';
 import type { Printer } from './printer.ts';
 
@@ -17,6 +17,13 @@ export const chosenCollation = (name: string): Collation => ({
   name: weightsOf(name) ?? (collationOf(name) === 'NOCASE' ? 'nocase' : 'binary'),
   origin: 'clause',
 });
+
+/** MySQL's name of the collation that really compares values of the type. */
+export function nameOfCollation({ kind, collation }: SqlType): string {
+  if (!/^(text|enum|set|json|unknown)$/.test(kind)) return 'binary';
+  const weights = collation?.name === 'nocase' ? 'general' : collation?.name;
+  return tenantCollations.find(name => weightsOf(name) === weights) ?? 'utf8mb4_bin';
+}
 
 export const ignoresCase = (collation: Collation | undefined): boolean =>
   collation !== undefined && collation.name !== 'binary' && collation.name !== 'default';

@@ -60,7 +60,8 @@ export async function loadTableShape(query: SchemaQuery, name: string): Promise<
     ),
   ];
   const stored = storedTable(text(storedName), text(createSql));
-  const viewTypes = new Map(Object.entries(declarationOf(text(createSql)).types ?? {}));
+  const { types = {}, columnWeights = {} } = declarationOf(text(createSql));
+  const [viewTypes, viewWeights] = [new Map(Object.entries(types)), new Map(Object.entries(columnWeights))];
   const fullTextIndexes = attached.rows.flatMap(([kind, index, sql]) =>
     kind === 'index' && partsOf(text(sql)).declaration.fullText === true ? [index] : [],
   );
@@ -72,7 +73,9 @@ export async function loadTableShape(query: SchemaQuery, name: string): Promise<
     columns: columns.rows.map(row => {
       const column = tableColumn(row, autoIncrement);
       const viewType = viewTypes.get(column.name.toLowerCase());
-      if (viewType !== undefined) return { ...column, mysqlType: viewType };
+      const inherited = viewWeights.get(column.name.toLowerCase());
+      if (viewType !== undefined)
+        return { ...column, mysqlType: viewType, ...(inherited && { weights: inherited }) };
       const {
         type: mysqlType,
         noDefault,

@@ -2,6 +2,7 @@
  * Runs CREATE VIEW. A view is translated for the column types of its tables, and records those of its own columns. So it is translated
  * again when ALTER TABLE changes them, or when a view that it reads is replaced.
  */
+import { allWeights } from '../../../base/collations.ts';
 import { ObError } from '../../../base/errors.ts';
 import { splitSource, withSource } from '../../../base/stored-schema.ts';
 import type { AlterPlan, SchemaQuery } from '../../plan.ts';
@@ -59,7 +60,15 @@ function viewBody(statement: StatementText, from: number, shapeOf: ShapeLookup):
   const types = columns.flatMap(({ name, type }) =>
     type === undefined || names !== '' ? [] : [[name.toLowerCase(), type] as const],
   );
-  return withSource(portableText(statement, from, end), `${names}AS ${sql}`, Object.fromEntries(types));
+  const weights = query.body.outputs.list.flatMap(({ name, type }) =>
+    allWeights
+      .filter(known => known === type.collation?.name)
+      .map(known => [name.toLowerCase(), known] as const),
+  );
+  return withSource(portableText(statement, from, end), `${names}AS ${sql}`, {
+    types: Object.fromEntries(types),
+    columnWeights: Object.fromEntries(weights),
+  });
 }
 
 /** Null for any other statement. */

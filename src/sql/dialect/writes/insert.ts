@@ -79,8 +79,11 @@ function targetOf(printer: Printer, insert: Insert, shape: TableShape | null): T
   const given = new Set(destinations.map(({ column }) => column));
   // SQLite reports an unknown column, which says more than the missing one would.
   const missing = shape === null || given.has(undefined) ? [] : stored.filter(column => !given.has(column));
-  const omitted = missing.flatMap(({ name }) => {
-    const value = implicitValue(shape, destination(name));
+  const omitted = missing.flatMap(({ name, defaultSql }) => {
+    const fills = printer.binder.options.fillsOmitted === true && defaultSql === null;
+    const filled = destinationOf(printer, shape, name, ignores || fills);
+    if (fills && filled.zero !== undefined) printer.warn('OBS_SQL_NO_DEFAULT', { column: name });
+    const value = implicitValue(shape, filled);
     return value === undefined ? [] : [{ name, value }];
   });
   return { printer, insert, shape, destinations, omitted };
