@@ -15,7 +15,7 @@ import {
   type Value,
   wrongValue,
 } from './arguments.ts';
-import { type FunctionTable, functionPrefix } from './definition.ts';
+import type { FunctionTable } from './definition.ts';
 
 const digest = (algorithm: string, value: Value): string =>
   createHash(algorithm).update(asBytes(value)).digest('hex');
@@ -30,13 +30,11 @@ const like = (original: Value, text: string): Value =>
 const uuidPattern =
   /^(?:[\da-f]{32}|[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}|\{[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}\})$/i;
 
-/** `(text, removed, side)`: TRIM of a whole string, where SQLite's removes any of its characters */
-export const trimFunction = `${functionPrefix}trim`;
-
 /** Only the dialect writes calls of these. */
 export const stringOperations: FunctionTable = {
   utf8_bytes: strict(value => asBytes(value)),
   utf8_text: strict(value => (value instanceof Uint8Array ? asText(value) : value)),
+  // TRIM of a whole string, where SQLite's removes any of its characters
   trim: strict((value, removed, side) => {
     const [text, part] = [characters(value).join(''), characters(removed).join('')];
     if (part === '') return value;

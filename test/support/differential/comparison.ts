@@ -10,8 +10,9 @@ export async function prepareTables(connection: Connection): Promise<void> {
   await connection.query(
     "SET sql_mode = 'STRICT_TRANS_TABLES,ERROR_FOR_DIVISION_BY_ZERO', time_zone = '+00:00'",
   );
-  await connection.query('SET max_execution_time = 200000');
   for (const statement of setup) await connection.query(statement);
+  // Inside a transaction, no read is handed to a separate process, which a busy machine may start too late.
+  await connection.query("SET autocommit = 0, transaction_isolation = 'REPEATABLE-READ'");
 }
 
 type Row = readonly (string | null)[];
@@ -47,7 +48,6 @@ async function outcomeOf(connection: Connection, sql: string): Promise<Outcome> 
   const isWrite = !/^(SELECT|WITH)/.test(sql);
   const warnings = async () =>
     (await query(connection, 'SHOW WARNINGS', true)).rows.map(row => `${row[1]} ${row[2]}`);
-  if (isWrite) await connection.query('BEGIN');
   try {
     if (!isWrite)
       return {

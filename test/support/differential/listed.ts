@@ -1,9 +1,15 @@
 /** The differences from MySQL that docs/sql-compatibility.md lists, as far as the generated statements meet them. */
 import type { Difference } from './comparison.ts';
 
-/** MySQL may keep the rows of such a statement in a temporary table, or merge one query into another. */
-const dependsOnPlan = (sql: string): boolean =>
-  /\b(DISTINCT|GROUP BY|OVER|UNION|EXCEPT|INTERSECT|WITH|USING)\b|\(SELECT /.test(sql);
+const hasInnerQuery = (sql: string): boolean => sql.includes('(SELECT ');
+const mayUseTemporaryTable = (sql: string): boolean =>
+  hasInnerQuery(sql) || /\b(DISTINCT|GROUP BY|OVER|UNION|EXCEPT|INTERSECT)\b/.test(sql);
+
+/** The protocol's codes of the integer types, and of CHAR and VARCHAR. */
+const typeFamilies = [
+  [1, 2, 3, 8, 9],
+  [253, 254],
+];
 
 const withoutZeros = (rows: unknown): string =>
   JSON.stringify(rows).replaceAll(/(\.\d*?[1-9])0+"|\.0+"/g, '$1"');
@@ -12,8 +18,8 @@ const listed: Readonly<Record<string, (difference: Difference) => boolean>> = {
   'a DECIMAL has 15 significant digits': ({ kind, warnings, ours }) =>
     (kind === 'values' && warnings.some(warning => warning.startsWith('1265'))) ||
     (kind === 'refused' && /significant digits/.test(String(ours))),
-  'a DECIMAL is written with the scale of its type': ({ kind, mysql, ours }) =>
-    kind === 'values' && withoutZeros(mysql) === withoutZeros(ours),
+  'a DECIMAL is written with the scale of its type': ({ kind, sql, mysql, ours }) =>
+    kind === 'values' && sql.includes('CASE ') && withoutZeros(mysql) === withoutZeros(ours),
   'a condition of a write only converts what is no number or date, and may read the changed table': ({
     kind,
     sql,
@@ -23,8 +29,19 @@ const listed: Readonly<Record<string, (difference: Difference) => boolean>> = {
     kind === 'accepted' && String(mysql).startsWith('1690 '),
   'the length of a date or time counts characters': ({ kind, mysql, ours }) =>
     kind === 'length' && mysql === 4 * Number(ours) && Number(ours) <= 26,
-  'metadata does not depend on the plan': ({ kind, sql }) =>
-    !/^(values|accepted|refused|name)$/.test(kind) && dependsOnPlan(sql),
+  'a temporary table of MySQL drops key flags, and changes the width of an integer or a text': ({
+    kind,
+    sql,
+    mysql,
+    ours,
+  }) =>
+    mayUseTemporaryTable(sql) &&
+    ((/ key$|^auto/.test(kind) && mysql === false) ||
+      (kind === 'decimals' && mysql === 0 && ours === 31) ||
+      (kind === 'type' &&
+        typeFamilies.some(family => [mysql, ours].every(code => family.includes(Number(code)))))),
+  'merging a subquery changes lengths and nullability in MySQL': ({ kind, sql }) =>
+    hasInnerQuery(sql) && (kind === 'length' || kind === 'not null'),
 };
 
 /** What the manual says of the difference; undefined if it says nothing. */

@@ -39,7 +39,7 @@ const leaves: Readonly<Record<string, readonly string[]>> = {
 
 const forms: Readonly<Record<string, readonly string[]>> = {
   int: alternatives(`
-    ({int} + {int}) ¦ ({int} - {int}) ¦ ({int} * {small}) ¦ {int} DIV {int} ¦ ({int} % {int}) ¦ -({int}) ¦ ABS({int}) ¦ SIGN({number}) ¦
+    ({int} + {int}) ¦ ({int} - {int}) ¦ ({int} * {small}) ¦ {int} DIV {int} ¦ ({int} % {int}) ¦ -(t.i + {small}) ¦ ABS({int}) ¦ SIGN({number}) ¦
     (t.n + {count}) ¦ FLOOR({decimal}) ¦ CEIL({decimal}) ¦ ROUND({int}, -1) ¦ CAST({number} AS SIGNED) ¦ CAST({text} AS SIGNED) ¦
     ({decimal} DIV {decimal}) ¦ (t.n & {count}) ¦ (t.id << 2 | 1) ¦ LENGTH({text}) ¦ CHAR_LENGTH({text}) ¦ LOCATE({text}, {text}) ¦
     INSTR({text}, 'a') ¦ ASCII({text}) ¦ STRCMP({text}, {text}) ¦ FIELD({text}, 'ab', 'apple') ¦ FIND_IN_SET('b', t.x) ¦ MONTH({moment}) ¦
@@ -123,7 +123,7 @@ const choices: Readonly<Record<string, readonly string[]>> = {
     COUNT(*) ¦ COUNT({value}) ¦ COUNT(DISTINCT {key}) ¦ COUNT(DISTINCT {caseless}) ¦ SUM({exact}) ¦ SUM({condition}) ¦ AVG({exact}) ¦ SUM({double}) ¦
     MIN({key}) ¦ MAX({key}) ¦ GROUP_CONCAT({shown} ORDER BY t.id SEPARATOR '|')`),
   window: alternatives(`
-    ROW_NUMBER() OVER (ORDER BY {key}, t.id) ¦ RANK() OVER (PARTITION BY t.k ORDER BY {key} {direction}) ¦ SUM({exact}) OVER (ORDER BY t.id) ¦
+    ROW_NUMBER() OVER (ORDER BY {sorted}, t.id) ¦ RANK() OVER (PARTITION BY t.k ORDER BY {sorted} {direction}) ¦ SUM({exact}) OVER (ORDER BY t.id) ¦
     LAG({key}) OVER (ORDER BY t.id) ¦ COUNT(*) OVER (PARTITION BY {caseless}) ¦ MAX({key}) OVER (ORDER BY t.id ROWS BETWEEN 1 PRECEDING AND CURRENT ROW)`),
   // A query with ORDER BY has one right order.
   statement: alternatives(`

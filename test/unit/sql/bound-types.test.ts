@@ -100,14 +100,16 @@ test.each(['UTF-8', 'UTF-16le', 'UTF-16be'])(
     const statement = database.prepare(plan?.kind === 'engine' ? plan.sql : '');
     expect(statement.columns()[1]?.name).toBe('OCTET_LENGTH(12)');
     const row = statement.raw(true).get();
-    expect(row).toEqual([3, 2, '61C3A9', Buffer.from('é'), 'é', 2, '6100', null, 'aé2', '6162']);
+    expect(row).toEqual([3, 2, '61C3A9', Buffer.from('é'), 'é', 2, '6100', null, Buffer.from('aé2'), '6162']);
 
     const texts = `SELECT CONCAT_WS('-', b, 1, 1.5), TRIM(b), REPLACE(b, ' ', b),
     REPEAT(b, 2), GROUP_CONCAT(DISTINCT b) FROM (SELECT x'20c3a9' AS b) t`;
     const [other] = dialect.translate(texts, context).map(withUtf8Bytes);
     const query = database.prepare(other?.kind === 'engine' ? other.sql : '');
     expect(query.columns()[1]?.name).toBe('TRIM(b)');
-    expect(query.raw(true).get()).toEqual([' é-1-1.5', 'é', ' éé', ' é é', ' é']);
+    // What is made of a binary string is binary.
+    const strings = [' é-1-1.5', 'é', ' éé', ' é é'].map(each => Buffer.from(each));
+    expect(query.raw(true).get()).toEqual([...strings, ' é']);
   },
 );
 

@@ -36,8 +36,8 @@ const ids = async () => (await rows(one, 'SELECT id FROM t ORDER BY id')).flat()
 test('results carry names, declared types and origins of columns', async () => {
   const result = await run(one, 'SELECT id, a AS b, 1 + 1 FROM t');
   expect(result.kind === 'rows' && result.columns).toEqual([
-    { name: 'id', declaredType: 'INTEGER', table: 't', originColumn: 'id' },
-    { name: 'b', declaredType: null, table: 't', originColumn: 'a' },
+    { name: 'id', declaredType: 'INTEGER', table: 't', originColumn: 'id', attributes: 2 },
+    { name: 'b', declaredType: null, table: 't', originColumn: 'a', attributes: 0 },
     { name: '1 + 1', declaredType: null, table: null, originColumn: null },
   ]);
 });

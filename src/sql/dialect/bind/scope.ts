@@ -62,7 +62,7 @@ export function fieldOf(source: Source, name: string): Field | undefined {
   return output && { source, output };
 }
 
-export const isSameField = (a: Field, b: Field): boolean => a.source === b.source && a.output === b.output;
+const isSameField = (a: Field, b: Field): boolean => a.source === b.source && a.output === b.output;
 
 /** The columns of the scope's own tables that have the name. `table` and `name` are in lower case. */
 export function fieldsNamed(

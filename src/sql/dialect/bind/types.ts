@@ -27,7 +27,7 @@ type Kind =
 export interface Collation {
   /** `default` compares bytes too, but LIKE ignores the case of ASCII letters. `nocase` is SQLite's. */
   readonly name: 'default' | 'binary' | 'nocase' | Weights;
-  /** where it comes from; the first of these prevails */
+  /** Where it comes from; the first of these prevails. That of a text in JSON is as weak as the connection's. */
   readonly origin: 'clause' | 'column' | 'connection';
 }
 
@@ -142,6 +142,7 @@ export function commonCollation(types: readonly SqlType[]): Collation | undefine
   // That of the connection yields to one that only SQLite knows.
   const yields =
     strongest?.origin === 'connection' &&
+    strongest.name !== 'binary' &&
     types.some(type => type.collation === undefined && (type.kind === 'unknown' || isTextual(type)));
   return yields ? undefined : strongest;
 }

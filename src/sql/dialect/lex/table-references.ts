@@ -65,19 +65,8 @@ function referenceAt(statement: StatementText, from: number, use: Use): TableRef
 
 export function tableReferences(statement: StatementText): readonly TableReference[] {
   if (otherVerbs.has(statement.word(0))) return [];
-  return [...subjects(statement), ...inClauses(statement).tables];
+  return [...subjects(statement), ...inClauses(statement)];
 }
-
-/** Where a statement defines and reads the tables that are results of its own queries. */
-export interface DerivedTables {
-  /** the brackets that stand where a table may */
-  readonly brackets: readonly number[];
-  /** the names of common table expressions, where they are defined */
-  readonly definitions: readonly number[];
-  readonly reads: readonly TableReference[];
-}
-
-export const derivedTables = (statement: StatementText): DerivedTables => inClauses(statement);
 
 /** The database whose objects a SHOW statement lists: null for the current one, undefined for any other statement. */
 export function shownDatabase(statement: StatementText): string | null | undefined {
@@ -142,17 +131,15 @@ function shownTable(statement: StatementText): TableReference[] {
 }
 
 /** The tables in queries and data changes at any depth, those after REFERENCES, and three-part column names. */
-function inClauses(statement: StatementText): DerivedTables & { readonly tables: TableReference[] } {
+function inClauses(statement: StatementText): TableReference[] {
   const found: TableReference[] = [];
-  const brackets: number[] = [];
-  const definitions: number[] = [];
+  const commonTables = new Set<string>();
   const outer: Level[] = [];
   let level: Level = { from: null, list: null, next: null };
   for (let at = 0; at < statement.tokens.length; at++) {
     const symbol = statement.symbol(at);
     const name = nameAt(statement, at);
     if (symbol === '(') {
-      if (level.next !== null) brackets.push(at);
       outer.push({ ...level, next: null });
       level = { from: null, list: level.next, next: level.next };
     } else if (symbol === ')') level = outer.pop() ?? level;
@@ -166,20 +153,14 @@ function inClauses(statement: StatementText): DerivedTables & { readonly tables:
       }
       if (level.next !== null) found.push(...referenceAt(statement, at, level.next));
       else if (end >= at + 5) found.push(...referenceAt(statement, at, 'column'));
-      else if (definesCommonTable(statement, end)) definitions.push(at);
+      else if (definesCommonTable(statement, end)) commonTables.add(name.toLowerCase());
       level.next = null;
       at = end - 1;
     }
   }
-  const commonTables = new Set(definitions.map(at => nameAt(statement, at)?.toLowerCase()));
   const isCommon = ({ database, table, use }: TableReference): boolean =>
     database === null && use === 'read' && commonTables.has(table.toLowerCase());
-  return {
-    tables: found.filter(each => !isCommon(each)),
-    brackets,
-    definitions,
-    reads: found.filter(isCommon),
-  };
+  return found.filter(each => !isCommon(each));
 }
 
 /** Whether `[(columns)] AS (` follows a name. */

@@ -89,14 +89,11 @@ const quotientType = arithmeticType(
   }),
   false,
 );
-const remainderType = arithmeticType((a, b) => {
-  const scale = Math.max(a.scale, b.scale);
-  return {
-    precision: Math.max(wholeDigits(a), wholeDigits(b)) + scale,
-    scale,
-    unsigned: a.unsigned === true,
-  };
-});
+const remainderType = arithmeticType((a, b) => ({
+  precision: Math.max(precisionOf(a), precisionOf(b)),
+  scale: Math.max(a.scale, b.scale),
+  unsigned: a.unsigned === true,
+}));
 
 function divisor(printer: Printer, value: Value): Fragment {
   const isChecked = printer.checksOperands && !(value.kind === 'number' && Number(value.text) !== 0);

@@ -18,7 +18,7 @@ import {
 
 /** The text of a JSON string compares by its bytes. */
 const unquotedType: SqlType = {
-  ...orNull(text(json.length + 1, { name: 'binary', origin: 'column' })),
+  ...orNull(text(json.length + 1, { name: 'binary', origin: 'connection' })),
   name: 'longtext',
 };
 

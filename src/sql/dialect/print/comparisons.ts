@@ -8,7 +8,7 @@ import { memberNamed } from '../../../builtins/values/coercion.ts';
 import { booleanKey } from '../../../builtins/values/json-order.ts';
 import { canonicalTime, comparableDatetime } from '../../../builtins/values/temporal.ts';
 import { momentFunction } from '../../../builtins/values/value-functions.ts';
-import { printed, type Value, wordOf } from '../bind/typed-tree.ts';
+import { isCall, printed, type Value, wordOf } from '../bind/typed-tree.ts';
 import { commonCollation, hasDate, isNumeric, isTemporal, isTextual, time } from '../bind/types.ts';
 import { comparableTexts, weightsIn } from './collations.ts';
 import { asJsonValue, asNumber, asText, isBoolean, withoutAffinity } from './conversions.ts';
@@ -116,7 +116,8 @@ const isDateNumber = ({ values }: Comparison, value: Value): boolean =>
 /** Every operand gets the length of the column's stored texts, or else of the longest. */
 function asDates({ printer, operands, values }: Comparison): readonly Fragment[] {
   const dates = values.filter(({ type }) => hasDate(type));
-  const length = (dates.some(isStored) ? dates.filter(isStored) : dates).reduce(
+  const columns = dates.filter(({ kind }) => kind === 'column');
+  const length = (columns.length > 0 ? columns : dates).reduce(
     (most, { type }) => Math.max(most, type.length),
     0,
   );
@@ -203,39 +204,46 @@ function asBytes({ printer, operands, values }: Comparison): readonly Fragment[]
   );
 }
 
-function asTexts({ printer, operands, values, isEquality }: Comparison): readonly Fragment[] {
-  const [first] = operands;
-  const members = isEquality ? values.find(({ type }) => type.kind === 'enum')?.type.members : undefined;
-  const texts = operands.map(value => {
-    if (members === undefined || !isLiteral(value)) return asText(printer, value);
-    const member =
-      value.kind === 'number' ? members[Number(wordOf(value)) - 1] : memberNamed(members, wordOf(value));
-    return member === undefined
-      ? value.kind === 'number'
-        ? ["x''"]
-        : printer.value(value)
-      : [quoteText(member)];
-  });
-  const compared = comparableTexts(printer, texts, operands, commonCollation(values.map(({ type }) => type)));
+/** A literal is spelled as the member of the ENUM that it means. A position that has none equals no text. */
+function memberText(printer: Printer, value: Value, members: readonly string[]): Fragment {
+  if (value.kind === 'string') return [quoteText(memberNamed(members, value.text) ?? value.text)];
+  if (value.kind !== 'number') return printer.value(value);
+  const member = members[Number(value.text) - 1];
+  return [member === undefined ? "x''" : quoteText(member)];
+}
 
-  // One value decides while the statement runs: if it is a number, so are all.
-  const isComputedText = (value: Value): boolean =>
-    value.type.kind === 'text' && !isStored(value) && !isLiteral(value);
+/** SQLite converts nothing to the type of such a text. It does for a column, which must also keep its index. */
+const isComputedText = (value: Value): boolean =>
+  value.type.kind === 'text' &&
+  value.kind !== 'column' &&
+  !isLiteral(value) &&
+  !isCall(value, 'binary', 'collate');
+
+/** The value that decides, while the statement runs, whether the others are compared as numbers. */
+function decidingValue({ operands: [first], values }: Comparison): Value | undefined {
   const untyped = values.find(isUntyped);
-  const deciding =
-    untyped !== undefined && values.some(mayBeNumber)
-      ? untyped
-      : values.some(isComputedText)
-        ? values.find(isPlaceholder)
-        : undefined;
-  if (deciding === undefined || (operands.length > 3 && deciding !== first && !isComputedText(first)))
-    return compared;
+  if (untyped !== undefined && values.some(mayBeNumber))
+    return untyped === first || values.length <= 3 ? untyped : undefined;
+  return isComputedText(first) || (values.length <= 3 && values.some(isComputedText))
+    ? values.find(isPlaceholder)
+    : undefined;
+}
+
+function asTexts(comparison: Comparison): readonly Fragment[] {
+  const { printer, operands, values, isEquality } = comparison;
+  const members = isEquality ? values.find(({ type }) => type.kind === 'enum')?.type.members : undefined;
+  const texts = operands.map(value =>
+    members === undefined ? asText(printer, value) : memberText(printer, value, members),
+  );
+  const compared = comparableTexts(printer, texts, operands, commonCollation(values.map(({ type }) => type)));
+  const deciding = decidingValue(comparison);
+  if (deciding === undefined) return compared;
   const isNumber = sql`typeof(${texts[operands.indexOf(deciding)] ?? []}) IN ('integer', 'real')`;
   return operands.map((value, at) => {
     const [text = [], key = []] = [texts[at], compared[at]];
-    const isKept =
-      text === key &&
-      (value === deciding || (deciding === untyped ? !mayBeNumber(value) : isPlaceholder(value)));
-    return isKept ? text : sql`CASE WHEN ${isNumber} THEN CAST(${text} AS NUMERIC) ELSE ${key} END`;
+    const needsCast = value !== deciding && (isPlaceholder(deciding) || mayBeNumber(value));
+    return needsCast || text !== key
+      ? sql`CASE WHEN ${isNumber} THEN CAST(${text} AS NUMERIC) ELSE ${key} END`
+      : text;
   });
 }

@@ -111,7 +111,8 @@ const renaming = (values: readonly Fragment[], { list }: Outputs): Fragment =>
     ', ',
   );
 
-const nameOfColumn = (name: string): string => (name === '' ? ' ' : name.replaceAll('\0', '\\0'));
+/** A statement cannot contain NUL. */
+const nameOfColumn = (name: string): string => name.replaceAll('\0', '\\0');
 
 /** The rows with converted values; `rows` itself if `values` convert nothing. */
 export function converted(rows: Fragment, outputs: Outputs, values: readonly Fragment[]): Fragment {

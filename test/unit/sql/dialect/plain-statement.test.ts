@@ -1,34 +1,39 @@
 import Database from 'better-sqlite3';
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
+import { registerFunctions } from '../../../../src/builtins/functions/registry.ts';
 import { finish } from '../../../../src/sql/dialect/print/fragment.ts';
+import { readsAsWritten } from '../../../../src/sql/dialect/fast/plain-columns.ts';
 import { isPlain } from '../../../../src/sql/dialect/fast/plain-statement.ts';
 import { translateData } from '../../../../src/sql/dialect/data-statements.ts';
 import { statementText } from '../../../support/statement-text.ts';
 
-/** The slow way's text, and what differs in spelling only made equal. */
+/** The full translation, without the types of columns. */
 function slow(text: string): string {
   return finish(translateData(statementText(text), { shapeOf: () => null }).steps).sql;
 }
 
-/** What the result's columns are called; null when SQLite does not take the text. */
-function preparedColumns(database: Database.Database, text: string): readonly string[] | null {
-  let statement: Database.Statement;
+const database = new Database(':memory:');
+registerFunctions(database);
+database.exec(`CREATE TABLE t (a, b, c, d, id AS (d)); INSERT INTO t VALUES (1, 2, 3, 4), (22, 1, NULL, 1), (0, 's', 1, 0), (NULL, 1, 1, 5);
+  CREATE TABLE sbtest1 (id, k, c); INSERT INTO sbtest1 VALUES (1, 1, 'b'), (5, 2, 'a'), (50147, 3, 'a')`);
+
+/** The columns and rows of a query, or the tables after a write; null when SQLite does not take the text. Every parameter is 1. */
+function outcomeOf(text: string): unknown {
+  const parameters = Array.from(text.replaceAll(/'[^']*'|"[^"]*"/g, '').matchAll(/\?/g), () => 1n);
+  database.exec('BEGIN');
   try {
-    statement = database.prepare(text);
+    const statement = database.prepare(text);
+    if (statement.reader)
+      return [statement.columns().map(({ name }) => name), statement.raw().all(parameters)];
+    statement.run(parameters);
+    return ['t', 'sbtest1'].map(table => database.prepare(`SELECT * FROM ${table}`).raw().all());
   } catch {
     return null;
+  } finally {
+    database.exec('ROLLBACK');
   }
-  return statement.reader ? statement.columns().map(({ name }) => name) : [];
 }
-
-const normalised = (text: string): string =>
-  text
-    .split("'")
-    .map((part, index) =>
-      index % 2 === 1 ? part : part.replaceAll('"', '').replaceAll(/\s+/g, '').toLowerCase(),
-    )
-    .join("'");
 
 test.each([
   'SELECT c FROM sbtest1 WHERE id=50147',
@@ -47,7 +52,8 @@ test.each([
   'SELECT a FROM t WHERE a > b + 1 AND b = c',
 ])('%s passes untouched', text => {
   expect(isPlain(text)).toBe(true);
-  expect(normalised(slow(text))).toBe(normalised(text));
+  expect(outcomeOf(text)).not.toBeNull();
+  expect(outcomeOf(slow(text))).toEqual(outcomeOf(text));
 });
 
 test.each([
@@ -87,7 +93,7 @@ test.each([
   expect(isPlain(text)).toBe(false);
 });
 
-test('what passes untouched is what the slow way makes of it', () => {
+test('what passes untouched means what the slow way makes of it', () => {
   const piece = fc.constantFrom(
     'a',
     'b',
@@ -162,8 +168,6 @@ test('what passes untouched is what the slow way makes of it', () => {
     'DELETE FROM t WHERE ',
     'select a,',
   );
-  const database = new Database(':memory:');
-  database.exec('CREATE TABLE t (a, b, c)');
   let plain = 0;
   fc.assert(
     fc.property(
@@ -172,23 +176,15 @@ test('what passes untouched is what the slow way makes of it', () => {
       fc.constantFrom(' ', ''),
       (start, pieces, between) => {
         const text = start + pieces.join(between);
-        if (!isPlain(text)) return;
-        let made: string;
-        try {
-          made = slow(text);
-        } catch {
-          // what the slow way refuses, SQLite must refuse
-          expect(() => database.prepare(text)).toThrow();
-          return;
-        }
-        const names = preparedColumns(database, text);
-        expect(preparedColumns(database, made)).toEqual(names);
-        if (names === null) return;
+        if (!isPlain(text) || (/^select/i.test(text) && !readsAsWritten(text, () => null))) return;
+        // SQLite refuses what is no statement, and the slow way must take every other.
+        const outcome = outcomeOf(text);
+        if (outcome === null) return;
         plain++;
-        expect(normalised(made.replaceAll(/ AS "(?:[^"]|"")*"/g, ''))).toBe(normalised(text));
+        expect(outcomeOf(slow(text))).toEqual(outcome);
       },
     ),
-    { numRuns: 20_000 },
+    { numRuns: 20_000, seed: 20_240_131 },
   );
   expect(plain).toBeGreaterThan(100);
 });

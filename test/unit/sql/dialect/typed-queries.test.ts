@@ -78,6 +78,16 @@ test('a comparison in a collation uses the index of its column', async () => {
     ).toContain('SEARCH');
 });
 
+test("a condition on a view's column uses the index of its table", async () => {
+  await session.run('CREATE TABLE k (name VARCHAR(9), at DATETIME, n INT, KEY (name), KEY (at), KEY (n))');
+  await session.run('CREATE VIEW v AS SELECT * FROM k');
+  for (const condition of ['name = ?', 'at > NOW(6) AND ?', 'n = ?'])
+    expect(
+      (await session.run(`EXPLAIN SELECT * FROM v WHERE ${condition}`, ['1'])).rows.join(),
+      condition,
+    ).toContain('SEARCH');
+});
+
 test("an extracted text is compared as its parameter's type says", async () => {
   expect(await idsOf("WHERE doc->>'$.n' > ?", 9.5)).toEqual([1]);
   expect(await idsOf("WHERE doc->>'$.n' > ?", '8')).toEqual([2, 3]);
