@@ -1,6 +1,7 @@
 /** Declared types and rebuilds as a client sees them, on the real engine. */
 import { type Connection, createConnection } from 'mysql2/promise';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { columnAttribute } from '../../../src/base/cell.ts';
 import { columnFlag, type } from '../../../src/mysql/wire-constants.ts';
 import { rootPassword } from '../../support/front-end.ts';
 import { startWholeFrontEnd, type WholeFrontEnd } from '../../support/whole-front-end.ts';
@@ -28,7 +29,10 @@ test('result columns have their declared types', async () => {
   await client.query("INSERT INTO kinds VALUES (1, 'a', x'00ff', 'v')");
   const [, columns] = await client.query('SELECT * FROM kinds');
   expect(columns).toMatchObject([
-    { columnType: type.longlong, flags: columnFlag.binary | columnFlag.unsigned },
+    {
+      columnType: type.longlong,
+      flags: columnFlag.binary | columnFlag.unsigned | columnAttribute.notNull | columnAttribute.primaryKey,
+    },
     { columnType: type.string, flags: columnFlag.enum },
     { columnType: type.varString, columnLength: 16 },
     { columnType: type.varString, columnLength: 20 },

@@ -37,7 +37,7 @@ test.each([
   ["'last'", 'last'],
   ['0.5e0', 0.5],
 ])('a late value %s widens the type of its column', async (literal, value) => {
-  const mixed = `SELECT CASE WHEN id < ${count} THEN id ELSE ${literal} END AS v, body FROM t ORDER BY id`;
+  const mixed = `SELECT iif(id < ${count}, id, ${literal}) AS v, body FROM t ORDER BY id`;
   const [rows] = await (await connect()).execute(mixed);
   expect((rows as unknown[][]).at(-1)?.[0]).toBe(value);
 });
