@@ -158,3 +158,10 @@ test('literals compare by the collation of the connection', async () => {
   expect([await firsts(compared), await firsts("SELECT 1 WHERE 'a' = 'A'")]).toEqual([[1, 1], [1]]);
   await rows('SET NAMES utf8mb4');
 });
+
+test('information_schema gives the character set of every collation that a table names', async () => {
+  await rows('CREATE TABLE t (n INT) COLLATE utf8_bin');
+  const join =
+    'information_schema.tables JOIN information_schema.collation_character_set_applicability ON collation_name = table_collation';
+  expect(await firsts(`SELECT character_set_name FROM ${join}`)).toEqual(['utf8']);
+});

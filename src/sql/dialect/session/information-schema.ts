@@ -168,6 +168,11 @@ const tables: ReadonlyMap<string, Fragment> = new Map<string, Fragment>([
     ),
   ],
   [
+    'collation_character_set_applicability',
+    // Doctrine finds a table's character set by joining this, so it has every collation that a table names.
+    sql`(SELECT name AS COLLATION_NAME, substr(name, 1, instr(name || '_', '_') - 1) AS CHARACTER_SET_NAME FROM (SELECT ${tableCollation} AS name FROM ${objects} AS t UNION VALUES ${collationRows.map(([name]) => `('${name}')`).join(', ')}))`,
+  ],
+  [
     'triggers',
     sql`(SELECT 'def' AS TRIGGER_CATALOG, ${schema} AS TRIGGER_SCHEMA, name AS TRIGGER_NAME, event AS EVENT_MANIPULATION, ${schema} AS EVENT_OBJECT_SCHEMA, table_name AS EVENT_OBJECT_TABLE, 1 AS ACTION_ORDER, body AS ACTION_STATEMENT, 'ROW' AS ACTION_ORIENTATION, timing AS ACTION_TIMING, NULL AS CREATED, ${triggerMode} AS SQL_MODE, 'root@%' AS DEFINER FROM ${triggerRows})`,
   ],
@@ -202,6 +207,8 @@ const tables: ReadonlyMap<string, Fragment> = new Map<string, Fragment>([
     sql`(SELECT 'def' AS CONSTRAINT_CATALOG, ${schema} AS CONSTRAINT_SCHEMA, k.value ->> 'name' AS CONSTRAINT_NAME, '(' || ${declaredText("k.value ->> 'sql'")} || ')' AS CHECK_CLAUSE FROM ${checks})`,
   ],
   ['user_privileges', empty('GRANTEE TABLE_CATALOG PRIVILEGE_TYPE IS_GRANTABLE')],
+  ['schema_privileges', empty('GRANTEE TABLE_CATALOG TABLE_SCHEMA PRIVILEGE_TYPE IS_GRANTABLE')],
+  ['table_privileges', empty('GRANTEE TABLE_CATALOG TABLE_SCHEMA TABLE_NAME PRIVILEGE_TYPE IS_GRANTABLE')],
   ['plugins', empty('PLUGIN_NAME PLUGIN_VERSION PLUGIN_STATUS PLUGIN_TYPE')],
   ['column_statistics', empty('SCHEMA_NAME TABLE_NAME COLUMN_NAME HISTOGRAM')],
   ['libraries', empty('LIBRARY_CATALOG LIBRARY_SCHEMA LIBRARY_NAME')],
