@@ -94,11 +94,11 @@ export type LockFunction = (typeof lockFunctions)[number];
 
 export interface LockPlan {
   readonly kind: 'lock';
-  readonly action: LockFunction;
-  /** a query whose one row has the arguments, from its second column on */
+  readonly calls: readonly { readonly action: LockFunction; readonly argumentCount: number }[];
+  /** a query whose one row has the arguments of all calls, from its second column on */
   readonly arguments: EnginePlan;
-  /** none for DO */
-  readonly columns: readonly Column[];
+  /** the query of the result, whose parameters are the values of the calls; null for DO */
+  readonly result: EnginePlan | null;
 }
 
 export interface Assignment {

@@ -224,18 +224,18 @@ export class Session {
     return answer;
   }
 
-  async #runLock(plan: LockPlan, parameters: readonly Cell[]): Promise<PlanAnswer> {
+  async #runLock(plan: LockPlan, parameters: readonly Cell[]): Promise<StatementAnswer> {
     const { tenant, purpose } = this.owner;
     // A lock on a replica or a standby would exclude none of the primary's clients.
     if (purpose === 'replica') throw new ObError('OBS_TENANT_READ_ONLY', { tenant: tenant.name });
     await tenant.admit();
-    if (plan.action === 'get_lock' && !tenant.writable())
+    if (plan.calls.some(({ action }) => action === 'get_lock') && !tenant.writable())
       throw new ObError('OBS_TENANT_READ_ONLY', { tenant: tenant.name });
     const [, ...args] = await this.#firstRow(plan.arguments, parameters);
-    const value = await this.#locks.call(plan.action, args);
-    return plan.columns.length === 0
-      ? { kind: 'ok' }
-      : { kind: 'rows', columns: plan.columns, rows: [[value]] };
+    const values: Cell[] = [];
+    for (const { action, argumentCount } of plan.calls)
+      values.push(await this.#locks.call(action, args.splice(0, argumentCount)));
+    return plan.result === null ? this.#answer({ kind: 'ok' }) : this.#runEngine(plan.result, values);
   }
 
   async #firstRow(plan: EnginePlan, parameters: readonly Cell[]): Promise<readonly Cell[]> {
@@ -264,7 +264,8 @@ export class Session {
     if (failed?.kind === 'error') throw failed.error;
     const [plan] = plans;
     if (plans.length !== 1 || plan === undefined) return [];
-    if (plan.kind === 'rows' || plan.kind === 'lock') return plan.columns;
+    if (plan.kind === 'rows') return plan.columns;
+    if (plan.kind === 'lock') return this.describe(plan.result === null ? [] : [plan.result]);
     return plan.kind === 'engine'
       ? withTypes(
           (await this.#transaction.call(engine => engine.describe(plan.sql))).columns,
@@ -405,7 +406,7 @@ export class Session {
           }),
         );
       case 'lock':
-        return this.#answer(await this.#runLock(plan, parameters));
+        return this.#runLock(plan, parameters);
       case 'procedure':
         return this.#answer(await runProcedure(plan.name, this.#state, this.#host, parameters));
       case 'user':

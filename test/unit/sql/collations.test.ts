@@ -114,7 +114,7 @@ test.each([
   ['SELECT v FROM t LEFT JOIN u USING (v) WHERE n > 8', ['Straße']],
   ['SELECT * FROM t RIGHT JOIN u USING (v) ORDER BY v', ['strasse', 'ZOE']],
   ['SELECT COLLATION(LOWER(v)) FROM u LIMIT 1', ['utf8mb4_0900_ai_ci']],
-  ["SELECT id FROM t WHERE LEFT(v, 2) = CHAR(201, NULL, 77 USING utf16) ORDER BY id", [2, 3]],
+  ['SELECT id FROM t WHERE LEFT(v, 2) = CHAR(201, NULL, 77 USING utf16) ORDER BY id', [2, 3]],
   ['SELECT COUNT(DISTINCT v) FROM t', [5]],
   ['SELECT COUNT(*) FROM (SELECT DISTINCT v FROM t) AS d', [6]],
   ['SELECT COUNT(*) FROM (SELECT v FROM t UNION SELECT v FROM u) AS d', [6]],

@@ -19,6 +19,19 @@ test('a lock excludes other sessions until it is released as often as it was tak
   expect(await rowsOf(other, "SELECT IS_FREE_LOCK('ab')")).toEqual([[1]]);
 });
 
+test('a call may begin an expression, and a statement may have several', async () => {
+  const client = await connect();
+  const [rows, columns] = await client.execute(
+    "SELECT IF(GET_LOCK(?, 0), 'got', NULL) AS one, GET_LOCK(?, 0) = 1",
+    ['x', 'y'],
+  );
+  expect([rows, columns.map(({ name }) => name)]).toEqual([[['got', 1]], ['one', 'GET_LOCK(?, 0) = 1']]);
+  await expect(client.query("SELECT IF(0, RELEASE_LOCK('x'), 0)")).rejects.toMatchObject({ errno: 1235 });
+  expect(await rowsOf(client, "SELECT RELEASE_LOCK('x'), RELEASE_LOCK('y'), RELEASE_LOCK('y')")).toEqual([
+    [1, 1, null],
+  ]);
+});
+
 test('a waiter gets the lock of a client that disconnects', async () => {
   const [one, other] = [await connect(), await connect()];
   await one.query("SELECT GET_LOCK('left', 0)");

@@ -41,6 +41,6 @@ export const sessionFunctions: Operations = {
   ),
   ...named(
     lockFunctions.join(' '),
-    refused(name => `${name.toUpperCase()}() except alone in a SELECT or DO`),
+    refused(name => `${name.toUpperCase()}() except first in each item of a SELECT or DO without tables`),
   ),
 };

@@ -93,10 +93,16 @@ const keywordCalls: ReadonlyMap<string, (parser: Parser) => Call> = new Map(
     char(parser: Parser) {
       const codes = call('char', ...parseList(parser));
       const set = parser.take('using') ? parser.name().toLowerCase() : 'binary';
-      if (!/^(utf16|utf32|ucs2)$/.test(set)) return set === 'binary' ? codes : call('cast', codes, word('char'));
+      if (!/^(utf16|utf32|ucs2)$/.test(set))
+        return set === 'binary' ? codes : call('cast', codes, word('char'));
       // In these sets a code is a code point, as SQLite's own function takes it.
       const characters = codes.args.map(code =>
-        call('if', call('isnull', code), { kind: 'null' }, { ...call('', code), written: { kind: 'quoted', text: 'char' } }),
+        call(
+          'if',
+          call('isnull', code),
+          { kind: 'null' },
+          { ...call('', code), written: { kind: 'quoted', text: 'char' } },
+        ),
       );
       return call('cast', call('concat_ws', { kind: 'string', text: '' }, ...characters), word('char'));
     },

@@ -3,7 +3,8 @@
  * of ordinary queries, which `translate` plans.
  */
 import { ObError } from '../../../base/errors.ts';
-import { type DialectContext, type EnginePlan, lockFunctions, type Plan } from '../../plan.ts';
+import { type DialectContext, type EnginePlan, lockFunctions, type LockPlan, type Plan } from '../../plan.ts';
+import { mysqlName } from '../lex/portable-text.ts';
 import type { StatementText } from '../lex/statement-text.ts';
 import { TokenCursor } from '../lex/token-cursor.ts';
 import { planSet } from './set-statement.ts';
@@ -64,21 +65,40 @@ function planCounted(statement: StatementText, option: number, translate: Transl
   );
 }
 
-/** `SELECT GET_LOCK(name, timeout) [AS alias]`. Anywhere else the function is refused: the engine cannot wait for it. */
+const clauseWords = new Set(['from', 'where', 'having', 'union', 'limit']);
+
+/**
+ * A SELECT or DO without tables, whose items begin with a lock call, as `IF(GET_LOCK(name, 0), 1, NULL)` does. Such a call is always evaluated,
+ * so the session can make it first. Anywhere else the function is refused: the engine cannot wait for it.
+ */
 function planLock(statement: StatementText, translate: Translate): readonly Plan[] | null {
-  const action = lockFunctions.find(name => name === statement.word(1));
-  if (action === undefined || statement.symbol(2) !== '(') return null;
-  const cursor = new TokenCursor(statement, 2);
-  const [from, to] = cursor.brackets();
-  const isAliased = cursor.take('as') || cursor.at === cursor.end - 1;
-  const name = isAliased ? cursor.nameOrString() : source(statement, 1, to + 1);
-  if (!cursor.done) return null;
-  const wanted = action === 'get_lock' ? 2 : Number(action !== 'release_all_locks');
-  if ((from === to ? 0 : statement.list(from, to).length) !== wanted)
-    throw new ObError('OBS_SQL_FUNCTION_ARGUMENTS', { name: action });
-  const column = { name, declaredType: 'BIGINT', table: null, originColumn: null };
+  const { tokens } = statement;
+  const isCall = (at: number): boolean =>
+    statement.symbol(at + 1) === '(' && lockFunctions.some(name => name === statement.word(at));
+  if (!tokens.some((_, at) => isCall(at)) || statement.find(1, tokens.length, clauseWords) < tokens.length)
+    return null;
+  const [calls, args, items]: [LockPlan['calls'][number][], string[], string[]] = [[], [], []];
+  for (const [start, end] of statement.list(1, tokens.length)) {
+    let at = start;
+    while (!isCall(at) && (statement.symbol(at) === '(' || statement.symbol(at + 1) === '(')) at++;
+    const action = lockFunctions.find(name => name === statement.word(at));
+    if (action === undefined || !isCall(at)) return null;
+    const [from, to] = new TokenCursor(statement, at + 1).brackets();
+    if (tokens.slice(to, end).some((token, after) => token.kind === 'parameter' || isCall(to + after)))
+      return null;
+    const argumentCount = action === 'get_lock' ? 2 : Number(action !== 'release_all_locks');
+    if ((from === to ? 0 : statement.list(from, to).length) !== argumentCount)
+      throw new ObError('OBS_SQL_FUNCTION_ARGUMENTS', { name: action });
+    calls.push({ action, argumentCount });
+    if (from < to) args.push(source(statement, from, to));
+    const hasNoAlias = statement.symbol(end - 1) === ')' || tokens[end - 1]?.kind === 'number';
+    const alias = hasNoAlias ? ` AS ${mysqlName(source(statement, start, end))}` : '';
+    items.push(`${source(statement, start, at)} CAST(? AS SIGNED) ${source(statement, to + 1, end)}${alias}`);
+  }
   // With a first column of its own, the query is never taken for a lock call again.
-  return withQuery(translate(`SELECT 0, ${source(statement, from, to) || 'NULL'}`), query => [
-    { kind: 'lock', action, arguments: query, columns: statement.word(0) === 'do' ? [] : [column] },
-  ]);
+  return withQuery(translate(`SELECT ${['0', ...args].join(', ')}`), query =>
+    withQuery(translate(`SELECT ${items.join(', ')}`), result => [
+      { kind: 'lock', calls, arguments: query, result: statement.word(0) === 'do' ? null : result },
+    ]),
+  );
 }
