@@ -246,3 +246,29 @@ test('an incomplete upload leaves no tenant and no file', async () => {
   expect((await site.api.call('tenant-list', {})).map(({ name }) => name)).not.toContain('half');
   expect(readdirSync(join(site.dataDirectory, 'transfers'))).toEqual([]);
 });
+
+test.skipIf(!isPresent('the sqlite3 command', ['sqlite3']))(
+  'collations and FULLTEXT keys work in an exported file, and again when it is adopted',
+  async () => {
+    await site.api.call('tenant-create', {
+      name: 'folded',
+      rootPassword: password,
+      collation: 'utf8mb4_0900_ai_ci',
+    });
+    const client = await connect(site, 'folded');
+    for (const sql of [
+      'CREATE TABLE t (name VARCHAR(9) PRIMARY KEY, note TEXT, loud TEXT AS (CONCAT(note, 1)), UNIQUE (note(4)), FULLTEXT (note))',
+      "INSERT INTO t (name, note) VALUES ('Émile', 'first'), ('Eve', 'second')",
+      "CREATE VIEW v AS SELECT MIN(name) AS name FROM t WHERE name LIKE 'e%' AND name <> 'x'",
+    ])
+      await client.query(sql);
+    const path = newPath();
+    await exportTenant(site.api, 'folded', undefined, path);
+    const stock =
+      "INSERT INTO t (name, note) VALUES ('Zoe', 'third'); SELECT * FROM v; PRAGMA integrity_check";
+    expect(execFileSync('sqlite3', [path, stock], { encoding: 'utf8' })).toBe('Eve\nok\n');
+    await adopt(site.api, path, { name: 'refolded', rootPassword: password, dialect: 'mysql' }, () => {});
+    const copy = await connect(site, 'refolded');
+    await expect(copy.query("INSERT INTO t (name) VALUES ('ZOË')")).rejects.toMatchObject({ errno: 1062 });
+  },
+);
