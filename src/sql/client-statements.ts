@@ -81,7 +81,11 @@ export function applyClause(
   clock: Clock,
 ): RequestId | undefined {
   if (plan.clause === 'request-id')
-    return { ...requestIdOf(parameters.at(-1)), generatedIds: state.generatedIds(plan.ids, parameters) };
+    return {
+      ...requestIdOf(parameters.at(-1)),
+      generatedIds: state.generatedIds(plan.ids, parameters),
+      earlierChanges: plan.earlierChanges,
+    };
   if (plan.clause !== 'read-bound') return undefined;
   const [lagMs = 0, scnMin = 0] = numbersOf(parameters.at(-1), 2);
   const { scn, leads, primary } = state.owner.tenant.status();

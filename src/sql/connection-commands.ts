@@ -238,6 +238,7 @@ export class ConnectionCommands {
     const source = statementText(payload);
     if ((await this.#session.translator.split(source)).length > 1)
       throw new ObError('OBS_SQL_MULTIPLE_IN_PREPARE');
+    const { schemaVersion } = this.#session;
     const plans = await this.#session.translator.translate(source);
     const columns = await this.#session.describe(plans);
     const statement = this.#prepared.add(
@@ -245,6 +246,7 @@ export class ConnectionCommands {
       await this.#session.translator.countParameters(source),
       keptPlan(plans),
     );
+    statement.schemaVersion = schemaVersion;
     this.#answerPrepare(statement, columns, sequence);
     await this.#channel.send(this.#writer.take());
   }
@@ -252,18 +254,20 @@ export class ConnectionCommands {
   /** Takes over a statement that the session prepared on another server. An error in it shows at its execution. */
   async define(id: number, types: readonly number[], text: Buffer): Promise<void> {
     const source = textOf(text);
+    const { schemaVersion } = this.#session;
     let plans: readonly Plan[] = [];
     try {
       plans = await this.#session.translator.translate(source);
     } catch (error) {
       if (!isSurvivable(error)) throw error;
     }
-    this.#prepared.define(
+    const statement = this.#prepared.define(
       id,
       source,
       await this.#session.translator.countParameters(source),
       keptPlan(plans),
-    ).types = types;
+    );
+    Object.assign(statement, { types, schemaVersion });
   }
 
   #answerPrepare(statement: PreparedStatement, columns: readonly Column[], sequence: number): void {
@@ -308,8 +312,10 @@ export class ConnectionCommands {
       this.#prepared.dropLongData(statement);
     }
     const answer =
-      // A kept plan was made for UTC.
-      statement.plan === null || this.#session.settings.timeZone !== undefined
+      // A kept plan was made for UTC, and for the column types of its table.
+      statement.plan === null ||
+      statement.schemaVersion !== this.#session.schemaVersion ||
+      this.#session.settings.timeZone !== undefined
         ? await this.#session.run(statement.source, parameters)
         : await this.#session.runPrepared(statement.plan, parameters);
     if (isStreamed(answer)) {

@@ -67,9 +67,11 @@ export interface EnginePlan extends Warned {
   readonly locking?: boolean;
   /** of an INSERT into a table that generates ids: where those of its rows come from, in order; none: all are made */
   readonly ids?: readonly IdSource[];
+  /** of a step of a write to several tables: the rows that the steps before it have changed */
+  readonly earlierChanges?: number;
   /** of its first columns, in order */
   readonly resultTypes?: readonly ResultType[];
-  /** depends on text and sql_mode alone: the session may keep it with a prepared statement */
+  /** depends on no value of the session: a prepared statement may keep it until the schema changes */
   readonly stable?: boolean;
   /** of DDL: it joins the open transaction, as in SQLite */
   readonly transactional?: boolean;

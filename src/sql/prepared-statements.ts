@@ -19,8 +19,10 @@ export interface PreparedStatement {
   readonly id: number;
   readonly source: StatementText;
   readonly parameterCount: number;
-  /** kept when it depends on the text alone; else each execution translates again */
+  /** kept when it is stable; else each execution translates again */
   readonly plan: EnginePlan | null;
+  /** the session's when the plan was made */
+  schemaVersion: number;
   /** as bound last */
   types: ParameterTypes;
   readonly longData: Map<number, Uint8Array[]>;
@@ -65,6 +67,7 @@ export class PreparedStatements {
       source,
       parameterCount,
       plan,
+      schemaVersion: 0,
       types: [],
       longData: new Map(),
       longDataError: null,

@@ -144,6 +144,10 @@ export class Session {
     return this.#transaction.isBound;
   }
 
+  get schemaVersion(): number {
+    return this.#state.shapes.version;
+  }
+
   get weakReads(): boolean {
     return this.#state.settings.weakReads;
   }
@@ -182,7 +186,8 @@ export class Session {
       const [only] = plans;
       if (plans.length === 1 && only?.kind === 'engine') return await this.runPrepared(only, parameters);
       return await this.#runTogether(plans, parameters);
-    } catch (error) {
+    } catch (failure) {
+      const error = withDatabaseName(failure, this.#state.schema ?? this.#state.tenant);
       this.#state.noteError(error);
       throw error;
     }

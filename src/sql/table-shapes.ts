@@ -31,6 +31,12 @@ export class TableShapes {
     return this.#shapes.get(tableKey(name));
   }
 
+  /** Changes with every DDL statement on a leader, and with the replica's mode. */
+  get version(): number {
+    this.#heedMode();
+    return this.#version;
+  }
+
   clear(): void {
     this.#version++;
     this.#shapes.clear();

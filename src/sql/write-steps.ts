@@ -30,7 +30,7 @@ export async function runSteps(
       const parameters = plan.parameters?.map(each =>
         each.kind === 'first-result' ? ({ kind: 'value', value } as const) : each,
       );
-      const answer = await execute(parameters === undefined ? plan : { ...plan, parameters });
+      const answer = await execute({ ...plan, ...(parameters && { parameters }), earlierChanges: changes });
       if (answer.kind === 'rows') value = answer.rows[0]?.[0] ?? null;
       else changes += answer.changes;
     }

@@ -19,6 +19,8 @@ export interface RequestId {
   readonly sequence: number;
   /** The number of trailing rows that get a generated id; undefined if the table generates none. */
   readonly generatedIds?: number | undefined;
+  /** Rows that the request has changed in other tables before this statement. */
+  readonly earlierChanges?: number | undefined;
 }
 
 /** A whole number is bound as an INTEGER, unless it is wrapped. */

@@ -27,7 +27,7 @@ export function runOnce(writer: SqlConnection, id: RequestId, write: () => State
   if (last === undefined) throw new ObError('OBS_REQUEST_SLOT_EXPIRED');
   if (last >= id.sequence) throw new ObError('OBS_REQUEST_DECIDED');
   const result = write();
-  const changes = result.kind === 'done' ? result.changes : 0;
+  const changes = result.kind === 'done' ? result.changes + (id.earlierChanges ?? 0) : 0;
   const values = [id.sequence, changes, insertIdOf(result, id), Date.now(), id.slot];
   try {
     writer.statement(storeResult, 'write').run(bindable(values), 0);

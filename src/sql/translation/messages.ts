@@ -66,7 +66,8 @@ function withErrors(plan: object, convert: (error: never) => unknown): PlanMessa
     if (value === undefined) return [name, value];
     if (name === 'error') return [name, convert(value as never)];
     if (name === 'warnings') return [name, (value as never[]).map(convert)];
-    if (name === 'foundRows' || name === 'arguments') return [name, withErrors(value as object, convert)];
+    if (value !== null && /^(foundRows|arguments|result|values)$/.test(name))
+      return [name, withErrors(value as object, convert)];
     return [name, value];
   });
   return Object.fromEntries(fields);

@@ -166,3 +166,11 @@ test('information_schema gives the character set of every collation that a table
     'information_schema.tables JOIN information_schema.collation_character_set_applicability ON collation_name = table_collation';
   expect(await firsts(`SELECT character_set_name FROM ${join}`)).toEqual(['utf8']);
 });
+
+test('a prepared statement uses the collation that its column gets later', async () => {
+  await rows("CREATE TABLE t (id INT, v VARCHAR(9)); INSERT INTO t VALUES (1, 'Émile')");
+  const find = () => firsts('SELECT id FROM t WHERE v = ?', ['emile']);
+  expect(await find()).toEqual([]);
+  await rows('ALTER TABLE t MODIFY v VARCHAR(9) COLLATE utf8mb4_0900_ai_ci');
+  expect(await find()).toEqual([1]);
+});

@@ -77,6 +77,7 @@ test('several tables get their values unchanged, and children are deleted before
   await client.query(`CREATE TABLE c (p INT, b BLOB, f DOUBLE, s TEXT, FOREIGN KEY (p) REFERENCES p (id)); INSERT INTO c (p) VALUES (1);
     UPDATE p JOIN c ON c.p = p.id SET bonus = 1, b = x'00ff', f = 0.1e0 + 0.2e0, s = 'é\\0"'`);
   expect(await rowsOf(client, 'SELECT b, f, s FROM c')).toEqual([[Buffer.of(0, 255), 0.1 + 0.2, 'é\0"']]);
+  await expect(client.query('UPDATE p, c SET bonus = 2, c.p = 7')).rejects.toThrow('fails (`acme`.`c`');
   await client.query('DELETE p, c FROM p JOIN c ON c.p = p.id; DROP TABLE c');
   expect(await rowsOf(client, 'SELECT id FROM p')).toEqual([[2]]);
 });

@@ -51,6 +51,12 @@ test('errors keep their numbers, and ALTER TABLE still works', async () => {
   expect(await rowsOf(client, 'SELECT count(w) FROM t')).toEqual([[0]]);
 });
 
+test('the query of a SET keeps its warnings', async () => {
+  const client = await connect();
+  await client.query(`SET @v = 0.12345678901234567891 ${padding} + 1`);
+  expect((await rowsOf(client, 'SHOW WARNINGS'))[0]?.[1]).toBe(1265);
+});
+
 test('a tenant with a full queue is refused, and another tenant does not wait for it', async () => {
   const threads = new TranslationThreads(new ManualClock());
   const count = (tenant: string, text: string) =>

@@ -54,6 +54,14 @@ describe('exactly-once writes', () => {
     },
   );
 
+  test('a write to several tables whose response is lost reports the rows of all', async () => {
+    const { client, relay } = await start();
+    await client.execute("INSERT INTO note (body) VALUES ('a'), ('b'), ('c')");
+    const trap = loseNext(relay, 'response', requestId);
+    const result = await client.execute('DELETE a, b FROM note a, note b WHERE a.id < 3 AND b.id = 3');
+    expect([trap.isLost, result.affectedRows]).toEqual([true, 3]);
+  });
+
   test.each([
     ['request', 2],
     ['response', 1],
