@@ -10,8 +10,9 @@ import {
   type PathStep,
   valuesAt,
 } from '../values/json-document.ts';
-import { jsonKey } from '../values/json-order.ts';
+import { jsonKey, orderedBytes } from '../values/json-order.ts';
 import {
+  asBytes,
   asText,
   type ClientFunction,
   type ClientFunctions,
@@ -134,6 +135,14 @@ export const jsonVersions: ClientFunctions = {
       : formatJson(value);
   }),
   json_key: strict(text => jsonKey(parse('json comparison', text))),
+  // For MIN and MAX: bytes that sort as the document does and end with it, and the document again.
+  json_tag: strict(text =>
+    Buffer.concat([orderedBytes(parse('json comparison', text)), Buffer.of(0), asBytes(text)]),
+  ),
+  json_untag: strict(value => {
+    const tagged = asBytes(value);
+    return tagged.subarray(tagged.lastIndexOf(0) + 1).toString();
+  }),
   json_replace: editing('json_replace', (old, value) => old && value),
   json_set: editing('json_set', (_, value) => value),
   json_insert: editing('json_insert', (old, value) => old ?? value),

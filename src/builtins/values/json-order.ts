@@ -22,7 +22,7 @@ function numberBytes(text: string): Buffer {
 const stringBytes = (text: string): Buffer =>
   Buffer.concat([Buffer.of(stringTag), Buffer.from(text).map(byte => byte + 1), Buffer.of(end)]);
 
-function orderedBytes(value: Json): Buffer {
+export function orderedBytes(value: Json): Buffer {
   if (Array.isArray(value))
     return Buffer.concat([Buffer.of(arrayTag), ...value.map(orderedBytes), Buffer.of(end)]);
   if (value instanceof Map) {

@@ -73,3 +73,21 @@ export function comparableDatetime(text: string, length: number): string | null 
   if (full === null) return null;
   return /[1-9]/.test(full.slice(length)) ? full : full.slice(0, length);
 }
+
+/** The same for a TIME column with so many fraction digits. Its texts are only good for equality. */
+export function comparableTime(text: string, digits: number): string | null {
+  const full = canonicalTime(text, 6);
+  return full === null || /[1-9]/.test(full.slice(full.length - 6 + digits))
+    ? full
+    : canonicalTime(text, digits);
+}
+
+/**
+ * Two texts between which those of all times from `low` to `high` sort; a bound that is no time is open. Negative times sort first, and
+ * those of 100 hours or more among the others.
+ */
+export function timeRange(low: string, high: string): readonly [string, string] {
+  const [from = '-', to = ''] = [low, high].map(text => canonicalTime(text, 6)?.slice(0, -7));
+  const isShort = /^\d\d:/.test(to);
+  return [from.startsWith('-') ? '-' : isShort || from < '100:' ? from : '100:', `${isShort ? to : ''}:`];
+}

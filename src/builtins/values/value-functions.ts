@@ -2,7 +2,7 @@
 import type { Cell } from '../../base/cell.ts';
 import { doubleText, fixedText } from '../../base/decimal.ts';
 import { ObError } from '../../base/errors.ts';
-import { leadingNumber } from '../functions/arguments.ts';
+import { asText, leadingNumber } from '../functions/arguments.ts';
 import {
   countChanges,
   failOnWarning,
@@ -11,7 +11,7 @@ import {
   warn,
 } from '../functions/definition.ts';
 import { nearestValue, storedValue } from './coercion.ts';
-import { canonicalDatetime, comparableDatetime } from './temporal.ts';
+import { canonicalDatetime, comparableDatetime, comparableTime, timeRange } from './temporal.ts';
 import { toLocal, toUtc } from './time-zones.ts';
 import { valueType } from './value-type.ts';
 
@@ -39,6 +39,10 @@ export const unsignedFunction = `${functionPrefix}unsigned`;
 export const roundEvenFunction = `${functionPrefix}round_even`;
 /** `(value, length)`: the value for a comparison with stored datetimes of that length */
 export const momentFunction = `${functionPrefix}moment`;
+/** `(value, digits)`: the value for equality with stored times of so many fraction digits */
+export const timeFunction = `${functionPrefix}stored_time`;
+/** `(side, low, high)`: the first or the second text of `timeRange` */
+export const timeBoundFunction = `${functionPrefix}time_bound`;
 
 /** `(value)`: any value as one that JSON keeps exactly, and back */
 export const packFunction = `${functionPrefix}pack`;
@@ -160,5 +164,12 @@ export const valueFunctions: FunctionTable = {
   moment: {
     scalar: (value, length) =>
       value === null ? null : (comparableDatetime(String(value), Number(length)) ?? value),
+  },
+  stored_time: {
+    scalar: (value, digits) =>
+      value === null ? null : (comparableTime(asText(value), Number(digits)) ?? value),
+  },
+  time_bound: {
+    scalar: (side, low, high) => timeRange(asText(low ?? ''), asText(high ?? ''))[Number(side)] ?? null,
   },
 };

@@ -90,7 +90,7 @@ function prepare(parser: Parser, options: TranslationOptions): { printer: Printe
   };
 }
 
-/** Throws OBS_SQL_PARSE, OBS_SQL_NOT_SUPPORTED, TableNeeded. */
+/** Throws OBS_SQL_SYNTAX, OBS_SQL_NOT_SUPPORTED, TableNeeded. */
 export function translateExpression(
   statement: StatementText,
   range: TokenRange,
@@ -118,7 +118,7 @@ function translateWrite(
     : translateDelete(printer, write, tables, scope);
 }
 
-/** A query or a write. Throws OBS_SQL_PARSE, OBS_SQL_NOT_SUPPORTED, TableNeeded, and the errors of strict mode. */
+/** A query or a write. Throws OBS_SQL_SYNTAX, OBS_SQL_NOT_SUPPORTED, TableNeeded, and the errors of strict mode. */
 export function translateData(
   statement: StatementText,
   options: TranslationOptions,

@@ -12,6 +12,7 @@ import {
   contains,
   isAggregate,
   isCall,
+  isUntyped,
   type Output,
   type Outputs,
   type Query,
@@ -22,7 +23,7 @@ import {
   type With,
   wordOf,
 } from './typed-tree.ts';
-import { commonType, orNull, unknown } from './types.ts';
+import { commonType, isNumeric, orNull, unknown } from './types.ts';
 
 /** Receives the outputs of a compound's first member, which the others may read if the query is recursive. */
 type Anchor = (outputs: Outputs) => void;
@@ -56,7 +57,7 @@ export function bindQuery(binder: Binder, query: syntax.Query, outer: Scope, anc
   const values = fieldsOf(source).map(field => columnValue(field));
   const scope = { outer: common.scope, sources: [source] };
   const order = query.order.map(({ value, direction }) => ({
-    value: itemAt(value, values) ?? binder.value(value, scope),
+    value: itemAt(repeatedItem(value, query.body) ?? value, values) ?? binder.value(value, scope),
     direction,
   }));
   return { with: common.with, body, order, limit };
@@ -121,9 +122,13 @@ function commonOutputs(members: readonly Outputs[]): Outputs {
   const isAligned = members.every(({ list, isComplete }) => isComplete && list.length === first.list.length);
   const typeAt = (at: number) =>
     isAligned ? commonType(members.map(({ list }) => list[at]?.type ?? unknown)) : unknown;
+  const mayBeNumber = (at: number): boolean =>
+    members.some(
+      ({ list: { [at]: output } }) => output?.isUntyped === true || isNumeric(output?.type ?? unknown),
+    );
   return {
     isComplete: first.isComplete,
-    list: first.list.map(({ name }, at) => ({ name, type: typeAt(at) })),
+    list: first.list.map(({ name }, at) => ({ name, type: typeAt(at), isUntyped: mayBeNumber(at) })),
   };
 }
 
@@ -133,6 +138,20 @@ function itemAt(key: Expression, values: readonly Value[]): Value | undefined {
   return value && key.kind === 'number'
     ? { kind: 'item', sql: key.text, value, type: value.type }
     : undefined;
+}
+
+const withoutPositions = (expression: Expression): string =>
+  JSON.stringify(expression, (key, value: unknown) =>
+    /^(start|end|spaced|at|written)$/.test(key) ? undefined : value,
+  );
+
+/** SQLite sorts a compound by an expression that its first member selects. Returns the position of that item. */
+function repeatedItem(key: Expression, body: syntax.QueryBody): Expression | undefined {
+  const [first] = body.kind === 'compound' ? body.members : [];
+  if (key.kind !== 'call' || first?.kind !== 'select') return undefined;
+  const wanted = withoutPositions(key);
+  const at = first.items.findIndex(item => item.kind === 'star' || withoutPositions(item.value) === wanted);
+  return first.items[at]?.kind === 'value' ? { kind: 'number', text: String(at + 1) } : undefined;
 }
 
 type Visible = Pick<Tables, 'fields' | 'merged'>;
@@ -216,6 +235,7 @@ function outputsOf(items: readonly SelectItem[], mayBeEmpty: boolean, rounds: bo
         mayBeEmpty && readsRow(value),
       ),
       origin: value.kind === 'column' ? value.field?.output.origin : undefined,
+      isUntyped: isUntyped(value),
     }),
   );
   return { list, isComplete: items.every(item => item.kind === 'value' || item.isComplete) };

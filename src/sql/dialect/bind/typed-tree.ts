@@ -47,6 +47,8 @@ export interface Output {
   readonly type: SqlType;
   /** the table's column, if this is one or passes one on unchanged */
   readonly origin?: { readonly shape: TableShape; readonly typed: TypedColumn } | undefined;
+  /** if its type is unknown: it is computed, so SQLite converts nothing to it */
+  readonly isUntyped?: boolean;
 }
 
 export interface Outputs {
@@ -154,6 +156,19 @@ export const isCall = <Named extends string>(
   ...names: readonly Named[]
 ): value is Call & { readonly syntax: { readonly name: Named } } =>
   value.kind === 'call' && names.some(name => name === value.syntax.name);
+
+/** SQLite neither knows the type of such a value nor converts another to it. */
+export function isUntyped(value: Value): boolean {
+  if (value.type.kind !== 'unknown') return false;
+  if (value.kind === 'item') return isUntyped(value.value);
+  if (value.kind === 'column') return value.field?.output.isUntyped === true;
+  if (value.kind === 'query') return value.query.body.outputs.list[0]?.isUntyped === true;
+  // A column keeps its affinity under COLLATE.
+  if (isCall(value, 'binary', 'collate')) return isUntyped(value.args[0]);
+  return value.kind === 'call' || value.kind === 'printed';
+}
+
+export const isPlaceholder = ({ kind }: Value): boolean => kind === 'parameter' || kind === 'variable';
 
 /** The value of an integer literal. */
 export const constantOf = (value: Value | undefined): number | undefined =>

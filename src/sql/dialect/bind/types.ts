@@ -129,6 +129,9 @@ export function asNumeric(type: SqlType): SqlType {
   );
 }
 
+export const ignoresCase = (collation: Collation | undefined): boolean =>
+  collation !== undefined && collation.name !== 'binary' && collation.name !== 'default';
+
 const origins = ['clause', 'column', 'connection'];
 const strengthOf = ({ name, origin }: Collation): number =>
   4 * origins.indexOf(origin) + (name === 'binary' ? 0 : name === 'nocase' ? 2 : name === 'default' ? 3 : 1);
@@ -190,7 +193,10 @@ function commonOf(types: readonly SqlType[]): SqlType {
   const scale = largest(types, type => type.scale);
   if (all('time')) return time(scale);
   if (types.every(hasDate)) return { ...datetime(scale), kind: all('timestamp') ? 'timestamp' : 'datetime' };
-  if (types.some(({ kind }) => kind === 'unknown')) return { ...unknown, collation: commonCollation(types) };
+  const collation = commonCollation(types);
+  // A parameter beside a column that ignores case is a text of its collation.
+  const isCollated = ignoresCase(collation) && collation?.origin === 'column';
+  if (!isCollated && types.some(({ kind }) => kind === 'unknown')) return { ...unknown, collation };
   const name =
     types.find(type => /text|blob/.test(type.name ?? ''))?.name ??
     (types.every(type => type.name === first.name) ? first.name : undefined);

@@ -109,6 +109,13 @@ export class StatementText {
     return syntaxError(this.text, token?.start ?? this.text.length, nearOf(token));
   }
 
+  /** The same under the code of SQLite's syntax errors, which is that of queries and writes. */
+  queryErrorAt(index: number): ObError {
+    const { near, line, position } = this.errorAt(index).details;
+    const message = `near ${String(near)} at line ${String(line)}, character ${String(position)}`;
+    return new ObError('OBS_SQL_SYNTAX', { message });
+  }
+
   /** Index of the bracket that closes (or opens) the one at `index`; CASE and END are a pair too. -1: none. */
   partner(index: number): number {
     return this.#partners.get(index) ?? -1;

@@ -8,6 +8,7 @@ import {
   commonType,
   decimal,
   double,
+  ignoresCase,
   isExact,
   json,
   orNull,
@@ -17,7 +18,7 @@ import {
   stringOf,
   unsignedBigint,
 } from '../bind/types.ts';
-import { ignoresCase, weightsIn, withCollation } from '../print/collations.ts';
+import { weightsIn, withCollation } from '../print/collations.ts';
 import { asExact, asInteger, asJsonValue, asNumber, asText, asType } from '../print/conversions.ts';
 import { divisionDigits } from '../print/decimals.ts';
 import { called, type Fragment, joined, quoteText, sql } from '../print/fragment.ts';

@@ -32,6 +32,7 @@ import {
   asNumber,
   asText,
   isBoolean,
+  unquoted,
 } from '../print/conversions.ts';
 import { decimalCall, portableDigits } from '../print/decimals.ts';
 import { bare, called, type Fragment, quoteText, sql } from '../print/fragment.ts';
@@ -171,7 +172,7 @@ export const casts: Operations = {
     }),
     ({ args: [value, name], type }, printer) => {
       const [target, sizes] = targetOf(name);
-      return target.print(printer, value, type, sizes);
+      return target.print(printer, isTemporal(type) ? unquoted(printer, value) : value, type, sizes);
     },
   ),
   'typed literal': custom(2, 2, literalType, ({ args: [value], type }) => {

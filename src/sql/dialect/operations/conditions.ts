@@ -1,5 +1,5 @@
 /** Logical operators, comparisons, and the functions that choose one of their arguments. */
-import { type Call, type Query, type Value, wordOf } from '../bind/typed-tree.ts';
+import { type Call, isPlaceholder, isUntyped, type Query, type Value, wordOf } from '../bind/typed-tree.ts';
 import {
   bigint,
   boolean,
@@ -14,7 +14,7 @@ import {
   unknown,
 } from '../bind/types.ts';
 import { extremeText } from '../print/collations.ts';
-import { asIndexed, comparable, isUntyped, mayBeNumber, type Operands } from '../print/comparisons.ts';
+import { asIndexed, comparable, mayBeNumber, type Operands, withTimeRange } from '../print/comparisons.ts';
 import { asNumber, asText, asTruth, asType } from '../print/conversions.ts';
 import {
   bare,
@@ -95,17 +95,26 @@ function compare(printer: Printer, first: Value, operator: string, second: Value
   return infix(a, operator === '<=>' ? 'IS' : operator, b, isEquality ? rank.equality : rank.order);
 }
 
-const comparison = custom(2, 2, condition, ({ args: [left, right], syntax }, printer) =>
-  compare(printer, left, syntax.name, right),
+const comparison = custom(
+  2,
+  2,
+  condition,
+  ({ args: [left, right], syntax: { name }, isCondition }, printer) => {
+    const exact = compare(printer, left, name, right);
+    if (isCondition !== true || swapped(name) === name) return exact;
+    const [low, high] = name.startsWith('<') ? [left, right] : [right, left];
+    return withTimeRange(printer, withTimeRange(printer, exact, low, null, high), high, low, null);
+  },
 );
 
-function between({ args: [value, low, high] }: Call, printer: Printer): Fragment {
+function between({ args: [value, low, high], isCondition }: Call, printer: Printer): Fragment {
   if (spellingsOf(value, low) ?? spellingsOf(value, high))
     return infix(compare(printer, value, '>=', low), 'AND', compare(printer, value, '<=', high), rank.and);
   const [tested, ...bounds] = comparable(printer, [value, low, high], false).map(each =>
     bare(each, rank.order),
   );
-  return grouped(rank.equality, sql`${tested ?? []} BETWEEN ${joined(bounds, ' AND ')}`);
+  const exact = grouped(rank.equality, sql`${tested ?? []} BETWEEN ${joined(bounds, ' AND ')}`);
+  return isCondition === true ? withTimeRange(printer, exact, value, low, high) : exact;
 }
 
 function inList({ args: [value, ...list] }: Call, printer: Printer): Fragment {
@@ -207,9 +216,7 @@ const firstNotNull = (name: string, least: number, most: number): Operation =>
 
 /** A client's value is compared as the number or the date beside it. */
 function extremeType(args: readonly Value[]): SqlType {
-  const known = typesOf(
-    args.filter(({ kind }) => kind !== 'parameter' && kind !== 'variable' && kind !== 'null'),
-  );
+  const known = typesOf(args.filter(arg => !isPlaceholder(arg) && arg.kind !== 'null'));
   const type = commonType(typesOf(args));
   const isOpen = type.kind === 'unknown' && known.length > 0;
   if (isOpen && known.every(isNumeric)) return someNumber(commonType(known).scale);
@@ -225,6 +232,8 @@ export function extreme(
 ): Fragment {
   if (type.kind === 'time' && !printer.isPortable)
     return server('cast_time', choose(values.map(value => asNumber(printer, value))), String(type.scale));
+  if (type.kind === 'json' && !printer.isPortable)
+    return server('json_untag', choose(values.map(value => server('json_tag', printer.value(value)))));
   const dates = values.filter(value => hasDate(value.type));
   if (
     type.kind === 'text' &&

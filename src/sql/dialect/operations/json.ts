@@ -53,7 +53,7 @@ function unquote({ args: [value] }: Call, printer: Printer): Fragment {
 const quoted = (printer: Printer, value: Value): Fragment =>
   called('json_quote', asJsonValue(printer, value));
 
-/** `(document, path, value, …)`. SQLite's functions would create the missing parents of a path. */
+/** `(document, path, value, …)`. SQLite's functions would create the missing parents of a path, but only they know its `[#]`. */
 const editing = (isInSqlite: boolean): Operation =>
   custom(
     3,
@@ -62,7 +62,7 @@ const editing = (isInSqlite: boolean): Operation =>
     ({ args: [document, ...pairs], syntax: { name } }, printer) => {
       const isPlain =
         isInSqlite &&
-        (printer.isPortable || pairs.every((path, at) => at % 2 === 1 || /^\$\.\w+$/.test(wordOf(path))));
+        (printer.isPortable || pairs.every((path, at) => at % 2 === 1 || /^\$\.\w+$|\[#/.test(wordOf(path))));
       const rest = pairs.map((arg, at) =>
         at % 2 === 0 ? printer.value(arg) : (isPlain ? asJsonValue : quoted)(printer, arg),
       );

@@ -5,6 +5,7 @@ import {
   binary,
   boolean,
   commonCollation,
+  ignoresCase,
   integer,
   isNumeric,
   orNull,
@@ -13,13 +14,7 @@ import {
   text,
   unknown,
 } from '../bind/types.ts';
-import {
-  chosenCollation,
-  collating,
-  collationOf,
-  ignoresCase,
-  nameOfCollation,
-} from '../print/collations.ts';
+import { chosenCollation, collating, collationOf, nameOfCollation } from '../print/collations.ts';
 import { asInteger, asText } from '../print/conversions.ts';
 import { called, type Fragment, infix, joined, quoteText, rank, sql } from '../print/fragment.ts';
 import type { Printer } from '../print/printer.ts';

@@ -1,8 +1,10 @@
 /** The one table of functions and operators, by the names that the parser gives them. */
 import { ObError } from '../../../base/errors.ts';
 import { clientFunctions } from '../../../builtins/functions/client-functions.ts';
+import type { Value } from '../bind/typed-tree.ts';
 import { unknown } from '../bind/types.ts';
 import type { Call } from '../parse/tree.ts';
+import { asNative, unquoted } from '../print/conversions.ts';
 import { nameSql } from '../print/fragment.ts';
 import { aggregates } from './aggregates.ts';
 import { arithmetic } from './arithmetic.ts';
@@ -10,10 +12,18 @@ import { casts } from './casts.ts';
 import { conditions } from './conditions.ts';
 import { dates } from './dates.ts';
 import { jsonOperations } from './json.ts';
-import { custom, many, type Operation } from './operation.ts';
+import { type Arguments, custom, many, type Operation } from './operation.ts';
 import { patterns } from './patterns.ts';
 import { sessionFunctions } from './session.ts';
 import { strings } from './strings.ts';
+
+const unquoting = (operation: Operation): Operation => ({
+  ...operation,
+  print(call, printer) {
+    const args = call.args.map(arg => unquoted(printer, arg)) as readonly Value[] as Arguments<Value>;
+    return operation.print({ ...call, args }, printer);
+  },
+});
 
 const table: ReadonlyMap<string, Operation> = new Map(
   [
@@ -21,7 +31,7 @@ const table: ReadonlyMap<string, Operation> = new Map(
     arithmetic,
     casts,
     conditions,
-    dates,
+    Object.fromEntries(Object.entries(dates).map(([name, operation]) => [name, unquoting(operation)])),
     jsonOperations,
     patterns,
     sessionFunctions,
@@ -37,7 +47,7 @@ const native = custom(
   (call, printer) =>
     printer.call(
       call.syntax.written === undefined ? call.syntax.name : nameSql(call.syntax.written),
-      call.args.map(arg => printer.value(arg)),
+      call.args.map(arg => asNative(printer, arg)),
       call.clauses,
     ),
 );

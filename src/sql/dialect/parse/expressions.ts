@@ -210,7 +210,7 @@ function parseOperand(parser: Parser): Expression {
 function parsePrimary(parser: Parser): Expression {
   const token = parser.peek();
   if (token === undefined) throw parser.error();
-  if (token.kind === 'word' || token.kind === 'quoted' || parser.symbol() === '[') return parseWord(parser);
+  if (token.kind === 'word' || parser.isAtName) return parseWord(parser);
   if (token.kind === 'symbol') return parseParenthesised(parser);
   parser.at++;
   return parseValue(parser, token);

@@ -26,7 +26,11 @@ export class Parser extends TokenCursor {
   locks = false;
   #depth = 0;
 
-  /** Throws OBS_SQL_PARSE where the text nests too deeply. A pair of parentheses may take two levels. */
+  override error(): ObError {
+    return this.statement.queryErrorAt(this.at);
+  }
+
+  /** Throws OBS_SQL_SYNTAX where the text nests too deeply. A pair of parentheses may take two levels. */
   nested<Result>(parse: () => Result): Result {
     if (++this.#depth > 2 * dialectNestingMax) throw this.error();
     const result = parse();
@@ -54,6 +58,7 @@ export class Parser extends TokenCursor {
 
   get isAtName(): boolean {
     const token = this.peek();
+    if (token?.kind === 'string') return this.symbol(1) === '.';
     if (token?.kind !== 'word') return token?.kind === 'quoted' || this.symbol() === '[';
     return !reserved.has(token.lower) || this.symbol(1) === '.';
   }
@@ -63,7 +68,7 @@ export class Parser extends TokenCursor {
     return this.anyName();
   }
 
-  /** Also a reserved word, as after a dot. */
+  /** Also a reserved word, as after a dot. SQLite takes a string for a name too. */
   anyName(): Name {
     const token = this.peek();
     if (token !== undefined && this.takeSymbol('[')) {
@@ -73,6 +78,7 @@ export class Parser extends TokenCursor {
       this.expectSymbol(']');
       return { kind: 'quoted', text };
     }
+    if (token?.kind === 'string') return { kind: 'quoted', text: this.string() };
     if (token?.kind !== 'word' && token?.kind !== 'quoted') throw this.error();
     this.at++;
     return token;
@@ -92,7 +98,7 @@ export class Parser extends TokenCursor {
 
   alias(): Name | null {
     const isMarked = this.take('as');
-    if (this.peek()?.kind === 'string') return { kind: 'quoted', text: this.string() };
+    if (this.peek()?.kind === 'string') return this.anyName();
     const beginsClause = clauseWords.has(this.word()) || (this.word() === 'window' && this.word(2) === 'as');
     return isMarked || (this.isAtName && !beginsClause) ? this.identifier() : null;
   }
@@ -125,7 +131,9 @@ export class Parser extends TokenCursor {
   #isAtRows(): boolean {
     const kind = this.peek(2)?.kind;
     const isColumn =
-      (kind === 'word' || kind === 'quoted') && this.symbol(3) === ')' && this.word(2) !== 'null';
+      (kind === 'word' || kind === 'quoted') &&
+      this.symbol(3) === ')' &&
+      !/^(null|true|false)$/.test(this.word(2));
     return this.symbol(1) === '(' && !isColumn;
   }
 }

@@ -170,7 +170,10 @@ function parseTableFactor(parser: Parser): From {
       alias: parser.alias(),
       columns: parser.columnNames(),
     };
-  if (parser.symbol() === '(') return parser.inParentheses(parseFrom);
+  if (parser.symbol() === '(') {
+    const inner = parser.inParentheses(parseFrom);
+    return inner.kind === 'join' ? inner : { ...inner, alias: parser.alias() ?? inner.alias };
+  }
   const table = parseTableName(parser);
   const args = parser.symbol() === '(' ? parser.parenthesisedList(parseExpression) : null;
   return { ...table, args, alias: parser.alias(), hint: parseIndexHints(parser) };
@@ -179,11 +182,7 @@ function parseTableFactor(parser: Parser): From {
 /** Without an alias. */
 export function parseTableName(parser: Parser): TableName {
   const { at } = parser;
-  // SQLite takes a string for a name.
-  const first =
-    parser.peek()?.kind === 'string'
-      ? ({ kind: 'quoted', text: parser.string() } as const)
-      : parser.identifier();
+  const first = parser.peek()?.kind === 'string' ? parser.anyName() : parser.identifier();
   const [database, name] = parser.takeSymbol('.') ? [first, parser.anyName()] : [null, first];
   if (parser.symbol(1) === '(' && parser.take('partition')) parser.brackets();
   const table: TableName = { kind: 'table', database, name, alias: null, args: null, hint: '', at };

@@ -27,7 +27,7 @@ import type {
   WrittenValue,
 } from './tree.ts';
 
-/** Reads to the end of the parser's range. Throws OBS_SQL_PARSE, OBS_SQL_NOT_SUPPORTED. */
+/** Reads to the end of the parser's range. Throws OBS_SQL_SYNTAX, OBS_SQL_NOT_SUPPORTED. */
 export function parseStatement(parser: Parser): Statement {
   const common = parseWith(parser);
   const statement = parseWrite(parser, common) ?? { kind: 'query', query: parseQueryAfter(parser, common) };
@@ -41,7 +41,7 @@ function parseWrite(parser: Parser, common: With | null): Statement | null {
   const resolution = parseResolution(parser);
   if (verb === 'update') return parseUpdate(parser, common, resolution);
   if (verb === 'delete') return parseDelete(parser, common);
-  return parseInsert(parser, common, verb === 'replace' ? 'REPLACE' : resolution);
+  return { verb, ...parseInsert(parser, common, verb === 'replace' ? 'REPLACE' : resolution) };
 }
 
 const resolutions = ['REPLACE', 'IGNORE', 'ABORT', 'FAIL', 'ROLLBACK'] as const;
@@ -72,7 +72,7 @@ function parseAssignment(parser: Parser): Assignment {
 const parseReturning = (parser: Parser): SelectItem[] =>
   parser.take('returning') ? parser.list(parseItem) : [];
 
-function parseInsert(parser: Parser, common: With | null, resolution: Resolution): Insert {
+function parseInsert(parser: Parser, common: With | null, resolution: Resolution): Omit<Insert, 'verb'> {
   parser.take('into');
   const name = parseTableName(parser);
   const table = parser.take('as') ? { ...name, alias: parser.identifier() } : name;

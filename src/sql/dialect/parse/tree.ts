@@ -167,6 +167,8 @@ interface WriteClauses {
 
 export interface Insert extends WriteClauses {
   readonly kind: 'insert';
+  /** SQLite's INSERT OR REPLACE counts a replaced row once, and MySQL's REPLACE twice. */
+  readonly verb: 'insert' | 'replace';
   readonly table: TableName;
   /** null: all columns, in the table's order */
   readonly columns: readonly Name[] | null;

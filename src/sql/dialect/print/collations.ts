@@ -4,7 +4,7 @@
  */
 import { collated, tenantCollations, type Weights, weightsOf } from '../../../base/collations.ts';
 import type { Value } from '../bind/typed-tree.ts';
-import type { Collation, SqlType } from '../bind/types.ts';
+import { type Collation, ignoresCase, type SqlType } from '../bind/types.ts';
 import { bare, called, type Fragment, grouped, rank, sql } from './fragment.ts';
 import type { Printer } from './printer.ts';
 
@@ -24,9 +24,6 @@ export function nameOfCollation({ kind, collation }: SqlType): string {
   const weights = collation?.name === 'nocase' ? 'general' : collation?.name;
   return tenantCollations.find(name => weightsOf(name) === weights) ?? 'utf8mb4_bin';
 }
-
-export const ignoresCase = (collation: Collation | undefined): boolean =>
-  collation !== undefined && collation.name !== 'binary' && collation.name !== 'default';
 
 /** Undefined where SQLite's own collations apply. A check, a generated column or an index has no others. */
 export function weightsIn({ binder }: Printer, collation: Collation | undefined): Weights | undefined {

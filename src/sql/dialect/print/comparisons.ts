@@ -6,13 +6,13 @@ import { parseDecimal } from '../../../base/decimal.ts';
 import { functionPrefix } from '../../../builtins/functions/definition.ts';
 import { memberNamed } from '../../../builtins/values/coercion.ts';
 import { booleanKey } from '../../../builtins/values/json-order.ts';
-import { canonicalTime, comparableDatetime } from '../../../builtins/values/temporal.ts';
-import { momentFunction } from '../../../builtins/values/value-functions.ts';
-import { isCall, printed, type Value, wordOf } from '../bind/typed-tree.ts';
+import { comparableDatetime, comparableTime } from '../../../builtins/values/temporal.ts';
+import { momentFunction, timeBoundFunction, timeFunction } from '../../../builtins/values/value-functions.ts';
+import { isCall, isPlaceholder, isUntyped, printed, type Value, wordOf } from '../bind/typed-tree.ts';
 import { commonCollation, hasDate, isNumeric, isTemporal, isTextual, time } from '../bind/types.ts';
 import { comparableTexts, weightsIn } from './collations.ts';
 import { asJsonValue, asNumber, asText, isBoolean, withoutAffinity } from './conversions.ts';
-import { called, type Fragment, listed, quoteBytes, quoteText, sql } from './fragment.ts';
+import { called, type Fragment, infix, listed, quoteBytes, quoteText, rank, sql } from './fragment.ts';
 import { jsonKey } from './keys.ts';
 import type { Printer } from './printer.ts';
 
@@ -30,15 +30,10 @@ interface Comparison {
 
 const isStored = (value: Value): boolean => value.kind === 'column' && value.isStored;
 const isLiteral = ({ kind }: Value): boolean => kind === 'string' || kind === 'number';
-const isPlaceholder = ({ kind }: Value): boolean => kind === 'parameter' || kind === 'variable';
 
 /** Whether a client's value may be a number that was sent as text. */
 export const mayBeNumber = (value: Value): boolean =>
   isPlaceholder(value) || (value.kind === 'string' && parseDecimal(value.text) !== null);
-
-/** SQLite neither knows the type of such a value nor converts another to it. */
-export const isUntyped = (value: Value): boolean =>
-  value.type.kind === 'unknown' && (value.kind === 'call' || value.kind === 'printed');
 
 /** If an index has one of the operands, it and the others are printed with SQLite's functions: both sides of `LOWER(a) = LOWER(?)` must agree. */
 export function asIndexed(printer: Printer, operands: Operands): Operands {
@@ -134,19 +129,15 @@ function asDates({ printer, operands, values }: Comparison): readonly Fragment[]
 
 /** The text of a time does not sort as the time does if it is negative or has 100 hours, so times are compared as numbers. */
 function asTimes({ printer, operands, values, isEquality }: Comparison): readonly Fragment[] {
-  const [column, ...others] = values.filter(value => !isLiteral(value));
-  const exactTime = (text: string, scale: number): string => {
-    const full = canonicalTime(text, 6) ?? text;
-    return /\.\d*[1-9]/.test(full) && scale < 6 && !full.endsWith('0'.repeat(6 - scale))
-      ? full
-      : (canonicalTime(text, scale) ?? text);
-  };
-  if (printer.isPortable || (isEquality && column !== undefined && others.length === 0))
-    return operands.map(value =>
-      isLiteral(value)
-        ? [quoteText(exactTime(wordOf(value), column?.type.scale ?? 0))]
-        : printer.value(value),
-    );
+  const [column, ...others] = values.filter(value => !isLiteral(value) && !isPlaceholder(value));
+  const scale = column?.type.scale ?? 0;
+  if (printer.isPortable || (isEquality && others.length === 0))
+    return operands.map(value => {
+      if (isLiteral(value)) return [quoteText(comparableTime(wordOf(value), scale) ?? wordOf(value))];
+      return isPlaceholder(value) && !printer.isPortable
+        ? called(timeFunction, printer.value(value), String(scale))
+        : printer.value(value);
+    });
   return operands.map(value =>
     asNumber(
       printer,
@@ -154,6 +145,27 @@ function asTimes({ printer, operands, values, isEquality }: Comparison): readonl
         ? value
         : printed(called(`${functionPrefix}cast_time`, printer.value(value), '6'), time(6)),
     ),
+  );
+}
+
+/** Adds a range of texts to a condition that bounds a TIME column, so that its index narrows the search. */
+export function withTimeRange(
+  printer: Printer,
+  condition: Fragment,
+  column: Value,
+  ...bounds: readonly [low: Value | null, high: Value | null]
+): Fragment {
+  const isConstant = (value: Value | null): boolean =>
+    value === null || isLiteral(value) || isPlaceholder(value) || isCall(value, 'typed literal');
+  if (printer.isPortable || !isStored(column) || column.type.kind !== 'time' || !bounds.every(isConstant))
+    return condition;
+  const texts = bounds.map(value => (value === null ? 'NULL' : printer.value(value)));
+  const bound = (side: string): Fragment => called(timeBoundFunction, side, ...texts);
+  return infix(
+    condition,
+    'AND',
+    sql`${printer.value(column)} BETWEEN ${bound('0')} AND ${bound('1')}`,
+    rank.and,
   );
 }
 
@@ -171,8 +183,7 @@ function asNumbers(comparison: Comparison): readonly Fragment[] {
   }
   const areNumbers = !values.some(({ type }) => isTextual(type) || isTemporal(type));
   // SQLite converts a value to the type of a column, but not to that of the columns in an IN list.
-  const hasAffinity = (at: number): boolean =>
-    at > 0 ? isStored(operands[0]) : operands.length === 2 && operands.some(isStored);
+  const hasAffinity = (at: number): boolean => at > 0 && isStored(operands[0]);
   return operands.map((value, at) => {
     const { kind } = value.type;
     if (kind === 'text' && printer.isPortable && value.kind === 'string')

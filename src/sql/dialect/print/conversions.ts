@@ -8,8 +8,8 @@ import { settleFunction } from '../../../builtins/values/decimal-arithmetic.ts';
 import { canonicalDatetime } from '../../../builtins/values/temporal.ts';
 import { numberFunction, roundEvenFunction, textFunction } from '../../../builtins/values/value-functions.ts';
 import { functionPrefix } from '../../../builtins/functions/definition.ts';
-import { isCall, type Value } from '../bind/typed-tree.ts';
-import { hasDate, isTemporal, isTextual, type SqlType } from '../bind/types.ts';
+import { isCall, isPlaceholder, printed, type Value } from '../bind/typed-tree.ts';
+import { hasDate, isTemporal, isTextual, type SqlType, text as textType } from '../bind/types.ts';
 import { decimalCall, decimalText, exactChain, losesDigits } from './decimals.ts';
 import {
   called,
@@ -80,7 +80,7 @@ export const asInteger: Convert = (printer, value) => {
   const { kind, scale } = value.type;
   if (printer.isPortable) return asNumber(printer, value);
   if (kind === 'text' && !printer.checksOperands) return sql`CAST(${printer.value(value)} AS INTEGER)`;
-  if (kind === 'double' || kind === 'json')
+  if (kind === 'double' || kind === 'json' || isPlaceholder(value))
     return sql`CAST(${called(roundEvenFunction, asNumber(printer, value), '0')} AS INTEGER)`;
   if (kind === 'text') return sql`CAST(${asNumber(printer, value)} AS INTEGER)`;
   return scale > 0 ? decimalCall('r', 0, [asExact(printer, value), ['0']]) : asNumber(printer, value);
@@ -137,6 +137,18 @@ export const asDocument: Convert = (printer, value) => {
     ? printer.value(value)
     : infix(asDocument(printer, document), '->', printer.value(path), rank.concatenation);
 };
+
+/** Where a date or a time is expected, a JSON string stands for its text. */
+export const unquoted = (printer: Printer, value: Value): Value =>
+  value.type.kind === 'json' && !printer.isPortable
+    ? printed(called(`${functionPrefix}json_unquote`, printer.value(value)), textType(Number.NaN))
+    : value;
+
+/** For a function or a column of SQLite, JSON_EXTRACT gives what SQLite's own does: a number, or a string without its quotes. */
+export const asNative: Convert = (printer, value) =>
+  isCall(value, 'json_extract') && !printer.isPortable
+    ? called('json_extract', printer.value(value), "'$'")
+    : printer.value(value);
 
 /** With MySQL's spacing and order of keys, which a column has already. */
 export const asNormalJson: Convert = (printer, value) =>

@@ -219,7 +219,7 @@ export function translateInsert(printer: Printer, given: Insert, scope: Scope, r
   if (hasTail)
     return written([columns, origin.kind === 'rows' ? rows : sql`SELECT * FROM (${rows}) WHERE true`]);
   if (resolution === 'IGNORE' && !isOneRow && reportsIds) return written([columns, rows, firstUsedId(id)]);
-  if (resolution !== 'REPLACE' || shape === null || printer.isPortable) return written([columns, rows]);
+  if (insert.verb !== 'replace' || shape === null || printer.isPortable) return written([columns, rows]);
   if (origin.kind === 'rows' || id === undefined)
     return written([columns, countingReplaced(printer, rows, shape, names)]);
   // The session derives the first generated id from the count.

@@ -15,7 +15,7 @@ import {
   type TypedColumn,
   typedColumns,
 } from '../print/column-values.ts';
-import { asDocument, asExact, asNumber, asText } from '../print/conversions.ts';
+import { asDocument, asExact, asNative, asNumber, asText, unquoted } from '../print/conversions.ts';
 import { called, type Fragment, quoteCell, quoteName } from '../print/fragment.ts';
 import { lenientValue } from '../print/lenient-columns.ts';
 import type { Printer } from '../print/printer.ts';
@@ -77,7 +77,10 @@ export function writtenValue(
 }
 
 export function convertedValue(printer: Printer, value: Value, { typed, column }: Destination): Fragment {
-  if (typed === undefined) return lenientValue(printer.value(value), value, column);
+  if (typed === undefined) {
+    const holdsText = /char|text|json/i.test(column?.declaredType ?? '');
+    return lenientValue(holdsText ? printer.value(value) : asNative(printer, value), value, column);
+  }
   return storing(
     printer.with({ checksOperands: !printer.isPortable }, () => forType(printer, value, typed.type)),
     typed,
@@ -89,6 +92,7 @@ function forType(printer: Printer, value: Value, { kind }: ValueType): Fragment 
   const { type } = value;
   if (kind === 'chars' || kind === 'text' || kind === 'blob') return asText(printer, value);
   if (kind === 'json') return asDocument(printer, value);
+  if (/^(date|datetime|timestamp|time)$/.test(kind)) return printer.value(unquoted(printer, value));
   if (kind === 'decimal' && isNumeric(type)) return asExact(printer, value);
   const isCounted = type.members !== undefined || type.kind === 'json' || isTemporal(type);
   return isCounted && /^(integer|decimal|float)$/.test(kind)

@@ -88,6 +88,69 @@ test("a condition on a view's column uses the index of its table", async () => {
     ).toContain('SEARCH');
 });
 
+test.each([
+  ['WHERE COALESCE(ci, ?) = ? ORDER BY id', ['', 'EMILE'], [1, 2]],
+  ["WHERE GREATEST(ci, ?) = 'f' ORDER BY id", ['f'], [1, 2]],
+  ['WHERE ? IN (id)', ['2'], [2]],
+  ["WHERE LOCATE('o', s, ?) = 3", ['2'], [2]],
+  ["WHERE ELT(?, 'y', s) = 'x'", ['2'], [3]],
+  ['JOIN (SELECT id AS k, COALESCE(id, ?) AS z FROM t) AS y ON k = id WHERE z > ?', ['0', '2'], [3]],
+])('%s with %j', async (clauses, parameters, ids) => {
+  expect(await idsOf(clauses, ...parameters)).toEqual(ids);
+});
+
+test('conditions on a TIME column use its index, and find negative and long times', async () => {
+  const times = ['-100:00:00', '-01:00:00', '00:00:00', '09:00:00', '10:00:00', '12:00:00', '12:00:00.5'];
+  times.push('99:00:00', '100:00:00', '119:00:00', '838:00:00');
+  await session.run('CREATE TABLE shifts (n INT, starts TIME(1), KEY (starts))');
+  for (const row of times.entries()) await session.run('INSERT INTO shifts VALUES (?, ?)', row);
+  const conditions: Record<string, (n: number, a: number, b: number) => boolean> = {
+    'starts BETWEEN ? AND ?': (n, a, b) => n >= a && n <= b,
+    'starts > ? AND ? > starts': (n, a, b) => n > a && n < b,
+    'starts <= ? AND starts >= ?': (n, a, b) => n <= a && n >= b,
+    'starts IN (?, ?)': (n, a, b) => n === a || n === b,
+  };
+  for (const [condition, holds] of Object.entries(conditions)) {
+    const query = `SELECT n FROM shifts WHERE ${condition}`;
+    expect((await session.run(`EXPLAIN ${query}`, ['1', '2'])).rows.join(), query).toContain('SEARCH');
+    for (const [a, first] of times.entries())
+      for (const [b, second] of times.entries())
+        expect((await session.run(`${query} ORDER BY n`, [first, second])).rows.flat(), query).toEqual(
+          [...times.keys()].filter(n => holds(n, a, b)),
+        );
+  }
+});
+
+test('a JSON string is read as a date, and documents have a greatest one', async () => {
+  const day = `JSON_EXTRACT('["2024-01-31"]', '$[0]')`;
+  const { rows } = await session.run(`SELECT DATE(${day}), YEAR(${day}), ${day} + INTERVAL 1 DAY,
+    CAST(${day} AS DATETIME), MAX(doc->'$.n'), MIN(doc->'$.a') FROM t WHERE id < 3`);
+  expect(rows).toEqual([['2024-01-31', 2024, '2024-02-01', '2024-01-31 00:00:00', '10', 'null']]);
+  await session.run('CREATE TABLE days (d DATE)');
+  await session.run(`INSERT INTO days VALUES (${day})`);
+  expect((await session.run('SELECT d FROM days')).rows).toEqual([['2024-01-31']]);
+});
+
+test('values of columns without a declaration compare as their kind says', async () => {
+  session.database.exec("CREATE TABLE plain (n INTEGER, code TEXT); INSERT INTO plain VALUES (7, '7')");
+  for (const [query, count] of [
+    ["SELECT n FROM plain WHERE BINARY code = '007'", 0],
+    ["SELECT MAX(n) AS z FROM plain GROUP BY code HAVING z > '5'", 1],
+    ["SELECT n FROM plain WHERE (SELECT MAX(n) FROM plain) = '7'", 1],
+    ["SELECT n FROM (SELECT n FROM plain UNION SELECT n + 1 FROM plain) AS y WHERE n > '5'", 2],
+  ] as const)
+    expect((await session.run(query)).rows, query).toHaveLength(count);
+  await session.run(`UPDATE plain SET n = JSON_EXTRACT('["8"]', '$[0]')`);
+  expect((await session.run('SELECT n FROM plain')).rows).toEqual([[8]]);
+});
+
+test('INSERT OR REPLACE counts a replaced row once', async () => {
+  await session.run('CREATE TABLE pairs (k INT PRIMARY KEY, v INT)');
+  await session.run('INSERT INTO pairs VALUES (1, 1)');
+  expect((await session.run('INSERT OR REPLACE INTO pairs VALUES (1, 2)')).changes).toBe(1);
+  expect((await session.run('REPLACE INTO pairs VALUES (1, 3)')).changes).toBe(2);
+});
+
 test("an extracted text is compared as its parameter's type says", async () => {
   expect(await idsOf("WHERE doc->>'$.n' > ?", 9.5)).toEqual([1]);
   expect(await idsOf("WHERE doc->>'$.n' > ?", '8')).toEqual([2, 3]);
@@ -104,6 +167,12 @@ test.each([
     [[2], [null]],
   ],
   ["SELECT date(0, 'unixepoch'), max(1, 2), CAST(5 AS TEXT) COLLATE NOCASE", [['1970-01-01', 2, '5']]],
+  ['SELECT "x"."id" FROM (t) AS x, (VALUES (TRUE)) WHERE x."id" = 2', [[2]]],
+  ['SELECT id + 1 FROM t UNION SELECT 3 ORDER BY id + 1 DESC', [[4], [3], [2]]],
+  [
+    `SELECT strftime('%Y', json_extract('["2024-01-31"]', '$[0]')), json_replace('[1, 2]', '$[#-1]', 3)`,
+    [['2024', '[1, 3]']],
+  ],
 ])("SQLite's own syntax is accepted: %s", async (query, rows) => {
   expect((await session.run(query)).rows).toEqual(rows);
 });

@@ -469,7 +469,7 @@ test('SHOW PROCESSLIST and SHOW TENANTS are views too', async () => {
 test.each([
   ['SELECT * FROM oceanbase.NO_SUCH', 'OBS_SQL_NO_SUCH_TABLE'],
   ['SELECT NO_SUCH FROM oceanbase.DBA_OB_TENANTS', 'OBS_SQL_NO_SUCH_COLUMN'],
-  ['SELECT FROM WHERE oceanbase.DBA_OB_TENANTS', 'OBS_SQL_PARSE'],
+  ['SELECT FROM WHERE oceanbase.DBA_OB_TENANTS', 'OBS_SQL_SYNTAX'],
 ])('%s is refused with %s', async (text, code) => {
   await expect(ask('sys', text)).rejects.toMatchObject({ code });
 });
