@@ -116,7 +116,7 @@ function pageSize(cursor: TokenCursor): number {
 function createTenant(cursor: TokenCursor): AdminStatement {
   const ifNotExists = cursor.take('if', 'not', 'exists');
   const name = cursor.nameOrString();
-  const sourceAt = cursor.statement.find(cursor.at, cursor.end, new Set(['log_restore_source']));
+  const sourceAt = cursor.ahead('log_restore_source').at;
   const {
     source,
     pageBytes = null,

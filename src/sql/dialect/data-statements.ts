@@ -2,11 +2,10 @@
 import { weightsOf } from '../../base/collations.ts';
 import { isSystemDatabase } from '../database-names.ts';
 import type { DialectContext, IdSource, Privilege, ResultType, StatementClass } from '../plan.ts';
-import type { MentionedViews } from '../views/view-names.ts';
-import { Binder } from './bind/binder.ts';
+import { Binder, type BindOptions } from './bind/binder.ts';
 import { bindQuery, bindWith, resultValues } from './bind/queries.ts';
 import { emptyScope, lower, outputsOfTable, type Scope, sourceOf } from './bind/scope.ts';
-import { knownShape, knownShapes, type ShapeLookup } from './bind/shape-lookup.ts';
+import { knownShape, knownShapes } from './bind/shape-lookup.ts';
 import { isCall, type Output, type Query, type Value } from './bind/typed-tree.ts';
 import { binary, type Collation, declarationOfType, orNull } from './bind/types.ts';
 import type { StatementText } from './lex/statement-text.ts';
@@ -25,12 +24,8 @@ import type { Write } from './writes/write.ts';
 /** The tokens [from, to) of a statement. */
 export type TokenRange = readonly [from: number, to: number];
 
-export interface TranslationOptions {
-  /** Without it no name has a type, and only SQLite's own functions are used where they will do, as with a portable one. */
-  readonly shapeOf?: ShapeLookup | undefined;
-  readonly views?: MentionedViews | undefined;
-  readonly collation?: Collation | undefined;
-  readonly fillsOmitted?: boolean;
+/** Without `shapeOf`, only SQLite's own functions are used where they will do, as with a portable one. */
+export interface TranslationOptions extends Omit<BindOptions, 'zone'> {
   /** the table whose rows NEW and OLD are */
   readonly triggerTable?: string;
   /** the query defines a view */

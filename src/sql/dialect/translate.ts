@@ -46,7 +46,7 @@ import { warnOfApproximations, warnOfDroppedOptions } from './schema/schema-warn
 import { planSessionQuery } from './session/session-queries.ts';
 import { sessionValue } from './session/session-values.ts';
 import { planShow } from './session/show.ts';
-import { StatementText } from './lex/statement-text.ts';
+import { notSupported, StatementText } from './lex/statement-text.ts';
 import { planTransaction } from './session/transactions.ts';
 import { planTrigger } from './schema/triggers.ts';
 import { parseUserStatement } from './session/user-grammar.ts';
@@ -354,5 +354,5 @@ const refusedVerbs: Readonly<Record<string, string>> = {
 function refused(statement: StatementText): ObError {
   const what = refusedVerbs[statement.word(0)];
   if (what === undefined || !Object.hasOwn(refusedVerbs, statement.word(0))) return statement.errorAt(0);
-  return new ObError('OBS_SQL_NOT_SUPPORTED', { what });
+  return notSupported(what);
 }

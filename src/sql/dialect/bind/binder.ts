@@ -2,14 +2,12 @@
  * Binds expressions: resolves their names, finds the operation of each call, and infers types. A name or a function that it does not
  * know is left for SQLite to resolve or to refuse.
  */
-import { ObError } from '../../../base/errors.ts';
 import { expressionHeightMax } from '../../limits.ts';
 import type { TableShape } from '../../plan.ts';
 import type { MentionedViews } from '../../views/view-names.ts';
-import type { StatementText } from '../lex/statement-text.ts';
+import { notSupported, type StatementText } from '../lex/statement-text.ts';
 import type { Arguments } from '../operations/operation.ts';
 import { operationOf } from '../operations/table.ts';
-import { notSupported } from '../parse/parser.ts';
 import type * as syntax from '../parse/tree.ts';
 import type { CallClauses, Expression, Name, SortKey, Window } from '../parse/tree.ts';
 import { nameSql, nestedTooDeeply, quoteName } from '../print/fragment.ts';
@@ -236,9 +234,5 @@ export class Binder {
     }
     this.reads = true;
     return { kind: 'column', type: unknown, sql, isStored: true };
-  }
-
-  warnOnce(...warning: ConstructorParameters<typeof ObError>): void {
-    this.statement.warnOnce(new ObError(...warning));
   }
 }

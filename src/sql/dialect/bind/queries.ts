@@ -1,6 +1,5 @@
 /** Binds queries, and infers the name and type of each result column. */
 import { resultColumnsMax } from '../../limits.ts';
-import { notSupported } from '../parse/parser.ts';
 import type * as syntax from '../parse/tree.ts';
 import type { Expression, Limit, Name } from '../parse/tree.ts';
 import { quoteName } from '../print/fragment.ts';
@@ -24,6 +23,7 @@ import {
   wordOf,
 } from './typed-tree.ts';
 import { commonType, isNumeric, orNull, unknown } from './types.ts';
+import { notSupported } from '../lex/statement-text.ts';
 
 /** Receives the outputs of a compound's first member, which the others may read if the query is recursive. */
 type Anchor = (outputs: Outputs) => void;
@@ -309,6 +309,6 @@ function bindSelect(
     isGrouped,
   };
   const column = isGrouped ? ungroupedColumn(body, scope) : undefined;
-  if (column !== undefined) binder.warnOnce('OBS_SQL_UNGROUPED_COLUMN', { column });
+  if (column !== undefined) binder.statement.warnOnce('OBS_SQL_UNGROUPED_COLUMN', { column });
   return { body, order: order.length > 0 || isGrouped || select.distinct ? order : byRelevance(where) };
 }

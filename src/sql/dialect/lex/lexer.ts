@@ -40,7 +40,7 @@ export interface Token {
   readonly spaced: boolean;
 }
 
-export interface LexError {
+interface LexError {
   /** offset of the character that cannot be read */
   readonly position: number;
   readonly what: string;
@@ -83,27 +83,10 @@ function textOfBytes(text: string): string | null {
 }
 
 /** Decodes a backslash followed by this character in a literal. `%` and `_` keep their backslash for LIKE. */
-function unescaped(character: string): string {
-  switch (character) {
-    case '0':
-      return '\0';
-    case 'b':
-      return '\b';
-    case 'n':
-      return '\n';
-    case 'r':
-      return '\r';
-    case 't':
-      return '\t';
-    case 'Z':
-      return '\x1a';
-    case '%':
-    case '_':
-      return `\\${character}`;
-    default:
-      return character;
-  }
-}
+const escapes = new Map(
+  Object.entries({ 0: '\0', b: '\b', n: '\n', r: '\r', t: '\t', Z: '\x1a', '%': '\\%', _: '\\_' }),
+);
+const unescaped = (character: string): string => escapes.get(character) ?? character;
 
 class Lexer {
   readonly #text: string;
@@ -257,7 +240,7 @@ class Lexer {
     this.#at = end;
     const raw = text.slice(start, end);
     if (code === 95 && this.#introducer(start, raw.toLowerCase())) return;
-    const word = this.#mode.textIsBytes ? this.#name(start, raw) : raw;
+    const word = this.#name(start, raw);
     this.#push('word', start, word, word.toLowerCase());
   }
 
@@ -300,7 +283,7 @@ class Lexer {
   }
 
   #name(start: number, raw: string): string {
-    const name = textOfBytes(raw);
+    const name = this.#mode.textIsBytes ? textOfBytes(raw) : raw;
     if (name === null) this.#fail(start, 'a name with invalid UTF-8');
     return name ?? raw;
   }
@@ -315,9 +298,7 @@ class Lexer {
     if (end > start && isWordStart(text.charCodeAt(end)) && !/^e[-+]?\d/i.test(text.slice(end, end + 3))) {
       while (isWordPart(text.charCodeAt(end))) end++;
       this.#at = end;
-      const raw = text.slice(start, end);
-      const word = this.#mode.textIsBytes ? this.#name(start, raw) : raw;
-      return this.#push('quoted', start, word);
+      return this.#push('quoted', start, this.#name(start, text.slice(start, end)));
     }
     if (text.charCodeAt(end) === 46) {
       end++;
@@ -420,8 +401,7 @@ class Lexer {
     }
     this.#at = at + 1;
     const mark = String.fromCharCode(quote);
-    const raw = text.slice(start + 1, at).replaceAll(mark + mark, mark);
-    const name = this.#mode.textIsBytes ? this.#name(start, raw) : raw;
+    const name = this.#name(start, text.slice(start + 1, at).replaceAll(mark + mark, mark));
     if (name === '' || name.includes('\0')) return this.#fail(start, 'an invalid name');
     this.#push('quoted', start, name);
   }

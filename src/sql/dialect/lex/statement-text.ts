@@ -5,7 +5,7 @@
 import { ObError } from '../../../base/errors.ts';
 import { dialectNestingMax } from '../../limits.ts';
 import type { LexicalMode } from '../../plan.ts';
-import { type LexError, lex, type Token } from './lexer.ts';
+import { lex, type Token } from './lexer.ts';
 
 /** Error 1064. Names the word only, never what follows it: the rest of a statement may hold a password. */
 function syntaxError(text: string, position: number, near: string): ObError {
@@ -13,6 +13,8 @@ function syntaxError(text: string, position: number, near: string): ObError {
   for (let at = text.indexOf('\n'); at >= 0 && at < position; at = text.indexOf('\n', at + 1)) line++;
   return new ObError('OBS_SQL_PARSE', { near, line, position: position + 1 });
 }
+
+export const notSupported = (what: string): ObError => new ObError('OBS_SQL_NOT_SUPPORTED', { what });
 
 const nearLength = 64;
 
@@ -56,7 +58,7 @@ export class StatementText {
     this.pipesAsConcat = mode.pipesAsConcat;
     this.noAutoValueOnZero = mode.noAutoValueOnZero;
     this.noBackslashEscapes = mode.noBackslashEscapes;
-    if (error !== null) throw this.#unreadable(error);
+    if (error !== null) throw syntaxError(text, error.position, error.what);
     let count = tokens.length;
     for (let at = semicolons.length - 1; at >= 0 && semicolons[at] === count - 1; at--) count--;
     const inner = semicolons[0];
@@ -66,29 +68,15 @@ export class StatementText {
   }
 
   /** A part of the statement may be translated several times. */
-  warnOnce(warning: ObError): void {
-    if (!this.warnings.some(({ code }) => code === warning.code)) this.warnings.push(warning);
-  }
-
-  #unreadable(error: LexError): ObError {
-    return syntaxError(this.text, error.position, error.what);
+  warnOnce(...warning: ConstructorParameters<typeof ObError>): void {
+    if (!this.warnings.some(({ code }) => code === warning[0])) this.warnings.push(new ObError(...warning));
   }
 
   #pair(): number {
     const open: number[] = [];
-    const cases: { readonly at: number; readonly depth: number }[] = [];
     let parameters = 0;
     this.tokens.forEach((token, index) => {
       if (token.kind === 'parameter') this.#parameterNumbers.set(index, parameters++);
-      if (token.lower === 'case') cases.push({ at: index, depth: open.length });
-      if (token.lower === 'end') {
-        while ((cases.at(-1)?.depth ?? 0) > open.length) cases.pop();
-        const opened = cases.at(-1)?.depth === open.length ? cases.pop() : undefined;
-        if (opened !== undefined) {
-          this.#partners.set(opened.at, index);
-          this.#partners.set(index, opened.at);
-        }
-      }
       if (token.kind !== 'symbol') return;
       if (token.text === '(') {
         if (open.length >= dialectNestingMax) throw this.errorAt(index);
@@ -116,7 +104,7 @@ export class StatementText {
     return new ObError('OBS_SQL_SYNTAX', { message });
   }
 
-  /** Index of the bracket that closes (or opens) the one at `index`; CASE and END are a pair too. -1: none. */
+  /** Index of the bracket that closes (or opens) the one at `index`. -1: none. */
   partner(index: number): number {
     return this.#partners.get(index) ?? -1;
   }
@@ -161,11 +149,11 @@ export class StatementText {
   }
 
   /** First index in [from, to) outside brackets whose word is in `words`; `to` when there is none. */
-  find(from: number, to: number, words: ReadonlySet<string>): number {
+  find(from: number, to: number, ...words: readonly string[]): number {
     for (let at = from; at < to; at++) {
       const token = this.tokens[at];
       if (token?.kind === 'symbol' && token.text === '(') at = this.partner(at);
-      else if (token?.kind === 'word' && words.has(token.lower)) return at;
+      else if (token?.kind === 'word' && words.includes(token.lower)) return at;
     }
     return to;
   }

@@ -27,7 +27,7 @@ const words = (text: string): ReadonlySet<string> => new Set(text.split(' '));
 
 /** Statements in which no table is named, although they may contain the same keywords. */
 const otherVerbs = words('grant revoke use');
-const objectKinds = words('table tables view index trigger user tenant system database schema');
+const objectKinds = 'table tables view index trigger user tenant system database schema'.split(' ');
 const modifiers = words('low_priority high_priority delayed ignore into if not exists lateral');
 const listEnds = words(
   'where group having order limit union except intersect set values window returning for duplicate',
@@ -38,7 +38,7 @@ const explainOptions = words('extended partitions analyze format');
 const explainable = words('select insert update delete replace with table values for');
 const shownPerTable = words('columns fields index indexes keys');
 const shownPerDatabase = words('tables table triggers events open');
-const [fromOrIn, on, to, rename] = [words('from in'), words('on'), words('to'), words('rename')];
+const fromOrIn = words('from in');
 
 const nameAt = (statement: StatementText, at: number): string | null => {
   const token = statement.tokens[at];
@@ -102,17 +102,17 @@ function subjects(statement: StatementText): TableReference[] {
     return explainable.has(statement.word(at)) ? [] : one(at, 'read');
   }
   if (!/^(create|drop|alter|rename|lock|analyze|optimize)$/.test(verb)) return [];
-  const kindAt = statement.find(1, end, objectKinds);
+  const kindAt = statement.find(1, end, ...objectKinds);
   const kind = statement.word(kindAt);
-  if (kind === 'index') return one(statement.find(kindAt, end, on) + 1, 'change');
+  if (kind === 'index') return one(statement.find(kindAt, end, 'on') + 1, 'change');
   if (!/^(tables?|view|trigger)$/.test(kind)) return [];
   if (verb === 'create') return one(kindAt + 1, 'create');
   return statement.list(kindAt + 1, end).flatMap(([from, until], index) => {
     if (verb === 'rename')
-      return [...one(from, 'change'), ...one(statement.find(from, until, to) + 1, 'create')];
+      return [...one(from, 'change'), ...one(statement.find(from, until, 'to') + 1, 'create')];
     if (verb !== 'alter') return one(from, verb === 'drop' ? 'drop' : 'change');
     const altered = index === 0 ? one(from, 'change') : [];
-    const next = statement.find(altered[0]?.to ?? from, until, rename) + 1;
+    const next = statement.find(altered[0]?.to ?? from, until, 'rename') + 1;
     if (next > until || /^(column|index|key)$/.test(statement.word(next))) return altered;
     return [...altered, ...one(/^(to|as)$/.test(statement.word(next)) ? next + 1 : next, 'create')];
   });

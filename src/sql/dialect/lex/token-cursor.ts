@@ -111,6 +111,27 @@ export class TokenCursor {
     return value;
   }
 
+  /** The items that `parse` reads between commas. */
+  list<Item>(parse: (cursor: this) => Item): Item[] {
+    const items = [parse(this)];
+    while (this.takeSymbol(',')) items.push(parse(this));
+    return items;
+  }
+
+  /** A cursor for each part of [from, to) between commas; by default, of the remaining tokens. */
+  parts(from = this.at, to = this.end): TokenCursor[] {
+    return this.statement.list(from, to).map(part => new TokenCursor(this.statement, ...part));
+  }
+
+  /** A cursor at the next of `words` outside brackets, or at the end. */
+  ahead(...words: readonly string[]): TokenCursor {
+    return new TokenCursor(this.statement, this.statement.find(this.at, this.end, ...words), this.end);
+  }
+
+  has(...words: readonly string[]): boolean {
+    return !this.ahead(...words).done;
+  }
+
   /** Past the bracket that closes the one here; the range inside. */
   brackets(): readonly [number, number] {
     if (this.symbol() !== '(') throw this.error();

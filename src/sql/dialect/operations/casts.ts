@@ -22,7 +22,6 @@ import {
   time,
   unsignedBigint,
 } from '../bind/types.ts';
-import { notSupported } from '../parse/parser.ts';
 import {
   asDate,
   asDocument,
@@ -39,6 +38,7 @@ import { bare, called, type Fragment, quoteText, sql } from '../print/fragment.t
 import type { Printer } from '../print/printer.ts';
 import { unsigned } from './arithmetic.ts';
 import { custom, type Operations, server, strictly } from './operation.ts';
+import { notSupported } from '../lex/statement-text.ts';
 
 interface Target {
   /** `sizes`: the numbers after the type's name */

@@ -3,7 +3,6 @@ import { collated } from '../../../base/collations.ts';
 import { ObError } from '../../../base/errors.ts';
 import { type Call, type Value, wordOf } from '../bind/typed-tree.ts';
 import { boolean, commonCollation, double, orNull, text, unknown } from '../bind/types.ts';
-import { notSupported } from '../parse/parser.ts';
 import { weightsIn } from '../print/collations.ts';
 import { asText } from '../print/conversions.ts';
 import {
@@ -20,6 +19,7 @@ import {
 import type { Printer } from '../print/printer.ts';
 import { matchSql } from '../schema/full-text-keys.ts';
 import { custom, define, many, maybe, type Operations, server, strictly, typesOf } from './operation.ts';
+import { notSupported } from '../lex/statement-text.ts';
 
 /** A match heeds case only in a binary string, after BINARY, or in a column that declares a binary collation itself. */
 const heedsCase = (values: readonly Value[]): boolean =>

@@ -2,9 +2,9 @@
 import { rememberingFunction } from '../../../tenant/remembered-id.ts';
 import { lockFunctions } from '../../plan.ts';
 import { bigint, orNull, type SqlType, text, unsignedBigint } from '../bind/types.ts';
-import { notSupported } from '../parse/parser.ts';
 import { type SessionValue, sql } from '../print/fragment.ts';
 import { custom, define, many, named, type Operation, type Operations } from './operation.ts';
+import { notSupported } from '../lex/statement-text.ts';
 
 const supplied = (value: SessionValue, type: SqlType): Operation =>
   define('', type, () => [{ kind: 'session', value }]);

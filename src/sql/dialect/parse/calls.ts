@@ -2,8 +2,9 @@
 import { unitsOf } from '../../../builtins/functions/moment-arithmetic.ts';
 import { argumentsMax } from '../../limits.ts';
 import { call, level, parseExpression, word } from './expressions.ts';
-import { notSupported, type Parser, wordSet } from './parser.ts';
+import { type Parser, wordSet } from './parser.ts';
 import type { Call, CallClauses, Expression, Name, SortKey, Window } from './tree.ts';
+import { notSupported } from '../lex/statement-text.ts';
 
 function parseUnit(parser: Parser): Expression {
   const unit = parser.word().replace(/^sql_tsi_/, '');

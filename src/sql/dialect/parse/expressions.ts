@@ -1,9 +1,10 @@
 /** Parses expressions by precedence climbing, with MySQL's precedence. It also reads the operators that only SQLite has. */
 import type { Token } from '../lex/lexer.ts';
 import { parseCall, parseInterval } from './calls.ts';
-import { notSupported, type Parser, wordSet } from './parser.ts';
+import { type Parser, wordSet } from './parser.ts';
 import { parseQuery } from './queries.ts';
 import type { Call, Expression, Literal } from './tree.ts';
+import { notSupported } from '../lex/statement-text.ts';
 
 /** From the loosest to the tightest. */
 export const level = {

@@ -1,12 +1,10 @@
 /** The cursor that the grammar's functions share. It bounds their recursion, and notes what later stages need before they start. */
-import { ObError } from '../../../base/errors.ts';
+import type { ObError } from '../../../base/errors.ts';
 import { dialectNestingMax } from '../../limits.ts';
 import { TokenCursor } from '../lex/token-cursor.ts';
 import type { Name, TableName } from './tree.ts';
 
 export const wordSet = (words: string): ReadonlySet<string> => new Set(words.trim().split(/\s+/));
-
-export const notSupported = (what: string): ObError => new ObError('OBS_SQL_NOT_SUPPORTED', { what });
 
 /** Reserved in both MySQL and SQLite. Any other word may be a name, as it could in earlier releases. */
 const reserved = wordSet(`
@@ -36,12 +34,6 @@ export class Parser extends TokenCursor {
     const result = parse();
     this.#depth--;
     return result;
-  }
-
-  list<Item>(parse: (parser: Parser) => Item): Item[] {
-    const items = [parse(this)];
-    while (this.takeSymbol(',')) items.push(parse(this));
-    return items;
   }
 
   inParentheses<Result>(parse: (parser: Parser) => Result): Result {

@@ -2,7 +2,7 @@
 import { quoteName } from '../print/fragment.ts';
 import { parseOrder, parseWindow } from './calls.ts';
 import { parseExpression } from './expressions.ts';
-import { notSupported, type Parser, wordSet } from './parser.ts';
+import { type Parser, wordSet } from './parser.ts';
 import type {
   Expression,
   From,
@@ -15,6 +15,7 @@ import type {
   TableName,
   With,
 } from './tree.ts';
+import { notSupported } from '../lex/statement-text.ts';
 
 export function parseWith(parser: Parser): With | null {
   if (!parser.take('with')) return null;

@@ -156,15 +156,12 @@ function parseDelete(parser: Parser, common: With | null): Delete {
       ...parseSelection(parser, targets.length > 0),
     };
   };
-  const hasUsing = parser.statement.find(parser.at, parser.end, usingWord) < parser.end;
   const startsWithFrom = parser.take('from');
-  if (startsWithFrom && !hasUsing) return deleting([], parseFrom(parser));
+  if (startsWithFrom && !parser.has('using')) return deleting([], parseFrom(parser));
   const targets = parser.list(parseDeleteTarget).flat();
   parser.expect(startsWithFrom ? 'using' : 'from');
   return deleting(targets, parseFrom(parser));
 }
-
-const usingWord: ReadonlySet<string> = new Set(['using']);
 
 /** `t`, `t.*` or `db.t` */
 function parseDeleteTarget(parser: Parser): Name[] {

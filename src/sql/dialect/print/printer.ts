@@ -1,5 +1,5 @@
 /** Prints typed values as SQLite text. The table of operations prints each call; `queries.ts` prints queries. */
-import { ObError } from '../../../base/errors.ts';
+import type { ObError } from '../../../base/errors.ts';
 import { localFunction } from '../../../builtins/values/value-functions.ts';
 import { translationStepsMax } from '../../limits.ts';
 import type { Binder } from '../bind/binder.ts';
@@ -60,7 +60,7 @@ export class Printer {
   }
 
   warn(...warning: ConstructorParameters<typeof ObError>): void {
-    this.binder.statement.warnOnce(new ObError(...warning));
+    this.binder.statement.warnOnce(...warning);
   }
 
   /** A value as the session sees it. */

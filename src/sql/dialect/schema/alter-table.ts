@@ -5,12 +5,16 @@
 import { ObError } from '../../../base/errors.ts';
 import { storedTable } from '../../../base/stored-schema.ts';
 import type { Plan, SchemaQuery, TableShape } from '../../plan.ts';
-import { type ColumnDefinition, columnDefinition, columnSql, convertedDefault } from './column-definition.ts';
+import {
+  type ColumnDefinition,
+  columnDefinition,
+  columnSql,
+  convertedDefault,
+  isGenerated,
+} from './column-definition.ts';
 import {
   caselessOf,
   freeKeyName,
-  fullTextKey,
-  keyRest,
   lastGivenId,
   newSequenceSql,
   nextIdOption,
@@ -18,16 +22,25 @@ import {
   stampName,
   stampTriggers,
   type TableDefinition,
+  tableConstraint,
   tableOptions,
   withCollation,
 } from './create-table.ts';
 import { quoteName, quoteText } from '../print/fragment.ts';
-import { caselessColumns, createKeySql, dropKeySql, type KeyDefinition, renameKeySql } from './indexes.ts';
+import {
+  caselessColumns,
+  createKeySql,
+  dropKeySql,
+  type KeyDefinition,
+  renameKeySql,
+  uniqueKeyOn,
+} from './indexes.ts';
 import { mysqlName } from '../lex/portable-text.ts';
 import { vacuumSql } from './maintenance.ts';
-import type { StatementText } from '../lex/statement-text.ts';
+import { notSupported, type StatementText } from '../lex/statement-text.ts';
 import {
   addConstraint,
+  addPrimaryKey,
   alterDefault,
   convertTexts,
   dropColumn,
@@ -42,8 +55,6 @@ import { existingShape, findKey, loadTableShape, renameTable } from './table-sha
 import { TokenCursor } from '../lex/token-cursor.ts';
 import { markStamps, retranslateTriggers } from './triggers.ts';
 import { retranslateViews } from './views.ts';
-
-const notSupported = (what: string): ObError => new ObError('OBS_SQL_NOT_SUPPORTED', { what });
 
 /** Returns the table's shape, which must be loaded and exist. Throws TableNeeded, OBS_SQL_NO_SUCH_TABLE. */
 export function shapeOrThrow(shapeOf: ShapeLookup, table: string): TableShape {
@@ -89,7 +100,6 @@ export function planAlterTable(
 
 const options =
   /^(engine|default|charset|character|collate|comment|row_format|enable|disable|order|algorithm|lock|force|key_block_size|stats_persistent|stats_auto_recalc|checksum|compression)$/;
-const positionWords = new Set(['first', 'after']);
 
 class Alteration {
   readonly #query: SchemaQuery;
@@ -218,35 +228,15 @@ class Alteration {
   }
 
   async #add(cursor: TokenCursor): Promise<void> {
-    const start = cursor.at;
-    const isNamed = cursor.take('constraint') && !/^(primary|unique|foreign|check)$/.test(cursor.word());
-    const constraint = isNamed ? cursor.name() : null;
-    const kind = cursor.takeOne(
-      'unique',
-      'index',
-      'key',
-      'primary',
-      'foreign',
-      'check',
-      'fulltext',
-      'spatial',
-      'partition',
-    );
-    if (kind === 'partition') throw notSupported('ALTER TABLE … ADD PARTITION');
-    if (kind === 'unique' || kind === 'index' || kind === 'key' || kind === 'fulltext') {
-      if (kind === 'unique' || kind === 'fulltext') cursor.takeOne('index', 'key');
-      const key = kind === 'fulltext' ? fullTextKey(cursor) : keyRest(cursor, kind === 'unique', constraint);
-      return this.#inPlace(shape => addKeySql(shape, key));
-    }
-    if (kind !== undefined) {
-      cursor.at = start;
-      return addConstraint(this.#draft, cursor);
-    }
+    if (cursor.word() === 'partition') throw notSupported('ALTER TABLE … ADD PARTITION');
+    const item = tableConstraint(cursor);
+    if (item?.kind === 'key') return this.#inPlace(shape => addKeySql(shape, item.key));
+    if (item?.kind === 'primary') return addPrimaryKey(this.#draft, item.key);
+    if (item !== null) return addConstraint(this.#draft, item.constraint);
     cursor.take('column');
     const ifNotExists = cursor.take('if', 'not', 'exists');
     if (cursor.symbol() !== '(') return this.#addColumn(cursor, ifNotExists);
-    for (const [from, to] of cursor.statement.list(...cursor.brackets()))
-      await this.#addColumn(new TokenCursor(cursor.statement, from, to), ifNotExists);
+    for (const part of cursor.parts(...cursor.brackets())) await this.#addColumn(part, ifNotExists);
   }
 
   async #addColumn(cursor: TokenCursor, ifNotExists: boolean): Promise<void> {
@@ -373,7 +363,7 @@ const uniqueKeys = ({ primaryKey, keys }: TableShape): ReadonlyMap<string, strin
 
 /** Reads a column, and leaves the cursor at its FIRST or AFTER. */
 function columnBeforePosition(cursor: TokenCursor): ColumnDefinition {
-  const end = cursor.statement.find(cursor.at + 1, cursor.end, positionWords);
+  const end = cursor.statement.find(cursor.at + 1, cursor.end, 'first', 'after');
   const column = columnDefinition(new TokenCursor(cursor.statement, cursor.at, end));
   cursor.at = end;
   return column;
@@ -411,17 +401,15 @@ function stampsAnew(
 
 function appendColumn(shape: TableShape, written: ColumnDefinition): readonly string[] {
   const column = withCollation(written, storedTable(shape.name, shape.sql).collation);
-  const mustFill =
-    column.notNull && column.defaultSql === null && !column.clauses.some(clause => clause.startsWith('GEN'));
+  const mustFill = column.notNull && column.defaultSql === null && !isGenerated(column);
   const filled = mustFill
     ? { ...column, defaultSql: zeroOf(column), declared: { ...column.declared, noDefault: true } }
     : column;
-  const key = { name: null, unique: true, columns: [{ name: column.name, sql: quoteName(column.name) }] };
   const names = [...shape.columns.map(({ name }) => name), column.name];
   return [
     `ALTER TABLE ${quoteName(shape.name)} ADD COLUMN ${columnSql(filled, false, false)}`,
-    ...(column.unique ? addKeySql(shape, key, caselessOf([column])) : []),
-    ...stampsAnew(shape, names, column.onUpdateNow ? [column] : []),
+    ...(column.unique ? addKeySql(shape, uniqueKeyOn([column.name]), caselessOf([column])) : []),
+    ...stampsAnew(shape, names, column.declared.onUpdate === undefined ? [] : [column]),
   ];
 }
 

@@ -3,7 +3,6 @@
  * MySQL name, because clients read it back, unless SQLite would derive an affinity that changes values (VARBINARY '007' must
  * not become 7).
  */
-import { ObError } from '../../../base/errors.ts';
 import {
   type Declaration,
   decimalCheckName,
@@ -18,8 +17,9 @@ import { mysqlString, portableText } from '../lex/portable-text.ts';
 import { translateExpression } from '../data-statements.ts';
 import { collationOf } from '../print/collations.ts';
 import type { Token } from '../lex/lexer.ts';
-import { TokenCursor } from '../lex/token-cursor.ts';
+import type { TokenCursor } from '../lex/token-cursor.ts';
 import { typeConstraints } from '../print/type-checks.ts';
+import { notSupported } from '../lex/statement-text.ts';
 
 export interface ColumnDefinition {
   readonly name: string;
@@ -32,7 +32,6 @@ export interface ColumnDefinition {
   readonly unique: boolean;
   readonly notNull: boolean;
   readonly defaultSql: string | null;
-  readonly onUpdateNow: boolean;
   readonly collation: string | null;
   /** CHECK, REFERENCES, GENERATED …, as SQLite text that follows the rest */
   readonly clauses: readonly string[];
@@ -147,8 +146,7 @@ function typeAttributes(cursor: TokenCursor): boolean {
   let unsigned = false;
   for (;;) {
     if (cursor.takeOne('unsigned', 'zerofill') !== undefined) unsigned = true;
-    else if (cursor.takeOne('signed', 'ascii', 'unicode', 'byte') !== undefined) continue;
-    else if (cursor.word() === 'binary') cursor.at++;
+    else if (cursor.takeOne('signed', 'ascii', 'unicode', 'byte', 'binary') !== undefined) continue;
     else if (cursor.take('character', 'set') || cursor.take('charset')) cursor.nameOrString();
     else return unsigned;
   }
@@ -161,14 +159,11 @@ function definitionSql(cursor: TokenCursor, from: number, to: number): string {
   return cursor.statement.symbol(from) === '(' ? `(${sql})` : sql;
 }
 
-/** A parenthesised expression of a check, a generated column or a key. It keeps its MySQL text, unless the two read the same. */
-function storedExpression(
-  cursor: TokenCursor,
-  from: number,
-  to: number,
-  sql = definitionSql(cursor, from, to),
-): string {
-  const text = portableText(cursor.statement, from + 1, to - 1);
+/** Reads a parenthesised expression of a check, a generated column or a key. It keeps its MySQL text, unless the two read the same. */
+function storedExpression(cursor: TokenCursor, convert = (sql: string) => sql): string {
+  const [from, to] = cursor.brackets();
+  const sql = convert(definitionSql(cursor, from - 1, to + 1));
+  const text = portableText(cursor.statement, from, to);
   const isSame = sql.replaceAll('"', '`') === `(${text})` && !/\w\(/.test(sql);
   return isSame ? sql : `(${withSource(text, sql.slice(1, -1))})`;
 }
@@ -177,16 +172,15 @@ const bringsFraction = ({ kind, text }: Token): boolean =>
   kind === 'number' ? /[.e]/i.test(text) : kind === 'symbol' && text === '/';
 
 /** The expression of a generated column, rounded to the column's type: SQLite would keep every digit. */
-function generatedExpression(cursor: TokenCursor, from: number, to: number, typeText: string): string {
-  const { statement } = cursor;
+function generatedExpression(cursor: TokenCursor, typeText: string): string {
+  const { statement, at } = cursor;
   const type = valueType(typeText);
   const scale = type.kind === 'decimal' ? type.scale : 0;
   const isExact = type.kind === 'decimal' || type.kind === 'integer';
-  const isDeclared = statement.find(to, cursor.end, new Set(['sqlite_type'])) === cursor.end;
-  if (!isExact || !isDeclared || (scale === 0 && !statement.tokens.slice(from, to).some(bringsFraction)))
-    return storedExpression(cursor, from, to);
-  const value = [definitionSql(cursor, from, to)];
-  return storedExpression(cursor, from, to, textOf(portableDigits('round', value, scale, 0)));
+  const isDeclared = !cursor.has('sqlite_type');
+  const hasFraction = scale > 0 || statement.tokens.slice(at, statement.partner(at)).some(bringsFraction);
+  if (!isExact || !isDeclared || !hasFraction) return storedExpression(cursor);
+  return storedExpression(cursor, sql => textOf(portableDigits('round', [sql], scale, 0)));
 }
 
 function defaultValue(cursor: TokenCursor): string {
@@ -209,6 +203,8 @@ function defaultValue(cursor: TokenCursor): string {
   return isCall ? `(${text})` : text;
 }
 
+const referenceActions = ['cascade', 'restrict', 'set null', 'set default', 'no action'];
+
 export function referenceClause(cursor: TokenCursor): string {
   cursor.expect('references');
   let text = `REFERENCES ${quoteName(cursor.qualifiedName().name)}`;
@@ -226,12 +222,9 @@ export function referenceClause(cursor: TokenCursor): string {
     ) {
       const event = cursor.word(1).toUpperCase();
       cursor.at += 2;
-      const action = cursor.expectOne('cascade', 'restrict', 'set', 'no');
-      if (action === 'set') text += ` ON ${event} SET ${cursor.expectOne('null', 'default').toUpperCase()}`;
-      else if (action === 'no') {
-        cursor.expect('action');
-        text += ` ON ${event} NO ACTION`;
-      } else text += ` ON ${event} ${action.toUpperCase()}`;
+      const action = referenceActions.find(words => cursor.take(...words.split(' ')));
+      if (action === undefined) throw cursor.error();
+      text += ` ON ${event} ${action.toUpperCase()}`;
     } else if (cursor.take('deferrable', 'initially', 'deferred')) {
       text += ' DEFERRABLE INITIALLY DEFERRED';
     } else {
@@ -242,23 +235,12 @@ export function referenceClause(cursor: TokenCursor): string {
 
 /** `(a, b(10) DESC, (lower(c)))` of a key: names, or expressions as SQL text. */
 export function keyColumns(cursor: TokenCursor): { readonly name: string; readonly sql: string }[] {
-  const [from, to] = cursor.brackets();
-  return cursor.statement.list(from, to).map(([start, end]) => {
-    const token = cursor.statement.tokens[start];
-    if (token === undefined || start >= end) throw cursor.error();
-    const last = cursor.statement.word(end - 1);
-    const direction = last === 'desc' ? ' DESC' : '';
-    if (cursor.statement.symbol(start) === '(')
-      return {
-        name: 'functional_index',
-        sql: `${storedExpression(cursor, start, cursor.statement.partner(start) + 1)}${direction}`,
-      };
-    if (token.kind !== 'word' && token.kind !== 'quoted') throw cursor.statement.errorAt(start);
-    const prefix =
-      cursor.statement.symbol(start + 1) === '('
-        ? ` ${declarationComment({ prefix: new TokenCursor(cursor.statement, start + 2, end).integer() })}`
-        : '';
-    return { name: token.text, sql: `${quoteName(token.text)}${prefix}${direction}` };
+  return cursor.parts(...cursor.brackets()).map(part => {
+    const direction = part.statement.word(part.end - 1) === 'desc' ? ' DESC' : '';
+    if (part.symbol() === '(') return { name: 'functional_index', sql: storedExpression(part) + direction };
+    const name = part.name();
+    const prefix = part.takeSymbol('(') ? ` ${declarationComment({ prefix: part.integer() })}` : '';
+    return { name, sql: `${quoteName(name)}${prefix}${direction}` };
   });
 }
 
@@ -304,7 +286,7 @@ export function columnDefinition(cursor: TokenCursor): ColumnDefinition {
   let defaultSql: string | null = null;
   const declared: { -readonly [Key in keyof Declaration]: Declaration[Key] } = { type: type.reported };
   // VARCHAR(9) BINARY
-  const isBinary = cursor.statement.find(typeAt + 1, cursor.at, new Set(['binary'])) < cursor.at;
+  const isBinary = cursor.statement.find(typeAt + 1, cursor.at, 'binary') < cursor.at;
   let collation: string | null = isBinary ? 'BINARY' : null;
   while (!cursor.done && cursor.symbol() !== ',') {
     if (cursor.take('not', 'null')) notNull = true;
@@ -342,7 +324,6 @@ export function columnDefinition(cursor: TokenCursor): ColumnDefinition {
     unique,
     notNull,
     defaultSql,
-    onUpdateNow: declared.onUpdate !== undefined,
     declared,
     collation,
     clauses,
@@ -388,9 +369,7 @@ function columnOption(cursor: TokenCursor, clauses: string[], type: string): boo
   } else if (cursor.word() === 'generated' || cursor.word() === 'as') {
     if (cursor.take('generated')) cursor.expect('always');
     cursor.expect('as');
-    const from = cursor.at;
-    cursor.brackets();
-    const expression = generatedExpression(cursor, from, cursor.at, type);
+    const expression = generatedExpression(cursor, type);
     const stored = cursor.takeOne('stored', 'persistent') === undefined ? '' : ' STORED';
     clauses.push(`GENERATED ALWAYS AS ${expression}${stored}`);
   } else {
@@ -400,11 +379,8 @@ function columnOption(cursor: TokenCursor, clauses: string[], type: string): boo
 }
 
 export function checkClause(cursor: TokenCursor): string {
-  const from = cursor.at;
-  cursor.brackets();
-  const text = `CHECK ${storedExpression(cursor, from, cursor.at)}`;
-  if (cursor.take('not', 'enforced'))
-    throw new ObError('OBS_SQL_NOT_SUPPORTED', { what: 'CHECK … NOT ENFORCED' });
+  const text = `CHECK ${storedExpression(cursor)}`;
+  if (cursor.take('not', 'enforced')) throw notSupported('CHECK … NOT ENFORCED');
   cursor.take('enforced');
   return text;
 }

@@ -1,5 +1,4 @@
 /** Runs CREATE TABLE … AS: declares the columns as the query's, and then inserts its rows as INSERT … SELECT does. */
-import { ObError } from '../../../base/errors.ts';
 import type { AlterPlan, LexicalMode, SchemaQuery } from '../../plan.ts';
 import { rewriteCreateTable } from './create-table.ts';
 import { finish, quoteName } from '../print/fragment.ts';
@@ -8,7 +7,7 @@ import { defaultMode, mysqlName, portableText } from '../lex/portable-text.ts';
 import { type DefinedColumn, definedColumns, translateData, translateQuery } from '../data-statements.ts';
 import type { ShapeLookup } from '../bind/shape-lookup.ts';
 import { copiedColumnLine } from '../session/show-create.ts';
-import { StatementText } from '../lex/statement-text.ts';
+import { notSupported, StatementText } from '../lex/statement-text.ts';
 import { loadTableShape, withShapes } from './table-shape.ts';
 import { TokenCursor } from '../lex/token-cursor.ts';
 
@@ -19,8 +18,7 @@ function translated(
 ): { sql: string; columns: readonly DefinedColumn[] } {
   const { fragment, query } = translateQuery(statement, { shapeOf }, [from, statement.tokens.length]);
   const { sql, parameters } = finish(fragment, statement.tokens.length);
-  if (parameters.length > 0)
-    throw new ObError('OBS_SQL_NOT_SUPPORTED', { what: 'session values in CREATE TABLE … AS' });
+  if (parameters.length > 0) throw notSupported('session values in CREATE TABLE … AS');
   return { sql, columns: definedColumns(query) };
 }
 
@@ -51,7 +49,7 @@ export function planCreateTableAs(
       untyped === undefined
         ? 'the new columns have no declared type and accept'
         : `column '${untyped.name}' has no declared type and accepts`;
-    statement.warnOnce(new ObError('OBS_SQL_DIFFERS', { what: `${which} any value` }));
+    statement.warnOnce('OBS_SQL_DIFFERS', { what: `${which} any value` });
   }
   const apply = async (query: SchemaQuery): Promise<void> => {
     if (ifNotExists && (await loadTableShape(query, table)) !== null) return;

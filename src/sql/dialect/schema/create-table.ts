@@ -4,7 +4,6 @@
  * CURRENT_TIMESTAMP is implemented with triggers. Table options other than COLLATE, COMMENT and AUTO_INCREMENT are ignored.
  */
 import { weightsOf } from '../../../base/collations.ts';
-import { ObError } from '../../../base/errors.ts';
 import { type Declaration, declarationComment, freeConstraintName } from '../../../base/stored-schema.ts';
 import { valueType } from '../../../builtins/values/value-type.ts';
 import type { TableShape } from '../../plan.ts';
@@ -21,10 +20,10 @@ import {
   refuseInvalidDefaults,
 } from './column-definition.ts';
 import { quoteName, quoteText } from '../print/fragment.ts';
-import { type CaselessColumns, createKeySql, indexName, type KeyDefinition } from './indexes.ts';
+import { type CaselessColumns, createKeySql, indexName, type KeyDefinition, uniqueKeyOn } from './indexes.ts';
 import { definitionAt, mustCreate, nativeStatements } from './native-definitions.ts';
 import { knownShape, type ShapeLookup, TableNeeded } from '../bind/shape-lookup.ts';
-import type { StatementText } from '../lex/statement-text.ts';
+import { notSupported, type StatementText } from '../lex/statement-text.ts';
 import { draftOf } from './table-rebuild.ts';
 import { TokenCursor } from '../lex/token-cursor.ts';
 
@@ -106,8 +105,7 @@ export function rewriteCreateTable(
 ): readonly string[] {
   const cursor = new TokenCursor(statement);
   cursor.expect('create');
-  if (cursor.takeOne('temporary', 'temp') !== undefined)
-    throw new ObError('OBS_SQL_NOT_SUPPORTED', { what: 'CREATE TEMPORARY TABLE' });
+  if (cursor.takeOne('temporary', 'temp') !== undefined) throw notSupported('CREATE TEMPORARY TABLE');
   cursor.expect('table');
   const ifNotExists = cursor.take('if', 'not', 'exists');
   const table = cursor.qualifiedName().name;
@@ -122,20 +120,11 @@ export function rewriteCreateTable(
       ? tableDefinition(cursor, isDump, defaultCollation)
       : copyOf(shapeOrThrow(shapeOf, copied));
   warnOfBinaryDefault(statement, definition);
-  const select = statement.find(cursor.at, cursor.end, new Set(['select']));
-  if (select < cursor.end)
-    throw new ObError('OBS_SQL_NOT_SUPPORTED', { what: 'CREATE TABLE with columns and a query' });
-  const known = ifNotExists ? shapeOf(table) : null;
-  if (known === undefined) throw new TableNeeded(table);
+  if (cursor.has('select')) throw notSupported('CREATE TABLE with columns and a query');
+  const known = ifNotExists ? knownShape(table, shapeOf) : null;
   if (known === null) refuseInvalidDefaults(definition.columns);
   const statements = [
-    ...tableStatements(
-      head,
-      table,
-      ifNotExists,
-      definition,
-      statement.find(cursor.at, cursor.end, new Set(['strict'])) < cursor.end,
-    ),
+    ...tableStatements(head, table, ifNotExists, definition, cursor.has('strict')),
     ...firstSequence(cursor, table, definition),
   ];
   // An existing table is left unchanged. Another client may create it meanwhile, so the other statements also use IF
@@ -159,9 +148,9 @@ function copyOf(shape: TableShape): TableDefinition {
   return { ...definition, constraints: definition.constraints.map(check => ({ ...check, name: null })) };
 }
 
-export function tableOptions({ statement, at, end }: TokenCursor): Declaration {
+export function tableOptions(cursor: TokenCursor): Declaration {
   const valueOf = (word: string): string | undefined => {
-    const option = new TokenCursor(statement, statement.find(at, end, new Set([word])), end);
+    const option = cursor.ahead(word);
     if (!option.take(word)) return undefined;
     option.takeSymbol('=');
     return option.nameOrString();
@@ -181,8 +170,8 @@ function firstSequence(cursor: TokenCursor, table: string, { columns }: TableDef
 }
 
 /** `lastGivenId` of the AUTO_INCREMENT among the table options from the cursor on. */
-export function nextIdOption({ statement, at, end }: TokenCursor): string | undefined {
-  const option = new TokenCursor(statement, statement.find(at, end, new Set(['auto_increment'])), end);
+export function nextIdOption(cursor: TokenCursor): string | undefined {
+  const option = cursor.ahead('auto_increment');
   return option.take('auto_increment') ? lastGivenId(option) : undefined;
 }
 
@@ -233,9 +222,7 @@ function nativeTable(
 ): readonly string[] {
   mustCreate('TABLE', table, statements[0]);
   if (known !== null) return [];
-  const { statement } = cursor;
-  const searches = statement.list(...cursor.brackets()).flatMap(([from, to]) => {
-    const item = new TokenCursor(statement, from, to);
+  const searches = cursor.parts(...cursor.brackets()).flatMap(item => {
     if (!item.take('fulltext', 'key')) return [];
     const key = fullTextKey(item);
     return createKeySql(table, freeKeyName(key, new Set()), key, new Map());
@@ -258,81 +245,58 @@ export function tableDefinition(
     ...tableOptions(outer),
   };
   const definition: TableDefinition = { options, columns: [], keys: [], primaryKey: null, constraints: [] };
-  for (const [start, end] of statement.list(from, to)) {
-    const cursor = new TokenCursor(statement, start, end);
+  for (const cursor of outer.parts(from, to)) {
     if (cursor.done) throw cursor.error();
     if (isDump && cursor.word() === 'spatial') {
-      statement.warnings.push(
-        new ObError('OBS_SQL_NOT_SUPPORTED', { what: `${cursor.word().toUpperCase()} keys` }),
-      );
+      statement.warnings.push(notSupported('SPATIAL keys'));
       continue;
     }
-    if (!tableConstraint(cursor, definition))
-      definition.columns.push(withCollation(columnDefinition(cursor), options.collation));
+    const item = tableConstraint(cursor);
+    if (item === null) definition.columns.push(withCollation(columnDefinition(cursor), options.collation));
+    else if (item.kind === 'primary') definition.primaryKey = item.key;
+    else if (item.kind === 'key') definition.keys.push(item.key);
+    else definition.constraints.push(item.constraint);
     cursor.expectEnd();
   }
   if (definition.columns.length === 0) throw statement.errorAt(to);
   return definition;
 }
 
-const keyWords = new Set([
-  'key',
-  'index',
-  'primary',
-  'unique',
-  'foreign',
-  'check',
-  'constraint',
-  'fulltext',
-  'spatial',
-]);
+type TableConstraint =
+  | { readonly kind: 'primary'; readonly key: KeyDefinition }
+  | { readonly kind: 'key'; readonly key: KeyDefinition }
+  | { readonly kind: 'constraint'; readonly constraint: TableDefinition['constraints'][number] };
 
-/** Parses a key or constraint; false for a column definition. A bare word `key` is a column if a type follows. */
-export function tableConstraint(cursor: TokenCursor, definition: TableDefinition): boolean {
-  if (!keyWords.has(cursor.word())) return false;
-  let constraint: string | null = null;
-  if (cursor.take('constraint') && !/^(primary|unique|foreign|check)$/.test(cursor.word()))
-    constraint = cursor.name();
-  switch (cursor.word()) {
+/** Parses a key or a constraint; null for a column definition. */
+export function tableConstraint(cursor: TokenCursor): TableConstraint | null {
+  const isMarked = cursor.take('constraint');
+  const name = isMarked && !/^(primary|unique|foreign|check)$/.test(cursor.word()) ? cursor.name() : null;
+  const kind = cursor.takeOne('primary', 'foreign', 'unique', 'fulltext', 'key', 'index', 'check', 'spatial');
+  if (kind === 'primary' || kind === 'foreign') cursor.expect('key');
+  if (kind === 'unique' || kind === 'fulltext') cursor.takeOne('key', 'index');
+  switch (kind) {
     case 'primary':
-      cursor.expect('primary', 'key');
-      definition.primaryKey = keyRest(cursor, true, null);
-      return true;
+      return { kind, key: keyRest(cursor, true, null) };
     case 'unique':
-      cursor.at++;
-      cursor.takeOne('key', 'index');
-      definition.keys.push(keyRest(cursor, true, constraint));
-      return true;
     case 'key':
     case 'index':
-      cursor.at++;
-      definition.keys.push(keyRest(cursor, false, null));
-      return true;
+      return { kind: 'key', key: keyRest(cursor, kind === 'unique', name) };
     case 'fulltext':
-      cursor.at++;
-      cursor.takeOne('key', 'index');
-      definition.keys.push(fullTextKey(cursor));
-      return true;
+      return { kind: 'key', key: fullTextKey(cursor) };
     case 'spatial':
-      throw new ObError('OBS_SQL_NOT_SUPPORTED', { what: `${cursor.word().toUpperCase()} keys` });
+      throw notSupported('SPATIAL keys');
     case 'foreign': {
-      cursor.expect('foreign', 'key');
       const index = cursor.symbol() === '(' ? null : cursor.name();
-      const key = { name: constraint ?? index, unique: false, columns: keyColumns(cursor) };
+      const key = { name: name ?? index, unique: false, columns: keyColumns(cursor) };
       const columns = key.columns.map(column => quoteName(column.name)).join(', ');
-      definition.constraints.push({
-        name: constraint,
-        sql: `FOREIGN KEY (${columns}) ${referenceClause(cursor)}`,
-        key,
-      });
-      return true;
+      const sql = `FOREIGN KEY (${columns}) ${referenceClause(cursor)}`;
+      return { kind: 'constraint', constraint: { name, sql, key } };
     }
     case 'check':
-      cursor.at++;
-      definition.constraints.push({ name: constraint, sql: checkClause(cursor) });
-      return true;
-    default:
-      throw cursor.error();
+      return { kind: 'constraint', constraint: { name, sql: checkClause(cursor) } };
+    case undefined:
+      if (isMarked) throw cursor.error();
+      return null;
   }
 }
 
@@ -357,8 +321,7 @@ export function keyRest(cursor: TokenCursor, unique: boolean, constraint: string
 
 /** As `keyRest`, after FULLTEXT KEY. */
 export function fullTextKey(cursor: TokenCursor, name: string | null = null): KeyDefinition {
-  if (cursor.statement.find(cursor.at, cursor.end, new Set(['with'])) < cursor.end)
-    throw new ObError('OBS_SQL_NOT_SUPPORTED', { what: 'FULLTEXT keys WITH PARSER' });
+  if (cursor.has('with')) throw notSupported('FULLTEXT keys WITH PARSER');
   return { ...keyRest(cursor, false, name), fullText: true };
 }
 
@@ -374,8 +337,7 @@ export function tableStatements(
   const primary =
     definition.primaryKey?.columns.map(column => column.name) ?? inline.map(column => column.name);
   const generated = columns.filter(column => column.autoIncrement);
-  if (generated.length > 1)
-    throw new ObError('OBS_SQL_NOT_SUPPORTED', { what: 'two AUTO_INCREMENT columns' });
+  if (generated.length > 1) throw notSupported('two AUTO_INCREMENT columns');
   const isPrimary = (column: ColumnDefinition): boolean =>
     primary.some(name => name.toLowerCase() === column.name.toLowerCase());
   const rowId = rowIdColumn(columns, primary, generated[0]);
@@ -384,18 +346,9 @@ export function tableStatements(
   const primarySql = definition.primaryKey?.columns.map(column => column.sql) ?? primary.map(quoteName);
   if (primary.length > 0 && rowId === undefined) lines.push(`PRIMARY KEY (${primarySql.join(', ')})`);
   else if (primary.length > 1 || (rowId !== undefined && primary.length === 1 && !isPrimary(rowId)))
-    allKeys.unshift({
-      name: 'primary_key',
-      unique: true,
-      columns: primary.map(name => ({ name, sql: quoteName(name) })),
-    });
+    allKeys.unshift({ ...uniqueKeyOn(primary), name: 'primary_key' });
   for (const column of columns)
-    if (column.unique && column !== rowId)
-      allKeys.push({
-        name: null,
-        unique: true,
-        columns: [{ name: column.name, sql: quoteName(column.name) }],
-      });
+    if (column.unique && column !== rowId) allKeys.push(uniqueKeyOn([column.name]));
   const isDeclared = ({ name }: { name: string }): boolean =>
     columns.some(
       column => column.name.toLowerCase() === name.toLowerCase() && column.declared.type !== undefined,
@@ -421,16 +374,16 @@ export function tableStatements(
   const statements = [`${head} (${options}${lines.join(', ')})${strict ? ' STRICT' : ''}`];
   const taken = new Set<string>();
   const caseless = caselessOf(columns);
-  if (rowId === undefined) {
-    const key = { name: null, unique: true, columns: primary.map(name => ({ name, sql: quoteName(name) })) };
-    // SQLite makes the first index of a primary key itself.
-    statements.push(...createKeySql(table, 'PRIMARY', key, caseless, ifNotExists).slice(1));
-  }
+  // SQLite makes the first index of a primary key itself.
+  if (rowId === undefined)
+    statements.push(...createKeySql(table, 'PRIMARY', uniqueKeyOn(primary), caseless, ifNotExists).slice(1));
   for (const key of allKeys)
     statements.push(...createKeySql(table, freeKeyName(key, taken), key, caseless, ifNotExists));
-  const stamped = columns.filter(column => column.onUpdateNow).map(column => column.name);
+  const stamped = columns
+    .filter(({ declared }) => declared.onUpdate !== undefined)
+    .map(column => column.name);
   if (stamped.length === 0) return statements;
-  const others = columns.filter(column => !column.onUpdateNow).map(column => column.name);
+  const others = columns.map(({ name }) => name).filter(name => !stamped.includes(name));
   const triggers = stampTriggers(
     table,
     stamped,

@@ -10,12 +10,10 @@ import { quoteName, quoteText } from '../print/fragment.ts';
 import { rewriteCreateFullText } from './full-text.ts';
 import { dropSearchSql, fullTextKeys, searchTable } from './full-text-keys.ts';
 import { caselessColumns, createKeySql } from './indexes.ts';
-import { type ShapeLookup, TableNeeded } from '../bind/shape-lookup.ts';
-import type { StatementText } from '../lex/statement-text.ts';
-import { renameTable } from './table-shape.ts';
+import { knownShapes, type ShapeLookup } from '../bind/shape-lookup.ts';
+import { notSupported, type StatementText } from '../lex/statement-text.ts';
+import { renamedShape, renameTable } from './table-shape.ts';
 import { TokenCursor } from '../lex/token-cursor.ts';
-
-const notSupported = (what: string): ObError => new ObError('OBS_SQL_NOT_SUPPORTED', { what });
 
 /** CREATE DATABASE or DROP DATABASE; null for any other statement. A character set and other options are ignored. */
 export function planDatabase(statement: StatementText): DatabasePlan | null {
@@ -28,11 +26,8 @@ export function planDatabase(statement: StatementText): DatabasePlan | null {
   const isUnnamed = action === 'alter' && /^(default|character|charset|collate)$/.test(cursor.word());
   const name = isUnnamed ? '' : cursor.name();
   if (action === 'drop') cursor.expectEnd();
-  if (
-    action === 'alter' &&
-    statement.find(cursor.at, cursor.end, new Set(['read', 'encryption'])) < cursor.end
-  )
-    throw new ObError('OBS_SQL_NOT_SUPPORTED', { what: 'this option of ALTER DATABASE' });
+  if (action === 'alter' && cursor.has('read', 'encryption'))
+    throw notSupported('this option of ALTER DATABASE');
   const { collation } = tableOptions(cursor);
   return { kind: 'database', action, name, conditional, ...(collation === undefined ? {} : { collation }) };
 }
@@ -59,7 +54,7 @@ export function rewriteDdl(
   }
 }
 
-const refusedObjects = new Set(['procedure', 'function', 'event', 'server', 'spatial']);
+const refusedObjects = ['procedure', 'function', 'event', 'server', 'spatial'];
 
 function create(
   cursor: TokenCursor,
@@ -73,8 +68,8 @@ function create(
     return rewriteCreateTable(statement, shapeOf, isDump, defaultCollation);
   if (second === 'unique' || second === 'fulltext' || second === 'index') return createIndex(cursor, shapeOf);
   if (second === 'virtual') return [rewriteCreateFullText(cursor)];
-  const kind = statement.word(second === 'definer' ? statement.find(1, cursor.end, refusedObjects) : 1);
-  if (refusedObjects.has(kind)) throw notSupported(`CREATE ${kind.toUpperCase()}`);
+  const kind = statement.word(second === 'definer' ? statement.find(1, cursor.end, ...refusedObjects) : 1);
+  if (refusedObjects.includes(kind)) throw notSupported(`CREATE ${kind.toUpperCase()}`);
   return null;
 }
 
@@ -87,14 +82,11 @@ function createIndex(cursor: TokenCursor, shapeOf: ShapeLookup): readonly string
   if (cursor.take('using')) cursor.name();
   cursor.expect('on');
   const table = cursor.qualifiedName().name;
-  const rest = new TokenCursor(cursor.statement, cursor.at, indexEnd(cursor));
+  // ALGORITHM= and LOCK= do not affect the result.
+  const rest = new TokenCursor(cursor.statement, cursor.at, cursor.ahead('algorithm', 'lock').at);
   const definition = kind === 'fulltext' ? fullTextKey(rest, key) : keyRest(rest, kind === 'unique', key);
   return createKeySql(table, key, definition, caselessColumns(shapeOrThrow(shapeOf, table)), ifNotExists);
 }
-
-/** ALGORITHM= and LOCK= after an index do not affect the result. */
-const indexEnd = (cursor: TokenCursor): number =>
-  cursor.statement.find(cursor.at, cursor.end, new Set(['algorithm', 'lock']));
 
 function drop(
   cursor: TokenCursor,
@@ -133,13 +125,10 @@ function dropNames(
   checksForeignKeys: boolean,
 ): readonly string[] {
   const ifExists = cursor.take('if', 'exists');
-  const names: string[] = [];
-  do names.push(cursor.qualifiedName().name);
-  while (cursor.takeSymbol(','));
+  const names = cursor.list(() => cursor.qualifiedName().name);
   cursor.takeOne('restrict', 'cascade');
   cursor.expectEnd();
-  const unknown = names.filter(name => shapeOf(name) === undefined);
-  if (unknown.length > 0) throw new TableNeeded(...unknown);
+  knownShapes(names, shapeOf);
   const meant = names.filter(name => {
     const shape = ifExists ? shapeOf(name) : null;
     return shape === null || shape?.view === (kind === 'VIEW');
@@ -178,43 +167,19 @@ function childrenFirst(names: readonly string[], shapeOf: ShapeLookup): readonly
 /** RENAME TABLE a TO b, c TO d. A table renamed twice in one statement (a swap) is followed by its new name. */
 function rename(cursor: TokenCursor, shapeOf: ShapeLookup): readonly string[] {
   cursor.expect('rename', 'table');
-  const statements: string[] = [];
   const moved = new Map<string, string>();
-  do {
+  const statements = cursor.list(() => {
     const from = cursor.qualifiedName().name;
     cursor.expect('to');
     const to = cursor.qualifiedName().name;
     const original = moved.get(from.toLowerCase()) ?? from;
     const shape = shapeOrThrow(shapeOf, original);
-    statements.push(...renameTable(original === from ? shape : renamedShape(shape, from), to));
     moved.delete(from.toLowerCase());
     moved.set(to.toLowerCase(), original);
-  } while (cursor.takeSymbol(','));
+    return renameTable(original === from ? shape : renamedShape(shape, from), to);
+  });
   cursor.expectEnd();
-  return statements;
-}
-
-/** The shape as it is after an earlier rename of the same statement. */
-function renamedShape(shape: ReturnType<typeof shapeOrThrow>, name: string): ReturnType<typeof shapeOrThrow> {
-  const before = quoteName(shape.name);
-  const after = quoteName(name);
-  return {
-    ...shape,
-    name,
-    attached: shape.attached.map(item => {
-      const newName = item.name.startsWith(`${shape.name}$`)
-        ? name + item.name.slice(shape.name.length)
-        : item.name;
-      return {
-        ...item,
-        name: newName,
-        sql: item.sql
-          .replace(quoteName(item.name), quoteName(newName))
-          .replaceAll(` ON ${before} `, ` ON ${after} `)
-          .replaceAll(` UPDATE ${before} SET `, ` UPDATE ${after} SET `),
-      };
-    }),
-  };
+  return statements.flat();
 }
 
 function truncate(cursor: TokenCursor, shapeOf: ShapeLookup, checksForeignKeys: boolean): readonly string[] {

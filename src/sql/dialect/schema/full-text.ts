@@ -2,14 +2,14 @@
  * Virtual tables in the MySQL dialect. A client may declare an FTS5 table that a dump keeps whole. Any other kind comes from the
  * SQLite dialect or an adopted file, and passes through a dump as its SQLITE_DEFINITION.
  */
-import { ObError } from '../../../base/errors.ts';
 import { definitionClause } from '../../../base/stored-schema.ts';
 import { virtualTableOf } from '../../../base/virtual-table.ts';
 import type { TableShape } from '../../plan.ts';
 import { quoteName, quoteText } from '../print/fragment.ts';
 import { definitionAt, mustCreate, nativeStatements } from './native-definitions.ts';
 import { mysqlName } from '../lex/portable-text.ts';
-import { TokenCursor } from '../lex/token-cursor.ts';
+import type { TokenCursor } from '../lex/token-cursor.ts';
+import { notSupported } from '../lex/statement-text.ts';
 
 /**
  * `content` is excluded: a dump would lose a contentless table, and a chain of external-content tables overflows the
@@ -30,11 +30,8 @@ export function rewriteCreateFullText(cursor: TokenCursor): string {
     return ifNotExists ? sql.replace('TABLE', 'TABLE IF NOT EXISTS') : sql;
   }
   cursor.expect('using');
-  if (cursor.name().toLowerCase() !== 'fts5')
-    throw new ObError('OBS_SQL_NOT_SUPPORTED', { what: 'virtual table modules other than fts5' });
-  const parts = statement
-    .list(...cursor.brackets())
-    .map(([from, to]) => columnOrOption(new TokenCursor(statement, from, to)));
+  if (cursor.name().toLowerCase() !== 'fts5') throw notSupported('virtual table modules other than fts5');
+  const parts = cursor.parts(...cursor.brackets()).map(columnOrOption);
   cursor.expectEnd();
   return `CREATE VIRTUAL TABLE ${ifNotExists ? 'IF NOT EXISTS ' : ''}${quoteName(name)} USING fts5(${parts.join(', ')})`;
 }
@@ -65,7 +62,7 @@ const column = (cursor: TokenCursor): string =>
 function option(cursor: TokenCursor): string {
   const key = cursor.word();
   if (key === '') throw cursor.error();
-  if (!options.has(key)) throw new ObError('OBS_SQL_NOT_SUPPORTED', { what: `the fts5 option ${key}` });
+  if (!options.has(key)) throw notSupported(`the fts5 option ${key}`);
   cursor.at += 2;
   const value = cursor.peek()?.kind === 'number' ? String(cursor.integer()) : cursor.nameOrString();
   return `${key} = ${quoteText(value)}`;

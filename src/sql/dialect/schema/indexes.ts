@@ -11,6 +11,7 @@ import { quoteName } from '../print/fragment.ts';
 import { createFullTextSql, dropSearchSql, renameSearchSql } from './full-text-keys.ts';
 import { collatedIndexSuffix, prefixIndexSuffix } from './shadow-tables.ts';
 import { findKey } from './table-shape.ts';
+import { notSupported } from '../lex/statement-text.ts';
 
 export interface KeyDefinition {
   readonly name: string | null;
@@ -18,6 +19,13 @@ export interface KeyDefinition {
   readonly fullText?: boolean;
   readonly columns: readonly { readonly name: string; readonly sql: string }[];
 }
+
+/** An unnamed unique key of whole columns. */
+export const uniqueKeyOn = (names: readonly string[]): KeyDefinition => ({
+  name: null,
+  unique: true,
+  columns: names.map(name => ({ name, sql: quoteName(name) })),
+});
 
 export const indexName = (table: string, key: string): string => `${table}$${key}`;
 
@@ -79,9 +87,7 @@ function indexesOf(shape: TableShape, key: string): TableShape['attached'] {
   const index = findKey(shape, key)?.index;
   if (index === undefined) throw new ObError('OBS_SQL_NO_SUCH_INDEX', { index: key });
   if (index.startsWith('sqlite_autoindex_'))
-    throw new ObError('OBS_SQL_NOT_SUPPORTED', {
-      what: 'this change of a key that is part of the table definition',
-    });
+    throw notSupported('this change of a key that is part of the table definition');
   return shape.attached.filter(
     ({ kind, name }) =>
       kind === 'index' &&

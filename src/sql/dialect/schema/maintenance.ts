@@ -6,9 +6,10 @@
  */
 import type { DialectContext, Plan } from '../../plan.ts';
 import { quoteName } from '../print/fragment.ts';
-import { type ShapeLookup, TableNeeded } from '../bind/shape-lookup.ts';
+import { knownShape, type ShapeLookup } from '../bind/shape-lookup.ts';
 import type { StatementText } from '../lex/statement-text.ts';
 import { TokenCursor } from '../lex/token-cursor.ts';
+import { answer } from '../session/show.ts';
 
 /** The engine statement that reclaims the file's free space. */
 export const vacuumSql = 'VACUUM';
@@ -36,8 +37,7 @@ export function planMaintenance(
     const { schema, name } = cursor.qualifiedName();
     const place = schema ?? context.schema;
     const shown = place === null ? name : `${place}.${name}`;
-    const shape = shapeOf(name);
-    if (shape === undefined) throw new TableNeeded(name);
+    const shape = knownShape(name, shapeOf);
     if (shape?.view === false) {
       found.push(shape.name);
       rows.push([shown, verb, 'status', 'OK']);
@@ -48,11 +48,6 @@ export function planMaintenance(
   } while (cursor.takeSymbol(','));
   cursor.expectEnd();
   const work = verb === 'analyze' ? found.map(name => `ANALYZE ${quoteName(name)}`) : [vacuumSql];
-  const columns = ['Table', 'Op', 'Msg_type', 'Msg_text'].map(name => ({
-    name,
-    declaredType: 'TEXT',
-    table: null,
-    originColumn: null,
-  }));
-  return [...(found.length === 0 ? [] : work.map(ddl)), { kind: 'rows', columns, rows }];
+  const status = answer(['Table', 'Op', 'Msg_type', 'Msg_text'], rows);
+  return [...(found.length === 0 ? [] : work.map(ddl)), status];
 }

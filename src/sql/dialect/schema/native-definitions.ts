@@ -2,16 +2,13 @@
  * Carries through a dump what was written for SQLite, and MySQL's syntax would lose or change. SHOW CREATE adds the SQLite text
  * after the word SQLITE_DEFINITION, and CREATE runs that text.
  */
-import { ObError } from '../../../base/errors.ts';
 import { sqliteTokens } from '../../../base/sqlite-script.ts';
 import { definitionClause, isNativeTrigger, partsOf, unquoted } from '../../../base/stored-schema.ts';
 import { functionPrefix } from '../../../builtins/functions/definition.ts';
 import type { TableShape } from '../../plan.ts';
 import { ownVersion } from '../lex/lexer.ts';
-import type { StatementText } from '../lex/statement-text.ts';
+import { notSupported, type StatementText } from '../lex/statement-text.ts';
 import { TokenCursor } from '../lex/token-cursor.ts';
-
-const definitionWord = new Set(['sqlite_definition']);
 
 /** Whether MySQL's CREATE TABLE cannot express the table itself. */
 export function isNativeTable({ sql }: TableShape): boolean {
@@ -70,23 +67,20 @@ export function mustCreate(kind: 'TABLE' | 'VIRTUAL TABLE' | 'VIEW', name: strin
     'i',
   );
   if (unquoted(pattern.exec(sql)?.[1]).toLowerCase() !== name.toLowerCase())
-    throw new ObError('OBS_SQL_NOT_SUPPORTED', {
-      what: `the SQLITE_DEFINITION of another ${kind.toLowerCase()}`,
-    });
+    throw notSupported(`the SQLITE_DEFINITION of another ${kind.toLowerCase()}`);
 }
 
 /** Where the clause begins, from `from` on; the end of the statement if it has none. */
 export function definitionAt(statement: StatementText, from: number): number {
-  const at = statement.find(from, statement.tokens.length, definitionWord);
+  const at = statement.find(from, statement.tokens.length, 'sqlite_definition');
   return statement.tokens[at + 1]?.kind === 'string' ? at : statement.tokens.length;
 }
 
 /** The statements of the clause at `at`. Each must create one of `kinds`. */
 export function nativeStatements(statement: StatementText, at: number, kinds: RegExp): readonly string[] {
   const cursor = new TokenCursor(statement, at + 1);
-  const statements: string[] = [];
-  while (!cursor.done) {
-    if (statements.length > 0) cursor.expectSymbol(',');
+  if (cursor.done) return [];
+  const statements = cursor.list(() => {
     const sql = cursor.string();
     const [verb, kind] = sqliteTokens(sql);
     // A query would need the SELECT privilege, which only triggers and views require.
@@ -94,8 +88,9 @@ export function nativeStatements(statement: StatementText, at: number, kinds: Re
       !/^(trigger|view)$/.test(kind?.text ?? '') &&
       [...sqliteTokens(sql)].some(({ text }) => text === 'select');
     if (verb?.text !== 'create' || !kinds.test(kind?.text ?? '') || hasQuery)
-      throw new ObError('OBS_SQL_NOT_SUPPORTED', { what: 'this statement after SQLITE_DEFINITION' });
-    statements.push(sql);
-  }
+      throw notSupported('this statement after SQLITE_DEFINITION');
+    return sql;
+  });
+  cursor.expectEnd();
   return statements;
 }

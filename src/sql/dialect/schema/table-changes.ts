@@ -1,7 +1,8 @@
 /** The changes of ALTER TABLE as edits of a table's definition. Pure; `table-rebuild.ts` applies the result. */
 import { ObError } from '../../../base/errors.ts';
 import { type ColumnDefinition, defaultClause } from './column-definition.ts';
-import { isText, type TableDefinition, tableConstraint, withCollation } from './create-table.ts';
+import { isText, type TableDefinition, withCollation } from './create-table.ts';
+import type { KeyDefinition } from './indexes.ts';
 import { sameName } from './table-rebuild.ts';
 import type { TokenCursor } from '../lex/token-cursor.ts';
 
@@ -70,16 +71,17 @@ export function dropColumn(draft: TableDefinition, name: string): void {
   );
 }
 
-export function addConstraint(draft: TableDefinition, cursor: TokenCursor): void {
-  const { primaryKey } = draft;
-  const names = draft.constraints.map(({ name }) => name);
-  tableConstraint(cursor, draft);
-  if (primaryKey !== null && primaryKey !== draft.primaryKey)
-    throw new ObError('OBS_SQL_MULTIPLE_PRIMARY_KEYS');
-  for (const part of draft.primaryKey?.columns ?? []) positionOf(draft, part.name);
-  const name = draft.constraints[names.length]?.name ?? null;
-  if (name !== null && names.some(other => sameName(other, name)))
+export function addPrimaryKey(draft: TableDefinition, key: KeyDefinition): void {
+  if (draft.primaryKey !== null) throw new ObError('OBS_SQL_MULTIPLE_PRIMARY_KEYS');
+  for (const part of key.columns) positionOf(draft, part.name);
+  draft.primaryKey = key;
+}
+
+export function addConstraint(draft: TableDefinition, added: TableDefinition['constraints'][number]): void {
+  const { name } = added;
+  if (name !== null && draft.constraints.some(other => sameName(other.name, name)))
     throw new ObError('OBS_SQL_CONSTRAINT_EXISTS', { name });
+  draft.constraints.push(added);
 }
 
 export function dropPrimaryKey(draft: TableDefinition): void {

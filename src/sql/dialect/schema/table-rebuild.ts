@@ -23,16 +23,14 @@ import { isFullTextTrigger } from './shadow-tables.ts';
 import { isNativeTable } from './native-definitions.ts';
 import { defaultMode } from '../lex/portable-text.ts';
 import { declaredTable } from '../session/show-create.ts';
-import { StatementText } from '../lex/statement-text.ts';
+import { notSupported, StatementText } from '../lex/statement-text.ts';
 import { TokenCursor } from '../lex/token-cursor.ts';
 
 export const sameName = (a: string | null, b: string): boolean => a?.toLowerCase() === b.toLowerCase();
 
 export function draftOf(shape: TableShape, withForeignKeys = true): TableDefinition {
   if (!shape.sql.startsWith('CREATE TABLE') || isNativeTable(shape))
-    throw new ObError('OBS_SQL_NOT_SUPPORTED', {
-      what: `rebuilding or copying ${shape.name}, which is not an ordinary table`,
-    });
+    throw notSupported(`rebuilding or copying ${shape.name}, which is not an ordinary table`);
   const cursor = new TokenCursor(new StatementText(declaredTable(shape, withForeignKeys), defaultMode), 3);
   const draft = tableDefinition(cursor);
   draft.columns = draft.columns.map((column, at) => {

@@ -3,7 +3,6 @@
  * indexes, triggers, and foreign keys in both directions. A cache of it must be cleared after any DDL and after a role
  * change.
  */
-import { must } from '../../../base/assert.ts';
 import type { Cell } from '../../../base/cell.ts';
 import { ObError } from '../../../base/errors.ts';
 import { declarationOf, partsOf, storedTable } from '../../../base/stored-schema.ts';
@@ -170,25 +169,15 @@ function keyNameOf(table: string, index: string): string {
 }
 
 function tableKeys(table: string, rows: readonly (readonly Cell[])[]): TableKey[] {
-  const keys = new Map<
-    string,
-    { unique: boolean; primary: boolean; columns: { name: string | null; descending: boolean }[] }
-  >();
-  for (const [index, unique, origin, column, descending] of rows) {
-    const name = text(index);
-    const key = keys.get(name) ?? { unique: Number(unique) !== 0, primary: origin === 'pk', columns: [] };
-    key.columns.push({
-      name: column === null || column === undefined ? null : text(column),
+  return [...Map.groupBy(rows, ([index]) => text(index))].map(([index, parts]) => {
+    const [, unique, origin] = parts[0] ?? [];
+    const columns = parts.map(([, , , name, descending]) => ({
+      name: name === null ? null : text(name),
       descending: Number(descending) !== 0,
-    });
-    keys.set(name, key);
-  }
-  return [...keys].map(([index, key]) => ({
-    index,
-    name: key.primary ? 'PRIMARY' : uniqueConstraintName(table, index, key.columns[0]?.name ?? null),
-    unique: key.unique,
-    columns: key.columns,
-  }));
+    }));
+    const name = origin === 'pk' ? 'PRIMARY' : uniqueConstraintName(table, index, columns[0]?.name ?? null);
+    return { index, name, unique: Number(unique) !== 0, columns };
+  });
 }
 
 /** `sqlite_autoindex_…` belongs to an inline UNIQUE, which MySQL calls as its column. */
@@ -196,48 +185,43 @@ const uniqueConstraintName = (table: string, index: string, firstColumn: string 
   index.startsWith('sqlite_autoindex_') ? (firstColumn ?? index) : keyNameOf(table, index);
 
 function foreignKeys(rows: readonly (readonly Cell[])[]): TableShape['foreignKeys'] {
-  const keys = new Map<
-    number,
-    { table: string; from: string[]; to: string[]; onUpdate: string; onDelete: string }
-  >();
-  for (const [id, table, from, to, onUpdate, onDelete] of rows) {
-    const number = Number(id);
-    if (!keys.has(number))
-      keys.set(number, {
-        table: text(table),
-        from: [],
-        to: [],
-        onUpdate: text(onUpdate),
-        onDelete: text(onDelete),
-      });
-    const key = must(keys.get(number), 'the foreign key');
-    key.from.push(text(from));
-    if (to !== null && to !== undefined) key.to.push(text(to));
-  }
-  return [...keys.values()];
+  return [...Map.groupBy(rows, ([id]) => Number(id)).values()].map(parts => {
+    const [, table = '', , , onUpdate = '', onDelete = ''] = (parts[0] ?? []).map(text);
+    const names = (at: number): string[] => parts.flatMap(part => (part[at] === null ? [] : text(part[at])));
+    return { table, from: names(2), to: names(3), onUpdate, onDelete };
+  });
 }
 
 export const findKey = (shape: TableShape, name: string): TableKey | undefined =>
   shape.keys.find(key => key.name.toLowerCase() === name.toLowerCase());
+
+/** The shape as it is after `renameTable`. */
+export function renamedShape(shape: TableShape, name: string): TableShape {
+  const [before, after] = [quoteName(shape.name), quoteName(name)];
+  const attached = shape.attached.map(item => {
+    const renamed = item.name.startsWith(`${shape.name}$`)
+      ? name + item.name.slice(shape.name.length)
+      : item.name;
+    const sql = item.sql
+      .replace(quoteName(item.name), quoteName(renamed))
+      .replaceAll(` ON ${before} `, ` ON ${after} `)
+      .replaceAll(` UPDATE ${before} SET `, ` UPDATE ${after} SET `);
+    return { ...item, name: renamed, sql };
+  });
+  return { ...shape, name, attached };
+}
 
 /**
  * The statements that rename a table. Its indexes and the ON UPDATE triggers take the new name with them, so that the old
  * name is free again: swapping two tables by renaming is an everyday migration.
  */
 export function renameTable(shape: TableShape, newName: string): readonly string[] {
-  const prefix = `${shape.name}$`;
-  const moved = shape.attached.filter(item => item.name.startsWith(prefix) && !isFullTextTrigger(item.name));
-  const oldQuoted = quoteName(shape.name);
-  const newQuoted = quoteName(newName);
+  const moved = ({ name, attached }: TableShape) =>
+    attached.filter(item => item.name.startsWith(`${name}$`) && !isFullTextTrigger(item.name));
   return [
-    ...moved.map(item => `DROP ${item.kind === 'index' ? 'INDEX' : 'TRIGGER'} ${quoteName(item.name)}`),
-    `ALTER TABLE ${oldQuoted} RENAME TO ${newQuoted}`,
-    ...moved.map(item =>
-      item.sql
-        .replace(quoteName(item.name), quoteName(newName + item.name.slice(shape.name.length)))
-        .replaceAll(` ON ${oldQuoted} `, ` ON ${newQuoted} `)
-        .replaceAll(` UPDATE ${oldQuoted} SET `, ` UPDATE ${newQuoted} SET `),
-    ),
+    ...moved(shape).map(item => `DROP ${item.kind.toUpperCase()} ${quoteName(item.name)}`),
+    `ALTER TABLE ${quoteName(shape.name)} RENAME TO ${quoteName(newName)}`,
+    ...renamedShape({ ...shape, attached: moved(shape) }, newName).attached.map(item => item.sql),
     ...fullTextKeys(shape).flatMap(key => renameSearchSql(shape.name, key, newName)),
   ];
 }

@@ -2,11 +2,13 @@
  * Flattens the body of a MySQL trigger into steps: SQLite statements, each with the conditions of the IFs around it. Supports INSERT,
  * REPLACE, UPDATE, DELETE, SET NEW.column, SIGNAL, BEGIN and IF. Anything else is refused by name.
  */
-import { ObError } from '../../../base/errors.ts';
+import type { ObError } from '../../../base/errors.ts';
 import { type Fragment, finish, quoteText } from '../print/fragment.ts';
 import { translateData, translateExpression, type TranslationOptions } from '../data-statements.ts';
 import { portableLookup, type ShapeLookup } from '../bind/shape-lookup.ts';
-import type { StatementText } from '../lex/statement-text.ts';
+import { notSupported, type StatementText } from '../lex/statement-text.ts';
+import { parseExpression } from '../parse/expressions.ts';
+import { Parser } from '../parse/parser.ts';
 import { TokenCursor } from '../lex/token-cursor.ts';
 
 export interface TriggerStep {
@@ -17,8 +19,7 @@ export interface TriggerStep {
   readonly assigns?: string;
 }
 
-export const refusedInTrigger = (what: string): ObError =>
-  new ObError('OBS_SQL_NOT_SUPPORTED', { what: `${what} in a trigger` });
+export const refusedInTrigger = (what: string): ObError => notSupported(`${what} in a trigger`);
 
 function storedSql(fragment: Fragment): string {
   const { sql, parameters } = finish(fragment);
@@ -84,8 +85,9 @@ export class TriggerBody {
     };
     do {
       const from = cursor.at;
-      while (!cursor.done && cursor.word() !== 'then')
-        cursor.at = Math.max(cursor.at, cursor.statement.partner(cursor.at)) + 1;
+      const parser = new Parser(cursor.statement, from, cursor.end);
+      parseExpression(parser);
+      cursor.at = parser.at;
       const condition = this.#expression(from, cursor.at);
       cursor.expect('then');
       branch([...failed, `(${condition})`]);
@@ -115,10 +117,8 @@ export class TriggerBody {
     if (verb === undefined)
       throw cursor.word() === '' ? cursor.error() : refusedInTrigger(cursor.word().toUpperCase());
     if (verb === 'signal') this.steps.push({ conditions, sql: signal(cursor) });
-    else if (verb === 'set') {
-      for (const [from, to] of statement.list(cursor.at, end))
-        this.#assignment(new TokenCursor(statement, from, to), conditions);
-    } else {
+    else if (verb === 'set') for (const part of cursor.parts()) this.#assignment(part, conditions);
+    else {
       this.#mustNotReadAssigned(at, end);
       const { steps } = translateData(statement, this.#options, [at, end]);
       this.steps.push(...steps.map(step => ({ conditions, sql: storedSql(step) })));

@@ -16,7 +16,7 @@ import { assigningTable } from './shadow-tables.ts';
 import type { ShapeLookup } from '../bind/shape-lookup.ts';
 import { defaultMode, mysqlName, portableText } from '../lex/portable-text.ts';
 import { warnOfServerFunction } from './schema-warnings.ts';
-import { StatementText } from '../lex/statement-text.ts';
+import { notSupported, StatementText } from '../lex/statement-text.ts';
 import { existingShape, isStaleDefinition, withShapes } from './table-shape.ts';
 import { TokenCursor } from '../lex/token-cursor.ts';
 import { newColumns, refusedInTrigger, TriggerBody, type TriggerStep } from './trigger-body.ts';
@@ -33,8 +33,7 @@ export function planTrigger(statement: StatementText, shapeOf: ShapeLookup): Alt
   const cursor = new TokenCursor(statement);
   if (cursor.take('drop', 'trigger')) return planDrop(cursor);
   if (!cursor.take('create')) return null;
-  if (cursor.word() === 'definer')
-    cursor.at = statement.find(1, Math.min(8, cursor.end), new Set(['trigger']));
+  if (cursor.word() === 'definer') cursor.at = statement.find(1, Math.min(8, cursor.end), 'trigger');
   if (!cursor.take('trigger')) return null;
   const ifNotExists = cursor.take('if', 'not', 'exists');
   const { name } = cursor.qualifiedName();
@@ -125,9 +124,7 @@ function mustFitTable(shape: TableShape, trigger: Trigger): void {
     .flatMap(item => declarationOf(item.sql).trigger ?? [])
     .filter(other => other.event === trigger.event);
   if (others.some(other => other.timing === trigger.timing))
-    throw new ObError('OBS_SQL_NOT_SUPPORTED', {
-      what: `a second ${trigger.timing} ${trigger.event} trigger on one table`,
-    });
+    throw notSupported(`a second ${trigger.timing} ${trigger.event} trigger on one table`);
   const stamped = trigger.event === 'UPDATE' ? stampedOf(shape).map(name => name.toLowerCase()) : [];
   const late = [...stamped, ...[trigger, ...others].flatMap(other => other.assigns)];
   for (const { timing, body } of [trigger, ...others]) {

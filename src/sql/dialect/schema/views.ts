@@ -3,7 +3,6 @@
  * again when ALTER TABLE changes them, or when a view that it reads is replaced.
  */
 import { allWeights } from '../../../base/collations.ts';
-import { ObError } from '../../../base/errors.ts';
 import { splitSource, withSource } from '../../../base/stored-schema.ts';
 import type { AlterPlan, SchemaQuery } from '../../plan.ts';
 import type { Query } from '../bind/typed-tree.ts';
@@ -15,14 +14,12 @@ import { defaultMode, mysqlName, portableText } from '../lex/portable-text.ts';
 import { definedColumns, translateQuery } from '../data-statements.ts';
 import { warnOfServerFunction } from './schema-warnings.ts';
 import { portableLookup, type ShapeLookup } from '../bind/shape-lookup.ts';
-import { StatementText } from '../lex/statement-text.ts';
+import { notSupported, StatementText } from '../lex/statement-text.ts';
 import { tableReferences } from '../lex/table-references.ts';
 import { withShapes } from './table-shape.ts';
 import { TokenCursor } from '../lex/token-cursor.ts';
 import { triggerPrivileges } from './triggers.ts';
 
-const viewWord = new Set(['view']);
-const withWord = new Set(['with']);
 const optionsMax = 12;
 
 /** A dump first creates each view as a row of constants, whose types are not those of its columns. */
@@ -34,24 +31,21 @@ function viewBody(statement: StatementText, from: number, shapeOf: ShapeLookup):
   cursor.expect('as');
   let end = definitionAt(statement, cursor.at);
   if (statement.word(end - 1) === 'option' && statement.word(end - 2) === 'check') {
-    end = statement.find(cursor.at + 1, end, withWord);
-    statement.warnOnce(new ObError('OBS_SQL_NOT_KEPT', { what: 'WITH CHECK OPTION' }));
+    end = statement.find(cursor.at + 1, end, 'with');
+    statement.warnOnce('OBS_SQL_NOT_KEPT', { what: 'WITH CHECK OPTION' });
   }
   const { fragment, query } = translateQuery(statement, { shapeOf: portableLookup(shapeOf), isView: true }, [
     cursor.at,
     end,
   ]);
   const { sql, parameters } = finish(fragment);
-  if (parameters.length > 0)
-    throw new ObError('OBS_SQL_NOT_SUPPORTED', { what: 'parameters and session values in a view' });
+  if (parameters.length > 0) throw notSupported('parameters and session values in a view');
   const columns = isPlaceholder(query) ? [] : definedColumns(query);
   const computed = columns.find(({ type, origin }) => origin === undefined && type?.startsWith('decimal'));
   if (computed !== undefined)
-    statement.warnOnce(
-      new ObError('OBS_SQL_DIFFERS', {
-        what: `the view returns '${computed.name}' as a DOUBLE, without trailing zeros`,
-      }),
-    );
+    statement.warnOnce('OBS_SQL_DIFFERS', {
+      what: `the view returns '${computed.name}' as a DOUBLE, without trailing zeros`,
+    });
   // A qualified table name would not be found by a copy with another database name.
   const isPortable = tableReferences(statement).every(
     ({ database, use }) => database === null || use === 'create',
@@ -74,7 +68,7 @@ function viewBody(statement: StatementText, from: number, shapeOf: ShapeLookup):
 /** Null for any other statement. */
 export function planCreateView(statement: StatementText, shapeOf: ShapeLookup): AlterPlan | null {
   const limit = Math.min(optionsMax, statement.tokens.length);
-  const view = statement.find(1, limit, viewWord);
+  const view = statement.find(1, limit, 'view');
   if (
     statement.word(0) !== 'create' ||
     view === limit ||

@@ -2,9 +2,10 @@
  * Emulates the parts of information_schema that clients and drivers use. Each table reference is replaced by a subquery over
  * SQLite's schema, so any query works, including joins, and sees the statement's snapshot. Hidden system tables are omitted.
  */
+import type { Cell } from '../../../base/cell.ts';
 import { listedCollations } from '../../../base/collations.ts';
 import { functionPrefix } from '../../../builtins/functions/definition.ts';
-import { type Fragment, quoteText, sql } from '../print/fragment.ts';
+import { type Fragment, quoteCell, quoteName, quoteText, sql } from '../print/fragment.ts';
 import {
   assigningTable,
   collatedIndexSuffix,
@@ -89,13 +90,11 @@ const empty = (columns: string): Fragment => [
     .join(', ')} WHERE 0)`,
 ];
 
-const rows = (columns: readonly string[], values: readonly (readonly (string | number)[])[]): Fragment => [
-  `(SELECT ${columns.map((column, index) => `column${index + 1} AS ${column}`).join(', ')} FROM (VALUES ${values
-    .map(
-      row => `(${row.map(cell => (typeof cell === 'string' ? quoteText(cell) : String(cell))).join(', ')})`,
-    )
-    .join(', ')}))`,
-];
+export function tableOfRows(names: readonly string[], rows: readonly (readonly Cell[])[]): Fragment {
+  const columns = names.map((name, at) => `column${at + 1} AS ${quoteName(name)}`);
+  const values = rows.map(row => `(${row.map(quoteCell).join(', ')})`);
+  return [`(SELECT ${columns.join(', ')} FROM (VALUES ${values.join(', ')}))`];
+}
 
 export const collationRows: readonly (readonly (string | number)[])[] = [
   ...listedCollations.map(([name, id, pads]) => [
@@ -145,14 +144,14 @@ const tables: ReadonlyMap<string, Fragment> = new Map<string, Fragment>([
   ],
   [
     'engines',
-    rows(
+    tableOfRows(
       ['ENGINE', 'SUPPORT', 'COMMENT', 'TRANSACTIONS', 'XA', 'SAVEPOINTS'],
       [['InnoDB', 'DEFAULT', 'SQLite pages replicated by clog', 'YES', 'NO', 'YES']],
     ),
   ],
   [
     'character_sets',
-    rows(
+    tableOfRows(
       ['CHARACTER_SET_NAME', 'DEFAULT_COLLATE_NAME', 'DESCRIPTION', 'MAXLEN'],
       [
         ['utf8mb4', 'utf8mb4_bin', 'UTF-8 Unicode', 4],
@@ -162,7 +161,7 @@ const tables: ReadonlyMap<string, Fragment> = new Map<string, Fragment>([
   ],
   [
     'collations',
-    rows(
+    tableOfRows(
       ['COLLATION_NAME', 'CHARACTER_SET_NAME', 'ID', 'IS_DEFAULT', 'IS_COMPILED', 'SORTLEN', 'PAD_ATTRIBUTE'],
       collationRows,
     ),

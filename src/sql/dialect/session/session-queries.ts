@@ -5,14 +5,12 @@
 import { ObError } from '../../../base/errors.ts';
 import { type DialectContext, type EnginePlan, lockFunctions, type LockPlan, type Plan } from '../../plan.ts';
 import { mysqlName } from '../lex/portable-text.ts';
-import type { StatementText } from '../lex/statement-text.ts';
+import { notSupported, type StatementText } from '../lex/statement-text.ts';
 import { TokenCursor } from '../lex/token-cursor.ts';
 import { planSet } from './set-statement.ts';
 
 type Translate = (text: string) => readonly Plan[];
 
-const optionWord = new Set(['sql_calc_found_rows']);
-const limitWord = new Set(['limit']);
 const selectOptions = /^(all|distinct|distinctrow|high_priority|straight_join|sql_\w+)$/;
 
 /** Null for any other statement. */
@@ -32,23 +30,20 @@ export function planSessionQuery(
   return planLock(statement, translate);
 }
 
-const source = ({ text, tokens }: StatementText, from: number, to: number): string =>
-  from < to ? text.slice(tokens[from]?.start, tokens[to - 1]?.end) : '';
-
 /** Continues with the plan of a query. Its error, or its request for tables, is the statement's. */
 function withQuery(plans: readonly Plan[], next: (query: EnginePlan) => readonly Plan[]): readonly Plan[] {
   const [plan] = plans;
   if (plan?.kind === 'engine') return next(plan);
   if (plan?.kind === 'tables' || plan?.kind === 'error') return plans;
-  throw new ObError('OBS_SQL_NOT_SUPPORTED', { what: 'this query on system views' });
+  throw notSupported('this query on system views');
 }
 
 function planCounted(statement: StatementText, option: number, translate: Translate): readonly Plan[] {
   const end = statement.tokens.length;
-  const repeated = statement.find(option + 1, end, optionWord);
+  const repeated = statement.find(option + 1, end, 'sql_calc_found_rows');
   if (repeated < end) throw statement.errorAt(repeated);
-  const limit = statement.find(option, end, limitWord);
-  const upTo = (to: number) => `${source(statement, 0, option)} ${source(statement, option + 1, to)}`;
+  const limit = statement.find(option, end, 'limit');
+  const upTo = (to: number) => `${statement.source(0, option)} ${statement.source(option + 1, to)}`;
   // The parameters of the LIMIT are the last ones.
   const parameters = statement.tokens
     .slice(0, limit)
@@ -65,7 +60,7 @@ function planCounted(statement: StatementText, option: number, translate: Transl
   );
 }
 
-const clauseWords = new Set(['from', 'where', 'having', 'union', 'limit']);
+const clauseWords = ['from', 'where', 'having', 'union', 'limit'];
 
 /**
  * A SELECT or DO without tables, whose items begin with a lock call, as `IF(GET_LOCK(name, 0), 1, NULL)` does. Such a call is always evaluated,
@@ -75,8 +70,7 @@ function planLock(statement: StatementText, translate: Translate): readonly Plan
   const { tokens } = statement;
   const isCall = (at: number): boolean =>
     statement.symbol(at + 1) === '(' && lockFunctions.some(name => name === statement.word(at));
-  if (!tokens.some((_, at) => isCall(at)) || statement.find(1, tokens.length, clauseWords) < tokens.length)
-    return null;
+  if (!tokens.some((_, at) => isCall(at)) || new TokenCursor(statement).has(...clauseWords)) return null;
   const [calls, args, items]: [LockPlan['calls'][number][], string[], string[]] = [[], [], []];
   for (const [start, end] of statement.list(1, tokens.length)) {
     let at = start;
@@ -90,10 +84,10 @@ function planLock(statement: StatementText, translate: Translate): readonly Plan
     if ((from === to ? 0 : statement.list(from, to).length) !== argumentCount)
       throw new ObError('OBS_SQL_FUNCTION_ARGUMENTS', { name: action });
     calls.push({ action, argumentCount });
-    if (from < to) args.push(source(statement, from, to));
+    if (from < to) args.push(statement.source(from, to));
     const hasNoAlias = statement.symbol(end - 1) === ')' || tokens[end - 1]?.kind === 'number';
-    const alias = hasNoAlias ? ` AS ${mysqlName(source(statement, start, end))}` : '';
-    items.push(`${source(statement, start, at)} CAST(? AS SIGNED) ${source(statement, to + 1, end)}${alias}`);
+    const alias = hasNoAlias ? ` AS ${mysqlName(statement.source(start, end))}` : '';
+    items.push(`${statement.source(start, at)} CAST(? AS SIGNED) ${statement.source(to + 1, end)}${alias}`);
   }
   // With a first column of its own, the query is never taken for a lock call again.
   return withQuery(translate(`SELECT ${['0', ...args].join(', ')}`), query =>

@@ -11,6 +11,7 @@ import { bytesOf } from '../../session-settings.ts';
 import { systemValue } from './session-values.ts';
 import type { StatementText } from '../lex/statement-text.ts';
 import { TokenCursor } from '../lex/token-cursor.ts';
+import { userName } from './user-grammar.ts';
 import { VariableRoom } from './variable-room.ts';
 import { isIsolationVariable } from '../../isolation.ts';
 import { effectiveVariables, readOnlyVariables, splitVariable, systemVariables } from './variables.ts';
@@ -48,8 +49,7 @@ function parseSet(statement: StatementText, context: DialectContext, expressions
   const assignments: Assignment[] = [];
   const room = new VariableRoom();
   let scope: Assignment['scope'] = 'session';
-  for (const [from, to] of statement.list(cursor.at, cursor.end)) {
-    const part = new TokenCursor(statement, from, to);
+  for (const part of cursor.parts()) {
     const named = part.takeOne('session', 'local', 'global', 'persist', 'persist_only');
     if (named !== undefined) scope = named === 'session' || named === 'local' ? 'session' : 'global';
     if (
@@ -82,30 +82,27 @@ function names(cursor: TokenCursor): readonly Assignment[] {
   ];
 }
 
+const isolationLevels = ['READ-UNCOMMITTED', 'READ-COMMITTED', 'REPEATABLE-READ', 'SERIALIZABLE'];
+
 /** SET [SESSION | GLOBAL] TRANSACTION ISOLATION LEVEL … , READ ONLY | READ WRITE. Without a scope they are the next transaction's. */
 function transactionSettings(cursor: TokenCursor): Plan | null {
   const scoped = cursor.word(1) === 'transaction' && /^(session|local|global)$/.test(cursor.word());
   if (!scoped && cursor.word() !== 'transaction') return null;
   const scope = !scoped ? 'transaction' : cursor.word() === 'global' ? 'global' : 'session';
   cursor.at += scoped ? 2 : 1;
-  const assignments: Assignment[] = [];
-  do {
-    if (cursor.take('isolation', 'level')) {
-      const first = cursor.expectOne('read', 'repeatable', 'serializable');
-      if (first === 'serializable')
-        assignments.push({ scope, name: 'transaction_isolation', value: 'SERIALIZABLE' });
-      else {
-        const second =
-          first === 'read' ? cursor.expectOne('committed', 'uncommitted') : cursor.expectOne('read');
-        const value = `${first}-${second}`.toUpperCase();
-        assignments.push({ scope, name: 'transaction_isolation', value });
-      }
-    } else {
+  const assignments = cursor.list((): Assignment => {
+    if (!cursor.take('isolation', 'level')) {
       cursor.expect('read');
-      const value = cursor.expectOne('only', 'write') === 'only' ? 1 : 0;
-      assignments.push({ scope, name: 'transaction_read_only', value });
+      return {
+        scope,
+        name: 'transaction_read_only',
+        value: Number(cursor.expectOne('only', 'write') === 'only'),
+      };
     }
-  } while (cursor.takeSymbol(','));
+    const level = isolationLevels.find(name => cursor.take(...name.toLowerCase().split('-')));
+    if (level === undefined) throw cursor.error();
+    return { scope, name: 'transaction_isolation', value: level };
+  });
   cursor.expectEnd();
   return { kind: 'set', assignments };
 }
@@ -166,8 +163,7 @@ function valueOrColumn(
   } catch (error) {
     if (!isObError(error, 'OBS_SQL_PARSE')) throw error;
     cursor.at = end;
-    const text = statement.text.slice(statement.tokens[at]?.start, statement.tokens[end - 1]?.end);
-    return { value: null, column: expressions.push(`(${text})`) - 1 };
+    return { value: null, column: expressions.push(`(${statement.source(at, end)})`) - 1 };
   }
 }
 
@@ -221,9 +217,7 @@ function numberOf(text: string): number | bigint {
 function wordValue(cursor: TokenCursor, word: string, context: DialectContext, room: VariableRoom): Cell {
   const lower = word.toLowerCase();
   if (cursor.symbol() === '(') {
-    const [from, to] = cursor.brackets();
-    const args = cursor.statement.list(from, to).map(([start, end]) => {
-      const argument = new TokenCursor(cursor.statement, start, end);
+    const args = cursor.parts(...cursor.brackets()).map(argument => {
       const cell = value(argument, context, room);
       argument.expectEnd();
       return cell;
@@ -280,11 +274,7 @@ function replaced(text: string, from: string, to: string, room: VariableRoom): s
 
 function setPassword(cursor: TokenCursor): UserStatement {
   cursor.expect('password');
-  let name: string | null = null;
-  if (cursor.take('for')) {
-    name = cursor.nameOrString();
-    if (cursor.peek()?.kind === 'user-variable') cursor.at++;
-  }
+  const name = cursor.take('for') ? userName(cursor) : null;
   cursor.expectSymbol('=');
   const bracketed = cursor.take('password');
   if (bracketed) cursor.expectSymbol('(');

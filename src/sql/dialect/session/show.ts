@@ -4,21 +4,11 @@
  * the result columns, as in MySQL.
  */
 import type { Cell, Column } from '../../../base/cell.ts';
-import { ObError } from '../../../base/errors.ts';
 import { isSystemDatabase } from '../../database-names.ts';
 import type { DialectContext, EnginePlan, Plan, RowsAnswer } from '../../plan.ts';
 import { mayNameTable } from '../../../tenant/statement-guard.ts';
 import { shapeOrThrow } from '../schema/alter-table.ts';
-import {
-  type Fragment,
-  bindTemplate,
-  finish,
-  quoteCell,
-  quoteName,
-  quoteText,
-  sql,
-  textOf,
-} from '../print/fragment.ts';
+import { type Fragment, bindTemplate, finish, quoteName, quoteText, sql, textOf } from '../print/fragment.ts';
 import {
   collationRows,
   columnRowsOf,
@@ -28,6 +18,7 @@ import {
   tableCollation,
   tableComment,
   tableEngine,
+  tableOfRows,
   triggerMode,
   triggerRows,
   visibleObjects,
@@ -37,8 +28,9 @@ import { hasQuery, reading } from '../schema/reading.ts';
 import { translateData, translateExpression } from '../data-statements.ts';
 import { schemaName, sessionValue, systemValue } from './session-values.ts';
 import { showCreateTable, showCreateView } from './show-create.ts';
-import type { StatementText } from '../lex/statement-text.ts';
+import { notSupported, type StatementText } from '../lex/statement-text.ts';
 import { TokenCursor } from '../lex/token-cursor.ts';
+import { userName } from './user-grammar.ts';
 import { systemVariables } from './variables.ts';
 
 /** Null when the statement is none of these. Throws OBS_SQL_PARSE, OBS_SQL_NO_SUCH_TABLE, TableNeeded. */
@@ -51,12 +43,11 @@ export function planShow(
   const verb = cursor.word();
   if (verb === 'show') {
     cursor.at++;
-    const where = statement.find(cursor.at, cursor.end, new Set(['where']));
+    const where = cursor.ahead('where').at;
     return [readingIf(hasQuery(statement, where), new ShowPlanner(cursor, shapeOf, context).plan())];
   }
   if (verb === 'help') return [noRows(['name', 'description', 'example'])];
-  if (verb === 'check' || verb === 'checksum' || verb === 'repair')
-    throw new ObError('OBS_SQL_NOT_SUPPORTED', { what: verb.toUpperCase() });
+  if (verb === 'check' || verb === 'checksum' || verb === 'repair') throw notSupported(verb.toUpperCase());
   if (verb !== 'describe' && verb !== 'desc' && verb !== 'explain') return null;
   cursor.at++;
   return [readingIf(hasQuery(statement), describe(cursor, shapeOf, context))];
@@ -67,7 +58,7 @@ const readingIf = (queries: boolean, plan: Plan): Plan =>
   queries && plan.kind === 'engine' ? { ...plan, alsoNeeds: reading } : plan;
 
 const column = (name: string): Column => ({ name, declaredType: 'TEXT', table: null, originColumn: null });
-const answer = (names: readonly string[], rows: readonly (readonly Cell[])[]): RowsAnswer => ({
+export const answer = (names: readonly string[], rows: readonly (readonly Cell[])[]): RowsAnswer => ({
   kind: 'rows',
   columns: names.map(column),
   rows,
@@ -85,8 +76,7 @@ function describe(cursor: TokenCursor, shapeOf: ShapeLookup, context: DialectCon
     cursor.expectSymbol('=');
     cursor.nameOrString();
   }
-  if (cursor.take('for', 'connection'))
-    throw new ObError('OBS_SQL_NOT_SUPPORTED', { what: 'EXPLAIN FOR CONNECTION' });
+  if (cursor.take('for', 'connection')) throw notSupported('EXPLAIN FOR CONNECTION');
   if (explained.has(cursor.word()) || cursor.symbol() === '(') {
     const [query = []] = translateData(cursor.statement, { shapeOf }, [cursor.at, cursor.end]).steps;
     return enginePlan(sql`EXPLAIN QUERY PLAN ${query}`, context);
@@ -223,13 +213,8 @@ class ShowPlanner {
     const cursor = this.#cursor;
     if (cursor.done) return answer(names, rows);
     const filter = this.#filter(names[0] ?? '');
-    const columns = names.map((name, index) => `column${index + 1} AS ${quoteName(name)}`).join(', ');
-    const values = rows.map(row => `(${row.map(quoteCell).join(', ')})`).join(', ');
     if (rows.length === 0) return answer(names, rows);
-    const plan = enginePlan(
-      sql`SELECT * FROM (SELECT ${columns} FROM (VALUES ${values}))${filter}`,
-      this.#context,
-    );
+    const plan = enginePlan(sql`SELECT * FROM ${tableOfRows(names, rows)}${filter}`, this.#context);
     return mayNameTable(textOf(filter)) ? plan : { ...plan, weak: true };
   }
 
@@ -383,11 +368,7 @@ class ShowPlanner {
 
   #grants(): Plan {
     const cursor = this.#cursor;
-    let name: string | null = null;
-    if (cursor.take('for') && !cursor.take('current_user')) {
-      name = cursor.nameOrString();
-      if (cursor.peek()?.kind === 'user-variable') cursor.at++;
-    }
+    const name = cursor.take('for') && !cursor.take('current_user') ? userName(cursor) : null;
     if (cursor.symbol() === '(') cursor.brackets();
     cursor.expectEnd();
     return { kind: 'user', statement: { kind: 'show-grants', name } };

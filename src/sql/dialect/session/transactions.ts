@@ -1,9 +1,8 @@
 /** Parses BEGIN, COMMIT, ROLLBACK, savepoints, table locks, USE, KILL, and the statements that are accepted as no-ops. */
-import { ObError } from '../../../base/errors.ts';
 import { isSystemDatabase } from '../../database-names.ts';
 import type { Plan } from '../../plan.ts';
 import { quoteName } from '../print/fragment.ts';
-import type { StatementText } from '../lex/statement-text.ts';
+import { notSupported, type StatementText } from '../lex/statement-text.ts';
 import { TokenCursor } from '../lex/token-cursor.ts';
 
 /** Null when the statement is none of these. */
@@ -51,8 +50,7 @@ export function planTransaction(statement: StatementText): readonly Plan[] | nul
       if (cursor.expectOne('table', 'tables', 'instance') === 'instance') return [{ kind: 'ok' }];
       return [verb === 'lock' ? lockTables(cursor) : { kind: 'unlock' }];
     case 'flush':
-      cursor.at = statement.find(0, cursor.end, new Set(['with']));
-      return [cursor.take('with', 'read', 'lock') ? lockedRead : { kind: 'ok' }];
+      return [cursor.ahead('with').take('with', 'read', 'lock') ? lockedRead : { kind: 'ok' }];
     case 'do':
       return [{ kind: 'ok' }];
     default:
@@ -64,17 +62,13 @@ export function planTransaction(statement: StatementText): readonly Plan[] | nul
 const lockedRead: Plan = { kind: 'begin', readOnly: true, locksTables: true };
 
 /** Restored dumps lock for WRITE, and may count on what that commits. There is one writer at a time anyhow, for each transaction. */
-function lockTables({ statement, at, end }: TokenCursor): Plan {
-  const writes = statement
-    .list(at, end)
-    .some(([from, to]) => statement.find(from + 1, to, new Set(['write'])) < to);
-  return writes ? { kind: 'unlock', locksAgain: true } : lockedRead;
-}
+const lockTables = (cursor: TokenCursor): Plan =>
+  cursor.has('write') ? { kind: 'unlock', locksAgain: true } : lockedRead;
 
 function startTransaction(cursor: TokenCursor): Plan {
   cursor.expect('start');
   if (cursor.word() === 'slave' || cursor.word() === 'replica')
-    throw new ObError('OBS_SQL_NOT_SUPPORTED', { what: `START ${cursor.word().toUpperCase()}` });
+    throw notSupported(`START ${cursor.word().toUpperCase()}`);
   cursor.expect('transaction');
   let access: 'only' | 'write' | undefined;
   let snapshot = false;
@@ -112,8 +106,7 @@ function endTransaction(cursor: TokenCursor, kind: 'commit' | 'rollback'): Plan 
     cursor.expect('chain');
   }
   if (cursor.take('no')) cursor.expect('release');
-  else if (cursor.word() === 'release')
-    throw new ObError('OBS_SQL_NOT_SUPPORTED', { what: 'COMMIT RELEASE' });
+  else if (cursor.word() === 'release') throw notSupported('COMMIT RELEASE');
   cursor.expectEnd();
   return chain ? { kind, chain } : { kind };
 }

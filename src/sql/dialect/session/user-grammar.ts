@@ -2,9 +2,8 @@
  * Parser for CREATE USER, ALTER USER, DROP USER, GRANT and REVOKE. Passwords are extracted here and never appear in an
  * error.
  */
-import { ObError } from '../../../base/errors.ts';
 import type { Privilege, UserStatement } from '../../plan.ts';
-import type { StatementText } from '../lex/statement-text.ts';
+import { notSupported, type StatementText } from '../lex/statement-text.ts';
 import { TokenCursor } from '../lex/token-cursor.ts';
 
 /** Null when the statement is none of these. */
@@ -19,7 +18,7 @@ export function parseUserStatement(statement: StatementText): UserStatement | nu
 }
 
 /** `name`, 'name'@'host': the host is read and means nothing, every user may come from anywhere. */
-function userName(cursor: TokenCursor): string {
+export function userName(cursor: TokenCursor): string {
   const name = cursor.nameOrString();
   if (cursor.peek()?.kind === 'user-variable') cursor.at++;
   return name;
@@ -40,14 +39,13 @@ function identified(cursor: TokenCursor): string | undefined {
   if (!cursor.take('identified')) return undefined;
   if (cursor.take('with')) {
     cursor.nameOrString();
-    if (cursor.word() === 'as')
-      throw new ObError('OBS_SQL_NOT_SUPPORTED', { what: 'creating users from a password hash' });
+    if (cursor.word() === 'as') throw notSupported('creating users from a password hash');
     if (!cursor.take('by')) return undefined;
   } else {
     cursor.expect('by');
   }
   if (cursor.word() === 'password' || cursor.word() === 'random')
-    throw new ObError('OBS_SQL_NOT_SUPPORTED', { what: `IDENTIFIED BY ${cursor.word().toUpperCase()}` });
+    throw notSupported(`IDENTIFIED BY ${cursor.word().toUpperCase()}`);
   const password = cursor.string();
   if (cursor.take('replace')) cursor.string();
   cursor.take('retain', 'current', 'password');
@@ -69,20 +67,17 @@ function accountOptions(cursor: TokenCursor): boolean | undefined {
 
 function createUser(cursor: TokenCursor): UserStatement {
   const ifNotExists = cursor.take('if', 'not', 'exists');
-  const users: { name: string; password: string }[] = [];
-  do users.push({ name: userName(cursor), password: identified(cursor) ?? '' });
-  while (cursor.takeSymbol(','));
+  const users = cursor.list(() => ({ name: userName(cursor), password: identified(cursor) ?? '' }));
   const locked = accountOptions(cursor) ?? false;
   return { kind: 'create', users: users.map(user => ({ ...user, locked })), ifNotExists };
 }
 
 function alterUser(cursor: TokenCursor): UserStatement {
   const ifExists = cursor.take('if', 'exists');
-  const users: { name: string | null; password: string | undefined }[] = [];
-  do {
-    const name = currentUser(cursor) ? null : userName(cursor);
-    users.push({ name, password: identified(cursor) });
-  } while (cursor.takeSymbol(','));
+  const users = cursor.list(() => ({
+    name: currentUser(cursor) ? null : userName(cursor),
+    password: identified(cursor),
+  }));
   const locked = accountOptions(cursor);
   return {
     kind: 'alter',
@@ -97,9 +92,7 @@ function alterUser(cursor: TokenCursor): UserStatement {
 
 function dropUser(cursor: TokenCursor): UserStatement {
   const ifExists = cursor.take('if', 'exists');
-  const names: string[] = [];
-  do names.push(userName(cursor));
-  while (cursor.takeSymbol(','));
+  const names = cursor.list(userName);
   cursor.expectEnd();
   return { kind: 'drop', names, ifExists };
 }
@@ -136,18 +129,12 @@ function grant(cursor: TokenCursor, kind: 'grant' | 'revoke'): UserStatement {
   do {
     const from = cursor.at;
     const words: string[] = [];
-    while (
-      cursor.word() !== '' &&
-      cursor.word() !== 'on' &&
-      cursor.word() !== 'from' &&
-      cursor.word() !== 'to'
-    ) {
+    while (!/^(|on|from|to)$/.test(cursor.word())) {
       words.push(cursor.word());
       cursor.at++;
       if (words.length > 3) throw cursor.statement.errorAt(from);
     }
-    if (cursor.symbol() === '(')
-      throw new ObError('OBS_SQL_NOT_SUPPORTED', { what: 'column-level privileges' });
+    if (cursor.symbol() === '(') throw notSupported('column-level privileges');
     const name = words.join(' ');
     if (name === 'usage') {
       usageOnly = true;
@@ -164,8 +151,7 @@ function grant(cursor: TokenCursor, kind: 'grant' | 'revoke'): UserStatement {
   const names: string[] = [];
   do {
     names.push(userName(cursor));
-    if (identified(cursor) !== undefined)
-      throw new ObError('OBS_SQL_NOT_SUPPORTED', { what: 'GRANT … IDENTIFIED BY' });
+    if (identified(cursor) !== undefined) throw notSupported('GRANT … IDENTIFIED BY');
   } while (cursor.takeSymbol(','));
   if (cursor.take('with', 'grant', 'option') && !privileges.includes('CREATE USER'))
     privileges.push('CREATE USER');
@@ -182,5 +168,5 @@ function grantLevel(cursor: TokenCursor): void {
   }
   cursor.name();
   if (cursor.takeSymbol('.') && cursor.takeSymbol('*')) return;
-  throw new ObError('OBS_SQL_NOT_SUPPORTED', { what: 'table-level privileges' });
+  throw notSupported('table-level privileges');
 }

@@ -6,12 +6,12 @@ import { rememberingFunction } from '../../../tenant/remembered-id.ts';
 import { assignedTextMax } from '../../limits.ts';
 import type { Scope } from '../bind/scope.ts';
 import { printed, type Source } from '../bind/typed-tree.ts';
-import { notSupported } from '../parse/parser.ts';
 import type { Assignment, WrittenValue } from '../parse/tree.ts';
 import { bare, type Fragment, joined, quoteName, sql, textOf } from '../print/fragment.ts';
 import { readBack } from '../print/lenient-columns.ts';
 import type { Printer } from '../print/printer.ts';
 import { destinationOf, orZero, writtenValue } from './stored-values.ts';
+import { notSupported } from '../lex/statement-text.ts';
 
 export interface StoredAssignment {
   /** several: SQLite's `(a, b) = (SELECT …)` */

@@ -9,13 +9,13 @@ import type { TableShape } from '../../plan.ts';
 import { fieldsNamed, lower, type Scope } from '../bind/scope.ts';
 import { bindTables } from '../bind/tables.ts';
 import type { Source } from '../bind/typed-tree.ts';
-import { notSupported } from '../parse/parser.ts';
 import type { Assignment, Delete, Update } from '../parse/tree.ts';
 import { called, type Fragment, joined, listed, quoteName, sql } from '../print/fragment.ts';
 import type { Printer } from '../print/printer.ts';
 import { clause, printCondition, printFrom } from '../print/queries.ts';
 import { translateAssignments } from './assignments.ts';
 import type { Write } from './write.ts';
+import { notSupported } from '../lex/statement-text.ts';
 
 /** What a statement does to one table. */
 interface Change {
