@@ -5,8 +5,8 @@
 import { execFileSync } from 'node:child_process';
 
 /** True when every program is installed. Throws instead of answering false when everything is required. */
-export function isPresent(what: string, programs: readonly string[]): boolean {
-  const missing = programs.filter(program => !isInstalled(program));
+export function isPresent(what: string, programs: readonly string[], isThere = isInstalled): boolean {
+  const missing = programs.filter(program => !isThere(program));
   if (missing.length === 0) return true;
   if (process.env['OBSTANDBY_REQUIRE_ALL'] === '1')
     throw new Error(`${what} must run here but ${missing.join(', ')} is not installed`);
