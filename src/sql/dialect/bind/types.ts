@@ -230,7 +230,7 @@ function declaredInteger({ min, max }: { min: bigint; max: bigint }): SqlType {
 }
 
 /** The type of the values of a declaration such as `decimal(10,2)`, which `type` describes. */
-export function declaredType(type: ValueType, declaration: string): SqlType {
+function declaredType(type: ValueType, declaration: string): SqlType {
   const name = /^\w*/.exec(declaration)?.[0];
   switch (type.kind) {
     case 'integer':

@@ -15,7 +15,7 @@ export type SessionValue =
   | { readonly kind: 'schema' | 'schema-name' | 'user' }
   | { readonly kind: 'user-variable' | 'system-variable'; readonly name: string };
 
-export type Parameter =
+type Parameter =
   | { readonly kind: 'client'; readonly index: number }
   | { readonly kind: 'session'; readonly value: SessionValue }
   /** the value that the first statement of several has returned */
