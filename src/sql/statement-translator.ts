@@ -6,6 +6,7 @@ import { ObError } from '../base/errors.ts';
 import { beyondAscii, type CharacterSet } from '../mysql/character-sets.ts';
 import { translateStatement } from './client-statements.ts';
 import { readDatabaseInfo } from './database-statements.ts';
+import { isNestedTooDeeply } from './dialect/print/fragment.ts';
 import { largeTextMin, tableRequestsMax } from './limits.ts';
 import { NativeDialect } from './native/dialect.ts';
 import { type DialectName, dialectVariable, readTenantDialect } from './native/tenant-dialect.ts';
@@ -77,9 +78,13 @@ export class StatementTranslator {
 
   #translateOnce(source: StatementText): readonly Plan[] | Promise<readonly Plan[]> {
     const threads = this.#threadsFor(source);
-    return threads === undefined
-      ? translateStatement(this.#dialect, source.text, this.#state)
-      : this.#translateIn(threads, source);
+    if (threads !== undefined) return this.#translateIn(threads, source);
+    const plans = translateStatement(this.#dialect, source.text, this.#state);
+    // The main thread's stack is too small for the highest expressions that SQLite accepts.
+    const isDeep = plans[0]?.kind === 'error' && isNestedTooDeeply(plans[0].error);
+    return isDeep && this.#services.threads !== undefined
+      ? this.#translateIn(this.#services.threads, source)
+      : plans;
   }
 
   async #withTables(

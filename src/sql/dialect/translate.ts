@@ -33,7 +33,7 @@ import {
   translateData,
   type Translation,
 } from './data-statements.ts';
-import { bindTemplate, finish, type Template } from './print/fragment.ts';
+import { bindTemplate, finish, type Template, nestedTooDeeply } from './print/fragment.ts';
 import { type ShapeLookup, TableNeeded } from './bind/shape-lookup.ts';
 import { lex } from './lex/lexer.ts';
 import { planMaintenance } from './schema/maintenance.ts';
@@ -118,6 +118,8 @@ export class MysqlDialect implements Dialect {
     } catch (error) {
       if (error instanceof TableNeeded) return [{ kind: 'tables', names: error.tables }];
       if (error instanceof ObError) return [{ kind: 'error', error }];
+      if (error instanceof RangeError && error.message.includes('call stack'))
+        return [{ kind: 'error', error: nestedTooDeeply() }];
       throw error;
     }
   }

@@ -3,7 +3,10 @@ import type { Connection, ConnectionOptions, FieldPacket, ResultSetHeader } from
 import { setup } from './statements.ts';
 
 /** Every value arrives as the text that the server sent. */
-export const asText: ConnectionOptions = { rowsAsArray: true, typeCast: field => field.string('utf8') };
+export const asText: ConnectionOptions = {
+  rowsAsArray: true,
+  typeCast: field => field.buffer()?.toString() ?? null,
+};
 
 export async function prepareTables(connection: Connection): Promise<void> {
   await connection.query('SET NAMES utf8mb4 COLLATE utf8mb4_0900_bin');

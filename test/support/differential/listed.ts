@@ -5,14 +5,21 @@ const hasInnerQuery = (sql: string): boolean => sql.includes('(SELECT ');
 const mayUseTemporaryTable = (sql: string): boolean =>
   hasInnerQuery(sql) || /\b(DISTINCT|GROUP BY|OVER|UNION|EXCEPT|INTERSECT)\b/.test(sql);
 
-/** The protocol's codes of the integer types, and of CHAR and VARCHAR. */
+/** The protocol's codes of the integer types, and of TEXT, VARCHAR and CHAR. */
 const typeFamilies = [
   [1, 2, 3, 8, 9],
-  [253, 254],
+  [252, 253, 254],
 ];
 
 const withoutZeros = (rows: unknown): string =>
   JSON.stringify(rows).replaceAll(/(\.\d*?[1-9])0+"|\.0+"/g, '$1"');
+
+function differsInLastDigit(mysql: unknown, ours: unknown): boolean {
+  const digitsOf = (rows: unknown) =>
+    (rows as string[][]).flat().map(value => Number(value?.replace('.', '')));
+  const others = digitsOf(ours);
+  return digitsOf(mysql).every((digits, at) => Math.abs(digits - Number(others[at])) <= 1);
+}
 
 const listed: Readonly<Record<string, (difference: Difference) => boolean>> = {
   'a DECIMAL has 15 significant digits': ({ kind, warnings, ours }) =>
@@ -20,6 +27,8 @@ const listed: Readonly<Record<string, (difference: Difference) => boolean>> = {
     (kind === 'refused' && /significant digits/.test(String(ours))),
   'a DECIMAL is written with the scale of its type': ({ kind, sql, mysql, ours }) =>
     kind === 'values' && sql.includes('CASE ') && withoutZeros(mysql) === withoutZeros(ours),
+  'a sum of quotients over a window may differ in its last digit': ({ kind, sql, mysql, ours }) =>
+    kind === 'values' && /SUM\(.* \/ .*\) OVER/.test(sql) && differsInLastDigit(mysql, ours),
   'a condition of a write only converts what is no number or date, and may read the changed table': ({
     kind,
     sql,

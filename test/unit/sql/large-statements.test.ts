@@ -51,6 +51,11 @@ test('errors keep their numbers, and ALTER TABLE still works', async () => {
   expect(await rowsOf(client, 'SELECT count(w) FROM t')).toEqual([[0]]);
 });
 
+test.each([' OR id = 0', ' + v', ' AND NOT v'])('990 times "%s" is not too deep', async term => {
+  const client = await connect();
+  expect(await rowsOf(client, `SELECT id FROM t WHERE (id${term.repeat(990)}) AND id < 0`)).toEqual([]);
+});
+
 test('the query of a SET keeps its warnings', async () => {
   const client = await connect();
   await client.query(`SET @v = 0.12345678901234567891 ${padding} + 1`);

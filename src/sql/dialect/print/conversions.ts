@@ -165,8 +165,9 @@ export const asJsonValue: Convert = (printer, value) => {
   if (value.kind === 'true' || value.kind === 'false') return [`json('${value.kind}')`];
   if (type.kind === 'json') return called('json', asDocument(printer, value));
   if (printer.isPortable) return printer.value(value);
-  if (isBoolean(value))
-    return sql`json(CASE ${printer.value(value)} WHEN 1 THEN 'true' WHEN 0 THEN 'false' END)`;
+  if (isBoolean(value) || isCall(value, 'strcmp'))
+    return sql`json(CASE abs(${printer.value(value)}) WHEN 1 THEN 'true' WHEN 0 THEN 'false' END)`;
+  if (type.kind === 'decimal' && type.scale === 0) return called('json', asText(printer, value));
   if (type.kind === 'double') return sql`CAST(${printer.value(value)} AS REAL)`;
   return isTemporal(type) && type.kind !== 'date'
     ? widened(printer.value(value), type, 6)

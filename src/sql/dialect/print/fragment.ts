@@ -101,8 +101,9 @@ export const called = (name: string, ...args: readonly (string | Fragment)[]): F
   ')',
 ];
 
-export const nestedTooDeeply = (): ObError =>
-  new ObError('OBS_SQL_NOT_SUPPORTED', { what: 'expressions that are nested this deeply' });
+const deepNesting = 'expressions that are nested this deeply';
+export const nestedTooDeeply = (): ObError => new ObError('OBS_SQL_NOT_SUPPORTED', { what: deepNesting });
+export const isNestedTooDeeply = (error: ObError): boolean => error.details['what'] === deepNesting;
 
 /**
  * Returns the final text, with `?` for each parameter, and the source of each parameter. Throws OBS_SQL_NOT_SUPPORTED if

@@ -58,6 +58,7 @@ test.each([
     [[expect.stringMatching(/mile$/), 1]],
   ],
   ['SELECT 1 UNION SELECT 2 INTERSECT SELECT 3', [[1]]],
+  ["SELECT JSON_ARRAY(FLOOR(SUM(id * 0.4)), STRCMP('a', 'b')) FROM t", [['[2, true]']]],
   ["SELECT 1 UNION SELECT '1'", [['1']]],
   ['SELECT * FROM (SELECT 7 AS a, 1 AS k) AS x JOIN (SELECT 1 AS k, 8 AS b) AS y USING (k)', [[1, 7, 8]]],
   ['SELECT b FROM (SELECT 1, 2) AS x (a, b)', [[2]]],
