@@ -16,6 +16,9 @@ const clauseWords = wordSet(
   'cross for force full ignore indexed inner left lock natural partition returning right straight_join use',
 );
 
+/** The words that a name must be quoted for. */
+export const reservedWords: readonly string[] = [...reserved, ...clauseWords];
+
 export class Parser extends TokenCursor {
   /** every table that the statement names, and the names of its common table expressions in lower case */
   readonly tables: TableName[] = [];

@@ -5,6 +5,7 @@
 import type { Cell } from '../../../base/cell.ts';
 import { listedCollations } from '../../../base/collations.ts';
 import { functionPrefix } from '../../../builtins/functions/definition.ts';
+import { reservedWords } from '../parse/parser.ts';
 import { type Fragment, quoteCell, quoteName, quoteText, sql } from '../print/fragment.ts';
 import {
   assigningTable,
@@ -17,7 +18,7 @@ import {
 
 const schema: Fragment = [{ kind: 'session', value: { kind: 'schema-name' } }];
 
-const tenantCollation: Fragment = [
+export const tenantCollation: Fragment = [
   { kind: 'session', value: { kind: 'system-variable', name: 'collation_database' } },
 ];
 
@@ -204,6 +205,13 @@ const tables: ReadonlyMap<string, Fragment> = new Map<string, Fragment>([
   [
     'check_constraints',
     sql`(SELECT 'def' AS CONSTRAINT_CATALOG, ${schema} AS CONSTRAINT_SCHEMA, k.value ->> 'name' AS CONSTRAINT_NAME, '(' || ${declaredText("k.value ->> 'sql'")} || ')' AS CHECK_CLAUSE FROM ${checks})`,
+  ],
+  [
+    'keywords',
+    tableOfRows(
+      ['WORD', 'RESERVED'],
+      reservedWords.map(word => [word.toUpperCase(), 1]),
+    ),
   ],
   ['user_privileges', empty('GRANTEE TABLE_CATALOG PRIVILEGE_TYPE IS_GRANTABLE')],
   ['schema_privileges', empty('GRANTEE TABLE_CATALOG TABLE_SCHEMA PRIVILEGE_TYPE IS_GRANTABLE')],

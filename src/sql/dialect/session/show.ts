@@ -19,6 +19,7 @@ import {
   tableComment,
   tableEngine,
   tableOfRows,
+  tenantCollation,
   triggerMode,
   triggerRows,
   visibleObjects,
@@ -65,7 +66,8 @@ export const answer = (names: readonly string[], rows: readonly (readonly Cell[]
 });
 const noRows = (names: readonly string[]): RowsAnswer => answer(names, []);
 
-const triggerCharsets = `'utf8mb4' AS character_set_client, 'utf8mb4_bin' AS collation_connection, 'utf8mb4_bin' AS "Database Collation"`;
+/** If a trigger's collation is not the database's, mysqldump writes an ALTER DATABASE, which ties the dump to this database's name. */
+const triggerCharsets = sql`'utf8mb4' AS character_set_client, ${tenantCollation} AS collation_connection, ${tenantCollation} AS "Database Collation"`;
 
 const explained = new Set(['select', 'insert', 'update', 'delete', 'replace', 'with', 'table', 'values']);
 

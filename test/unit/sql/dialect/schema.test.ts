@@ -470,6 +470,24 @@ test('every table of information_schema can be read, by qualifier and as the cho
   expect(foreign.rows).toEqual([['q', 'p', 'id']]);
 });
 
+test('information_schema lists the reserved words, which JDBC drivers read', async () => {
+  const { rows } = await new DialectSession().run(
+    'SELECT WORD FROM INFORMATION_SCHEMA.KEYWORDS WHERE RESERVED=1 ORDER BY WORD',
+  );
+  expect(rows.flat()).toEqual(expect.arrayContaining(['ORDER', 'STRAIGHT_JOIN']));
+});
+
+test('a trigger has the collation of its database, so that mysqldump writes no ALTER DATABASE', async () => {
+  const session = new DialectSession();
+  await session.run('CREATE TABLE t (n INT)');
+  await session.run('CREATE TRIGGER more BEFORE INSERT ON t FOR EACH ROW SET NEW.n = 1');
+  session.variables.set('collation_database', 'utf8mb4_0900_ai_ci');
+  for (const show of ["SHOW TRIGGERS LIKE 't'", 'SHOW CREATE TRIGGER more']) {
+    const { columns, rows } = await session.run(show);
+    expect(rows[0]?.[columns.indexOf('Database Collation')]).toBe('utf8mb4_0900_ai_ci');
+  }
+});
+
 test('what the mysql client asks when it connects is answered', async () => {
   const session = new DialectSession();
   expect((await session.run('select @@version_comment limit 1')).rows).toEqual([['obstandby']]);
