@@ -13,6 +13,7 @@ import { parseExpression } from './parse/expressions.ts';
 import { Parser } from './parse/parser.ts';
 import { parseStatement } from './parse/statements.ts';
 import type { Statement } from './parse/tree.ts';
+import { nameOfCollation } from './print/collations.ts';
 import { bare, type Fragment } from './print/fragment.ts';
 import { Printer } from './print/printer.ts';
 import { printQuery, printWith } from './print/queries.ts';
@@ -163,6 +164,8 @@ export interface DefinedColumn {
   readonly name: string;
   /** MySQL's type; undefined where it is not known */
   readonly type: string | undefined;
+  /** MySQL's name of the collation */
+  readonly collation: string;
   readonly nullable: boolean;
   readonly origin: Output['origin'];
 }
@@ -176,6 +179,7 @@ export const definedColumns = ({ body }: Query): DefinedColumn[] =>
         : origin.typed.strict
           ? origin.typed.typeText
           : undefined,
+    collation: nameOfCollation(type),
     nullable: type.nullable,
     origin,
   }));

@@ -160,6 +160,23 @@ test('literals compare by the collation of the connection', async () => {
   await rows('SET NAMES utf8mb4');
 });
 
+test('so does a text that has no collation from its arguments', async () => {
+  await rows(`${names}; SET NAMES utf8mb4 COLLATE utf8mb4_0900_ai_ci`);
+  for (const condition of [
+    "CAST(v AS CHAR) = 'zoe'",
+    "CONVERT(v USING utf8mb4) LIKE 'zoe%'",
+    "MD5(id) = 'C4CA4238A0B923820DCC509A6F75849B'",
+  ])
+    expect(await firsts(`SELECT id FROM t WHERE ${condition}`), condition).toEqual([1]);
+  await rows('SET NAMES utf8mb4');
+});
+
+test('CREATE TABLE … AS keeps the collation of a computed text, and of a column of a view', async () => {
+  await rows(`${names}; CREATE VIEW w AS SELECT v FROM t;
+    CREATE TABLE copy AS SELECT v, CONCAT(v, '!') AS loud FROM w; DROP VIEW w`);
+  expect(await firsts("SELECT v FROM copy WHERE v = 'zoe' AND loud = 'zoe!'")).toEqual(['Zoë']);
+});
+
 test('information_schema gives the character set of every collation that a table names', async () => {
   await rows('CREATE TABLE t (n INT) COLLATE utf8_bin');
   const join =

@@ -154,7 +154,7 @@ export class Binder {
     const scope = operation.isAggregate === true ? { ...around, hidingItems: undefined } : around;
     const args = call.args.map(arg => this.value(arg, scope)) as readonly Value[] as Arguments<Value>;
     const clauses = call.clauses && this.#clauses(call.clauses, scope);
-    const type = operation.type(args, clauses);
+    const type = this.#collated(operation.type(args, clauses), args);
     // Whatever is computed from a TIMESTAMP is in the session's zone already.
     const isLocal = type.kind === 'timestamp' && this.options.zone !== undefined;
     return {
@@ -165,6 +165,17 @@ export class Binder {
       syntax: call,
       type: isLocal ? { ...type, kind: 'datetime' } : type,
     };
+  }
+
+  /** A text that no argument gives a collation has the connection's. An argument may have one that only SQLite knows. */
+  #collated(type: SqlType, args: readonly Value[]): SqlType {
+    const { collation } = this.options;
+    if (collation === undefined || type.kind !== 'text' || type.collation !== undefined) return type;
+    const isKnown = (arg: Value): boolean =>
+      arg.kind === 'word' ||
+      arg.type.collation !== undefined ||
+      !/^(unknown|text|enum|set|json)$/.test(arg.type.kind);
+    return args.every(isKnown) ? { ...type, collation } : type;
   }
 
   #clauses(clauses: CallClauses<Expression>, scope: Scope): CallClauses<Value> {

@@ -4,7 +4,7 @@ import {
   roundEvenFunction,
   unsignedFunction,
 } from '../../../builtins/values/value-functions.ts';
-import { type Call, constantOf, isCall, type Value } from '../bind/typed-tree.ts';
+import { type Call, constantOf, isCall, isPlaceholder, type Value } from '../bind/typed-tree.ts';
 import {
   asNumeric,
   bigint,
@@ -122,8 +122,11 @@ const plain = (type: TypeRule, at: number): Operation =>
   );
 
 /** SQLite's operator drops the fractions of its operands, and its function always returns a floating-point number. */
-const remainder = operator(maybe(remainderType), (left, right, { type, syntax }, printer) => {
-  const operands = [left, divisor(printer, right)] as const;
+const remainder = operator(maybe(remainderType), (left, right, { type, syntax, args }, printer) => {
+  // An integer that a client sent as text must not pass through floating point.
+  const numeric = (operand: Fragment, value: Value): Fragment =>
+    isPlaceholder(value) ? sql`CAST(${operand} AS NUMERIC)` : operand;
+  const operands = [numeric(left, args[0]), numeric(divisor(printer, right), right)] as const;
   if (type.kind === 'decimal' && type.scale > 0)
     return filled(
       `(round({0} * 1e${type.scale}, 0) % round({1} * 1e${type.scale}, 0) / 1e${type.scale})`,

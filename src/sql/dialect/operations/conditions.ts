@@ -91,7 +91,12 @@ function compare(printer: Printer, first: Value, operator: string, second: Value
     );
   }
   const isEquality = swapped(operator) === operator;
-  const [a = [], b = []] = comparable(printer, [left, right], isEquality);
+  const [a = [], b = []] =
+    left.kind === 'row' && right.kind === 'query'
+      ? comparableRows(printer, left, right.query, isEquality).map((side, at) =>
+          at === 0 ? side : sql`(${side})`,
+        )
+      : comparable(printer, [left, right], isEquality);
   return infix(a, operator === '<=>' ? 'IS' : operator, b, isEquality ? rank.equality : rank.order);
 }
 

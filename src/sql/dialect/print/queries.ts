@@ -4,7 +4,9 @@ import { resultValues, roundsItems } from '../bind/queries.ts';
 import {
   type ColumnValue,
   constantOf,
+  contains,
   type From,
+  isAggregate,
   isCall,
   type Outputs,
   type Query,
@@ -267,6 +269,12 @@ function printSelect(
   const group = isRegrouped
     ? values.filter(value => value.kind === 'column' || value.kind === 'call' || value.kind === 'query')
     : select.group;
+  // SQLite aggregates all rows only if a selected value does.
+  const needsAggregate =
+    isGrouped &&
+    group.length === 0 &&
+    outputs.isComplete &&
+    !select.items.some(item => item.kind === 'value' && contains(item.value, isAggregate));
   const rows = [
     select.distinct && !isRegrouped ? 'SELECT DISTINCT ' : 'SELECT ',
     printItems(
@@ -275,6 +283,7 @@ function printSelect(
       reader,
       roundsItems(select) || (reader !== 'table' && reader !== 'expression'),
     ),
+    needsAggregate ? ', count(*)' : '',
     clause('FROM', from && printFrom(printer, from)),
     clause('WHERE', filter),
     clause('GROUP BY', listed(group.map(value => groupKey(printer, value)))),
@@ -282,15 +291,17 @@ function printSelect(
     clause('WINDOW', joined(windows, ', ')),
     clause('ORDER BY', sortKeys(printer, order)),
   ];
-  if (!isKeyed || isRegrouped) return rows;
-  // The first row of each key is kept, in the order of the query.
+  if (!needsAggregate && (!isKeyed || isRegrouped)) return rows;
   const columns = columnsOf(outputs);
-  const numbered = sql`${reading(rows, columns.length, ['*, row_number() OVER () AS n'])}`;
-  const firsts = sql`SELECT *, min(n) FROM (${numbered}) GROUP BY ${listed(columns.map(column => groupKey(printer, column)))}`;
-  return sql`SELECT ${renaming(
+  const items = renaming(
     columns.map(column => printer.stored(column)),
     outputs,
-  )} FROM (${firsts}) ORDER BY n`;
+  );
+  if (needsAggregate) return sql`SELECT * FROM (${reading(rows, columns.length + 1, items)})`;
+  // The first row of each key is kept, in the order of the query.
+  const numbered = sql`${reading(rows, columns.length, ['*, row_number() OVER () AS n'])}`;
+  const firsts = sql`SELECT *, min(n) FROM (${numbered}) GROUP BY ${listed(columns.map(column => groupKey(printer, column)))}`;
+  return sql`SELECT ${items} FROM (${firsts}) ORDER BY n`;
 }
 
 const hasWindow = (value: Value): boolean =>

@@ -23,7 +23,9 @@ function translated(
 }
 
 function columnLine(name: string, column: DefinedColumn | undefined): string {
-  const { origin, type, nullable = true } = column ?? {};
+  const { origin, type, collation = '', nullable = true } = column ?? {};
+  if (type !== undefined && collation.endsWith('_ci') && origin?.shape.view !== false)
+    return `${mysqlName(name)} ${type} COLLATE ${collation}`;
   if (origin !== undefined) return copiedColumnLine(origin.shape, origin.typed.column, name, nullable);
   return type === undefined ? mysqlName(name) : `${mysqlName(name)} ${type}`;
 }

@@ -44,6 +44,7 @@ test.each([
   ["WHERE ci = 'EMILE' ORDER BY id", [1, 2]],
   ["WHERE CONCAT(ci, '!') IN ('zoe!')", [3]],
   ["WHERE ci LIKE 'e%' ORDER BY id", [1, 2]],
+  ["WHERE (ci, id) = (SELECT 'ZOE', 3)", [3]],
   ["WHERE BINARY ci = 'emile'", [2]],
   ['ORDER BY ci DESC, id', [3, 1, 2]],
 ])('%s', async (clauses, ids) => {
@@ -62,6 +63,8 @@ test.each([
   ["SELECT 1 UNION SELECT '1'", [['1']]],
   ['SELECT * FROM (SELECT 7 AS a, 1 AS k) AS x JOIN (SELECT 1 AS k, 8 AS b) AS y USING (k)', [[1, 7, 8]]],
   ['SELECT b FROM (SELECT 1, 2) AS x (a, b)', [[2]]],
+  ["SELECT 'a' FROM t HAVING COUNT(*) = 3 UNION SELECT 'b' FROM t HAVING MAX(id) = 2", [['a']]],
+  ['SELECT id FROM t WHERE EXISTS (SELECT 1 FROM t AS o WHERE o.id < t.id HAVING COUNT(*) > 1)', [[3]]],
   [
     "SELECT JSON_ARRAY(1 > 0), v FROM (SELECT JSON_EXTRACT('[\"x\"]', '$[0]') AS v) AS x",
     [['[true]', '"x"']],
@@ -69,6 +72,13 @@ test.each([
   ["SELECT HOUR(103000), COALESCE(1.50, 'none'), 1 = 2 BETWEEN 0 AND 3", [[10, '1.50', 1]]],
 ])('%s', async (query, rows) => {
   expect((await session.run(query)).rows).toEqual(rows);
+});
+
+test('INSERT … SELECT with an aggregate only in HAVING adds a row that is missing, once', async () => {
+  await session.run('CREATE TABLE once (name VARCHAR(9))');
+  const insert = () =>
+    session.run('INSERT INTO once SELECT ? FROM once WHERE name = ? HAVING COUNT(*) = 0', ['a', 'a']);
+  expect([(await insert()).changes, (await insert()).changes]).toEqual([1, 0]);
 });
 
 test('a comparison in a collation uses the index of its column', async () => {
@@ -92,6 +102,7 @@ test("a condition on a view's column uses the index of its table", async () => {
 test.each([
   ['WHERE COALESCE(ci, ?) = ? ORDER BY id', ['', 'EMILE'], [1, 2]],
   ["WHERE GREATEST(ci, ?) = 'f' ORDER BY id", ['f'], [1, 2]],
+  ['WHERE 9007199254740993 % ? = id AND ? % 10 = id', ['10', '9007199254740993'], [3]],
   ['WHERE ? IN (id)', ['2'], [2]],
   ["WHERE LOCATE('o', s, ?) = 3", ['2'], [2]],
   ["WHERE ELT(?, 'y', s) = 'x'", ['2'], [3]],
