@@ -72,3 +72,22 @@ test('a unique key on a prefix rejects equal prefixes until it is dropped', asyn
   await client.query('DROP INDEX short ON names');
   await client.query(insert);
 });
+
+test.each([
+  ['SELECT n FROM gone', 1146],
+  ['SELECT missing FROM kept', 1054],
+  ['SELECT missing(n) FROM kept', 1305],
+  ['SELECT n FROM kept, kept AS other', 1052],
+  ['SELECT COUNT(COUNT(n)) FROM kept', 1105],
+])('a view of %s cannot run, but can be shown and dropped', async (query, errno) => {
+  await rows('CREATE TABLE IF NOT EXISTS kept (n INT)');
+  for (const drop of ['DROP VIEW broken', 'DROP VIEW IF EXISTS broken']) {
+    await rows('CREATE TABLE gone (n INT)');
+    await rows(`CREATE VIEW broken AS ${query}`);
+    await rows('DROP TABLE gone');
+    await expect(rows('SELECT * FROM broken')).rejects.toMatchObject({ errno });
+    expect(String(await rows('SHOW CREATE VIEW broken'))).toContain(query);
+    await rows(drop);
+    expect(await rows("SHOW TABLES LIKE 'broken'")).toEqual([]);
+  }
+});

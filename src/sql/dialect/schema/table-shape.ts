@@ -7,7 +7,7 @@ import type { Cell } from '../../../base/cell.ts';
 import { ObError } from '../../../base/errors.ts';
 import { declarationOf, partsOf, storedTable } from '../../../base/stored-schema.ts';
 import { statementError } from '../../../tenant/sqlite-errors.ts';
-import type { SchemaQuery, TableColumn, TableKey, TableShape } from '../../plan.ts';
+import type { RowsAnswer, SchemaQuery, TableColumn, TableKey, TableShape } from '../../plan.ts';
 import { quoteName } from '../print/fragment.ts';
 import { fullTextKeys, renameSearchSql } from './full-text-keys.ts';
 import {
@@ -22,7 +22,10 @@ import { type ShapeLookup, TableNeeded } from '../bind/shape-lookup.ts';
 
 const text = (cell: Cell | undefined): string => (typeof cell === 'string' ? cell : String(cell ?? ''));
 
-/** The shape of a table or view; null when there is none of that name, or it is a hidden or a shadow table. */
+/**
+ * The shape of a table or view; null when there is none of that name, or it is a hidden or a shadow table. A view that cannot run has no
+ * columns, so that it can still be shown and dropped.
+ */
 export async function loadTableShape(query: SchemaQuery, name: string): Promise<TableShape | null> {
   if (/^(__obs_|sqlite_)/i.test(name) || name.endsWith(fullTextSuffix)) return null;
   const found = await query(
@@ -40,7 +43,10 @@ export async function loadTableShape(query: SchemaQuery, name: string): Promise<
     await query(
       'SELECT name, type, "notnull", dflt_value, pk, hidden FROM pragma_table_xinfo(?) WHERE hidden <> 1 ORDER BY cid',
       [name],
-    ),
+    ).catch((error: unknown) => {
+      if (type !== 'view' || !hasCode(error, invalidViewCodes)) throw error;
+      return { rows: [] as RowsAnswer['rows'] };
+    }),
     await query(
       'SELECT l.name, l."unique", l.origin, i.name, i."desc" FROM pragma_index_list(?) AS l, pragma_index_xinfo(l.name) AS i WHERE i.key = 1 ORDER BY l.seq DESC, i.seqno',
       [name],
@@ -122,10 +128,15 @@ export async function existingShape(query: SchemaQuery, table: string): Promise<
 const staleCodes =
   /^OBS_SQL_(NO_SUCH_COLUMN|NO_SUCH_TABLE|COLUMN_COUNT|NO_DEFAULT|NOT_SUPPORTED|DATA_T\w+|OUT_OF_RANGE|INCORRECT_\w+)$/;
 
-export function isStaleDefinition(error: unknown): boolean {
+const invalidViewCodes =
+  /^OBS_SQL_(NO_SUCH_(COLUMN|TABLE|FUNCTION)|AMBIGUOUS_COLUMN|COLUMN_COUNT|NOT_SUPPORTED|FAILED)$/;
+
+function hasCode(error: unknown, codes: RegExp): boolean {
   const known = statementError(error, '');
-  return known instanceof ObError && staleCodes.test(known.code);
+  return known instanceof ObError && codes.test(known.code);
 }
+
+export const isStaleDefinition = (error: unknown): boolean => hasCode(error, staleCodes);
 
 /** Runs a translation with the tables as `query` sees them now. A view that cannot run counts as missing. */
 export async function withShapes<Result>(
@@ -139,11 +150,8 @@ export async function withShapes<Result>(
     } catch (error) {
       if (!(error instanceof TableNeeded) || error.tables.length === 0) throw error;
       for (const name of error.tables) {
-        const shape = await loadTableShape(query, name).catch((failure: unknown) => {
-          if (!isStaleDefinition(failure)) throw failure;
-          return null;
-        });
-        shapes.set(name, shape);
+        const shape = await loadTableShape(query, name);
+        shapes.set(name, shape?.columns.length === 0 ? null : shape);
       }
     }
   }
