@@ -177,6 +177,14 @@ test('CREATE TABLE … AS keeps the collation of a computed text, and of a colum
   expect(await firsts("SELECT v FROM copy WHERE v = 'zoe' AND loud = 'zoe!'")).toEqual(['Zoë']);
 });
 
+test('a column that declares the binary collation of its table keeps it in a rebuild, a copy and a dump', async () => {
+  await rows(`CREATE TABLE t (n INT, own VARCHAR(9) COLLATE utf8mb4_bin, plain VARCHAR(9)); INSERT INTO t VALUES (1, 'A', 'A');
+    ALTER TABLE t MODIFY n BIGINT; CREATE TABLE copy LIKE t; INSERT INTO copy SELECT * FROM t`);
+  const [[, definition] = []] = await rows('SHOW CREATE TABLE copy');
+  await rows(`DROP TABLE t; ${String(definition).replace('copy', 't')}; INSERT INTO t SELECT * FROM copy`);
+  expect(await rows("SELECT own LIKE 'a', plain LIKE 'a' FROM t")).toEqual([[0, 1]]);
+});
+
 test('information_schema gives the character set of every collation that a table names', async () => {
   await rows('CREATE TABLE t (n INT) COLLATE utf8_bin');
   const join =

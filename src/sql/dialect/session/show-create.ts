@@ -40,8 +40,9 @@ function columnLine(
   const parts = [name(column.name), stored?.type ?? columnType(column)];
   const collation =
     stored?.collation ?? (stored?.caseless === true ? 'utf8mb4_general_ci' : defaultCollation);
-  if (collation !== tableCollation && (isText(column.declaredType) || stored?.caseless === true))
-    parts.push(`COLLATE ${collation}`);
+  // LIKE heeds case only if the column names its binary collation itself.
+  const isOwn = collation !== tableCollation || column.bytewise === true;
+  if (isOwn && (isText(column.declaredType) || stored?.caseless === true)) parts.push(`COLLATE ${collation}`);
   if (stored?.generated !== undefined)
     parts.push(
       `GENERATED ALWAYS AS ${inParentheses(stored.generated)} ${stored.stored ? 'STORED' : 'VIRTUAL'}`,
