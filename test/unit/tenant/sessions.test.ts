@@ -37,7 +37,7 @@ test('results carry names, declared types and origins of columns', async () => {
   const result = await run(one, 'SELECT id, a AS b, 1 + 1 FROM t');
   expect(result.kind === 'rows' && result.columns).toEqual([
     { name: 'id', declaredType: 'INTEGER', table: 't', originColumn: 'id', attributes: 2 },
-    { name: 'b', declaredType: null, table: 't', originColumn: 'a', attributes: 0 },
+    { name: 'b', declaredType: null, table: 't', originColumn: 'a', attributes: 4 },
     { name: '1 + 1', declaredType: null, table: null, originColumn: null },
   ]);
 });
