@@ -9,9 +9,9 @@ workers: 0
 name: null
 # Directory with a subdirectory for each installed version that obstandby proxy upgrade may select.
 versionsDirectory: null
-# File that caches the route table. Default: routes.json in systemd's state directory, or this file's name plus .routes.json.
+# File that caches the route table. Default: routes.json in systemd's state directory, or this file's name plus .routes.json, or without a file routes.json.
 cacheFile: null
-# true: at startup, use the cache only for sites that do not respond. false: start from the cache without waiting.
+# true: at startup, use the cache only for sites that do not respond. false: start from the cache without waiting. (true | false)
 ignoreLocalConfig: true
 # How long a stopping or restarting proxy lets open transactions finish. (0 … 600000)
 drainMs: 10000
@@ -27,13 +27,13 @@ probeIntervalMs: 500
 probeTimeoutMs: 1000
 # Request analysis lists the statements that take at least this long. (1 … 3600000)
 slowMs: 500
-# Send plain autocommit SELECTs to replicas too. They see the session's own writes.
+# Send plain autocommit SELECTs to replicas too. They see the session's own writes. (true | false)
 splitReads: false
 # Replicas that lag by more than this serve no reads. (0 … 86400000)
 readLagMsMax: 5000
 # Preferred zones for reads, best first, each as zone or cluster/zone. (list)
 readZones: []
-# Share of reads by host:port, cluster/zone or zone. The default is 1; 0 means none.
+# Share of reads by host:port, cluster/zone or zone. The default is 1; 0 means none. (map)
 readWeights: {}
 # Minimum level of the log records written to standard error as JSON lines. (debug | info | warn | error | silent)
 logLevel: "info"
@@ -48,12 +48,12 @@ sql:
   tlsCertFile: null
   # PEM private key of the certificate.
   tlsKeyFile: null
-  # Refuse clients that do not use TLS.
+  # Refuse clients that do not use TLS. (true | false)
   tlsRequired: false
 
 # Connections to the sites.
 servers:
-  # Use TLS for all MySQL connections to servers. Config servers use TLS if their URLs say https.
+  # Use TLS for all MySQL connections to servers. Config servers use TLS if their URLs say https. (true | false)
   tls: false
   # PEM CA certificates used to verify servers and config servers. Default: Node's own list.
   tlsCaFile: null

@@ -9,6 +9,8 @@ zone: "zone1"
 region: "default_region"
 # Directory for all data of this server, created with mode 0700. Each server needs its own.
 dataDirectory: ./data
+# File with the first password of root@sys. It is used only when the site is created; change it later with ALTER USER.
+sysPasswordFile: null
 
 # Client connections (MySQL protocol).
 sql:
@@ -20,7 +22,7 @@ sql:
   tlsCertFile: null
   # PEM private key of the certificate.
   tlsKeyFile: null
-  # Refuse proxies that present no API token of this site: those of release 0.2.0, and those that were not given this site. The proxy key of a deleted proxy is then useless.
+  # Refuse proxies that present no API token of this site: those of release 0.2.0, and those that were not given this site. The proxy key of a deleted proxy is then useless. (true | false)
   proxyTokenRequired: false
   # Maximum number of client connections per tenant. (1 … 100000; reloadable)
   connectionsPerTenantMax: 1000
@@ -123,13 +125,19 @@ tenant:
 
 # Log archiving.
 archive:
+  # Every primary without a destination archives here and gets a first base backup: a directory or s3://bucket/prefix. Use the same value on all servers. obstandby archive default overrides it.
+  location: null
   # Default target for the maximum archive lag. (10 … 7200000)
   lagTargetMs: 1000
 
-# Background jobs. Set their schedules with obstandby jobs schedule.
+# Background jobs. A schedule from obstandby jobs schedule overrides these defaults.
 jobs:
   # Maximum number of jobs that run at once at this site. Use the same value on all servers. (1 … 64)
   concurrency: 2
+  # If not 0, a daily job deletes the backups and log that no restore within this window needs. Use the same value on all servers. (0 … 315360000000)
+  retentionMs: 0
+  # Restore every archived tenant into a scratch copy once a week, and check it. (true | false)
+  restoreTests: false
   # If set, the servers share jobs through BullMQ in this Redis: redis://[[user]:password@]host[:port][/database], or rediss://… for TLS. If not, the leader of the sys tenant runs them.
   redisUrl: null
 

@@ -7,7 +7,8 @@ import type { ApiClient } from '../client/api-client.ts';
 import type { CliCommand, Exit } from './cli-command.ts';
 import { usageError } from './exit-codes.ts';
 import type { Output } from './output.ts';
-import { connectTarget, type TargetOptions } from './target.ts';
+import { configDefaultText } from './program-options.ts';
+import { connectTarget, secretVariable, type TargetOptions } from './target.ts';
 import { durationMs } from './times.ts';
 
 const serverPollMs = 50;
@@ -37,7 +38,7 @@ export function withTarget(command: CliCommand): ServerCommand {
     );
   };
   return Object.assign(command, { runOnServer })
-    .option('-c, --config <file>', 'configuration file of a local server (default: $OBSTANDBY_CONFIG)')
+    .option('-c, --config <file>', `configuration file of a local server (${configDefaultText('server')})`)
     .option('--data <dir>', 'data directory of a local server')
     .option('--server <url>', 'API address of a server (token: --token-file or $OBSTANDBY_TOKEN)')
     .option('--token-file <file>', 'file that contains the API token')
@@ -64,7 +65,7 @@ async function connect(options: CommonOptions): Promise<ApiClient> {
 /** A password from a file or the environment; never from an argument. Undefined when none was given. */
 export function passwordFrom(options: { readonly passwordFile?: string | undefined }): string | undefined {
   const path = options.passwordFile;
-  if (path === undefined) return process.env['OBSTANDBY_PASSWORD'];
+  if (path === undefined) return secretVariable('OBSTANDBY_PASSWORD');
   let text: string;
   try {
     text = decodeTextFile(readFileSync(path));

@@ -12,6 +12,7 @@ import { addDemo } from './commands/demo.ts';
 import { addDoctor } from './commands/doctor.ts';
 import { addDump } from './commands/dump.ts';
 import { addEvents } from './commands/events.ts';
+import { addInit } from './commands/init.ts';
 import { addJobs } from './commands/jobs.ts';
 import { addProtection } from './commands/protection.ts';
 import { addProxy } from './commands/proxy.ts';
@@ -27,6 +28,7 @@ import { addToken } from './commands/token.ts';
 import { addVerify } from './commands/verify.ts';
 
 export function addEveryCommand(program: CliCommand): void {
+  addInit(program);
   addServer(program);
   addArbiter(program);
   addProxy(program);

@@ -3,16 +3,19 @@
  * The token comes from a file or the environment, never from an argument, because other users can read arguments.
  * A server's certificate is always verified.
  */
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { getCACertificates, setDefaultCACertificates } from 'node:tls';
 import { z } from 'zod';
-import { ObError } from '../base/errors.ts';
+import { isObError, ObError } from '../base/errors.ts';
 import { decodeTextFile } from '../base/text-file.ts';
 import { ApiClient } from '../client/api-client.ts';
 import { readAuthorities } from '../server/authorities.ts';
+import { noEnvironment } from '../server/config/file.ts';
 import { readConfig } from '../server/config/server-config.ts';
+import { readValue } from '../server/config/variables.ts';
 import { usageError } from './exit-codes.ts';
+import { findConfig } from './program-options.ts';
 
 export interface TargetOptions {
   readonly config?: string | undefined;
@@ -36,7 +39,7 @@ export function connectTarget(options: TargetOptions, hasOtherTls = false): ApiC
   const { url, token, httpCaFile } =
     options.server === undefined
       ? localServer(options, givenToken)
-      : remoteServer(options.server, givenToken ?? process.env['OBSTANDBY_TOKEN'], caFile !== undefined);
+      : remoteServer(options.server, givenToken ?? secretVariable('OBSTANDBY_TOKEN'), caFile !== undefined);
   if (!/^[ -~]+$/.test(token.trim())) throw usageError('a token must be one line of ASCII text');
   if (hasOtherTls || /^https:/i.test(url)) trustAuthorities(options, httpCaFile);
   else if (options.caFile !== undefined) throw usageError(`--ca-file was given, but ${url} does not use TLS`);
@@ -56,7 +59,7 @@ function remoteServer(server: string, token: string | undefined, hasCa: boolean)
 }
 
 function localServer(options: TargetOptions, token: string | undefined): Target {
-  const dataDirectory = options.data ?? dataDirectoryOf(options.config ?? process.env['OBSTANDBY_CONFIG']);
+  const dataDirectory = options.data ?? dataDirectoryOf(options);
   try {
     const { httpAddress, httpUrl, httpCaFile } = runningServer.parse(
       JSON.parse(readFileSync(join(dataDirectory, 'server.json'), 'utf8')),
@@ -71,9 +74,39 @@ function localServer(options: TargetOptions, token: string | undefined): Target 
   }
 }
 
-function dataDirectoryOf(configPath: string | undefined): string {
-  if (configPath === undefined) throw new ObError('OBS_CLI_NO_SERVER');
-  return readConfig(configPath).dataDirectory;
+function dataDirectoryOf({ config }: TargetOptions): string {
+  const path = findConfig({ config }, 'server');
+  if (path === undefined) throw new ObError('OBS_CLI_NO_SERVER');
+  const { dataDirectory } = readConfig(path);
+  // The variable may be left over from work with another server, which must not get this command.
+  const own = config === undefined ? null : ownDataDirectory(config);
+  if (own !== null && own !== dataDirectory && existsSync(join(own, 'server.json')))
+    throw usageError(
+      `${config} and OBSTANDBY_DATA_DIRECTORY name different servers; choose one with --data DIR`,
+    );
+  return dataDirectory;
+}
+
+/** Null if the file is incomplete without the environment. */
+function ownDataDirectory(path: string): string | null {
+  try {
+    return readConfig(path, noEnvironment).dataDirectory;
+  } catch (error) {
+    if (isObError(error, 'OBS_CONFIG_INVALID')) return null;
+    throw error;
+  }
+}
+
+/** The variable, or else the contents of the file that its `_FILE` form names. Throws OBS_CLI_USAGE. */
+export function secretVariable(name: string): string | undefined {
+  const { [name]: value, [`${name}_FILE`]: path = '' } = process.env;
+  if (path === '') return value;
+  if (value) throw usageError(`${name}, ${name}_FILE: set only one of them`);
+  try {
+    return readValue(path);
+  } catch (error) {
+    throw usageError(`${name}_FILE: ${(error as Error).message}`);
+  }
 }
 
 /** The message leaves out the path, in case it is the token itself. */

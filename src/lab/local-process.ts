@@ -12,6 +12,10 @@ const stopMs = 10_000;
 
 const isAlive = (child: ChildProcess): boolean => child.exitCode === null && child.signalCode === null;
 
+/** The user's own variables would override the configuration, and could name the data directory of a real server. */
+const isPassedOn = ([name, value]: [string, string | undefined]): boolean =>
+  !name.startsWith('OBSTANDBY_') || value !== process.env[name];
+
 /** Resolves when the process has exited. It is killed if it does not exit in time. */
 export async function endProcess(child: ChildProcess, signal: NodeJS.Signals = 'SIGKILL'): Promise<void> {
   if (!isAlive(child)) return;
@@ -85,7 +89,7 @@ export class LocalProcess {
     const log = openSync(this.logFile, 'a', 0o600);
     const child = spawn(process.execPath, [program, ...words, '--json'], {
       stdio: ['ignore', 'pipe', log],
-      env,
+      env: Object.fromEntries(Object.entries(env).filter(isPassedOn)),
     });
     closeSync(log);
     this.#child = child;

@@ -82,7 +82,7 @@ export interface RunningServer {
 export interface StartOptions {
   readonly config: ServerConfig;
   /** The server watches this file for changes of reloadable keys. */
-  readonly configPath: string;
+  readonly configPath: string | null;
   /** Called when the server starts to wait for a cluster. Only the HTTP API is open then. */
   readonly onWaiting?: (addresses: { readonly httpAddress: string }) => void;
 }

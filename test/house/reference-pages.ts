@@ -5,10 +5,11 @@ import type { CatalogueRow, ErrorKind } from '../../src/base/error-kind.ts';
 import { CliCommand } from '../../src/cli/cli-command.ts';
 import { addEveryCommand } from '../../src/cli/every-command.ts';
 import { exitCodes } from '../../src/cli/exit-codes.ts';
-import { sampleArbiterConfig } from '../../src/server/arbiter/config.ts';
+import { arbiterKeys } from '../../src/server/arbiter/config.ts';
 import type { ConfigKey } from '../../src/server/config/keys.ts';
 import { configKeys } from '../../src/server/config/schema.ts';
-import { sampleProxyConfig } from '../../src/server/proxy/config.ts';
+import { type Program, variableOf } from '../../src/server/config/variables.ts';
+import { proxyKeys } from '../../src/server/proxy/config.ts';
 
 const page = (title: string, source: string, parts: readonly string[]): string =>
   `${[`# ${title}`, `Generated from \`${source}\` by \`npm run docs\`. Do not edit.`, ...parts].join('\n\n')}\n`;
@@ -67,11 +68,12 @@ export function cliReference(): string {
   ]);
 }
 
-const keyTable = (keys: readonly ConfigKey[]): string =>
+const keyTable = (program: Program, keys: readonly ConfigKey[]): string =>
   table(
-    ['Key', 'Values', 'Default', 'Reloadable', 'Description'],
+    ['Key', 'Variable', 'Values', 'Default', 'Reloadable', 'Description'],
     keys.map(key => [
       `\`${key.path}\``,
+      `\`${variableOf(program, key.path)}\``,
       plain(key.type),
       key.byDefault === undefined ? 'required' : `\`${JSON.stringify(key.byDefault)}\``,
       key.reloadable ? 'yes' : 'no',
@@ -79,28 +81,36 @@ const keyTable = (keys: readonly ConfigKey[]): string =>
     ]),
   );
 
-export function configurationReference(): string {
-  const keys = configKeys();
-  return page('Configuration reference', 'src/server', [
-    'A server reads one YAML file. `obstandby server --sample` prints a complete one, and `--check` validates yours.\n' +
-      'A reloadable key takes effect when the file changes; any other key needs a restart.',
+const keySections = (program: Program, keys: readonly ConfigKey[]): string[] => [
+  keyTable(
+    program,
+    keys.filter(key => !key.isSection && !key.path.includes('.')),
+  ),
+  ...keys
+    .filter(key => key.isSection)
+    .flatMap(section => [
+      `### ${program === 'server' ? '' : `${program}: `}${section.path}`,
+      plain(section.description),
+      keyTable(
+        program,
+        keys.filter(key => key.path.startsWith(`${section.path}.`)),
+      ),
+    ]),
+];
+
+export const configurationReference = (): string =>
+  page('Configuration reference', 'src/server', [
+    'A server reads one YAML file and its environment; [Configuration](../configuration.md) has the rules. `obstandby server --sample` prints\n' +
+      'a complete file, and `--check` validates yours. A reloadable key takes effect when the file changes; any other key needs a restart.',
     '## Server',
-    keyTable(keys.filter(key => !key.isSection && !key.path.includes('.'))),
-    ...keys
-      .filter(key => key.isSection)
-      .flatMap(section => [
-        `### ${section.path}`,
-        plain(section.description),
-        keyTable(keys.filter(key => key.path.startsWith(`${section.path}.`))),
-      ]),
+    ...keySections('server', configKeys()),
     '## Arbiter',
-    'An arbiter has its own file. This is the output of `obstandby arbiter --sample`:',
-    fenced('yaml', sampleArbiterConfig()),
+    'An arbiter has its own file, which `obstandby arbiter --sample` prints.',
+    ...keySections('arbiter', arbiterKeys()),
     '## Proxy',
-    '`obstandby proxy init` writes the required keys. This is the output of `obstandby proxy run --sample`:',
-    fenced('yaml', sampleProxyConfig()),
+    '`obstandby proxy init` writes the required keys, and `obstandby proxy run --sample` prints all.',
+    ...keySections('proxy', proxyKeys()),
   ]);
-}
 
 const kindMeanings: Record<ErrorKind, string> = {
   invalid: 'An argument, the configuration or the current state does not allow the request.',

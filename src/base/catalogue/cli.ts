@@ -13,7 +13,7 @@ export const cliErrors = {
   },
   OBS_CLI_NO_SERVER: {
     message: 'no server was specified',
-    hint: 'For a local server, use --config FILE or --data DIR, or set OBSTANDBY_CONFIG. For a remote server, use --server URL with --token-file FILE, or set OBSTANDBY_TOKEN.',
+    hint: 'For a local server, use --config FILE or --data DIR, or set OBSTANDBY_CONFIG or OBSTANDBY_DATA_DIRECTORY. For a remote server, use --server URL with --token-file FILE, or set OBSTANDBY_TOKEN.',
   },
   OBS_CLI_NOT_RUNNING: {
     kind: 'unavailable',

@@ -7,10 +7,16 @@ import {
   startArbiter,
 } from '../../server/arbiter/entry.ts';
 import type { CliCommand } from '../cli-command.ts';
-import { configPath, type ProgramOptions, withProgramOptions } from '../program-options.ts';
+import {
+  configPath,
+  type ProgramOptions,
+  processEnvironment,
+  validText,
+  withProgramOptions,
+} from '../program-options.ts';
 
 export function addArbiter(program: CliCommand): void {
-  withProgramOptions(program.command('arbiter'), 'OBSTANDBY_ARBITER_CONFIG')
+  withProgramOptions(program.command('arbiter'), 'arbiter')
     .option(
       '--forget <cluster>',
       'delete the state of a decommissioned cluster and exit; stop the arbiter first',
@@ -26,10 +32,10 @@ export function addArbiter(program: CliCommand): void {
         process.stdout.write(sampleArbiterConfig());
         return 0;
       }
-      const path = configPath(options, 'OBSTANDBY_ARBITER_CONFIG');
-      const config = readArbiterConfig(path);
+      const path = configPath(options, 'arbiter');
+      const config = readArbiterConfig(path, processEnvironment);
       if (options.check === true) {
-        output.result({ ok: true, config: path }, `${path} is valid`);
+        output.result({ ok: true, config: path }, validText(path));
         return 0;
       }
       if (options.forget !== undefined) {

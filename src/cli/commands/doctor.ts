@@ -3,7 +3,7 @@ import { readConfig } from '../../server/config/server-config.ts';
 import type { Diagnosis } from '../../server/doctor/checks.ts';
 import type { CliCommand } from '../cli-command.ts';
 import { exitCodes } from '../exit-codes.ts';
-import { configPath } from '../program-options.ts';
+import { configDefaultText, configPath, processEnvironment } from '../program-options.ts';
 import { connectTarget } from '../target.ts';
 
 const exitGraceMs = 1_000;
@@ -16,7 +16,7 @@ interface DoctorOptions {
 export function addDoctor(program: CliCommand): void {
   program
     .command('doctor')
-    .option('-c, --config <file>', 'configuration file of a local server (default: $OBSTANDBY_CONFIG)')
+    .option('-c, --config <file>', `configuration file of a local server (${configDefaultText('server')})`)
     .option('--archive <uri...>', 'also test these archive destinations (S3 credentials: $AWS_*)')
     .option('--json', 'print the result as one line of JSON')
     .description('Check permissions, disk space, fsync rate, clock, ports and archive access')
@@ -26,17 +26,19 @@ export function addDoctor(program: CliCommand): void {
         '\n\nExample:\n  obstandby doctor --config site-a.yaml --archive file:///mnt/archive/orders',
     )
     .run(async (output, options: DoctorOptions) => {
-      const path = configPath(options, 'OBSTANDBY_CONFIG');
+      const path = configPath(options, 'server');
+      const config = readConfig(path, processEnvironment);
+      const target = { data: config.dataDirectory };
       const { diagnose } = await import('../../server/doctor/checks.ts');
       const diagnosis = await diagnose({
-        config: readConfig(path),
+        config,
         archives: options.archive ?? [],
         server: {
           async addresses() {
-            const { state, sqlAddress, peerAddress } = await connectTarget({ config: path }).about();
+            const { state, sqlAddress, peerAddress } = await connectTarget(target).about();
             return state === 'SERVING' ? [sqlAddress, peerAddress] : [];
           },
-          tenants: async () => connectTarget({ config: path }).call('tenant-list', {}),
+          tenants: async () => connectTarget(target).call('tenant-list', {}),
         },
       });
       const has = (wanted: string): boolean => diagnosis.checks.some(({ grade }) => grade === wanted);

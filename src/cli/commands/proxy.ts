@@ -20,7 +20,13 @@ import type { CliCommand } from '../cli-command.ts';
 import { passwordFrom } from '../command.ts';
 import { usageError } from '../exit-codes.ts';
 import type { Output } from '../output.ts';
-import { configPath, type ProgramOptions, withProgramOptions } from '../program-options.ts';
+import {
+  configPath,
+  type ProgramOptions,
+  processEnvironment,
+  validText,
+  withProgramOptions,
+} from '../program-options.ts';
 import { connectTarget } from '../target.ts';
 import { addProxyFleet } from './proxy-fleet.ts';
 
@@ -96,7 +102,7 @@ export function addProxy(program: CliCommand): void {
     .description('Exchange a join token for the configuration of a proxy in a fleet')
     .examples('proxy join --server http://rome-1:2886 --token-file join.token --out proxy.yaml')
     .run(join);
-  withProgramOptions(proxy.command('run'), 'OBSTANDBY_PROXY_CONFIG')
+  withProgramOptions(proxy.command('run'), 'proxy')
     .option('--json', 'print one line of JSON when ready')
     .description('Run a proxy in the foreground')
     .addHelpText(
@@ -109,11 +115,11 @@ export function addProxy(program: CliCommand): void {
 
 async function run(output: Output, options: ProgramOptions): Promise<undefined> {
   if (options.sample === true) return void process.stdout.write(sampleProxyConfig());
-  const path = configPath(options, 'OBSTANDBY_PROXY_CONFIG');
-  const config = readProxyConfig(path);
+  const path = configPath(options, 'proxy');
+  const config = readProxyConfig(path, processEnvironment);
   if (options.check === true) {
     await checkProxyFiles(config);
-    output.result({ ok: true, config: path }, `${path} is valid`);
+    output.result({ ok: true, config: path }, validText(path));
     return;
   }
   await runProxy(config, addresses =>

@@ -1,25 +1,34 @@
 /** `obstandby server`: runs one server in the foreground until a signal or a fatal error. */
+import { checkedArchive, firstSysPassword } from '../../server/config/server-config.ts';
 import { readConfig, sampleConfig, startServer } from '../../server/entry.ts';
 import type { CliCommand } from '../cli-command.ts';
-import { configPath, type ProgramOptions, withProgramOptions } from '../program-options.ts';
+import {
+  configPath,
+  type ProgramOptions,
+  processEnvironment,
+  validText,
+  withProgramOptions,
+} from '../program-options.ts';
 
 export function addServer(program: CliCommand): void {
-  withProgramOptions(program.command('server'), 'OBSTANDBY_CONFIG')
+  withProgramOptions(program.command('server'), 'server')
     .option('--json', 'print one line of JSON when ready')
     .description('Run a server in the foreground')
     .addHelpText(
       'after',
-      '\nExample:\n  obstandby server --sample > site-a.yaml\n  obstandby server --config site-a.yaml',
+      '\nExample:\n  obstandby init && obstandby server\n  obstandby server --config site-a.yaml',
     )
     .run(async (output, options: ProgramOptions) => {
       if (options.sample === true) {
         process.stdout.write(sampleConfig());
         return 0;
       }
-      const path = configPath(options, 'OBSTANDBY_CONFIG');
-      const config = readConfig(path);
+      const path = configPath(options, 'server');
+      const config = readConfig(path, processEnvironment);
+      firstSysPassword(config);
+      checkedArchive(config);
       if (options.check === true) {
-        output.result({ ok: true, config: path }, `${path} is valid`);
+        output.result({ ok: true, config: path }, validText(path));
         return 0;
       }
       const server = await startServer({

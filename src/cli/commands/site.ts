@@ -27,6 +27,8 @@ export function addSiteCommands(program: CliCommand): void {
     .examples('archive default file:///mnt/archive --config site-a.yaml')
     .runOnServer(async ({ api, output }, uri: string) => {
       await api.call('archive-default', { dest: uri === '' ? null : uri });
+      const configured = uri === '' ? (await api.call('site-status', {})).defaultArchive : null;
+      if (configured !== null) output.note(`archive.location of the configuration applies: ${configured}`);
       output.result(
         { ok: true, dest: uri === '' ? null : publicLocation(uri) },
         uri === ''

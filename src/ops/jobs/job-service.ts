@@ -21,10 +21,10 @@ import { executeJob, type JobOperations } from './job-kinds.ts';
 import { JobStore } from './job-store.ts';
 import { workerCallMs } from './limits.ts';
 import type { JobQueue, RunHandler } from './queue.ts';
-import type { Assignment } from './schedule-core.ts';
+import type { Assignment, JobDefaults } from './schedule-core.ts';
 import { Scheduler, type SchedulerOptions } from './scheduler.ts';
 
-export interface JobSettings {
+export interface JobSettings extends JobDefaults {
   readonly redisUrl: string | null;
   readonly concurrency: number;
 }
@@ -102,6 +102,7 @@ export class JobService {
       tenants,
       holds: (node, runId) => this.#holds(nodeId(node), runId),
       concurrency: settings.concurrency,
+      defaults: settings,
       clock,
       logger,
       onFinished: run => this.#finished(run),

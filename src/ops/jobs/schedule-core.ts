@@ -52,6 +52,17 @@ const builtIn: Readonly<Record<JobKind, JobSchedule>> = {
   'expire-cells': daily,
 };
 
+/** The keys of the configuration that change built-in schedules. */
+export interface JobDefaults {
+  readonly retentionMs?: number;
+  readonly restoreTests?: boolean;
+}
+
+function builtInOf(kind: JobKind, { retentionMs = 0, restoreTests = false }: JobDefaults = {}): JobSchedule {
+  if (kind === 'retention' && retentionMs > 0) return { ...daily, keepMs: retentionMs };
+  return kind === 'restore-test' && restoreTests ? weekly : builtIn[kind];
+}
+
 /** The stored state of one kind of job, for a tenant or for the site. */
 export interface JobRow {
   readonly tenantId: number;
@@ -111,6 +122,7 @@ export interface ScheduleCoreOptions {
   readonly rows: readonly JobRow[];
   readonly lastRunId: number;
   readonly concurrency: number;
+  readonly defaults?: JobDefaults | undefined;
   readonly calendarOf: (schedule: JobSchedule) => Calendar;
 }
 
@@ -504,7 +516,7 @@ export class ScheduleCore {
       return { schedule: own.schedule, scheduleSource: 'tenant', anchor: own.anchor };
     const scheduleSource = site.schedule === null ? 'built-in' : 'site';
     return {
-      schedule: site.schedule ?? builtIn[kind],
+      schedule: site.schedule ?? builtInOf(kind, this.#options.defaults),
       scheduleSource,
       anchor: Math.max(own.anchor, site.anchor),
     };

@@ -23,7 +23,14 @@ import { cachedCalendars } from './calendar.ts';
 import type { JobStore } from './job-store.ts';
 import { jobsPerPage, offerAgainMs, parseSliceMs, schedulerTickMs } from './limits.ts';
 import type { JobQueue } from './queue.ts';
-import { type Assignment, jobError, type RunReport, ScheduleCore, siteId } from './schedule-core.ts';
+import {
+  type Assignment,
+  type JobDefaults,
+  jobError,
+  type RunReport,
+  ScheduleCore,
+  siteId,
+} from './schedule-core.ts';
 
 export interface SchedulerOptions {
   readonly store: JobStore;
@@ -33,6 +40,7 @@ export interface SchedulerOptions {
   /** Whether that server still executes the run. False if it does not answer. */
   readonly holds: (node: string, runId: number) => Promise<boolean>;
   readonly concurrency: number;
+  readonly defaults?: JobDefaults | undefined;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly onFinished: (run: JobRun) => void;
@@ -206,7 +214,7 @@ export class Scheduler {
   }
 
   async #load(): Promise<ScheduleCore> {
-    const { store, concurrency, clock } = this.#options;
+    const { store, concurrency, defaults, clock } = this.#options;
     const stored = await store.load();
     const calendarOf = cachedCalendars();
     // A thousand different cron expressions would hold up commits and lease renewals for half a second.
@@ -217,7 +225,7 @@ export class Scheduler {
       await sleep(clock, 0);
       sliceEnd = clock.now() + parseSliceMs;
     }
-    this.#core = new ScheduleCore({ ...stored, concurrency, calendarOf }, clock.wall());
+    this.#core = new ScheduleCore({ ...stored, concurrency, defaults, calendarOf }, clock.wall());
     this.#seenTenants = null;
     return this.#core;
   }

@@ -54,9 +54,12 @@ export class SiteStore {
   readonly #session: SysSession;
   readonly #box: SecretBox;
   readonly #turns = new SerialQueue();
+  readonly #configuredArchive: string | null;
   #state = empty;
 
-  constructor(session: SysSession, box: SecretBox) {
+  /** `configuredArchive` is the default archive while none is stored. It is never stored itself. */
+  constructor(session: SysSession, box: SecretBox, configuredArchive: string | null = null) {
+    this.#configuredArchive = configuredArchive;
     this.#session = session;
     this.#box = box;
   }
@@ -68,7 +71,7 @@ export class SiteStore {
   }
 
   get state(): SiteState {
-    return this.#state;
+    return { ...this.#state, defaultArchive: this.#state.defaultArchive ?? this.#configuredArchive };
   }
 
   /** By tenant id. Unlike a tenant's status, these are known while it is dormant or has no leader. */

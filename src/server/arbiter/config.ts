@@ -2,9 +2,9 @@
 import { dirname, resolve } from 'node:path';
 import { z } from 'zod';
 import { arbiterClustersMax } from '../../base/limits.ts';
-import { invalidConfig, parseYaml, readSource, sampleText } from '../config/file.ts';
+import { type Environment, noEnvironment, parseSettings, readSource, sampleText } from '../config/file.ts';
 import { configPath, withTlsPaths } from '../config/values.ts';
-import { filePath, host, keysOf, notes, port, section, text } from '../config/keys.ts';
+import { type ConfigKey, filePath, host, keysOf, notes, port, section, text } from '../config/keys.ts';
 
 const cluster = z.strictObject({
   name: z.string().regex(/^[A-Za-z0-9_.-]{1,64}$/, 'must be 1 to 64 letters, digits, "_", "." or "-"'),
@@ -55,9 +55,7 @@ const arbiterSchema = z.strictObject({
 
 export type ArbiterConfig = z.output<typeof arbiterSchema>;
 
-/** Relative paths are relative to `baseDirectory`. Throws OBS_CONFIG_INVALID. */
-export function parseArbiterConfig(source: string, baseDirectory: string): ArbiterConfig {
-  const config = parseYaml(source, arbiterSchema);
+function relations(config: ArbiterConfig): string[] {
   const problems: string[] = [];
   const names = config.clusters.map(({ name }) => name);
   if (new Set(names).size !== names.length)
@@ -66,7 +64,16 @@ export function parseArbiterConfig(source: string, baseDirectory: string): Arbit
   if ((listen.tlsCertFile === null) !== (listen.tlsKeyFile === null))
     problems.push('listen.tlsKeyFile: tlsCertFile and tlsKeyFile must be set together');
   if (listen.port !== 0 && listen.port === http.port) problems.push('listen.port, http.port: must differ');
-  if (problems.length > 0) throw invalidConfig(problems);
+  return problems;
+}
+
+/** Relative paths are relative to `baseDirectory`. Throws OBS_CONFIG_INVALID. */
+export function parseArbiterConfig(
+  source: string,
+  baseDirectory: string,
+  environment = noEnvironment,
+): ArbiterConfig {
+  const config = parseSettings(source, { program: 'arbiter', schema: arbiterSchema, relations }, environment);
   return {
     ...config,
     dataDirectory: configPath(baseDirectory, config.dataDirectory),
@@ -74,12 +81,16 @@ export function parseArbiterConfig(source: string, baseDirectory: string): Arbit
       name,
       secretFile: configPath(baseDirectory, secretFile),
     })),
-    listen: withTlsPaths(baseDirectory, listen),
+    listen: withTlsPaths(baseDirectory, config.listen),
   };
 }
 
-/** Throws OBS_CONFIG_UNREADABLE, OBS_CONFIG_INVALID. */
-export const readArbiterConfig = (path: string): ArbiterConfig =>
-  parseArbiterConfig(readSource(path), dirname(resolve(path)));
+/** With a null path, the environment is the whole configuration. Throws OBS_CONFIG_UNREADABLE, OBS_CONFIG_INVALID. */
+export const readArbiterConfig = (path: string | null, environment: Environment): ArbiterConfig =>
+  path === null
+    ? parseArbiterConfig('', process.cwd(), environment)
+    : parseArbiterConfig(readSource(path), dirname(resolve(path)), environment);
 
-export const sampleArbiterConfig = (): string => sampleText('obstandby arbiter', keysOf(arbiterSchema.shape));
+export const arbiterKeys = (): ConfigKey[] => keysOf(arbiterSchema.shape);
+
+export const sampleArbiterConfig = (): string => sampleText('obstandby arbiter', arbiterKeys());

@@ -1,5 +1,6 @@
 /**
- * Reads YAML configuration files, validates them against a schema (reporting all errors at once) and generates sample files.
+ * Reads YAML configuration files, applies the environment's overrides, validates the result against a schema (reporting all errors at
+ * once) and generates sample files.
  */
 import { readFileSync } from 'node:fs';
 import { parse } from 'yaml';
@@ -7,8 +8,9 @@ import type { z } from 'zod';
 import { ObError } from '../../base/errors.ts';
 import { configBytesMax } from '../../base/limits.ts';
 import { decodeTextFile } from '../../base/text-file.ts';
-import type { ConfigKey } from './keys.ts';
+import { type ConfigKey, keysOf } from './keys.ts';
 import { expectedForm, normalized } from './values.ts';
+import { type Override, overridesOf, type Program, type Variables, variableOf } from './variables.ts';
 
 /** Throws OBS_CONFIG_UNREADABLE, OBS_CONFIG_INVALID. */
 export function readSource(path: string): string {
@@ -26,30 +28,94 @@ export function readSource(path: string): string {
   return source;
 }
 
+/** The variables that override a file. */
+export interface Environment {
+  readonly variables: Variables;
+  /** Called with the names of the variables that have the program's prefix and set nothing. */
+  readonly onUnknown?: ((names: readonly string[]) => void) | undefined;
+}
+
+export const noEnvironment: Environment = { variables: {} };
+
+export interface ConfigFormat<Schema extends z.ZodObject> {
+  readonly program: Program;
+  readonly schema: Schema;
+  /** Checks the relations between keys. Each problem starts with the paths of its keys, and a colon. */
+  readonly relations: (config: z.output<Schema>, overridden: ReadonlySet<string>) => readonly string[];
+}
+
 /** Throws OBS_CONFIG_INVALID. */
-export function parseYaml<Shape extends z.ZodType>(source: string, schema: Shape): z.output<Shape> {
-  let value: unknown;
+export function parseSettings<Schema extends z.ZodObject>(
+  source: string,
+  { program, schema, relations }: ConfigFormat<Schema>,
+  { variables, onUnknown }: Environment,
+): z.output<Schema> {
+  const keys = keysOf(schema.shape);
+  const { values, problems, unknown } = overridesOf(program, keys, variables);
+  if (unknown.length > 0) onUnknown?.(unknown);
+  const merged = values.reduce(
+    (all, { path, value }) => withValue(all, path.split('.'), value),
+    yamlOf(source),
+  );
+  const parsed = schema.safeParse(normalized(merged, schema));
+  const found = parsed.success
+    ? relations(parsed.data, new Set(values.map(({ path }) => path)))
+    : parsed.error.issues.flatMap(issue => {
+        const path = issue.path.join('.');
+        const isRequired = keys.some(key => key.path === path) && issue.message.endsWith('undefined');
+        if (isRequired) return [`${path}: required; set it in the file or with ${variableOf(program, path)}`];
+        // A mistyped list can make a secret part of a key.
+        if (issue.code === 'unrecognized_keys' && overrideOf(path, values) !== undefined)
+          return [`${path}: has an unknown key`];
+        return issueTexts(issue);
+      });
+  if (parsed.success && found.length + problems.length === 0) return parsed.data;
+  throw invalidConfig([...problems, ...found.map(problem => withVariables(problem, values))]);
+}
+
+function yamlOf(source: string): unknown {
   try {
-    value = parse(source.replaceAll(/\r\n?/g, '\n'), { prettyErrors: true }) ?? {};
+    return parse(source.replaceAll(/\r\n?/g, '\n'), { prettyErrors: true }) ?? {};
   } catch (error) {
     // The parser throws other errors too: an empty alias, as in `host: *`, is a ReferenceError.
     const { message } = error instanceof Error ? error : new Error(String(error));
     throw invalidConfig([`(file): ${message.split('\n')[0] ?? 'not YAML'}`], error);
   }
-  const parsed = schema.safeParse(normalized(value, schema));
-  if (parsed.success) return parsed.data;
-  throw invalidConfig(
-    parsed.error.issues.flatMap(issue => {
-      const path = issue.path.join('.');
-      if (issue.code === 'invalid_type' && issue.expected === 'number')
-        return [`${path}: must be ${expectedForm(path)}`];
-      if (issue.code === 'invalid_type' && issue.expected === 'string' && issue.message.endsWith('number'))
-        return [`${path}: must be text; put a number in quotes`];
-      if (issue.code !== 'unrecognized_keys') return [`${path || '(file)'}: ${issue.message}`];
-      return issue.keys.map(key => `${path === '' ? key : `${path}.${key}`}: unknown key`);
+}
+
+/** A parent that is not a section stays as it is, for the schema to report. */
+function withValue(parent: unknown, [name, ...rest]: readonly string[], value: unknown): unknown {
+  if (name === undefined) return value;
+  const section = parent ?? {};
+  if (typeof section !== 'object' || Array.isArray(section)) return parent;
+  return { ...section, [name]: withValue((section as Record<string, unknown>)[name], rest, value) };
+}
+
+function issueTexts(issue: z.core.$ZodIssue): string[] {
+  const path = issue.path.join('.');
+  if (issue.code === 'invalid_type' && issue.expected === 'number')
+    return [`${path}: must be ${expectedForm(path)}`];
+  if (issue.code === 'invalid_type' && issue.expected === 'boolean')
+    return [`${path}: must be true or false`];
+  if (issue.code === 'invalid_type' && issue.expected === 'string' && issue.message.endsWith('number'))
+    return [`${path}: must be text; put a number in quotes`];
+  if (issue.code !== 'unrecognized_keys') return [`${path || '(file)'}: ${issue.message}`];
+  return issue.keys.map(key => `${path === '' ? key : `${path}.${key}`}: unknown key`);
+}
+
+const overrideOf = (path: string, overrides: readonly Override[]): Override | undefined =>
+  overrides.find(each => `${path}.`.startsWith(`${each.path}.`));
+
+/** Adds to each path at the start of a problem the variables that set it. */
+const withVariables = (problem: string, overrides: readonly Override[]): string =>
+  problem.replace(/^[^:]*/, paths =>
+    paths.replaceAll(/[\w.]+/g, path => {
+      const names = overrides
+        .filter(each => each === overrideOf(path, overrides) || each.path.startsWith(`${path}.`))
+        .map(({ variable }) => variable);
+      return names.length === 0 ? path : `${path} (${names.join(', ')})`;
     }),
   );
-}
 
 /** Builds one error that lists all problems. */
 export function invalidConfig(problems: readonly string[], cause?: unknown): ObError {

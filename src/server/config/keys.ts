@@ -98,6 +98,8 @@ function typeText(schema: z.core.$ZodType): string {
   if (schema instanceof z.ZodUnion)
     return schema.options.map(option => String((option as z.ZodLiteral).value)).join(' | ');
   if (schema instanceof z.ZodArray) return 'list';
+  if (schema instanceof z.ZodRecord) return 'map';
+  if (schema instanceof z.ZodBoolean) return 'true | false';
   if (schema instanceof z.ZodNumber) return `${schema.minValue} … ${schema.maxValue}`;
   return 'text';
 }

@@ -43,6 +43,9 @@ export const configSchema = z.strictObject({
   dataDirectory: text(
     'Directory for all data of this server, created with mode 0700. Each server needs its own.',
   ),
+  sysPasswordFile: filePath(
+    'File with the first password of root@sys. It is used only when the site is created; change it later with ALTER USER.',
+  ),
 
   sql: section(
     {
@@ -232,6 +235,10 @@ export const configSchema = z.strictObject({
 
   archive: section(
     {
+      location: filePath(
+        'Every primary without a destination archives here and gets a first base backup: a directory or s3://bucket/prefix. ' +
+          'Use the same value on all servers. obstandby archive default overrides it.',
+      ),
       lagTargetMs: whole(10, 7_200_000, 1000, 'Default target for the maximum archive lag.'),
     },
     'Log archiving.',
@@ -245,6 +252,15 @@ export const configSchema = z.strictObject({
         2,
         'Maximum number of jobs that run at once at this site. Use the same value on all servers.',
       ),
+      retentionMs: whole(
+        0,
+        315_360_000_000,
+        0,
+        'If not 0, a daily job deletes the backups and log that no restore within this window needs. Use the same value on all servers.',
+      ),
+      restoreTests: z.boolean().default(false).register(notes, {
+        description: 'Restore every archived tenant into a scratch copy once a week, and check it.',
+      }),
       redisUrl: z
         .string()
         .refine(isRedisUrl, 'must be redis://[[user]:password@]host[:port][/database], or rediss://… for TLS')
@@ -256,7 +272,7 @@ export const configSchema = z.strictObject({
             'or rediss://… for TLS. If not, the leader of the sys tenant runs them.',
         }),
     },
-    'Background jobs. Set their schedules with obstandby jobs schedule.',
+    'Background jobs. A schedule from obstandby jobs schedule overrides these defaults.',
   ),
 
   role: section(

@@ -3,20 +3,35 @@
  * guessed.
  */
 import { dirname, resolve } from 'node:path';
+import { parseStoreLocation, type StoreLocation } from '../../archive/store/location.ts';
 import { addressText, parseAddress } from '../../base/address.ts';
+import { isObError } from '../../base/errors.ts';
+import { locationForms, locationUri } from '../../base/location.ts';
 import { degradedTakeoverMs, palfSettingsDefault, takeoverMsMax } from '../../palf/settings.ts';
-import { invalidConfig, parseYaml, readSource, sampleText } from './file.ts';
+import {
+  type Environment,
+  invalidConfig,
+  noEnvironment,
+  parseSettings,
+  readSource,
+  sampleText,
+} from './file.ts';
 import { configPath, optionalPath, withTlsPaths } from './values.ts';
 import { configKeys, configSchema, type ServerConfig } from './schema.ts';
+import { readValue } from './variables.ts';
 
 /** Parses YAML text. Relative paths are relative to `baseDirectory`. Throws OBS_CONFIG_INVALID. */
-export function parseConfig(source: string, baseDirectory: string): ServerConfig {
-  const config = parseYaml(source, configSchema);
-  const problems = relations(config);
-  if (problems.length > 0) throw invalidConfig(problems);
+export function parseConfig(
+  source: string,
+  baseDirectory: string,
+  environment = noEnvironment,
+): ServerConfig {
+  const config = parseSettings(source, { program: 'server', schema: configSchema, relations }, environment);
   return {
     ...config,
     dataDirectory: configPath(baseDirectory, config.dataDirectory),
+    sysPasswordFile: optionalPath(baseDirectory, config.sysPasswordFile),
+    archive: { ...config.archive, location: archiveUri(baseDirectory, config.archive.location) },
     sql: {
       ...config.sql,
       tlsCertFile: optionalPath(baseDirectory, config.sql.tlsCertFile),
@@ -31,9 +46,46 @@ export function parseConfig(source: string, baseDirectory: string): ServerConfig
   };
 }
 
-/** Reads and parses a file. Throws OBS_CONFIG_UNREADABLE or OBS_CONFIG_INVALID. */
-export const readConfig = (path: string): ServerConfig =>
-  parseConfig(readSource(path), dirname(resolve(path)));
+/** With a null path, the environment is the whole configuration. Throws OBS_CONFIG_UNREADABLE or OBS_CONFIG_INVALID. */
+export const readConfig = (
+  path: string | null,
+  environment: Environment = { variables: process.env },
+): ServerConfig =>
+  path === null
+    ? parseConfig('', process.cwd(), environment)
+    : parseConfig(readSource(path), dirname(resolve(path)), environment);
+
+function archiveUri(baseDirectory: string, location: string | null): string | null {
+  if (location === null) return null;
+  return (
+    locationUri(/^(\.\.?|~)\//.test(location) ? configPath(baseDirectory, location) : location) ?? location
+  );
+}
+
+/** Empty without a file. Throws OBS_CONFIG_INVALID. */
+export function firstSysPassword({ sysPasswordFile: path }: ServerConfig): string {
+  try {
+    const password = path === null ? '' : readValue(path);
+    if (/[\r\n]/.test(password)) throw new Error('the file must have one line');
+    return password;
+  } catch (error) {
+    const why = (error as Error).message;
+    throw invalidConfig([`sysPasswordFile: ${why} (a site that exists does not need this key)`]);
+  }
+}
+
+/**
+ * Null without a location. This is no part of reading the configuration, because commands lack the server's AWS variables. Throws
+ * OBS_CONFIG_INVALID.
+ */
+export function checkedArchive({ archive: { location } }: ServerConfig): StoreLocation | null {
+  try {
+    return location === null ? null : parseStoreLocation(location, process.env);
+  } catch (error) {
+    if (!isObError(error)) throw error;
+    throw invalidConfig([`archive.location: ${error.message}`]);
+  }
+}
 
 /** Relations between keys, which no single key can state. */
 function relations(config: ServerConfig): string[] {
@@ -61,6 +113,14 @@ function relations(config: ServerConfig): string[] {
   problems.push(...clusterAddressProblems(config.cluster));
   problems.push(...peerAddressProblems(config));
   problems.push(...palfProblems(config.palf));
+  if (
+    config.archive.location !== null &&
+    locationUri(archiveUri('/base', config.archive.location) ?? '') === null
+  )
+    problems.push(`archive.location: must be ./directory, ${locationForms}`);
+  // A bare number is milliseconds, so `14` would delete all but the newest backup.
+  if (config.jobs.retentionMs > 0 && config.jobs.retentionMs < 3_600_000)
+    problems.push('jobs.retentionMs: must be 0 or at least 1h; give it a unit, as in 14d');
   return problems;
 }
 

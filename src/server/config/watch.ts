@@ -1,6 +1,6 @@
 /**
  * Reloads the configuration file when it changes, and on SIGHUP. Reloadable keys take effect at once; changes to other keys are logged and need a restart.
- * An invalid file changes nothing.
+ * An invalid file changes nothing. Environment variables keep overriding the file.
  */
 import { watch } from 'chokidar';
 import { isObError } from '../../base/errors.ts';
@@ -12,13 +12,13 @@ const settleMs = 200;
 
 /** Returns the function that stops watching. `onChange` gets the new values of reloadable keys. */
 export function watchConfig(
-  path: string,
+  path: string | null,
   initial: ServerConfig,
   logger: Logger,
   onChange: (config: ServerConfig) => void = () => {},
 ): () => Promise<void> {
   let current = initial;
-  const watcher = watch(path, {
+  const watcher = watch(path ?? [], {
     ignoreInitial: true,
     awaitWriteFinish: { stabilityThreshold: settleMs, pollInterval: 50 },
   });

@@ -6,8 +6,8 @@ import { z } from 'zod';
 import { proxyName } from '../../api/fleet-operations.ts';
 import { proxyParametersSchema } from '../../api/proxy-parameters.ts';
 import { isLocalHost, isWildcardHost } from '../../base/address.ts';
-import { invalidConfig, parseYaml, readSource, sampleText } from '../config/file.ts';
-import { filePath, host, keysOf, notes, port, section, whole } from '../config/keys.ts';
+import { type Environment, parseSettings, readSource, sampleText } from '../config/file.ts';
+import { type ConfigKey, filePath, host, keysOf, notes, port, section, whole } from '../config/keys.ts';
 import { configPath } from '../config/values.ts';
 
 const flag = (value: boolean, description: string) =>
@@ -48,7 +48,7 @@ const proxySchema = z.strictObject({
     'Directory with a subdirectory for each installed version that obstandby proxy upgrade may select.',
   ),
   cacheFile: filePath(
-    "File that caches the route table. Default: routes.json in systemd's state directory, or this file's name plus .routes.json.",
+    "File that caches the route table. Default: routes.json in systemd's state directory, or this file's name plus .routes.json, or without a file routes.json.",
   ),
   ignoreLocalConfig: flag(
     true,
@@ -98,14 +98,16 @@ const proxySchema = z.strictObject({
 export type ProxyConfig = z.output<typeof proxySchema> & { readonly cacheFile: string };
 export type ProxySite = z.output<typeof site>;
 
-/** Relative paths are relative to the file. Throws OBS_CONFIG_UNREADABLE, OBS_CONFIG_INVALID. */
-export function readProxyConfig(path: string): ProxyConfig {
-  const config = parseYaml(readSource(path), proxySchema);
-  const { sites, sql, servers, http } = config;
+/** `secretsFile`: the configuration file, unless the environment gives the sites. */
+function problemsOf(
+  { sites, sql, http }: z.output<typeof proxySchema>,
+  secretsFile: string | null,
+): string[] {
   const isLoopback = isLocalHost(http.host) && !isWildcardHost(http.host);
-  const problems = [
-    (statSync(path).mode & 0o007) !== 0 &&
-      `(file): other users have access to its secrets; run chmod o= ${path}`,
+  return [
+    secretsFile !== null &&
+      (statSync(secretsFile).mode & 0o007) !== 0 &&
+      `(file): other users have access to its secrets; run chmod o= ${secretsFile}`,
     new Set(sites.map(({ id }) => id)).size !== sites.length && 'sites: a site is listed twice',
     (sql.tlsCertFile === null) !== (sql.tlsKeyFile === null) &&
       'sql.tlsKeyFile: tlsCertFile and tlsKeyFile must be set together',
@@ -115,15 +117,36 @@ export function readProxyConfig(path: string): ProxyConfig {
       http.tokenFile === null &&
       'http.tokenFile: required unless http.host is a loopback address',
   ].filter(problem => problem !== false);
-  if (problems.length > 0) throw invalidConfig(problems);
+}
+
+/**
+ * Relative paths are relative to the file. With a null path, the environment is the whole configuration. Throws
+ * OBS_CONFIG_UNREADABLE, OBS_CONFIG_INVALID.
+ */
+export function readProxyConfig(
+  path: string | null,
+  environment: Environment = { variables: process.env },
+): ProxyConfig {
+  const config = parseSettings(
+    path === null ? '' : readSource(path),
+    {
+      program: 'proxy',
+      schema: proxySchema,
+      relations: (parsed, overridden) => problemsOf(parsed, overridden.has('sites') ? null : path),
+    },
+    environment,
+  );
+  const { sql, servers, http } = config;
   const absolute = (file: string | null): string | null =>
-    file === null ? null : configPath(dirname(path), file);
+    file === null ? null : configPath(dirname(path ?? ''), file);
   const stateDirectory = process.env['STATE_DIRECTORY'];
   return {
     ...config,
     cacheFile:
       absolute(config.cacheFile) ??
-      (stateDirectory ? resolve(stateDirectory, 'routes.json') : `${resolve(path)}.routes.json`),
+      (stateDirectory || path === null
+        ? resolve(stateDirectory ?? '', 'routes.json')
+        : `${resolve(path)}.routes.json`),
     versionsDirectory: absolute(config.versionsDirectory),
     sql: { ...sql, tlsCertFile: absolute(sql.tlsCertFile), tlsKeyFile: absolute(sql.tlsKeyFile) },
     servers: { ...servers, tlsCaFile: absolute(servers.tlsCaFile) },
@@ -134,4 +157,6 @@ export function readProxyConfig(path: string): ProxyConfig {
 export const proxyConfigText = (config: z.input<typeof proxySchema>): string =>
   `# obstandby proxy configuration. It contains secrets. obstandby proxy run --sample lists every key.\n${stringify(config)}`;
 
-export const sampleProxyConfig = (): string => sampleText('obstandby proxy', keysOf(proxySchema.shape));
+export const proxyKeys = (): ConfigKey[] => keysOf(proxySchema.shape);
+
+export const sampleProxyConfig = (): string => sampleText('obstandby proxy', proxyKeys());

@@ -35,6 +35,8 @@ export interface SiteComponentsOptions {
   readonly operations: ServerOperations;
   readonly calls: NodeCalls;
   readonly box: SecretBox;
+  /** `archive.location` of the configuration */
+  readonly archive?: string | null;
 }
 
 const listOp = 'list-tenants';
@@ -68,7 +70,7 @@ export class SiteComponents {
   /** Runs the site-wide operations here until the returned function is called. */
   async lead(engine: TenantEngine): Promise<() => Promise<void>> {
     const { host, box, operations } = this.#options;
-    const store = new SiteStore(new SysSession(engine), box);
+    const store = new SiteStore(new SysSession(engine), box, this.#options.archive);
     await store.load().catch(async (error: unknown) => {
       await store.close();
       throw error;

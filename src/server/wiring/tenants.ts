@@ -56,6 +56,7 @@ import { ClusterComponents } from './cluster.ts';
 import { SiteComponents } from './site.ts';
 import { composeRejoin } from './rejoin.ts';
 import type { ServerConfig } from '../config/schema.ts';
+import { firstSysPassword } from '../config/server-config.ts';
 import type { DataDirectory } from '../data-directory.ts';
 
 export interface TenantComponentsOptions {
@@ -100,6 +101,7 @@ export class TenantComponents {
     const { config, directory, settings, cluster } = options;
     const { nodeId: self, siteId } = directory;
     this.#options = options;
+    const sysPassword = firstSysPassword(config);
     this.box = new SecretBox(directory.secretKey, nodeRandom);
     this.proxyKey = proxyKeyOf(cluster?.identity.secret ?? directory.httpToken);
     const calls: NodeCalls = cluster?.links ?? new LoneCalls(self);
@@ -151,7 +153,7 @@ export class TenantComponents {
           tenant,
           birth,
           box: this.box,
-          createUsers: engine => createSysUsers(engine),
+          createUsers: engine => createSysUsers(engine, sysPassword),
           replicasOpened: this.#opened.promise,
           work: async parts => {
             const stopSite = await this.site.lead(parts.engine);
@@ -189,6 +191,7 @@ export class TenantComponents {
       operations,
       calls,
       box: this.box,
+      archive: config.archive.location,
     });
     this.#rejoin = composeRejoin(this, calls);
     // These handlers stay until the links close. The new leaders of a stopping server's tenants need its sys tenant.
@@ -420,9 +423,9 @@ export function nodesOf(servers: readonly ClusterServer[], arbitration: Arbitrat
   }));
 }
 
-async function createSysUsers(engine: TenantEngine): Promise<void> {
+async function createSysUsers(engine: TenantEngine, password: string): Promise<void> {
   if (await hasUsers(engine)) return;
-  await makeUsers(engine, '');
+  await makeUsers(engine, password);
   // From here on a log that vanishes is missed, not begun anew.
   await engine.checkpoint();
 }

@@ -352,3 +352,14 @@ test('under any order of events, no occurrence runs twice, the limit holds, and 
     }),
   );
 });
+
+test('the configuration turns retention and restore tests on, and a stored schedule overrides it', () => {
+  const defaults = { retentionMs: 86_400_000, restoreTests: true };
+  const now = wallMicros(start);
+  const core = new ScheduleCore({ rows: [], lastRunId: 0, concurrency: 1, calendarOf, defaults }, now);
+  const scheduleOf = (wanted: JobKind) => core.defaults().find(({ kind }) => kind === wanted)?.schedule;
+  expect(scheduleOf('retention')).toMatchObject({ when: '1d', keepMs: 86_400_000 });
+  expect(scheduleOf('restore-test')).toMatchObject({ when: '7d', keepMs: null });
+  core.setSchedule(siteId, 'retention', { when: 'off', timeZone: 'UTC', jitterMs: 0, keepMs: null }, now);
+  expect(scheduleOf('retention')).toMatchObject({ when: 'off' });
+});

@@ -1,0 +1,108 @@
+/** `obstandby init`: writes a configuration for one server, and the password of root@sys. Must never overwrite a file. */
+import { randomBytes } from 'node:crypto';
+import { lstatSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { basename, join, resolve } from 'node:path';
+import { parseDuration } from '../../base/duration.ts';
+import { firstConfigText } from '../../server/config/first-config.ts';
+import { checkedArchive, parseConfig } from '../../server/config/server-config.ts';
+import { publicLocation } from '../../server/entry.ts';
+import type { CliCommand } from '../cli-command.ts';
+import { usageError } from '../exit-codes.ts';
+import type { Output } from '../output.ts';
+import { defaultFiles } from '../program-options.ts';
+
+interface InitOptions {
+  readonly name?: string;
+  readonly data?: string;
+  readonly archive?: string;
+  readonly keep: string;
+  readonly host: string;
+  readonly port: string;
+}
+
+const passwordFile = 'sys.password';
+const passwordBytes = 24;
+
+export function addInit(program: CliCommand): void {
+  program
+    .command('init')
+    .argument('[directory]', 'where to write the files; it is created if needed', '.')
+    .option('--name <name>', "name of this site (default: the directory's name)")
+    .option('--data <dir>', 'data directory (default: data, beside the configuration)')
+    .option(
+      '--archive <uri>',
+      'where every tenant is archived and backed up: a directory or s3://bucket/prefix',
+    )
+    .option('--keep <duration>', 'how far back a tenant can be restored', '14d')
+    .option('--host <address>', 'address at which other sites and servers reach this machine', '127.0.0.1')
+    .option('--port <port>', 'port for MySQL clients; the other ports keep their distance from it', '2881')
+    .option('--json', 'print the result as one line of JSON')
+    .description('Write a production configuration for one server')
+    .examples('init --archive s3://backups/rome', 'init oslo --archive /mnt/archive --host 10.0.2.1')
+    .run(async (output, directory: string, options: InitOptions) => init(output, directory, options));
+}
+
+function init(output: Output, directory: string, options: InitOptions): void {
+  const { name, data, archive = null, keep, host } = options;
+  const sql = /^\d{1,5}$/.test(options.port) ? Number(options.port) : 0;
+  if (sql < 1 || sql > 65_530) throw usageError('--port must be from 1 to 65530');
+  if (parseDuration(keep) === null) throw usageError('--keep must be a duration such as 14d');
+  const text = firstConfigText({
+    clusterName:
+      name ??
+      (basename(resolve(directory))
+        .replaceAll(/[^\w.-]/g, '_')
+        .slice(0, 64) ||
+        'obstandby'),
+    dataDirectory: data === undefined ? 'data' : resolve(data),
+    sysPasswordFile: passwordFile,
+    archive,
+    keep,
+    host,
+    ports: { sql, peer: sql + 1, cluster: sql + 4, http: sql + 5 },
+  });
+  const parsed = parseConfig(text, resolve(directory));
+  const { location } = parsed.archive;
+  const store = checkedArchive(parsed);
+  const [config, password] = [join(directory, defaultFiles.server), join(directory, passwordFile)];
+  createAll(
+    [directory, ...(store?.kind === 'file' ? [store.directory] : [])],
+    new Map([
+      [config, text],
+      [password, `${randomBytes(passwordBytes).toString('base64url')}\n`],
+    ]),
+  );
+  const isHere = resolve(directory) === process.cwd();
+  const next = `${isHere ? '' : `cd ${shellWord(directory)} && `}obstandby server`;
+  output.result(
+    { ok: true, config, sysPasswordFile: password, archive: location && publicLocation(location), next },
+    [
+      `Wrote ${config}, and the password of root@sys to ${password}.`,
+      location === null
+        ? `There will be no backups until you set archive.location in ${config}.`
+        : `Every tenant will be backed up to ${publicLocation(location)}, and can be restored for ${keep}.`,
+      `Start the server: ${next}`,
+      'Then, in that directory, adopt your databases: obstandby tenant create --from-sqlite FOLDER',
+    ].join('\n'),
+  );
+}
+
+const shellWord = (text: string): string =>
+  /^[\w./-]+$/.test(text) ? text : `'${text.replaceAll("'", String.raw`'\''`)}'`;
+
+/** Creates all of the files or none. They are private, because a location may contain keys. */
+function createAll(directories: readonly string[], files: ReadonlyMap<string, string>): void {
+  const written: string[] = [];
+  try {
+    const taken = [...files.keys()].find(path => lstatSync(path, { throwIfNoEntry: false }) !== undefined);
+    if (taken !== undefined) throw new Error(`${taken} exists; edit it, or choose another directory`);
+    for (const directory of directories) mkdirSync(directory, { recursive: true });
+    for (const [path, text] of files) {
+      writeFileSync(path, text, { flag: 'wx', mode: 0o600 });
+      written.push(path);
+    }
+  } catch (error) {
+    for (const path of written) rmSync(path, { force: true });
+    throw usageError(`no file was written: ${(error as Error).message}`, error);
+  }
+}

@@ -1,0 +1,59 @@
+/** The text of the configuration that `obstandby init` writes: production settings for one server. */
+import { stringify } from 'yaml';
+
+export interface FirstSettings {
+  readonly clusterName: string;
+  readonly dataDirectory: string;
+  readonly sysPasswordFile: string;
+  readonly archive: string | null;
+  readonly keep: string;
+  /** The address at which other machines reach this one. */
+  readonly host: string;
+  readonly ports: Readonly<Record<'sql' | 'peer' | 'cluster' | 'http', number>>;
+}
+
+const scalar = (text: string): string => stringify(text, { lineWidth: 0, blockQuote: false }).trimEnd();
+
+export function firstConfigText(settings: FirstSettings): string {
+  const { clusterName, dataDirectory, sysPasswordFile, archive, keep, host, ports } = settings;
+  return `# obstandby server configuration. obstandby server --sample lists every key.
+# Paths are relative to this file. A variable such as OBSTANDBY_SQL_PORT overrides its key.
+
+# The name of this site.
+clusterName: ${scalar(clusterName)}
+# Put it on a local SSD.
+dataDirectory: ${scalar(dataDirectory)}
+# The first password of root@sys, the administrator.
+sysPasswordFile: ${scalar(sysPasswordFile)}
+
+# MySQL clients. Set tlsCertFile and tlsKeyFile before you open it to other machines.
+sql:
+  host: 127.0.0.1
+  port: ${ports.sql}
+# The admin API, the dashboard and /metrics. The same applies.
+http:
+  host: 127.0.0.1
+  port: ${ports.http}
+# Standby sites.
+peer:
+  host: ${scalar(host)}
+  port: ${ports.peer}
+# The other servers of this site, if you add any.
+cluster:
+  host: ${scalar(host)}
+  port: ${ports.cluster}
+
+archive:
+  # Every tenant archives its log here and gets a base backup every day. Without it there are no backups.
+  ${archive === null ? '# location: s3://bucket/prefix' : `location: ${scalar(archive)}`}
+jobs:
+  # Any moment within this window can be restored. Older backups and log are deleted.
+  retentionMs: ${scalar(keep)}
+  # Once a week, restore each tenant into a scratch copy and check it.
+  restoreTests: true
+
+tenant:
+  # Tenants that are created empty compare text as MySQL does. Adopted SQLite files keep their own rules.
+  collation: utf8mb4_0900_ai_ci
+`;
+}
