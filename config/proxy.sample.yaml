@@ -51,6 +51,23 @@ sql:
   # Refuse clients that do not use TLS. (true | false)
   tlsRequired: false
 
+# Client connections (libSQL protocol over HTTP).
+libsql:
+  # Listen address for libSQL clients.
+  host: "127.0.0.1"
+  # Port for libSQL clients, usually 2891; 0 selects a free port. If not set, the protocol is off. (0 … 65535)
+  port: null
+  # PEM certificate. If set, the listener accepts only HTTPS.
+  tlsCertFile: null
+  # PEM private key of the certificate.
+  tlsKeyFile: null
+  # Maximum size of a request. (1024 … 67108864)
+  bodyBytesMax: 8388608
+  # Maximum size of the results of one request. (1024 … 67108864)
+  responseBytesMax: 33554432
+  # A stream that receives no request for this long is closed, and its transaction is rolled back. (100 … 3600000)
+  streamIdleMs: 10000
+
 # Connections to the sites.
 servers:
   # Use TLS for all MySQL connections to servers. Config servers use TLS if their URLs say https. (true | false)

@@ -35,6 +35,23 @@ sql:
   # How long a transaction waits for the write lock before it fails with error 1205. (1 … 3600000)
   lockWaitMs: 50000
 
+# Client connections (libSQL protocol over HTTP).
+libsql:
+  # Listen address for libSQL clients.
+  host: "127.0.0.1"
+  # Port for libSQL clients, usually 2890; 0 selects a free port. If not set, the protocol is off. (0 … 65535)
+  port: null
+  # PEM certificate. If set, the listener accepts only HTTPS.
+  tlsCertFile: null
+  # PEM private key of the certificate.
+  tlsKeyFile: null
+  # Maximum size of a request. (1024 … 67108864)
+  bodyBytesMax: 8388608
+  # Maximum size of the results of one request. (1024 … 67108864)
+  responseBytesMax: 33554432
+  # A stream that receives no request for this long is closed, and its transaction is rolled back. (100 … 3600000)
+  streamIdleMs: 10000
+
 # Connections to remote sites, for log shipping and role changes.
 peer:
   # Listen address for remote sites. It must be reachable from every other site, on a standby as well as on a primary.

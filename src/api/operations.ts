@@ -11,6 +11,7 @@ import { z } from 'zod';
 import { tenantCollations } from '../base/collations.ts';
 import { historyPerModuleMax, localityLengthMax, verifyRateDefault, verifyRateMin } from '../base/limits.ts';
 import { scn } from '../base/scalars.ts';
+import { tenantTokenName } from '../base/tenant-token.ts';
 import type { ArbitrationRecords, ServerEventInfo } from './cluster-types.ts';
 import { eventModules } from './event-types.ts';
 import { fleetOperations } from './fleet-operations.ts';
@@ -19,7 +20,7 @@ import { parameterNames } from './parameters.ts';
 import { protectionModes, protectionTimeoutMs } from './protection-types.ts';
 import { failoverOverrides, siteInputs } from './site-types.ts';
 import type { Progress } from './tenant-types.ts';
-import { tokenScopes } from './token-types.ts';
+import { type TenantTokenInfo, tokenScopes } from './token-types.ts';
 import { type ForwardedRoute, operation } from './operation-row.ts';
 import type { ServerOperations } from './server-operations.ts';
 
@@ -38,6 +39,12 @@ const tokenName = z
     /^[A-Za-z0-9][A-Za-z0-9_.@-]{0,63}$/,
     'must be 1 to 64 letters, digits, "_", ".", "@" or "-", and start with a letter or digit',
   );
+const tenantToken = z.strictObject({
+  tenant: name,
+  name: z
+    .string()
+    .regex(tenantTokenName, 'must be 1 to 64 letters, digits, "_" or "-", and start with a letter or digit'),
+});
 const sourceText = z.string().max(4096);
 const scnValue = z.int().min(0);
 /** The cluster address of a server, as host:port. */
@@ -264,6 +271,30 @@ export const operations = {
     method: 'revokeToken',
     parameters: ({ name }) => [name],
     route: { runsAt: 'here' },
+  }),
+  'tenant-token-list': operation({
+    summary: "List a tenant's tokens for the libSQL protocol, without their secrets.",
+    input: z.strictObject({ tenant: name }),
+    changes: false,
+    method: 'tenantTokens',
+    parameters: ({ tenant }) => [tenant],
+    route: { runsAt: 'tenant-leader', arity: 1, repeatable: true },
+  }),
+  'tenant-token-create': operation({
+    summary: 'Create a token with which libSQL clients use one tenant, and return its secret once.',
+    input: tenantToken.extend({ readOnly: z.boolean().default(false) }),
+    changes: true,
+    method: 'createTenantToken',
+    parameters: ({ tenant, ...token }) => [tenant, token],
+    route: { runsAt: 'here' },
+  }),
+  'tenant-token-revoke': operation({
+    summary: "Revoke a tenant's token and end its sessions.",
+    input: tenantToken,
+    changes: true,
+    method: 'revokeTenantToken',
+    parameters: ({ tenant, name }) => [tenant, name],
+    route: { runsAt: 'tenant-leader', arity: 2, repeatable: false },
   }),
   'tenant-drop': operation({
     summary: 'Delete a tenant and its data from every server of the cluster.',
@@ -619,6 +650,8 @@ export interface InternalCalls {
   /** One page of the events after the given id, oldest first. */
   serverEvents(after: number): Promise<readonly (ServerEventInfo & { readonly id: number })[]>;
   openTenant(name: string): Promise<void>;
+  /** The secret travels in the call, which is encrypted, and not in a response. */
+  storeTenantToken(tenant: string, token: TenantTokenInfo, secret: string): Promise<void>;
 }
 
 export const internalRoutes = {
@@ -626,6 +659,7 @@ export const internalRoutes = {
   arbitrationFacts: { runsAt: 'root', arity: 0, repeatable: true },
   serverEvents: { runsAt: 'root', arity: 1, repeatable: true },
   openTenant: { runsAt: 'tenant-leader', arity: 1, repeatable: false },
+  storeTenantToken: { runsAt: 'tenant-leader', arity: 3, repeatable: false },
 } as const satisfies { [M in keyof InternalCalls]: ForwardedRoute<Parameters<InternalCalls[M]>['length']> };
 
 type Rows = typeof operations;
@@ -643,7 +677,8 @@ export type OperationsAt<Place> = Pick<
 
 export type RootOperations = OperationsAt<'root'> &
   Pick<InternalCalls, 'jobPage' | 'arbitrationFacts' | 'serverEvents'>;
-export type LeaderOperations = OperationsAt<'tenant-leader'> & Pick<InternalCalls, 'openTenant'>;
+export type LeaderOperations = OperationsAt<'tenant-leader'> &
+  Pick<InternalCalls, 'openTenant' | 'storeTenantToken'>;
 
 export const isOperationName = (text: string): text is OperationName => Object.hasOwn(operations, text);
 

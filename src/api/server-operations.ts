@@ -43,7 +43,14 @@ import type {
   SwitchoverOutcome,
   TenantInfo,
 } from './tenant-types.ts';
-import type { CreatedToken, TokenChange, TokenInfo, TokenScope } from './token-types.ts';
+import type {
+  CreatedTenantToken,
+  CreatedToken,
+  TenantTokenInfo,
+  TokenChange,
+  TokenInfo,
+  TokenScope,
+} from './token-types.ts';
 import type { Verification } from './verify-types.ts';
 
 export interface ServerOperations extends SiteOperations, FleetOperations {
@@ -96,6 +103,9 @@ export interface ServerOperations extends SiteOperations, FleetOperations {
   tokens(): Promise<readonly TokenInfo[]>;
   createToken(name: string, scope: TokenScope): Promise<CreatedToken>;
   revokeToken(name: string): Promise<TokenChange>;
+  tenantTokens(tenant: string): Promise<readonly TenantTokenInfo[]>;
+  createTenantToken(tenant: string, token: TenantTokenInfo): Promise<CreatedTenantToken>;
+  revokeTenantToken(tenant: string, name: string): Promise<void>;
   /** A secret: servers trust the client addresses and the relayed logins of its holder. */
   proxyKey(): Promise<{ readonly siteId: string; readonly key: string }>;
 

@@ -20,3 +20,15 @@ export interface CreatedToken extends TokenChange {
   /** The secret. It is not stored and cannot be shown again. */
   readonly token: string;
 }
+
+/** A token for the libSQL protocol. It is valid for one tenant, and for nothing in the API. */
+export interface TenantTokenInfo {
+  readonly name: string;
+  readonly readOnly: boolean;
+}
+
+export interface CreatedTenantToken extends TenantTokenInfo {
+  readonly tenant: string;
+  /** The secret. It is not stored and cannot be shown again. */
+  readonly token: string;
+}

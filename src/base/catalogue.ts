@@ -12,6 +12,7 @@ import { configErrors } from './catalogue/config.ts';
 import { fleetErrors } from './catalogue/fleet.ts';
 import { generalErrors } from './catalogue/general.ts';
 import { jobErrors } from './catalogue/jobs.ts';
+import { libsqlErrors } from './catalogue/libsql.ts';
 import { logErrors } from './catalogue/log.ts';
 import { peerErrors } from './catalogue/peer.ts';
 import { protectionErrors } from './catalogue/protection.ts';
@@ -51,6 +52,7 @@ const rows = {
   ...sqlValueErrors,
   ...schemaErrors,
   ...proxyErrors,
+  ...libsqlErrors,
   ...clientErrors,
   ...fleetErrors,
   ...queryErrors,

@@ -23,4 +23,6 @@ export interface Column {
   readonly length?: number | undefined;
   /** bits of `columnAttribute` */
   readonly attributes?: number;
+  /** Its integers are all bigints, so each number is a REAL. The declared type keeps its spelling. */
+  readonly isExact?: true;
 }

@@ -146,12 +146,18 @@ export interface ProxyLogin {
   readonly collation?: number | undefined;
 }
 
-export function encodeProxyLogin(writer: PacketWriter, login: ProxyLogin, signedClaim: Buffer): void {
+/** `proof` is a signed claim, or the scramble of another `plugin`. */
+export function encodeProxyLogin(
+  writer: PacketWriter,
+  login: ProxyLogin,
+  proof: Buffer,
+  plugin = proxyPlugin,
+): void {
   beginLogin(writer, login.capabilities, login.collation)
     .textNul(login.name)
-    .lengthEncodedBytes(signedClaim)
+    .lengthEncodedBytes(proof)
     .textNul(login.schema ?? '')
-    .textNul(proxyPlugin)
+    .textNul(plugin)
     .end();
 }
 

@@ -26,6 +26,12 @@ export function doubleHash(plugin: AuthenticationPlugin, password: string): Buff
   return digest(algorithm, digest(algorithm, Buffer.from(password, 'utf8')));
 }
 
+/** A client's response to a challenge of mysql_native_password. */
+export function nativeScramble(challenge: Uint8Array, password: string): Buffer {
+  const hash = digest('sha1', Buffer.from(password, 'utf8'));
+  return xor(hash, digest('sha1', challenge, digest('sha1', hash)));
+}
+
 export function scrambleProves(
   plugin: AuthenticationPlugin,
   challenge: Uint8Array,

@@ -23,10 +23,18 @@ import {
 } from '../api/operations.ts';
 import type { SiteInfo } from '../api/site-types.ts';
 import type { Progress, StepReport, TenantInfo } from '../api/tenant-types.ts';
-import type { CreatedToken, TokenChange, TokenInfo, TokenScope } from '../api/token-types.ts';
+import type {
+  CreatedTenantToken,
+  CreatedToken,
+  TenantTokenInfo,
+  TokenChange,
+  TokenInfo,
+  TokenScope,
+} from '../api/token-types.ts';
 import { must } from '../base/assert.ts';
 import { isObError, ObError } from '../base/errors.ts';
 import { routedFindMs, routedVerbMs, serverEventsMax, serverEventsReportMax } from '../base/limits.ts';
+import { tenantTokenText } from '../base/tenant-token.ts';
 import { sysTenant } from '../cluster/root/root-state.ts';
 import type { Random } from '../platform/random.ts';
 import { decryptJson, encryptJson } from '../rpc/encrypted-json.ts';
@@ -233,6 +241,12 @@ export class Router extends Forwarder implements ServerOperations {
 
   revokeToken(name: string): Promise<TokenChange> {
     return this.#options.tokens.revoke(name);
+  }
+
+  async createTenantToken(tenant: string, info: TenantTokenInfo): Promise<CreatedTenantToken> {
+    const secret = Buffer.from(this.#options.random.bytes(32)).toString('base64url');
+    await this.#call('storeTenantToken', tenant, info, secret);
+    return { tenant, ...info, token: tenantTokenText({ tenant, name: info.name, secret }) };
   }
 
   async arbitration(): Promise<ArbitrationInfo> {

@@ -16,6 +16,7 @@ import type {
   SwitchoverOutcome,
   TenantInfo,
 } from '../api/tenant-types.ts';
+import type { TenantTokenInfo } from '../api/token-types.ts';
 import type { Verification } from '../api/verify-types.ts';
 import { mustHaveKey } from '../archive/archive-format.ts';
 import type { PurgeOutcome } from '../archive/purge.ts';
@@ -26,6 +27,7 @@ import { admitPollMs, storePreflightMs, storePreflightRequestMs, tenantOpenMs } 
 import { type Lsn, type Scn, scnUnlimited, type TenantId } from '../base/scalars.ts';
 import { standbyReturnMs } from '../cluster/limits.ts';
 import { sleep } from '../platform/clock.ts';
+import type { Random } from '../platform/random.ts';
 import type { TenantHost } from '../replica/host.ts';
 import { openHostStore } from '../replica/host-store.ts';
 import { mustKeepConfirming, mustNotBeAwaited } from '../replica/leader/awaited-standby.ts';
@@ -54,7 +56,17 @@ import type { LocalOperations } from './router.ts';
 import { backUpTenant } from './tenant-backup.ts';
 import { setProtection, waitUntil } from './tenant-protection.ts';
 
+type TokenTenant = Pick<UserTenant, 'engine'> & { readonly name: string };
+
+/** Tokens are rows of a tenant's user table, which belongs to the `sql` layer. */
+interface TenantTokenStore {
+  list(tenant: TokenTenant): Promise<readonly TenantTokenInfo[]>;
+  store(tenant: TokenTenant, token: TenantTokenInfo, secret: string, random: Random): Promise<void>;
+  revoke(tenant: TokenTenant, name: string): Promise<void>;
+}
+
 export interface TenantHandlersOptions {
+  readonly tokens?: TenantTokenStore;
   readonly host: TenantHost;
   readonly registry: TenantRegistry;
 }
@@ -67,11 +79,13 @@ export class TenantHandlers implements LocalOperations {
   readonly drills: Drills;
   readonly #host: TenantHost;
   readonly #registry: TenantRegistry;
+  readonly #tokens: TenantTokenStore | undefined;
 
   constructor(options: TenantHandlersOptions) {
     this.verifier = new Verifier(options.host);
     this.#host = options.host;
     this.#registry = options.registry;
+    this.#tokens = options.tokens;
     this.restoreTests = new RestoreTests(options.host);
     this.drills = new Drills(options.host);
   }
@@ -110,6 +124,30 @@ export class TenantHandlers implements LocalOperations {
 
   mustLead(name: string): void {
     this.#registry.get(name).lead();
+  }
+
+  // --- tokens ---
+
+  tenantTokens(name: string): Promise<readonly TenantTokenInfo[]> {
+    return this.#withTokens(name, (tokens, tenant) => tokens.list(tenant));
+  }
+
+  storeTenantToken(name: string, token: TenantTokenInfo, secret: string): Promise<void> {
+    return this.#withTokens(name, (tokens, tenant) => tokens.store(tenant, token, secret, this.#host.random));
+  }
+
+  revokeTenantToken(name: string, token: string): Promise<void> {
+    return this.#withTokens(name, (tokens, tenant) => tokens.revoke(tenant, token));
+  }
+
+  async #withTokens<Result>(
+    name: string,
+    work: (tokens: TenantTokenStore, tenant: TokenTenant) => Promise<Result>,
+  ): Promise<Result> {
+    if (this.#tokens === undefined) throw new ObError('OBS_SQL_NOT_SUPPORTED', { what: 'tenant tokens' });
+    const { replica } = this.#registry.get(name);
+    await replica.admit();
+    return work(this.#tokens, { name, engine: replica.engine });
   }
 
   // --- standbys ---

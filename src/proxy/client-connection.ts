@@ -10,6 +10,7 @@ import { encodeError } from '../mysql/answers.ts';
 import { ByteReader } from '../mysql/byte-reader.ts';
 import { decodeChangeUser, parseLoginName } from '../mysql/handshake.ts';
 import { killQueryOf } from '../mysql/kill-command.ts';
+import { libsqlCommand, libsqlTextOf } from '../mysql/libsql-command.ts';
 import { loginBytesMax, loginTimeoutMs, longDataBytesMax } from '../mysql/limits.ts';
 import { PacketChannel } from '../mysql/packet-channel.ts';
 import type { Packet } from '../mysql/packet-reader.ts';
@@ -241,7 +242,12 @@ export class ClientConnection {
         }
       }
       const isFailedPrepare = kind === command.statementPrepare && session.error !== null;
-      if (kind === command.query || kind === command.statementExecute || isFailedPrepare)
+      if (
+        kind === command.query ||
+        kind === command.statementExecute ||
+        kind === libsqlCommand ||
+        isFailedPrepare
+      )
         recorder.statement(session, packet.payload, clock.now() - began, session.error);
     }
   }
@@ -252,6 +258,15 @@ export class ClientConnection {
     switch (payload[0]) {
       case command.query:
         return this.#query(session, payload);
+      case libsqlCommand: {
+        this.#host.options.counters.statements++;
+        const text = libsqlTextOf(payload).toString('latin1', 0, classifiedBytesMax + 1);
+        // No read goes to a replica: a libSQL client's own writes were made in other sessions.
+        return session.run({
+          bytes: this.#framed(payload),
+          classification: ofKind(classify(text, false).kind),
+        });
+      }
       case command.processKill:
         return this.#query(session, killQueryOf(payload));
       case command.statementExecute:

@@ -9,6 +9,7 @@ import { ObError } from '../base/errors.ts';
 import { type Classification, type Interruption, type Kill, recoveryOf } from '../client/retry-rules.ts';
 import { chooseReader, leaderFor, type Member, type Routing, type Target } from '../client/routing.ts';
 import { encodeError, encodeOk } from '../mysql/answers.ts';
+import { libsqlCommand, libsqlTextOf } from '../mysql/libsql-command.ts';
 import { loginTimeoutMs } from '../mysql/limits.ts';
 import type { PacketChannel } from '../mysql/packet-channel.ts';
 import {
@@ -178,9 +179,8 @@ export class RoutedSession implements LinkOwner, WatchingSession, RecordedSessio
   }
 
   textOf(payload: Buffer): Uint8Array {
-    return payload[0] === command.statementExecute
-      ? (this.statements.find(payload)?.text ?? noBytes)
-      : payload.subarray(1);
+    if (payload[0] === command.statementExecute) return this.statements.find(payload)?.text ?? noBytes;
+    return payload[0] === libsqlCommand ? libsqlTextOf(payload) : payload.subarray(1);
   }
 
   /** The first login. Returns the server's OK or error packet. Throws what `TenantWatch.leader` throws. */

@@ -18,6 +18,7 @@ export interface Certificates {
   /** For connections between the servers of the cluster. */
   readonly cluster: ListenerCertificate | null;
   readonly http: ListenerCertificate | null;
+  readonly libsql: ListenerCertificate | null;
 }
 
 /** TLS files that `watchCertificates` reloads. */
@@ -41,13 +42,15 @@ export function readCertificates({
   peer,
   cluster,
   http,
-}: Pick<ServerConfig, 'sql' | 'peer' | 'cluster' | 'http'>): Certificates {
+  libsql,
+}: Pick<ServerConfig, keyof Certificates>): Certificates {
   const problems: string[] = [];
   const certificates: Certificates = {
     sql: readListener('sql', sql, problems),
     peer: readListener('peer', peer, problems),
     cluster: readListener('cluster', cluster, problems),
     http: readListener('http', http, problems),
+    libsql: readListener('libsql', libsql, problems),
   };
   if (problems.length > 0) throw invalidConfig(problems);
   return certificates;

@@ -6,8 +6,9 @@ import { isUtf8 } from 'node:buffer';
 import { setImmediate } from 'node:timers/promises';
 import type { Cell, Column } from '../base/cell.ts';
 import { isSurvivable, ObError } from '../base/errors.ts';
-import { encodeEnd, encodeOk } from '../mysql/answers.ts';
+import { encodeEnd, encodeError, encodeOk } from '../mysql/answers.ts';
 import { ByteReader } from '../mysql/byte-reader.ts';
+import { encodeLibsqlFailure, libsqlCommand } from '../mysql/libsql-command.ts';
 import type { Packet } from '../mysql/packet-reader.ts';
 import type { PacketWriter } from '../mysql/packet-writer.ts';
 import {
@@ -21,6 +22,7 @@ import { convertParameters, decodeParameters, withDoubles } from '../mysql/state
 import { capability, command, status } from '../mysql/wire-constants.ts';
 import type { RowStream } from '../tenant/engine.ts';
 import { toLocal } from '../builtins/values/time-zones.ts';
+import type { TokenSession } from './libsql/token-session.ts';
 import { statementsPerTurn } from './limits.ts';
 import type { EnginePlan, Plan, RowsAnswer } from './plan.ts';
 import type { PreparedStatement, PreparedStatements } from './prepared-statements.ts';
@@ -38,6 +40,8 @@ interface CommandOptions {
   readonly channel: ResponseChannel;
   readonly writer: PacketWriter;
   readonly session: Session;
+  /** set if the user is a tenant token */
+  readonly token?: TokenSession | undefined;
   readonly capabilities: number;
   readonly resultBytesMax: number;
   /** one line of text for COM_STATISTICS */
@@ -48,6 +52,7 @@ export class ConnectionCommands {
   readonly #channel: ResponseChannel;
   readonly #writer: PacketWriter;
   readonly #session: Session;
+  readonly #token: TokenSession | undefined;
   readonly #capabilities: number;
   readonly #resultBytesMax: number;
   readonly #statistics: () => string;
@@ -58,6 +63,7 @@ export class ConnectionCommands {
     this.#channel = options.channel;
     this.#writer = options.writer;
     this.#session = options.session;
+    this.#token = options.token;
     this.#capabilities = options.capabilities;
     this.#resultBytesMax = options.resultBytesMax;
     this.#statistics = options.statistics;
@@ -69,9 +75,25 @@ export class ConnectionCommands {
   serve(packet: Packet): Promise<void> {
     const { payload } = packet;
     const sequence = packet.sequence + 1;
+    if (this.#token !== undefined) return this.#serveToken(this.#token, payload, sequence);
     if (payload[0] === command.statementExecute) return this.#execute(payload, sequence);
     if (payload[0] === command.query) return this.#query(payload, sequence);
     return this.#serveOther(payload, sequence);
+  }
+
+  /** Into the writer, in the form that this session's client reads. */
+  encodeError(sequence: number, error: unknown): void {
+    const writer = this.#writer.start(sequence);
+    if (this.#token === undefined) encodeError(writer, error);
+    else encodeLibsqlFailure(writer, error, this.#session.inTransaction);
+  }
+
+  async #serveToken(token: TokenSession, payload: Buffer, sequence: number): Promise<void> {
+    if (payload[0] !== libsqlCommand)
+      throw new ObError('OBS_SQL_UNKNOWN_COMMAND', { command: payload[0] ?? 'none' });
+    const lines = Buffer.from((await token.serve(payload)).join('\n'));
+    this.#writer.start(sequence).begin().u8(Number(this.#session.inTransaction)).bytes(lines).end();
+    await this.#send();
   }
 
   async #serveOther(payload: Buffer, sequence: number): Promise<void> {

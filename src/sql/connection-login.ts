@@ -41,6 +41,7 @@ export interface LoggedIn {
   readonly user: string;
   readonly host: string;
   readonly privileges: PrivilegeSet;
+  readonly passwordHash: Uint8Array;
 }
 
 /** Throws the error to send to the client. */
@@ -60,7 +61,7 @@ export async function authenticate(
       ? await isOwner(options, channel, attempt)
       : loginAllowed(user, { ...attempt, loopback });
   if (!allowed || tenant === undefined || user === undefined) throw accessDenied(attempt, host);
-  return { tenant, user: user.name, host, privileges: user.privileges };
+  return { tenant, user: user.name, host, privileges: user.privileges, passwordHash: user.sha2Hash };
 }
 
 /** Authenticates the client of a proxy whose signature was verified. */
@@ -87,7 +88,13 @@ export async function authenticateProxied(
   const loopback = isLoopback(claim.address) && isLoopback(channel.remoteAddress);
   if (!loginAllowed(user, { ...attempt, loopback }) || user === undefined)
     throw accessDenied(attempt, claim.address);
-  return { tenant, user: user.name, host: claim.address, privileges: user.privileges };
+  return {
+    tenant,
+    user: user.name,
+    host: claim.address,
+    privileges: user.privileges,
+    passwordHash: user.sha2Hash,
+  };
 }
 
 const isOpenSys = (tenant: TenantAccess | undefined, user: StoredUser | undefined): boolean =>

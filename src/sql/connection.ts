@@ -6,6 +6,7 @@ import type { Socket } from 'node:net';
 import { must } from '../base/assert.ts';
 import { isFatal, isObError, ObError } from '../base/errors.ts';
 import type { MonoMs } from '../base/scalars.ts';
+import { isTokenUser } from '../base/tenant-token.ts';
 import { encodeEarlyError, encodeError, encodeOk } from '../mysql/answers.ts';
 import { characterSetName } from '../mysql/character-sets.ts';
 import { decodeChangeUser } from '../mysql/handshake.ts';
@@ -22,6 +23,9 @@ import type { Logger } from '../platform/logger.ts';
 import { ConnectionCommands, NumberedError } from './connection-commands.ts';
 import { authenticate, authenticateProxied, type LoggedIn, type LoginOptions } from './connection-login.ts';
 import type { TenantAccess } from './directory.ts';
+import { TokenSession } from './libsql/token-session.ts';
+import { holdToken } from './libsql/tokens.ts';
+import { libsqlClient } from './native/client-escapes.ts';
 import type { SessionRow } from './plan.ts';
 import { ProxyConnection } from './proxy-connection.ts';
 import { serveProbes } from './proxy-probes.ts';
@@ -63,6 +67,7 @@ export class Connection {
   #capabilities = 0;
   #collation: number | undefined;
   #clientName: string | undefined;
+  #releaseToken: (() => void) | undefined;
 
   constructor(id: number, socket: Socket, host: ConnectionHost) {
     this.id = id;
@@ -236,7 +241,11 @@ export class Connection {
     this.#tenant = loggedIn.tenant;
     const proxied = claim === undefined ? {} : { connectionId: claim.connectionId, purpose: claim.purpose };
     this.#clientName = claim === undefined ? (this.#clientName ?? attempt.clientName) : claim.clientName;
-    const client = { connectionId: this.id, clientName: this.#clientName };
+    const { user } = loggedIn;
+    const isToken = isTokenUser(user);
+    if (isToken)
+      this.#releaseToken = holdToken(loggedIn.tenant.engine, { user, disconnect: () => this.kill() });
+    const client = { connectionId: this.id, clientName: isToken ? libsqlClient : this.#clientName };
     const session = new Session(this.#host, { ...loggedIn, ...client, ...proxied });
     this.#session = session;
     await session.useTenantDefaults();
@@ -249,6 +258,7 @@ export class Connection {
       channel,
       writer: this.#host.writer,
       session,
+      token: isToken ? new TokenSession(session, this.#host.clock) : undefined,
       capabilities: attempt.capabilities,
       resultBytesMax: this.#host.limits.resultBytesMax,
       statistics: () => this.#host.statistics(),
@@ -297,7 +307,8 @@ export class Connection {
     this.#note(cause);
     const sequence = numbered ? error.sequence : packet.sequence + 1;
     if (this.#proxy !== undefined) return this.#proxy.fail(cause, sequence, numbered ? error : undefined);
-    encodeError(this.#host.writer.start(sequence), cause);
+    if (this.#commands === undefined) encodeError(this.#host.writer.start(sequence), cause);
+    else this.#commands.encodeError(sequence, cause);
     await this.#channel.send(this.#host.writer.take());
   }
 
@@ -331,6 +342,7 @@ export class Connection {
     this.#session = undefined;
     this.#commands = undefined;
     this.#tenant = undefined;
+    this.#releaseToken?.();
     if (tenant !== undefined) this.#host.leave(tenant);
     // `close` never rejects; a statement still running ends by itself or with the session.
     if (session !== undefined) void session.close();

@@ -34,6 +34,16 @@ export const pendingSavepointTextMax = 1_024;
 /** PBKDF2 rounds of SCRAM-SHA-256 verifiers (RFC 7677's minimum). */
 export const scramIterations = 4_096;
 
+// --- libSQL statements ---
+/** SQLite's own limit. */
+export const parametersMax = 32_766;
+/** A token's session looks its token up again before a statement, if it last did so this long ago. */
+export const tokenCheckMs = 1_000;
+/** A large result lets other connections run after this much of its JSON. */
+export const encodedBytesPerTurn = 262_144;
+/** So does a large statement, while its parameters are looked for. */
+export const scannedCharactersPerTurn = 65_536;
+
 // --- sql dialect and views ---
 /** Tokens in one query text. A bulk INSERT of 64 MiB has fewer. */
 export const dialectTokensMax = 8_388_608;

@@ -163,6 +163,8 @@ export interface RowsAnswer {
   readonly rows: readonly (readonly Cell[])[];
   /** present if `rows` are only the first ones; the reader must close it */
   readonly rest?: RowStream;
+  /** present for a write with RETURNING from a libSQL client */
+  readonly written?: { readonly changes: number };
 }
 
 export interface OkAnswer {

@@ -118,7 +118,8 @@ export class ProxyConnection implements ResponseChannel {
   fail(error: unknown, sequence: number, multiple?: NumberedError): Promise<void> | undefined {
     const progress = this.#served?.session.progress ?? 'none';
     if (!isObError(error) || progress === 'unknown' || !this.#belongsElsewhere(error)) {
-      encodeError(this.#writer.start(sequence), error);
+      if (this.#served === undefined) encodeError(this.#writer.start(sequence), error);
+      else this.#served.commands.encodeError(sequence, error);
       return this.#respond(frameFlag.failed, this.#writer.take());
     }
     const statements = [...(multiple?.statements ?? [])];

@@ -26,6 +26,7 @@ export interface SessionOwner {
   readonly host: string;
   /** as they were at login */
   readonly privileges: PrivilegeSet;
+  readonly passwordHash?: Uint8Array;
   readonly connectionId: number;
   /** the `_client_name` of its driver */
   readonly clientName?: string | undefined;

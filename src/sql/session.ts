@@ -501,6 +501,7 @@ export class Session {
     if (result.warnings !== undefined) this.#state.addWarnings(result.warnings.map(reviveError));
     if (result.kind === 'done') return this.#done(plan, result, parameters);
     this.#state.noteRows(result.rows.length);
+    if (result.written !== undefined) this.#done(plan, result.written, parameters);
     const typed = withTypes(result.columns, plan.resultTypes);
     const columns =
       result.realColumns === undefined ? typed : this.#withReals(plan, typed, result.realColumns);
@@ -730,6 +731,7 @@ function withDatabaseName(error: unknown, name: string): unknown {
     return error;
   const { code, details } = error as ObError;
   return new ObError(code, {
+    ...details,
     constraint: String(details['constraint']).replace(/^ \(`main`/, () => ` (${quoted(name)}`),
   });
 }

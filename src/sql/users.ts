@@ -105,6 +105,12 @@ export async function findUser(session: EngineSession, name: string): Promise<St
   return row === undefined ? undefined : userOfRow(row);
 }
 
+export async function usersWithPrefix(session: EngineSession, prefix: string): Promise<StoredUser[]> {
+  if (!(await hasUserTable(session))) return [];
+  const sql = `${selectUsers} WHERE instr(name, ?) = 1 ORDER BY name`;
+  return (await rows(session, sql, [prefix], usersMax)).map(userOfRow);
+}
+
 async function hasUserTable(session: EngineSession): Promise<boolean> {
   const sql = "SELECT 1 FROM sqlite_schema WHERE type = 'table' AND name = ?";
   return (await rows(session, sql, ['__obs_user'])).length > 0;

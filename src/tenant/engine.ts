@@ -26,6 +26,9 @@ export interface RequestId {
 /** A whole number is bound as an INTEGER, unless it is wrapped. */
 export type Parameter = Cell | { readonly real: number };
 
+/** A statement that starts with this comment returns SQLite's own types (`Column.isExact`), and `written` with its rows. */
+export const exactMark = '/*exact*/';
+
 export interface StatementRequest {
   /** One statement in SQLite's dialect. */
   readonly sql: string;
@@ -85,6 +88,8 @@ export type StatementResult =
       readonly rows: readonly (readonly Cell[])[];
       /** the columns without a declared type that hold a whole REAL, which looks like an INTEGER in `rows` */
       readonly realColumns?: readonly number[];
+      /** what a statement with RETURNING has changed */
+      readonly written?: DoneResult;
       readonly rest?: RowStream;
       readonly warnings?: readonly StatementWarning[];
     }

@@ -148,6 +148,7 @@ function isSmallResult(value: unknown): value is Rows {
     result?.kind === 'rows' &&
     result.warnings === undefined &&
     result.realColumns === undefined &&
+    result.written === undefined &&
     result.rows.length <= fastRowsMax
   );
 }

@@ -20,7 +20,10 @@ export const isSqliteError = (error: unknown, code?: string): error is SqliteErr
 
 /** Returns the error for the client. An error that is not about the statement is returned unchanged. */
 export function statementError(error: unknown, sql: string): unknown {
-  if (isSqliteError(error)) return fromSqlite(error, sql);
+  if (isSqliteError(error)) {
+    const { code, details } = fromSqlite(error, sql);
+    return new ObError(code, { ...details, sqliteCode: error.code, sqliteMessage: error.message }, error);
+  }
   if (error instanceof RangeError || error instanceof TypeError) return fromBinding(error);
   return error;
 }

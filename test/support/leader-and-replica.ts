@@ -9,6 +9,7 @@ import { addressText } from '../../src/base/address.ts';
 import type { ProxySettings } from '../../src/proxy/settings.ts';
 import { relayTo } from './client-rig.ts';
 import { rootPassword } from './front-end.ts';
+import type { TcpProxy } from './tcp-proxy.ts';
 import { rowOf, startTestProxy, tableOf } from './test-proxy.ts';
 import { startWholeFrontEnd, type WholeFrontEnd } from './whole-front-end.ts';
 
@@ -32,6 +33,18 @@ export async function startServer(name: string): Promise<WholeFrontEnd> {
 
 export const serverOf = async (client: Connection): Promise<unknown> =>
   (await rowOf(client, 'SELECT name FROM server'))?.[0];
+
+/** Cuts the connections to the leader when it responds to the next command with this text. */
+export function loseResponseTo(relay: TcpProxy, text: string): void {
+  let isSent = false;
+  relay.alter = (bytes, direction) => {
+    if (direction === 'to server') isSent ||= bytes.includes(text);
+    if (direction === 'to server' || !isSent || bytes.includes('"identity"')) return bytes;
+    relay.alter = same => same;
+    relay.cut();
+    return Buffer.alloc(0);
+  };
+}
 
 /** `a` leads at first. */
 export async function startProxyFor(

@@ -1,36 +1,67 @@
-/** `obstandby token create|list|revoke`: manages the named API tokens of a cluster. */
+/** `obstandby token create|list|revoke`: manages the named API tokens of a cluster, and the tokens of its tenants. */
 import { Option } from 'commander';
 import { type TokenScope, tokenScopes } from '../../api/token-types.ts';
 import { timeText } from '../../client/time-text.ts';
 import type { CliCommand } from '../cli-command.ts';
 import { withTarget } from '../command.ts';
-import { exitCodes } from '../exit-codes.ts';
+import { exitCodes, usageError } from '../exit-codes.ts';
 import { table } from '../output.ts';
+import { addTenantOptions, forTenants, type TenantOptions } from '../tenant-tokens.ts';
+
+interface CreateOptions extends TenantOptions {
+  readonly scope: TokenScope;
+  readonly readOnly?: boolean;
+}
 
 export function addToken(program: CliCommand): void {
-  const token = program.command('token').description('Manage the API tokens of a cluster');
+  const token = program
+    .command('token')
+    .description('Manage tokens for the API, and for libSQL clients of a tenant');
 
-  withTarget(token.command('create'))
+  addTenantOptions(withTarget(token.command('create')))
     .argument('<name>', 'identifies the token in lists and audit records')
-    .description('Create a token for all servers of the cluster, and print it once')
+    .description(
+      'Create a token for the API of all servers, or for libSQL clients of a tenant, and print it once',
+    )
     .addOption(
       new Option('--scope <scope>', 'read: metrics and status; operate: everything')
         .choices(tokenScopes)
-        .default('read'),
+        .default('read')
+        .conflicts(['tenant', 'allTenants']),
     )
-    .examples('token create prometheus --scope read --config site-a.yaml > prometheus.token')
-    .runOnServer(async ({ api, output }, name: string, options: { scope: TokenScope }) => {
+    .option('--read-only', "a tenant's token cannot write")
+    .examples(
+      'token create prometheus --scope read --config site-a.yaml > prometheus.token',
+      'token create app --tenant shop --config site-a.yaml',
+      'token create app --all-tenants --config site-a.yaml > tokens.tsv',
+    )
+    .runOnServer(async ({ api, output }, name: string, options: CreateOptions) => {
+      const readOnly = options.readOnly === true;
+      const code = await forTenants({ api, output }, options, 'OBS_LIBSQL_TOKEN_EXISTS', async tenant => {
+        const made = await api.call('tenant-token-create', { tenant, name, readOnly });
+        return [{ value: made, text: made.token }];
+      });
+      if (code !== undefined) return code;
+      if (readOnly) throw usageError('--read-only needs --tenant or --all-tenants');
       const created = await api.call('token-create', { name, scope: options.scope });
       output.note(`Created token '${name}' with scope ${created.scope}. It cannot be shown again.`);
       if (created.unconfirmed.length > 0)
         output.note(`Servers that may not accept it yet: ${created.unconfirmed.join(', ')}`);
       output.result({ ok: true, ...created }, created.token);
+      return exitCodes.done;
     });
 
-  withTarget(token.command('list'))
+  addTenantOptions(withTarget(token.command('list')))
     .description('List the tokens by name and scope')
     .examples('token list --config site-a.yaml')
-    .runOnServer(async ({ api, output }) => {
+    .runOnServer(async ({ api, output }, options: TenantOptions) => {
+      const code = await forTenants({ api, output }, options, null, async tenant =>
+        (await api.call('tenant-token-list', { tenant })).map(each => ({
+          value: { tenant, ...each },
+          text: `${each.name}\t${each.readOnly ? 'read-only' : 'read-write'}`,
+        })),
+      );
+      if (code !== undefined) return code;
       const tokens = await api.call('token-list', {});
       const rows = tokens.map(({ name, scope, createTime }) => [name, scope, timeText(createTime)]);
       const none = 'There are no named tokens. To create one: obstandby token create NAME';
@@ -38,13 +69,22 @@ export function addToken(program: CliCommand): void {
         { ok: true, tokens },
         rows.length === 0 ? none : table(['NAME', 'SCOPE', 'CREATED'], rows),
       );
+      return exitCodes.done;
     });
 
-  withTarget(token.command('revoke'))
+  addTenantOptions(withTarget(token.command('revoke')))
     .argument('<name>')
-    .description('Revoke a token and end the dashboard sessions that it opened')
-    .examples('token revoke prometheus --config site-a.yaml')
-    .runOnServer(async ({ api, output }, name: string) => {
+    .description('Revoke a token and end the sessions that it opened')
+    .examples(
+      'token revoke prometheus --config site-a.yaml',
+      'token revoke app --tenant shop --config site-a.yaml',
+    )
+    .runOnServer(async ({ api, output }, name: string, options: TenantOptions) => {
+      const code = await forTenants({ api, output }, options, 'OBS_LIBSQL_NO_SUCH_TOKEN', async tenant => {
+        await api.call('tenant-token-revoke', { tenant, name });
+        return [{ value: { tenant, name }, text: `Revoked token '${name}'.` }];
+      });
+      if (code !== undefined) return code;
       const revoked = await api.call('token-revoke', { name });
       const isComplete = revoked.unconfirmed.length === 0;
       const rest = ` These servers did not confirm, and may accept it until they reach the root service: ${revoked.unconfirmed.join(', ')}`;

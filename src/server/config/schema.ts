@@ -21,6 +21,7 @@ import {
   text,
   whole,
 } from './keys.ts';
+import { libsqlSection } from './libsql-section.ts';
 
 /** The Redis client throws on a malformed percent escape, and takes query parameters for options. */
 const isRedisUrl = (text: string): boolean =>
@@ -92,6 +93,8 @@ export const configSchema = z.strictObject({
     },
     'Client connections (MySQL protocol).',
   ),
+
+  libsql: libsqlSection(2890),
 
   peer: section(
     {

@@ -16,6 +16,7 @@ import {
   readSource,
   sampleText,
 } from './file.ts';
+import { libsqlProblems, withLibsqlPaths } from './libsql-section.ts';
 import { configPath, optionalPath, withTlsPaths } from './values.ts';
 import { configKeys, configSchema, type ServerConfig } from './schema.ts';
 import { readValue } from './variables.ts';
@@ -37,6 +38,7 @@ export function parseConfig(
       tlsCertFile: optionalPath(baseDirectory, config.sql.tlsCertFile),
       tlsKeyFile: optionalPath(baseDirectory, config.sql.tlsKeyFile),
     },
+    libsql: withLibsqlPaths(baseDirectory, config.libsql),
     peer: withTlsPaths(baseDirectory, config.peer),
     http: withTlsPaths(baseDirectory, config.http),
     cluster: {
@@ -110,6 +112,7 @@ function relations(config: ServerConfig): string[] {
     problems.push('sql.port, peer.port, http.port, cluster.port: must differ');
   if (config.cluster.secretFile !== null && config.cluster.port === 0)
     problems.push('cluster.port: must not be 0, because the port is part of the server identity');
+  problems.push(...libsqlProblems(config.libsql, listeners));
   problems.push(...clusterAddressProblems(config.cluster));
   problems.push(...peerAddressProblems(config));
   problems.push(...palfProblems(config.palf));

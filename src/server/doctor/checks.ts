@@ -115,13 +115,13 @@ async function fileInfos(paths: readonly string[]): Promise<FileInfo[]> {
 }
 
 async function checkPermissions(config: ServerConfig): Promise<Verdict | Verdict[]> {
-  const { dataDirectory: path, sql, peer, cluster, http } = config;
+  const { dataDirectory: path, sql, libsql, peer, cluster, http } = config;
   readCertificates(config);
   if (cluster.secretFile !== null) readClusterSecret(cluster.secretFile);
   await access(await nearestExisting(path), constants.W_OK | constants.X_OK);
   const [directory] = await fileInfos([path]);
   if (directory === undefined) return ok(`${path} can be created`);
-  const keys = [sql, peer, cluster, http].flatMap(({ tlsKeyFile }) => tlsKeyFile ?? []);
+  const keys = [sql, libsql, peer, cluster, http].flatMap(({ tlsKeyFile }) => tlsKeyFile ?? []);
   return gradePermissions({
     uid: process.geteuid?.() ?? directory.uid,
     directory,

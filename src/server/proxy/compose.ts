@@ -1,4 +1,4 @@
-/** Composition root of the proxy's supervisor process. It owns the listeners and reports to the sites; workers serve the clients. */
+/** Composition root of the proxy's supervisor process. It owns the listeners and reports to the sites; workers serve the sessions. */
 import { once } from 'node:events';
 import { type AddressInfo, createServer, type Server } from 'node:net';
 import { hostname } from 'node:os';
@@ -10,8 +10,9 @@ import { nodeClock as clock, sleep } from '../../platform/clock.ts';
 import { nodeLogger } from '../../platform/logger.ts';
 import { trustOnly } from '../authorities.ts';
 import { watchCertificates } from '../certificate-watch.ts';
-import { type Renewable, readListenerCertificate } from '../certificates.ts';
+import { type ListenerCertificate, type Renewable, readListenerCertificate } from '../certificates.ts';
 import { invalidConfig, readSource } from '../config/file.ts';
+import { type LibsqlPort, openLibsqlPort } from '../libsql-port.ts';
 import { listening } from '../listening.ts';
 import type { ProxyConfig } from './config.ts';
 import { createProxyHttp } from './monitoring.ts';
@@ -27,20 +28,22 @@ const reportMs = 2_000;
 export interface ProxyAddresses {
   readonly sqlAddress: string;
   readonly httpAddress: string;
+  readonly libsqlAddress?: string;
 }
 
 interface ProxyFiles {
   readonly metricsToken: string | null;
   readonly authorities: Renewable | undefined;
+  readonly libsqlCertificate: ListenerCertificate | null;
 }
 
 /** Checks the files that the configuration names. Each worker reads the TLS files again. Throws OBS_CONFIG_*. */
-export function loadProxyFiles({ sql, servers, http }: ProxyConfig): ProxyFiles {
+export function loadProxyFiles({ sql, libsql, servers, http }: ProxyConfig): ProxyFiles {
   readListenerCertificate('sql', sql);
   const authorities = servers.tlsCaFile === null ? undefined : trustOnly(servers.tlsCaFile);
   const metricsToken = http.tokenFile === null ? null : readSource(http.tokenFile).trim();
   if (metricsToken === '') throw invalidConfig(['http.tokenFile: the file is empty']);
-  return { metricsToken, authorities };
+  return { metricsToken, authorities, libsqlCertificate: readListenerCertificate('libsql', libsql) };
 }
 
 /** Runs until SIGTERM or SIGINT, or until it is deleted from its fleet. Throws OBS_CONFIG_*, OBS_SERVER_CANNOT_LISTEN. */
@@ -48,17 +51,18 @@ export async function runProxy(
   config: ProxyConfig,
   onReady: (addresses: ProxyAddresses) => void,
 ): Promise<void> {
-  const { metricsToken, authorities } = loadProxyFiles(config);
+  const { metricsToken, authorities, libsqlCertificate } = loadProxyFiles(config);
   const logger = nodeLogger(config.logLevel);
   const signalled = Promise.race(['SIGTERM', 'SIGINT'].map(signal => once(process, signal)));
   process.on('SIGHUP', () => logger.info({}, 'reloading TLS files; other changes require a restart'));
   const runtime = new ProxyRuntime(config, logger);
   await runtime.start();
   const { supervisor } = runtime;
-  const stopWatching = watchCertificates([], logger, clock, authorities);
+  const stopWatching = watchCertificates([libsqlCertificate], logger, clock, authorities);
   process.on('SIGHUP', () => runtime.reloadWorkers());
   const deleted = Promise.withResolvers<void>();
   let sync: FleetSync | undefined;
+  let libsql: LibsqlPort | null = null;
 
   const sql = createServer({ pauseOnConnect: true, noDelay: true, keepAlive: true }, socket =>
     supervisor.accept(socket),
@@ -66,9 +70,14 @@ export async function runProxy(
   sql.maxConnections = waitingMax;
   const http = createProxyHttp(metricsToken, () => runtime.state());
   try {
+    const sqlAddress = await listen('SQL', sql, config.sql);
+    // Streams live in this process, so a request reaches its stream whichever worker has the session.
+    const sqlPort = { ...netAddress(sqlAddress), requiresTls: config.sql.tlsRequired };
+    libsql = await openLibsqlPort(config.libsql, libsqlCertificate, sqlPort, logger);
     const addresses = {
-      sqlAddress: await listen('SQL', sql, config.sql),
+      sqlAddress,
       httpAddress: await listen('http', http, config.http),
+      ...(libsql !== null && { libsqlAddress: libsql.address }),
     };
     for (const server of [sql, http])
       server.on('error', error => logger.warn({ error: String(error) }, 'failed to accept a connection'));
@@ -86,6 +95,7 @@ export async function runProxy(
     await Promise.race([signalled, deleted.promise]);
     logger.info({}, 'stopping');
   } finally {
+    await libsql?.stop();
     sql.close();
     http.close();
     http.closeAllConnections();

@@ -8,6 +8,7 @@ import { proxyParametersSchema } from '../../api/proxy-parameters.ts';
 import { isLocalHost, isWildcardHost } from '../../base/address.ts';
 import { type Environment, parseSettings, readSource, sampleText } from '../config/file.ts';
 import { type ConfigKey, filePath, host, keysOf, notes, port, section, whole } from '../config/keys.ts';
+import { libsqlProblems, libsqlSection, withLibsqlPaths } from '../config/libsql-section.ts';
 import { configPath } from '../config/values.ts';
 
 const flag = (value: boolean, description: string) =>
@@ -70,6 +71,8 @@ const proxySchema = z.strictObject({
     'Client connections.',
   ),
 
+  libsql: libsqlSection(2891),
+
   servers: section(
     {
       tls: flag(
@@ -100,7 +103,7 @@ export type ProxySite = z.output<typeof site>;
 
 /** `secretsFile`: the configuration file, unless the environment gives the sites. */
 function problemsOf(
-  { sites, sql, http }: z.output<typeof proxySchema>,
+  { sites, sql, libsql, http }: z.output<typeof proxySchema>,
   secretsFile: string | null,
 ): string[] {
   const isLoopback = isLocalHost(http.host) && !isWildcardHost(http.host);
@@ -113,6 +116,11 @@ function problemsOf(
       'sql.tlsKeyFile: tlsCertFile and tlsKeyFile must be set together',
     sql.tlsRequired && sql.tlsCertFile === null && 'sql.tlsRequired: needs tlsCertFile',
     sql.port !== 0 && sql.port === http.port && 'sql.port, http.port: must differ',
+    ...libsqlProblems(libsql, [sql, http]),
+    sql.tlsRequired &&
+      libsql.port !== null &&
+      libsql.tlsCertFile === null &&
+      'libsql.tlsCertFile: required with sql.tlsRequired',
     !isLoopback &&
       http.tokenFile === null &&
       'http.tokenFile: required unless http.host is a loopback address',
@@ -149,6 +157,7 @@ export function readProxyConfig(
         : `${resolve(path)}.routes.json`),
     versionsDirectory: absolute(config.versionsDirectory),
     sql: { ...sql, tlsCertFile: absolute(sql.tlsCertFile), tlsKeyFile: absolute(sql.tlsKeyFile) },
+    libsql: withLibsqlPaths(dirname(path ?? ''), config.libsql),
     servers: { ...servers, tlsCaFile: absolute(servers.tlsCaFile) },
     http: { ...http, tokenFile: absolute(http.tokenFile) },
   };

@@ -19,6 +19,9 @@ const obedientClients: ReadonlySet<string> = new Set([
   'pymysql',
 ]);
 
+/** The name for a token's session. libSQL's clients know nothing of MySQL's escapes. */
+export const libsqlClient = 'libsql';
+
 /** These may ignore the announcement at login, and use backslash escapes until a statement has returned an OK packet. */
 export const obeysLate = (clientName: string | undefined): boolean =>
   clientName === 'pymysql' || clientName === 'mysqlnd';
@@ -31,6 +34,7 @@ const passesMax = 8;
 
 /** Says what is wrong with the text, or returns undefined. `clientName` is the driver's `_client_name`. */
 export function misreadValue(text: string, clientName = ''): string | undefined {
+  if (clientName === libsqlClient) return undefined;
   if (text.includes('\\') && hasEscapedValue(text, clientName))
     return "a backslash escape, such as \\' or \\n, in the SQLite dialect; bind the value in a prepared statement, or write a quote as '' and a backslash as char(92)";
   // The client library and the shell put no values into the text.

@@ -163,7 +163,7 @@ function withSessionPragmas(sql: string, context: DialectContext): string {
   return text + sql.slice(from);
 }
 
-const followsTable =
+export const followsTable =
   /^([,;)]|from|where|group|order|limit|union|except|intersect|join|cross|inner|left|natural|on|using)$/;
 
 function dataPlan(sql: string, words: readonly string[]): Plan {

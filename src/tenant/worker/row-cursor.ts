@@ -3,7 +3,7 @@ import type Database from 'better-sqlite3';
 import type { Cell } from '../../base/cell.ts';
 import { ObError } from '../../base/errors.ts';
 import { rowBytes, shrinkIntegers } from './cells.ts';
-import type { RowBatch } from '../engine.ts';
+import { exactMark, type RowBatch } from '../engine.ts';
 import { takeWarnings } from '../../builtins/functions/definition.ts';
 import { sampledRowsMax } from '../limits.ts';
 import { errorMessage } from '../worker-messages.ts';
@@ -13,12 +13,14 @@ import { isSqliteError } from '../sqlite-errors.ts';
 export class RowCursor {
   readonly #rows: IterableIterator<Cell[]>;
   readonly #rowsMax: number;
+  readonly #isExact: boolean;
   #count = 0;
 
   /** `statement` must not be shared. `bound` comes from `bindable`. */
   constructor(statement: Database.Statement, bound: readonly unknown[], rowsMax: number) {
     this.#rows = statement.raw(true).safeIntegers(true).iterate(bound) as IterableIterator<Cell[]>;
     this.#rowsMax = rowsMax;
+    this.#isExact = statement.source.startsWith(exactMark);
   }
 
   /** The next rows, of about `bytesMax`. Throws SQLite's errors as they are, and OBS_SQL_RESULT_TOO_LARGE. */
@@ -37,7 +39,7 @@ export class RowCursor {
       bytes += rowBytes(row.value);
       rows.push(row.value);
     }
-    shrinkIntegers(rows);
+    if (!this.#isExact) shrinkIntegers(rows);
     return { rows, isLast, warnings: takeWarnings()?.map(errorMessage) ?? [] };
   }
 

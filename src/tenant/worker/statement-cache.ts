@@ -8,10 +8,11 @@
 import type Database from 'better-sqlite3';
 import type { Cell, Column } from '../../base/cell.ts';
 import { ObError } from '../../base/errors.ts';
+import { sqliteTokens } from '../../base/sqlite-script.ts';
 import { errorMessage } from '../worker-messages.ts';
 import { exact, mayHaveLostDigits, rowBytes, shrinkIntegers } from './cells.ts';
 import { DeclaredTypes } from './declared-types.ts';
-import type { DoneResult, StatementResult } from '../engine.ts';
+import { type DoneResult, exactMark, type StatementResult } from '../engine.ts';
 import { functionPrefix, takeExtraChanges, takeWarnings } from '../../builtins/functions/definition.ts';
 import { registerFunctions } from '../../builtins/functions/registry.ts';
 import { LoopCatalog, StatementCost } from '../isolation/checked-statements.ts';
@@ -49,6 +50,9 @@ export class PreparedStatement {
   readonly #connection: Connection;
   readonly #inserts: boolean;
   readonly #isPragma: boolean;
+  readonly #isExact: boolean;
+  /** `sql` without its leading comments. */
+  readonly #text: string;
   /** The statement counts replaced or updated rows twice, as MySQL does. */
   readonly #counts: boolean;
   readonly #declaredTypes: DeclaredTypes;
@@ -69,7 +73,9 @@ export class PreparedStatement {
     declaredTypes: DeclaredTypes,
     loopCatalog: LoopCatalog,
   ) {
-    this.#cost = new StatementCost(loopCatalog, sql, kind);
+    this.#isExact = sql.startsWith(exactMark);
+    this.#text = sql.slice(sqliteTokens(sql).next().value?.start);
+    this.#cost = new StatementCost(loopCatalog, this.#text, kind);
     this.sql = sql;
     this.kind = kind;
     this.#declaredTypes = declaredTypes;
@@ -90,8 +96,8 @@ export class PreparedStatement {
 
   /** Called on the second use of the text. */
   prepareLimited(): void {
-    if (!this.readOnly || !this.#statement.reader || !limitable.test(this.sql)) return;
-    const text = this.sql.replace(/;\s*$/, '');
+    if (!this.readOnly || !this.#statement.reader || !limitable.test(this.#text)) return;
+    const text = this.#text.replace(/;\s*$/, '');
     // The wrapper may evaluate an expression twice, which would repeat a function's warnings.
     if (unlimitable.test(text) || text.includes(functionPrefix)) return;
     const columns = this.#statement.columns();
@@ -137,7 +143,9 @@ export class PreparedStatement {
       declaredType: column.type?.toUpperCase() || null,
       table: column.table,
       originColumn: column.column,
-      ...this.#declaredTypes.of(column.table, column.column),
+      ...(this.#isExact
+        ? { declaredType: column.type || null, isExact: true as const }
+        : this.#declaredTypes.of(column.table, column.column)),
     }));
     return this.#columns;
   }
@@ -169,6 +177,13 @@ export class PreparedStatement {
       return this.#write(bound);
     }
     const columns = this.columns();
+    if (this.#isExact) {
+      const result = { kind: 'rows', columns, rows: this.#readExact(bound, rowsMax) } as const;
+      if (this.readOnly || this.#isPragma) return result;
+      const changes = result.rows.length;
+      const lastInsertRowid = this.#inserts && changes > 0 ? this.#exactRowid() : 0;
+      return { ...result, written: { kind: 'done', changes, lastInsertRowid } };
+    }
     // Only the value tells the type of such a column, and only a read with bigints tells 1.0 from 1.
     this.#untyped ??= columns.flatMap(({ declaredType }, at) =>
       (declaredType ?? 'ANY') === 'ANY' ? at : [],
@@ -252,7 +267,7 @@ export class PreparedStatement {
   }
 
   /** The binding rounds row ids above 2^53, so those are read again. */
-  #exactRowid(rowid: number | bigint): number | bigint {
+  #exactRowid(rowid?: number | bigint): number | bigint {
     if (typeof rowid === 'number' && Number.isSafeInteger(rowid)) return rowid;
     const ask = this.#connection.prepare('SELECT last_insert_rowid()').pluck(true).safeIntegers(true);
     return exact(ask.get() as bigint);

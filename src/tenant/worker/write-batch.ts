@@ -12,7 +12,7 @@ import { ObError } from '../../base/errors.ts';
 import { entryBodyBytesMax } from '../../base/limits.ts';
 import { autoVacuumSql } from '../auto-vacuum.ts';
 import { bindable } from './cells.ts';
-import type { StatementResult } from '../engine.ts';
+import { exactMark, type StatementResult } from '../engine.ts';
 import { beginStatement } from '../isolation/interrupt-check.ts';
 import { runOnce } from '../request-slots.ts';
 import { withViolatedKey } from './key-violations.ts';
@@ -107,13 +107,14 @@ function runStatement(writer: SqlConnection, one: GuardedStatement, place: 'shar
   }
 }
 
-/** The server's own statements are left alone, since their values may be secrets. */
+/** The server's own statements are left alone, since their values may be secrets. An exact one keeps SQLite's error. */
 export function explainedError(
   error: unknown,
   writer: SqlConnection,
   { statement, kind }: GuardedStatement,
 ): unknown {
-  if (statement.internal || !isSqliteError(error, 'SQLITE_CONSTRAINT')) return error;
+  const isKept = statement.internal || statement.sql.startsWith(exactMark);
+  if (isKept || !isSqliteError(error, 'SQLITE_CONSTRAINT')) return error;
   const bound = bindable(statement.parameters);
   const mayRepeat = (): boolean => !writer.statement(statement.sql, kind).mayRunLong(bound);
   return withViolatedKey(error, writer.connection, statement.sql, bound, mayRepeat);

@@ -7,9 +7,14 @@ import { command } from '../../../src/mysql/wire-constants.ts';
 import type { StatementResult } from '../../../src/tenant/engine.ts';
 import { testClient } from '../../support/client-rig.ts';
 import { rootPassword } from '../../support/front-end.ts';
-import { runOn, serverOf, startProxyFor, startServer } from '../../support/leader-and-replica.ts';
+import {
+  loseResponseTo,
+  runOn,
+  serverOf,
+  startProxyFor,
+  startServer,
+} from '../../support/leader-and-replica.ts';
 import { errorNumber, isOk, WireClient } from '../../support/mysql-wire.ts';
-import type { TcpProxy } from '../../support/tcp-proxy.ts';
 import { rowOf } from '../../support/test-proxy.ts';
 import type { WholeFrontEnd } from '../../support/whole-front-end.ts';
 
@@ -22,18 +27,6 @@ afterAll(() => Promise.all([a.stop(), b.stop()]));
 
 const insert = (entry: string): string => `INSERT INTO log (entry) VALUES ('${entry}')`;
 const count = (entry: string): string => `SELECT COUNT(*) AS n FROM log WHERE entry = '${entry}'`;
-
-/** Cuts the connections to the leader when it responds to the next command with this text. */
-function loseResponseTo(relay: TcpProxy, text: string): void {
-  let isSent = false;
-  relay.alter = (bytes, direction) => {
-    if (direction === 'to server') isSent ||= bytes.includes(text);
-    if (direction === 'to server' || !isSent || bytes.includes('"identity"')) return bytes;
-    relay.alter = same => same;
-    relay.cut();
-    return Buffer.alloc(0);
-  };
-}
 
 /** Runs `around` in place of each statement with this text, in the sessions that the server opens from now on. */
 function intercept(

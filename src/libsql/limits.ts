@@ -1,0 +1,22 @@
+/** Fixed limits of the libSQL listener. */
+
+export const httpConnectionsMax = 10_000;
+export const streamsMax = 5_000;
+/** Request bodies and stored SQL texts of all clients together. */
+export const heldBytesMax = 268_435_456;
+export const storedTextsMax = 1_024;
+/** Requests and steps that need no server would otherwise all run in one turn of the event loop. */
+export const stepsPerTurn = 256;
+export const conditionDepthMax = 32;
+/** Sessions that no stream uses are kept this long, because a client opens a new stream for each statement. */
+export const spareSessionMs = 10_000;
+export const spareSessionsPerTokenMax = 32;
+export const spareSessionsMax = 1_000;
+/** A login at the proxy waits for a leader, for up to its `holdMs`. */
+export const loginMs = 120_000;
+/** How long a client may take to send a request, and to stop reading a response. */
+export const transferMs = 60_000;
+/** Longer than clients and load balancers keep an idle connection, so that they close it first. */
+export const keepAliveMs = 75_000;
+/** How long open streams may continue when the listener stops. */
+export const drainMs = 5_000;

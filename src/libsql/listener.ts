@@ -1,0 +1,204 @@
+/**
+ * The HTTP listener of libSQL's Hrana protocol, versions 2 and 3 with JSON, for a server or a proxy. It checks the token before it reads
+ * a body, and finds a request's stream by its baton. A baton is random, works once, and only with the token that opened the stream.
+ */
+import { once } from 'node:events';
+import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
+import { createServer as createHttpsServer } from 'node:https';
+import type { AddressInfo } from 'node:net';
+import type { NetAddress } from '../base/address.ts';
+import type { ErrorCode } from '../base/catalogue.ts';
+import { isObError, ObError } from '../base/errors.ts';
+import { parseTenantToken } from '../base/tenant-token.ts';
+import { outcomeUnknown, unauthorized } from '../mysql/libsql-command.ts';
+import type { Clock, Timer } from '../platform/clock.ts';
+import type { Logger } from '../platform/logger.ts';
+import type { ServerTls } from '../platform/net.ts';
+import type { Random } from '../platform/random.ts';
+import { drainMs, heldBytesMax, httpConnectionsMax, keepAliveMs, streamsMax, transferMs } from './limits.ts';
+import { cursorBody, parseBody, pipelineBody } from './requests.ts';
+import { type Login, loginOf, SessionPool } from './session-pool.ts';
+import { Failure, failureOf, type SqlPort } from './sql-session.ts';
+import { Stream, type StreamHost } from './stream.ts';
+
+export interface LibsqlListenerOptions extends NetAddress {
+  readonly tls: ServerTls | undefined;
+  readonly sql: SqlPort;
+  readonly bodyBytesMax: number;
+  readonly responseBytesMax: number;
+  readonly streamIdleMs: number;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+}
+
+/** A first segment names the tenant in place of the token, as a login at the MySQL port does. */
+const route = /^(?:\/([\w-]{1,64}(?:%23[\w.-]{1,64})?))??\/(health|v[23]|v[23]\/pipeline|v3\/cursor)(?:\?|$)/;
+
+/** Any other failure of a request is 503, or 500 if part of it may have run: load balancers repeat a request after a 503. */
+const statuses: ReadonlyMap<string, number> = new Map<
+  ErrorCode | typeof unauthorized | typeof outcomeUnknown,
+  number
+>([
+  ['OBS_LIBSQL_REQUEST', 400],
+  ['OBS_LIBSQL_STREAM_EXPIRED', 400],
+  [unauthorized, 401],
+  ['OBS_LIBSQL_NO_ROUTE', 404],
+  ['OBS_LIBSQL_BODY_TOO_LARGE', 413],
+  [outcomeUnknown, 500],
+]);
+
+export class LibsqlListener implements StreamHost {
+  readonly sessions: SessionPool;
+  readonly bodyBytesMax: number;
+  readonly responseBytesMax: number;
+  readonly #options: LibsqlListenerOptions;
+  readonly #server: Server;
+  readonly #streams = new Set<Stream>();
+  /** The streams that wait for their next request, by baton. */
+  readonly #waiting = new Map<string, { readonly stream: Stream; readonly expiry: Timer }>();
+  #heldBytes = 0;
+  #drained: PromiseWithResolvers<void> | undefined;
+
+  constructor(options: LibsqlListenerOptions) {
+    const { tls } = options;
+    this.#options = options;
+    this.sessions = new SessionPool(options.sql, options.clock);
+    this.bodyBytesMax = options.bodyBytesMax;
+    this.responseBytesMax = options.responseBytesMax;
+    const settings = {
+      requestTimeout: transferMs,
+      headersTimeout: transferMs,
+      keepAliveTimeout: keepAliveMs,
+    };
+    const keys = (): object => ({ cert: tls?.certificate, key: tls?.key });
+    const https = tls && createHttpsServer({ ...settings, ...keys(), handshakeTimeout: transferMs });
+    tls?.onRenewed?.(() => https?.setSecureContext(keys()));
+    this.#server = https ?? createServer(settings);
+    this.#server.maxConnections = httpConnectionsMax;
+    this.#server.on('request', (request, response) => void this.#respond(request, response));
+  }
+
+  /** Returns the port. */
+  async start(): Promise<number> {
+    const { host, port, logger } = this.#options;
+    await once(this.#server.listen(port, host), 'listening');
+    this.#server.on('error', error => logger.warn({ error: String(error) }, 'failed to accept a connection'));
+    return (this.#server.address() as AddressInfo).port;
+  }
+
+  /** Opens no more streams, and gives the open ones `drainMs` to finish. Call it before the MySQL port stops. */
+  async stop(): Promise<void> {
+    this.#drained = Promise.withResolvers();
+    const timer = this.#options.clock.after(drainMs, this.#drained.resolve);
+    if (this.#streams.size > 0) await this.#drained.promise;
+    timer.cancel();
+    for (const { expiry } of this.#waiting.values()) expiry.cancel();
+    for (const stream of this.#streams) stream.close();
+    this.sessions.close();
+    this.#server.close().closeAllConnections();
+  }
+
+  hold(bytes: number): void {
+    if (bytes > 0 && this.#heldBytes + bytes > heldBytesMax)
+      throw new ObError('OBS_LIBSQL_FULL', { what: 'more request data' });
+    this.#heldBytes += bytes;
+  }
+
+  async #respond(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    const body: Buffer[] = [];
+    let [status, text] = [200, ''];
+    try {
+      text = await this.#serve(request, response, body);
+    } catch (error) {
+      if (!isObError(error) && !(error instanceof Failure) && !request.socket.destroyed)
+        this.#options.logger.error({ error: String(error) }, 'a libSQL request failed');
+      const { code } = failureOf(error);
+      status = statuses.get(code) ?? 503;
+      text = JSON.stringify(failureOf(code === unauthorized ? new ObError('OBS_LIBSQL_TOKEN') : error));
+    } finally {
+      for (const { length } of body) this.hold(-length);
+    }
+    // The client reads an error only under exactly this type. The rest of a refused body is discarded.
+    response.writeHead(status, { 'content-type': 'application/json' }).end(text);
+    request.resume();
+    if (!response.writableFinished) response.setTimeout(transferMs, () => response.destroy());
+  }
+
+  async #serve(request: IncomingMessage, response: ServerResponse, body: Buffer[]): Promise<string> {
+    const [, tenant, path] = route.exec(request.url ?? '') ?? [];
+    if (
+      path === undefined ||
+      request.method !== (path.includes('/') ? 'POST' : 'GET') ||
+      request.headers.upgrade === 'websocket'
+    )
+      throw new ObError('OBS_LIBSQL_NO_ROUTE');
+    if (request.method === 'GET') return '{}';
+    const token = parseTenantToken(/^Bearer +(.*)$/i.exec(request.headers.authorization ?? '')?.[1] ?? '');
+    if (token === undefined) throw new ObError('OBS_LIBSQL_TOKEN');
+    const login = loginOf({ ...token, tenant: tenant?.replace('%23', '#') ?? token.tenant });
+    await this.sessions.verify(login);
+    await this.#read(request, body);
+    const bytes = Buffer.concat(body);
+    const parsed = path === 'v3/cursor' ? parseBody(cursorBody, bytes) : parseBody(pipelineBody, bytes);
+    const stream = this.#streamFor(parsed.baton ?? null, login);
+    let baton: string | null = null;
+    // A client that has left will never get the next baton.
+    const settle = (): void => {
+      if (baton === null) this.#close(stream);
+    };
+    if (request.socket.destroyed) settle();
+    else response.once('close', settle);
+    const results = await ('batch' in parsed
+      ? stream.cursor(parsed.batch)
+      : stream.pipeline(parsed.requests));
+    baton = stream.isClosed ? null : this.#park(stream);
+    const head = `{"baton":${JSON.stringify(baton)},"base_url":null`;
+    return 'batch' in parsed ? `${head}}\n${results}` : `${head},"results":${results}}`;
+  }
+
+  /** The chunks in `body` count as held. */
+  async #read(request: IncomingMessage, body: Buffer[]): Promise<void> {
+    let bytes = 0;
+    for await (const chunk of request.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
+      bytes += chunk.length;
+      if (bytes > this.bodyBytesMax)
+        throw new ObError('OBS_LIBSQL_BODY_TOO_LARGE', { max: this.bodyBytesMax });
+      this.hold(chunk.length);
+      body.push(chunk);
+    }
+  }
+
+  #streamFor(baton: string | null, login: Login): Stream {
+    if (baton !== null) {
+      const waiting = this.#waiting.get(baton);
+      if (waiting?.stream.login.key !== login.key) throw new ObError('OBS_LIBSQL_STREAM_EXPIRED');
+      this.#waiting.delete(baton);
+      waiting.expiry.cancel();
+      return waiting.stream;
+    }
+    if (this.#drained !== undefined) throw new ObError('OBS_SQL_SERVER_SHUTDOWN');
+    if (this.#streams.size >= streamsMax) throw new ObError('OBS_LIBSQL_FULL', { what: 'another stream' });
+    const stream = new Stream(this, login);
+    this.#streams.add(stream);
+    return stream;
+  }
+
+  /** Returns the baton for the stream's next request. */
+  #park(stream: Stream): string {
+    const { clock, random, streamIdleMs } = this.#options;
+    const baton = Buffer.from(random.bytes(24)).toString('base64url');
+    const expiry = clock.after(streamIdleMs, () => {
+      this.#waiting.delete(baton);
+      this.#close(stream);
+    });
+    this.#waiting.set(baton, { stream, expiry });
+    return baton;
+  }
+
+  #close(stream: Stream): void {
+    stream.close();
+    this.#streams.delete(stream);
+    if (this.#streams.size === 0) this.#drained?.resolve();
+  }
+}

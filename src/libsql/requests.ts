@@ -1,0 +1,81 @@
+/** The request bodies of Hrana over HTTP, versions 2 and 3, and the conditions of a batch. */
+import { z } from 'zod';
+import { ObError } from '../base/errors.ts';
+import { listOf, statementFields } from '../mysql/libsql-command.ts';
+import { conditionDepthMax } from './limits.ts';
+
+type Condition =
+  | { readonly type: 'ok' | 'error'; readonly step: number }
+  | { readonly type: 'not'; readonly cond: Condition }
+  | { readonly type: 'and' | 'or'; readonly conds: readonly Condition[] }
+  | { readonly type: 'is_autocommit' };
+
+function conditionOf(depth: number): z.ZodType<Condition> {
+  const inner = depth === 0 ? z.never('is nested too deeply') : conditionOf(depth - 1);
+  return z.discriminatedUnion('type', [
+    z.object({ type: z.literal(['ok', 'error']), step: z.uint32() }),
+    z.object({ type: z.literal('not'), cond: inner }),
+    z.object({ type: z.literal(['and', 'or']), conds: listOf(inner) }),
+    z.object({ type: z.literal('is_autocommit') }),
+  ]);
+}
+
+const text = z.object({ sql: z.string().nullish(), sql_id: z.int32().nullish() });
+const stmt = text.extend(statementFields);
+const step = z.object({ condition: conditionOf(conditionDepthMax).nullish(), stmt });
+const batch = z.object({ steps: listOf(step) });
+
+const request = z.discriminatedUnion('type', [
+  z.object({ type: z.literal('execute'), stmt }),
+  z.object({ type: z.literal('batch'), batch }),
+  text.extend({ type: z.literal('sequence') }),
+  text.extend({ type: z.literal('describe') }),
+  z.object({ type: z.literal('store_sql'), sql_id: z.int32(), sql: z.string() }),
+  z.object({ type: z.literal('close_sql'), sql_id: z.int32() }),
+  z.object({ type: z.literal('get_autocommit') }),
+  z.object({ type: z.literal('close') }),
+]);
+
+export type SqlText = z.output<typeof text>;
+export type Statement = z.output<typeof stmt>;
+export type Batch = z.output<typeof batch>;
+export type StreamRequest = z.output<typeof request>;
+
+const baton = z.string().nullish();
+export const pipelineBody = z.object({ baton, requests: listOf(request) });
+export const cursorBody = z.object({ baton, batch });
+
+/** Throws OBS_LIBSQL_REQUEST. */
+export function parseBody<Body>(schema: z.ZodType<Body>, bytes: Buffer): Body {
+  let json: unknown;
+  try {
+    json = JSON.parse(bytes.toString());
+  } catch {
+    throw new ObError('OBS_LIBSQL_REQUEST', { what: 'the body is not JSON' });
+  }
+  const parsed = schema.safeParse(json);
+  if (parsed.success) return parsed.data;
+  const [issue] = parsed.error.issues;
+  throw new ObError('OBS_LIBSQL_REQUEST', { what: `${issue?.path.join('.') || 'body'}: ${issue?.message}` });
+}
+
+/** `outcomes` has an entry for each earlier step: null if it was skipped. */
+export function holds(
+  condition: Condition,
+  outcomes: readonly ({ readonly type: 'ok' | 'error' } | null)[],
+  isAutocommit: boolean,
+): boolean {
+  switch (condition.type) {
+    case 'ok':
+    case 'error':
+      return outcomes[condition.step]?.type === condition.type;
+    case 'not':
+      return !holds(condition.cond, outcomes, isAutocommit);
+    case 'and':
+      return condition.conds.every(each => holds(each, outcomes, isAutocommit));
+    case 'or':
+      return condition.conds.some(each => holds(each, outcomes, isAutocommit));
+    case 'is_autocommit':
+      return isAutocommit;
+  }
+}

@@ -1,0 +1,256 @@
+/**
+ * One Hrana stream: a session, and the SQL texts that its client has stored. Results pass through as the server's JSON.
+ *
+ * Must never run a statement after the stream's session or transaction was lost: a client sends statements ahead, and they would commit
+ * one by one. Such a stream answers each request with the error that broke it, until the client closes it.
+ */
+import { setImmediate } from 'node:timers/promises';
+import { ObError } from '../base/errors.ts';
+import { firstToken, splitScript } from '../base/sqlite-script.ts';
+import { type LibsqlOptions, sessionClosed, unauthorized } from '../mysql/libsql-command.ts';
+import { stepsPerTurn, storedTextsMax } from './limits.ts';
+import { type Batch, holds, type SqlText, type Statement, type StreamRequest } from './requests.ts';
+import type { Login, SessionPool } from './session-pool.ts';
+import { Failure, failureOf, type SqlSession } from './sql-session.ts';
+
+export interface StreamHost {
+  readonly sessions: SessionPool;
+  readonly bodyBytesMax: number;
+  readonly responseBytesMax: number;
+  /** Counts memory against the listener's limit; a negative number returns it. Throws OBS_LIBSQL_FULL. */
+  hold(bytes: number): void;
+}
+
+/** Each field is JSON. `counts` is an object. */
+interface Result {
+  readonly type: 'ok';
+  readonly cols: string;
+  readonly counts: string;
+  readonly rows: readonly string[];
+}
+type Outcome = Result | { readonly type: 'error'; readonly error: string } | null;
+
+const noResult = '[]\n{"affected_row_count":0,"last_insert_rowid":null}';
+
+const resultText = ({ cols, counts, rows }: Result): string =>
+  `{"cols":${cols},"rows":[${rows.join()}],${counts.slice(1)}`;
+
+const invalid = (what: string): ObError => new ObError('OBS_LIBSQL_REQUEST', { what });
+
+export class Stream {
+  readonly login: Login;
+  readonly #host: StreamHost;
+  readonly #texts = new Map<number, string>();
+  #textBytes = 0;
+  #session: SqlSession | undefined;
+  /** No statement has succeeded yet, so the session has nothing of this stream. */
+  #isNew = true;
+  #isRunning = false;
+  #inTransaction = false;
+  #broken: Failure | undefined;
+  #isClosed = false;
+  /** The bytes that the current response may still take. */
+  #room = 0;
+  #steps = 0;
+
+  constructor(host: StreamHost, login: Login) {
+    this.#host = host;
+    this.login = login;
+  }
+
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
+  /** Runs all requests, also after an error. Returns the JSON of their results. Throws if they grow far beyond their limit. */
+  async pipeline(requests: readonly StreamRequest[]): Promise<string> {
+    this.#room = this.#host.responseBytesMax;
+    const results: string[] = [];
+    for (const request of requests) {
+      await this.#nextStep();
+      try {
+        results.push(`{"type":"ok","response":{"type":"${request.type}"${await this.#serve(request)}}}`);
+      } catch (error) {
+        results.push(`{"type":"error","error":${this.#errorText(error)}}`);
+      }
+    }
+    return `[${results.join()}]`;
+  }
+
+  /** Returns the entries of a cursor, one to a line. */
+  async cursor(batch: Batch): Promise<string> {
+    this.#room = this.#host.responseBytesMax;
+    const outcomes: Outcome[] = [];
+    const last = await this.#batch(batch, outcomes).then(
+      () => '',
+      (error: unknown) => `{"type":"error","error":${this.#errorText(error)}}\n`,
+    );
+    const entries = outcomes.map((outcome, step) => {
+      if (outcome === null) return '';
+      if (outcome.type === 'error') return `{"type":"step_error","step":${step},"error":${outcome.error}}\n`;
+      const rows = outcome.rows.map(row => `{"type":"row","row":${row}}\n`).join('');
+      return `{"type":"step_begin","step":${step},"cols":${outcome.cols}}\n${rows}{"type":"step_end",${outcome.counts.slice(1)}\n`;
+    });
+    return entries.join('') + last;
+  }
+
+  /** Rolls back an open transaction, and abandons a running statement. */
+  close(): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    this.#host.hold(-this.#textBytes);
+    const session = this.#session;
+    this.#session = undefined;
+    if (this.#inTransaction || this.#isRunning) session?.close('its stream was closed');
+    else if (session !== undefined) this.#host.sessions.release(this.login, session);
+  }
+
+  /** Returns the response's fields after its type. */
+  async #serve(request: StreamRequest): Promise<string> {
+    if (this.#isClosed) throw invalid('the stream is closed');
+    switch (request.type) {
+      case 'execute':
+        return `,"result":${resultText(await this.#execute(request.stmt))}`;
+      case 'batch': {
+        const outcomes = await this.#batch(request.batch, []);
+        const results = outcomes.map(each => (each?.type === 'ok' ? resultText(each) : 'null'));
+        const errors = outcomes.map(each => (each?.type === 'error' ? each.error : 'null'));
+        return `,"result":{"step_results":[${results.join()}],"step_errors":[${errors.join()}]}`;
+      }
+      case 'sequence': {
+        const { statements, rest } = splitScript(this.#textOf(request));
+        for (const sql of firstToken(rest) === undefined ? statements : [...statements, rest])
+          await this.#run(sql, { want_rows: false });
+        return '';
+      }
+      case 'describe':
+        return `,"result":${this.#counted(await this.#run(this.#textOf(request), { describes: true }))}`;
+      case 'store_sql':
+        this.#store(request.sql_id, request.sql);
+        return '';
+      case 'close_sql':
+        this.#holdText(-(this.#texts.get(request.sql_id)?.length ?? 0));
+        this.#texts.delete(request.sql_id);
+        return '';
+      case 'get_autocommit':
+        return `,"is_autocommit":${!this.#inTransaction}`;
+      case 'close':
+        this.close();
+        return '';
+    }
+  }
+
+  #store(id: number, sql: string): void {
+    if (this.#texts.has(id)) throw invalid(`sql_id ${id} is in use`);
+    if (this.#texts.size >= storedTextsMax || this.#textBytes + sql.length > this.#host.bodyBytesMax)
+      throw new ObError('OBS_LIBSQL_FULL', { what: 'more stored SQL in this stream' });
+    this.#holdText(sql.length);
+    this.#texts.set(id, sql);
+  }
+
+  #holdText(bytes: number): void {
+    this.#host.hold(bytes);
+    this.#textBytes += bytes;
+  }
+
+  #textOf({ sql = null, sql_id: id = null }: SqlText): string {
+    if ((sql === null) === (id === null)) throw invalid('give either sql or sql_id');
+    const text = id === null ? sql : this.#texts.get(id);
+    if (typeof text !== 'string') throw invalid(`no SQL is stored under sql_id ${id}`);
+    return text;
+  }
+
+  /** An error that breaks the stream fails the whole batch. */
+  async #batch({ steps }: Batch, outcomes: Outcome[]): Promise<Outcome[]> {
+    for (const { condition = null, stmt } of steps) {
+      await this.#nextStep();
+      try {
+        const runs = condition === null || holds(condition, outcomes, !this.#inTransaction);
+        outcomes.push(runs ? await this.#execute(stmt) : null);
+      } catch (error) {
+        if (this.#broken !== undefined || this.#isClosed) throw error;
+        outcomes.push({ type: 'error', error: this.#errorText(error) });
+      }
+    }
+    return outcomes;
+  }
+
+  async #execute(statement: Statement): Promise<Result> {
+    const { args, named_args, want_rows } = statement;
+    const text = await this.#run(this.#textOf(statement), { args, named_args, want_rows });
+    const [cols = '', counts = '', ...rows] = this.#counted(text).split('\n');
+    return { type: 'ok', cols, counts, rows };
+  }
+
+  /** The server refuses rows that do not fit. Columns and errors may exceed the limit too, but not without end. */
+  async #nextStep(): Promise<void> {
+    if (++this.#steps % stepsPerTurn === 0) await setImmediate();
+    if (this.#room >= -this.#host.responseBytesMax) return;
+    const why = 'its results were far larger than libsql.responseBytesMax';
+    const failure = failureOf(new ObError('OBS_LIBSQL_OUTCOME_UNKNOWN', { why }));
+    this.#break(failure);
+    throw failure;
+  }
+
+  #errorText(error: unknown): string {
+    return this.#counted(JSON.stringify(failureOf(error)));
+  }
+
+  #counted(text: string): string {
+    this.#room -= Buffer.byteLength(text);
+    return text;
+  }
+
+  async #run(sql: string, options: Partial<LibsqlOptions>): Promise<string> {
+    if (this.#broken !== undefined) {
+      if (/^\s*rollback[\s;]*$/i.test(sql) && options.describes !== true) return noResult;
+      throw this.#broken;
+    }
+    this.#isRunning = true;
+    try {
+      const { inTransaction, text } = await this.#send(sql, {
+        ...options,
+        isFirst: this.#isNew,
+        bytesMax: this.#room,
+      });
+      this.#inTransaction = inTransaction;
+      this.#isNew = false;
+      return text;
+    } catch (error) {
+      const failure = failureOf(error);
+      // SQLite ends a transaction on the client's own order: ON CONFLICT ROLLBACK or RAISE(ROLLBACK).
+      const isLost =
+        this.#inTransaction && !failure.inTransaction && !failure.code.startsWith('SQLITE_CONSTRAINT');
+      if (isLost || failure.inTransaction === undefined || failure.code === unauthorized)
+        this.#break(failure);
+      else this.#inTransaction = failure.inTransaction;
+      throw failure;
+    } finally {
+      this.#isRunning = false;
+    }
+  }
+
+  async #send(sql: string, options: LibsqlOptions): ReturnType<SqlSession['run']> {
+    const { sessions } = this.#host;
+    if (this.#isClosed) throw invalid('the stream is closed');
+    if (this.#session !== undefined) return this.#session.run(sql, options);
+    this.#session = sessions.takeSpare(this.login);
+    try {
+      if (this.#session !== undefined) return await this.#session.run(sql, options);
+    } catch (error) {
+      // The port closed the spare session before the statement arrived, as a proxy's worker does when it is replaced.
+      if (!(error instanceof Failure) || error.code !== sessionClosed) throw error;
+      this.#session?.close(error.message);
+    }
+    const session = await sessions.open(this.login);
+    if (this.#isClosed) session.close('its stream was closed');
+    this.#session = session;
+    return session.run(sql, options);
+  }
+
+  #break(failure: Failure): void {
+    this.#broken ??= failure;
+    this.#inTransaction = false;
+    this.#session?.close(failure.message);
+  }
+}

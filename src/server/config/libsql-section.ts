@@ -1,0 +1,53 @@
+/** The `libsql` section, which the server's and the proxy's configuration share. */
+import { z } from 'zod';
+import { filePath, host, notes, section, whole } from './keys.ts';
+import { optionalPath } from './values.ts';
+
+export const libsqlSection = (usualPort: number) =>
+  section(
+    {
+      host: host('Listen address for libSQL clients.'),
+      port: z
+        .int()
+        .min(0)
+        .max(65_535)
+        .nullable()
+        .default(null)
+        .register(notes, {
+          description: `Port for libSQL clients, usually ${usualPort}; 0 selects a free port. If not set, the protocol is off.`,
+        }),
+      tlsCertFile: filePath('PEM certificate. If set, the listener accepts only HTTPS.'),
+      tlsKeyFile: filePath('PEM private key of the certificate.'),
+      bodyBytesMax: whole(1024, 67_108_864, 8_388_608, 'Maximum size of a request.'),
+      responseBytesMax: whole(1024, 67_108_864, 33_554_432, 'Maximum size of the results of one request.'),
+      streamIdleMs: whole(
+        100,
+        3_600_000,
+        10_000,
+        'A stream that receives no request for this long is closed, and its transaction is rolled back.',
+      ),
+    },
+    'Client connections (libSQL protocol over HTTP).',
+  );
+
+export type LibsqlConfig = z.output<ReturnType<typeof libsqlSection>>;
+
+/** `others` are the process's other listeners. */
+export function libsqlProblems(
+  { port, tlsCertFile, tlsKeyFile }: LibsqlConfig,
+  others: readonly { readonly port: number }[],
+): string[] {
+  return [
+    (tlsCertFile === null) !== (tlsKeyFile === null) &&
+      'libsql.tlsKeyFile: tlsCertFile and tlsKeyFile must be set together',
+    port !== 0 &&
+      others.some(other => other.port === port) &&
+      'libsql.port: must differ from the other ports',
+  ].filter(problem => problem !== false);
+}
+
+export const withLibsqlPaths = (baseDirectory: string, config: LibsqlConfig): LibsqlConfig => ({
+  ...config,
+  tlsCertFile: optionalPath(baseDirectory, config.tlsCertFile),
+  tlsKeyFile: optionalPath(baseDirectory, config.tlsKeyFile),
+});

@@ -1,0 +1,119 @@
+/**
+ * Serves the command of `mysql/libsql-command.ts` in the session of a tenant token, by SQLite's rules where they differ from MySQL's.
+ * A token's session runs no other command.
+ */
+import { ObError } from '../../base/errors.ts';
+import { type LibsqlOptions, libsqlOptionsOf, libsqlTextOf } from '../../mysql/libsql-command.ts';
+import type { Clock } from '../../platform/clock.ts';
+import { exactMark } from '../../tenant/engine.ts';
+import { tokenCheckMs } from '../limits.ts';
+import { dialectVariable } from '../native/tenant-dialect.ts';
+import { mayWrite } from '../plan-writes.ts';
+import type { Session } from '../session.ts';
+import { readUser } from '../users.ts';
+import { describedColumns, parametersOf, rowLines } from './results.ts';
+import {
+  argumentsOf,
+  headOf,
+  mustBeSqlite,
+  type NumberedText,
+  numberParameters,
+  sqliteError,
+  transactionStatement,
+  withoutHiddenObjects,
+} from './statement-text.ts';
+import { isReadOnlyToken } from './tokens.ts';
+
+const noText: NumberedText = { sql: '', names: [], uses: [] };
+
+export class TokenSession {
+  readonly #session: Session;
+  readonly #clock: Clock;
+  #checkedAt: number;
+
+  constructor(session: Session, clock: Clock) {
+    this.#session = session;
+    this.#clock = clock;
+    this.#checkedAt = clock.now();
+  }
+
+  /** Returns the lines of the response. */
+  async serve(payload: Buffer): Promise<readonly string[]> {
+    const options = libsqlOptionsOf(payload);
+    if (this.#clock.now() - this.#checkedAt >= tokenCheckMs) await this.#checkToken();
+    if (options.isFirst) await this.#session.reset();
+    const { settings } = this.#session;
+    if (settings.dialect !== 'sqlite')
+      settings.assign({ scope: 'session', name: dialectVariable, value: 'sqlite' });
+    const source = { text: libsqlTextOf(payload).toString(), textIsBytes: false };
+    const [text = '', second] = await this.#session.translator.split(source);
+    if (second !== undefined) throw new ObError('OBS_SQL_ONE_STATEMENT');
+    if (options.describes === true) return [JSON.stringify(await this.#describe(text))];
+    return this.#execute(await this.#rewrite(text), options);
+  }
+
+  /** Notices a revocation that arrived by replication, or as DROP USER. The hash tells a new token of the same name. */
+  async #checkToken(): Promise<void> {
+    const { tenant, user, passwordHash = new Uint8Array() } = this.#session.owner;
+    const now = this.#clock.now();
+    const found = await readUser(tenant.engine, user);
+    if (found === undefined || found.locked || Buffer.compare(found.sha2Hash, passwordHash) !== 0)
+      throw new ObError('OBS_LIBSQL_TOKEN');
+    this.#checkedAt = now;
+  }
+
+  /** The text is empty for a statement that does nothing. */
+  async #rewrite(text: string): Promise<NumberedText> {
+    const head = headOf(text);
+    if (head.length === 0) return noText;
+    const control = transactionStatement(text, head);
+    if (control !== undefined) return { ...noText, sql: this.#checkedControl(control) };
+    mustBeSqlite(text, head);
+    const words = head.map(token => token.text).join(' ');
+    // SQLite ignores this inside a transaction, and generated migrations rely on that.
+    if (this.#session.inTransaction && /^pragma (\S+ \. )?foreign_keys [=(]/.test(words)) return noText;
+    // A schema statement takes no parameters, and its text is stored.
+    if (/^(create|alter) /.test(words)) return { ...noText, sql: exactMark + text };
+    return numberParameters(exactMark + withoutHiddenObjects(text));
+  }
+
+  /** ROLLBACK always succeeds, because the proxy may repeat it at a server that never had the transaction. */
+  #checkedControl(sql: string): string {
+    const { inTransaction, owner } = this.#session;
+    if (sql === 'COMMIT' && !inTransaction) throw sqliteError('cannot commit - no transaction is active');
+    if (!/^(BEGIN|START)/.test(sql)) return sql;
+    if (inTransaction) throw sqliteError('cannot start a transaction within a transaction');
+    // A reader must not hold the tenant's writer.
+    return isReadOnlyToken(owner.privileges) ? 'START TRANSACTION READ ONLY' : sql;
+  }
+
+  async #execute(text: NumberedText, options: LibsqlOptions): Promise<readonly string[]> {
+    const session = this.#session;
+    const { state } = session.parts;
+    const parameters = parametersOf(argumentsOf(text, options));
+    const before = state.totalChanges;
+    const answer =
+      text.sql === '' ? undefined : await session.run({ text: text.sql, textIsBytes: false }, parameters);
+    const hasRows = answer?.kind === 'rows';
+    const counts = {
+      affected_row_count: state.totalChanges - before,
+      last_insert_rowid: hasRows && answer.written === undefined ? null : String(state.lastInsertId),
+    };
+    const head = [JSON.stringify(describedColumns(hasRows ? answer.columns : [])), JSON.stringify(counts)];
+    return hasRows ? head.concat(await rowLines(answer, options)) : head;
+  }
+
+  async #describe(text: string): Promise<object> {
+    const head = headOf(text);
+    const { sql, names } =
+      transactionStatement(text, head) === undefined ? await this.#rewrite(text) : noText;
+    const plans =
+      sql === '' ? [] : await this.#session.translator.translate({ text: sql, textIsBytes: false });
+    return {
+      params: names.map(name => ({ name })),
+      cols: describedColumns(await this.#session.describe(plans)),
+      is_explain: head[0]?.text === 'explain',
+      is_readonly: !plans.some(mayWrite),
+    };
+  }
+}

@@ -1,0 +1,77 @@
+/**
+ * Tenant tokens. A token is a row of the tenant's user table, so it is replicated, and valid wherever the tenant is. It may read and
+ * change data and the schema, or only read.
+ */
+import type { TenantTokenInfo } from '../../api/token-types.ts';
+import { ObError } from '../../base/errors.ts';
+import { tokenUserPrefix } from '../../base/tenant-token.ts';
+import type { Random } from '../../platform/random.ts';
+import type { TenantEngine } from '../../tenant/engine.ts';
+import { withInternalSession, writeInternally } from '../internal-session.ts';
+import { holds, type PrivilegeSet } from '../privileges.ts';
+import { credentialsOf, findUser, readUser, removeUser, storeUser, usersWithPrefix } from '../users.ts';
+
+interface Tenant {
+  readonly name: string;
+  readonly engine: TenantEngine;
+}
+
+export interface TokenHolder {
+  readonly user: string;
+  readonly disconnect: () => void;
+}
+
+const holders = new WeakMap<TenantEngine, Set<TokenHolder>>();
+
+/** Registers a session, which a revocation on this server then ends. Returns the function that removes it. */
+export function holdToken(engine: TenantEngine, holder: TokenHolder): () => void {
+  const all = holders.get(engine) ?? new Set();
+  holders.set(engine, all.add(holder));
+  return () => void all.delete(holder);
+}
+
+export const isReadOnlyToken = (privileges: PrivilegeSet): boolean => !holds(privileges, 'INSERT');
+
+export const tenantTokens = {
+  async list({ engine }: Tenant): Promise<TenantTokenInfo[]> {
+    const users = await withInternalSession(engine, {}, session => usersWithPrefix(session, tokenUserPrefix));
+    return users.map(({ name, privileges }) => ({
+      name: name.slice(tokenUserPrefix.length),
+      readOnly: isReadOnlyToken(privileges),
+    }));
+  },
+
+  /** Throws OBS_LIBSQL_TOKEN_EXISTS. */
+  async store(
+    tenant: Tenant,
+    { name, readOnly }: TenantTokenInfo,
+    secret: string,
+    random: Random,
+  ): Promise<void> {
+    const user = tokenUserPrefix + name;
+    const credentials = await credentialsOf(secret, random);
+    const privileges: PrivilegeSet = new Set(
+      readOnly ? ['SELECT'] : ['SELECT', 'INSERT', 'UPDATE', 'DELETE', 'DDL'],
+    );
+    await writeInternally(tenant.engine, async session => {
+      if ((await findUser(session, user)) !== undefined)
+        throw new ObError('OBS_LIBSQL_TOKEN_EXISTS', { tenant: tenant.name, name });
+      await storeUser(session, { ...credentials, name: user, privileges, locked: false });
+    });
+  },
+
+  /** Throws OBS_LIBSQL_NO_SUCH_TOKEN. */
+  async revoke({ name: tenant, engine }: Tenant, name: string): Promise<void> {
+    const user = tokenUserPrefix + name;
+    if ((await readUser(engine, user)) === undefined)
+      throw new ObError('OBS_LIBSQL_NO_SUCH_TOKEN', { tenant, name });
+    const disconnect = (): void => {
+      for (const holder of holders.get(engine) ?? []) if (holder.user === user) holder.disconnect();
+    };
+    const removed = writeInternally(engine, session => removeUser(session, user));
+    // The token's own transactions must not keep the writer from its revocation. Later ones queue behind it.
+    disconnect();
+    await removed;
+    disconnect();
+  },
+};
