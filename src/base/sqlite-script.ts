@@ -57,12 +57,33 @@ export function firstToken(sql: string): string | undefined {
   return sqliteTokens(sql).next().value?.text;
 }
 
+interface Script {
+  readonly statements: string[];
+  readonly rest: string;
+}
+
 /** The complete statements, without their semicolons, and the text after them. A trigger ends with `; END ;`. */
-export function splitScript(sql: string): { readonly statements: string[]; readonly rest: string } {
+export function splitScript(sql: string): Script {
+  const steps = splitInSteps(sql);
+  for (;;) {
+    const step = steps.next();
+    if (step.done === true) return step.value;
+  }
+}
+
+const charactersPerStep = 65_536;
+
+/** As `splitScript`, with pauses in which the caller can let other work run. */
+export function* splitInSteps(sql: string): Generator<undefined, Script> {
+  let pauseAt = charactersPerStep;
   const statements: string[] = [];
   let [from, count, isTrigger] = [0, 0, false];
   let [first, beforeLast, last] = ['', '', ''];
   for (const { text, end } of sqliteTokens(sql)) {
+    if (end > pauseAt) {
+      pauseAt = end + charactersPerStep;
+      yield;
+    }
     if (text === ';' && (!isTrigger || (beforeLast === ';' && last === 'end'))) {
       if (count > 0) statements.push(sql.slice(from, end - 1));
       [from, count, isTrigger] = [end, 0, false];

@@ -4,6 +4,8 @@ export const httpConnectionsMax = 10_000;
 export const streamsMax = 5_000;
 /** Request bodies and stored SQL texts of all clients together. */
 export const heldBytesMax = 268_435_456;
+/** The objects and arrays of a body. Parsing blocks the event loop for each, and the smallest value takes 16 bytes. */
+export const containersMax = (bodyBytes: number): number => 10_000 + bodyBytes / 16;
 export const storedTextsMax = 1_024;
 /** Requests and steps that need no server would otherwise all run in one turn of the event loop. */
 export const stepsPerTurn = 256;

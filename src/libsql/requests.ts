@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { ObError } from '../base/errors.ts';
 import { listOf, statementFields } from '../mysql/libsql-command.ts';
-import { conditionDepthMax } from './limits.ts';
+import { conditionDepthMax, containersMax } from './limits.ts';
 
 type Condition =
   | { readonly type: 'ok' | 'error'; readonly step: number }
@@ -45,8 +45,22 @@ const baton = z.string().nullish();
 export const pipelineBody = z.object({ baton, requests: listOf(request) });
 export const cursorBody = z.object({ baton, batch });
 
+/** Counts the `{` and `[` outside strings. */
+function containersIn(json: Buffer): number {
+  let [count, isInString] = [0, false];
+  for (let at = 0; at < json.length; at++) {
+    const byte = json[at];
+    if (byte === 0x5c) at++;
+    else if (byte === 0x22) isInString = !isInString;
+    else if (!isInString && (byte === 0x7b || byte === 0x5b)) count++;
+  }
+  return count;
+}
+
 /** Throws OBS_LIBSQL_REQUEST. */
 export function parseBody<Body>(schema: z.ZodType<Body>, bytes: Buffer): Body {
+  if (containersIn(bytes) > containersMax(bytes.length))
+    throw new ObError('OBS_LIBSQL_REQUEST', { what: 'it has too many objects; send smaller batches' });
   let json: unknown;
   try {
     json = JSON.parse(bytes.toString());

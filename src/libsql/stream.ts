@@ -6,7 +6,7 @@
  */
 import { setImmediate } from 'node:timers/promises';
 import { ObError } from '../base/errors.ts';
-import { firstToken, splitScript } from '../base/sqlite-script.ts';
+import { firstToken, splitInSteps } from '../base/sqlite-script.ts';
 import { type LibsqlOptions, sessionClosed, unauthorized } from '../mysql/libsql-command.ts';
 import { stepsPerTurn, storedTextsMax } from './limits.ts';
 import { type Batch, holds, type SqlText, type Statement, type StreamRequest } from './requests.ts';
@@ -36,6 +36,14 @@ const resultText = ({ cols, counts, rows }: Result): string =>
   `{"cols":${cols},"rows":[${rows.join()}],${counts.slice(1)}`;
 
 const invalid = (what: string): ObError => new ObError('OBS_LIBSQL_REQUEST', { what });
+
+async function statementsOf(script: string): Promise<readonly string[]> {
+  for (const steps = splitInSteps(script); ; await setImmediate()) {
+    const { value } = steps.next();
+    if (value === undefined) continue;
+    return firstToken(value.rest) === undefined ? value.statements : [...value.statements, value.rest];
+  }
+}
 
 export class Stream {
   readonly login: Login;
@@ -117,12 +125,10 @@ export class Stream {
         const errors = outcomes.map(each => (each?.type === 'error' ? each.error : 'null'));
         return `,"result":{"step_results":[${results.join()}],"step_errors":[${errors.join()}]}`;
       }
-      case 'sequence': {
-        const { statements, rest } = splitScript(this.#textOf(request));
-        for (const sql of firstToken(rest) === undefined ? statements : [...statements, rest])
+      case 'sequence':
+        for (const sql of await statementsOf(this.#textOf(request)))
           await this.#run(sql, { want_rows: false });
         return '';
-      }
       case 'describe':
         return `,"result":${this.#counted(await this.#run(this.#textOf(request), { describes: true }))}`;
       case 'store_sql':

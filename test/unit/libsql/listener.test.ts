@@ -246,6 +246,12 @@ test('a malformed request is refused before any of it runs', async () => {
   for (const request of bad)
     expect(await pipeline([execute('INSERT INTO t VALUES (1)'), request])).toMatchObject({ status: 400 });
   expect((await post('/v2/pipeline', '{')).status).toBe(400);
+  expect(await (await post('/v2/pipeline', '['.repeat(50_000))).text()).toContain('too many objects');
+  const brackets = { type: 'text', value: '"[\\'.repeat(50_000) };
+  expect((await pipeline([execute('SELECT ?', { args: [brackets] }), close])).results).toMatchObject([
+    ok,
+    ok,
+  ]);
   expect(await rowsOf('SELECT v FROM t')).toEqual([]);
 });
 
