@@ -4,9 +4,16 @@
  * An established connection never throws. Any failure is reported once, through `onClose`.
  */
 import { connect as connectTcp, createServer, isIP, type Server, type Socket } from 'node:net';
-import { connect as connectTls, createServer as createTlsServer, type SecureContextOptions } from 'node:tls';
+import {
+  connect as connectTls,
+  createSecureContext,
+  createServer as createTlsServer,
+  type SecureContextOptions,
+  TLSSocket,
+} from 'node:tls';
 import type { NetAddress } from '../base/address.ts';
 import { tlsHandshakeMs, tlsHandshakesMax } from '../base/limits.ts';
+import { type PinnedKey, pinOf } from './pinned-key.ts';
 import { onChunk } from './socket-reading.ts';
 
 /** PEM texts. With `authorities` a server takes only clients that they have signed; without, a client trusts the system's. */
@@ -21,6 +28,8 @@ export interface ServerTls {
 /** Read anew for each connection. */
 export interface ClientTls {
   readonly authorities?: string;
+  /** The server must have one of these keys. Its name, its dates and `authorities` do not count then. */
+  readonly pins?: readonly string[];
   /** for servers that want to know who connects: those that have authorities themselves */
   readonly own?: { readonly certificate: string; readonly key: string };
 }
@@ -35,6 +44,9 @@ export interface Connection {
   readonly loopback: boolean;
   /** the other end is on this machine, whatever address it was reached at */
   readonly sameMachine: boolean;
+  readonly isEncrypted?: boolean;
+  /** this end's IP address */
+  readonly localHost?: string | undefined;
   /** bytes the kernel has not taken yet */
   readonly queuedBytes: number;
   /** Hands the parts to the kernel within this call, as one write, when nothing is queued before them. */
@@ -65,12 +77,19 @@ export class TlsRefusal extends Error {
   }
 }
 
+interface ListenOptions {
+  readonly connectionsMax: number;
+  readonly tls?: ServerTls;
+  /** A client that pins one of these keys gets it. Without `tls`, other clients may still connect in plain text. */
+  readonly keys?: readonly PinnedKey[];
+}
+
 export interface Net {
   /** Rejects with the system's error, one with code ETIMEDOUT, or a `TlsRefusal`. */
   connect(address: NetAddress, options: { timeoutMs: number; tls?: ClientTls }): Promise<Connection>;
   listen(
     address: NetAddress,
-    options: { connectionsMax: number; tls?: ServerTls },
+    options: ListenOptions,
     accept: (connection: Connection) => void,
   ): Promise<Listener>;
 }
@@ -89,6 +108,8 @@ class SocketConnection implements Connection {
   readonly remoteAddress: string;
   readonly loopback: boolean;
   readonly sameMachine: boolean;
+  readonly isEncrypted: boolean;
+  readonly localHost: string | undefined;
   readonly #socket: Socket;
   #closed = false;
   #error: Error | undefined;
@@ -98,6 +119,8 @@ class SocketConnection implements Connection {
     this.remoteAddress = farEnd(socket);
     this.loopback = isLoopback(socket.remoteAddress);
     this.sameMachine = this.loopback || socket.remoteAddress === socket.localAddress;
+    this.isEncrypted = socket instanceof TLSSocket;
+    this.localHost = socket.localAddress;
     socket.setNoDelay(true);
     socket.on('error', error => {
       this.#error = error;
@@ -149,6 +172,19 @@ class SocketConnection implements Connection {
 const isOfSystem = ({ code = '' }: NodeJS.ErrnoException): boolean =>
   /^E[A-Z0-9]+$/.test(code) && code !== 'EPROTO';
 
+/** The server name, by which a listener selects the key. */
+const pinnedName = (pins: readonly string[]): string => `${pins.join('.')}.invalid`;
+
+function hasPin(socket: TLSSocket, pins: readonly string[]): boolean {
+  try {
+    const certificate = socket.getPeerX509Certificate();
+    return certificate !== undefined && pins.includes(pinOf(certificate.publicKey));
+  } catch {
+    // The key is of a kind that Node cannot read.
+    return false;
+  }
+}
+
 function connect(address: NetAddress, options: { timeoutMs: number; tls?: ClientTls }): Promise<Connection> {
   return new Promise((resolve, reject) => {
     const { tls } = options;
@@ -157,6 +193,9 @@ function connect(address: NetAddress, options: { timeoutMs: number; tls?: Client
         ? connectTcp({ host: address.host, port: address.port })
         : connectTls({
             ...tlsNames(address.host),
+            ...(tls.pins === undefined
+              ? {}
+              : { servername: pinnedName(tls.pins), rejectUnauthorized: false }),
             port: address.port,
             minVersion: 'TLSv1.3',
             ...(tls.authorities === undefined ? {} : { ca: tls.authorities }),
@@ -175,6 +214,8 @@ function connect(address: NetAddress, options: { timeoutMs: number; tls?: Client
     );
     socket.once('error', failed);
     socket.once(tls === undefined ? 'connect' : 'secureConnect', () => {
+      if (tls?.pins !== undefined && !hasPin(socket as TLSSocket, tls.pins))
+        return failed(new Error('it does not have the pinned key, so it is another site or cluster'));
       clearTimeout(timer);
       const connection = new SocketConnection(socket);
       socket.removeListener('error', failed);
@@ -215,12 +256,48 @@ class TlsStrangers {
   introduced(socket: Socket): void {
     this.#sockets.delete(farEnd(socket));
   }
+
+  close(): void {
+    for (const socket of this.#sockets.values()) socket.destroy();
+  }
 }
 
-function tlsServer(tls: ServerTls, accepted: (socket: Socket) => void): Server {
-  const context = (): SecureContextOptions => ({
-    cert: tls.certificate,
-    key: tls.key,
+/** The first byte of a TLS connection. A frame begins with another. */
+const tlsHandshakeRecord = 0x16;
+
+/** Tells TLS from plain connections. One that stays silent counts as plain, so that the limits of the listener's owner apply to it. */
+class FirstBytes {
+  /** oldest first */
+  readonly #waiting = new Map<Socket, () => void>();
+
+  await(socket: Socket, onKnown: (isTls: boolean) => void): void {
+    if (this.#waiting.size >= tlsHandshakesMax) this.#waiting.values().next().value?.();
+    const decide = (chunk?: Buffer): void => {
+      clearTimeout(timer);
+      this.#waiting.delete(socket);
+      socket.off('data', decide).off('close', closed).pause();
+      if (socket.destroyed) return;
+      if (chunk !== undefined) socket.unshift(chunk);
+      onKnown(chunk?.[0] === tlsHandshakeRecord);
+    };
+    const closed = (): void => decide();
+    const timer = setTimeout(decide, tlsHandshakeMs);
+    this.#waiting.set(socket, decide);
+    socket
+      .on('data', decide)
+      .on('close', closed)
+      .on('error', () => {});
+  }
+
+  close(): void {
+    for (const socket of this.#waiting.keys()) socket.destroy();
+  }
+}
+
+function tlsServer(tls: ServerTls, keys: readonly PinnedKey[], accepted: (socket: Socket) => void): Server {
+  const context = (own: ServerTls = tls): SecureContextOptions => ({
+    cert: own.certificate,
+    key: own.key,
     minVersion: 'TLSv1.3',
     ...(tls.authorities === undefined ? {} : { ca: tls.authorities }),
   });
@@ -229,6 +306,10 @@ function tlsServer(tls: ServerTls, accepted: (socket: Socket) => void): Server {
     {
       ...context(),
       handshakeTimeout: tlsHandshakeMs,
+      SNICallback: (name, done) => {
+        const pinned = keys.find(({ pin }) => name.includes(pin));
+        done(null, pinned === undefined || pinned === tls ? undefined : createSecureContext(context(pinned)));
+      },
       ...(asksClients ? { requestCert: true, rejectUnauthorized: true } : {}),
     },
     accepted,
@@ -239,18 +320,29 @@ function tlsServer(tls: ServerTls, accepted: (socket: Socket) => void): Server {
 
 function listen(
   address: NetAddress,
-  options: { connectionsMax: number; tls?: ServerTls },
+  options: ListenOptions,
   accept: (connection: Connection) => void,
 ): Promise<Listener> {
-  const { tls } = options;
+  const { tls, keys = [] } = options;
+  const firstBytes = new FirstBytes();
   const strangers = new TlsStrangers(options.connectionsMax);
   const accepted = (socket: Socket): void => {
     strangers.introduced(socket);
     accept(new SocketConnection(socket));
   };
-  const server: Server = tls === undefined ? createServer(accepted) : tlsServer(tls, accepted);
+  const own = tls ?? keys[0];
+  const secure =
+    own === undefined
+      ? null
+      : tlsServer(own, keys, accepted).on('connection', socket => strangers.came(socket));
+  const either = (socket: Socket): void =>
+    firstBytes.await(socket, isTls => {
+      if (isTls) secure?.emit('connection', socket);
+      else accepted(socket.resume());
+    });
+  const server: Server =
+    secure === null ? createServer(accepted) : tls === undefined ? createServer(either) : secure;
   server.maxConnections = options.connectionsMax;
-  if (tls !== undefined) server.on('connection', socket => strangers.came(socket));
   return new Promise((resolve, reject) => {
     server.once('error', reject);
     server.listen(address.port, address.host, () => {
@@ -261,7 +353,11 @@ function listen(
       const port = bound !== null && typeof bound === 'object' ? bound.port : address.port;
       resolve({
         address: { host: address.host, port },
-        close: () => new Promise<void>(done => server.close(() => done())),
+        close: () => {
+          firstBytes.close();
+          strangers.close();
+          return new Promise<void>(done => server.close(() => done()));
+        },
       });
     });
   });

@@ -14,6 +14,7 @@ import type { ClientTls, Net, ServerTls } from '../../platform/net.ts';
 import type { Random } from '../../platform/random.ts';
 import { ChannelWatch } from '../../rpc/channel-watch.ts';
 import type { ListenerHost } from '../../rpc/node-accept.ts';
+import { clusterNet } from '../../rpc/cluster-tls.ts';
 import { NodeListener } from '../../rpc/node-listener.ts';
 import { ProblemLog } from '../../rpc/problem-log.ts';
 import { ArbiterCluster } from './arbiter-cluster.ts';
@@ -73,7 +74,10 @@ export class ArbiterService {
     this.#watch = new ChannelWatch(clock);
     this.#problems = new ProblemLog(clock, logger);
     this.#listener = new NodeListener({
-      net,
+      net: clusterNet(
+        net,
+        clusters.map(({ secret }) => secret),
+      ),
       ports: { clock, random, watch: this.#watch, self },
       listen,
       ...(tls === null ? {} : { tls: tls.server }),
@@ -171,7 +175,7 @@ export class ArbiterService {
       self: this.nodeId,
       version,
       journal: this.#journal,
-      net,
+      net: clusterNet(net, [secret]),
       clock,
       random,
       logger: logger.child({ cluster: name }),

@@ -6,6 +6,7 @@
 import type { NetAddress } from '../../base/address.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import type { RoleEpoch } from '../../base/scalars.ts';
+import { pinsOf } from '../../codec/pinned-user.ts';
 import { connectLeader } from '../../standby/network/leader-connect.ts';
 import type { PeerConnection } from '../../standby/network/peer-connection.ts';
 import { type NetworkSourceOptions, PeerNetworkSource } from '../../standby/network-source.ts';
@@ -51,7 +52,12 @@ export class PeerLink {
       ...this.#identity(route),
       addresses: route.addresses,
       knownEpoch,
-      ...(isShort ? { tunnelTo: address => host.sourceServers.tunnelTo(address, localTenant) } : {}),
+      ...(isShort
+        ? {
+            tunnelTo: address =>
+              host.sourceServers.tunnelTo(address, localTenant, pinsOf(route.credential.user)),
+          }
+        : {}),
       ...(timeoutMs === undefined ? {} : { timeoutMs }),
     });
   }
@@ -66,13 +72,18 @@ export class PeerLink {
     const { clock } = this.#options.host;
     const deadline = clock.now() + timeoutMs;
     let refusal: ObError | null = null;
+    let needsPins = false;
     for (const route of routes) {
+      const hasPins = pinsOf(route.credential.user) !== undefined;
+      if (needsPins && !hasPins) continue;
       const leftMs = Math.floor(deadline - clock.now());
       if (leftMs <= 0) break;
       try {
         return { connection: await this.connect(route, knownEpoch, leftMs), route };
       } catch (error) {
-        if (!isObError(error) || error.code !== 'OBS_PEER_ACCESS_DENIED') throw error;
+        // Another pairing may pin this site's key, but a failure of TLS must not lead to a login without it.
+        if (hasPins && isObError(error, 'OBS_PEER_TLS')) needsPins = true;
+        else if (!isObError(error, 'OBS_PEER_ACCESS_DENIED')) throw error;
         refusal ??= error;
       }
     }
@@ -94,7 +105,8 @@ export class PeerLink {
       addresses: route.addresses,
       ...nodes,
       mayWait: () => !isUrgent(),
-      inTurn: (address, login) => sourceServers.login(address, isUrgent(), login, this),
+      inTurn: (address, login) =>
+        sourceServers.login(address, isUrgent(), login, this, pinsOf(route.credential.user)),
     });
   }
 
@@ -105,11 +117,13 @@ export class PeerLink {
 
   #identity(route: PeerRoute) {
     const { host, localTenant, incarnation, isUnlisted, mayWait } = this.#options;
+    const pins = pinsOf(route.credential.user);
+    const tls = pins === undefined ? host.peerTls : { ...host.peerTls, pins };
     return {
       net: host.net,
       clock: host.clock,
       random: host.random,
-      ...(host.peerTls === null ? {} : { tls: host.peerTls }),
+      ...(tls === null ? {} : { tls }),
       cluster: host.clusterName,
       site: host.siteId,
       advertise: isUnlisted === true ? null : host.advertise(),

@@ -18,10 +18,12 @@ import type {
   PeerMessage,
   PeerMessageOf,
 } from '../../codec/peer-message.ts';
+import { pinsOf } from '../../codec/pinned-user.ts';
 import { type ScramVerifier, scramIterationsMin } from '../../codec/scram.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/logger.ts';
 import type { Connection, Listener, Net, ServerTls } from '../../platform/net.ts';
+import type { PinnedKey } from '../../platform/pinned-key.ts';
 import type { Random } from '../../platform/random.ts';
 import {
   followerHoldBytesDefault,
@@ -43,6 +45,8 @@ export interface LogServerOptions {
   readonly net: Net;
   readonly address: NetAddress;
   readonly tls?: ServerTls;
+  /** The site's own key, for sites that were paired by an invitation. */
+  readonly key?: PinnedKey;
   readonly cluster: string;
   readonly site: string;
   /** Returns this site's peer address as host:port, or null. */
@@ -94,11 +98,15 @@ export class LogServer {
 
   /** Resolves with the address bound. */
   async start(): Promise<NetAddress> {
-    const { net, address, tls } = this.#options;
+    const { net, address, tls, key } = this.#options;
     const listener = await net.listen(
       address,
       // The extra capacity lets connections beyond the limit receive an error.
-      { connectionsMax: peerConnectionsMax + peerHandshakesMax, ...(tls === undefined ? {} : { tls }) },
+      {
+        connectionsMax: peerConnectionsMax + peerHandshakesMax,
+        ...(tls === undefined ? {} : { tls }),
+        keys: key === undefined ? [] : [key],
+      },
       connection => this.#accept(connection),
     );
     this.#listener = listener;
@@ -281,6 +289,11 @@ export class LogServer {
   async #hello(channel: PeerChannel, hello: Hello, payload: Uint8Array): Promise<Login> {
     const version = agreeVersion(hello);
     if (version instanceof ObError) throw version;
+    if (pinsOf(hello.user) !== undefined && !channel.isEncrypted)
+      throw new ObError('OBS_PEER_TLS', {
+        address: 'this site',
+        why: 'a credential from an invitation needs TLS, which servers of release 0.2.0 do not use for it',
+      });
     if (hello.mayWait !== true) this.#options.directory.want?.(hello.tenant);
     // A missing tenant is reported before login, so that a standby can tell that its source was dropped.
     if (this.#options.directory.find(hello.tenant) === undefined) {

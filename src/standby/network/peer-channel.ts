@@ -72,6 +72,10 @@ export class PeerChannel {
     return this.#connection.sameMachine;
   }
 
+  get isEncrypted(): boolean {
+    return this.#connection.isEncrypted === true;
+  }
+
   get open(): boolean {
     return this.#open;
   }

@@ -48,8 +48,9 @@ export class SourceServers {
     isUrgent: boolean,
     login: () => Promise<PeerConnection>,
     pull: object = {},
+    pins?: readonly string[],
   ): Promise<PeerConnection> {
-    return this.#serverAt(address).login(isUrgent, login, pull);
+    return this.#serverAt(address, pins).login(isUrgent, login, pull);
   }
 
   /** Makes that standby's waiting login urgent. */
@@ -58,13 +59,15 @@ export class SourceServers {
   }
 
   /** `TunnelSlot.take`. */
-  tunnelTo(address: NetAddress, tenant: string): Tunnel | null {
-    return this.#serverAt(address).tunnel.take(tenant);
+  tunnelTo(address: NetAddress, tenant: string, pins?: readonly string[]): Tunnel | null {
+    return this.#serverAt(address, pins).tunnel.take(tenant);
   }
 
-  #serverAt(address: NetAddress): SourceServer {
-    const name = addressText(address);
-    const server = this.#servers.get(name) ?? new SourceServer({ ...this.#options, address });
+  /** Logins with different pins share nothing, so a session never moves to a connection that was verified less than its own. */
+  #serverAt(address: NetAddress, pins: readonly string[] | undefined): SourceServer {
+    const name = [addressText(address), ...(pins ?? [])].join(' ');
+    const tls = pins === undefined ? this.#options.tls : { ...this.#options.tls, pins };
+    const server = this.#servers.get(name) ?? new SourceServer({ ...this.#options, address, tls });
     // The map is in order of use.
     this.#servers.delete(name);
     this.#servers.set(name, server);

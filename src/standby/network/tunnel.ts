@@ -114,6 +114,7 @@ export class Tunnel {
       remoteAddress: channel.remoteAddress,
       loopback: channel.loopback,
       sameMachine: channel.sameMachine,
+      isEncrypted: channel.isEncrypted,
       get queuedBytes() {
         return channel.queuedBytes;
       },
