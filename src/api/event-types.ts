@@ -18,8 +18,8 @@ export interface EventFilter {
 }
 
 export interface Caller {
-  readonly via: 'token' | 'dashboard' | 'sql';
-  /** the name of the token, or user@tenant */
+  readonly via: 'token' | 'dashboard' | 'sql' | 'peer';
+  /** the name of the token, user@tenant, an invitation or a paired site */
   readonly name: string;
   /** the IP address that the request came from */
   readonly from: string;

@@ -1,6 +1,7 @@
 /** Inputs and results of the operations on a whole site: pairing, the default archive, and role changes of many tenants. */
 import { z } from 'zod';
 import type { FailoverOverride } from '../role/row.ts';
+import type { InvitationOperations } from './invitation-types.ts';
 import { batchParallelDefault, batchParallelMax, type TenantOutcome } from './tenant-batch.ts';
 import type { LossCertificate, Progress, StepReport } from './tenant-types.ts';
 
@@ -25,7 +26,8 @@ export const siteInputs = {
   }),
   follow: z.strictObject({
     from: uri.nullable().default(null),
-    secret: z.string().max(256).nullable().default(null),
+    /** A site credential with `from`, or an invitation without. */
+    secret: z.string().max(4096).nullable().default(null),
     pattern,
     archive: uri.nullable().default(null),
   }),
@@ -72,7 +74,7 @@ export interface SiteInfo {
   readonly interrupted: { readonly kind: SiteRoleChange['kind']; readonly tenants: number } | null;
 }
 
-export interface SiteOperations {
+export interface SiteOperations extends InvitationOperations {
   site(): Promise<SiteInfo>;
   /** Returns the same credential for the same `site` until it is revoked. `from` is this site's peer addresses. */
   issueCredential(options: {

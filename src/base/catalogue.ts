@@ -11,6 +11,7 @@ import { clusterErrors } from './catalogue/cluster.ts';
 import { configErrors } from './catalogue/config.ts';
 import { fleetErrors } from './catalogue/fleet.ts';
 import { generalErrors } from './catalogue/general.ts';
+import { invitationErrors } from './catalogue/invitation.ts';
 import { jobErrors } from './catalogue/jobs.ts';
 import { libsqlErrors } from './catalogue/libsql.ts';
 import { logErrors } from './catalogue/log.ts';
@@ -48,6 +49,7 @@ const rows = {
   ...protectionErrors,
   ...rejoinErrors,
   ...siteErrors,
+  ...invitationErrors,
   ...sqlErrors,
   ...sqlValueErrors,
   ...schemaErrors,

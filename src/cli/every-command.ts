@@ -13,7 +13,9 @@ import { addDoctor } from './commands/doctor.ts';
 import { addDump } from './commands/dump.ts';
 import { addEvents } from './commands/events.ts';
 import { addInit } from './commands/init.ts';
+import { addInvite } from './commands/invite.ts';
 import { addJobs } from './commands/jobs.ts';
+import { addJoin } from './commands/join.ts';
 import { addProtection } from './commands/protection.ts';
 import { addProxy } from './commands/proxy.ts';
 import { addRejoin } from './commands/rejoin.ts';
@@ -30,6 +32,8 @@ import { addVerify } from './commands/verify.ts';
 export function addEveryCommand(program: CliCommand): void {
   addInit(program);
   addServer(program);
+  addInvite(program);
+  addJoin(program);
   addArbiter(program);
   addProxy(program);
   addStatus(program);

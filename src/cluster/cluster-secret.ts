@@ -6,14 +6,15 @@ import { hkdfSync } from 'node:crypto';
 import { readFileSync, statSync } from 'node:fs';
 import { ObError } from '../base/errors.ts';
 import type { Random } from '../platform/random.ts';
+import { tlsSecretPrefix } from '../rpc/cluster-tls.ts';
 import { SecretBox } from '../rpc/secret-box.ts';
 import { clusterSecretBytesMax, clusterSecretBytesMin } from './limits.ts';
 
 const drawnBytes = 36;
 
 /** A new secret, as one line of text. */
-export const drawClusterSecret = (random: Random): string =>
-  Buffer.from(random.bytes(drawnBytes)).toString('base64');
+export const drawClusterSecret = (random: Random, hasTls = false): string =>
+  (hasTls ? tlsSecretPrefix : '') + Buffer.from(random.bytes(drawnBytes)).toString('base64');
 
 /** Throws OBS_CLUSTER_SECRET_FILE. */
 export function readClusterSecret(path: string): string {

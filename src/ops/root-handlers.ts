@@ -264,6 +264,10 @@ export class RootHandlers implements Omit<RootOperations, keyof FleetOperations>
   readonly unpair: SiteOperations['unpair'] = (...all) => this.#options.site().unpair(...all);
   readonly setDefaultArchive: SiteOperations['setDefaultArchive'] = (...all) =>
     this.#options.site().setDefaultArchive(...all);
+  readonly invite: SiteOperations['invite'] = request => this.#options.site().invite(request);
+  readonly invitations: SiteOperations['invitations'] = () => this.#options.site().invitations();
+  readonly revokeInvitation: SiteOperations['revokeInvitation'] = id =>
+    this.#options.site().revokeInvitation(id);
   readonly changeRoles: SiteOperations['changeRoles'] = (...all) => this.#options.site().changeRoles(...all);
 
   #exists(name: string): boolean {

@@ -29,6 +29,7 @@ import { nodeRandom } from '../platform/random.ts';
 import { tuneRuntime } from '../platform/runtime-settings.ts';
 import { flushArchives } from '../replica/final-flush.ts';
 import { SiteNames } from '../replica/site-names.ts';
+import { clusterNet } from '../rpc/cluster-tls.ts';
 import { NodeLinks } from '../rpc/node-links.ts';
 import { MysqlFrontEnd } from '../sql/front-end.ts';
 import { holds } from '../sql/privileges.ts';
@@ -83,8 +84,8 @@ export interface StartOptions {
   readonly config: ServerConfig;
   /** The server watches this file for changes of reloadable keys. */
   readonly configPath: string | null;
-  /** Called when the server starts to wait for a cluster. Only the HTTP API is open then. */
-  readonly onWaiting?: (addresses: { readonly httpAddress: string }) => void;
+  /** Called when the server starts to wait for a cluster. Only the HTTP API is open then. `giveUp` ends that wait. */
+  readonly onWaiting?: (addresses: { readonly httpAddress: string }, giveUp: () => void) => void;
 }
 
 const viewTimeoutMs = 10_000;
@@ -137,9 +138,9 @@ export async function startServer(options: StartOptions): Promise<RunningServer 
   const shutdown = new Shutdown(logger);
   const systemd = new SystemdNotifier(process.env, logger, nodeClock);
   // A waiting server counts as started: only an operator can bootstrap it, perhaps days later.
-  const onWaiting: StartOptions['onWaiting'] = addresses => {
+  const onWaiting: StartOptions['onWaiting'] = (...all) => {
     systemd.ready('Waiting to join a cluster');
-    options.onWaiting?.(addresses);
+    options.onWaiting?.(...all);
   };
   try {
     const server = await start({ ...options, onWaiting }, logger, shutdown);
@@ -238,7 +239,7 @@ async function openLinks(context: Context): Promise<Cluster | null> {
   if (identity === null) return null;
   const { host, port } = config.cluster;
   const links = new NodeLinks({
-    net: nodeNet,
+    net: clusterNet(nodeNet, [identity.secret]),
     clock: nodeClock,
     random: nodeRandom,
     logger,
@@ -265,6 +266,7 @@ async function join(
 ): Promise<{ readonly http: Http | null } | null> {
   const { directory, shutdown } = context;
   let httpAddress = '';
+  const givenUp = Promise.withResolvers<void>();
   const joined = await joinCluster({
     ...context,
     identity,
@@ -273,9 +275,9 @@ async function join(
     random: nodeRandom,
     onWaiting: addresses => {
       ({ httpAddress } = addresses);
-      onWaiting?.(addresses);
+      onWaiting?.(addresses, givenUp.resolve);
     },
-    stopped: shutdown.begun,
+    stopped: Promise.race([shutdown.begun, givenUp.promise]),
   });
   if (joined === null) return null;
   const { listener, api } = joined;
@@ -371,6 +373,7 @@ async function listenForSites(
     net: nodeNet,
     address: { host: config.peer.host, port: config.peer.port },
     ...(peer === null ? {} : { tls: peer.server }),
+    key: parts.site.key,
     cluster: config.clusterName,
     site: directory.siteId,
     advertise: () => host.advertise(),

@@ -79,7 +79,7 @@ describe.skipIf(!isPresent('the examples of the manual', ['bash', 'mysql']))('th
     expect(refusal).toContain('error 4038');
     expect(refusal).toContain(`serves clients at 127.0.0.1:${ports.get('2181')}`);
     expect(outputOf('from the next leader')).toMatch(/1 +hello\n2 +from the next leader\n/);
-    expect(outputOf('standby create')).toMatch(/1 +hello\n2 +from the next leader\n/);
+    expect(outputOf('orders#oslo')).toMatch(/1 +hello\n2 +from the next leader\n/);
     expect(outputOf('obstandby dashboard')).toContain(`http://127.0.0.1:${ports.get('3886')}/`);
     expect(outputOf("'WEAK'")).toMatch(/ +written in oslo\n/);
     expect(outputOf('failover')).toMatch(/certificate/i);

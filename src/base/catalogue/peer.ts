@@ -25,7 +25,7 @@ export const peerErrors = {
   OBS_PEER_TLS: {
     kind: 'unavailable',
     message: '{address} is reachable, but the TLS connection failed: {why}',
-    hint: 'If the certificate has expired, renew it under the same file name. Otherwise compare peer.tlsCertFile and peer.tlsCaFile at both sites.',
+    hint: 'If the certificate has expired, renew it under the same file name. Otherwise compare peer.tlsCertFile and peer.tlsCaFile at both sites. A site that lost its data needs a new invitation.',
   },
   OBS_PEER_BROKE_OFF: {
     kind: 'unavailable',

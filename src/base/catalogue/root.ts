@@ -30,7 +30,7 @@ export const rootErrors = {
   },
   OBS_CLUSTER_OF_ONE: {
     message: 'this server is a standalone server: cluster.secretFile is not set',
-    hint: 'Set cluster.secretFile and restart the server. You can then add other servers.',
+    hint: 'Run (umask 077; obstandby cluster secret --tls > cluster.secret), set cluster.secretFile to that file and cluster.host to an address that other servers can reach, and restart the server.',
   },
   OBS_CLUSTER_BOOTSTRAPPED: {
     message: 'this server already belongs to cluster {cluster}',

@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { lstatSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, join, resolve } from 'node:path';
 import { parseDuration } from '../../base/duration.ts';
-import { firstConfigText } from '../../server/config/first-config.ts';
+import { type FirstSettings, firstConfigText } from '../../server/config/first-config.ts';
 import { checkedArchive, parseConfig } from '../../server/config/server-config.ts';
 import { publicLocation } from '../../server/entry.ts';
 import type { CliCommand } from '../cli-command.ts';
@@ -42,10 +42,20 @@ export function addInit(program: CliCommand): void {
     .run(async (output, directory: string, options: InitOptions) => init(output, directory, options));
 }
 
-function init(output: Output, directory: string, options: InitOptions): void {
-  const { name, data, archive = null, keep, host } = options;
-  const sql = /^\d{1,5}$/.test(options.port) ? Number(options.port) : 0;
+/** The ports of a server, for the text of `--port`. */
+export function portsFrom(text: string): FirstSettings['ports'] {
+  const sql = /^\d{1,5}$/.test(text) ? Number(text) : 0;
   if (sql < 1 || sql > 65_530) throw usageError('--port must be from 1 to 65530');
+  return { sql, peer: sql + 1, cluster: sql + 4, http: sql + 5 };
+}
+
+/** Returns the paths of the configuration and of the password, and the archive's location. */
+export function writeFirstFiles(
+  directory: string,
+  options: InitOptions,
+): { readonly files: readonly [string, string]; readonly location: string | null } {
+  const { name, data, archive = null, keep, host } = options;
+  const ports = portsFrom(options.port);
   if (parseDuration(keep) === null) throw usageError('--keep must be a duration such as 14d');
   const text = firstConfigText({
     clusterName:
@@ -59,7 +69,7 @@ function init(output: Output, directory: string, options: InitOptions): void {
     archive,
     keep,
     host,
-    ports: { sql, peer: sql + 1, cluster: sql + 4, http: sql + 5 },
+    ports,
   });
   const parsed = parseConfig(text, resolve(directory));
   const { location } = parsed.archive;
@@ -72,6 +82,12 @@ function init(output: Output, directory: string, options: InitOptions): void {
       [password, `${randomBytes(passwordBytes).toString('base64url')}\n`],
     ]),
   );
+  return { files: [config, password], location };
+}
+
+function init(output: Output, directory: string, options: InitOptions): void {
+  const { files, location } = writeFirstFiles(directory, options);
+  const [config, password] = files;
   const isHere = resolve(directory) === process.cwd();
   const next = `${isHere ? '' : `cd ${shellWord(directory)} && `}obstandby server`;
   output.result(
@@ -80,7 +96,7 @@ function init(output: Output, directory: string, options: InitOptions): void {
       `Wrote ${config}, and the password of root@sys to ${password}.`,
       location === null
         ? `There will be no backups until you set archive.location in ${config}.`
-        : `Every tenant will be backed up to ${publicLocation(location)}, and can be restored for ${keep}.`,
+        : `Every tenant will be backed up to ${publicLocation(location)}, and can be restored for ${options.keep}.`,
       `Start the server: ${next}`,
       'Then, in that directory, adopt your databases: obstandby tenant create --from-sqlite FOLDER',
     ].join('\n'),

@@ -109,11 +109,11 @@ export function addProxy(program: CliCommand): void {
       'after',
       '\nExample:\n  obstandby proxy run --config proxy.yaml\n  mysql -h 127.0.0.1 -P 2883 -u root@orders -p',
     )
-    .run(run);
+    .run(runProxyCommand);
   addProxyFleet(proxy);
 }
 
-async function run(output: Output, options: ProgramOptions): Promise<undefined> {
+export async function runProxyCommand(output: Output, options: ProgramOptions): Promise<undefined> {
   if (options.sample === true) return void process.stdout.write(sampleProxyConfig());
   const path = configPath(options, 'proxy');
   const config = readProxyConfig(path, processEnvironment);
@@ -130,7 +130,9 @@ async function run(output: Output, options: ProgramOptions): Promise<undefined> 
   );
 }
 
-function localSettings(options: FileOptions): Omit<Parameters<typeof proxyConfigText>[0], 'sites'> {
+export function localSettings(
+  options: Omit<FileOptions, 'out'>,
+): Omit<Parameters<typeof proxyConfigText>[0], 'sites'> {
   const { host, port, caFile, versionsDir } = options;
   const httpPort = options.httpPort ?? (port === defaultPort ? defaultHttpPort : 0);
   if (port !== 0 && port === httpPort) throw usageError('--port and --http-port must differ');

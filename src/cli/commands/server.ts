@@ -1,7 +1,10 @@
 /** `obstandby server`: runs one server in the foreground until a signal or a fatal error. */
+import type { RunningServer } from '../../server/compose.ts';
+import type { ServerConfig } from '../../server/config/schema.ts';
 import { checkedArchive, firstSysPassword } from '../../server/config/server-config.ts';
 import { readConfig, sampleConfig, startServer } from '../../server/entry.ts';
 import type { CliCommand } from '../cli-command.ts';
+import type { Output } from '../output.ts';
 import {
   configPath,
   type ProgramOptions,
@@ -31,20 +34,32 @@ export function addServer(program: CliCommand): void {
         output.result({ ok: true, config: path }, validText(path));
         return 0;
       }
-      const server = await startServer({
-        config,
-        configPath: path,
-        onWaiting: ({ httpAddress }) =>
-          output.result(
-            { ok: true, waiting: true, httpAddress, pid: process.pid },
-            `waiting to join a cluster: API on ${httpAddress}`,
-          ),
-      });
-      if (server === null) return 0;
-      output.result(
-        { ok: true, ready: true, ...server.addresses, pid: process.pid },
-        `ready: SQL on ${server.addresses.sqlAddress}, peers on ${server.addresses.peerAddress}, API on ${server.addresses.httpAddress}`,
-      );
-      return server.ended;
+      return (await serve(output, path, config))?.ended ?? 0;
     });
+}
+
+/** Starts a server and reports its progress. Null if it stopped while it waited to join a cluster. */
+export async function serve(
+  output: Output,
+  path: string | null,
+  config: ServerConfig,
+  onWaiting?: (giveUp: () => void) => void,
+): Promise<RunningServer | null> {
+  const server = await startServer({
+    config,
+    configPath: path,
+    onWaiting: ({ httpAddress }, giveUp) => {
+      output.result(
+        { ok: true, waiting: true, httpAddress, pid: process.pid },
+        `waiting to join a cluster: API on ${httpAddress}`,
+      );
+      onWaiting?.(giveUp);
+    },
+  });
+  if (server !== null)
+    output.result(
+      { ok: true, ready: true, ...server.addresses, pid: process.pid },
+      `ready: SQL on ${server.addresses.sqlAddress}, peers on ${server.addresses.peerAddress}, API on ${server.addresses.httpAddress}`,
+    );
+  return server;
 }

@@ -1,6 +1,7 @@
 /**
  * The site credential: one secret with which two paired sites log in to each other's tenants. Its text holds an id, which
  * becomes the user name `site:ID`, and the whole text is the password. It is no SQL user, so it cannot open a SQL session.
+ * One that came from an invitation ends with the pins of both sites, and so does its user name.
  */
 import {
   deriveScramKeys,
@@ -8,30 +9,42 @@ import {
   scramIterationsMin,
   scramVerifierOf,
 } from '../../codec/scram.ts';
+import { pinsOf } from '../../codec/pinned-user.ts';
 import type { Random } from '../../platform/random.ts';
 import { pairingsMax } from './limits.ts';
 
-export const newCredential = (random: Random): string =>
-  `obsite_${Buffer.from(random.bytes(8)).toString('hex')}_${Buffer.from(random.bytes(32)).toString('hex')}`;
+export function newCredential(
+  random: Random,
+  invited?: { readonly id: string; readonly pins: readonly string[] },
+): string {
+  const draw = (bytes: number): string => Buffer.from(random.bytes(bytes)).toString('hex');
+  return ['obsite', invited?.id ?? draw(8), draw(32), ...(invited?.pins ?? [])].join('_');
+}
 
-export const isCredential = (text: string): boolean => /^obsite_[0-9a-f]{16}_[0-9a-f]{64}$/.test(text);
+export const isCredential = (text: string): boolean =>
+  /^obsite_[0-9a-f]{16}_[0-9a-f]{64}((_[0-9a-f]{32}){2})?$/.test(text);
 
-export const userOf = (secret: string): string => `site:${secret.split('_')[1]}`;
+export function userOf(secret: string): string {
+  const [, id, , ...pins] = secret.split('_');
+  return ['site', id, ...pins].join(':');
+}
 
-export const isSiteUser = (user: string): boolean => /^site:[0-9a-f]{16}$/.test(user);
+export const isSiteUser = (user: string): boolean => /^site:[0-9a-f]{16}((:[0-9a-f]{32}){2})?$/.test(user);
+
+export const isPinned = (secret: string | null): boolean =>
+  secret !== null && pinsOf(userOf(secret)) !== undefined;
 
 /** Every login of a paired site needs its verifier, and deriving one is slow by design. */
 export class SiteVerifiers {
   readonly #bySecret = new Map<string, Promise<ScramVerifier>>();
 
-  /** The salt is the user name, so the keys that one site learns from a login also fit at the other. */
+  /** The salt is the user name without pins, so the keys that one site learns from a login also fit at the other. */
   of(secret: string): Promise<ScramVerifier> {
     let verifier = this.#bySecret.get(secret);
     if (verifier === undefined) {
       if (this.#bySecret.size >= pairingsMax) this.#bySecret.clear();
-      verifier = deriveScramKeys(secret, Buffer.from(userOf(secret)), scramIterationsMin).then(
-        scramVerifierOf,
-      );
+      const salt = Buffer.from(userOf(secret).split(':', 2).join(':'));
+      verifier = deriveScramKeys(secret, salt, scramIterationsMin).then(scramVerifierOf);
       this.#bySecret.set(secret, verifier);
     }
     return verifier;

@@ -22,3 +22,8 @@ export const probeValidMs = 10_000;
 export const overridesValidMs = 600_000;
 /** The interval at which `standby unfollow` checks whether the standbys of protected primaries have reconnected. */
 export const standbyPollMs = 500;
+export const invitationsMax = 64;
+/** How long an invitation is listed after its expiry. Until then, the machine that used it can repeat its command. */
+export const invitationKeepMs = 604_800_000;
+/** The use of an invitation, which may wait for a new server's first heartbeat. */
+export const invitationCallMs = 45_000;

@@ -19,17 +19,18 @@ import type { Logger } from '../../platform/logger.ts';
 import type { Random } from '../../platform/random.ts';
 import { parseArchiveDest } from '../../sys/archive-dest.ts';
 import { isCredential, newCredential, userOf } from './credential.ts';
-import { listingMax, listingPageMax, pairingsMax, standbyPollMs } from './limits.ts';
+import { type Invitation, isInvitation, parseInvitation, refusedError } from './invitation-text.ts';
+import { type InvitationPorts, Invitations } from './invitations.ts';
+import { listingMax, listingPageMax, standbyPollMs } from './limits.ts';
 import type { RemoteTenant } from './reconcile-core.ts';
 import { Reconciler } from './reconciler.ts';
 import { RoleBatch } from './role-batch.ts';
-import type { Pairing, SiteStore } from './site-store.ts';
+import { issuedPairing, type Pairing, type SiteStore, withPairing } from './site-store.ts';
 
 /** Dependencies outside this site's root service. */
-export interface SitePorts {
-  /** this site's name and peer addresses */
-  readonly name: string;
-  readonly advertise: () => string | null;
+export interface SitePorts extends InvitationPorts {
+  /** Uses the invitation in this site's name, and returns the site credential. A repeated call returns the same. */
+  readonly accept: (invitation: Invitation) => Promise<string>;
   /** Logs in to a paired site, and returns its unchecked response to a listing request. */
   readonly requestListing: (from: string, secret: string, request: object) => Promise<unknown>;
   readonly listArchive: (location: string) => Promise<readonly RemoteTenant[]>;
@@ -72,7 +73,7 @@ const listing = z.object({
 });
 type Listing = z.output<typeof listing>;
 
-export class SiteControl implements SiteOperations {
+export class SiteControl extends Invitations implements SiteOperations {
   readonly #options: SiteControlOptions;
   readonly #reconciler: Reconciler;
   readonly #batch: RoleBatch;
@@ -80,6 +81,7 @@ export class SiteControl implements SiteOperations {
   readonly #listings = new Map<string, readonly RemoteTenant[]>();
 
   constructor(options: SiteControlOptions) {
+    super(options);
     this.#options = options;
     this.#batch = new RoleBatch({ ...options, isSourceSilent: options.ports.isSourceSilent });
     this.#reconciler = new Reconciler({ ...options, list: pairing => this.#observe(pairing) });
@@ -118,27 +120,15 @@ export class SiteControl implements SiteOperations {
         secret = issued;
         return {};
       }
-      const pairing = {
-        site,
-        secret,
-        from: null,
-        pattern: '*',
-        archive: null,
-        reportedArchive: null,
-        isFollower: false,
-      };
-      return { pairings: withPairing(pairings, pairing) };
+      return { pairings: withPairing(pairings, issuedPairing(site, secret)) };
     });
     return { secret, from: ports.advertise() };
   }
 
-  async follow({
-    from,
-    secret,
-    pattern,
-    archive,
-  }: FollowRequest): Promise<{ site: string; tenants: string[] }> {
+  async follow(request: FollowRequest): Promise<{ site: string; tenants: string[] }> {
     const { store, ports } = this.#options;
+    const { pattern, archive } = request;
+    const { from, secret } = isInvitation(request.secret ?? '') ? await this.#accept(request) : request;
     if (from === null && archive === null)
       throw invalid('it needs the addresses of a site, an archive, or both');
     if (from !== null && !addresses.safeParse(from).success)
@@ -165,6 +155,24 @@ export class SiteControl implements SiteOperations {
       site,
       tenants: [...new Set(matching.flatMap(({ name, role }) => (role === 'STANDBY' ? [] : name)))],
     };
+  }
+
+  async #accept({ from, secret }: FollowRequest): Promise<{ from: string; secret: string }> {
+    const { ports } = this.#options;
+    const invitation = parseInvitation(secret ?? '');
+    const { kind, site, invitee, pin } = invitation;
+    if (kind !== 'site')
+      throw new ObError('OBS_INVITATION_WRONG_KIND', { kind, why: 'it was given to a site' });
+    if (pin === ports.pin)
+      throw refusedError(
+        'this site issued it',
+        'run obstandby join on the other machine, or in another directory',
+      );
+    if (site === ports.name)
+      throw refusedError(`both sites are named ${site}`, `set clusterName to ${invitee} here`);
+    ports.mustBeUpgraded();
+    const addresses = from ?? invitation.addresses;
+    return { from: addresses, secret: await ports.accept({ ...invitation, addresses }) };
   }
 
   async unpair({ site }: { site: string }): Promise<void> {
@@ -304,12 +312,3 @@ const withoutKeys = (location: string | null): string | null =>
   location === null ? null : publicLocation(location);
 
 const invalid = (why: string): ObError => new ObError('OBS_SITE_PAIRING_INVALID', { why });
-
-/** Replaces the pairing with the same site or credential. */
-function withPairing(pairings: readonly Pairing[], pairing: Pairing): Pairing[] {
-  const others = pairings.filter(
-    ({ site, secret }) => site !== pairing.site && (secret === null || secret !== pairing.secret),
-  );
-  if (others.length >= pairingsMax) throw invalid(`a site can have at most ${pairingsMax} pairings`);
-  return [...others, pairing];
-}

@@ -1,14 +1,17 @@
 /**
- * The site's pairings, default archive and unfinished role change, in the sys tenant. They are encrypted, because they hold
+ * The site's pairings, invitations, default archive and unfinished role change, in the sys tenant. They are encrypted, because they hold
  * credentials. Only the root service's leader opens this store, so it can answer reads from memory.
  */
+import type { InvitationInfo } from '../../api/invitation-types.ts';
 import type { SiteRoleChange } from '../../api/site-types.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
+import { ObError } from '../../base/errors.ts';
 import { roleEpoch, type WallMicros } from '../../base/scalars.ts';
 import { SerialQueue } from '../../base/serial-queue.ts';
 import { decryptJson, encryptJson } from '../../rpc/encrypted-json.ts';
 import type { SecretBox } from '../../rpc/secret-box.ts';
 import type { SysSession } from '../../sys/sys-session.ts';
+import { pairingsMax } from './limits.ts';
 
 export interface Pairing {
   readonly site: string;
@@ -24,6 +27,35 @@ export interface Pairing {
   readonly isFollower: boolean;
 }
 
+/** The pairing at the site that issues the credential, until the other site has used it. */
+export const issuedPairing = (site: string, secret: string): Pairing => ({
+  site,
+  secret,
+  from: null,
+  pattern: '*',
+  archive: null,
+  reportedArchive: null,
+  isFollower: false,
+});
+
+/** Replaces the pairing with the same site or credential. */
+export function withPairing(pairings: readonly Pairing[], pairing: Pairing): Pairing[] {
+  const others = pairings.filter(
+    ({ site, secret }) => site !== pairing.site && (secret === null || secret !== pairing.secret),
+  );
+  if (others.length >= pairingsMax)
+    throw new ObError('OBS_SITE_PAIRING_INVALID', { why: `a site can have at most ${pairingsMax} pairings` });
+  return [...others, pairing];
+}
+
+export interface StoredInvitation extends Omit<InvitationInfo, 'state'> {
+  /** the SCRAM verifier of its secret, whose salt is the id */
+  readonly storedKey: string;
+  readonly serverKey: string;
+  /** the hash of the claim that used it */
+  readonly claim: string | null;
+}
+
 export interface BatchJournal {
   readonly request: SiteRoleChange;
   readonly startTime: WallMicros;
@@ -37,6 +69,8 @@ export interface BatchJournal {
 
 export interface SiteState {
   readonly pairings: readonly Pairing[];
+  /** Release 0.2.0 keeps this field without reading it. */
+  readonly invitations: readonly StoredInvitation[];
   readonly defaultArchive: string | null;
   /** the incarnations whose archive the reconciler has begun to set up */
   readonly archiving: readonly string[];
@@ -47,7 +81,13 @@ type StoredRole = Pick<TenantInfo, 'role' | 'switchoverStatus' | 'roleEpoch'> & 
   readonly isProtected: boolean;
 };
 
-const empty: SiteState = { pairings: [], defaultArchive: null, archiving: [], journal: null };
+const empty: SiteState = {
+  pairings: [],
+  invitations: [],
+  defaultArchive: null,
+  archiving: [],
+  journal: null,
+};
 const context = 'site state';
 
 export class SiteStore {

@@ -1,7 +1,9 @@
 /**
  * Connects the site-wide operations to the root service, to archives and to paired sites. A paired site logs in to the name
- * `sys` to list this site's tenants. That name gives it nothing else: the sys tenant's log and pages are never served.
+ * `sys` to list this site's tenants, and so does the holder of an invitation to use it. That name gives them nothing else:
+ * the sys tenant's log and pages are never served.
  */
+import { createHmac } from 'node:crypto';
 import { z } from 'zod';
 import type { ServerOperations } from '../../api/operations.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
@@ -10,23 +12,31 @@ import { isSurvivable, ObError } from '../../base/errors.ts';
 import { rootCallMs, storePreflightMs, storePreflightRequestMs } from '../../base/limits.ts';
 import { type NodeId, roleEpoch, sysTenantId } from '../../base/scalars.ts';
 import { isSilence } from '../../base/silence.ts';
+import { scramIterationsMin, type ScramVerifier } from '../../codec/scram.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
+import { siteRecordOf } from '../../ops/config-server/records-core.ts';
+import type { NewEvent } from '../../ops/events/event-log.ts';
 import { isSiteUser, SiteVerifiers, userOf } from '../../ops/site/credential.ts';
-import { listingMax, siteCallMs } from '../../ops/site/limits.ts';
+import { isInvitedUser, refusedError } from '../../ops/site/invitation-text.ts';
+import { invitationCallMs, listingMax, siteCallMs } from '../../ops/site/limits.ts';
 import type { RemoteTenant } from '../../ops/site/reconcile-core.ts';
 import { SiteControl, type SitePorts } from '../../ops/site/site-control.ts';
 import { SiteStore } from '../../ops/site/site-store.ts';
+import { derivePinnedKey, type PinnedKey } from '../../platform/pinned-key.ts';
 import type { TenantHost } from '../../replica/host.ts';
 import { openHostStore } from '../../replica/host-store.ts';
 import { addressesOf, PeerLink } from '../../replica/leader/peer-link.ts';
 import type { TenantRegistry } from '../../replica/tenant-registry.ts';
+import { tlsSecretPrefix } from '../../rpc/cluster-tls.ts';
 import { decryptJson, encryptJson } from '../../rpc/encrypted-json.ts';
 import { parseBody } from '../../rpc/node-body.ts';
 import type { NodeCalls } from '../../rpc/node-calls.ts';
 import type { SecretBox } from '../../rpc/secret-box.ts';
-import type { PeerDirectory, PeerTenant } from '../../standby/network/peer-tenant.ts';
+import type { PeerDirectory, PeerIdentity, PeerTenant } from '../../standby/network/peer-tenant.ts';
 import { SysSession } from '../../sys/sys-session.ts';
 import type { TenantEngine } from '../../tenant/engine.ts';
+import type { ServerConfig } from '../config/schema.ts';
+import { callInviter, redeemOp } from '../invitation-call.ts';
 
 export interface SiteComponentsOptions {
   readonly host: TenantHost;
@@ -35,21 +45,39 @@ export interface SiteComponentsOptions {
   readonly operations: ServerOperations;
   readonly calls: NodeCalls;
   readonly box: SecretBox;
-  /** `archive.location` of the configuration */
-  readonly archive?: string | null;
+  readonly config: ServerConfig;
+  /** the key of `box`, which is the same on every server of the cluster */
+  readonly secretKey: Uint8Array;
+  readonly clusterSecret: string | null;
+  readonly record: (event: NewEvent) => void;
 }
 
 const listOp = 'list-tenants';
+const proxyOp = 'admit-proxy';
+const sealedBody = z.object({ sealed: z.string() });
+const relayed = z.object({ op: z.string(), user: z.string(), from: z.string(), request: z.unknown() });
+const storedVerifier = z.object({ id: z.string(), storedKey: z.hex(), serverKey: z.hex() }).nullable();
 const ofUser = z.object({ user: z.string(), request: z.unknown().optional() });
 const timing = { requestMs: storePreflightRequestMs, operationMs: storePreflightMs };
 
 export class SiteComponents {
+  /** The TLS key that invitations pin. */
+  readonly key: PinnedKey;
   readonly #options: SiteComponentsOptions;
   #control: SiteControl | null = null;
 
   constructor(options: SiteComponentsOptions) {
     const { calls, box, host, registry } = options;
     this.#options = options;
+    this.key = derivePinnedKey(options.secretKey, 'site');
+    calls.onRequest('site.invitation', async body =>
+      this.#seal(this.control().findInvitation(parseBody(ofUser, body).user) ?? null),
+    );
+    calls.onRequest('site.admit', async body => {
+      const { op, user, request, from } = this.#open(relayed, body);
+      const serve = op === redeemOp ? 'redeem' : 'serveProxyAccess';
+      return this.#seal(await this.control()[serve](user, request, from));
+    });
     calls.onRequest('site.secret', async body => {
       const secret = this.control().secretOf(parseBody(ofUser, body).user);
       return { sealed: encryptJson(box, 'site secret', { secret }) };
@@ -70,7 +98,7 @@ export class SiteComponents {
   /** Runs the site-wide operations here until the returned function is called. */
   async lead(engine: TenantEngine): Promise<() => Promise<void>> {
     const { host, box, operations } = this.#options;
-    const store = new SiteStore(new SysSession(engine), box, this.#options.archive);
+    const store = new SiteStore(new SysSession(engine), box, this.#options.config.archive.location);
     await store.load().catch(async (error: unknown) => {
       await store.close();
       throw error;
@@ -110,6 +138,7 @@ export class SiteComponents {
       ...directory,
       find: name => (name === 'sys' ? this.#listingTenant() : directory.find(name)),
       verifier: async (name, user, loopback) => {
+        if (name === 'sys' && isInvitedUser(user)) return this.#invitationVerifier(user);
         const secret = await this.#secretOf(user);
         if (secret !== null) return verifiers.of(secret);
         return name === 'sys' ? undefined : directory.verifier(name, user, loopback);
@@ -121,6 +150,38 @@ export class SiteComponents {
     if (!isSiteUser(user)) return null;
     const { sealed } = (await this.#askRoot('site.secret', { user })) as { sealed: string };
     return (decryptJson(this.#options.box, 'site secret', sealed) as { secret: string | null }).secret;
+  }
+
+  async #invitationVerifier(user: string): Promise<ScramVerifier | undefined> {
+    const stored = this.#open(storedVerifier, await this.#askRoot('site.invitation', { user }));
+    if (stored === null) return undefined;
+    return {
+      salt: Buffer.from(stored.id),
+      iterations: scramIterationsMin,
+      storedKey: Buffer.from(stored.storedKey, 'hex'),
+      serverKey: Buffer.from(stored.serverKey, 'hex'),
+    };
+  }
+
+  /** The request and the response carry secrets, and the connections between servers may be plain. */
+  async #admit(op: string, request: unknown, { user, remoteAddress }: PeerIdentity): Promise<unknown> {
+    const from = remoteAddress.slice(0, remoteAddress.lastIndexOf(':'));
+    const body = this.#seal({ op, user, from, request });
+    const options = { findMs: rootCallMs, timeoutMs: invitationCallMs, repeatable: true };
+    const { leaders } = this.#options.node;
+    return this.#open(
+      z.unknown(),
+      await leaders.ask(sysTenantId, 'the root service', 'site.admit', body, options),
+    );
+  }
+
+  #seal(value: object | null): object {
+    return { sealed: encryptJson(this.#options.box, 'invitation', { value }) };
+  }
+
+  #open<Shape extends z.ZodType>(shape: Shape, body: unknown): z.output<Shape> {
+    const opened = decryptJson(this.#options.box, 'invitation', parseBody(sealedBody, body).sealed);
+    return parseBody(shape, (opened as { value: unknown }).value);
   }
 
   async #askRoot(op: string, body: object): Promise<unknown> {
@@ -158,19 +219,54 @@ export class SiteComponents {
       }),
       refusal,
       openSnapshot: () => Promise.reject(refusal()),
-      control: (op, request, { user }) =>
-        op === listOp ? this.#askRoot('site.listing', { user, request }) : Promise.reject(refusal()),
+      control: (op, request, peer) => {
+        if (op === listOp) return this.#askRoot('site.listing', { user: peer.user, request });
+        return op === redeemOp || op === proxyOp ? this.#admit(op, request, peer) : Promise.reject(refusal());
+      },
       epochSeen: () => {},
       peerSeen: () => Promise.resolve(),
     };
   }
 
   #ports(): SitePorts {
-    const { host, calls, node } = this.#options;
+    const { host, calls, node, config, secretKey, clusterSecret, record } = this.#options;
+    const { pin } = this.key;
+    const { palf, role, archive, jobs, tenant } = config;
     return {
       name: host.clusterName,
       advertise: () => host.advertise(),
-      requestListing: (from, secret, request) => requestListing(host, from, secret, request),
+      pin,
+      record,
+      httpUrls: () =>
+        node.topology === null
+          ? []
+          : siteRecordOf(node.topology, host.clusterName, config.http.tlsCertFile === null ? 'http' : 'https')
+              .configServers,
+      cluster:
+        clusterSecret === null
+          ? null
+          : {
+              secret: clusterSecret,
+              settings: { palf, role, archive, jobs, tenant: { collation: tenant.collation } },
+              isEncrypted: clusterSecret.startsWith(tlsSecretPrefix) || config.cluster.tlsCertFile !== null,
+            },
+      mustBeUpgraded: () => {
+        const older = node.topology?.servers.find(({ version }) => /^0\.[12]\./.test(version));
+        if (older !== undefined)
+          throw refusedError(`server ${older.address} runs release ${older.version}`, 'upgrade it');
+      },
+      accept: async invitation => {
+        // Every server of this cluster computes the same claim, so the next leader can finish.
+        const claim = createHmac('sha256', secretKey)
+          .update(`obstandby claim ${invitation.id}`)
+          .digest('hex');
+        const own = { tls: host.peerTls, advertise: host.advertise() };
+        return (
+          await callInviter(invitation, { kind: 'site', claim, pin }, z.object({ secret: z.string() }), own)
+        ).secret;
+      },
+      requestListing: (from, secret, request) => askPairedSite(host, from, secret, listOp, request),
+      requestProxyAccess: (from, secret, request) => askPairedSite(host, from, secret, proxyOp, request),
       listArchive: location => listArchive(host, location),
       checkArchive: async location => (await openHostStore(host, location, 'begin', timing)).close(),
       isSourceSilent: tenant => isSourceSilent(host, tenant),
@@ -186,10 +282,11 @@ export class SiteComponents {
   }
 }
 
-async function requestListing(
+async function askPairedSite(
   host: TenantHost,
   from: string,
   secret: string,
+  op: string,
   request: object,
 ): Promise<unknown> {
   const link = new PeerLink({ host, localTenant: 'sys', incarnation: null });
@@ -207,7 +304,7 @@ async function requestListing(
     );
   });
   try {
-    return await connection.control(listOp, request, siteCallMs);
+    return await connection.control(op, request, op === listOp ? siteCallMs : invitationCallMs);
   } finally {
     connection.close();
   }

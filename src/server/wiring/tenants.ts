@@ -191,7 +191,10 @@ export class TenantComponents {
       operations,
       calls,
       box: this.box,
-      archive: config.archive.location,
+      config,
+      secretKey: directory.secretKey,
+      clusterSecret: cluster?.identity.secret ?? null,
+      record: event => this.events.record(event),
     });
     this.#rejoin = composeRejoin(this, calls);
     // These handlers stay until the links close. The new leaders of a stopping server's tenants need its sys tenant.

@@ -1,0 +1,40 @@
+/** Inputs and results of the operations on invitations. */
+import { z } from 'zod';
+
+export const invitationKinds = ['site', 'server', 'proxy'] as const;
+export type InvitationKind = (typeof invitationKinds)[number];
+
+export const invitationInputs = {
+  create: z.strictObject({
+    kind: z.enum(invitationKinds),
+    /** The name of the site or proxy, or the zone of the server. */
+    invitee: z.string().regex(/^\w[\w.-]{0,63}$/, 'must be 1 to 64 letters, digits, "_", "." or "-"'),
+    validMs: z.int().min(1).max(604_800_000, 'must be at most 7 days').default(3_600_000),
+  }),
+  revoke: z.strictObject({
+    id: z.string().regex(/^[0-9a-f]{16}$/, 'must be an id from obstandby invite list'),
+  }),
+};
+
+export type InvitationRequest = z.output<typeof invitationInputs.create>;
+
+export interface InvitationInfo {
+  readonly id: string;
+  readonly kind: InvitationKind;
+  readonly invitee: string;
+  /** microseconds since 1970 */
+  readonly expireTime: number;
+  readonly state: 'open' | 'used' | 'expired';
+}
+
+interface CreatedInvitation extends InvitationInfo {
+  /** The text to hand over. It is not stored and cannot be shown again. */
+  readonly invitation: string;
+  readonly warnings: readonly string[];
+}
+
+export interface InvitationOperations {
+  invite(request: InvitationRequest): Promise<CreatedInvitation>;
+  invitations(): Promise<readonly InvitationInfo[]>;
+  revokeInvitation(id: string): Promise<void>;
+}

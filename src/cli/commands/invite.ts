@@ -1,0 +1,62 @@
+/** `obstandby invite site|server|proxy|list|revoke`: manages the invitations that `obstandby join` accepts. */
+import { timeText } from '../../client/time-text.ts';
+import type { CliCommand } from '../cli-command.ts';
+import { withTarget } from '../command.ts';
+import { table } from '../output.ts';
+import { durationMs } from '../times.ts';
+
+const kinds = [
+  ['site', '<name>', 'name of the new site', 'a standby site of all tenants', 'oslo'],
+  ['server', '<zone>', 'zone of the new server', 'another server of this cluster', 'zone2'],
+  ['proxy', '<name>', 'name of the new proxy', 'a proxy for this site and the sites invited with it', 'app1'],
+] as const;
+
+export function addInvite(program: CliCommand): void {
+  const invite = program.command('invite').description('Invite a standby site, a server or a proxy');
+
+  for (const [kind, argument, meaning, what, example] of kinds)
+    withTarget(invite.command(kind))
+      .argument(argument, meaning)
+      .option('--valid <time>', 'how long it can be used, up to 7d', '1h')
+      .description(`Print an invitation with which one machine becomes ${what}`)
+      .examples(`invite ${kind} ${example} > ${example}.invitation`)
+      .runOnServer(async ({ api, output }, invitee: string, options: { valid: string }) => {
+        const validMs = durationMs(options.valid);
+        const created = await api.call('invitation-create', { kind, invitee, validMs });
+        output.note(
+          `This invitation is a secret. It works once, until ${timeText(created.expireTime)}.\n` +
+            'On the other machine, run obstandby join and paste it, or: obstandby join --invitation-file FILE',
+        );
+        for (const warning of created.warnings) output.note(warning);
+        output.result({ ok: true, ...created }, created.invitation);
+      });
+
+  withTarget(invite.command('list'))
+    .description('List the invitations, and whether each is open, used or expired')
+    .examples('invite list')
+    .runOnServer(async ({ api, output }) => {
+      const invitations = await api.call('invitation-list', {});
+      const rows = invitations.map(each => [
+        each.id,
+        each.kind,
+        each.invitee,
+        each.state,
+        timeText(each.expireTime),
+      ]);
+      output.result(
+        { ok: true, invitations },
+        rows.length === 0
+          ? 'There are no invitations.'
+          : table(['ID', 'KIND', 'FOR', 'STATE', 'EXPIRES'], rows),
+      );
+    });
+
+  withTarget(invite.command('revoke'))
+    .argument('<id>', 'from invite list')
+    .description('Revoke an invitation; what has already joined with it stays')
+    .examples('invite revoke 3f9c1a7e5b2d4c60')
+    .runOnServer(async ({ api, output }, id: string) => {
+      await api.call('invitation-revoke', { id });
+      output.result({ ok: true, id }, `Invitation ${id} revoked`);
+    });
+}

@@ -1,0 +1,261 @@
+/**
+ * `obstandby join`: accepts an invitation, writes a configuration if there is none, and runs the server or proxy. After a crash the
+ * same command finishes the work; after success it only starts the program, and does not need the inviting site.
+ */
+import { existsSync, readFileSync, rmSync } from 'node:fs';
+import { dirname, join, resolve } from 'node:path';
+import { createInterface } from 'node:readline';
+import { buffer } from 'node:stream/consumers';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { addressText } from '../../base/address.ts';
+import { isObError, ObError } from '../../base/errors.ts';
+import { countText } from '../../base/quantities.ts';
+import { decodeTextFile } from '../../base/text-file.ts';
+import type { ServerConfig } from '../../server/config/schema.ts';
+import { checkedArchive } from '../../server/config/server-config.ts';
+import { readConfig } from '../../server/entry.ts';
+import type * as invited from '../../server/invited.ts';
+import { proxyConfigText } from '../../server/proxy/entry.ts';
+import type { CliCommand } from '../cli-command.ts';
+import { nullOnObError } from '../command.ts';
+import { usageError } from '../exit-codes.ts';
+import type { Output } from '../output.ts';
+import { defaultFiles, findConfig, processEnvironment } from '../program-options.ts';
+import { connectTarget, secretVariable } from '../target.ts';
+import { durationMs } from '../times.ts';
+import { portsFrom, writeFirstFiles } from './init.ts';
+import { localSettings, runProxyCommand } from './proxy.ts';
+import { serve } from './server.ts';
+
+interface JoinOptions {
+  readonly invitationFile?: string;
+  readonly config?: string;
+  readonly match: string;
+  readonly wait: string;
+  readonly host?: string;
+  readonly port?: string;
+  readonly data?: string;
+  readonly archive?: string;
+  readonly keep: string;
+}
+
+interface Joining {
+  readonly output: Output;
+  readonly options: JoinOptions;
+  readonly text: string;
+  readonly invitation: invited.Invitation;
+  readonly steps: typeof invited;
+  readonly machine: invited.InvitedMachine;
+  /** Null if the environment is the whole configuration. */
+  readonly path: string | null;
+  /** The same path, if the file has to be written first. */
+  readonly newFile: string | null;
+}
+
+const retryMs = 500;
+
+export function addJoin(program: CliCommand): void {
+  program
+    .command('join')
+    .argument('[directory]', 'where the configuration is, or is to be written (default: this one)')
+    .option(
+      '--invitation-file <file>',
+      'default: $OBSTANDBY_INVITATION, $OBSTANDBY_INVITATION_FILE or standard input',
+    )
+    .option('-c, --config <file>', 'an existing configuration file')
+    .option('--match <pattern>', 'for a site: follow only the tenants that match', '*')
+    .option('--wait <time>', 'how long to retry while the inviting site is unavailable', '30s')
+    .option(
+      '--host <address>',
+      "this machine's address (default: the one that leads to the inviting site; for a proxy 127.0.0.1)",
+    )
+    .option('--port <port>', 'port for MySQL clients (default: 2881; for a proxy 2883)')
+    .option('--data <dir>', 'data directory (default: data, beside the configuration)')
+    .option('--archive <uri>', "for a site: its archive once it is primary (default: the inviting site's)")
+    .option('--keep <duration>', 'for a site: how far back a tenant can be restored', '14d')
+    .option('--json', 'print one line of JSON when ready, and one when joined')
+    .description('Accept an invitation, and run the standby site, server or proxy that it is for')
+    .addHelpText(
+      'after',
+      '\n--host, --port, --data, --archive and --keep count only while there is no configuration.',
+    )
+    .examples('join', 'join oslo --invitation-file oslo.invitation --port 3881')
+    .run(async (output, directory: string | undefined, options: JoinOptions) => {
+      if (directory?.startsWith('obinv_') === true)
+        throw usageError(
+          'other users can read arguments; revoke this invitation, and pass the next in a file or on standard input',
+        );
+      if (directory !== undefined && options.config !== undefined)
+        throw usageError('specify only one of a directory and --config');
+      durationMs(options.wait);
+      const steps = await import('../../server/invited.ts');
+      const text = (await readInvitation(output, options)).replaceAll(/\s/g, '');
+      const invitation = steps.parseInvitation(text);
+      const own = invitation.kind === 'proxy' ? 'proxy' : 'server';
+      const found = directory === undefined ? findConfig(options, own) : undefined;
+      const path = found === undefined ? join(directory ?? '', defaultFiles[own]) : found;
+      const newFile = found === undefined && path !== null && !existsSync(path) ? path : null;
+      const machine = new steps.InvitedMachine(invitation);
+      const accept = { site: joinAsSite, server: joinAsServer, proxy: joinAsProxy }[invitation.kind];
+      return accept({ output, options, text, invitation, steps, machine, path, newFile });
+    });
+}
+
+async function readInvitation(output: Output, { invitationFile }: JoinOptions): Promise<string> {
+  if (invitationFile !== undefined && invitationFile !== '-') {
+    try {
+      return decodeTextFile(readFileSync(invitationFile));
+    } catch (error) {
+      // The message leaves out the path, in case it is the invitation itself.
+      throw usageError(`cannot read the file of --invitation-file: ${(error as NodeJS.ErrnoException).code}`);
+    }
+  }
+  const given = invitationFile === undefined ? secretVariable('OBSTANDBY_INVITATION') : undefined;
+  if (given) return given;
+  if (process.stdin.isTTY) {
+    output.note('Paste the invitation:');
+    const lines = createInterface({ input: process.stdin });
+    const { value } = await lines[Symbol.asyncIterator]().next();
+    lines.close();
+    return String(value);
+  }
+  const piped = decodeTextFile(await buffer(process.stdin));
+  if (piped.trim() !== '') return piped;
+  throw usageError(
+    'pass the invitation on standard input, with --invitation-file or in $OBSTANDBY_INVITATION',
+  );
+}
+
+async function joinAsSite(joining: Joining): Promise<number> {
+  const { output, options, text, invitation, steps, machine, path, newFile } = joining;
+  let written: readonly string[] = [];
+  if (newFile !== null) {
+    await withRetries(joining, () => machine.check());
+    const own = {
+      name: invitation.invitee,
+      host: options.host ?? machine.host,
+      port: options.port ?? '2881',
+    };
+    written = writeFirstFiles(dirname(newFile), { ...options, ...own }).files;
+  }
+  const config = await checkedConfig(joining, written);
+  const target = { data: config.dataDirectory };
+  const isRunning = (await (async () => connectTarget(target).about())().catch(nullOnObError)) !== null;
+  const server = isRunning ? undefined : await serve(output, path, config);
+  if (server === null) return 0;
+  try {
+    const accepted = join(config.dataDirectory, 'invitation.accepted');
+    if (isRunning || (await steps.readText(accepted)) !== invitation.id) {
+      const request = { secret: text, pattern: options.match };
+      const follow = withRetries(joining, () => connectTarget(target).call('standby-follow', request));
+      const followed = await Promise.race([follow, ...(server === undefined ? [] : [server.ended])]);
+      if (typeof followed === 'number') return followed;
+      await steps.writePrivate(accepted, invitation.id);
+      output.result(
+        { ok: true, joined: true, ...followed },
+        `Following ${followed.site} over TLS. It has ${countText(followed.tenants.length, 'matching tenant')}; to watch their standbys: obstandby status`,
+      );
+    }
+  } catch (error) {
+    await server?.stop();
+    throw error;
+  }
+  return server?.ended ?? 0;
+}
+
+async function joinAsServer(joining: Joining): Promise<number> {
+  const { output, options, invitation, steps, machine, path, newFile } = joining;
+  if (newFile !== null) {
+    const ports = portsFrom(options.port ?? '2881');
+    const secretFile = 'cluster.secret';
+    const settings = await withRetries(joining, () =>
+      machine.fetchSecret(join(dirname(newFile), secretFile)),
+    );
+    const dataDirectory = options.data === undefined ? 'data' : resolve(options.data);
+    const own = { host: options.host ?? machine.host, ports, dataDirectory, secretFile };
+    await steps.writePrivate(newFile, steps.memberConfigText(invitation, own, settings));
+  }
+  const config = await checkedConfig(joining, newFile === null ? [] : [newFile]);
+  const { secretFile, advertise } = config.cluster;
+  if (secretFile === null) {
+    const why = 'this configuration is that of a standalone site, without cluster.secretFile';
+    throw new ObError('OBS_INVITATION_WRONG_KIND', { kind: 'server', why });
+  }
+  const isMember = await machine.isMember(config);
+  if (!isMember && newFile === null)
+    await withRetries(joining, () => machine.fetchSecret(secretFile, config));
+  const address = advertise ?? addressText(config.cluster);
+  let refusal: unknown = null;
+  let isWaiting = true;
+  const ask = async (): Promise<void> =>
+    isWaiting ? machine.askToBeAdded(secretFile, address, config) : undefined;
+  const server = await serve(output, path, config, giveUp => {
+    withRetries(joining, ask).catch((error: unknown) => {
+      refusal = error;
+      giveUp();
+    });
+  }).finally(() => {
+    isWaiting = false;
+  });
+  if (server === null) return refusal === null ? 0 : Promise.reject(refusal);
+  await steps.dropClaim(secretFile);
+  if (!isMember) {
+    output.result(
+      { ok: true, joined: true, site: invitation.site, zone: config.zone },
+      `Joined ${invitation.site} in ${config.zone}. To place replicas here: obstandby tenant alter TENANT --locality LOCALITY`,
+    );
+  }
+  return server.ended;
+}
+
+async function joinAsProxy(joining: Joining): Promise<undefined> {
+  const { output, options, invitation, steps, machine, path, newFile } = joining;
+  if (newFile !== null) {
+    const { host = '127.0.0.1', port = '2883' } = options;
+    const settings = localSettings({ host, port: portsFrom(port).sql });
+    const { sites, names } = await withRetries(joining, () => machine.fetchSites(newFile));
+    await steps.writePrivate(newFile, proxyConfigText({ name: invitation.invitee, sites, ...settings }));
+    await steps.dropClaim(newFile);
+    output.result(
+      { ok: true, joined: true, sites: names },
+      `Wrote ${newFile} for ${names.join(', ')}. The file contains secrets.`,
+    );
+  } else output.note('The proxy already has a configuration, so the invitation is not used.');
+  return runProxyCommand(output, path === null ? {} : { config: path });
+}
+
+/** Files that were just written are removed if their ports are taken, so that the command can be repeated with another `--port`. */
+async function checkedConfig(
+  { output, steps, path }: Joining,
+  written: readonly string[],
+): Promise<ServerConfig> {
+  try {
+    const config = readConfig(path, processEnvironment);
+    checkedArchive(config);
+    if (written.length > 0) {
+      await steps.checkPorts(config);
+      output.note(`Wrote ${written.join(' and ')}. Later, obstandby server starts this server too.`);
+    }
+    return config;
+  } catch (error) {
+    for (const file of written) rmSync(file);
+    throw error;
+  }
+}
+
+async function withRetries<Result>(
+  { output, options }: Joining,
+  step: () => Promise<Result>,
+): Promise<Result> {
+  const deadline = performance.now() + durationMs(options.wait);
+  for (let attempt = 1; ; attempt += 1) {
+    try {
+      return await step();
+    } catch (error) {
+      const isTransient = isObError(error) && ['unavailable', 'not-leader', 'unknown'].includes(error.kind);
+      if (!isTransient || performance.now() > deadline) throw error;
+      if (attempt === 1) output.note(`${error.message}; retrying for ${options.wait}`);
+    }
+    await sleep(retryMs);
+  }
+}

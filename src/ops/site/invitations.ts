@@ -1,0 +1,264 @@
+/**
+ * Issues and redeems invitations, on the root service's leader. The first caller's claim, a secret of its own, is committed to the
+ * sys tenant before it is given anything. Only the same claim can repeat the request, after a crash or a lost response.
+ *
+ * Must never store an invitation's secret or a claim, only their hashes.
+ */
+import { hash } from 'node:crypto';
+import { z } from 'zod';
+import type { InvitationInfo, InvitationOperations, InvitationRequest } from '../../api/invitation-types.ts';
+import type { ServerOperations } from '../../api/operations.ts';
+import { isLocalHost, parseAddress } from '../../base/address.ts';
+import { isObError, ObError } from '../../base/errors.ts';
+import { deriveScramKeys, scramIterationsMin, scramVerifierOf } from '../../codec/scram.ts';
+import type { Clock } from '../../platform/clock.ts';
+import type { Logger } from '../../platform/logger.ts';
+import type { Random } from '../../platform/random.ts';
+import { type AuditOptions, auditedCall } from '../events/audit.ts';
+import { isPinned, newCredential, userOf } from './credential.ts';
+import { expiredError, hexDigits, invitationText, invitedUser, refusedError } from './invitation-text.ts';
+import { invitationKeepMs, invitationsMax } from './limits.ts';
+import {
+  issuedPairing,
+  type SiteState,
+  type SiteStore,
+  type StoredInvitation,
+  withPairing,
+} from './site-store.ts';
+
+export interface InvitationPorts {
+  /** this site's name, its peer addresses, and the pin of its TLS key */
+  readonly name: string;
+  readonly advertise: () => string | null;
+  readonly pin: string;
+  readonly httpUrls: () => readonly string[];
+  /** What a new server needs; null on a standalone server. */
+  readonly cluster: {
+    readonly secret: string;
+    readonly settings: object;
+    readonly isEncrypted: boolean;
+  } | null;
+  /** Throws while a server of this cluster runs a release without invitations. */
+  readonly mustBeUpgraded: () => void;
+  /** Logs in to a paired site, and returns the unchecked result of its `serveProxyAccess`. */
+  readonly requestProxyAccess: (from: string, secret: string, request: object) => Promise<unknown>;
+  readonly record: AuditOptions['record'];
+}
+
+interface InvitationsOptions {
+  readonly store: SiteStore;
+  readonly ports: InvitationPorts;
+  readonly operations: ServerOperations;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+}
+
+const claim = hexDigits(64);
+const redemption = z.discriminatedUnion('kind', [
+  /** Uses nothing up. */
+  z.object({ kind: z.literal('check') }),
+  z.object({ kind: z.literal('site'), claim, pin: hexDigits(32) }),
+  /** A server asks twice: for the cluster secret, and with its address once it listens. */
+  z.object({ kind: z.literal('server'), claim, address: z.string().max(255).nullable() }),
+  z.object({ kind: z.literal('proxy'), claim }),
+]);
+export type Redemption = z.output<typeof redemption>;
+
+const proxyRequest = z.object({ token: z.string().regex(/^proxy-[0-9a-f]{8}$/) });
+
+const stateOf = ({ claim: used, expireTime }: StoredInvitation, now: number): InvitationInfo['state'] =>
+  used !== null ? 'used' : now < expireTime ? 'open' : 'expired';
+
+export class Invitations implements InvitationOperations {
+  readonly #options: InvitationsOptions;
+
+  constructor(options: InvitationsOptions) {
+    this.#options = options;
+  }
+
+  async invite({ kind, invitee, validMs }: InvitationRequest): ReturnType<InvitationOperations['invite']> {
+    const { store, ports, random, clock } = this.#options;
+    const addresses = ports.advertise();
+    if (addresses === null) throw new ObError('OBS_SERVER_STARTING');
+    ports.mustBeUpgraded();
+    if (kind === 'server' && ports.cluster === null) throw new ObError('OBS_CLUSTER_OF_ONE');
+    if (kind === 'site') this.#mustBeNewSite(store.state, invitee);
+    const id = Buffer.from(random.bytes(8)).toString('hex');
+    const secret = Buffer.from(random.bytes(32)).toString('base64url');
+    const keys = scramVerifierOf(await deriveScramKeys(secret, Buffer.from(id), scramIterationsMin));
+    const info = { id, kind, invitee, expireTime: clock.wall() + validMs * 1_000 };
+    const storedKey = Buffer.from(keys.storedKey).toString('hex');
+    const serverKey = Buffer.from(keys.serverKey).toString('hex');
+    await store.update(() => {
+      const kept = this.#kept();
+      const spare = kept.find(each => stateOf(each, clock.wall()) !== 'open');
+      if (kept.length >= invitationsMax && spare === undefined)
+        throw refusedError(`${invitationsMax} are open`, 'run obstandby invite revoke for one of them');
+      const others = kept.length < invitationsMax ? kept : kept.filter(each => each !== spare);
+      return { invitations: [...others, { ...info, storedKey, serverKey, claim: null }] };
+    });
+    const warnings = [
+      addresses.split(';').every(each => isLocalHost(parseAddress(each)?.host ?? '')) &&
+        `It works only on this machine, because the site listens at ${addresses}. For another machine, set peer.host, restart the server and invite again.`,
+      kind === 'server' &&
+        ports.cluster?.isEncrypted === false &&
+        'The servers of this cluster do not encrypt their connections, and neither will the new one. See obstandby cluster secret --tls.',
+    ].filter(warning => warning !== false);
+    const invitation = invitationText({ ...info, secret, pin: ports.pin, site: ports.name, addresses });
+    return { ...info, state: 'open', invitation, warnings };
+  }
+
+  invitations(): Promise<readonly InvitationInfo[]> {
+    const now = this.#options.clock.wall();
+    return Promise.resolve(
+      this.#kept().map(each => {
+        const { id, kind, invitee, expireTime } = each;
+        return { id, kind, invitee, expireTime, state: stateOf(each, now) };
+      }),
+    );
+  }
+
+  revokeInvitation(id: string): Promise<void> {
+    return this.#options.store.update(({ invitations }) => {
+      if (!invitations.some(each => each.id === id)) throw new ObError('OBS_INVITATION_UNKNOWN', { id });
+      return { invitations: invitations.filter(each => each.id !== id) };
+    });
+  }
+
+  /** Undefined if the invitation is unknown or revoked. One that is used or expired can still log in, and is told so. */
+  findInvitation(user: string): StoredInvitation | undefined {
+    const { pin } = this.#options.ports;
+    return this.#kept().find(({ id }) => invitedUser({ id, pin }) === user);
+  }
+
+  /** Serves the holder of an invitation, who has logged in as `user` from the IP address `from`. */
+  async redeem(user: string, body: unknown, from: string): Promise<object> {
+    const request = redemption.safeParse(body).data;
+    if (request === undefined)
+      throw new ObError('OBS_PEER_BAD_REQUEST', { what: 'the use of an invitation is malformed' });
+    const { id, kind, invitee } = this.#get(user);
+    const words = [id, `kind=${kind}`, `invitee=${invitee}`];
+    const audited = (run: () => Promise<object>): Promise<object> =>
+      this.#audited('invitation-use', words, { name: `invite:${id}`, from }, run);
+    if (request.kind !== 'check') return audited(() => this.#grant(user, request));
+    const refusal = this.#refusal(this.#get(user), null);
+    return refusal === null ? {} : audited(() => Promise.reject(refusal));
+  }
+
+  /** Serves a site that was paired by an invitation, and has invited a proxy. */
+  serveProxyAccess(user: string, body: unknown, from: string): Promise<object> {
+    const request = proxyRequest.safeParse(body).data;
+    const pairing = this.#options.store.state.pairings.find(
+      ({ secret }) => secret !== null && userOf(secret) === user,
+    );
+    if (request === undefined || pairing === undefined || !isPinned(pairing.secret))
+      throw new ObError('OBS_PEER_BAD_REQUEST', { what: 'this credential cannot admit a proxy' });
+    const run = (): Promise<object> => this.#proxyAccess(request.token);
+    return this.#audited('invitation-proxy', [request.token], { name: pairing.site, from }, run);
+  }
+
+  async #grant(user: string, request: Exclude<Redemption, { kind: 'check' }>): Promise<object> {
+    const { store, ports, operations, random } = this.#options;
+    const { id, kind, invitee } = this.#get(user);
+    if (request.kind !== kind)
+      throw new ObError('OBS_INVITATION_WRONG_KIND', { kind, why: `it was given to a ${request.kind}` });
+    const claimed = hash('sha256', request.claim);
+    await store.update(state => {
+      const stored = this.#get(user);
+      const refusal = this.#refusal(stored, claimed);
+      if (refusal !== null) throw refusal;
+      if (stored.claim !== null) return {};
+      const invitations = state.invitations.map(each =>
+        each === stored ? { ...each, claim: claimed } : each,
+      );
+      if (request.kind !== 'site') return { invitations };
+      this.#mustBeNewSite(state, invitee);
+      const secret = newCredential(random, { id, pins: [ports.pin, request.pin] });
+      return { invitations, pairings: withPairing(state.pairings, issuedPairing(invitee, secret)) };
+    });
+    if (request.kind === 'proxy') return { sites: await this.#sitesFor(`proxy-${id.slice(0, 8)}`) };
+    if (request.kind === 'server') {
+      if (request.address !== null) await operations.addServer(request.address, invitee, () => {});
+      return { secret: ports.cluster?.secret, settings: ports.cluster?.settings };
+    }
+    const secret = store.state.pairings.find(each => each.secret?.startsWith(`obsite_${id}_`))?.secret;
+    // The pairing was ended since.
+    if (secret === undefined) throw new ObError('OBS_INVITATION_USED');
+    return { secret };
+  }
+
+  #refusal(stored: StoredInvitation, claimed: string | null): ObError | null {
+    const state = stateOf(stored, this.#options.clock.wall());
+    if (state === 'expired') return expiredError(stored);
+    return state === 'used' && stored.claim !== claimed ? new ObError('OBS_INVITATION_USED') : null;
+  }
+
+  /** This site, and those that were paired with it by an invitation. */
+  async #sitesFor(token: string): Promise<unknown[]> {
+    const { store, ports, clock } = this.#options;
+    const paired = store.state.pairings.filter(({ secret }) => isPinned(secret));
+    const site =
+      paired.find(({ from }) => from === null)?.site ??
+      this.#kept().find(
+        each =>
+          each.kind === 'site' &&
+          stateOf(each, clock.wall()) === 'open' &&
+          !paired.some(pairing => pairing.site === each.invitee),
+      )?.invitee;
+    if (site !== undefined) throw new ObError('OBS_INVITATION_SITE_PENDING', { site });
+    return Promise.all([
+      this.#proxyAccess(token),
+      ...paired.map(({ from, secret }) => ports.requestProxyAccess(from ?? '', secret ?? '', { token })),
+    ]);
+  }
+
+  async #proxyAccess(name: string): Promise<object> {
+    const { operations, ports } = this.#options;
+    // The response to an earlier attempt may have been lost.
+    await operations.revokeToken(name).catch((error: unknown) => {
+      if (!isObError(error, 'OBS_API_NO_SUCH_TOKEN')) throw error;
+    });
+    const { token } = await operations.createToken(name, 'read');
+    const { siteId: id, key } = await operations.proxyKey();
+    return { id, name: ports.name, addresses: ports.advertise(), urls: ports.httpUrls(), token, key };
+  }
+
+  #mustBeNewSite({ pairings }: SiteState, site: string): void {
+    if (site === this.#options.ports.name)
+      throw refusedError(`${site} is the name of the inviting site`, 'choose another name');
+    if (pairings.some(each => each.site === site))
+      throw refusedError(
+        `the inviting site is already paired with ${site}`,
+        `choose another name, or first run obstandby standby unfollow ${site} there`,
+      );
+  }
+
+  #get(user: string): StoredInvitation {
+    const stored = this.findInvitation(user);
+    if (stored === undefined) throw new ObError('OBS_INVITATION_UNKNOWN', { id: user.split(':')[1] });
+    return stored;
+  }
+
+  #kept(): readonly StoredInvitation[] {
+    const { store, clock } = this.#options;
+    return store.state.invitations.filter(
+      ({ expireTime }) => clock.wall() < expireTime + invitationKeepMs * 1_000,
+    );
+  }
+
+  #audited(
+    operation: string,
+    words: readonly string[],
+    caller: { readonly name: string; readonly from: string },
+    run: () => Promise<object>,
+  ): Promise<object> {
+    const { logger, ports } = this.#options;
+    return auditedCall(
+      { operation, tenant: null, words },
+      { via: 'peer', ...caller },
+      { logger, record: ports.record },
+      run,
+    );
+  }
+}
