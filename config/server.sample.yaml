@@ -45,8 +45,8 @@ libsql:
   tlsCertFile: null
   # PEM private key of the certificate.
   tlsKeyFile: null
-  # Maximum size of a request. (1024 … 67108864)
-  bodyBytesMax: 8388608
+  # Maximum size of a request. Parsing a very large batch delays all other clients. (1024 … 67108864)
+  bodyBytesMax: 4194304
   # Maximum size of the results of one request. (1024 … 67108864)
   responseBytesMax: 33554432
   # A stream that receives no request for this long is closed, and its transaction is rolled back. (100 … 3600000)

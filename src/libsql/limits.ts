@@ -2,8 +2,9 @@
 
 export const httpConnectionsMax = 10_000;
 export const streamsMax = 5_000;
-/** Request bodies and stored SQL texts of all clients together. */
+/** Request bodies, responses and stored SQL texts of all clients together. Small ones are exempt, so that large ones cannot starve them. */
 export const heldBytesMax = 268_435_456;
+export const smallBytes = 65_536;
 /** The objects and arrays of a body. Parsing blocks the event loop for each, and the smallest value takes 16 bytes. */
 export const containersMax = (bodyBytes: number): number => 10_000 + bodyBytes / 16;
 export const storedTextsMax = 1_024;

@@ -15,11 +15,19 @@ import type { Clock, Timer } from '../platform/clock.ts';
 import type { Logger } from '../platform/logger.ts';
 import type { ServerTls } from '../platform/net.ts';
 import type { Random } from '../platform/random.ts';
-import { drainMs, heldBytesMax, httpConnectionsMax, keepAliveMs, streamsMax, transferMs } from './limits.ts';
+import {
+  drainMs,
+  heldBytesMax,
+  httpConnectionsMax,
+  keepAliveMs,
+  smallBytes,
+  streamsMax,
+  transferMs,
+} from './limits.ts';
 import { cursorBody, parseBody, pipelineBody } from './requests.ts';
 import { type Login, loginOf, SessionPool } from './session-pool.ts';
 import { Failure, failureOf, type SqlPort } from './sql-session.ts';
-import { Stream, type StreamHost } from './stream.ts';
+import { type Hold, Stream, type StreamHost } from './stream.ts';
 
 export interface LibsqlListenerOptions extends NetAddress {
   readonly tls: ServerTls | undefined;
@@ -99,33 +107,41 @@ export class LibsqlListener implements StreamHost {
     this.#server.close().closeAllConnections();
   }
 
+  get freeBytes(): number {
+    return Math.max(heldBytesMax - this.#heldBytes, smallBytes);
+  }
+
   hold(bytes: number): void {
-    if (bytes > 0 && this.#heldBytes + bytes > heldBytesMax)
-      throw new ObError('OBS_LIBSQL_FULL', { what: 'more request data' });
     this.#heldBytes += bytes;
   }
 
   async #respond(request: IncomingMessage, response: ServerResponse): Promise<void> {
-    const body: Buffer[] = [];
-    let [status, text] = [200, ''];
+    // Pipelined requests of one connection run in turn. One that never gets its turn holds nothing.
+    if (response.socket === null) await new Promise(resolve => response.once('socket', resolve));
+    const closed = new Promise<void>(resolve => response.once('close', resolve));
+    let [status, text, held] = [200, '', 0];
+    const hold: Hold = bytes => {
+      held += bytes;
+      this.hold(bytes);
+    };
     try {
-      text = await this.#serve(request, response, body);
+      text = await this.#serve(request, closed, hold);
     } catch (error) {
       if (!isObError(error) && !(error instanceof Failure) && !request.socket.destroyed)
         this.#options.logger.error({ error: String(error) }, 'a libSQL request failed');
       const { code } = failureOf(error);
       status = statuses.get(code) ?? 503;
       text = JSON.stringify(failureOf(code === unauthorized ? new ObError('OBS_LIBSQL_TOKEN') : error));
-    } finally {
-      for (const { length } of body) this.hold(-length);
     }
     // The client reads an error only under exactly this type. The rest of a refused body is discarded.
     response.writeHead(status, { 'content-type': 'application/json' }).end(text);
     request.resume();
     if (!response.writableFinished) response.setTimeout(transferMs, () => response.destroy());
+    await closed;
+    this.hold(-held);
   }
 
-  async #serve(request: IncomingMessage, response: ServerResponse, body: Buffer[]): Promise<string> {
+  async #serve(request: IncomingMessage, closed: Promise<void>, hold: Hold): Promise<string> {
     const [, tenant, path] = route.exec(request.url ?? '') ?? [];
     if (
       path === undefined ||
@@ -138,35 +154,34 @@ export class LibsqlListener implements StreamHost {
     if (token === undefined) throw new ObError('OBS_LIBSQL_TOKEN');
     const login = loginOf({ ...token, tenant: tenant?.replace('%23', '#') ?? token.tenant });
     await this.sessions.verify(login);
-    await this.#read(request, body);
-    const bytes = Buffer.concat(body);
+    const bytes = await this.#read(request, hold);
     const parsed = path === 'v3/cursor' ? parseBody(cursorBody, bytes) : parseBody(pipelineBody, bytes);
     const stream = this.#streamFor(parsed.baton ?? null, login);
     let baton: string | null = null;
     // A client that has left will never get the next baton.
-    const settle = (): void => {
+    void closed.then(() => {
       if (baton === null) this.#close(stream);
-    };
-    if (request.socket.destroyed) settle();
-    else response.once('close', settle);
+    });
     const results = await ('batch' in parsed
-      ? stream.cursor(parsed.batch)
-      : stream.pipeline(parsed.requests));
+      ? stream.cursor(parsed.batch, hold)
+      : stream.pipeline(parsed.requests, hold));
     baton = stream.isClosed ? null : this.#park(stream);
     const head = `{"baton":${JSON.stringify(baton)},"base_url":null`;
     return 'batch' in parsed ? `${head}}\n${results}` : `${head},"results":${results}}`;
   }
 
-  /** The chunks in `body` count as held. */
-  async #read(request: IncomingMessage, body: Buffer[]): Promise<void> {
+  async #read(request: IncomingMessage, hold: Hold): Promise<Buffer> {
+    const body: Buffer[] = [];
     let bytes = 0;
     for await (const chunk of request.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
       bytes += chunk.length;
       if (bytes > this.bodyBytesMax)
         throw new ObError('OBS_LIBSQL_BODY_TOO_LARGE', { max: this.bodyBytesMax });
-      this.hold(chunk.length);
+      if (bytes > this.freeBytes) throw new ObError('OBS_LIBSQL_FULL', { what: 'a large request' });
+      hold(chunk.length);
       body.push(chunk);
     }
+    return Buffer.concat(body);
   }
 
   #streamFor(baton: string | null, login: Login): Stream {

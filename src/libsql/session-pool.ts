@@ -1,8 +1,9 @@
 /** The sessions of each token. One that a stream has finished with is kept for the token's next stream. */
 import { createHash } from 'node:crypto';
+import { ObError } from '../base/errors.ts';
 import { type TenantToken, tenantTokenText } from '../base/tenant-token.ts';
 import type { Clock, Timer } from '../platform/clock.ts';
-import { loginMs, spareSessionMs, spareSessionsMax, spareSessionsPerTokenMax } from './limits.ts';
+import { loginMs, spareSessionMs, spareSessionsMax, spareSessionsPerTokenMax, streamsMax } from './limits.ts';
 import { type SqlPort, SqlSession } from './sql-session.ts';
 
 export interface Login extends TenantToken {
@@ -39,8 +40,10 @@ export class SessionPool {
     return session;
   }
 
-  /** Throws what `SqlSession.logIn` throws. */
+  /** Throws OBS_LIBSQL_FULL, and what `SqlSession.logIn` throws. */
   async open(login: Login): Promise<SqlSession> {
+    if (this.#all.size >= streamsMax + spareSessionsMax)
+      throw new ObError('OBS_LIBSQL_FULL', { what: 'another session' });
     let isCounted = false;
     const session: SqlSession = new SqlSession(this.#port, () => {
       this.#all.delete(session);

@@ -17,7 +17,9 @@ export interface StreamHost {
   readonly sessions: SessionPool;
   readonly bodyBytesMax: number;
   readonly responseBytesMax: number;
-  /** Counts memory against the listener's limit; a negative number returns it. Throws OBS_LIBSQL_FULL. */
+  /** The size that a result, or the SQL that a stream stores, may have now. */
+  readonly freeBytes: number;
+  /** Counts memory against `freeBytes`; a negative number returns it. */
   hold(bytes: number): void;
 }
 
@@ -29,6 +31,8 @@ interface Result {
   readonly rows: readonly string[];
 }
 type Outcome = Result | { readonly type: 'error'; readonly error: string } | null;
+
+export type Hold = (bytes: number) => void;
 
 const noResult = '[]\n{"affected_row_count":0,"last_insert_rowid":null}';
 
@@ -59,6 +63,8 @@ export class Stream {
   #isClosed = false;
   /** The bytes that the current response may still take. */
   #room = 0;
+  /** Counts the current response's memory, until it has been sent. */
+  #hold: Hold = () => {};
   #steps = 0;
 
   constructor(host: StreamHost, login: Login) {
@@ -71,8 +77,8 @@ export class Stream {
   }
 
   /** Runs all requests, also after an error. Returns the JSON of their results. Throws if they grow far beyond their limit. */
-  async pipeline(requests: readonly StreamRequest[]): Promise<string> {
-    this.#room = this.#host.responseBytesMax;
+  async pipeline(requests: readonly StreamRequest[], hold: Hold): Promise<string> {
+    [this.#room, this.#hold] = [this.#host.responseBytesMax, hold];
     const results: string[] = [];
     for (const request of requests) {
       await this.#nextStep();
@@ -86,8 +92,8 @@ export class Stream {
   }
 
   /** Returns the entries of a cursor, one to a line. */
-  async cursor(batch: Batch): Promise<string> {
-    this.#room = this.#host.responseBytesMax;
+  async cursor(batch: Batch, hold: Hold): Promise<string> {
+    [this.#room, this.#hold] = [this.#host.responseBytesMax, hold];
     const outcomes: Outcome[] = [];
     const last = await this.#batch(batch, outcomes).then(
       () => '',
@@ -148,7 +154,10 @@ export class Stream {
 
   #store(id: number, sql: string): void {
     if (this.#texts.has(id)) throw invalid(`sql_id ${id} is in use`);
-    if (this.#texts.size >= storedTextsMax || this.#textBytes + sql.length > this.#host.bodyBytesMax)
+    if (
+      this.#texts.size >= storedTextsMax ||
+      this.#textBytes + sql.length > Math.min(this.#host.bodyBytesMax, this.#host.freeBytes)
+    )
       throw new ObError('OBS_LIBSQL_FULL', { what: 'more stored SQL in this stream' });
     this.#holdText(sql.length);
     this.#texts.set(id, sql);
@@ -203,7 +212,9 @@ export class Stream {
   }
 
   #counted(text: string): string {
-    this.#room -= Buffer.byteLength(text);
+    const bytes = Buffer.byteLength(text);
+    this.#room -= bytes;
+    this.#hold(bytes);
     return text;
   }
 
@@ -217,7 +228,7 @@ export class Stream {
       const { inTransaction, text } = await this.#send(sql, {
         ...options,
         isFirst: this.#isNew,
-        bytesMax: this.#room,
+        bytesMax: Math.min(this.#room, this.#host.freeBytes),
       });
       this.#inTransaction = inTransaction;
       this.#isNew = false;

@@ -10,6 +10,7 @@
  * proxy or from the connection, and ends the session.
  */
 import { z } from 'zod';
+import { catalogue } from '../base/catalogue.ts';
 import { isObError } from '../base/errors.ts';
 import { errorFields } from './answers.ts';
 import type { PacketWriter } from './packet-writer.ts';
@@ -134,5 +135,7 @@ export function decodeLibsqlFailure(payload: Buffer): LibsqlFailure {
   const text = payload.toString('utf8', 3);
   if (text.startsWith(failureState)) return JSON.parse(text.slice(failureState.length)) as LibsqlFailure;
   const number = payload.readUInt16LE(1);
-  return { message: text.replace(/^#\w{5}/, ''), code: codes.get(number) ?? `MYSQL_${number}` };
+  // KILL ends a session also in the middle of its COMMIT.
+  const code = number === catalogue.OBS_SQL_INTERRUPTED.mysql.number ? outcomeUnknown : codes.get(number);
+  return { message: text.replace(/^#\w{5}/, ''), code: code ?? `MYSQL_${number}` };
 }

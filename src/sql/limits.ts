@@ -41,7 +41,9 @@ export const parametersMax = 32_766;
 export const tokenCheckMs = 1_000;
 /** A large result lets other connections run after this much of its JSON. */
 export const encodedBytesPerTurn = 262_144;
-/** So does a large statement, while its parameters are looked for. */
+/** The large results that all sessions together may be building. */
+export const encodingBytesMax = 268_435_456;
+/** A large statement lets other connections run after this much of it was searched for parameters. */
 export const scannedCharactersPerTurn = 65_536;
 
 // --- sql dialect and views ---

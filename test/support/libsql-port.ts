@@ -9,6 +9,7 @@ import type { WholeFrontEnd } from './whole-front-end.ts';
 
 export interface TestLibsql {
   readonly url: string;
+  readonly listener: LibsqlListener;
   readonly stop: () => Promise<void>;
 }
 
@@ -21,7 +22,7 @@ export async function startLibsql(
     port: 0,
     tls: undefined,
     sql: { host: '127.0.0.1', port: sqlPort, requiresTls: false },
-    bodyBytesMax: 8_388_608,
+    bodyBytesMax: 4_194_304,
     responseBytesMax: 33_554_432,
     streamIdleMs: 600_000,
     clock: nodeClock,
@@ -32,6 +33,7 @@ export async function startLibsql(
   const port = await listener.start();
   return {
     url: `${options.tls === undefined ? 'http' : 'https'}://127.0.0.1:${port}`,
+    listener,
     stop: () => listener.stop(),
   };
 }

@@ -32,7 +32,8 @@ export const libsqlErrors = {
     hint: 'Send smaller batches, or raise libsql.bodyBytesMax.',
   },
   OBS_LIBSQL_RESPONSE_TOO_LARGE: {
-    message: 'the response would be larger than libsql.responseBytesMax',
+    message:
+      'the response exceeds libsql.responseBytesMax, or the memory that other large responses have left',
     hint: 'The statement has run, so a write with RETURNING has taken effect. Read fewer rows at a time, or raise the limit.',
   },
   OBS_LIBSQL_FULL: {

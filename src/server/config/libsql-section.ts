@@ -18,7 +18,12 @@ export const libsqlSection = (usualPort: number) =>
         }),
       tlsCertFile: filePath('PEM certificate. If set, the listener accepts only HTTPS.'),
       tlsKeyFile: filePath('PEM private key of the certificate.'),
-      bodyBytesMax: whole(1024, 67_108_864, 8_388_608, 'Maximum size of a request.'),
+      bodyBytesMax: whole(
+        1024,
+        67_108_864,
+        4_194_304,
+        'Maximum size of a request. Parsing a very large batch delays all other clients.',
+      ),
       responseBytesMax: whole(1024, 67_108_864, 33_554_432, 'Maximum size of the results of one request.'),
       streamIdleMs: whole(
         100,

@@ -3,7 +3,7 @@ import { setImmediate } from 'node:timers/promises';
 import type { Cell, Column } from '../../base/cell.ts';
 import { ObError } from '../../base/errors.ts';
 import type { LibsqlOptions, LibsqlValue } from '../../mysql/libsql-command.ts';
-import { encodedBytesPerTurn } from '../limits.ts';
+import { encodedBytesPerTurn, encodingBytesMax } from '../limits.ts';
 import type { RowsAnswer } from '../plan.ts';
 import type { ClientParameters } from '../plan-parameters.ts';
 import { withParameterNames } from './statement-text.ts';
@@ -39,6 +39,9 @@ function valueText(cell: Cell, isExact: boolean): string {
     : `{"type":"float","value":${floatText(cell)}}`;
 }
 
+/** The JSON of all large results that are being built. */
+let encodingBytes = 0;
+
 /** One line for each row. Reads a streamed result to its end. Throws OBS_LIBSQL_RESPONSE_TOO_LARGE. */
 export async function rowLines(
   answer: RowsAnswer,
@@ -46,7 +49,7 @@ export async function rowLines(
 ): Promise<string[]> {
   const isExact = answer.columns[0]?.isExact === true;
   const lines: string[] = [];
-  let [bytes, yieldAt] = [0, encodedBytesPerTurn];
+  let [bytes, counted] = [0, 0];
   try {
     for (let batch = { rows: answer.rows, isLast: false }; ; batch = await answer.rest.next()) {
       for (const row of want_rows === false ? [] : batch.rows) {
@@ -58,13 +61,16 @@ export async function rowLines(
         bytes += Buffer.byteLength(line) + 1;
         if (isHuge || bytes > bytesMax) throw new ObError('OBS_LIBSQL_RESPONSE_TOO_LARGE');
         lines.push(line);
-        if (bytes < yieldAt) continue;
-        yieldAt = bytes + encodedBytesPerTurn;
+        if (bytes - counted < encodedBytesPerTurn) continue;
+        encodingBytes += bytes - counted;
+        counted = bytes;
+        if (encodingBytes > encodingBytesMax) throw new ObError('OBS_LIBSQL_RESPONSE_TOO_LARGE');
         await setImmediate();
       }
       if (batch.isLast || answer.rest === undefined) return lines;
     }
   } finally {
+    encodingBytes -= counted;
     answer.rest?.close();
   }
 }

@@ -1,7 +1,9 @@
 /** The protocol as `curl` sees it: batons, stored SQL, conditions, cursors, tokens and limits. */
+import { connect } from 'node:net';
 import { createClient } from '@libsql/client';
 import { createConnection } from 'mysql2/promise';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from 'vitest';
+import { heldBytesMax } from '../../../src/libsql/limits.ts';
 import type { LibsqlListenerOptions } from '../../../src/libsql/listener.ts';
 import { tenantTokens } from '../../../src/sql/libsql/tokens.ts';
 import { rootPassword } from '../../support/front-end.ts';
@@ -37,6 +39,7 @@ beforeEach(async () => {
 });
 afterEach(async () => {
   await stopListening();
+  await expect.poll(() => port.listener.freeBytes).toBe(heldBytesMax);
   server.frontEnd.changeLimits({ tenantConnectionsMax: 1_000 });
   await expect.poll(() => server.frontEnd.connectionCount).toBe(0);
   expect(server.fatal).toEqual([]);
@@ -271,6 +274,32 @@ test('bodies, results and stored SQL are bounded', async () => {
   const steps = Array.from({ length: 100 }, () => ({ stmt: {} }));
   const response = await post('/v2/pipeline', { requests: [{ type: 'batch', batch: { steps } }, close] });
   expect(await response.json()).toMatchObject({ code: 'OUTCOME_UNKNOWN' });
+});
+
+test('when the memory for requests is used up, only small ones are served', async () => {
+  port.listener.hold(heldBytesMax);
+  expect(await pipeline([execute(`SELECT '${'x'.repeat(100_000)}'`)])).toMatchObject({ status: 503 });
+  const { results } = await pipeline([execute('SELECT zeroblob(100000)'), execute('SELECT 1'), close]);
+  expect(results).toMatchObject([failed('OBS_LIBSQL_RESPONSE_TOO_LARGE'), ok, ok]);
+  port.listener.hold(-heldBytesMax);
+});
+
+test('the requests of one connection run in turn, and a client that leaves gives up its wait for the writer', async () => {
+  const { baton } = await pipeline([execute('BEGIN')]);
+  const message = (sql: string): string => {
+    const body = JSON.stringify({ requests: [execute(sql)] });
+    return `POST /v2/pipeline HTTP/1.1\r\nHost: a\r\nAuthorization: Bearer ${token}\r\nContent-Length: ${body.length}\r\n\r\n${body}`;
+  };
+  const socket = connect(Number(new URL(port.url).port), '127.0.0.1').resume();
+  socket.write(['SELECT 1', 'INSERT INTO t VALUES (1)', 'INSERT INTO t VALUES (2)'].map(message).join(''));
+  const commands = (): string[] => server.frontEnd.sessions().map(({ command }) => command);
+  await expect.poll(commands).toEqual(['Sleep', 'Sleep', 'Execute']);
+  socket.destroy();
+  await expect.poll(commands).toEqual(['Sleep', 'Sleep']);
+  await pipeline([execute('COMMIT'), close], baton);
+  expect(await rowsOf('INSERT INTO t VALUES (3) RETURNING (SELECT count(*) FROM t WHERE v < 3)')).toEqual([
+    [integer(0)],
+  ]);
 });
 
 test("streams count against the tenant's connections, and closed ones share a session", async () => {
