@@ -63,3 +63,7 @@ export const processEnvironment: Environment = {
 };
 
 export const validText = (path: string | null): string => `${path ?? 'The configuration'} is valid`;
+
+/** The end of a server's or a proxy's ready line. */
+export const libsqlText = ({ libsqlAddress }: { readonly libsqlAddress?: string }): string =>
+  libsqlAddress === undefined ? '' : `, libSQL on ${libsqlAddress}`;

@@ -22,6 +22,7 @@ import { usageError } from '../exit-codes.ts';
 import type { Output } from '../output.ts';
 import {
   configPath,
+  libsqlText,
   type ProgramOptions,
   processEnvironment,
   validText,
@@ -125,7 +126,7 @@ export async function runProxyCommand(output: Output, options: ProgramOptions): 
   await runProxy(config, addresses =>
     output.result(
       { ok: true, ready: true, ...addresses, pid: process.pid },
-      `ready: SQL on ${addresses.sqlAddress}, metrics on ${addresses.httpAddress}`,
+      `ready: SQL on ${addresses.sqlAddress}, metrics on ${addresses.httpAddress}${libsqlText(addresses)}`,
     ),
   );
 }

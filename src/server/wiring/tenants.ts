@@ -45,6 +45,7 @@ import { LoneCalls, type NodeCalls } from '../../rpc/node-calls.ts';
 import type { NodeLinks } from '../../rpc/node-links.ts';
 import { SecretBox } from '../../rpc/secret-box.ts';
 import { storeTenantCollation } from '../../sql/database-statements.ts';
+import { tenantTokens } from '../../sql/libsql/tokens.ts';
 import { createInitialUsers, readUser } from '../../sql/users.ts';
 import { LoginLimiter } from '../../standby/network/login-limiter.ts';
 import { serveSysRead, sysReadOp } from '../../sys/remote-engine.ts';
@@ -169,7 +170,7 @@ export class TenantComponents {
           },
         }),
     });
-    this.local = new TenantHandlers({ host: this.host, registry: this.registry });
+    this.local = new TenantHandlers({ host: this.host, registry: this.registry, tokens: tenantTokens });
     const address = cluster?.identity.address ?? addressText(config.cluster);
     this.events = new EventLog({ ...this.host, address, topology: () => this.control.node.topology });
     this.tokens = new ApiTokens({
