@@ -108,6 +108,7 @@ export const operations = {
       name,
       rootPassword: z.string().max(256).default(''),
       upload: z.strictObject({ id: name, node: name }),
+      origin: z.string().max(128).optional(),
       ...placement,
     }),
     changes: true,

@@ -68,9 +68,14 @@ export interface ServerOperations extends SiteOperations, FleetOperations {
       creationId?: string;
     },
   ): Promise<void>;
-  /** Creates a primary tenant from a database that was uploaded to the server `upload.node`. */
+  /** Creates a primary tenant from a database that was uploaded to the server `upload.node`. `origin` marks its incarnation. */
   adoptTenant(
-    options: TenantPlacement & { name: string; rootPassword: string; upload: { id: string; node: string } },
+    options: TenantPlacement & {
+      name: string;
+      rootPassword: string;
+      upload: { id: string; node: string };
+      origin?: string;
+    },
     progress?: Progress,
   ): Promise<void>;
   /** Resolves when the replicas are in place. Passing the previous locality cancels a change in progress. */

@@ -39,12 +39,17 @@ export const withSelection = (command: ServerCommand): ServerCommand =>
 export function selectionOf(tenant: string | undefined, options: SelectionOptions): Selection {
   if ((tenant === undefined) !== (options.all === true))
     throw usageError('specify exactly one of a tenant, a pattern and --all');
-  const { parallel: text = String(batchParallelDefault) } = options;
+  const parallel = parallelOf(options);
+  if (tenant !== undefined && !isGlob(tenant)) return { kind: 'one', name: tenant };
+  return { kind: 'many', pattern: tenant ?? '*', parallel };
+}
+
+/** Throws OBS_CLI_USAGE. */
+export function parallelOf({ parallel: text = String(batchParallelDefault) }: SelectionOptions): number {
   const parallel = /^\d+$/.test(text) ? Number(text) : 0;
   if (parallel < 1 || parallel > batchParallelMax)
     throw usageError(`--parallel takes a number from 1 to ${batchParallelMax}`);
-  if (tenant !== undefined && !isGlob(tenant)) return { kind: 'one', name: tenant };
-  return { kind: 'many', pattern: tenant ?? '*', parallel };
+  return parallel;
 }
 
 export async function forEachTenant(

@@ -1,6 +1,7 @@
-/** Registers all commands, in the order in which `--help` lists them. */
+/** Registers all commands. `help-groups.ts` orders them for `--help`. */
 
 import type { CliCommand } from './cli-command.ts';
+import { addAdopt } from './commands/adopt.ts';
 import { addArbiter } from './commands/arbiter.ts';
 import { addArchive } from './commands/archive.ts';
 import { addBackup } from './commands/backup.ts';
@@ -28,10 +29,12 @@ import { addStatus } from './commands/status.ts';
 import { addTenant } from './commands/tenant.ts';
 import { addToken } from './commands/token.ts';
 import { addVerify } from './commands/verify.ts';
+import { groupCommands } from './help-groups.ts';
 
 export function addEveryCommand(program: CliCommand): void {
   addInit(program);
   addServer(program);
+  addAdopt(program);
   addInvite(program);
   addJoin(program);
   addArbiter(program);
@@ -57,4 +60,5 @@ export function addEveryCommand(program: CliCommand): void {
   addDemo(program);
   addBench(program);
   addCompletion(program);
+  groupCommands(program);
 }

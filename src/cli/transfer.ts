@@ -1,19 +1,31 @@
 /** Moves SQLite files between this machine and a server: adoption and export. */
+import { hash } from 'node:crypto';
 import { createWriteStream, existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { open, rename } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import type { OperationInput } from '../api/operations.ts';
 import type { Progress } from '../api/tenant-types.ts';
 import { isObError, ObError } from '../base/errors.ts';
 import { uploadChunkBytesMax } from '../base/limits.ts';
 import type { ApiClient } from '../client/api-client.ts';
-import { finishExport, prepareAdoption, readArchive } from '../server/sqlite-files.ts';
+import { copyForAdoption, finishExport, prepareCopy, readArchive } from '../server/sqlite-files.ts';
 
-type Adoption = Omit<OperationInput<'tenant-adopt'>, 'upload'>;
+type Adoption = Omit<OperationInput<'tenant-adopt'>, 'upload' | 'origin'> & {
+  readonly dialect: 'mysql' | 'sqlite';
+};
 
-const printWarning = (text: string): void => void process.stderr.write(`warning: ${text}\n`);
+/** On a terminal, it replaces the progress line. */
+const printWarning = (text: string): void =>
+  void process.stderr.write(`${process.stderr.isTTY ? '\r\u001b[K' : ''}warning: ${text}\n`);
+
+const temporaryDirectories = new Set<string>();
+
+function interrupted(signal: NodeJS.Signals): void {
+  for (const directory of temporaryDirectories) rmSync(directory, { recursive: true, force: true });
+  process.kill(process.pid, signal);
+}
 
 /** The directory is deleted at the end, also after Ctrl-C. */
 async function inTemporaryDirectory<Result>(
@@ -21,45 +33,59 @@ async function inTemporaryDirectory<Result>(
   use: (path: string) => Promise<Result>,
 ): Promise<Result> {
   const directory = mkdtempSync(join(parent, '.obstandby-'));
-  const remove = (): void => rmSync(directory, { recursive: true, force: true });
-  const interrupted = (signal: NodeJS.Signals): void => {
-    remove();
-    process.kill(process.pid, signal);
-  };
-  process.once('SIGINT', interrupted).once('SIGTERM', interrupted);
+  if (temporaryDirectories.size === 0) process.once('SIGINT', interrupted).once('SIGTERM', interrupted);
+  temporaryDirectories.add(directory);
   try {
     return await use(join(directory, 'copy.db'));
   } finally {
-    process.off('SIGINT', interrupted).off('SIGTERM', interrupted);
-    remove();
+    temporaryDirectories.delete(directory);
+    if (temporaryDirectories.size === 0) process.off('SIGINT', interrupted).off('SIGTERM', interrupted);
+    rmSync(directory, { recursive: true, force: true });
   }
 }
 
-/** Creates a tenant from a database or a dump. Prints and returns warnings. Throws OBS_ADOPT_*. */
+/** The path counts too, because the new databases of two customers may have the same content. */
+const originFrom = (digest: string, relative: string, { name, dialect }: Adoption): string =>
+  hash('sha256', JSON.stringify([digest, relative, name, dialect]));
+
+/** The origin with which `adopt` would mark the tenant now. Throws OBS_ADOPT_*. */
+export const originOf = (source: string, relative: string, tenant: Adoption): Promise<string> =>
+  inTemporaryDirectory(tmpdir(), async path =>
+    originFrom(await copyForAdoption(source, path), relative, tenant),
+  );
+
+/** Creates a tenant from a database or a dump. `relative` is its path below the folder. Prints and returns warnings. Throws OBS_ADOPT_*. */
 export function adopt(
   api: ApiClient,
   source: string,
-  { dialect, ...tenant }: Adoption & { readonly dialect: 'mysql' | 'sqlite' },
+  adoption: Adoption,
   progress: Progress,
+  relative = basename(source),
 ): Promise<string[]> {
+  const { dialect, ...tenant } = adoption;
   const report = (step: string, isDone: boolean, detail: string): void =>
     progress({ step, site: '', state: isDone ? 'done' : 'running', detail, ms: 0 });
   return inTemporaryDirectory(tmpdir(), async path => {
     report('copy and check', false, source);
-    const warnings = await prepareAdoption(source, path, dialect);
+    const origin = originFrom(await copyForAdoption(source, path), relative, adoption);
+    const warnings = prepareCopy(source, path, dialect);
     report('copy and check', true, source);
     for (const warning of warnings) printWarning(`${source}: ${warning}`);
     await using file = await open(path);
     const { size } = await file.stat();
     const upload = await api.beginUpload(size);
-    const buffer = new Uint8Array(uploadChunkBytesMax);
+    const buffer = new Uint8Array(Math.min(size, uploadChunkBytesMax));
     for (let sent = 0; sent < size; ) {
       const { bytesRead } = await file.read(buffer, 0, buffer.length, sent);
       await api.uploadChunk(upload.id, sent, buffer.subarray(0, bytesRead));
       sent += bytesRead;
       report('upload', sent === size, `${sent} of ${size} bytes`);
     }
-    await api.call('tenant-adopt', { ...tenant, upload }, progress);
+    await api.call('tenant-adopt', { ...tenant, upload, origin }, progress).catch((error: unknown) => {
+      // Release 0.2.0 refuses the origin.
+      if (!isObError(error, 'OBS_API_ARGUMENTS')) throw error;
+      return api.call('tenant-adopt', { ...tenant, upload }, progress);
+    });
     return warnings;
   });
 }

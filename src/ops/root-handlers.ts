@@ -16,6 +16,8 @@ import type { SiteOperations } from '../api/site-types.ts';
 import type { ReinstateOutcome } from '../api/rejoin-types.ts';
 import type { Progress } from '../api/tenant-types.ts';
 import { isObError, isSurvivable, ObError } from '../base/errors.ts';
+import { withOrigin } from '../base/origin-mark.ts';
+import { isTenantName } from '../base/tenant-name.ts';
 import { localityWaitMs } from '../cluster/limits.ts';
 import { parseLocality } from '../cluster/locality.ts';
 import type { StoredServerEvent } from '../cluster/root/arbitration-store.ts';
@@ -77,10 +79,10 @@ export class RootHandlers implements Omit<RootOperations, keyof FleetOperations>
     options: Parameters<RootOperations['adoptTenant']>[0],
     progress: Progress,
   ): Promise<void> {
-    const { name, rootPassword, upload } = options;
+    const { name, rootPassword, upload, origin } = options;
     checkTenantName(name);
     await this.#root.tenants.clearName(name);
-    await this.#copy(name, placeOf(options), { kind: 'adopt', ...upload, rootPassword }, progress);
+    await this.#copy(name, placeOf(options), { kind: 'adopt', ...upload, rootPassword }, progress, origin);
   }
 
   async createStandbyTenant(
@@ -115,10 +117,17 @@ export class RootHandlers implements Omit<RootOperations, keyof FleetOperations>
     return outcome;
   }
 
-  async #copy(name: string, place: TenantPlace, request: CopyRequest, progress: Progress): Promise<void> {
+  async #copy(
+    name: string,
+    place: TenantPlace,
+    request: CopyRequest,
+    progress: Progress,
+    origin?: string,
+  ): Promise<void> {
     const { random, pageBytes, load } = this.#options;
     await load?.admit('new tenants');
-    await this.#root.tenants.copyTenant(name, random.uuid(), pageBytes, place, request, progress);
+    const incarnation = origin === undefined ? random.uuid() : withOrigin(random.uuid(), origin);
+    await this.#root.tenants.copyTenant(name, incarnation, pageBytes, place, request, progress);
     await this.#untilReplicated(name, progress);
   }
 
@@ -277,9 +286,7 @@ export class RootHandlers implements Omit<RootOperations, keyof FleetOperations>
 
 /** Throws OBS_SERVER_TENANT_NAME. */
 function checkTenantName(name: string): void {
-  if (!/^[A-Za-z0-9][A-Za-z0-9_-]{0,62}$/.test(name) || name.toLowerCase() === 'sys') {
-    throw new ObError('OBS_SERVER_TENANT_NAME', { tenant: name });
-  }
+  if (!isTenantName(name)) throw new ObError('OBS_SERVER_TENANT_NAME', { tenant: name });
 }
 
 /** Throws OBS_SERVER_PAGE_BYTES. */

@@ -142,8 +142,14 @@ ${stringify(settings)}`;
 }
 
 /** Throws OBS_SERVER_CANNOT_LISTEN. */
-export async function checkPorts({ sql, peer, http, cluster }: ServerConfig): Promise<void> {
-  const used = { sql, peer, http, ...(cluster.secretFile === null ? {} : { cluster }) };
+export async function checkPorts({ sql, libsql, peer, http, cluster }: ServerConfig): Promise<void> {
+  const used = {
+    sql,
+    peer,
+    http,
+    ...(cluster.secretFile === null ? {} : { cluster }),
+    ...(libsql.port === null ? {} : { libsql: { host: libsql.host, port: libsql.port } }),
+  };
   for (const [name, address] of Object.entries(used)) {
     const open = () => nodeNet.listen(address, { connectionsMax: 1 }, each => each.destroy());
     await (await listening(name, address, open)).close();

@@ -2,8 +2,8 @@
  * The work on SQLite files that adoption and export do in the command's own process: a checked copy of a user's database or
  * dump, and the removal of the server's tables from an exported one. Must never write to a source.
  */
-import { readdirSync, statSync, truncateSync } from 'node:fs';
-import { join } from 'node:path';
+import { createHash } from 'node:crypto';
+import { createReadStream, statSync, truncateSync } from 'node:fs';
 import Database from 'better-sqlite3';
 import { openObjectStore } from '../archive/store/open.ts';
 import { parseStoreLocation } from '../archive/store/location.ts';
@@ -19,23 +19,52 @@ import { loadDump, requoteStrings } from './sqlite-dump.ts';
 import { checkSchema } from './sqlite-schema-check.ts';
 import { copySource, headerOf } from './sqlite-source.ts';
 
-/** The files of a directory that are databases by their content or their extension. */
-export const databasesIn = (directory: string): string[] =>
-  readdirSync(directory)
-    .sort()
-    .map(name => join(directory, name))
-    .filter(path => statSync(path, { throwIfNoEntry: false })?.isFile() === true)
-    .filter(path => /\.(db3?|sqlite3?|sql)$/i.test(path) || headerOf(path) !== null);
+const headerBytes = 100;
+const headerSql = `SELECT page_count * page_size, user_version, application_id
+  FROM pragma_page_count, pragma_page_size, pragma_user_version, pragma_application_id`;
 
-/** Writes a consistent, checked copy of a database or dump to `path`, ready for upload. Returns warnings. Throws OBS_ADOPT_*. */
-export async function prepareAdoption(source: string, path: string, dialect: DialectName): Promise<string[]> {
+const refusalOf = (source: string, error: unknown): ObError =>
+  isObError(error)
+    ? error
+    : new ObError('OBS_ADOPT_SOURCE', { path: source, why: (error as Error).message }, error);
+
+/**
+ * Writes a consistent copy of a database or dump to `path`. Returns a digest of its content, which a checkpoint of the source does not
+ * change. Throws OBS_ADOPT_*.
+ */
+export async function copyForAdoption(source: string, path: string): Promise<string> {
   try {
-    if (headerOf(source) !== null || statSync(source).size === 0) await copySource(source, path);
-    else await loadDump(source, path);
-    // `requoteStrings` would not notice that the file is shorter than its header says.
-    withDatabase(path, database => database.exec('SELECT count(*) FROM sqlite_schema'));
+    if (headerOf(source) === null && statSync(source).size > 0) {
+      await loadDump(source, path);
+      return await digestOf(source, 0, '');
+    }
+    await copySource(source, path);
+    // Closing the copy checkpoints it. `requoteStrings` would not notice that the file is shorter than its header says.
+    const [bytes = 0, ...versions] = withDatabase(path, database => {
+      database.exec('SELECT count(*) FROM sqlite_schema');
+      return database.prepare<[], number[]>(headerSql).raw().get() ?? [];
+    });
+    // An application may grow its file in chunks, beyond the last page.
+    truncateSync(path, bytes);
+    // The rest of the header has counters that depend on how the copy was made.
+    return await digestOf(path, headerBytes, versions.join());
+  } catch (error) {
+    throw refusalOf(source, error);
+  }
+}
+
+async function digestOf(path: string, start: number, prefix: string): Promise<string> {
+  const digest = createHash('sha256').update(prefix);
+  for await (const bytes of createReadStream(path, { start, highWaterMark: 1_048_576 }))
+    digest.update(bytes as Buffer);
+  return digest.digest('hex');
+}
+
+/** Checks the copy of `source` at `path`, and makes it ready for upload. Returns warnings. Throws OBS_ADOPT_*. */
+export function prepareCopy(source: string, path: string, dialect: DialectName): string[] {
+  try {
     requoteStrings(path);
-    const { warnings, bytes } = withDatabase(path, database => {
+    return withDatabase(path, database => {
       // A tenant's own file brings its users with it; the new tenant gets its own.
       dropServerTables(database);
       rewriteSchema(database, withCollated);
@@ -43,15 +72,10 @@ export async function prepareAdoption(source: string, path: string, dialect: Dia
       mustBeIntact(database);
       for (const sql of storeDialectSql(dialect)) database.exec(sql);
       database.pragma('journal_mode = WAL');
-      const size = database.prepare('SELECT page_count * page_size FROM pragma_page_count, pragma_page_size');
-      return { warnings: found, bytes: size.pluck().get() as number };
+      return found;
     });
-    // An application may grow its file in chunks, beyond the last page.
-    truncateSync(path, bytes);
-    return warnings;
   } catch (error) {
-    if (isObError(error)) throw error;
-    throw new ObError('OBS_ADOPT_SOURCE', { path: source, why: (error as Error).message }, error);
+    throw refusalOf(source, error);
   }
 }
 

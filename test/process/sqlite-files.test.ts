@@ -1,6 +1,6 @@
 /** SQLite files go into a cluster, reach a standby and an archive, and come out with the same content. */
 import { execFileSync } from 'node:child_process';
-import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import Database from 'better-sqlite3';
 import { createConnection } from 'mysql2/promise';
@@ -235,6 +235,63 @@ test('the commands adopt a directory, run SQL and export, and a bad file leaves 
     'OBS_EXPORT_FAILED',
   );
   expect(existsSync(`${to}-wal`)).toBe(false);
+});
+
+test('adopt continues a folder, and takes no other file or tenant for one that is done', async () => {
+  const folder = temporaryDirectory();
+  const image = new Database(':memory:').exec(sampleSchema).serialize();
+  const put = (path: string, bytes = image) => writeFileSync(join(folder, path), bytes);
+  const passwordFile = join(folder, 'password');
+  writeFileSync(passwordFile, password);
+  const adoptFolder = async (...words: string[]) => {
+    const { exitCode, body } = await obstandby(
+      site,
+      'adopt',
+      folder,
+      '--prefix',
+      'f-',
+      '--password-file',
+      passwordFile,
+      ...words,
+    );
+    const states = body.tenants?.map(({ tenant, state, error }) => `${tenant} ${error?.code ?? state}`);
+    return [exitCode, ...(states ?? [JSON.stringify(body)])];
+  };
+  mkdirSync(join(folder, 'eu'));
+  for (const path of ['changed.db', 'eu/1.db', 'taken.db']) put(path);
+  put('cut.db', image.subarray(0, 8192));
+  await site.api.call('tenant-create', { name: 'f-taken', rootPassword: password });
+  expect(await adoptFolder('--plan', '--exclude', 'c*')).toEqual([
+    4,
+    'f-eu_1 planned',
+    'f-taken OBS_ADOPT_DIFFERENT',
+  ]);
+  expect(await adoptFolder()).toEqual([
+    4,
+    'f-changed done',
+    'f-cut OBS_ADOPT_SOURCE',
+    'f-eu_1 done',
+    'f-taken OBS_ADOPT_DIFFERENT',
+  ]);
+
+  await (await connect(site, 'f-eu_1')).query(write);
+  new Database(join(folder, 'changed.db')).exec(write).close();
+  put('cut.db');
+  // It has the content and the tenant name of eu/1.db.
+  put('eu_1.db');
+  expect(await adoptFolder('--exclude', 'taken.db')).toEqual([
+    4,
+    'f-changed OBS_ADOPT_DIFFERENT',
+    'f-cut done',
+    'f-eu_1 skipped',
+    'f-eu_1 OBS_ADOPT_NAME',
+  ]);
+  expect(await adoptFolder('--exclude', '*n*', '--exclude', 'eu_*')).toEqual([
+    0,
+    'f-cut skipped',
+    'f-eu_1 skipped',
+  ]);
+  expect(await exported(site, 'f-cut')).toEqual(contentOf(join(folder, 'cut.db')));
 });
 
 test('an incomplete upload leaves no tenant and no file', async () => {

@@ -15,6 +15,14 @@ export const transferErrors = {
     message: 'cannot adopt {path}: a tenant could not use {objects}',
     hint: 'No tenant was created. Tenants load no extensions, functions or collations. Drop or change these objects in a copy of the file, with a program that has them.',
   },
+  OBS_ADOPT_NAME: {
+    message: "its tenant name '{tenant}' {why}",
+    hint: 'A name has at most 63 letters, digits, "_" and "-", and is not sys. Rename the file; or leave it out with --exclude, and adopt it with obstandby tenant create NAME --from-sqlite FILE.',
+  },
+  OBS_ADOPT_DIFFERENT: {
+    message: "tenant '{tenant}' exists, but it has another origin or the file has changed since its adoption",
+    hint: 'Nothing was changed. To keep both, use --prefix. If the file is newer and the tenant has no writes of its own, drop the tenant and run the command again. If the tenant is newer, use --exclude.',
+  },
   OBS_ADOPT_UPLOAD: {
     message: 'the upload of the database failed: {why}',
     hint: 'No tenant was created. Check the free disk space of the server, then run the command again.',

@@ -16,6 +16,7 @@ interface InitOptions {
   readonly data?: string;
   readonly archive?: string;
   readonly keep: string;
+  readonly libsql?: boolean;
   readonly host: string;
   readonly port: string;
 }
@@ -36,6 +37,7 @@ export function addInit(program: CliCommand): void {
     .option('--keep <duration>', 'how far back a tenant can be restored', '14d')
     .option('--host <address>', 'address at which other sites and servers reach this machine', '127.0.0.1')
     .option('--port <port>', 'port for MySQL clients; the other ports keep their distance from it', '2881')
+    .option('--libsql', 'also serve libSQL clients, on port 2890')
     .option('--json', 'print the result as one line of JSON')
     .description('Write a production configuration for one server')
     .examples('init --archive s3://backups/rome', 'init oslo --archive /mnt/archive --host 10.0.2.1')
@@ -45,8 +47,8 @@ export function addInit(program: CliCommand): void {
 /** The ports of a server, for the text of `--port`. */
 export function portsFrom(text: string): FirstSettings['ports'] {
   const sql = /^\d{1,5}$/.test(text) ? Number(text) : 0;
-  if (sql < 1 || sql > 65_530) throw usageError('--port must be from 1 to 65530');
-  return { sql, peer: sql + 1, cluster: sql + 4, http: sql + 5 };
+  if (sql < 1 || sql > 65_526) throw usageError('--port must be from 1 to 65526');
+  return { sql, peer: sql + 1, cluster: sql + 4, http: sql + 5, libsql: sql + 9 };
 }
 
 /** Returns the paths of the configuration and of the password, and the archive's location. */
@@ -68,12 +70,15 @@ export function writeFirstFiles(
     sysPasswordFile: passwordFile,
     archive,
     keep,
+    libsql: options.libsql === true,
     host,
     ports,
   });
   const parsed = parseConfig(text, resolve(directory));
   const { location } = parsed.archive;
   const store = checkedArchive(parsed);
+  if (store?.kind === 'file' && overlap(store.directory, parsed.dataDirectory))
+    throw usageError('the archive and the data directory must not contain each other');
   const [config, password] = [join(directory, defaultFiles.server), join(directory, passwordFile)];
   createAll(
     [directory, ...(store?.kind === 'file' ? [store.directory] : [])],
@@ -98,10 +103,13 @@ function init(output: Output, directory: string, options: InitOptions): void {
         ? `There will be no backups until you set archive.location in ${config}.`
         : `Every tenant will be backed up to ${publicLocation(location)}, and can be restored for ${options.keep}.`,
       `Start the server: ${next}`,
-      'Then, in that directory, adopt your databases: obstandby tenant create --from-sqlite FOLDER',
+      'Then, in that directory, adopt your databases: obstandby adopt FOLDER',
     ].join('\n'),
   );
 }
+
+const overlap = (one: string, other: string): boolean =>
+  `${one}/`.startsWith(`${other}/`) || `${other}/`.startsWith(`${one}/`);
 
 const shellWord = (text: string): string =>
   /^[\w./-]+$/.test(text) ? text : `'${text.replaceAll("'", String.raw`'\''`)}'`;

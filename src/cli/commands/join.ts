@@ -37,6 +37,7 @@ interface JoinOptions {
   readonly data?: string;
   readonly archive?: string;
   readonly keep: string;
+  readonly libsql?: boolean;
 }
 
 interface Joining {
@@ -53,6 +54,8 @@ interface Joining {
 }
 
 const retryMs = 500;
+/** From port 2883 to 2891. */
+const proxyLibsqlDistance = 8;
 
 export function addJoin(program: CliCommand): void {
   program
@@ -70,6 +73,7 @@ export function addJoin(program: CliCommand): void {
       "this machine's address (default: the one that leads to the inviting site; for a proxy 127.0.0.1)",
     )
     .option('--port <port>', 'port for MySQL clients (default: 2881; for a proxy 2883)')
+    .option('--libsql', 'for a site or a proxy: also serve libSQL clients, on port 2890; for a proxy 2891')
     .option('--data <dir>', 'data directory (default: data, beside the configuration)')
     .option('--archive <uri>', "for a site: its archive once it is primary (default: the inviting site's)")
     .option('--keep <duration>', 'for a site: how far back a tenant can be restored', '14d')
@@ -77,7 +81,7 @@ export function addJoin(program: CliCommand): void {
     .description('Accept an invitation, and run the standby site, server or proxy that it is for')
     .addHelpText(
       'after',
-      '\n--host, --port, --data, --archive and --keep count only while there is no configuration.',
+      '\n--host, --port, --libsql, --data, --archive and --keep count only while there is no configuration.',
     )
     .examples('join', 'join oslo --invitation-file oslo.invitation --port 3881')
     .run(async (output, directory: string | undefined, options: JoinOptions) => {
@@ -212,7 +216,10 @@ async function joinAsProxy(joining: Joining): Promise<undefined> {
   const { output, options, invitation, steps, machine, path, newFile } = joining;
   if (newFile !== null) {
     const { host = '127.0.0.1', port = '2883' } = options;
-    const settings = localSettings({ host, port: portsFrom(port).sql });
+    const { sql } = portsFrom(port);
+    // Tokens must not cross a network without TLS, so --host does not open this port.
+    const libsql = options.libsql === true ? { libsql: { port: sql + proxyLibsqlDistance } } : {};
+    const settings = { ...localSettings({ host, port: sql }), ...libsql };
     const { sites, names } = await withRetries(joining, () => machine.fetchSites(newFile));
     await steps.writePrivate(newFile, proxyConfigText({ name: invitation.invitee, sites, ...settings }));
     await steps.dropClaim(newFile);

@@ -1,77 +1,56 @@
 /** `obstandby tenant create --from-sqlite` and `obstandby tenant export`: SQLite files in and out. */
 import { statSync } from 'node:fs';
-import { parse } from 'node:path';
-import type { TenantPlacement } from '../../api/cluster-types.ts';
-import { isObError, ObError } from '../../base/errors.ts';
+import { basename } from 'node:path';
+import { batchParallelDefault } from '../../api/tenant-batch.ts';
+import { ObError } from '../../base/errors.ts';
+import type { AdoptOptions } from '../adoption.ts';
 import type { CliCommand } from '../cli-command.ts';
-import { type CommandContext, type CommonOptions, passwordFrom, withTarget } from '../command.ts';
+import { type CommandContext, type CommonOptions, withTarget } from '../command.ts';
 import { exitCodes } from '../exit-codes.ts';
-import { placementOf } from '../placement.ts';
 import { connectTarget } from '../target.ts';
 import { type UntilOptions, untilScnOf } from '../times.ts';
-
-interface AdoptOptions extends TenantPlacement {
-  readonly dialect?: 'mysql' | 'sqlite';
-  readonly ifNotExists?: boolean;
-  readonly passwordFile?: string;
-}
 
 interface ExportOptions extends CommonOptions, UntilOptions {
   readonly to: string;
   readonly from?: string;
 }
 
-const nameOf = (path: string): string => parse(path).name.replaceAll(/[^\w-]/g, '_');
-
 export async function adoptFiles(
-  { api, output }: CommandContext,
+  context: CommandContext,
   given: string | undefined,
   source: string,
-  options: AdoptOptions,
+  options: AdoptOptions & { readonly ifNotExists?: boolean },
 ): Promise<number> {
+  const { api, output } = context;
   const { adopt } = await import('../transfer.ts');
-  const { databasesIn } = await import('../../server/sqlite-files.ts');
-  const rootPassword = passwordFrom(options) ?? '';
-  const existing = new Set((await api.call('tenant-list', {})).map(({ name }) => name));
-  const warnings: string[] = [];
-  const adoptOne = async (name: string, path: string): Promise<string> => {
-    if (existing.has(name) && options.ifNotExists === true) return `Tenant ${name} already exists`;
-    if (existing.has(name)) throw new ObError('OBS_SERVER_TENANT_EXISTS', { tenant: name });
-    const tenant = { name, rootPassword, dialect: options.dialect ?? 'sqlite', ...placementOf(options) };
-    const found = await adopt(api, path, tenant, output.progress);
-    warnings.push(...found.map(warning => `${path}: ${warning}`));
-    return `Tenant ${name} is ready. To connect: obstandby sql ${name}`;
-  };
-  if (rootPassword === '')
-    output.note('root gets no password, so anyone who can reach the SQL port can log in.');
-  if (statSync(source, { throwIfNoEntry: false })?.isDirectory() !== true) {
-    const tenant = given ?? nameOf(source);
-    output.result({ ok: true, tenant, warnings }, await adoptOne(tenant, source));
-    return exitCodes.done;
+  const { adoptAll, tenantSettings } = await import('../adoption.ts');
+  const { filesIn, tenantNameOf } = await import('../../server/sqlite-folder.ts');
+  if (statSync(source, { throwIfNoEntry: false })?.isDirectory() === true) {
+    const files = filesIn(source, given === undefined ? '' : `${given}_`);
+    if (files.length === 0)
+      throw new ObError('OBS_ADOPT_SOURCE', { path: source, why: 'it has no database' });
+    const ifExists = options.ifNotExists === true ? 'skip' : 'refuse';
+    return adoptAll(context, files, options, { ifExists, parallel: batchParallelDefault });
   }
-  const paths = databasesIn(source);
-  if (paths.length === 0) throw new ObError('OBS_ADOPT_SOURCE', { path: source, why: 'it has no database' });
-  const tenants = [];
-  for (const file of paths) {
-    const tenant = given === undefined ? nameOf(file) : `${given}_${nameOf(file)}`;
-    try {
-      tenants.push({ tenant, file, ok: true, detail: await adoptOne(tenant, file) });
-    } catch (error) {
-      if (!isObError(error)) throw error;
-      tenants.push({ tenant, file, ok: false, detail: `${error.code}: ${error.message}` });
-    }
-  }
-  const ok = tenants.every(each => each.ok);
-  output.result({ ok, tenants, warnings }, tenants.map(({ detail }) => detail).join('\n'));
-  if (ok) return exitCodes.done;
-  return tenants.some(each => each.ok) ? exitCodes.incomplete : exitCodes.failed;
+  const tenant = given ?? tenantNameOf(basename(source));
+  const settings = { name: tenant, ...tenantSettings(context, options) };
+  const exists = (await api.call('tenant-list', {})).some(({ name }) => name === tenant);
+  if (exists && options.ifNotExists !== true) throw new ObError('OBS_SERVER_TENANT_EXISTS', { tenant });
+  const warnings = exists ? [] : await adopt(api, source, settings, output.progress);
+  output.result(
+    { ok: true, tenant, warnings: warnings.map(warning => `${source}: ${warning}`) },
+    exists
+      ? `Tenant ${tenant} already exists`
+      : `Tenant ${tenant} is ready. To connect: obstandby sql ${tenant}`,
+  );
+  return exitCodes.done;
 }
 
 export function addExport(tenant: CliCommand): void {
   withTarget(tenant.command('export'))
     .argument('<name>')
     .requiredOption('--to <file>', 'the SQLite file to create')
-    .option('--from <archive>', 'read this archive instead of a server')
+    .option('--from <uri>', 'read this archive instead of a server')
     .option('--until-scn <scn>', 'export the state at this SCN; needs an archive')
     .option(
       '--until-time <time>',

@@ -7,15 +7,16 @@ export interface FirstSettings {
   readonly sysPasswordFile: string;
   readonly archive: string | null;
   readonly keep: string;
+  readonly libsql: boolean;
   /** The address at which other machines reach this one. */
   readonly host: string;
-  readonly ports: Readonly<Record<'sql' | 'peer' | 'cluster' | 'http', number>>;
+  readonly ports: Readonly<Record<'sql' | 'libsql' | 'peer' | 'cluster' | 'http', number>>;
 }
 
 const scalar = (text: string): string => stringify(text, { lineWidth: 0, blockQuote: false }).trimEnd();
 
 export function firstConfigText(settings: FirstSettings): string {
-  const { clusterName, dataDirectory, sysPasswordFile, archive, keep, host, ports } = settings;
+  const { clusterName, dataDirectory, sysPasswordFile, archive, keep, libsql, host, ports } = settings;
   return `# obstandby server configuration. obstandby server --sample lists every key.
 # Paths are relative to this file. A variable such as OBSTANDBY_SQL_PORT overrides its key.
 
@@ -30,6 +31,10 @@ sysPasswordFile: ${scalar(sysPasswordFile)}
 sql:
   host: 127.0.0.1
   port: ${ports.sql}
+# libSQL clients, with a token from obstandby token create. The same applies. Without a port, the protocol is off.
+libsql:
+  host: 127.0.0.1
+  ${libsql ? '' : '# '}port: ${ports.libsql}
 # The admin API, the dashboard and /metrics. The same applies.
 http:
   host: 127.0.0.1

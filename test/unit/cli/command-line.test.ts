@@ -52,3 +52,11 @@ test.skipIf(oldNode === undefined)('an old Node runs the command under the bundl
   expect(exitCode).toBe(0);
   expect(output).toContain('dataDirectory:');
 });
+
+test('the help groups the commands by task, with the first steps first', async () => {
+  const { output } = await run(process.execPath, '--help');
+  expect(output).toMatch(/^First steps:\n  init .*\n(   .*\n)*  server .*\n(   .*\n)*  adopt /m);
+  const [, other = ''] = /^Other:\n((?: .*\n)+)/m.exec(output) ?? [];
+  expect(other.match(/(?<=^  )\w+/gm)).toEqual(['completion', 'help']);
+  expect(output).not.toContain('Commands:');
+});

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import Database from 'better-sqlite3';
 import { afterAll, expect, test } from 'vitest';
-import { finishExport, prepareAdoption } from '../../../src/server/sqlite-files.ts';
+import { copyForAdoption, finishExport, prepareCopy } from '../../../src/server/sqlite-files.ts';
 import { endAll, temporaryDirectory } from '../../support/lone-site.ts';
 import { contentOf, sampleSchema } from '../../support/sqlite-sample.ts';
 
@@ -11,6 +11,11 @@ const directory = temporaryDirectory();
 let files = 0;
 const newPath = (): string => join(directory, `${++files}.db`);
 afterAll(endAll);
+
+async function prepareAdoption(source: string, path: string, dialect: 'sqlite') {
+  await copyForAdoption(source, path);
+  return prepareCopy(source, path, dialect);
+}
 
 async function roundTrip(source: string) {
   const path = newPath();
@@ -182,4 +187,19 @@ test.each<[RegExp, string, [string, string]?]>([
   expect((await prepareAdoption(applicationFile(schema, edit), newPath(), 'sqlite')).join()).toMatch(
     warnings,
   );
+});
+
+test('the digest of a database changes with its content, and not with a checkpoint', async () => {
+  const source = new Database(newPath()).exec(`PRAGMA journal_mode = WAL; ${sampleSchema}`);
+  const digest = () => copyForAdoption(source.name, newPath());
+  const digests = [await digest()];
+  for (const sql of ["UPDATE note SET body = 'other'", 'PRAGMA user_version = 9876']) {
+    source.exec(sql);
+    digests.push(await digest());
+  }
+  expect(new Set(digests).size).toBe(3);
+  source.close();
+  expect(await digest()).toBe(digests.at(-1));
+  new Database(source.name).exec('PRAGMA journal_mode = DELETE').close();
+  expect(await digest()).toBe(digests.at(-1));
 });

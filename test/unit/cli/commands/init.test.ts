@@ -27,7 +27,7 @@ async function init(...words: string[]) {
 
 test('the configuration has production settings, and the password is private and not printed', async () => {
   const [site, archive] = [join(parent, 'my site'), join(parent, 'night #1')];
-  const { exitCode, text } = await init(site, '--archive', archive, '--port', '3881');
+  const { exitCode, text } = await init(site, '--archive', archive, '--port', '3881', '--libsql');
   expect(exitCode, text).toBe(0);
   const config = readConfig(join(site, 'obstandby.yaml'));
   expect(config).toMatchObject({
@@ -35,6 +35,7 @@ test('the configuration has production settings, and the password is private and
     dataDirectory: join(site, 'data'),
     sql: { host: '127.0.0.1', port: 3881 },
     http: { port: 3886 },
+    libsql: { host: '127.0.0.1', port: 3890 },
     archive: { location: `file://${parent}/night%20#1` },
     jobs: { retentionMs: 14 * 86_400_000, restoreTests: true },
     tenant: { collation: 'utf8mb4_0900_ai_ci' },
@@ -50,6 +51,7 @@ test('without an archive it says that there are no backups, and a numeric name s
   expect((await init(parent, '--name', '2026')).text).toContain('no backups');
   expect(readConfig(join(parent, 'obstandby.yaml'))).toMatchObject({
     clusterName: '2026',
+    libsql: { port: null },
     archive: { location: null },
   });
 });
@@ -81,5 +83,10 @@ test.each([
   ['--archive', 's3://backups?colour=red'],
 ])('%s %s is refused before anything is written', async (...words) => {
   expect((await init(join(parent, 'site'), ...words)).exitCode).toBe(2);
+  expect(readdirSync(parent)).toEqual([]);
+});
+
+test('an archive that contains the data directory is refused', async () => {
+  expect((await init(parent, '--archive', parent)).text).toContain('must not contain each other');
   expect(readdirSync(parent)).toEqual([]);
 });

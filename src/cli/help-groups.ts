@@ -1,0 +1,24 @@
+/** Groups the commands of `obstandby --help` by task, with the first steps first. */
+import type { Command } from 'commander';
+
+const groups: Readonly<Record<string, readonly string[]>> = {
+  'First steps:': ['init', 'server', 'adopt', 'status', 'dashboard', 'doctor', 'demo'],
+  'Use tenants:': ['tenant', 'sql', 'token', 'proxy'],
+  'Add sites and servers:': ['invite', 'join', 'standby', 'protection', 'cluster', 'arbiter'],
+  'Change roles:': ['switchover', 'failover', 'resume', 'rollback', 'reinstate', 'drill'],
+  'Back up and restore:': ['archive', 'backup', 'restore', 'jobs', 'verify'],
+  'Investigate:': ['events', 'history', 'dump', 'bench'],
+};
+const order = Object.values(groups).flat();
+const otherGroup = 'Other:';
+
+export function groupCommands(program: Command): void {
+  program.commandsGroup(otherGroup).helpCommand(true);
+  for (const command of program.commands)
+    command.helpGroup(
+      Object.keys(groups).find(group => groups[group]?.includes(command.name())) ?? otherGroup,
+    );
+  const rank = (command: Command): number => order.indexOf(command.name()) + 1 || order.length + 1;
+  // Commander lists groups and commands in the order of this array.
+  (program.commands as Command[]).sort((one, other) => rank(one) - rank(other));
+}
