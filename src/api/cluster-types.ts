@@ -92,6 +92,8 @@ export interface ClusterInfo {
   readonly tenants: readonly PlacedTenant[];
   /** the arbitration service, as known to this server */
   readonly arbiter: { readonly nodeId: NodeId; readonly address: string } | null;
+  /** whether this server reaches it; absent before release 0.3.0 */
+  readonly isArbiterActive?: boolean;
   /** the replicas of all reachable servers */
   readonly replicas: readonly ReplicaInfo[];
   /** unreachable servers */

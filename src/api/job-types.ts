@@ -85,6 +85,8 @@ export interface JobList {
   /** what applies to a tenant without a schedule of its own */
   readonly defaults: readonly Pick<JobInfo, 'kind' | 'schedule' | 'scheduleSource' | 'paused'>[];
   readonly jobs: readonly JobInfo[];
+  /** With `problemsOnly`: when a restore test last succeeded, by tenant id. Absent before release 0.3.0. */
+  readonly restoreTestTimes?: Readonly<Record<number, WallMicros>>;
 }
 
 /** `next`: the tenant id after which the next page starts, or null. */

@@ -99,6 +99,11 @@ export interface TenantInfo {
     readonly fault?: ArchiveFault;
     /** when the newest usable base backup was completed; null if there is none, absent if this site does not know */
     readonly lastBackupTime?: WallMicros | null;
+    /**
+     * Every later SCN up to `checkpointScn` can be restored, unless there is a fault. 0 if the archive has the whole log; null if
+     * unknown. Absent if the leader runs a release before 0.3.0.
+     */
+    readonly restorableFromScn?: Scn | null;
   } | null;
   /** the target placement; null if only the local replica was queried */
   readonly placement: {

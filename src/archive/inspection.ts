@@ -3,13 +3,13 @@
  * thousand objects. A listing may be stale, so an object that it lacks is looked up before it counts as missing.
  */
 import { isObError, ObError } from '../base/errors.ts';
-import { type Lsn, lsn, wallMicros } from '../base/scalars.ts';
+import { type Lsn, lsn, type Scn, scn, wallMicros } from '../base/scalars.ts';
 import type { BackupRecord } from '../codec/backup.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { ObjectStore } from '../platform/object-store.ts';
 import type { ArchivedTenant } from './archive-format.ts';
-import { headOf } from './chain/archive-head.ts';
-import { chooseBackup, listBaseBackups } from './backup/base-backup.ts';
+import { type ArchiveHead, headOf } from './chain/archive-head.ts';
+import { chooseBackup, isArchived, listBaseBackups } from './backup/base-backup.ts';
 import type { ChainHead } from './chain/chain-core.ts';
 import {
   type BackupObjects,
@@ -106,9 +106,12 @@ async function restoreBase(
     // Backups of an idle tenant start at the same checkpoint, and are then listed in random order.
     const times = listed.filter(({ start }) => start.scn === backup.start.scn).map(({ wall }) => wall);
     const [piece] = await missingPieces(store, backup);
-    return piece === undefined
-      ? { from: backup.start.lsn, backupTime: wallMicros(Math.max(...times)), objects }
-      : { why: `${piece} of the newest base backup is missing` };
+    if (piece !== undefined) return { why: `${piece} of the newest base backup is missing` };
+    const retired = new Set(keysOf(head.state.retired));
+    const layout = new TenantLayout(tenant.incarnation);
+    const kept = listed.filter(({ backupId }) => !retired.has(layout.backupRecord(backupId)));
+    const earliestScn = await earliestRestorable(reader, archived, kept, backup);
+    return { from: backup.start.lsn, backupTime: wallMicros(Math.max(...times)), objects, earliestScn };
   } catch (error) {
     if (isObError(error, 'OBS_ARCHIVE_NO_BACKUP'))
       return {
@@ -117,6 +120,23 @@ async function restoreBase(
     if (isObError(error) && error.kind === 'corrupt') return { why: error.message };
     throw error;
   }
+}
+
+/** The start of the last range of `readCatalog`, or 0 if the log is complete. `newest` is known to be usable. */
+async function earliestRestorable(
+  reader: ArchiveReader,
+  { begin, epochs }: ArchiveHead,
+  backups: readonly BackupRecord[],
+  newest: BackupRecord,
+): Promise<Scn> {
+  if (begin?.lsn === 0) return scn(0);
+  for (const { start, minimum } of backups.toSorted((one, other) => one.minimum.scn - other.minimum.scn)) {
+    if (minimum.scn >= newest.minimum.scn) break;
+    if (begin === null || start.lsn < begin.lsn) continue;
+    const mayBeCut = epochs.some(({ cut }) => cut !== null && cut.lsn < minimum.lsn);
+    if (!mayBeCut || (await isArchived(reader, minimum))) return minimum.scn;
+  }
+  return newest.minimum.scn;
 }
 
 async function missingSegments(

@@ -6,6 +6,7 @@ import { ageText } from '../base/quantities.ts';
 import type { ApiClient } from '../client/api-client.ts';
 import { stageText } from './lag-text.ts';
 import { type Output, table } from './output.ts';
+import { survivalLines } from './survival-lines.ts';
 
 /** A server that takes longer is shown as not responding. */
 const overdueMs = 3_000;
@@ -43,11 +44,16 @@ export async function watchStatus(connect: () => ApiClient, output: Output): Pro
 }
 
 /** Leaves out the best tenants if there are more than fit into `linesMax`. */
-function overviewText({ site, time, headline, nextSteps, tenants }: Overview, linesMax: number): string {
+function overviewText(
+  { site, time, headline, nextSteps, survival, tenants }: Overview,
+  linesMax: number,
+): string {
   const head = [
     `${site}, ${new Date(time).toISOString().slice(0, 19)}Z`,
     headline,
     ...nextSteps.slice(0, 1),
+    // A server of release 0.2.0 sends no answers.
+    ...survivalLines(survival ?? null),
     '',
   ];
   const shown = tenants.slice(0, Math.max(1, linesMax - head.length - 6));

@@ -3,13 +3,19 @@
  * was, the outcome is unknown until the caller checks.
  */
 import type { OperationInput, OperationName, OperationResult } from '../api/operations.ts';
-import type { HistoryRange, Overview, TenantDetail } from '../api/overview-types.ts';
+import type {
+  HistoryRange,
+  Overview,
+  SiteLoad,
+  TenantDetail,
+  TenantSelection,
+} from '../api/overview-types.ts';
 import type { Progress, StepReport } from '../api/tenant-types.ts';
 import { isObError, ObError, reviveError } from '../base/errors.ts';
 import { apiLineBytesMax } from '../base/limits.ts';
 
 export interface ApiTarget {
-  /** http://host:port or https://host:port */
+  /** http://host:port or https://host:port, and the path prefix of a reverse proxy */
   readonly url: string;
   /** null in a browser, which sends its session cookie */
   readonly token: string | null;
@@ -84,8 +90,13 @@ export class ApiClient {
     return this.#get('/api/v1');
   }
 
-  overview(): Promise<Overview> {
-    return this.#get('/dashboard/overview');
+  overview(selection: TenantSelection = {}): Promise<Overview> {
+    const given = Object.entries(selection).filter(([, value]) => value !== undefined) as [string, string][];
+    return this.#get(`/dashboard/overview?${new URLSearchParams(given).toString()}`);
+  }
+
+  load(): Promise<SiteLoad> {
+    return this.#get('/dashboard/load');
   }
 
   tenantDetail(name: string, range: HistoryRange): Promise<TenantDetail> {
@@ -100,7 +111,7 @@ export class ApiClient {
 
   /** In a browser: exchanges the code of a login URL for a session cookie. */
   async logIn(code: string): Promise<void> {
-    await this.#post('/dashboard/session', { code });
+    await this.#post('/dashboard/session', { code, path: new URL(this.url).pathname });
   }
 
   async beginUpload(bytes: number): Promise<{ id: string; node: string }> {

@@ -178,6 +178,10 @@ export class ClusterNode {
     return this.#topologyCopy.named(name);
   }
 
+  get hearsArbiter(): boolean {
+    return this.#watch.hearsArbiter;
+  }
+
   /** The last known arbitration settings. */
   get arbitration(): ArbitrationSettings {
     return this.topology?.arbitration ?? this.#options.known.arbitration ?? noArbitration;

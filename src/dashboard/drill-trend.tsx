@@ -1,8 +1,9 @@
 /** The latest drills of a tenant, newest first, with a bar for the time to the first write. */
 import type { JSX } from 'preact';
 import { bytesText } from '../base/quantities.ts';
+import { momentText } from '../client/survival-text.ts';
 import { api, useLoaded } from './live.ts';
-import { momentText, Table } from './widgets.tsx';
+import { Table } from './widgets.tsx';
 
 const drillsShown = 20;
 

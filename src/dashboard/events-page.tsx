@@ -4,8 +4,9 @@ import { useState } from 'preact/hooks';
 import type { ClusterEvent, EventModule } from '../api/event-types.ts';
 import type { Overview } from '../api/overview-types.ts';
 import { eventText } from '../client/event-text.ts';
+import { momentText } from '../client/survival-text.ts';
 import { api, useLoaded } from './live.ts';
-import { ErrorNotice, momentText, Named, Table } from './widgets.tsx';
+import { ErrorNotice, Named, Table } from './widgets.tsx';
 
 const rowsMax = 200;
 const reloadMs = 5_000;
@@ -24,8 +25,9 @@ export function EventsPage({ overview }: { overview: Overview }): JSX.Element {
     () => api.call('event-list', { module, limit: rowsMax }),
     `${module} ${Math.floor(overview.time / reloadMs)}`,
   );
+  const sqlAddresses = new Map(overview.servers.map(({ address, sqlAddress }) => [address, sqlAddress]));
   return (
-    <section class="card">
+    <section class="card rows">
       <div class="title">
         <h1>Events</h1>
         <div class="segments">
@@ -39,7 +41,11 @@ export function EventsPage({ overview }: { overview: Overview }): JSX.Element {
       {error !== null && <ErrorNotice error={error} />}
       <Table columns={{ Time: '', Tenant: '', Event: 'grow', Server: 'wide' }}>
         {events?.toReversed().map(event => (
-          <EventRow key={`${event.time} ${event.address} ${event.tenant} ${event.event}`} event={event} />
+          <EventRow
+            key={`${event.time} ${event.address} ${event.tenant} ${event.event}`}
+            event={event}
+            server={sqlAddresses.get(event.address) ?? event.address}
+          />
         ))}
       </Table>
       {events?.length === 0 && <p class="muted">No events.</p>}
@@ -52,7 +58,7 @@ export function EventsPage({ overview }: { overview: Overview }): JSX.Element {
   );
 }
 
-function EventRow({ event }: { event: ClusterEvent }): JSX.Element {
+function EventRow({ event, server }: { event: ClusterEvent; server: string }): JSX.Element {
   const { subject, what, note, error } = eventText(event);
   return (
     <tr>
@@ -60,10 +66,10 @@ function EventRow({ event }: { event: ClusterEvent }): JSX.Element {
       <td>{subject}</td>
       <td class="grow">
         {event.module === 'AUDIT' ? <code>{what}</code> : <Named text={what} />}{' '}
-        {error !== null && <span class="critical">failed: {error} </span>}
+        {error !== null && <span class="status critical">failed: {error} </span>}
         <span class="muted">{note}</span>
       </td>
-      <td class="wide">{event.address}</td>
+      <td class="wide">{server}</td>
     </tr>
   );
 }

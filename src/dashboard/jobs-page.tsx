@@ -5,8 +5,9 @@ import type { JobRun } from '../api/job-types.ts';
 import type { Overview } from '../api/overview-types.ts';
 import { secondsText } from '../base/quantities.ts';
 import { scheduleText } from '../client/schedule-text.ts';
+import { momentText } from '../client/survival-text.ts';
 import { api, useLoaded } from './live.ts';
-import { Advice, AdviceList, ErrorNotice, momentText, Pending, sentence, Table } from './widgets.tsx';
+import { Advice, AdviceList, ErrorNotice, Pending, sentence, Table } from './widgets.tsx';
 
 const runsMax = 100;
 const stepsMax = 10;
@@ -53,9 +54,9 @@ export function JobsPage({ overview }: { overview: Overview }): JSX.Element {
           ))}
         </dl>
       </section>
-      <section class="card">
+      <section class="card rows">
         <h2>Latest runs</h2>
-        <Table columns={{ Job: '', Tenant: '', Started: 'wide', Took: 'wide', Result: 'grow' }}>
+        <Table columns={{ Job: '', Tenant: '', Started: '', Took: 'wide', Result: 'grow' }}>
           {runs.map(({ id, kind, tenant, state, startTime, endTime, detail, error: failure }) => (
             <tr key={id}>
               <th>
@@ -64,7 +65,7 @@ export function JobsPage({ overview }: { overview: Overview }): JSX.Element {
               <td>
                 <a href={`#/tenants/${tenant}`}>{tenant}</a>
               </td>
-              <td class="wide">{startTime === null ? '–' : momentText(startTime)}</td>
+              <td>{startTime === null ? '–' : momentText(startTime)}</td>
               <td class="wide">
                 {startTime === null || endTime === null ? '–' : secondsText((endTime - startTime) / 1e6)}
               </td>

@@ -4,7 +4,12 @@ import type { Overview } from '../api/overview-types.ts';
 import { isObError } from '../base/errors.ts';
 import { ApiClient } from '../client/api-client.ts';
 
-export const api = new ApiClient({ url: location.origin, token: null });
+/** The page's own directory, which a reverse proxy may have put under a path prefix. */
+const url = new URL('.', location.href).href.slice(0, -1);
+export const api = new ApiClient({ url, token: null });
+
+/** The tenants that the stream lists. The others are fetched on request. */
+export const pageRows = 50;
 
 const reconnectMs = 2_000;
 /** Data is stale once it is this much later than two intervals. */
@@ -12,8 +17,10 @@ const graceMs = 2_000;
 
 export interface Live {
   readonly overview: Overview | null;
-  /** how long ago the overview arrived, if that is too long; otherwise null */
-  readonly staleSeconds: number | null;
+  /** how long ago the overview arrived */
+  readonly ageSeconds: number;
+  /** The next overview is overdue, or the stream is broken. */
+  readonly isStale: boolean;
   /** why there is no stream; null while there is one, or if the server did not say */
   readonly error: unknown;
 }
@@ -22,29 +29,32 @@ export interface Live {
 export async function logInFromUrl(): Promise<void> {
   const code = /^#login=([\w-]+)$/.exec(location.hash)?.[1];
   if (code === undefined) return;
-  history.replaceState(null, '', '/');
+  history.replaceState(null, '', location.pathname);
   await api.logIn(code);
 }
 
 export function useLive(): Live {
   const [received, setReceived] = useState<{ overview: Overview; at: number } | null>(null);
   const [error, setError] = useState<unknown>(null);
+  const [isBroken, setBroken] = useState(false);
   const [now, setNow] = useState(Date.now());
 
   useEffect(() => {
     let source: EventSource | undefined;
     let retry: number | undefined;
     const connect = (): void => {
-      source = new EventSource('/dashboard/events');
+      source = new EventSource(`${url}/dashboard/events?limit=${pageRows}`);
       source.onmessage = ({ data }: MessageEvent<string>) => {
         setReceived({ overview: JSON.parse(data) as Overview, at: Date.now() });
         setError(null);
+        setBroken(false);
       };
       source.onerror = () => {
         source?.close();
+        setBroken(true);
         // An event source does not show why it was refused.
         void api
-          .overview()
+          .overview({ limit: 0 })
           .then(
             () => null,
             (cause: unknown) => cause,
@@ -64,10 +74,10 @@ export function useLive(): Live {
     };
   }, []);
 
-  if (received === null) return { overview: null, staleSeconds: null, error };
-  const ageMs = now - received.at;
-  const isStale = ageMs > 2 * received.overview.intervalMs + graceMs;
-  return { overview: received.overview, staleSeconds: isStale ? ageMs / 1_000 : null, error };
+  if (received === null) return { overview: null, ageSeconds: 0, isStale: false, error };
+  const ageMs = Math.max(0, now - received.at);
+  const isStale = isBroken || ageMs > 2 * received.overview.intervalMs + graceMs;
+  return { overview: received.overview, ageSeconds: ageMs / 1_000, isStale, error };
 }
 
 export interface Loaded<Value> {

@@ -2,7 +2,7 @@
 import { type JSX, render } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { isObError } from '../base/errors.ts';
-import { secondsText } from '../base/quantities.ts';
+import { ageText, secondsText } from '../base/quantities.ts';
 import { EventsPage } from './events-page.tsx';
 import { JobsPage } from './jobs-page.tsx';
 import { logInFromUrl, useLive } from './live.ts';
@@ -10,6 +10,9 @@ import { OverviewPage } from './overview-page.tsx';
 import { ProxiesPage } from './proxies-page.tsx';
 import { TenantPage } from './tenant-page.tsx';
 import { ErrorNotice, type PageProps, Pending, SiteNames } from './widgets.tsx';
+
+/** With many tenants, overviews are further apart than this. */
+const liveSeconds = 5;
 
 const tenantsTab = { href: '#/', label: 'Tenants', Content: OverviewPage };
 const tabs = [
@@ -35,19 +38,18 @@ function useFragment(): string {
 }
 
 function App({ loginError }: { loginError: unknown }): JSX.Element {
-  const { overview, staleSeconds, error } = useLive();
+  const { overview, ageSeconds, isStale, error } = useLive();
   const fragment = useFragment();
   const isLoggedOut = isObError(error, 'OBS_API_UNAUTHORIZED');
   useEffect(() => {
-    const mark =
-      staleSeconds !== null ? '(stale) ' : overview === null || overview.health === 'ok' ? '' : '(!) ';
+    const mark = isStale ? '(stale) ' : overview === null || overview.health === 'ok' ? '' : '(!) ';
     document.title = overview === null ? 'obstandby' : `${mark}${overview.site} · obstandby`;
   });
   return (
     <>
       <header>
         <a class="brand" href="#/">
-          <img src="/assets/icon.svg" alt="" width="22" height="22" />
+          <img src="assets/icon.svg" alt="" width="22" height="22" />
           {overview?.site ?? 'obstandby'}
         </a>
         <nav>
@@ -58,8 +60,8 @@ function App({ loginError }: { loginError: unknown }): JSX.Element {
           ))}
         </nav>
         {overview !== null && !isLoggedOut && (
-          <span class={`status ${staleSeconds === null ? 'ok' : 'critical'}`}>
-            {staleSeconds === null ? 'Live' : 'Stale'}
+          <span class={`live ${isStale ? 'status critical' : 'muted'}`}>
+            {isStale ? 'Stale' : ageSeconds < liveSeconds ? 'Live' : `As of ${ageText(ageSeconds)}`}
           </span>
         )}
       </header>
@@ -70,14 +72,14 @@ function App({ loginError }: { loginError: unknown }): JSX.Element {
           <Pending error={error} text="Connecting…" />
         ) : (
           <SiteNames.Provider value={overview.siteNames}>
-            {staleSeconds !== null && (
+            {isStale && (
               <section class="notice critical" role="alert">
-                <h2>No data from this server for {secondsText(staleSeconds)}.</h2>
+                <h2>No data from this server for {secondsText(ageSeconds)}.</h2>
                 <p>Everything below is out of date, and the current lag is unknown. Reconnecting…</p>
               </section>
             )}
-            <div class={staleSeconds === null ? 'page' : 'page stale'}>
-              <Page fragment={fragment} overview={overview} isStale={staleSeconds !== null} />
+            <div class={isStale ? 'page stale' : 'page'}>
+              <Page fragment={fragment} overview={overview} isStale={isStale} />
             </div>
           </SiteNames.Provider>
         )}

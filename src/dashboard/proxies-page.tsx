@@ -13,7 +13,8 @@ import {
 import { type FleetAction, fleetActions, siteActions } from './fleet-actions.ts';
 import { FleetDialog } from './fleet-dialog.tsx';
 import { api, useLoaded } from './live.ts';
-import { ErrorNotice, Pending, Table } from './widgets.tsx';
+import { ProxyCard } from './proxy-card.tsx';
+import { Advice, ErrorNotice, Pending, Table } from './widgets.tsx';
 
 const reloadMs = 2_000;
 const rowsMax = 50;
@@ -29,21 +30,48 @@ export function ProxiesPage({ overview }: { overview: Overview }): JSX.Element {
   const tick = String(Math.floor(overview.time / reloadMs));
   const { value, error } = useLoaded(() => api.call('proxy-list', {}), tick);
   const [action, setAction] = useState<FleetAction | null>(null);
-  if (value === null) return <Pending error={error} />;
-  const { fleets, unmanaged } = value;
+  const { fleets = [], unmanaged = [] } = value ?? {};
+  // Every proxy reports to this server, but only some are connected to its fleet service.
+  const { proxies } = overview;
   return (
     <>
-      {error !== null && <ErrorNotice error={error} />}
+      {proxies.length > 0 && (
+        <div class="sites">
+          {proxies.map(proxy => (
+            <ProxyCard key={proxy.name} proxy={proxy} />
+          ))}
+        </div>
+      )}
+      {(value === null || error !== null) && <Pending error={error} />}
       {fleets.map(fleet => (
         <FleetCard key={fleet.name} fleet={fleet} unmanaged={unmanaged} tick={tick} onChoose={setAction} />
       ))}
-      <section class="card">
-        <TitledTable {...proxiesTable('Proxies in no fleet', unmanaged)} />
-        <Buttons actions={siteActions(unmanaged)} onChoose={setAction} />
-      </section>
+      {value !== null && (
+        <section class="card">
+          {unmanaged.length > 0 ? (
+            <TitledTable {...proxiesTable('Proxies in no fleet', unmanaged)} />
+          ) : (
+            <>
+              <h2>Fleets</h2>
+              <p class="muted">
+                <Advice text={fleetsText(fleets.length, proxies.length)} />
+              </p>
+            </>
+          )}
+          <Buttons actions={siteActions(unmanaged)} onChoose={setAction} />
+        </section>
+      )}
       {action !== null && <FleetDialog action={action} onClose={() => setAction(null)} />}
     </>
   );
+}
+
+function fleetsText(fleets: number, proxies: number): string {
+  const purpose = 'A fleet lets you configure, restart and upgrade proxies from this site.';
+  if (fleets > 0) return purpose;
+  return proxies > 0
+    ? `This site manages none of the proxies above. ${purpose}`
+    : `No proxy reports to this site. Set one up with obstandby proxy init. ${purpose}`;
 }
 
 function FleetCard(props: {
@@ -111,17 +139,19 @@ const TitledTable = ({
       {title} {rows.length === 0 && <span class="muted">None</span>}
     </h2>
     {rows.length > 0 && (
-      <Table columns={Object.fromEntries(header.map(text => [text, '']))}>
-        {rows.slice(0, limit).map((row, index) => (
-          <tr key={index}>
-            {row.map((text, column) => (
-              <td key={column} class={columnClass(header[column])}>
-                {text}
-              </td>
-            ))}
-          </tr>
-        ))}
-      </Table>
+      <div class="scroll">
+        <Table columns={Object.fromEntries(header.map(text => [text, '']))}>
+          {rows.slice(0, limit).map((row, index) => (
+            <tr key={index}>
+              {row.map((text, column) => (
+                <td key={column} class={columnClass(header[column])}>
+                  {text}
+                </td>
+              ))}
+            </tr>
+          ))}
+        </Table>
+      </div>
     )}
   </>
 );

@@ -3,8 +3,9 @@ import type { JSX } from 'preact';
 import type { ArchiveListing } from '../api/job-types.ts';
 import type { TenantInfo } from '../api/tenant-types.ts';
 import { bytesText } from '../base/quantities.ts';
+import { momentText } from '../client/survival-text.ts';
 import { api, useLoaded } from './live.ts';
-import { Advice, momentText, Named, Pending } from './widgets.tsx';
+import { Advice, Named, Pending } from './widgets.tsx';
 
 /** Listing reads the archive, which may cost money. */
 const reloadMs = 60_000;
@@ -28,7 +29,13 @@ export function Restorable({ info, time }: { info: TenantInfo; time: number }): 
   );
 }
 
-function Listing({ name, ranges, backups, omittedBackups }: ArchiveListing & { name: string }): JSX.Element {
+function Listing({
+  name,
+  dest,
+  ranges,
+  backups,
+  omittedBackups,
+}: ArchiveListing & { name: string }): JSX.Element {
   const [from, to] = [ranges[0]?.fromScn, ranges.at(-1)?.toScn];
   if (from === undefined || to === undefined)
     return (
@@ -74,6 +81,13 @@ function Listing({ name, ranges, backups, omittedBackups }: ArchiveListing & { n
             </>
           ))}
       </dl>
+      <p class="muted">
+        To restore a copy, add any key or credentials to the location and run{' '}
+        <code>
+          obstandby restore {name}_copy --from '{dest}
+          {dest.includes('?') ? '&' : '?'}tenant={name}' --until-time TIME
+        </code>
+      </p>
       {older > 0 && (
         <p class="muted">
           <Advice text={`${older} older: obstandby archive list ${name}`} />

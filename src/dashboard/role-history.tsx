@@ -2,9 +2,10 @@
 import type { JSX } from 'preact';
 import type { TenantInfo } from '../api/tenant-types.ts';
 import { certificateText } from '../client/certificate-text.ts';
+import { momentText } from '../client/survival-text.ts';
 import { api, useLoaded } from './live.ts';
 import { Steps } from './role-change.tsx';
-import { momentText, sentence } from './widgets.tsx';
+import { sentence } from './widgets.tsx';
 
 /** A certificate is completed some time after its failover, so the history is loaded again this often. */
 const reloadMs = 10_000;

@@ -2,15 +2,19 @@
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import type { Overview } from '../api/overview-types.ts';
-import { siteSteps, unprotectedText } from '../api/site-attention.ts';
+import { siteSteps } from '../api/site-attention.ts';
 import type { BatchReport, SiteRoleChange } from '../api/site-types.ts';
 import { outcomeSummary, type TenantOutcome } from '../api/tenant-batch.ts';
+import { countText } from '../base/quantities.ts';
 import { Confirmation, Modal } from './dialog.tsx';
 import { FailoverGuards, guardsOf, noGuards } from './failover-guards.tsx';
 import { api, useLoaded } from './live.ts';
 import { Advice, AdviceList, ErrorNotice, Named, Pending, sentence } from './widgets.tsx';
 
 type Kind = SiteRoleChange['kind'];
+
+const stepsMax = 5;
+const outcomesMax = 200;
 
 const effects: Readonly<Record<Kind, string>> = {
   switchover:
@@ -24,20 +28,22 @@ const effects: Readonly<Record<Kind, string>> = {
 export function SitePanel({ overview }: { overview: Overview }): JSX.Element | null {
   const [kind, setKind] = useState<Kind | null>(null);
   const { value: site } = useLoaded(() => api.call('site-status', {}), String(overview.time));
-  const unprotected = overview.tenants.filter(({ isUnprotected }) => isUnprotected).map(({ name }) => name);
-  const hasStandbys = overview.tenants.some(({ role }) => role === 'STANDBY');
+  const hasStandbys = overview.counts.standbys > 0;
   const offered: Kind[] = [
     ...(hasStandbys ? (['switchover', 'failover'] as const) : []),
     ...(site?.interrupted ? (['resume', 'rollback'] as const) : []),
   ];
   const lines = [
-    ...(site?.pairings ?? []).map(each => `Paired with ${each.site}: tenants ${each.pattern}`),
+    ...(site?.pairings ?? []).map(
+      each => `Paired with ${each.site}: ${each.pattern === '*' ? 'all tenants' : `tenants ${each.pattern}`}`,
+    ),
     ...(site?.defaultArchive ? [`Default archive: ${site.defaultArchive}`] : []),
-    ...(site?.pending.length ? [`Being set up: ${site.pending.join(', ')}`] : []),
+    ...(site?.pending.length ? [`Being set up: ${countText(site.pending.length, 'tenant')}`] : []),
   ];
+  const steps = site === null ? [] : siteSteps(site);
   const warnings = [
-    ...(unprotected.length === 0 ? [] : [unprotectedText(unprotected)]),
-    ...(site === null ? [] : siteSteps(site)),
+    ...steps.slice(0, stepsMax),
+    ...(steps.length > stepsMax ? [`${steps.length - stepsMax} more: obstandby status`] : []),
   ];
   if (kind === null && offered.length + lines.length + warnings.length === 0) return null;
   return (
@@ -62,7 +68,11 @@ export function SitePanel({ overview }: { overview: Overview }): JSX.Element | n
           {line}
         </p>
       ))}
-      <AdviceList texts={warnings} />
+      {warnings.length > 0 && (
+        <div class="notice warning">
+          <AdviceList texts={warnings} />
+        </div>
+      )}
       {kind !== null && <Dialog kind={kind} site={overview.site} onClose={() => setKind(null)} />}
     </section>
   );
@@ -159,6 +169,7 @@ const Outcomes = ({ outcomes }: { outcomes: readonly TenantOutcome[] }): JSX.Ele
         <tbody>
           {outcomes
             .toSorted((one, two) => Number(two.state === 'failed') - Number(one.state === 'failed'))
+            .slice(0, outcomesMax)
             .map(({ tenant, state, detail, error }) => (
               <tr key={tenant}>
                 <th>
@@ -172,6 +183,7 @@ const Outcomes = ({ outcomes }: { outcomes: readonly TenantOutcome[] }): JSX.Ele
             ))}
         </tbody>
       </table>
+      {outcomes.length > outcomesMax && <p class="muted">… and {outcomes.length - outcomesMax} more</p>}
     </div>
   </>
 );

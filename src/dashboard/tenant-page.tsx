@@ -2,10 +2,18 @@
 
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import { type HistoryRange, historyRanges, type TenantDetail } from '../api/overview-types.ts';
+import {
+  type HistoryRange,
+  historyRanges,
+  type TenantDetail,
+  type TenantSummary,
+} from '../api/overview-types.ts';
 import type { TenantInfo } from '../api/tenant-types.ts';
+import { isObError } from '../base/errors.ts';
 import { bytesText } from '../base/quantities.ts';
 import { protectionText } from '../client/protection-text.ts';
+import { momentText } from '../client/survival-text.ts';
+import { TenantAnswers } from './answers.tsx';
 import { DrillTrend } from './drill-trend.tsx';
 import { LagPlot } from './lag-chart.tsx';
 import { api, useLoaded } from './live.ts';
@@ -14,8 +22,8 @@ import { RoleChanges } from './role-change.tsx';
 import { RoleHistory } from './role-history.tsx';
 import {
   AdviceList,
+  dataAtRisk,
   LagValue,
-  momentText,
   Named,
   type PageProps,
   Pending,
@@ -35,15 +43,19 @@ export function TenantPage({ name, overview, isStale }: PageProps & { name: stri
     () => api.tenantDetail(name, range),
     `${overview.time} ${range}`,
   );
-  const summary = overview.tenants.find(tenant => tenant.name === name);
-  if (detail === null || summary === undefined) return <Pending error={error} />;
-  const { info, replicas, lag, lags } = detail;
-  const absent = summary.role === 'PRIMARY' ? '–' : 'unknown';
+  if (detail === null || isObError(error, 'OBS_SERVER_NO_SUCH_TENANT')) return <Pending error={error} />;
+  const { info, summary, replicas, lag, lags } = detail;
+  const isPrimary = summary.role === 'PRIMARY';
   const figures = [
-    { label: 'Data at risk', lag: lags.atRisk, absent: summary.role === 'PRIMARY' ? 'no copy' : 'unknown' },
-    { label: 'Transport lag', lag: lags.transport, absent },
-    { label: 'Apply lag', lag: lags.apply, absent },
-    { label: 'Archive lag', lag: lags.archive, absent: '–' },
+    { label: 'Data at risk', ...dataAtRisk(summary) },
+    {
+      label: 'Apply lag',
+      lag: lags.apply,
+      absent: isPrimary && info.followers.length === 0 ? 'no standby' : 'unknown',
+    },
+    isPrimary
+      ? { label: 'Archive lag', lag: lags.archive, absent: info.archive === null ? 'no archive' : 'unknown' }
+      : { label: 'Transport lag', lag: lags.transport, absent: 'unknown' },
   ];
   return (
     <>
@@ -61,6 +73,7 @@ export function TenantPage({ name, overview, isStale }: PageProps & { name: stri
           {summary.nextStep !== null && <AdviceList texts={[summary.nextStep]} />}
         </section>
       )}
+      <TenantAnswers name={name} survival={summary.survival} isStale={isStale || error !== null} />
       <dl class="figures">
         {figures.map(figure => (
           <div class="card" key={figure.label}>
@@ -86,7 +99,7 @@ export function TenantPage({ name, overview, isStale }: PageProps & { name: stri
       </section>
       <div class="sites">
         <Replication {...info} />
-        <Replicas replicas={replicas} />
+        <Replicas replicas={replicas} role={summary.role} />
       </div>
       {info.archive !== null && <Restorable info={info} time={overview.time} />}
       <DrillTrend tenant={name} time={overview.time} />
@@ -120,7 +133,7 @@ function Replication({ roleEpoch, log, standby, followers, archive, protection }
       'Standby',
       `${site}: ${connected ? `${bytesText(Math.max(0, log.endLsn - ackedLsn))} behind` : 'not connected'}`,
     ]);
-  rows.push(['Archive', archive === null ? 'none' : `${archive.dest}: ${archive.state}`]);
+  rows.push(['Archive', archive === null ? 'none at this site' : `${archive.dest}: ${archive.state}`]);
   return (
     <section class="card">
       <h2>Replication</h2>
@@ -138,18 +151,21 @@ function Replication({ roleEpoch, log, standby, followers, archive, protection }
   );
 }
 
-const Replicas = ({ replicas }: Pick<TenantDetail, 'replicas'>): JSX.Element => (
+const Replicas = ({
+  replicas,
+  role,
+}: Pick<TenantDetail, 'replicas'> & Pick<TenantSummary, 'role'>): JSX.Element => (
   <section class="card">
-    <h2>Replicas</h2>
+    <h2>Replicas at this site</h2>
     <ul class="servers">
-      {replicas.map(({ address, zone, type, state, bytesBehind }) => (
+      {replicas.map(({ address, sqlAddress, zone, type, state, bytesBehind }) => (
         <li key={address}>
           <span class={`status ${state === 'leader' || state === 'follower' ? 'ok' : 'critical'}`}>
-            {address}
+            {sqlAddress ?? address}
           </span>
           <span class="muted">{type === 'READONLY' ? `${zone}, read-only` : zone}</span>
           <span>
-            {sentence(state)}
+            {state === 'leader' && role === 'STANDBY' ? 'Leads the standby' : sentence(state)}
             {state === 'follower' &&
               bytesBehind !== null &&
               bytesBehind > 0 &&

@@ -1,7 +1,7 @@
 /** Small components that several pages share. Server text is only ever rendered as text. */
 import { type ComponentChildren, createContext, type JSX } from 'preact';
 import { useContext } from 'preact/hooks';
-import type { Health, Lag, Overview, TenantSummary } from '../api/overview-types.ts';
+import type { Lag, Overview, TenantSummary } from '../api/overview-types.ts';
 import { isObError } from '../base/errors.ts';
 import { lagBytesText, secondsText } from '../base/quantities.ts';
 import { withSiteNames } from '../client/site-names.ts';
@@ -51,12 +51,6 @@ export const ErrorNotice = ({ error }: { error: unknown }): JSX.Element => (
 
 export const sentence = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);
 
-export const healthText: Readonly<Record<Health, string>> = {
-  ok: 'Protected',
-  warning: 'Warning',
-  critical: 'Critical',
-};
-
 export interface PageProps {
   readonly overview: Overview;
   readonly isStale: boolean;
@@ -85,6 +79,12 @@ export const RoleBadge = ({ role }: { role: TenantSummary['role'] }): JSX.Elemen
   <span class={`badge ${role?.toLowerCase() ?? ''}`}>{sentence(role?.toLowerCase() ?? 'unknown')}</span>
 );
 
+/** A disconnected standby, or an archive on the same server, has a small lag that would not limit the loss. */
+export const dataAtRisk = ({ role, atRisk, survival }: TenantSummary): { lag: Lag | null; absent: string } =>
+  role === 'PRIMARY' && survival.site.verdict === 'no'
+    ? { lag: null, absent: 'no safe copy' }
+    : { lag: atRisk, absent: 'unknown' };
+
 /** `absent` is shown if there is no lag. A stale lag is unknown, whatever it was. */
 export function LagValue(props: { lag: Lag | null; absent: string; isStale: boolean }): JSX.Element {
   const { lag, absent, isStale } = props;
@@ -96,25 +96,27 @@ export function LagValue(props: { lag: Lag | null; absent: string; isStale: bool
   );
 }
 
-/** Lags below this do not fill the sparkline's height. */
-const sparklineSecondsMin = 0.1;
-
-export function Sparkline({ values }: { values: TenantSummary['trend'] }): JSX.Element {
+/** Values below `topMin` do not fill the height, so that noise does not look like trouble. */
+export function Sparkline(props: {
+  values: readonly (number | null)[];
+  steps: number;
+  topMin: number;
+  text: (value: number) => string;
+}): JSX.Element {
+  const { values, steps, topMin, text } = props;
   const peak = Math.max(0, ...values.filter(value => value !== null));
-  const top = Math.max(sparklineSecondsMin, peak);
+  const top = Math.max(topMin, peak);
   const path = values.map((value, index) => {
     if (value === null) return '';
-    const point = `${2 + index * 4} ${(22 - (value / top) * 20).toFixed(1)}`;
+    const x = 118 - ((values.length - 1 - index) * 116) / (steps - 1);
+    const point = `${x.toFixed(1)} ${(22 - (value / top) * 20).toFixed(1)}`;
     return (values[index - 1] ?? null) === null ? `M${point}h0` : `L${point}`;
   });
   return (
-    <svg class="sparkline" viewBox="0 0 120 24" role="img" aria-label={`Peak ${secondsText(peak)}`}>
+    <svg class="sparkline" viewBox="0 0 120 24" role="img">
+      <title>Peak in the last 5 minutes: {text(peak)}</title>
       <path class="baseline" d="M2 22H118" />
       <path d={path.join('')} />
     </svg>
   );
 }
-
-/** A wall-clock time or an SCN, in UTC like the command line's. */
-export const momentText = (micros: number): string =>
-  `${new Date(micros / 1_000).toISOString().slice(0, 19).replace('T', ' ')} UTC`;

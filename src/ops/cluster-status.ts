@@ -4,6 +4,7 @@
  */
 import { z } from 'zod';
 import type { ClusterInfo, PlacedTenant, ReplicaInfo } from '../api/cluster-types.ts';
+import { lagsOf } from '../api/lags.ts';
 import type { Lags } from '../api/overview-types.ts';
 import type { TenantInfo } from '../api/tenant-types.ts';
 import { isObError, ObError } from '../base/errors.ts';
@@ -17,7 +18,6 @@ import type { LocalReplica, LocalReplicas } from '../replica/local-replicas.ts';
 import { silentTenantInfo } from '../replica/tenant-info.ts';
 import { parseBody, tenantShape } from '../rpc/node-body.ts';
 import type { NodeCalls } from '../rpc/node-calls.ts';
-import { lagsOf } from './dashboard/protection.ts';
 import { nodeTenantsBytes, nodeTenantsMax } from './limits.ts';
 
 /** Requests at most `max` tenants with an id greater than `after`. */
@@ -182,6 +182,7 @@ export class ClusterStatus {
       ),
       tenants: (topology?.tenants ?? []).map(placedTenant),
       arbiter: node.arbitration.arbiter,
+      isArbiterActive: node.hearsArbiter,
       replicas: typedByLeader(replicas.map(({ info }) => info)).sort(
         (one, other) => one.tenantId - other.tenantId,
       ),

@@ -76,26 +76,28 @@ export class HttpAccess {
       if (token !== undefined) return { kind: 'token', token };
     }
     const prefix = `${cookieName(request)}=`;
-    const cookie = request.headers.cookie?.split(/;\s*/).find(each => each.startsWith(prefix));
-    const [session = '', name] = cookie?.slice(prefix.length).split(':') ?? [];
-    const token = this.#tokens().find(each => each.name === name);
-    return token !== undefined && this.#sessionsOf(token).isValid(session)
-      ? { kind: 'session', token }
-      : null;
+    // Under a path prefix, the browser also sends the cookie of a server at a shorter path.
+    for (const cookie of request.headers.cookie?.split(/;\s*/) ?? []) {
+      if (!cookie.startsWith(prefix)) continue;
+      const [session = '', name] = cookie.slice(prefix.length).split(':');
+      const token = this.#tokens().find(each => each.name === name);
+      if (token !== undefined && this.#sessionsOf(token).isValid(session)) return { kind: 'session', token };
+    }
+    return null;
   }
 
   issueLoginCode({ token }: Credential): string {
     return this.#sessionsOf(token).issueCode();
   }
 
-  /** Returns the Set-Cookie header of a new session. Throws OBS_API_LOGIN_EXPIRED, OBS_API_FORBIDDEN. */
-  logIn(request: HttpRequest, code: string): string {
+  /** Returns the Set-Cookie header of a new session for the page at `path`. Throws OBS_API_LOGIN_EXPIRED, OBS_API_FORBIDDEN. */
+  logIn(request: HttpRequest, code: string, path: string): string {
     checkOrigin(request);
     for (const token of this.#tokens()) {
       const session = this.#sessions.get(token.hash)?.redeem(code) ?? null;
       if (session === null) continue;
       const secure = request.headers.origin?.startsWith('https:') === true ? '; Secure' : '';
-      return `${cookieName(request)}=${session}:${token.name}; Max-Age=${sessionMs / 1_000}; Path=/; HttpOnly; SameSite=Strict${secure}`;
+      return `${cookieName(request)}=${session}:${token.name}; Max-Age=${sessionMs / 1_000}; Path=${path}; HttpOnly; SameSite=Strict${secure}`;
     }
     throw new ObError('OBS_API_LOGIN_EXPIRED');
   }

@@ -18,8 +18,6 @@ export const largeResultsMax = 16;
 /** Interval at which a restore or a new standby checks whether its other replicas are ready. */
 export const copyPollMs = 100;
 
-/** More data at risk than this is shown as a warning. */
-export const atRiskWarningSeconds = 30;
 /** Next steps in one overview. The others are on the pages of their tenants. */
 export const overviewStepsMax = 5;
 /** The minimum interval between lag samples while no dashboard is open. Twice the interval is a gap in the history. */
@@ -34,6 +32,12 @@ export const watchedSampleMsPerTenant = 5;
  */
 export const historySaveMs = 60_000;
 export const historySaveMsPerTenant = 1_000;
+/** A server samples its own load at this interval, and keeps five minutes of samples. */
+export const loadSampleMs = 5_000;
+export const loadSamplesMax = 60;
+export const busiestTenantsMax = 5;
+/** Timeout of a request for another server's load. It is longer than that server's wait for its disk. */
+export const loadCallMs = 2_000;
 /** Open dashboards of one server. */
 export const eventStreamsMax = 32;
 /** Unused login codes, and how long each is valid. */

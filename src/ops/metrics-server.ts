@@ -6,14 +6,26 @@ import { scrapeDiskWaitMs } from './limits.ts';
 export interface ServerMetricSources {
   readonly identity: Readonly<Record<'version' | 'cluster_name' | 'zone', string>>;
   readonly connections: () => { readonly open: number; readonly max: number };
-  /** Returns the free space on the file system of the data directory. */
+  /** Returns the free space on the file system of the data directory, or NaN. */
   readonly freeBytes: () => Promise<number>;
   readonly isSaturated: () => boolean;
-  readonly clock: Clock;
+}
+
+/** A stalled disk must neither fail a scrape nor collect one blocked call per scrape: the result is then NaN. */
+export function boundedFreeBytes(freeBytes: () => Promise<number>, clock: Clock): () => Promise<number> {
+  let asking: Promise<number> | null = null;
+  return () => {
+    asking ??= freeBytes()
+      .catch(() => Number.NaN)
+      .finally(() => {
+        asking = null;
+      });
+    return Promise.race([asking, sleep(clock, scrapeDiskWaitMs).then(() => Number.NaN)]);
+  };
 }
 
 export function addServerMetrics(registry: Registry, sources: ServerMetricSources): void {
-  const { identity, connections, freeBytes, isSaturated, clock } = sources;
+  const { identity, connections, freeBytes, isSaturated } = sources;
   const gauge = (name: string, help: string, value: () => number | Promise<number>): Gauge =>
     new Gauge({
       name,
@@ -40,20 +52,10 @@ export function addServerMetrics(registry: Registry, sources: ServerMetricSource
     '1 while the server holds back logins, new tenants and jobs because it lacks processor time.',
     () => Number(isSaturated()),
   );
-
-  // A stalled disk must neither fail the scrape nor collect one blocked call per scrape.
-  let asking: Promise<number> | null = null;
   gauge(
     'obstandby_disk_free_bytes',
     'Free space on the file system of the data directory; NaN if it does not respond.',
-    () => {
-      asking ??= freeBytes()
-        .catch(() => Number.NaN)
-        .finally(() => {
-          asking = null;
-        });
-      return Promise.race([asking, sleep(clock, scrapeDiskWaitMs).then(() => Number.NaN)]);
-    },
+    freeBytes,
   );
   collectDefaultMetrics({ register: registry });
 }

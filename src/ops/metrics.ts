@@ -4,9 +4,9 @@
  */
 
 import type { Registry } from 'prom-client';
+import { lagsOf } from '../api/lags.ts';
 import type { TenantInfo } from '../api/tenant-types.ts';
 import { isSynchronous } from '../role/protection/record.ts';
-import { lagsOf } from './dashboard/protection.ts';
 import { isBackupCurrent } from './jobs/idle-tenants.ts';
 
 /**

@@ -327,6 +327,7 @@ function archiveInfo(leadership: TenantLeader): TenantInfo['archive'] {
     comment: status?.comment ?? (dest.enabled ? problem || idle : ''),
     ...(fault === null ? {} : { fault }),
     ...(backupTime === undefined ? {} : { lastBackupTime: backupTime }),
+    restorableFromScn: status?.restorableFromScn ?? null,
   };
 }
 

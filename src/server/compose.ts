@@ -6,19 +6,14 @@
  * log, and a restart recovers from it.
  */
 import { readFileSync } from 'node:fs';
-import { join as joinPath } from 'node:path';
 import { Registry } from 'prom-client';
 import type { Caller } from '../api/event-types.ts';
 import type { ServerOperations } from '../api/operations.ts';
 import { addressText, parseAddress } from '../base/address.ts';
 import { must } from '../base/assert.ts';
-import { readHistory, writeHistory } from '../ops/dashboard/history-file.ts';
-import { Monitor } from '../ops/dashboard/monitor.ts';
 import { audited } from '../ops/events/audit.ts';
 import { HttpApi, type HttpApiBackend } from '../ops/http-api.ts';
-import { addJobMetrics } from '../ops/jobs/job-metrics.ts';
 import { createMetrics } from '../ops/metrics.ts';
-import { addServerMetrics } from '../ops/metrics-server.ts';
 import { servingRole } from '../ops/probes.ts';
 import { nodeClock } from '../platform/clock.ts';
 import { nodeDisk } from '../platform/disk.ts';
@@ -47,6 +42,7 @@ import { type Certificates, readCertificates } from './certificates.ts';
 import { watchClock } from './clock-watch.ts';
 import { type ClusterIdentity, clusterIdentity } from './cluster-identity.ts';
 import { createConfigServer, withRegistration } from './wiring/config-server.ts';
+import { startMonitoring } from './wiring/monitoring.ts';
 import { nodesOf, TenantComponents } from './wiring/tenants.ts';
 import type { ServerConfig } from './config/schema.ts';
 import { watchConfig } from './config/watch.ts';
@@ -172,7 +168,7 @@ async function start(
   await openTenants(context, tenants);
   context.isStarting = false;
   const { sqlAddress, sysPassword } = await listenForSql(context, tenants, cluster);
-  const backend = await createHttpBackend(context, tenants, sysPassword);
+  const backend = await createHttpBackend(context, tenants, cluster, sysPassword);
   const { api, httpAddress } = joined?.http ?? (await listenForHttp(context, backend));
   context.addresses.httpAddress = httpAddress;
   const addresses: ServerAddresses = { sqlAddress, peerAddress, httpAddress };
@@ -443,35 +439,25 @@ async function listenForSql(
 async function createHttpBackend(
   context: Context,
   { parts, configServer, operationsFor }: Tenants,
+  cluster: Cluster | null,
   sysPassword: SysPasswordWatch,
 ): Promise<HttpApiBackend> {
-  const { config, directory, version, startedAt, logger, metrics, addresses } = context;
+  const { config, directory, version, startedAt, metrics, instruments, addresses } = context;
   const { host, registry } = parts;
   const { siteNames } = host;
   const { operations } = parts.control;
   const frontEnd = must(context.listeners.sql, 'the SQL listener');
-  const historyPath = joinPath(directory.path, 'lag-history');
-  const monitor = new Monitor({
-    proxies: () => configServer.proxies.list(),
-    registered: () => configServer.feed.routes.all().links,
-    operations,
-    lags: () => operations.lags(),
-    siteNames: () => siteNames.all(),
-    history: await readHistory(historyPath, logger),
-    save: history => writeHistory(historyPath, history, logger),
-    clock: nodeClock,
-    logger,
-  });
-  context.shutdown.add('monitor', () => monitor.close());
-
-  addJobMetrics(metrics, parts.control.jobs);
-  addServerMetrics(metrics, {
+  const monitor = await startMonitoring({
+    parts,
+    configServer,
+    links: cluster?.links ?? null,
+    dataDirectory: directory.path,
+    metrics,
+    instruments,
     identity: { version, cluster_name: config.clusterName, zone: config.zone },
     connections: () => ({ open: frontEnd.connectionCount, max: frontEnd.limits.connectionsMax }),
-    freeBytes: () => nodeDisk.freeBytes(directory.path),
-    isSaturated: () => host.load?.isSaturated === true,
-    clock: nodeClock,
   });
+  context.shutdown.add('monitor', () => monitor.close());
 
   return {
     monitor,

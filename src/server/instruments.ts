@@ -5,6 +5,7 @@
 import { Counter, Histogram, type Registry } from 'prom-client';
 import { catalogue } from '../base/catalogue.ts';
 import { isObError } from '../base/errors.ts';
+import type { Work } from '../ops/dashboard/load.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { Disk, DiskFile } from '../platform/disk.ts';
 import type { ObjectStore } from '../platform/object-store.ts';
@@ -19,17 +20,24 @@ const latencyBuckets = [
 const archiveOperations = ['open', 'get', 'put', 'delete', 'list'] as const;
 type ArchiveOperation = (typeof archiveOperations)[number];
 
+interface Timing {
+  observe(seconds: number): void;
+}
+
+const noWork = () => ({ statements: new Map<string, number>(), commits: 0, commitSeconds: 0 });
+
 const ignore = (): void => {};
 
 export class Instruments implements ReplicaObserver, SqlObserver {
   readonly #clock: Clock;
-  readonly #commits: Histogram;
-  readonly #fsyncs: Histogram;
+  readonly #commits: Timing;
+  readonly #fsyncs: Timing;
   readonly #sqlErrors: Counter<'kind'>;
   readonly #elections: Counter;
   readonly #archiveRequests: Counter<'operation'>;
   readonly #archiveErrors: Counter<'operation'>;
   readonly #archiveBytes: Counter<'direction'>;
+  #work = noWork();
 
   constructor(registry: Registry, clock: Clock) {
     this.#clock = clock;
@@ -42,10 +50,17 @@ export class Instruments implements ReplicaObserver, SqlObserver {
       for (const value of values) metric.inc({ [label]: value }, 0);
       return metric;
     };
-    this.#commits = histogram(
+    const commits = histogram(
       'obstandby_commit_duration_seconds',
       'Time from a COMMIT or an autocommit write until it is durable on a majority. The count is the number of client commits.',
     );
+    this.#commits = {
+      observe: seconds => {
+        commits.observe(seconds);
+        this.#work.commits += 1;
+        this.#work.commitSeconds += seconds;
+      },
+    };
     this.#fsyncs = histogram('obstandby_fsync_duration_seconds', 'Time of one durable write to the log.');
     this.#sqlErrors = counter(
       'obstandby_sql_errors_total',
@@ -86,7 +101,14 @@ export class Instruments implements ReplicaObserver, SqlObserver {
     this.#sqlErrors.inc({ kind: isObError(error) ? error.kind : 'bug' });
   }
 
-  session(session: EngineSession): EngineSession {
+  /** The work since the previous call. */
+  takeWork(): Work {
+    const work = this.#work;
+    this.#work = noWork();
+    return work;
+  }
+
+  session(session: EngineSession, tenant: string): EngineSession {
     let writes = false;
     return {
       get inTransaction() {
@@ -95,10 +117,13 @@ export class Instruments implements ReplicaObserver, SqlObserver {
       get owesNotice() {
         return session.owesNotice;
       },
-      execute: request =>
-        session.inTransaction || startsAsRead(request.sql)
+      execute: request => {
+        const { statements } = this.#work;
+        statements.set(tenant, (statements.get(tenant) ?? 0) + 1);
+        return session.inTransaction || startsAsRead(request.sql)
           ? session.execute(request)
-          : this.#timed(this.#commits, session.execute(request)),
+          : this.#timed(this.#commits, session.execute(request));
+      },
       begin(kind, options) {
         writes = kind === 'write';
         return session.begin(kind, options);
@@ -154,7 +179,7 @@ export class Instruments implements ReplicaObserver, SqlObserver {
   }
 
   /** Only work that succeeds is recorded. */
-  #timed<Result>(histogram: Histogram, work: Promise<Result>): Promise<Result> {
+  #timed<Result>(histogram: Timing, work: Promise<Result>): Promise<Result> {
     const started = this.#clock.now();
     work.then(() => histogram.observe((this.#clock.now() - started) / 1_000), ignore);
     return work;

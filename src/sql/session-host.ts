@@ -24,7 +24,7 @@ export interface SessionHost {
 
 /** Measures the work of clients. It must not change any result. */
 export interface SqlObserver {
-  session(session: EngineSession): EngineSession;
+  session(session: EngineSession, tenant: string): EngineSession;
   failed(error: unknown): void;
 }
 

@@ -94,8 +94,9 @@ export class SessionTransaction {
 
   openEngine(pragmas = (): number => 0): EngineSession {
     const { idleInTransactionMs } = this.#host.limits;
-    const session = this.#state.owner.tenant.engine.openSession({ idleInTransactionMs, pragmas });
-    return this.#host.observer?.session(session) ?? session;
+    const { engine, name } = this.#state.owner.tenant;
+    const session = engine.openSession({ idleInTransactionMs, pragmas });
+    return this.#host.observer?.session(session, name) ?? session;
   }
 
   /** Whether the client has forbidden writes. `commitsFirst`: the statement would end the open transaction, and run in its own. */

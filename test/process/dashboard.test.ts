@@ -5,6 +5,7 @@ import { createInterface } from 'node:readline';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { launchBrowser } from '../../src/lab/browser.ts';
 import { isPresent } from '../support/requirement.ts';
+import { startStubbedSite } from '../support/stubbed-site.ts';
 import { isWritable, startTwoSites, tenant } from '../support/two-sites.ts';
 
 describe.runIf(isPresent('the dashboard test', ['chromium']))('the dashboard', () => {
@@ -39,9 +40,11 @@ describe.runIf(isPresent('the dashboard test', ['chromium']))('the dashboard', (
   test('shows both sites, and a lag that follows the writes', async () => {
     loginUrl = (await sites.b.api.loginUrl()).url;
     await page.goto(loginUrl);
-    await shows('orders is protected');
+    await shows('orders is running, but not fully protected against the loss of a server');
+    await shows(/server\?\s+Partly.*site\?\s+Yes.*DELETE\?\s+Unknown/s);
     await shows(/site-a\s*Source for 1 tenant/);
-    await shows(new RegExp(`:${sites.a.sqlPort}\\s+zone1\\s+Leads 1 tenant`));
+    await shows(`SQL at ${sites.a.addresses.sqlAddress}`);
+    await shows(new RegExp(`standby for 1 tenant\\s+${sites.b.addresses.sqlAddress}`));
     expect(page.url()).not.toContain('login');
     await page.getByLabel('Search tenants').fill('<b>x');
     await shows('No tenant matches “<b>x”');
@@ -52,6 +55,7 @@ describe.runIf(isPresent('the dashboard test', ['chromium']))('the dashboard', (
     const before = await logEnd();
     sites.ledger.start(1);
     await expect.poll(logEnd).toBeGreaterThan(before + 20_000);
+    await expect.poll(async () => (await sites.a.api.load()).busiest).toMatchObject([{ name: tenant }]);
     await sites.ledger.stop();
     expect(consoleErrors).toEqual([]);
   });
@@ -66,7 +70,8 @@ describe.runIf(isPresent('the dashboard test', ['chromium']))('the dashboard', (
     await api.call('job-schedule', { kind: 'backup', schedule: { when: '2s' } });
     const primary = await browser.newPage();
     await primary.goto((await api.loginUrl()).url);
-    await primary.getByText(/\d+ s ago/).waitFor();
+    await primary.getByRole('cell', { name: /^\d+ s ago/ }).waitFor();
+    await primary.getByText('Restorable from').waitFor();
     await api.call('job-pause', { kind: 'backup' });
     await primary.getByRole('link', { name: 'Jobs' }).click();
     await primary.getByText('Succeeded').first().waitFor();
@@ -75,6 +80,23 @@ describe.runIf(isPresent('the dashboard test', ['chromium']))('the dashboard', (
       .poll(() => primary.locator('main').innerText())
       .toMatch(/Any time\s+from .* UTC to .* UTC\s+Backup/);
     await primary.close();
+  });
+
+  test('stays small with 5,000 tenants, on a phone, behind a reverse proxy with a path prefix', async () => {
+    await using site = await startStubbedSite(5_000, '/db/rome');
+    await using phone = await browser.newPage({ viewport: { width: 390, height: 844 } });
+    phone.setDefaultTimeout(60_000);
+    await phone.goto((await site.api.loginUrl()).url);
+    await phone.getByRole('button', { name: 'Show more (4950 left)' }).waitFor();
+    expect(phone.url()).toBe(`${site.api.url}/`);
+    expect(await phone.locator('*').count()).toBeLessThan(2_000);
+    expect(await phone.evaluate('document.documentElement.scrollWidth')).toBe(390);
+    expect(JSON.stringify(await site.api.overview({ limit: 50 })).length).toBeLessThan(60_000);
+    await phone.getByLabel('Search tenants').fill('shop-4999');
+    await phone.getByRole('link', { name: 'shop-4999' }).click();
+    await phone.locator('.chart canvas').waitFor();
+    expect(await phone.evaluate('document.documentElement.scrollWidth')).toBe(390);
+    expect(site.outsidePrefix).toEqual([]);
   });
 
   test('status --watch prints the same overview, again and again', async () => {
@@ -113,6 +135,7 @@ describe.runIf(isPresent('the dashboard test', ['chromium']))('the dashboard', (
     await sites.b.stop();
     await shows('No data from this server');
     await shows(/Data at risk\s*unknown/);
+    await shows(/server\?\s+Unknown.*site\?\s+Unknown.*DELETE\?\s+Unknown/s);
     await sites.b.start();
     await shows('Live');
     await shows(/Data at risk\s*\d/);

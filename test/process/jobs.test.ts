@@ -63,6 +63,11 @@ test('one server backs up on a schedule, tests its backups, reports damage and a
     ok: true,
     detail: expect.stringMatching(/^restored \d+ bytes from backup/),
   });
+  expect((await obstandby(site, 'status')).body.survival).toMatchObject({
+    server: { verdict: 'no' },
+    site: { verdict: 'no' },
+    mistake: { verdict: 'yes', restorableFrom: expect.any(Number), testedTime: expect.any(Number) },
+  });
   const scratch = join(site.dataDirectory, 'scratch');
   expect(existsSync(scratch)).toBe(false);
   expect((await site.api.call('tenant-list', {})).map(({ name }) => name)).toEqual([tenant]);

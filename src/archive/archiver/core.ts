@@ -124,6 +124,7 @@ export class ArchiveCore {
       ...this.#shown,
       fault: this.#shown.fault ?? null,
       backupTime: this.#integrity.backupTime,
+      restorableFromScn: this.#integrity.restorableFrom(state),
       backupObjects: this.#integrity.backupObjects,
       head: this.#head,
       round: state?.rounds.at(-1) ?? null,

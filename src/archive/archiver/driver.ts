@@ -71,6 +71,7 @@ export interface ArchiverStatus {
   readonly comment: string;
   readonly fault: ArchiveFault | null;
   readonly backupTime: ArchiverView['backupTime'];
+  readonly restorableFromScn: ArchiverView['restorableFromScn'];
   readonly epoch: RoleEpoch;
   readonly round: RoundRecord | null;
   /** everything below is archived */
@@ -169,6 +170,7 @@ export class Archiver {
       comment: problem ?? view.comment,
       fault: problem === null ? view.fault : 'unavailable',
       backupTime: view.backupTime,
+      restorableFromScn: view.restorableFromScn,
       epoch: this.#options.epoch,
       round: view.round,
       archivedLsn: end?.lsn ?? lsn(0),

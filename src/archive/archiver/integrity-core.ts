@@ -2,7 +2,7 @@
  * Tracks whether the store still holds what the manifest chain lists: when to inspect it, what to rebuild from the log, and
  * whether a restore can reach the archived end. Pure. Nothing here is durable: every archiver begins with a full inspection.
  */
-import { type Lsn, lsn, type MonoMs, monoMs, type WallMicros } from '../../base/scalars.ts';
+import { type Lsn, lsn, type MonoMs, monoMs, type Scn, scn, type WallMicros } from '../../base/scalars.ts';
 import type { ArchiveState, SegmentRecord } from '../../codec/manifest.ts';
 import {
   archiverRetryMsMax,
@@ -17,7 +17,13 @@ export type InspectionScope = 'tail' | 'full';
 
 /** Where the log that a restore to the archived end needs begins, or why no restore can start. */
 export type RestoreBase =
-  | { readonly from: Lsn; readonly backupTime?: WallMicros; readonly objects?: BackupObjects }
+  | {
+      readonly from: Lsn;
+      readonly backupTime?: WallMicros;
+      readonly objects?: BackupObjects;
+      /** the earliest SCN from which every later one can be restored; 0 if the log is complete */
+      readonly earliestScn?: Scn;
+    }
   | { readonly why: string };
 
 /** What an audit expects to find of the base backups. */
@@ -55,6 +61,8 @@ export class Integrity {
   #isDiverged = false;
   #hasManifestHole = false;
   #base: RestoreBase = { from: lsn(0) };
+  /** where the first segment began when `#base` was found, or when there first was one */
+  #firstLsn: Lsn | undefined;
   #toRebuild: readonly Damage[] = [];
   /** keys stored again since the last inspection */
   readonly #rebuilt = new Set<string>();
@@ -77,6 +85,13 @@ export class Integrity {
   get backupTime(): WallMicros | null | undefined {
     if (!this.#isKnown) return undefined;
     return ('from' in this.#base ? this.#base.backupTime : null) ?? null;
+  }
+
+  /** The start of the range that can be restored up to the archived end; 0 if the log is complete, null if none is known. */
+  restorableFrom(state: ArchiveState | null): Scn | null {
+    if (!this.#isKnown || !('from' in this.#base) || this.#wasPurged(state)) return null;
+    // The archive may have been empty when it was inspected.
+    return this.#base.earliestScn ?? (state?.segments[0]?.start.lsn === 0 ? scn(0) : null);
   }
 
   get backupObjects(): BackupObjects {
@@ -136,6 +151,7 @@ export class Integrity {
     this.#hasManifestHole = found.hasManifestHole;
     if (found.base !== null) {
       this.#base = found.base;
+      this.#firstLsn = state.segments[0]?.start.lsn;
       this.#fullAt = now;
       const missing = new Set(found.missing.map(({ key }) => key));
       const isMissing = ({ segments }: Damage): boolean => segments.some(({ key }) => missing.has(key));
@@ -169,6 +185,8 @@ export class Integrity {
 
   /** Damage ends when the chain no longer needs the object: it was replaced or purged. */
   follow(state: ArchiveState, fullAt: number): void {
+    this.#firstLsn ??= state.segments[0]?.start.lsn;
+    if (this.#wasPurged(state)) this.want('full');
     if (fullAt === state.number) this.#hasManifestHole = false;
     if (this.#lost.length === 0 && this.#toRebuild.length === 0) return;
     const listed = new Set(state.segments.map(({ key }) => key));
@@ -181,6 +199,10 @@ export class Integrity {
   forgetDamage(): void {
     this.#lost = [];
     this.want('full');
+  }
+
+  #wasPurged(state: ArchiveState | null): boolean {
+    return this.#firstLsn !== undefined && this.#firstLsn !== state?.segments[0]?.start.lsn;
   }
 
   #endRebuild(damage: Damage): void {

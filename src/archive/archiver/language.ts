@@ -177,6 +177,7 @@ export interface ArchiverView {
   readonly comment: string;
   readonly fault: ArchiveFault | null;
   readonly backupTime: Integrity['backupTime'];
+  readonly restorableFromScn: ReturnType<Integrity['restorableFrom']>;
   readonly backupObjects: BackupObjects;
   readonly head: ChainHead | null;
   readonly round: RoundRecord | null;

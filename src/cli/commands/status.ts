@@ -1,15 +1,18 @@
-/** `obstandby status`: shows each tenant's role, standbys, lag and required actions. */
+/** `obstandby status`: shows each tenant's role, standbys and lag, what it survives, and the required actions. */
 
 import type { ClusterInfo } from '../../api/cluster-types.ts';
 import { jobSteps } from '../../api/job-attention.ts';
 import { isUnprotected, siteSteps, unprotectedText } from '../../api/site-attention.ts';
 import type { SiteInfo } from '../../api/site-types.ts';
+import { type JobReport, siteSurvival, survivalIn } from '../../api/survival.ts';
+import { questions, questionText, type SiteSurvival, type Survival } from '../../api/survival-types.ts';
 import { attention } from '../../api/tenant-attention.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import { must } from '../../base/assert.ts';
 import { bytesText } from '../../base/quantities.ts';
 import type { ApiClient } from '../../client/api-client.ts';
 import { protectionText } from '../../client/protection-text.ts';
+import { answerText, figureTexts } from '../../client/survival-text.ts';
 import { timeText } from '../../client/time-text.ts';
 import { nextSteps } from '../../server/entry.ts';
 import type { CliCommand } from '../cli-command.ts';
@@ -19,9 +22,12 @@ import { exitCodes, usageError } from '../exit-codes.ts';
 import { lagText, stageText } from '../lag-text.ts';
 import { table } from '../output.ts';
 import { settledTenants } from '../settled-tenants.ts';
+import { survivalCell, survivalColumn, survivalLines } from '../survival-lines.ts';
 import { watchStatus } from '../status-watch.ts';
 import { connectTarget } from '../target.ts';
 import { durationMs } from '../times.ts';
+
+type JudgedTenant = TenantInfo & { readonly survival: Survival };
 
 export function addStatus(program: CliCommand): void {
   withTarget(program.command('status'))
@@ -53,18 +59,27 @@ export function addStatus(program: CliCommand): void {
         if (tenant !== undefined) {
           const show = async () => [await api.call('tenant-show', { name: tenant })];
           const info = must((await settledTenants(show, waitMs))[0], 'the tenant that was shown');
-          const steps = await jobProblems(api, tenant);
-          output.result({ ...info, nextSteps: steps }, [detailText(info), ...steps].join('\n'));
+          const [cluster, jobs] = await Promise.all([api.call('cluster-status', {}), jobReport(api, tenant)]);
+          const shown = { ...info, survival: survivalIn(cluster, jobs)(info) };
+          const steps = jobs === null ? [] : jobSteps(jobs);
+          output.result({ ...shown, nextSteps: steps }, [detailText(shown), ...steps].join('\n'));
           return attention(info) === '' && steps.length === 0 ? exitCodes.done : exitCodes.incomplete;
         }
-        const tenants = await settledTenants(() => api.call('tenant-list', {}), waitMs);
+        const infos = await settledTenants(() => api.call('tenant-list', {}), waitMs);
         const cluster = await api.call('cluster-status', {});
-        const [site, jobs] = await Promise.all([siteInfo(api), jobProblems(api, null)]);
-        const steps = [...nextSteps(cluster), ...jobs, ...(site === null ? [] : siteSteps(site))];
+        const [site, jobs] = await Promise.all([siteInfo(api), jobReport(api, null)]);
+        const survivalOf = survivalIn(cluster, jobs);
+        const tenants = infos.map(info => ({ ...info, survival: survivalOf(info) }));
+        const survival = siteSurvival(tenants);
+        const steps = [
+          ...nextSteps(cluster),
+          ...(jobs === null ? [] : jobSteps(jobs)),
+          ...(site === null ? [] : siteSteps(site)),
+        ];
         const unprotected = tenants.filter(isUnprotected).map(({ name }) => name);
         output.result(
-          { server, tenants, cluster, site, unprotected, nextSteps: steps },
-          overviewText(server, tenants, cluster, [...siteLines(site, unprotected), ...steps]),
+          { server, tenants, cluster, site, unprotected, survival, nextSteps: steps },
+          overviewText(server, tenants, cluster, survival, [...siteLines(site, unprotected), ...steps]),
         );
         // Cluster problems count even if every tenant is available: one more failure could stop them.
         const isWhole = steps.length === 0 && tenants.every(info => attention(info) === '');
@@ -74,10 +89,8 @@ export function addStatus(program: CliCommand): void {
 }
 
 /** The rest of the status matters more: it is shown even if the scheduler is unreachable, or is of a release without jobs. */
-async function jobProblems(api: ApiClient, tenant: string | null): Promise<string[]> {
-  const jobs = await api.call('jobs', { tenant, problemsOnly: true }).catch(nullOnObError);
-  return jobs === null ? [] : jobSteps(jobs);
-}
+const jobReport = (api: ApiClient, tenant: string | null): Promise<JobReport> =>
+  api.call('jobs', { tenant, problemsOnly: true }).catch(nullOnObError);
 
 /** Null if the root service is unreachable, or is of a release without pairings. */
 const siteInfo = (api: ApiClient): Promise<SiteInfo | null> =>
@@ -95,8 +108,9 @@ const siteLines = (site: SiteInfo | null, unprotected: readonly string[]): strin
 
 function overviewText(
   server: { clusterName: string; sqlAddress: string; pid: number; sysPasswordSet?: boolean | null },
-  tenants: readonly TenantInfo[],
+  tenants: readonly JudgedTenant[],
   cluster: ClusterInfo,
+  survival: SiteSurvival | null,
   steps: readonly string[],
 ): string {
   const isShared = cluster.servers.length > 1;
@@ -108,6 +122,7 @@ function overviewText(
     bytesText(info.log.endLsn),
     lagText(info),
     ...(isShared ? [info.placement?.leader ?? '-'] : []),
+    survivalCell(info.survival),
     attention(info),
   ]);
   const columns = [
@@ -118,12 +133,14 @@ function overviewText(
     'LOG',
     'LAG',
     ...(isShared ? ['LEADER'] : []),
+    survivalColumn,
     'ATTENTION',
   ];
   return [
     `${server.clusterName}: SQL on ${server.sqlAddress}, pid ${server.pid}`,
     ...(isShared ? [serversText(cluster), ''] : []),
     table(columns, rows),
+    ...survivalLines(survival),
     ...steps,
     // For a replica that failed to open or is damaged, the cluster's steps give more detail.
     ...tenants.flatMap(({ name, nextStep, failure, damage }) =>
@@ -145,7 +162,7 @@ const waitingStep =
 const waitingText = ({ clusterName, pid }: { clusterName: string; pid: number }): string =>
   `${clusterName}: waiting to join a cluster, pid ${pid}\n${waitingStep}`;
 
-function detailText(info: TenantInfo): string {
+function detailText(info: JudgedTenant): string {
   const lines: [string, string][] = [
     ['tenant', `${info.name} (id ${info.tenantId}, incarnation ${info.incarnation})`],
     ['role', `${info.role}, ${info.switchoverStatus}, epoch ${info.roleEpoch}`],
@@ -185,6 +202,11 @@ function detailText(info: TenantInfo): string {
   for (const follower of info.followers) {
     const state = follower.connected ? `acknowledged LSN ${follower.ackedLsn}` : 'not connected';
     lines.push(['standby', `${follower.site} at ${follower.address}: ${state}`]);
+  }
+  for (const question of questions) {
+    const answer = info.survival[question];
+    const texts = [answerText(answer), ...figureTexts(answer, info.name)];
+    lines.push(['survives', `${questionText[question]}: ${answer.verdict}. ${texts.join(' ')}`]);
   }
   const what = attention(info);
   if (what !== '') lines.push(['ATTENTION', what]);

@@ -64,7 +64,7 @@ async function measureDashboardCpu(site: LocalSite, tenants: number, context: Be
   const { cost } = await measureRounds(context, 'Percent of a core', async () => {
     const closed = await percentOfCore();
     const closing = new AbortController();
-    const { body } = await get(site, '/dashboard/events', closing.signal);
+    const { body } = await get(site, '/dashboard/events?limit=50', closing.signal);
     const reading = must(body, 'an event stream').pipeTo(new WritableStream());
     const open = await Promise.race([percentOfCore(), reading.then(() => Number.NaN)]);
     closing.abort();
@@ -90,8 +90,8 @@ async function measurePageKB(site: LocalSite): Promise<number> {
   const paths = [...(await page.text()).matchAll(/(?:src|href)="([^"]+)"/g)].flatMap(
     ([, path]) => path ?? [],
   );
-  const files = [page, ...(await Promise.all(paths.map(path => get(site, path))))];
-  const overview = await (await get(site, '/dashboard/overview')).arrayBuffer();
+  const files = [page, ...(await Promise.all(paths.map(path => get(site, `/${path}`))))];
+  const overview = await (await get(site, '/dashboard/overview?limit=50')).arrayBuffer();
   const bytes = files.reduce(
     (sum, { headers }) => sum + Number(headers.get('content-length') ?? Number.NaN),
     0,

@@ -3,8 +3,9 @@
  * interval grows with the number of tenants, so the cost of watching stays bounded. If a sample fails, nothing is published and
  * viewers see their data go stale.
  */
+import { lagsOf } from '../../api/lags.ts';
 import type { ServerOperations } from '../../api/operations.ts';
-import type { HistoryRange, Overview, TenantDetail } from '../../api/overview-types.ts';
+import type { HistoryRange, Overview, SiteLoad, TenantDetail } from '../../api/overview-types.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import { isSurvivable, ObError } from '../../base/errors.ts';
 import type { Clock, Timer } from '../../platform/clock.ts';
@@ -19,8 +20,8 @@ import {
   watchedSampleMsPerTenant,
 } from '../limits.ts';
 import type { LagHistory } from './lag-history.ts';
+import type { LoadMeter } from './load.ts';
 import { overviewOf, replicasOf, type SiteStatus } from './overview.ts';
-import { lagsOf } from './protection.ts';
 
 export interface MonitorOptions {
   readonly operations: Pick<ServerOperations, 'tenants' | 'cluster' | 'jobs'>;
@@ -29,6 +30,7 @@ export interface MonitorOptions {
   readonly siteNames: () => Overview['siteNames'];
   readonly proxies: () => Overview['proxies'];
   readonly registered: () => SiteStatus['registered'];
+  readonly meter: Pick<LoadMeter, 'site' | 'stop'>;
   readonly history: LagHistory;
   readonly save: (history: LagHistory) => Promise<void>;
   readonly clock: Clock;
@@ -50,7 +52,7 @@ export class Monitor {
   readonly #watchers = new Set<(overview: Overview) => void>();
   #latest: Sample | null = null;
   #sampling: Promise<Sample> | null = null;
-  #jobs: SiteStatus['jobs'] = null;
+  #jobs: { readonly report: SiteStatus['jobs']; readonly at: number } | null = null;
   #isAskingForJobs = false;
   #saving: Promise<void> | null = null;
   #savedAt: number;
@@ -83,18 +85,26 @@ export class Monitor {
 
   /** Throws OBS_SERVER_NO_SUCH_TENANT. */
   async tenant(name: string, range: HistoryRange): Promise<TenantDetail> {
-    const { tenants, cluster } = (this.#fresh() ?? (await this.#sample())).status;
-    const info = tenants.find(tenant => tenant.name === name);
-    if (info === undefined) throw new ObError('OBS_SERVER_NO_SUCH_TENANT', { tenant: name });
+    const { status, overview } = this.#fresh() ?? (await this.#sample());
+    const info = status.tenants.find(tenant => tenant.name === name);
+    const summary = overview.tenants.find(tenant => tenant.name === name);
+    if (info === undefined || summary === undefined)
+      throw new ObError('OBS_SERVER_NO_SUCH_TENANT', { tenant: name });
     return {
       info,
-      replicas: replicasOf(cluster, info),
+      summary,
+      replicas: replicasOf(status.cluster, info),
       lags: lagsOf(info),
       lag: this.#options.history.chart(keyOf(info), range),
     };
   }
 
+  load(): Promise<SiteLoad> {
+    return this.#options.meter.site();
+  }
+
   async close(): Promise<void> {
+    this.#options.meter.stop();
     this.#isClosed = true;
     this.#timer?.cancel();
     await this.#saving;
@@ -144,26 +154,24 @@ export class Monitor {
 
   async #collect(): Promise<Sample> {
     const { operations, siteNames, proxies, registered, history, clock } = this.#options;
+    const started = clock.now();
     void this.#askForJobs();
     const [tenants, cluster] = await Promise.all([operations.tenants(), operations.cluster()]);
+    const intervalMs = Math.max(watchedSampleMs, tenants.length * watchedSampleMsPerTenant);
+    const jobs = this.#jobs !== null && started - this.#jobs.at < 3 * intervalMs ? this.#jobs.report : null;
     const time = this.#record(
       tenants.map(info => ({ tenantId: info.tenantId, name: info.name, lags: lagsOf(info) })),
     );
     const status = {
       time,
-      jobs: this.#jobs,
+      jobs,
       tenants,
       cluster,
       registered: registered(),
       siteNames: siteNames(),
-    };
-    const intervalMs = Math.max(watchedSampleMs, tenants.length * watchedSampleMsPerTenant);
-    const overview = {
-      time,
-      intervalMs,
       proxies: proxies(),
-      ...overviewOf(status, info => history.trend(keyOf(info))),
     };
+    const overview = { time, intervalMs, ...overviewOf(status, info => history.trend(keyOf(info))) };
     this.#latest = { status, overview, expires: clock.now() + intervalMs };
     for (const watcher of this.#watchers) watcher(overview);
     return this.#latest;
@@ -173,9 +181,12 @@ export class Monitor {
   async #askForJobs(): Promise<void> {
     if (this.#isAskingForJobs) return;
     this.#isAskingForJobs = true;
-    this.#jobs = await this.#options.operations
-      .jobs({ tenant: null, problemsOnly: true })
-      .catch(() => this.#jobs);
+    const { operations, clock } = this.#options;
+    const report = await operations.jobs({ tenant: null, problemsOnly: true }).catch(() => null);
+    this.#jobs = { report, at: clock.now() };
+    // With many tenants, the next sample would be long in coming.
+    const isAwaited = report !== null && this.#sampling === null && this.#latest?.status.jobs === null;
+    if (isAwaited && this.#watchers.size > 0) this.#schedule(0);
     this.#isAskingForJobs = false;
   }
 

@@ -1,60 +1,149 @@
 /** Builds the dashboard's views of a site from the status of its tenants and its cluster. Pure. */
 import type { ClusterInfo, ReplicaInfo } from '../../api/cluster-types.ts';
 import { jobSteps } from '../../api/job-attention.ts';
-import type { JobList } from '../../api/job-types.ts';
+import { atRiskWarningSeconds, lagsOf } from '../../api/lags.ts';
 import type {
   Health,
   Overview,
   RemoteSite,
   ServerSummary,
   TenantDetail,
+  TenantSelection,
   TenantSummary,
 } from '../../api/overview-types.ts';
 import type { RouteLink } from '../../api/route-protocol.ts';
+import { type JobReport, siteSurvival, survivalIn } from '../../api/survival.ts';
+import {
+  questions,
+  questionText,
+  type SiteSurvival,
+  type Verdict,
+  verdicts,
+} from '../../api/survival-types.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
-import { secondsText } from '../../base/quantities.ts';
 import { sysTenantId } from '../../base/scalars.ts';
 import { nextSteps } from '../cluster-steps.ts';
-import { atRiskWarningSeconds, overviewStepsMax } from '../limits.ts';
+import { overviewStepsMax } from '../limits.ts';
 import { summarize } from './protection.ts';
 
 export interface SiteStatus {
   /** milliseconds since 1970 */
   readonly time: number;
-  /** failed and overdue jobs; null until the scheduler has responded */
-  readonly jobs: Pick<JobList, 'queue' | 'jobs'> | null;
+  readonly jobs: JobReport;
   readonly tenants: readonly TenantInfo[];
   readonly cluster: ClusterInfo;
   /** what the tenants' copies at other sites have registered */
   readonly registered: readonly RouteLink[];
   readonly siteNames: Overview['siteNames'];
+  readonly proxies: Overview['proxies'];
 }
 
 export function overviewOf(
-  { time, jobs, tenants, cluster, registered, siteNames }: SiteStatus,
+  { time, jobs, tenants, cluster, registered, siteNames, proxies }: SiteStatus,
   trendOf: (tenant: TenantInfo) => TenantSummary['trend'],
-): Omit<Overview, 'time' | 'intervalMs' | 'proxies'> {
+): Omit<Overview, 'time' | 'intervalMs'> {
   const jobsOf = Map.groupBy(jobs?.jobs ?? [], ({ tenant }) => tenant);
+  const survivalOf = survivalIn(cluster, jobs);
   const summaries = tenants
-    .map(info => summarize(info, { time, trend: trendOf(info), jobs: jobsOf.get(info.name) ?? [] }))
+    .map(info =>
+      summarize(info, {
+        time,
+        trend: trendOf(info),
+        survival: survivalOf(info),
+        jobs: jobsOf.get(info.name) ?? [],
+      }),
+    )
     .sort(worstFirst);
   const clusterSteps = [...nextSteps(cluster), ...(jobs === null ? [] : jobSteps({ ...jobs, jobs: [] }))];
-  const tenantSteps = summaries.flatMap(({ name, nextStep }) =>
-    nextStep === null ? [] : `${name}: ${nextStep}`,
-  );
   const worst = summaries[0]?.health ?? 'ok';
+  const survival = siteSurvival(summaries);
+  const alarm = twoPrimariesAlarm(proxies) ?? lostSourceAlarm(tenants, siteNames);
+  const withRole = (role: TenantInfo['role']): number => summaries.filter(each => each.role === role).length;
   return {
     site: cluster.clusterName,
     siteNames,
-    health: worst === 'ok' && clusterSteps.length > 0 ? 'warning' : worst,
-    headline: headlineOf(summaries, clusterSteps.length > 0),
-    nextSteps: [...clusterSteps, ...tenantSteps].slice(0, overviewStepsMax),
-    servers: serversOf(cluster),
+    health: alarm !== null ? 'critical' : worst === 'ok' && clusterSteps.length > 0 ? 'warning' : worst,
+    headline: alarm?.headline ?? headlineOf(summaries, survival, clusterSteps.length > 0),
+    survival,
+    nextSteps: [...(alarm === null ? [] : [alarm.step]), ...clusterSteps, ...tenantSteps(summaries)].slice(
+      0,
+      overviewStepsMax,
+    ),
+    servers: serversOf(cluster, summaries),
+    proxies,
+    counts: {
+      all: summaries.length,
+      primaries: withRole('PRIMARY'),
+      standbys: withRole('STANDBY'),
+      matching: summaries.length,
+    },
     remoteSites: remoteSitesOf(tenants, siteNames).map(site => ({
       ...site,
       servers: remoteServersOf(site.name, registered),
     })),
     tenants: summaries,
+  };
+}
+
+/** A problem of the site as a whole, which matters more than that of any one tenant. */
+interface Alarm {
+  readonly headline: string;
+  readonly step: string;
+}
+
+function twoPrimariesAlarm(proxies: Overview['proxies']): Alarm | null {
+  const [name] = proxies.flatMap(({ isSilent, twoPrimaries }) => (isSilent ? [] : twoPrimaries));
+  if (name === undefined) return null;
+  return {
+    headline: `A proxy sees two sites that claim to be primary for ${name}.`,
+    step: `Run obstandby status ${name} at both sites.`,
+  };
+}
+
+function lostSourceAlarm(tenants: readonly TenantInfo[], siteNames: Overview['siteNames']): Alarm | null {
+  const links = tenants.flatMap(({ standby }) =>
+    standby?.source?.startsWith('SERVICE=') === true ? { ...standby, ...sourceLink(standby, siteNames) } : [],
+  );
+  const lost = [...Map.groupBy(links, ({ name }) => name)].find(
+    ([, group]) => group.length > 1 && group.every(({ syncStatus }) => syncStatus === 'CHECK NETWORK'),
+  );
+  if (lost === undefined) return null;
+  const [name, { length }] = lost;
+  return {
+    headline: `This site cannot reach ${name}, which it follows for ${length} tenants.`,
+    step: 'If that site is lost, see what a failover would lose: obstandby failover --all --plan',
+  };
+}
+
+/** A step that differs only by the tenant's name is listed once. */
+function tenantSteps(tenants: readonly TenantSummary[]): string[] {
+  const alike = Map.groupBy(tenants, ({ name, nextStep }) =>
+    nextStep
+      ?.split(/([^\w-])/)
+      .filter(word => word !== name)
+      .join(''),
+  );
+  return [...alike.values()].flatMap(([first, ...others]) =>
+    first?.nextStep
+      ? `${first.name}${others.length > 0 ? ` and ${others.length} more` : ''}: ${first.nextStep}`
+      : [],
+  );
+}
+
+/** The overview with only the selected tenants in its list. */
+export function selectTenants(
+  overview: Overview,
+  { limit, search = '', lacking }: TenantSelection,
+): Overview {
+  const part = search.trim().toLowerCase();
+  const matching = overview.tenants.filter(
+    ({ name, survival }) =>
+      name.toLowerCase().includes(part) && (lacking === undefined || survival[lacking].verdict !== 'yes'),
+  );
+  return {
+    ...overview,
+    counts: { ...overview.counts, matching: matching.length },
+    tenants: matching.slice(0, limit),
   };
 }
 
@@ -64,46 +153,77 @@ const severity: Readonly<Record<Health, number>> = { critical: 2, warning: 1, ok
 const notableLag = ({ atRisk }: TenantSummary): number =>
   atRisk !== null && atRisk.seconds > atRiskWarningSeconds ? atRisk.seconds : 0;
 
+const safety = ({ survival }: TenantSummary): number =>
+  questions.reduce((sum, question) => sum + verdicts.indexOf(survival[question].verdict), 0);
+
 const worstFirst = (one: TenantSummary, other: TenantSummary): number =>
   severity[other.health] - severity[one.health] ||
   notableLag(other) - notableLag(one) ||
+  safety(one) - safety(other) ||
   (one.name < other.name ? -1 : 1);
 
-function headlineOf(tenants: readonly TenantSummary[], hasClusterSteps: boolean): string {
+function headlineOf(
+  tenants: readonly TenantSummary[],
+  survival: SiteSurvival | null,
+  hasClusterSteps: boolean,
+): string {
   const [worst] = tenants;
-  if (worst === undefined) return 'This site has no tenants yet.';
+  if (worst === undefined || survival === null) return 'This site has no tenants yet.';
   const troubled = tenants.filter(({ health }) => health !== 'ok').length;
   if (troubled === 1) return `${worst.name} needs attention: ${worst.problem}.`;
   if (troubled > 1)
     return `${troubled} of ${tenants.length} tenants need attention, first ${worst.name}: ${worst.problem}.`;
   const subject = tenants.length === 1 ? `${worst.name} is` : `All ${tenants.length} tenants are`;
-  if (hasClusterSteps) return `${subject} protected, but the cluster needs attention.`;
-  const seconds = Math.max(...tenants.map(({ atRisk }) => atRisk?.seconds ?? 0));
-  return `${subject} protected, with at most ${secondsText(seconds)} of commits at risk.`;
+  if (hasClusterSteps) return `${subject} running, but the cluster needs attention.`;
+  const list = (type: Intl.ListFormatType, wanted: readonly Verdict[]): string =>
+    new Intl.ListFormat('en-GB', { type }).format(
+      questions.filter(each => wanted.includes(survival[each].verdict)).map(each => questionText[each]),
+    );
+  const [lacking, unknown] = [list('disjunction', ['no', 'partly']), list('disjunction', ['unknown'])];
+  if (lacking !== '') return `${subject} running, but not fully protected against ${lacking}.`;
+  if (unknown !== '') return `${subject} running; protection against ${unknown} is not known here.`;
+  return `${subject} protected against ${list('conjunction', ['yes'])}.`;
 }
 
-const serversOf = ({ servers, replicas, silent }: ClusterInfo): ServerSummary[] =>
-  servers.map(({ nodeId, address, zone, stopTime }) => ({
-    address,
-    zone,
-    status: silent.includes(nodeId) ? 'down' : stopTime === null ? 'up' : 'stopped',
-    leaders: replicas.filter(
-      replica => replica.nodeId === nodeId && replica.role === 'LEADER' && replica.tenantId !== sysTenantId,
-    ).length,
-  }));
+function serversOf(
+  { servers, replicas, silent }: ClusterInfo,
+  tenants: readonly TenantSummary[],
+): ServerSummary[] {
+  const roles = new Map(tenants.map(({ tenantId, role }) => [tenantId, role]));
+  const leaders = replicas.filter(({ role, tenantId }) => role === 'LEADER' && tenantId !== sysTenantId);
+  return servers.map(({ nodeId, address, sqlAddress, zone, stopTime }) => {
+    const led = leaders
+      .filter(replica => replica.nodeId === nodeId)
+      .map(({ tenantId }) => roles.get(tenantId));
+    return {
+      nodeId,
+      address,
+      sqlAddress,
+      zone,
+      status: silent.includes(nodeId) ? 'down' : stopTime === null ? 'up' : 'stopped',
+      leaders: led.length,
+      primaries: led.filter(role => role === 'PRIMARY').length,
+      standbys: led.filter(role => role === 'STANDBY').length,
+    };
+  });
+}
 
 function remoteSitesOf(
   tenants: readonly TenantInfo[],
   siteNames: Overview['siteNames'],
 ): Omit<RemoteSite, 'servers'>[] {
-  const links = tenants.flatMap(({ followers, standby }) => [
-    ...followers.map(({ site, address, connected }) => ({
+  const isLagging = (info: TenantInfo): boolean => (lagsOf(info).flush?.seconds ?? 0) > atRiskWarningSeconds;
+  const links = tenants.flatMap(info => [
+    ...info.followers.map(follower => ({
       role: 'standby' as const,
-      name: siteNames[site] ?? site,
-      address,
-      connected,
+      name: siteNames[follower.site] ?? follower.site,
+      address: follower.address,
+      connected: follower.connected,
+      lags: info.standby === null && isLagging({ ...info, followers: [follower] }),
     })),
-    ...(standby === null || standby.source === null ? [] : [sourceLink(standby, siteNames)]),
+    ...(info.standby === null || info.standby.source === null
+      ? []
+      : [{ ...sourceLink(info.standby, siteNames), lags: isLagging(info) }]),
   ]);
   return [...Map.groupBy(links, ({ role, name }) => `${role} ${name}`).values()].flatMap(
     ([first, ...others]) =>
@@ -115,6 +235,7 @@ function remoteSitesOf(
             addresses: first.address.split(';').filter(address => address !== ''),
             tenants: 1 + others.length,
             connected: [first, ...others].filter(({ connected }) => connected).length,
+            lagging: [first, ...others].filter(({ connected, lags }) => connected && lags).length,
           },
   );
 }
@@ -130,12 +251,14 @@ function remoteServersOf(name: string, registered: readonly RouteLink[]): Remote
 }
 
 function sourceLink(
-  { source, sourceSite, syncStatus }: NonNullable<TenantInfo['standby']>,
+  { source, sourceSite, syncStatus, transport }: NonNullable<TenantInfo['standby']>,
   siteNames: Overview['siteNames'],
 ): { role: 'primary'; name: string; address: string; connected: boolean } {
   const address = /^SERVICE="?([^\s"]+)/.exec(source ?? '')?.[1] ?? '';
   const name = siteNames[sourceSite ?? ''] ?? (address === '' ? 'archive' : 'source');
-  return { role: 'primary', name, address, connected: syncStatus === 'NORMAL' };
+  // A standby that has fallen back on the archive stays NORMAL while its source site is down.
+  const isDirect = address === '' || transport !== 'archive';
+  return { role: 'primary', name, address, connected: syncStatus === 'NORMAL' && isDirect };
 }
 
 export function replicasOf(cluster: ClusterInfo, { tenantId }: TenantInfo): TenantDetail['replicas'] {
@@ -147,6 +270,7 @@ export function replicasOf(cluster: ClusterInfo, { tenantId }: TenantInfo): Tena
     const replica = reported.find(each => each.nodeId === nodeId);
     return {
       address: server?.address ?? nodeId,
+      sqlAddress: server?.sqlAddress ?? null,
       zone: server?.zone ?? '',
       type,
       state: replicaState(replica, leader),

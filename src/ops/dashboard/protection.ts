@@ -1,54 +1,22 @@
-/** Judges how well one tenant is protected against the loss of its primary's site. Pure. Must never report an unknown lag as zero. */
+/** Summarizes one tenant for the overview, and finds what is wrong with it now. Pure. */
 import type { JobInfo } from '../../api/job-types.ts';
-import type { Health, Lag, Lags, TenantSummary } from '../../api/overview-types.ts';
+import { atRiskWarningSeconds, lagsOf } from '../../api/lags.ts';
+import type { Health, Lag, TenantSummary } from '../../api/overview-types.ts';
 import { isUnprotected } from '../../api/site-attention.ts';
 import { attention } from '../../api/tenant-attention.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import { secondsText } from '../../base/quantities.ts';
-import { atRiskWarningSeconds } from '../limits.ts';
-
-/** A standby reports its own lag. A primary reports that of its closest standby, from the acknowledgements. */
-export function lagsOf({ log, syncScn, standby, archive, followers, role, roleEpoch }: TenantInfo): Lags {
-  const behind = (lsn: number | undefined, scn: number | undefined): Lag | null => {
-    // A server of an older release does not report every position.
-    if (lsn === undefined || scn === undefined || scn === 0) return null;
-    const bytes = Math.max(0, log.endLsn - lsn);
-    return { bytes, seconds: bytes === 0 ? 0 : Math.max(0, log.endScn - scn, syncScn - scn) / 1e6 };
-  };
-  if (standby !== null) {
-    const [transport, flush, apply] = [standby.lag.transport, standby.lag.flush, standby.lag.apply].map(
-      ({ seconds, bytes }) => (seconds === null || bytes === null ? null : { seconds, bytes }),
-    );
-    return {
-      atRisk: flush ?? null,
-      transport: transport ?? null,
-      flush: flush ?? null,
-      apply: apply ?? null,
-      archive: null,
-    };
-  }
-  if (role !== 'PRIMARY' || roleEpoch === 0)
-    return { atRisk: null, transport: null, flush: null, apply: null, archive: null };
-  const flush = least(followers.map(({ ackedLsn, ackedScn }) => behind(ackedLsn, ackedScn)));
-  const apply = least(followers.map(({ appliedLsn, appliedScn }) => behind(appliedLsn, appliedScn)));
-  const archived = behind(archive?.archivedLsn ?? undefined, archive?.checkpointScn);
-  // What an interrupted archive holds may not be restorable.
-  const atRisk = least([flush, archive?.state === 'DOING' ? archived : null]);
-  return { atRisk, transport: null, flush, apply, archive: archived };
-}
-
-const least = (lags: readonly (Lag | null)[]): Lag | null =>
-  lags.filter(lag => lag !== null).sort((one, other) => one.bytes - other.bytes)[0] ?? null;
 
 export interface TenantContext {
   /** milliseconds since 1970 */
   readonly time: number;
   readonly trend: TenantSummary['trend'];
+  readonly survival: TenantSummary['survival'];
   /** its failed and overdue jobs */
   readonly jobs: readonly JobInfo[];
 }
 
-export function summarize(info: TenantInfo, { time, trend, jobs }: TenantContext): TenantSummary {
+export function summarize(info: TenantInfo, { time, trend, survival, jobs }: TenantContext): TenantSummary {
   const backupTime = info.archive?.lastBackupTime ?? null;
   const { atRisk, archive } = lagsOf(info);
   const finding = findingOf(info, atRisk) ?? jobFinding(jobs);
@@ -58,6 +26,7 @@ export function summarize(info: TenantInfo, { time, trend, jobs }: TenantContext
     role: info.roleEpoch === 0 ? null : info.role,
     health: finding?.health ?? 'ok',
     isUnprotected: isUnprotected(info),
+    survival,
     problem: finding?.problem ?? null,
     nextStep: info.nextStep ?? finding?.nextStep ?? null,
     atRisk,

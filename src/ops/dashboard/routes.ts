@@ -4,11 +4,13 @@ import { constants, createGzip } from 'node:zlib';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { historyRanges } from '../../api/overview-types.ts';
+import { questions } from '../../api/survival-types.ts';
 import { ObError } from '../../base/errors.ts';
 import type { HttpAccess } from '../http-access.ts';
 import { eventStreamsMax, loginCodeMs } from '../limits.ts';
 import { type Asset, loadAssets } from './assets.ts';
 import type { Monitor } from './monitor.ts';
+import { selectTenants } from './overview.ts';
 
 const pageHeaders = {
   'content-security-policy':
@@ -18,7 +20,20 @@ const pageHeaders = {
   vary: 'accept-encoding',
 };
 
-const login = z.strictObject({ code: z.string().max(128) });
+const login = z.strictObject({
+  code: z.string().max(128),
+  /** under which the browser sees the page */
+  path: z
+    .string()
+    .max(512)
+    .regex(/^\/[!-:<-~]*$/)
+    .default('/'),
+});
+const selection = z.object({
+  limit: z.coerce.number().int().min(0).optional(),
+  search: z.string().max(256).optional(),
+  lacking: z.enum(questions).optional(),
+});
 const tenantQuery = z.object({ range: z.enum(historyRanges).default('5m') });
 
 const acceptsGzip = ({ headers }: FastifyRequest): boolean =>
@@ -48,13 +63,19 @@ export function addDashboardRoutes(app: FastifyInstance, access: HttpAccess, mon
     const credential = access.check(request, 'token');
     return { code: access.issueLoginCode(credential), validMs: loginCodeMs };
   });
-  app.post('/dashboard/session', (request, reply) =>
-    reply.header('set-cookie', access.logIn(request, parse(login, request.body).code)).send({}),
-  );
+  app.post('/dashboard/session', (request, reply) => {
+    const { code, path } = parse(login, request.body);
+    return reply.header('set-cookie', access.logIn(request, code, path)).send({});
+  });
 
-  app.get('/dashboard/overview', request => {
+  app.get('/dashboard/overview', async request => {
     access.check(request, 'session');
-    return monitor().overview();
+    const selected = parse(selection, request.query);
+    return selectTenants(await monitor().overview(), selected);
+  });
+  app.get('/dashboard/load', request => {
+    access.check(request, 'session');
+    return monitor().load();
   });
   app.get<{ Params: { name: string } }>('/dashboard/tenants/:name', request => {
     access.check(request, 'session');
@@ -73,6 +94,7 @@ function streamOverviews(
   request: FastifyRequest,
   reply: FastifyReply,
 ): FastifyReply {
+  const selected = parse(selection, request.query);
   if (monitor.watchers >= eventStreamsMax)
     throw new ObError('OBS_API_TOO_MANY_STREAMS', { max: eventStreamsMax });
   if (acceptsGzip(request)) reply.header('content-encoding', 'gzip');
@@ -82,7 +104,8 @@ function streamOverviews(
   events.write('retry: 1000\n\n');
   const unwatch = monitor.watch(overview => {
     if (!events.writable || events.writableNeedDrain) return;
-    if (access.credentialOf(request) !== null) events.write(`data: ${JSON.stringify(overview)}\n\n`);
+    if (access.credentialOf(request) !== null)
+      events.write(`data: ${JSON.stringify(selectTenants(overview, selected))}\n\n`);
     else events.end();
   });
   events.once('close', unwatch);

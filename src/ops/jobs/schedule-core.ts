@@ -431,6 +431,10 @@ export class ScheduleCore {
     return this.jobsOf(tenantId, archived, now).filter(({ failed, overdue }) => failed || overdue);
   }
 
+  lastSuccessTime(tenantId: number, kind: JobKind): WallMicros | null {
+    return this.#rows.get(keyOf(tenantId, kind))?.lastSuccessTime ?? null;
+  }
+
   #check(kind: JobKind, schedule: JobSchedule, now: WallMicros): void {
     const invalid = (why: string): ObError => new ObError('OBS_JOB_SCHEDULE_INVALID', { why });
     if (kind !== 'retention' && schedule.keepMs !== null)

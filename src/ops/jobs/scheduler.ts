@@ -101,7 +101,14 @@ export class Scheduler {
       break;
     }
     const problem = queue.problem === null ? null : jobError(queue.problem);
-    return { queue: { backend: queue.backend, problem }, defaults: core.defaults(), jobs, next };
+    const page = { queue: { backend: queue.backend, problem }, defaults: core.defaults(), jobs, next };
+    if (!problemsOnly || next !== null) return page;
+    const restoreTestTimes: Record<number, WallMicros> = {};
+    for (const id of only === null ? this.#tenants.map(each => each.id) : [only]) {
+      const time = core.lastSuccessTime(id, 'restore-test');
+      if (time !== null) restoreTestTimes[id] = time;
+    }
+    return { ...page, restoreTestTimes };
   }
 
   /** Unfinished runs included, newest first. */

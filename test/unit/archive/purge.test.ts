@@ -220,3 +220,12 @@ test('an audit that reads what is merged and removed meanwhile finds nothing wro
   expect(await world.time.until(audit, 100_000_000)).toMatchObject({ problems: [] });
   archiver.close();
 });
+
+test('the archiver reports from when the archive can be restored, before and after a purge', async () => {
+  const { world, archiver, write, purge, second } = await archived(1);
+  expect(archiver.status().restorableFromScn).toBe(0);
+  await purge(scn(second.minimum.scn + 1));
+  await write();
+  await world.time.run(10_000);
+  expect(archiver.status().restorableFromScn).toBe(second.minimum.scn);
+});

@@ -1,7 +1,7 @@
 import { Registry } from 'prom-client';
 import { expect, test, vi } from 'vitest';
 import { scrapeDiskWaitMs } from '../../../src/ops/limits.ts';
-import { addServerMetrics } from '../../../src/ops/metrics-server.ts';
+import { addServerMetrics, boundedFreeBytes } from '../../../src/ops/metrics-server.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 
 test('a stalled disk does not hold up a scrape, and is asked only once', async () => {
@@ -13,9 +13,8 @@ test('a stalled disk does not hold up a scrape, and is asked only once', async (
   addServerMetrics(registry, {
     identity,
     connections: () => ({ open: 0, max: 1 }),
-    freeBytes,
+    freeBytes: boundedFreeBytes(freeBytes, clock),
     isSaturated: () => false,
-    clock,
   });
   const scrape = () => registry.getSingleMetricAsString('obstandby_disk_free_bytes');
 

@@ -68,7 +68,7 @@ test('only successful autocommit writes and commits of write transactions count 
       engine.inTransaction = false;
     },
   };
-  const session = observer.session(engine as unknown as EngineSession);
+  const session = observer.session(engine as unknown as EngineSession, 'shop');
   const run = (sql: string) => session.execute({ sql, parameters: [], rowsMax: 1 });
   await run('INSERT INTO t VALUES (1)');
   await run('SELECT 1');
@@ -84,6 +84,12 @@ test('only successful autocommit writes and commits of write transactions count 
       'obstandby_commit_duration_seconds_sum 0.25',
     ]),
   );
+  expect(observer.takeWork()).toEqual({
+    statements: new Map([['shop', 5]]),
+    commits: 2,
+    commitSeconds: 0.25,
+  });
+  expect(observer.takeWork().statements.size).toBe(0);
 });
 
 test('durable writes are timed, and ordinary ones are not', async () => {

@@ -1,16 +1,18 @@
 import { expect, test } from 'vitest';
-import { overviewOf } from '../../../../src/ops/dashboard/overview.ts';
+import { overviewOf, selectTenants } from '../../../../src/ops/dashboard/overview.ts';
 import { unknownLag } from '../../../../src/standby/sync-status.ts';
+import { clusterInfo } from '../../../support/cluster-info.ts';
 import { tenantInfo } from '../../../support/tenant-info.ts';
 
 const { endLsn, endScn } = tenantInfo().log;
 const cluster = { clusterName: 'rome', servers: [], tenants: [], replicas: [], silent: [], problem: null };
 
-const overview = (tenants, differences = {}, jobs = null) =>
+const overview = (tenants, differences = {}, jobs = null, proxies = []) =>
   overviewOf(
     {
       time: 100_000,
       jobs,
+      proxies,
       registered: [],
       tenants: tenants.map(tenantInfo),
       cluster: { ...cluster, ...differences },
@@ -28,6 +30,8 @@ const follower = (bytes, seconds, connected = true) => ({
   ackedScn: endScn - seconds * 1e6,
 });
 const archive = (bytes, seconds, state = 'DOING') => ({
+  dest: 's3://backups',
+  restorableFromScn: 0,
   state,
   comment: '',
   archivedLsn: endLsn - bytes,
@@ -109,19 +113,88 @@ test('tenants are listed worst first, and the headline and the first step are ab
   ]);
   expect(nextSteps[0]).toBe('closed: Free some space.');
   expect(remoteSites).toEqual([
-    { name: 'oslo', role: 'standby', addresses: ['a:1', 'b:1'], servers: [], tenants: 4, connected: 3 },
+    {
+      name: 'oslo',
+      role: 'standby',
+      addresses: ['a:1', 'b:1'],
+      servers: [],
+      tenants: 4,
+      connected: 3,
+      lagging: 1,
+    },
   ]);
 });
 
-test('everything is protected only if the cluster is healthy too', () => {
-  const tenants = ['a', 'b'].map(name => ({ name, followers: [follower(10, 0.04)] }));
-  expect(overview(tenants)).toMatchObject({
+test('the headline says protected only if every answer is yes and the cluster is healthy', () => {
+  const jobs = { queue: { problem: null }, jobs: [] };
+  const two = (tenant, status = clusterInfo(3), proxies = []) =>
+    overview(
+      ['a', 'b'].map(name => ({ name, ...tenant })),
+      status,
+      jobs,
+      proxies,
+    );
+  const safe = { followers: [follower(10, 0.04)], archive: archive(0, 0) };
+  const stage = { bytes: 0, seconds: 0 };
+  expect(two(safe)).toMatchObject({
     health: 'ok',
-    headline: 'All 2 tenants are protected, with at most 40 ms of commits at risk.',
+    headline:
+      'All 2 tenants are protected against the loss of a server, the loss of a site and a mistaken DELETE.',
   });
-  expect(overview(tenants, { problem: 'no majority' })).toMatchObject({
+  expect(two({ ...safe, archive: null }).headline).toBe(
+    'All 2 tenants are running, but not fully protected against a mistaken DELETE.',
+  );
+  expect(two(standby({ transport: stage, flush: stage, apply: stage })).headline).toBe(
+    'All 2 tenants are running; protection against a mistaken DELETE is not known here.',
+  );
+  expect(two(safe, { problem: 'no majority' })).toMatchObject({
     health: 'warning',
     nextSteps: [expect.stringContaining('no majority')],
+  });
+  expect(two(safe, clusterInfo(3), [{ isSilent: false, twoPrimaries: ['a'] }])).toMatchObject({
+    health: 'critical',
+    headline: expect.stringContaining('two sites'),
+  });
+});
+
+test('a standby site counts standbys, and its source is not connected while it reads the archive', () => {
+  const tenant = standby(unknownLag);
+  const { servers, remoteSites } = overview(
+    [{ ...tenant, standby: { ...tenant.standby, transport: 'archive' } }],
+    clusterInfo(1),
+  );
+  expect(servers).toMatchObject([{ sqlAddress: 'n1:2881', leaders: 1, primaries: 0, standbys: 1 }]);
+  expect(remoteSites).toMatchObject([{ name: 'oslo', tenants: 1, connected: 0 }]);
+});
+
+test('a site that no standby reaches is one problem, not one for each tenant', () => {
+  const lost = name => ({
+    ...standby(unknownLag, 'CHECK NETWORK'),
+    name,
+    nextStep: `Check a: failover ${name}`,
+  });
+  expect(overview(['b', 'c', 'd'].map(lost))).toMatchObject({
+    health: 'critical',
+    headline: 'This site cannot reach oslo, which it follows for 3 tenants.',
+    nextSteps: [expect.stringContaining('failover --all --plan'), 'b and 2 more: Check a: failover b'],
+  });
+  expect(overview([lost('b'), lost('c'), standby(unknownLag)]).headline).toMatch(/^3 of 3 tenants/);
+});
+
+test('a selection shortens the list of tenants, and nothing else', () => {
+  const whole = overview([
+    { name: 'Shop-1' },
+    { name: 'shop-2', followers: [follower(0, 0)] },
+    { name: 'crm' },
+  ]);
+  const names = selection => selectTenants(whole, selection).tenants.map(({ name }) => name);
+  expect(selectTenants(whole, {})).toEqual(whole);
+  expect(names({ search: ' SHOP' })).toEqual(['Shop-1', 'shop-2']);
+  expect(names({ search: 'shop', lacking: 'site' })).toEqual(['Shop-1']);
+  expect(selectTenants(whole, { search: 'shop', limit: 0 })).toEqual({
+    ...whole,
+    counts: { all: 3, primaries: 3, standbys: 0, matching: 2 },
+    tenants: [],
   });
 });
 

@@ -31,6 +31,7 @@ beforeEach(async () => {
   const common = { clock, logger: silentLogger };
   const monitor = new Monitor({
     proxies: () => [],
+    meter: { site: async () => ({}) },
     lags: async () => [],
     ...common,
     operations,
@@ -65,12 +66,12 @@ test('the page is public, has a strict policy, and all its files are served by t
   const page = await get('/');
   expect(page.headers.get('content-security-policy')).toMatch(/^default-src 'none'; script-src 'self';/);
   const paths = [...(await page.text()).matchAll(/(?:src|href)="([^"]+)"/g)].map(match => match[1]);
-  expect(paths).toEqual(['/assets/icon.svg', '/assets/style.css', '/assets/main.js']);
-  for (const path of paths) expect((await get(path)).status).toBe(200);
+  expect(paths).toEqual(['assets/icon.svg', 'assets/style.css', 'assets/main.js']);
+  for (const path of paths) expect((await get(`/${path}`)).status).toBe(200);
   expect((await get('/assets/..%2F..%2Fpackage.json')).status).toBe(404);
 });
 
-test.each(['/dashboard/overview', '/dashboard/events', '/dashboard/tenants/t1'])(
+test.each(['/dashboard/overview', '/dashboard/events', '/dashboard/load', '/dashboard/tenants/t1'])(
   '%s needs a valid session',
   async path => {
     const { cookie } = await logIn();
@@ -93,6 +94,19 @@ test('a login code works once, and not after it has expired', async () => {
   expect(await refusal(post('/dashboard/session', { code: 7 }))).toEqual([400, 'OBS_API_BAD_REQUEST']);
 });
 
+test('a session under a path prefix has its own cookie, whatever other cookies come with it', async () => {
+  const response = await post('/dashboard/session', { code: await newCode(), path: '/db/rome' });
+  const [cookie, , path] = response.headers.get('set-cookie').split('; ');
+  expect(path).toBe('Path=/db/rome');
+  const another = cookie.replace(/=\d/, '=9');
+  expect((await get('/dashboard/overview', { cookie: `${another}; ${cookie}` })).status).toBe(200);
+  for (const bad of ['db', '/a; Domain=b', '/a\nb'])
+    expect(await refusal(post('/dashboard/session', { code: 'a', path: bad }))).toEqual([
+      400,
+      'OBS_API_BAD_REQUEST',
+    ]);
+});
+
 test('a session changes roles from its own page, and nothing else', async () => {
   const session = await logIn();
   const forbidden = [403, 'OBS_API_FORBIDDEN'];
@@ -104,10 +118,11 @@ test('a session changes roles from its own page, and nothing else', async () => 
   expect(ran).toEqual(['resume']);
 });
 
-test('an unknown tenant or range is refused', async () => {
+test('an unknown tenant, range or selection is refused', async () => {
   const session = await logIn();
   expect(await refusal(get('/dashboard/tenants/nope', session))).toEqual([404, 'OBS_SERVER_NO_SUCH_TENANT']);
-  expect(await refusal(get('/dashboard/tenants/t1?range=1y', session))).toEqual([400, 'OBS_API_BAD_REQUEST']);
+  for (const path of ['tenants/t1?range=1y', 'overview?limit=-1', 'events?lacking=luck'])
+    expect(await refusal(get(`/dashboard/${path}`, session))).toEqual([400, 'OBS_API_BAD_REQUEST']);
 });
 
 test('an event stream sends overviews, and ends with its session', async () => {

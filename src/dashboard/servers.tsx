@@ -1,0 +1,116 @@
+/** The servers of this site with their load, and the busiest tenants. */
+import type { JSX } from 'preact';
+import { useEffect, useState } from 'preact/hooks';
+import type { ServerLoad, ServerSummary } from '../api/overview-types.ts';
+import { bytesText, countText } from '../base/quantities.ts';
+import { api, useLoaded } from './live.ts';
+import { type PageProps, sentence, Sparkline } from './widgets.tsx';
+
+/** The load has its own interval, because its cost does not grow with the number of tenants. */
+const reloadMs = 2_500;
+const samplesShown = 60;
+/** As in the alert ObstandbyDiskLow. */
+const lowDiskBytes = 2 * 2 ** 30;
+
+const serverHealth = { up: 'ok', stopped: 'warning', down: 'critical' } as const;
+
+const rateText = (rate: number): string => `${rate < 10 ? rate : Math.round(rate).toLocaleString('en')}/s`;
+const msText = (ms: number): string => `${ms.toFixed(ms < 100 ? 1 : 0)} ms`;
+
+const series = [
+  { key: 'statementsPerSecond', label: 'Statements', topMin: 10, text: rateText },
+  { key: 'commitMs', label: 'Commit latency', topMin: 10, text: msText },
+  { key: 'cpuPercent', label: 'CPU', topMin: 100, text: (percent: number): string => `${percent} %` },
+] as const;
+
+const rolesText = (primaries: number, standbys: number): string =>
+  [
+    ...(primaries > 0 ? [`primary for ${countText(primaries, 'tenant')}`] : []),
+    ...(standbys > 0 ? [`standby for ${countText(standbys, 'tenant')}`] : []),
+  ].join(', ');
+
+export function Servers({ overview: { site, servers, counts }, isStale }: PageProps): JSX.Element {
+  const [tick, setTick] = useState(0);
+  useEffect(() => {
+    const timer = setInterval(() => setTick(Date.now()), reloadMs);
+    return () => clearInterval(timer);
+  }, []);
+  const { value, error } = useLoaded(() => api.load(), String(tick));
+  const load = isStale || error !== null ? null : value;
+  return (
+    <section class="card">
+      <h2>
+        {site}{' '}
+        <span class="muted">
+          {['This site', rolesText(counts.primaries, counts.standbys)].filter(Boolean).join(' · ')}
+        </span>
+      </h2>
+      {servers.map(server => (
+        <Server
+          key={server.nodeId}
+          server={server}
+          load={load?.servers[server.nodeId]}
+          isAlone={servers.length === 1}
+        />
+      ))}
+      {load !== null && load.busiest.length > 0 && (
+        <p class="busiest">
+          <span class="muted">Busiest tenants</span>
+          {load.busiest.map(({ name, statementsPerSecond }) => (
+            <span key={name}>
+              {name === 'sys' ? name : <a href={`#/tenants/${name}`}>{name}</a>}{' '}
+              <span class="muted">{rateText(statementsPerSecond)}</span>
+            </span>
+          ))}
+        </p>
+      )}
+    </section>
+  );
+}
+
+function Server(props: {
+  server: ServerSummary;
+  load: ServerLoad | undefined;
+  isAlone: boolean;
+}): JSX.Element {
+  const { server, load, isAlone } = props;
+  const { address, sqlAddress, zone, status, primaries, standbys } = server;
+  const work = rolesText(primaries, standbys) || 'holds replicas, leads none';
+  const free = load?.freeBytes ?? null;
+  return (
+    <dl class="server">
+      <div>
+        <dt>
+          <strong class={`status ${serverHealth[status]}`}>{sqlAddress ?? address}</strong> {zone}
+        </dt>
+        <dd>
+          {status === 'up' ? !isAlone && sentence(work) : <strong>{sentence(status)}</strong>}
+          {!isAlone && <small class="muted">Cluster address {address}</small>}
+        </dd>
+      </div>
+      {series.map(({ key, label, topMin, text }) => {
+        const values = load?.samples.map(sample => sample[key]) ?? [];
+        const latest = values.at(-1);
+        return (
+          <div key={key}>
+            <dt>{key === 'cpuPercent' && load !== undefined ? `CPU, of ${load.cores * 100} %` : label}</dt>
+            <dd>
+              {typeof latest === 'number' ? (
+                text(latest)
+              ) : (
+                <span class="muted">{latest === null ? 'none' : 'unknown'}</span>
+              )}
+              <Sparkline values={values} steps={samplesShown} topMin={topMin} text={text} />
+            </dd>
+          </div>
+        );
+      })}
+      <div>
+        <dt>Free disk</dt>
+        <dd class={free !== null && free < lowDiskBytes ? 'status critical' : ''}>
+          {free === null ? <span class="muted">unknown</span> : bytesText(free)}
+        </dd>
+      </div>
+    </dl>
+  );
+}

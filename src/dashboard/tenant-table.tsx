@@ -1,0 +1,129 @@
+/** The tenants, worst first. The server selects the rows, so neither the page nor a response grows with their number. */
+import type { JSX } from 'preact';
+import { useState } from 'preact/hooks';
+import type { TenantSummary } from '../api/overview-types.ts';
+import { type Question, questions, questionText } from '../api/survival-types.ts';
+import { ageText, secondsText } from '../base/quantities.ts';
+import { VerdictMark } from './answers.tsx';
+import { api, pageRows, useLoaded } from './live.ts';
+import {
+  Advice,
+  dataAtRisk,
+  ErrorNotice,
+  LagValue,
+  Named,
+  type PageProps,
+  RoleBadge,
+  sentence,
+  Sparkline,
+  Table,
+} from './widgets.tsx';
+
+const rowsMax = 500;
+
+interface TableProps extends PageProps {
+  /** Only the tenants that may not survive this are listed. */
+  readonly lacking: Question | undefined;
+  readonly onListAll: () => void;
+}
+
+export function TenantTable({ overview, isStale, lacking, onListAll }: TableProps): JSX.Element {
+  const [search, setSearch] = useState('');
+  const [limit, setLimit] = useState(pageRows);
+  const isSelected = search !== '' || limit > pageRows || lacking !== undefined;
+  const { value, error } = useLoaded(
+    async () => (isSelected ? api.overview({ search, limit, lacking }) : null),
+    isSelected ? JSON.stringify([search, limit, lacking, overview.time]) : '',
+  );
+  const { tenants, counts } = (isSelected ? value : null) ?? overview;
+  const left = counts.matching - tenants.length;
+  return (
+    <section class="card tenants" id="tenants">
+      <div class="title">
+        <h2>
+          Tenants <span class="muted">{overview.counts.all}</span>
+        </h2>
+        <input
+          type="search"
+          placeholder="Search"
+          aria-label="Search tenants"
+          maxLength={64}
+          value={search}
+          onInput={event => setSearch(event.currentTarget.value)}
+        />
+      </div>
+      {lacking !== undefined && (
+        <p>
+          Only those that may not survive {questionText[lacking]}.{' '}
+          <button type="button" class="link" onClick={onListAll}>
+            List all
+          </button>
+        </p>
+      )}
+      {error !== null && !isStale && <ErrorNotice error={error} />}
+      <Table
+        columns={{
+          Tenant: 'grow',
+          Role: 'wide',
+          'Survives server loss': 'question',
+          'Survives site loss': 'question',
+          'Survives a DELETE': 'question',
+          'Data at risk': 'number wide',
+          'Last 5 minutes': 'wide',
+          'Last backup': 'wide',
+        }}
+      >
+        {tenants.map(tenant => (
+          <Row key={tenant.name} tenant={tenant} isStale={isStale || error !== null} />
+        ))}
+      </Table>
+      {counts.all === 0 && (
+        <p class="muted">
+          <Advice text="Create one with obstandby tenant create NAME, or obstandby standby create NAME." />
+        </p>
+      )}
+      {search !== '' && counts.matching === 0 && <p class="muted">No tenant matches “{search}”.</p>}
+      {left > 0 &&
+        (limit < rowsMax ? (
+          <button type="button" onClick={() => setLimit(Math.min(rowsMax, limit * 2))}>
+            Show more ({left} left)
+          </button>
+        ) : (
+          <p class="muted">Search to find the other {left}.</p>
+        ))}
+    </section>
+  );
+}
+
+function Row({ tenant, isStale }: { tenant: TenantSummary; isStale: boolean }): JSX.Element {
+  const { name, role, health, problem, survival, backupAgeSeconds, trend } = tenant;
+  return (
+    <tr>
+      <th class="grow">
+        <a href={`#/tenants/${name}`}>{name}</a>
+        {problem !== null && !isStale && (
+          <small class={`status ${health}`}>
+            <Named text={sentence(problem)} />
+          </small>
+        )}
+      </th>
+      <td class="wide">
+        <RoleBadge role={role} />
+      </td>
+      {questions.map(question => (
+        <td key={question} title={isStale ? undefined : survival[question].reason}>
+          <VerdictMark verdict={isStale ? 'unknown' : survival[question].verdict} />
+        </td>
+      ))}
+      <td class="number wide">
+        <LagValue {...dataAtRisk(tenant)} isStale={isStale} />
+      </td>
+      <td class="wide">
+        <Sparkline values={trend} steps={trend.length} topMin={5} text={secondsText} />
+      </td>
+      <td class="wide">
+        {backupAgeSeconds === null ? <span class="muted">–</span> : ageText(backupAgeSeconds)}
+      </td>
+    </tr>
+  );
+}

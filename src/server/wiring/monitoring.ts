@@ -1,0 +1,62 @@
+/** Wires the dashboard's monitor and the server's metrics to the components that they observe. */
+import { availableParallelism } from 'node:os';
+import { join } from 'node:path';
+import type { Registry } from 'prom-client';
+import { readHistory, writeHistory } from '../../ops/dashboard/history-file.ts';
+import { LoadMeter } from '../../ops/dashboard/load.ts';
+import { Monitor } from '../../ops/dashboard/monitor.ts';
+import { addJobMetrics } from '../../ops/jobs/job-metrics.ts';
+import { addServerMetrics, boundedFreeBytes, type ServerMetricSources } from '../../ops/metrics-server.ts';
+import { nodeDisk } from '../../platform/disk.ts';
+import { LoneCalls, type NodeCalls } from '../../rpc/node-calls.ts';
+import type { Instruments } from '../instruments.ts';
+import type { createConfigServer } from './config-server.ts';
+import type { TenantComponents } from './tenants.ts';
+
+interface MonitoringOptions extends Pick<ServerMetricSources, 'identity' | 'connections'> {
+  readonly parts: TenantComponents;
+  readonly configServer: ReturnType<typeof createConfigServer>;
+  /** null for a standalone server */
+  readonly links: NodeCalls | null;
+  readonly dataDirectory: string;
+  readonly metrics: Registry;
+  readonly instruments: Instruments;
+}
+
+export async function startMonitoring(options: MonitoringOptions): Promise<Monitor> {
+  const { parts, configServer, links, dataDirectory, metrics, instruments, identity, connections } = options;
+  const { clock, logger, self, siteNames, load } = parts.host;
+  const { operations, node, jobs } = parts.control;
+  const freeBytes = boundedFreeBytes(() => nodeDisk.freeBytes(dataDirectory), clock);
+  addJobMetrics(metrics, jobs);
+  addServerMetrics(metrics, {
+    identity,
+    connections,
+    freeBytes,
+    isSaturated: () => load?.isSaturated === true,
+  });
+  const historyPath = join(dataDirectory, 'lag-history');
+  return new Monitor({
+    proxies: () => configServer.proxies.list(),
+    registered: () => configServer.feed.routes.all().links,
+    operations,
+    lags: () => operations.lags(),
+    siteNames: () => siteNames.all(),
+    history: await readHistory(historyPath, logger),
+    save: history => writeHistory(historyPath, history, logger),
+    meter: new LoadMeter({
+      takeWork: () => instruments.takeWork(),
+      cpuMs() {
+        const { user, system } = process.cpuUsage();
+        return (user + system) / 1_000;
+      },
+      cores: availableParallelism(),
+      freeBytes,
+      servers: () => node.topology?.servers.map(({ nodeId }) => nodeId) ?? [self],
+      calls: links ?? new LoneCalls(self),
+      clock,
+    }),
+    clock,
+    logger,
+  });
+}

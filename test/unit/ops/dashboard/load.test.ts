@@ -1,0 +1,38 @@
+import { expect, test } from 'vitest';
+import { LoadMeter } from '../../../../src/ops/dashboard/load.ts';
+import { loadSampleMs, loadSamplesMax } from '../../../../src/ops/limits.ts';
+import { LoneCalls } from '../../../../src/rpc/node-calls.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
+
+test('load is sampled into a bounded history, and a server that does not answer is left out', async () => {
+  const clock = new ManualClock();
+  const statements = new Map(['a', 'b', 'c', 'd', 'e', 'f'].map((name, index) => [name, 5 * (index + 1)]));
+  const work = [{ statements, commits: 4, commitSeconds: 0.01 }];
+  const meter = new LoadMeter({
+    takeWork: () => work.pop() ?? { statements: new Map(), commits: 0, commitSeconds: 0 },
+    cpuMs: () => clock.now() / 4,
+    cores: 2,
+    freeBytes: async () => Number.NaN,
+    servers: () => ['here', 'down'],
+    calls: new LoneCalls('here'),
+    clock,
+  });
+  clock.advance(loadSampleMs);
+  expect(await meter.site()).toEqual({
+    servers: {
+      here: {
+        samples: [{ statementsPerSecond: 21, commitMs: 2.5, cpuPercent: 25 }],
+        cores: 2,
+        freeBytes: null,
+      },
+    },
+    busiest: ['f', 'e', 'd', 'c', 'b'].map((name, index) => ({ name, statementsPerSecond: 6 - index })),
+  });
+
+  for (let sample = 0; sample < loadSamplesMax; sample++) clock.advance(loadSampleMs);
+  const { servers, busiest } = await meter.site();
+  expect(busiest).toEqual([]);
+  expect(servers.here.samples).toEqual(
+    Array(loadSamplesMax).fill({ statementsPerSecond: 0, commitMs: null, cpuPercent: 25 }),
+  );
+});
