@@ -51,6 +51,7 @@ import { fatalExit } from './fatal-exit.ts';
 import { httpAnnouncement, httpListener } from './http-listener.ts';
 import { Instruments } from './instruments.ts';
 import { joinCluster } from './join-cluster.ts';
+import { openLibsqlPort } from './libsql-port.ts';
 import { listening } from './listening.ts';
 import {
   frontEndLimitsOf,
@@ -70,7 +71,7 @@ export interface ServerAddresses {
 }
 
 export interface RunningServer {
-  readonly addresses: ServerAddresses;
+  readonly addresses: ServerAddresses & { readonly libsqlAddress?: string };
   /** Resolves with the exit code when the server has stopped. */
   readonly ended: Promise<number>;
   stop(): Promise<void>;
@@ -167,11 +168,11 @@ async function start(
   const peerAddress = await listenForSites(context, tenants, cluster);
   await openTenants(context, tenants);
   context.isStarting = false;
-  const { sqlAddress, sysPassword } = await listenForSql(context, tenants, cluster);
+  const { sysPassword, ...clientAddresses } = await listenForSql(context, tenants, cluster);
   const backend = await createHttpBackend(context, tenants, cluster, sysPassword);
   const { api, httpAddress } = joined?.http ?? (await listenForHttp(context, backend));
   context.addresses.httpAddress = httpAddress;
-  const addresses: ServerAddresses = { sqlAddress, peerAddress, httpAddress };
+  const addresses = { ...clientAddresses, peerAddress, httpAddress };
   await parts.control.node.report();
   configServer.publisher.sampleTopology();
   api.serve(backend);
@@ -203,8 +204,8 @@ async function openContext(
   const certificates = readCertificates(config);
   const directory = await openDataDirectory(config.dataDirectory, nodeDisk, nodeRandom, Date.now());
   shutdown.add('data directory', () => directory.release());
-  const { sql, peer, cluster, http } = certificates;
-  shutdown.add('certificate watch', watchCertificates([sql, peer, cluster, http], logger, nodeClock));
+  const { sql, libsql, peer, cluster, http } = certificates;
+  shutdown.add('certificate watch', watchCertificates([sql, libsql, peer, cluster, http], logger, nodeClock));
   shutdown.add('clock watch', watchClock(logger, nodeClock));
   const onFatal = fatalExit(logger, directory.path, 'fatal error; the server is exiting');
   shutdown.watchSignals();
@@ -392,7 +393,11 @@ async function listenForSql(
   context: Context,
   { parts, operationsFor }: Tenants,
   cluster: Cluster | null,
-): Promise<{ readonly sqlAddress: string; readonly sysPassword: SysPasswordWatch }> {
+): Promise<{
+  readonly sqlAddress: string;
+  readonly libsqlAddress?: string;
+  readonly sysPassword: SysPasswordWatch;
+}> {
   const { config, directory, version, logger, shutdown, onFatal, instruments } = context;
   const { sql } = context.certificates;
   const { operations } = parts.control;
@@ -433,7 +438,14 @@ async function listenForSql(
   const sqlPort = (await listening('SQL', config.sql, () => frontEnd.start())).port;
   context.addresses.sqlAddress = addressText({ host: reachable(config.sql.host, cluster), port: sqlPort });
   shutdown.add('SQL listener', () => frontEnd.stop());
-  return { sqlAddress: context.addresses.sqlAddress, sysPassword };
+  const own = { host: config.sql.host, port: sqlPort, requiresTls: false };
+  const libsql = await openLibsqlPort(config.libsql, context.certificates.libsql, own, logger);
+  if (libsql !== null) shutdown.add('libSQL listener', () => libsql.stop());
+  return {
+    sqlAddress: context.addresses.sqlAddress,
+    ...(libsql && { libsqlAddress: libsql.address }),
+    sysPassword,
+  };
 }
 
 async function createHttpBackend(

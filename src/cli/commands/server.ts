@@ -7,6 +7,7 @@ import type { CliCommand } from '../cli-command.ts';
 import type { Output } from '../output.ts';
 import {
   configPath,
+  libsqlText,
   type ProgramOptions,
   processEnvironment,
   validText,
@@ -59,7 +60,7 @@ export async function serve(
   if (server !== null)
     output.result(
       { ok: true, ready: true, ...server.addresses, pid: process.pid },
-      `ready: SQL on ${server.addresses.sqlAddress}, peers on ${server.addresses.peerAddress}, API on ${server.addresses.httpAddress}`,
+      `ready: SQL on ${server.addresses.sqlAddress}, peers on ${server.addresses.peerAddress}, API on ${server.addresses.httpAddress}${libsqlText(server.addresses)}`,
     );
   return server;
 }
