@@ -15,6 +15,7 @@ import { type Disk, nodeDisk } from '../../../../src/platform/disk.ts';
 import { silentLogger } from '../../../../src/platform/logger.ts';
 import { nodeNet } from '../../../../src/platform/net.ts';
 import { nodeRandom } from '../../../../src/platform/random.ts';
+import { clusterNet } from '../../../../src/rpc/cluster-tls.ts';
 import { afterwards, key, startNode, stopNodes, type TestNode, until } from '../../../support/nodes.ts';
 
 const secrets = {
@@ -41,7 +42,7 @@ interface Running {
   stop(): Promise<void>;
 }
 
-async function startArbiter(port = 0, disk: Disk = nodeDisk): Promise<Running> {
+async function startArbiter(port = 0, disk: Disk = nodeDisk, served = secrets): Promise<Running> {
   const service = await ArbiterService.open({
     disk,
     net: nodeNet,
@@ -51,7 +52,7 @@ async function startArbiter(port = 0, disk: Disk = nodeDisk): Promise<Running> {
     directory,
     listen: { host: '127.0.0.1', port },
     tls: null,
-    clusters: Object.entries(secrets).map(([name, secret]) => ({ name, secret })),
+    clusters: Object.entries(served).map(([name, secret]) => ({ name, secret })),
     version: '1',
     onFatal: error => fatal.push(error),
   });
@@ -123,6 +124,16 @@ const record = (members: readonly string[], arbiter: NodeId) =>
     accessMode: 'APPEND',
     referenceScn: scn(1),
   });
+
+test('serves a cluster whose secret asks for TLS beside a plain one', async () => {
+  const secret = `obtls_${secrets.oslo}`;
+  const arbiter = await startArbiter(0, nodeDisk, { ...secrets, oslo: secret });
+  const oslo = await server('oslo-1', 'oslo', { secret, net: clusterNet(nodeNet, [secret]) });
+  await adopt(oslo, arbiter, 'oslo');
+  await link(oslo, arbiter);
+  expect(await ask(oslo, arbiter, 'arbiter.describe')).toMatchObject({ clusterId: idOf('oslo') });
+  expect(await codeOf(adopt(await server('rome-1', 'rome'), arbiter, 'rome'))).toBe('none');
+});
 
 test('two clusters behind one door: each with its secret, neither hears of the other', async () => {
   const arbiter = await startArbiter();

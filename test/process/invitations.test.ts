@@ -1,0 +1,208 @@
+/** Invitations on real servers, through the command line. The tests share the sites and run in order. */
+// @module-tag shard4
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { z } from 'zod';
+import { connectTarget } from '../../src/cli/target.ts';
+import { freePort } from '../../src/lab/free-port.ts';
+import { LocalProcess } from '../../src/lab/local-process.ts';
+import { LocalSite } from '../../src/lab/local-site.ts';
+import { untilFollowing } from '../../src/lab/paired-sites.ts';
+import { invitationText, parseInvitation } from '../../src/ops/site/invitation-text.ts';
+import { clusterSecret } from '../../src/server/entry.ts';
+import { callInviter } from '../../src/server/invitation-call.ts';
+import { obstandby, runProgram } from '../support/command.ts';
+import { TcpProxy } from '../support/tcp-proxy.ts';
+import { until } from '../support/two-sites.ts';
+
+const directory = mkdtempSync(join(tmpdir(), 'obstandby-invitations-'));
+
+/** An empty directory in which `obstandby join` runs. Its peer port is behind a relay that sees how each connection begins. */
+class Machine extends LocalProcess {
+  readonly home = join(directory, this.name);
+  readonly configFile = join(this.home, 'obstandby.yaml');
+  #environment;
+
+  constructor(name) {
+    super(name, join(directory, `${name}.log`));
+  }
+
+  get api() {
+    return connectTarget({ config: this.configFile });
+  }
+
+  /** Resolves with the first line that has `field`. */
+  async join(invitation, field = 'joined') {
+    this.#environment ??= {
+      OBSTANDBY_SQL_PORT: String(await freePort()),
+      OBSTANDBY_HTTP_PORT: String(await freePort()),
+      OBSTANDBY_CLUSTER_PORT: String(await freePort()),
+      ...(await relayedPeer(({ port, advertise }) => ({
+        OBSTANDBY_PEER_PORT: String(port),
+        OBSTANDBY_PEER_ADVERTISE: advertise,
+      }))),
+    };
+    const next = this.launch(['join', this.home], {
+      ...process.env,
+      ...this.#environment,
+      OBSTANDBY_INVITATION: invitation,
+    });
+    for (;;) {
+      const line = await next();
+      if (field in line) return line;
+    }
+  }
+}
+
+const relays = [];
+let plainFrames = 0;
+async function relayedPeer(settingsOf) {
+  const port = await freePort();
+  const relay = await new TcpProxy({ host: '127.0.0.1', port }).start();
+  relay.alter = bytes => {
+    if (bytes.subarray(0, 3).equals(Buffer.from('OF\x01'))) plainFrames += 1;
+    return bytes;
+  };
+  relays.push(relay);
+  return settingsOf({ port, advertise: `127.0.0.1:${relay.address.port}` });
+}
+
+const [a, a2, b, c] = ['a', 'a2', 'b', 'c'].map(name => new Machine(name));
+const plain = new LocalSite('plain', directory);
+const invite = async (kind, invitee, validMs = undefined) =>
+  (await a.api.call('invitation-create', { kind, invitee, validMs })).invitation;
+const create = (site, name) =>
+  until(
+    `tenant ${name}`,
+    () => site.api.call('tenant-create', { name, ifNotExists: true }),
+    () => true,
+  );
+const refusal = (machine, invitation) =>
+  machine.join(invitation).then(
+    () => 'joined',
+    error => error.code,
+  );
+let ofB;
+
+beforeAll(async () => {
+  mkdirSync(a.home);
+  writeFileSync(join(a.home, 'secret'), clusterSecret(true), { mode: 0o600 });
+  const port = await freePort();
+  const cluster = { port, secretFile: 'secret' };
+  const config = { clusterName: 'a', dataDirectory: 'data', sql: { port: 0 }, http: { port: 0 }, cluster };
+  writeFileSync(
+    a.configFile,
+    JSON.stringify({ ...config, peer: await relayedPeer(peer => peer), jobs: { retentionMs: '3d' } }),
+  );
+  const next = a.launch(['server', '--config', a.configFile]);
+  await next();
+  await a.api.call('cluster-bootstrap', { servers: [`127.0.0.1:${port}`] });
+  await next();
+  await create(a, 'shop');
+});
+afterAll(async () => {
+  await Promise.all([a, a2, b, c, plain].map(each => each.kill()));
+  await Promise.all(relays.map(relay => relay.close()));
+  rmSync(directory, { recursive: true, force: true });
+});
+
+test('a bad invitation gets its own error, and leaves no file', async () => {
+  const revoked = await invite('site', 'c');
+  expect((await obstandby(a, 'invite', 'revoke', parseInvitation(revoked).id)).exitCode).toBe(0);
+  const elsewhere = invitationText({
+    ...parseInvitation(revoked),
+    addresses: `127.0.0.1:${await freePort()}`,
+  });
+  expect(await refusal(c, revoked.slice(0, -1))).toBe('OBS_INVITATION_MALFORMED');
+  expect(await refusal(c, revoked)).toBe('OBS_INVITATION_UNKNOWN');
+  expect(await refusal(c, await invite('site', 'c', 1))).toBe('OBS_INVITATION_EXPIRED');
+  expect(await refusal(c, elsewhere)).toBe('OBS_INVITATION_LOCAL_ADDRESS');
+  expect(existsSync(c.home)).toBe(false);
+  const inArgument = await runProgram(['join', revoked, '--json'], process.env);
+  expect(inArgument.code).toBe(2);
+  expect(inArgument.output).not.toContain(revoked);
+});
+
+test('an empty machine becomes the standby site, and a second cannot use its invitation', async () => {
+  ofB = (await obstandby(a, 'invite', 'site', 'b')).body.invitation;
+  expect(await b.join(ofB)).toMatchObject({ site: 'a', tenants: ['shop'] });
+  await untilFollowing(b, 1);
+  expect(await refusal(c, ofB)).toBe('OBS_INVITATION_USED');
+  expect(readdirSync(b.home).sort()).toEqual(['data', 'obstandby.yaml', 'sys.password']);
+  const events = await until(
+    'the audit records',
+    async () => JSON.stringify(await a.api.call('event-list', { module: 'AUDIT' })),
+    text => /invitation-use.*"outcome":"OK".*OBS_INVITATION_USED/.test(text),
+  );
+  expect(events + JSON.stringify(await b.api.call('event-list', {})) + readFileSync(b.logFile)).not.toContain(
+    ofB,
+  );
+});
+
+test('a server joins the cluster, also after it was killed on the way, and takes over the root service', async () => {
+  const invitation = await invite('server', 'zone2');
+  // The first attempt has used the invitation, and was killed before it got the response.
+  const claim = 'c'.repeat(64);
+  mkdirSync(a2.home);
+  writeFileSync(join(a2.home, 'cluster.secret.claim'), claim);
+  await callInviter(parseInvitation(invitation), { kind: 'server', claim, address: null }, z.unknown());
+  expect(await refusal(c, invitation)).toBe('OBS_INVITATION_USED');
+  expect(await a2.join(invitation)).toMatchObject({ site: 'a', zone: 'zone2' });
+  expect(readFileSync(a2.configFile, 'utf8')).toContain('retentionMs: 259200000');
+  await a2.kill();
+  await a2.join(invitation, 'ready');
+  // Each change may move the root service, which interrupts the call.
+  for (const change of [{ locality: 'F@zone1,F@zone2' }, { primaryZone: 'zone2' }])
+    for (const name of ['shop', 'sys'])
+      await until(
+        `the change of ${name}`,
+        () => a.api.call('tenant-alter', { name, ...change }),
+        () => true,
+      );
+  await until(
+    'the leaders in zone2',
+    () => a.api.call('cluster-status', {}),
+    ({ replicas, self }) => replicas.every(({ leader }) => leader !== null && leader !== self),
+  );
+  await create(a, 'later');
+  await untilFollowing(b, 2);
+  await expect(callInviter(parseInvitation(ofB), { kind: 'check' }, z.unknown())).rejects.toMatchObject({
+    code: 'OBS_INVITATION_USED',
+  });
+  const ofServer = { ...process.env, OBSTANDBY_INVITATION: await invite('server', 'zone3') };
+  expect((await runProgram(['join', b.home, '--json'], ofServer)).output).toContain(
+    'OBS_INVITATION_WRONG_KIND',
+  );
+});
+
+test('after a switchover and a restart the first site follows the second, and nothing was sent in plain text', async () => {
+  expect((await obstandby(b, 'switchover', '--all')).exitCode).toBe(0);
+  await b.stop();
+  await b.join(ofB, 'ready');
+  await create(b, 'newest');
+  await untilFollowing(a, 3);
+  await until(
+    'the restart check',
+    () => b.api.call('tenant-show', { name: 'shop' }),
+    info => info.writesRefused === null,
+  );
+  expect(relays.map(({ accepted }) => accepted > 0).filter(Boolean)).toHaveLength(3);
+  expect(plainFrames).toBe(0);
+});
+
+test('a site with a plain credential pairs with the same port', async () => {
+  await plain.start();
+  await plain.api.call('standby-follow', await b.api.call('standby-credential', { site: 'plain' }));
+  await untilFollowing(plain, 3);
+  expect(plainFrames).toBeGreaterThan(0);
+});
