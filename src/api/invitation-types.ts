@@ -2,7 +2,7 @@
 import { z } from 'zod';
 
 export const invitationKinds = ['site', 'server', 'proxy'] as const;
-export type InvitationKind = (typeof invitationKinds)[number];
+type InvitationKind = (typeof invitationKinds)[number];
 
 export const invitationInputs = {
   create: z.strictObject({

@@ -1,0 +1,27 @@
+# One image for a server, a proxy or an arbiter. In the root of a checkout:
+#   docker build -f deploy/Dockerfile -t obstandby .
+FROM node:24-bookworm-slim AS build
+WORKDIR /opt/obstandby
+COPY package.json package-lock.json ./
+RUN npm ci --ignore-scripts --no-audit --no-fund
+COPY . .
+RUN npm run build && npm prune --omit=dev --omit=optional --ignore-scripts --no-audit --no-fund && rm -r src
+
+FROM node:24-bookworm-slim
+COPY --from=build /opt/obstandby /opt/obstandby
+# A new named volume takes the owner of its mount point.
+RUN ln -s /opt/obstandby/bin/obstandby.js /usr/local/bin/obstandby \
+  && install -d -o 1000 -g 1000 -m 700 /var/lib/obstandby /invitations
+USER 1000:1000
+WORKDIR /var/lib/obstandby
+VOLUME /var/lib/obstandby
+ENV OBSTANDBY_DATA_DIRECTORY=/var/lib/obstandby/data
+ENV OBSTANDBY_SQL_HOST=0.0.0.0
+ENV OBSTANDBY_HTTP_HOST=0.0.0.0
+ENV OBSTANDBY_HTTP_ADVERTISE=127.0.0.1:2886
+ENV OBSTANDBY_PROXY_SQL_HOST=0.0.0.0
+EXPOSE 2881 2882 2883 2885 2886
+HEALTHCHECK --interval=10s --timeout=5s --start-period=5m \
+  CMD ["node", "-e", "fetch('http://127.0.0.1:2886/ready').then(response => process.exit(response.ok ? 0 : 1))"]
+ENTRYPOINT ["obstandby"]
+CMD ["server"]

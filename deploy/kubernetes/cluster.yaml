@@ -1,0 +1,148 @@
+apiVersion: v1
+kind: Service
+metadata:
+  name: obstandby
+spec:
+  clusterIP: None
+  # Servers must find each other before they are ready.
+  publishNotReadyAddresses: true
+  selector:
+    app.kubernetes.io/name: obstandby
+  ports:
+    - { name: sql, port: 2881 }
+    - { name: peer, port: 2882 }
+    - { name: cluster, port: 2885 }
+    - { name: http, port: 2886 }
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: obstandby
+spec:
+  # Two of three are a majority.
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: obstandby
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: obstandby
+spec:
+  serviceName: obstandby
+  replicas: 3
+  # No server is ready before all three have been bootstrapped.
+  podManagementPolicy: Parallel
+  # Time for a restarted server to catch up before the next one stops.
+  minReadySeconds: 30
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: obstandby
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/name: obstandby
+    spec:
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      terminationGracePeriodSeconds: 30
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 1000
+        runAsGroup: 1000
+        fsGroup: 1000
+        # Otherwise every start makes the private files readable for the group.
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile:
+          type: RuntimeDefault
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels:
+                  app.kubernetes.io/name: obstandby
+      initContainers:
+        # A mounted secret is readable for the group, and a server refuses such a cluster secret.
+        - name: secret
+          image: obstandby
+          command: [install, -m, "600", /etc/obstandby/cluster-secret, /run/obstandby/cluster-secret]
+          securityContext: &restricted
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities:
+              drop: [ALL]
+          volumeMounts:
+            - { name: secrets, mountPath: /etc/obstandby, readOnly: true }
+            - { name: run, mountPath: /run/obstandby }
+      containers:
+        - name: server
+          image: obstandby
+          args: [server]
+          env:
+            - name: POD
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.name
+            - name: NAMESPACE
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.namespace
+            - { name: OBSTANDBY_CLUSTER_NAME, value: $(NAMESPACE) }
+            # Each pod has a node of its own, so it is a zone, and a tenant gets a replica on each.
+            - { name: OBSTANDBY_ZONE, value: $(POD) }
+            - { name: OBSTANDBY_CLUSTER_HOST, value: 0.0.0.0 }
+            - { name: OBSTANDBY_CLUSTER_ADVERTISE, value: "$(POD).obstandby.$(NAMESPACE).svc:2885" }
+            - { name: OBSTANDBY_CLUSTER_SECRET_FILE, value: /run/obstandby/cluster-secret }
+            - { name: OBSTANDBY_PEER_HOST, value: 0.0.0.0 }
+            - { name: OBSTANDBY_SYS_PASSWORD_FILE, value: /etc/obstandby/sys-password }
+            - { name: OBSTANDBY_JOBS_RETENTION_MS, value: 14d }
+            - { name: OBSTANDBY_JOBS_RESTORE_TESTS, value: "true" }
+            - { name: OBSTANDBY_TENANT_COLLATION, value: utf8mb4_0900_ai_ci }
+          envFrom:
+            # For OBSTANDBY_ARCHIVE_LOCATION and the AWS_* variables. Without an archive there are no backups.
+            - secretRef: { name: obstandby-archive, optional: true }
+          ports:
+            - { name: sql, containerPort: 2881 }
+            - { name: peer, containerPort: 2882 }
+            - { name: cluster, containerPort: 2885 }
+            - { name: http, containerPort: 2886 }
+          # The HTTP port opens after recovery, which may take long.
+          startupProbe:
+            httpGet: { path: /health, port: http }
+            periodSeconds: 2
+            timeoutSeconds: 5
+            failureThreshold: 900
+          livenessProbe:
+            httpGet: { path: /health, port: http }
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 6
+          readinessProbe:
+            httpGet: { path: /ready, port: http }
+            periodSeconds: 5
+            timeoutSeconds: 5
+          # No CPU limit: a throttled server misses its leases.
+          resources:
+            requests: { cpu: "1", memory: 1Gi }
+          securityContext: *restricted
+          volumeMounts:
+            - { name: data, mountPath: /var/lib/obstandby }
+            - { name: secrets, mountPath: /etc/obstandby, readOnly: true }
+            - { name: run, mountPath: /run/obstandby, readOnly: true }
+            - { name: tmp, mountPath: /tmp }
+      volumes:
+        - name: secrets
+          secret: { secretName: obstandby }
+        - name: run
+          emptyDir: { medium: Memory }
+        - name: tmp
+          emptyDir: {}
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources:
+          requests: { storage: 20Gi }
