@@ -171,6 +171,12 @@ function siteAnswerAtStandby(info: TenantInfo): Answer {
       `${see} If the primary site is lost, start with obstandby failover --all --plan.`,
     );
   if (flush === null) return unknown('The lag of this standby is not known.', see);
+  // A standby that has fallen back on the archive stays NORMAL while its primary is down.
+  if (standby.transport === 'archive' && standby.source.startsWith('SERVICE='))
+    return {
+      ...partly('This standby reads the archive instead of its primary, which may be down.', see),
+      lossSeconds: flush.seconds,
+    };
   return {
     ...(flush.seconds > atRiskWarningSeconds
       ? partly(`This standby ${lagging}.`, see)

@@ -120,6 +120,7 @@ test.each([
     'no',
   ],
   ['an archive that cannot be restored', { archive: archive({ fault: 'needs-backup' }) }, 'no'],
+  ['a standby site that has fallen back on the archive', standby(1, { transport: 'archive' }), 'partly', 1],
   ['a standby site that lags', standby(90), 'partly', 90],
   ['a standby site without its primary', standby(1, { syncStatus: 'CHECK NETWORK' }), 'no'],
   ['a standby site that does not know its lag', standby(0, { lag: unknownLag }), 'unknown'],
