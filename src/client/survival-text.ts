@@ -12,13 +12,16 @@ export function figureTexts(answer: Omit<Answer, 'reason' | 'fix'>, tenant: stri
   if (restorableFrom === undefined)
     return lossSeconds === undefined
       ? []
-      : [`The other copy lacks up to ${secondsText(lossSeconds)} of commits.`];
+      : [`${tenant === null ? 'Largest lag' : 'Lag'} of the copy: ${secondsText(lossSeconds)}.`];
   // Rounded up, so that a restore to the time shown succeeds.
   const from = momentText(Math.ceil(restorableFrom / 1e6) * 1e6);
   const range = `Restorable from ${from} until ${lossSeconds ? `${secondsText(lossSeconds)} ago` : 'now'}.`;
   if (testedTime === undefined) return [range, 'The time of the last restore test is unknown.'];
   if (testedTime !== null)
-    return [range, `${tenant === null ? 'All tested since' : 'Last tested'} ${momentText(testedTime)}.`];
+    return [
+      range,
+      `${tenant === null ? 'Each passed a restore test since' : 'Last tested'} ${momentText(testedTime)}.`,
+    ];
   return [
     range,
     tenant === null

@@ -18,17 +18,19 @@ export function ProxyCard({ proxy }: { proxy: ProxySummary }): JSX.Element {
       {!isSilent && twoPrimaries.length > 0 && (
         <p class="status critical">Two sites claim to be primary for {twoPrimaries.join(', ')}</p>
       )}
-      {!isSilent && blocklist.length > 0 && (
-        <ul class="servers" aria-label="Blocklist">
-          {blocklist.map(({ cluster, address, tenant, reason }) => (
-            <li key={`${address} ${tenant} ${reason}`}>
-              <span class="status warning">{address}</span>
-              <span class="muted">{tenant === null ? cluster : `${cluster} · ${tenant}`}</span>
-              <span>Blocklisted: {reason}</span>
-            </li>
-          ))}
-        </ul>
-      )}
+      {!isSilent &&
+        [...Map.groupBy(blocklist, ({ cluster, reason }) => `${cluster} (${reason})`)].map(
+          ([label, entries]) => (
+            <p key={label} class="status warning">
+              Avoids {label}:{' '}
+              <span class="muted">
+                {[...new Set(entries.map(({ address }) => address))].join(', ')}
+                {entries.every(({ tenant }) => tenant !== null) &&
+                  ` for ${[...new Set(entries.map(({ tenant }) => tenant))].join(', ')}`}
+              </span>
+            </p>
+          ),
+        )}
     </section>
   );
 }

@@ -39,9 +39,14 @@ export interface SiteStatus {
 }
 
 export function overviewOf(
-  { time, jobs, tenants, cluster, registered, siteNames, proxies }: SiteStatus,
+  { time, jobs, tenants, cluster, registered, siteNames: heard, proxies }: SiteStatus,
   trendOf: (tenant: TenantInfo) => TenantSummary['trend'],
 ): Omit<Overview, 'time' | 'intervalMs'> {
+  // A server that leads no tenant has not heard from the other sites itself.
+  const siteNames = {
+    ...Object.fromEntries(registered.map(({ site }) => [site.id, site.clusterName])),
+    ...heard,
+  };
   const jobsOf = Map.groupBy(jobs?.jobs ?? [], ({ tenant }) => tenant);
   const survivalOf = survivalIn(cluster, jobs);
   const summaries = tenants

@@ -181,6 +181,13 @@ test('a site that no standby reaches is one problem, not one for each tenant', (
   expect(overview([lost('b'), lost('c'), standby(unknownLag)]).headline).toMatch(/^3 of 3 tenants/);
 });
 
+test('a server that has not heard from a site names it by what that site registered', () => {
+  const registered = [{ site: { id: 's2', clusterName: 'oslo', servers: [] }, route: {} }];
+  const tenants = [tenantInfo({ followers: [follower(0, 0)] })];
+  const status = { time: 0, jobs: null, proxies: [], siteNames: {}, cluster, registered, tenants };
+  expect(overviewOf(status, () => []).remoteSites).toMatchObject([{ name: 'oslo' }]);
+});
+
 test('a selection shortens the list of tenants, and nothing else', () => {
   const whole = overview([
     { name: 'Shop-1' },
