@@ -79,7 +79,7 @@ async function relayedPeer(settingsOf) {
 
 const [a, a2, b, c] = ['a', 'a2', 'b', 'c'].map(name => new Machine(name));
 const plain = new LocalSite('plain', directory);
-const invite = async (kind, invitee, validMs = undefined) =>
+const invite = async (kind, invitee, validMs?: number) =>
   (await a.api.call('invitation-create', { kind, invitee, validMs })).invitation;
 const create = (site, name) =>
   until(

@@ -20,7 +20,7 @@ async function listen(options, net = nodeNet) {
   return listener;
 }
 
-async function echo({ address }, tls = undefined, net = nodeNet) {
+async function echo({ address }, tls?: object, net = nodeNet) {
   const connection = await net.connect(address, { timeoutMs: 60_000, tls });
   const response = new Promise(resolve => {
     connection.onData(bytes => resolve(Buffer.from(bytes).toString()));
