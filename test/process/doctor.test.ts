@@ -47,8 +47,19 @@ test('beside a running server, its ports are fine and its archivers are asked', 
   await site.api.call('archive-dest', { name: 'orders', dest: `LOCATION=${archive}?create=true` });
   await site.api.call('archive-start', { name: 'orders' });
   await site.api.call('backup', { name: 'orders' });
-  expect(await doctor()).toMatchObject({
+  expect(await doctor('--production')).toMatchObject({
     running: true,
+    tls: [{ grade: 'ok' }],
+    password: [{ grade: 'warning' }],
+    members: [{ grade: 'ok' }],
+    server: [{ grade: 'warning', detail: expect.stringContaining('orders: ') }],
+    site: [{ grade: 'warning' }],
+    mistake: [{ check: 'mistake' }],
+    'archive-disk': [{ grade: 'warning', detail: expect.stringContaining(archive) }],
+    jobs: [
+      { detail: expect.stringContaining('retention') },
+      { detail: expect.stringContaining('restore-test') },
+    ],
     permissions: [{ grade: 'ok' }],
     ports: [{ grade: 'ok', detail: expect.stringContaining(`sql ${site.sqlPort} listening`) }],
     archive: [{ grade: 'ok', detail: '1 tenant archiving without errors' }],

@@ -11,6 +11,7 @@ const exitGraceMs = 1_000;
 interface DoctorOptions {
   readonly config?: string;
   readonly archive?: readonly string[];
+  readonly production?: boolean;
 }
 
 export function addDoctor(program: CliCommand): void {
@@ -18,12 +19,16 @@ export function addDoctor(program: CliCommand): void {
     .command('doctor')
     .option('-c, --config <file>', `configuration file of a local server (${configDefaultText('server')})`)
     .option('--archive <uri...>', 'also test these archive destinations (S3 credentials: $AWS_*)')
+    .option(
+      '--production',
+      'also check the production checklist: TLS, passwords, replicas, standbys and backups',
+    )
     .option('--json', 'print the result as one line of JSON')
-    .description('Check permissions, disk space, fsync rate, clock, ports and archive access')
+    .description('Check this machine, and with --production the whole site')
     .addHelpText(
       'after',
       '\nThe server may be running or stopped. Exits with 1 if a check fails, and with 4 if there are only warnings.' +
-        '\n\nExample:\n  obstandby doctor --config site-a.yaml --archive file:///mnt/archive/orders',
+        '\n\nExamples:\n  obstandby doctor --production\n  obstandby doctor --config site-a.yaml --archive file:///mnt/archive/orders',
     )
     .run(async (output, options: DoctorOptions) => {
       const path = configPath(options, 'server');
@@ -33,12 +38,22 @@ export function addDoctor(program: CliCommand): void {
       const diagnosis = await diagnose({
         config,
         archives: options.archive ?? [],
+        production: options.production === true,
         server: {
           async addresses() {
             const { state, sqlAddress, peerAddress } = await connectTarget(target).about();
             return state === 'SERVING' ? [sqlAddress, peerAddress] : [];
           },
           tenants: async () => connectTarget(target).call('tenant-list', {}),
+          async site() {
+            const api = connectTarget(target);
+            const [{ sysPasswordSet }, cluster, jobs] = await Promise.all([
+              api.about(),
+              api.call('cluster-status', {}),
+              api.call('jobs', { tenant: null, problemsOnly: true }),
+            ]);
+            return { sysPasswordSet, cluster, jobs };
+          },
         },
       });
       const has = (wanted: string): boolean => diagnosis.checks.some(({ grade }) => grade === wanted);

@@ -20,7 +20,9 @@ import { codeOf, nodeDisk } from '../../platform/disk.ts';
 import { nodeRandom } from '../../platform/random.ts';
 import { readCertificates } from '../certificates.ts';
 import type { ServerConfig } from '../config/schema.ts';
+import { firstSysPassword } from '../config/server-config.ts';
 import {
+  type Check,
   type FileInfo,
   type FsyncProbe,
   failed,
@@ -35,15 +37,19 @@ import {
   warning,
 } from './grades.ts';
 import { checkMs, probeMs, probeWritesMax } from './limits.ts';
+import { productionChecks, type SiteReport } from './production-checks.ts';
 
 export interface DoctorOptions {
   readonly config: ServerConfig;
   /** The archive destinations to test from this process. */
   readonly archives: readonly string[];
+  /** Also check the production checklist. */
+  readonly production: boolean;
   /** The server's API. Its calls reject while the server is stopped. */
   readonly server: {
     addresses(): Promise<readonly string[]>;
     tenants(): Promise<readonly TenantInfo[]>;
+    site(): Promise<SiteReport>;
   };
 }
 
@@ -53,11 +59,18 @@ export interface Diagnosis {
   readonly checks: readonly (Verdict & { readonly check: string })[];
 }
 
-export async function diagnose({ config, archives, server }: DoctorOptions): Promise<Diagnosis> {
+export async function diagnose({
+  config,
+  archives: given,
+  production,
+  server,
+}: DoctorOptions): Promise<Diagnosis> {
   const addresses = await inTime(server.addresses()).catch(() => null);
   const tenants = addresses === null ? null : await inTime(server.tenants()).catch(() => null);
+  const { location: configured } = config.archive;
+  const archives = given.length === 0 && tenants === null && configured !== null ? [configured] : given;
   const disk = (): Promise<string> => nearestExisting(config.dataDirectory);
-  const checks: [string, () => Promise<Verdict | Verdict[]> | Verdict | Verdict[]][] = [
+  const checks: Check[] = [
     ['permissions', () => checkPermissions(config)],
     ['disk', async () => gradeSpace(await nodeDisk.freeBytes(await disk()), config.log.diskBytesMax)],
     ['fsync', async () => gradeFsync(await probeFsync(await disk()), config.palf.leaseMs)],
@@ -72,6 +85,10 @@ export async function diagnose({ config, archives, server }: DoctorOptions): Pro
     ]);
   for (const location of archives)
     checks.push(['archive', () => checkArchive(location, config.dataDirectory)]);
+  if (production) {
+    const site = tenants === null ? null : await inTime(server.site()).catch(() => null);
+    checks.push(...productionChecks(config, site, tenants));
+  }
 
   const results: Diagnosis['checks'][number][] = [];
   for (const [check, run] of checks) {
@@ -117,6 +134,7 @@ async function fileInfos(paths: readonly string[]): Promise<FileInfo[]> {
 async function checkPermissions(config: ServerConfig): Promise<Verdict | Verdict[]> {
   const { dataDirectory: path, sql, libsql, peer, cluster, http } = config;
   readCertificates(config);
+  firstSysPassword(config);
   if (cluster.secretFile !== null) readClusterSecret(cluster.secretFile);
   await access(await nearestExisting(path), constants.W_OK | constants.X_OK);
   const [directory] = await fileInfos([path]);
@@ -126,7 +144,12 @@ async function checkPermissions(config: ServerConfig): Promise<Verdict | Verdict
     uid: process.geteuid?.() ?? directory.uid,
     directory,
     entries: await fileInfos((await readdir(path)).map(name => join(path, name))),
-    secrets: await fileInfos([join(path, 'http.token'), join(path, 'secret.key'), ...new Set(keys)]),
+    secrets: await fileInfos([
+      join(path, 'http.token'),
+      join(path, 'secret.key'),
+      ...new Set(keys),
+      ...(config.sysPasswordFile === null ? [] : [config.sysPasswordFile]),
+    ]),
   });
 }
 
@@ -171,6 +194,7 @@ async function checkPorts(config: ServerConfig, own: readonly string[] | null): 
     'peer',
     'http',
     ...(config.cluster.secretFile === null ? [] : ['cluster' as const]),
+    ...(config.libsql.port === null ? [] : ['libsql' as const]),
   ] as const;
   const ownPorts = new Set(own?.map(address => parseAddress(address)?.port));
   // A server that waits to join a cluster has only these two, and does not report them.
@@ -178,8 +202,10 @@ async function checkPorts(config: ServerConfig, own: readonly string[] | null): 
   const problems: Verdict[] = [];
   const states: string[] = [];
   for (const section of sections) {
-    const { host, port } = config[section];
-    const isOwn = ownPorts.has(port);
+    const { host } = config[section];
+    const port = config[section].port ?? 0;
+    // A serving server has opened its libSQL port.
+    const isOwn = ownPorts.has(port) || (section === 'libsql' && own !== null && own.length > 0);
     states.push(`${section} ${port} ${isOwn ? 'listening' : 'free'}`);
     const code = isOwn ? null : await bindError(host, port);
     if (code === null) continue;

@@ -16,7 +16,10 @@ export const skipped = (detail: string, fix: string): Verdict => ({ grade: 'skip
 export const warning = (detail: string, fix: string): Verdict => ({ grade: 'warning', detail, fix });
 export const failed = (detail: string, fix: string): Verdict => ({ grade: 'failed', detail, fix });
 
-const namesText = (names: readonly string[]): string =>
+/** A name, and the function that grades it. */
+export type Check = readonly [string, () => Promise<Verdict | Verdict[]> | Verdict | Verdict[]];
+
+export const namesText = (names: readonly string[]): string =>
   names.slice(0, namesMax).join(', ') +
   (names.length > namesMax ? ` and ${names.length - namesMax} more` : '');
 

@@ -11,3 +11,5 @@ export const fsyncsPerSecondMin = 200;
 export const clockAheadSecondsMax = 1;
 /** Tenants or files that one finding names. */
 export const namesMax = 3;
+/** A certificate that expires sooner than this gets a warning. */
+export const certificateWarningMs = 14 * 86_400_000;

@@ -1,0 +1,119 @@
+/** Grades the production checklist of docs/deployment.md for `obstandby doctor --production`. Pure. */
+import type { ClusterInfo } from '../../api/cluster-types.ts';
+import type { JobKind, JobList } from '../../api/job-types.ts';
+import type { SiteAnswer } from '../../api/survival-types.ts';
+import { isLocalHost, isWildcardHost } from '../../base/address.ts';
+import { countText } from '../../base/quantities.ts';
+import type { ServerConfig } from '../config/schema.ts';
+import { failed, namesText, ok, skipped, type Verdict, warning } from './grades.ts';
+import { certificateWarningMs } from './limits.ts';
+
+const isOpen = (host: string): boolean => isWildcardHost(host) || !isLocalHost(host);
+
+/** `hasTlsSecret`: the cluster secret turns TLS on without certificates. */
+export function gradeTls(config: ServerConfig, hasTlsSecret: boolean): Verdict[] {
+  const sections = [
+    ...(['sql', 'http', 'peer'] as const),
+    ...(config.libsql.port === null ? [] : ['libsql' as const]),
+    ...(config.cluster.secretFile === null || hasTlsSecret ? [] : ['cluster' as const]),
+  ];
+  const verdicts = sections
+    .filter(section => isOpen(config[section].host) && config[section].tlsCertFile === null)
+    .map(section => {
+      const fix = `Set ${section}.tlsCertFile and ${section}.tlsKeyFile`;
+      return section === 'peer'
+        ? skipped(
+            'peer has no certificate, so only sites that were invited use TLS',
+            `${fix}, unless every site was invited.`,
+          )
+        : warning(`${section} listens on ${config[section].host} without TLS`, `${fix}.`);
+    });
+  return verdicts.length > 0 ? verdicts : [ok('every port is on loopback or has TLS')];
+}
+
+export interface Validity {
+  readonly listener: string;
+  readonly from: Date;
+  readonly to: Date;
+}
+
+export function gradeCertificates(certificates: readonly Validity[], nowMs: number): Verdict[] {
+  if (certificates.length === 0) return [ok('none is configured')];
+  return certificates.map(({ listener, from, to }) => {
+    const detail = `the ${listener} certificate is valid from ${from.toISOString()} to ${to.toISOString()}`;
+    const fix = 'Replace its files; no restart is needed.';
+    if (nowMs < from.getTime() || nowMs > to.getTime()) return failed(detail, fix);
+    // A short-lived certificate is normally renewed shortly before it expires.
+    const soonMs = Math.min(certificateWarningMs, (to.getTime() - from.getTime()) / 4);
+    return to.getTime() - nowMs < soonMs ? warning(detail, fix) : ok(detail);
+  });
+}
+
+export function gradeSysPassword(isSet: boolean | null | undefined): Verdict {
+  if (isSet === true) return ok('root@sys has a password');
+  return isSet === false
+    ? warning(
+        'root@sys has no password',
+        `Run obstandby sql sys, and in it ALTER USER root IDENTIFIED BY '…'`,
+      )
+    : skipped('the server cannot read the sys tenant', 'See why with obstandby cluster status.');
+}
+
+export const gradeFencing = ({ role }: ServerConfig): Verdict =>
+  role.restartFencing === 'strict'
+    ? ok('a restarted primary checks that no standby was promoted')
+    : warning(
+        'a restarted primary may accept writes beside a promoted standby',
+        'Set role.restartFencing to strict.',
+      );
+
+export function gradeServers({ servers }: ClusterInfo): Verdict {
+  const down = servers.filter(({ status }) => status === 'INACTIVE').map(({ address }) => address);
+  if (down.length > 0) return warning(`down: ${namesText(down)}`, 'See obstandby cluster status.');
+  const versions = [...new Set(servers.map(({ version }) => version))];
+  if (versions.length > 1)
+    return warning(`they run the versions ${namesText(versions)}`, 'Finish the upgrade.');
+  if (new Set(servers.flatMap(({ leaseMs }) => leaseMs ?? [])).size > 1)
+    return warning('their leases differ', 'Give all servers the same palf.leaseMs.');
+  return ok(`${countText(servers.length, 'server')} of version ${versions.join('')}`);
+}
+
+/** The answer of `obstandby status`; undefined if the site has no tenants. */
+export function gradeSurvival(answer: SiteAnswer | undefined, accident: string): Verdict[] {
+  if (answer === undefined) return [skipped('there are no tenants', 'Create or adopt one.')];
+  if (answer.verdict === 'yes') return [ok(`every tenant survives ${accident}`)];
+  return answer.reasons
+    .filter(({ verdict }) => verdict !== 'yes')
+    .map(({ verdict, reason, fix, first, tenants }) =>
+      (verdict === 'unknown' ? skipped : warning)(
+        `${first}${tenants > 1 ? ` and ${tenants - 1} more` : ''}: ${reason}`,
+        fix ?? '',
+      ),
+    );
+}
+
+const wantedJobs: readonly (readonly [JobKind, string])[] = [
+  ['backup', 'Run obstandby jobs schedule backup --default'],
+  ['retention', 'Set jobs.retentionMs, or run obstandby jobs schedule retention --every 1d --keep 14d'],
+  ['restore-test', 'Set jobs.restoreTests, or run obstandby jobs schedule restore-test --every 7d'],
+];
+
+/** `jobs` are the failed and overdue ones. */
+export function gradeJobs({ queue, defaults, jobs }: JobList): Verdict[] {
+  const verdicts = wantedJobs.flatMap(([kind, fix]) => {
+    const job = defaults.find(each => each.kind === kind);
+    if (job?.paused === true) return warning(`${kind} is paused`, `Run obstandby jobs resume ${kind}`);
+    return job === undefined || job.schedule.when === 'off'
+      ? warning(`the site has no ${kind} schedule`, fix)
+      : [];
+  });
+  if (queue.problem !== null) verdicts.push(failed(queue.problem.message, queue.problem.hint));
+  if (jobs.length > 0)
+    verdicts.push(
+      failed(
+        `failed or overdue: ${namesText(jobs.map(({ tenant, kind }) => `${kind} of ${tenant}`))}`,
+        'See obstandby jobs list.',
+      ),
+    );
+  return verdicts.length > 0 ? verdicts : [ok('backups, retention and restore tests are scheduled')];
+}
