@@ -16,6 +16,11 @@ interface FolderOptions extends AdoptOptions, SelectionOptions {
   readonly plan?: boolean;
 }
 
+const addPattern = (pattern: string, earlier: readonly string[] = []): string[] => [
+  ...earlier,
+  pattern.replaceAll(/^\.\/|\/$/g, ''),
+];
+
 export function addAdopt(program: CliCommand): void {
   withPlacement(withTarget(program.command('adopt')))
     .argument('<folder>', 'its subfolders are searched too: customers/42/app.db becomes customers_42_app')
@@ -24,10 +29,7 @@ export function addAdopt(program: CliCommand): void {
     .option(
       '--exclude <pattern>',
       "leave out the paths below the folder that match, such as 'old' or '*.bak'; may be repeated",
-      (pattern: string, earlier: readonly string[] = []) => [
-        ...earlier,
-        pattern.replaceAll(/^\.\/|\/$/g, ''),
-      ],
+      addPattern,
     )
     .addOption(
       new Option('--dialect <name>', 'SQL dialect of the tenants (default: sqlite)').choices([
