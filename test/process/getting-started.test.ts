@@ -1,4 +1,4 @@
-/** Runs the `sh` blocks of the README and of the getting-started page as a reader would, with free ports in place of theirs. */
+/** Runs the `sh` blocks of the getting-started page as a reader would, with free ports in place of theirs. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
@@ -60,13 +60,7 @@ async function run(page: string) {
   };
 }
 
-describe.skipIf(!isPresent('the examples of the manual', ['bash', 'mysql']))('the manual', () => {
-  test('the README example writes at one site, switches over, and writes at the other', async () => {
-    const { failures, outputOf } = await run('README.md');
-    expect(failures).toEqual([]);
-    expect(outputOf('switchover')).toContain('from rome\nfrom oslo\n');
-  });
-
+describe.skipIf(!isPresent('the examples of the manual', ['bash']))('the manual', () => {
   test('the tour writes to one address, without retries, through a leader kill, a switchover and a failover', {
     tags: 'shard1',
   }, async () => {

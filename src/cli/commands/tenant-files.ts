@@ -1,16 +1,17 @@
 /** `obstandby tenant create --from-sqlite` and `obstandby tenant export`: SQLite files in and out. */
-import { statSync } from 'node:fs';
-import { basename } from 'node:path';
+import { mkdirSync, statSync } from 'node:fs';
+import { basename, join } from 'node:path';
 import { batchParallelDefault } from '../../api/tenant-batch.ts';
 import { ObError } from '../../base/errors.ts';
 import type { AdoptOptions } from '../adoption.ts';
+import { forEachTenant, type SelectionOptions, selectionOf, withSelection } from '../batch.ts';
 import type { CliCommand } from '../cli-command.ts';
 import { type CommandContext, type CommonOptions, withTarget } from '../command.ts';
-import { exitCodes } from '../exit-codes.ts';
+import { exitCodes, usageError } from '../exit-codes.ts';
 import { connectTarget } from '../target.ts';
 import { type UntilOptions, untilScnOf } from '../times.ts';
 
-interface ExportOptions extends CommonOptions, UntilOptions {
+interface ExportOptions extends CommonOptions, UntilOptions, SelectionOptions {
   readonly to: string;
   readonly from?: string;
 }
@@ -47,9 +48,8 @@ export async function adoptFiles(
 }
 
 export function addExport(tenant: CliCommand): void {
-  withTarget(tenant.command('export'))
-    .argument('<name>')
-    .requiredOption('--to <file>', 'the SQLite file to create')
+  withSelection(withTarget(tenant.command('export')))
+    .requiredOption('--to <file>', 'the SQLite file to create; for many tenants, the folder of their files')
     .option('--from <uri>', 'read this archive instead of a server')
     .option('--until-scn <scn>', 'export the state at this SCN; needs an archive')
     .option(
@@ -57,20 +57,37 @@ export function addExport(tenant: CliCommand): void {
       'export the state at this time, e.g. 2026-12-18T15:13:00Z; needs an archive',
     )
     .description('Write a tenant to a plain SQLite file')
-    .examples('tenant export orders --to orders.db --config site-a.yaml')
-    .run(async (output, name: string, options: ExportOptions) => {
+    .examples('tenant export orders --to orders.db --config site-a.yaml', 'tenant export --all --to copies')
+    .run(async (output, given: string | undefined, options: ExportOptions) => {
       const { exportTenant } = await import('../transfer.ts');
+      const selection = selectionOf(given, options);
+      const untilScn = untilScnOf(options);
+      if (selection.kind === 'many') {
+        if (options.from !== undefined) throw usageError('--from takes one tenant');
+        const api = connectTarget(options);
+        makeFolder(options.to);
+        return forEachTenant({ api, output }, selection, async ({ name }) => {
+          const file = join(options.to, `${basename(name)}.db`);
+          const warnings = await exportTenant(api, name, untilScn, file);
+          return { state: 'done', detail: [file, ...warnings].join('; ') };
+        });
+      }
+      const { name } = selection;
       const { to: file } = options;
-      const warnings = await exportTenant(
-        options.from ?? connectTarget(options),
-        name,
-        untilScnOf(options),
-        file,
-      );
+      const warnings = await exportTenant(options.from ?? connectTarget(options), name, untilScn, file);
       const bytes = statSync(file).size;
       output.result(
         { ok: true, tenant: name, file, bytes, warnings },
         `Exported ${name} to ${file} (${bytes} bytes)`,
       );
+      return exitCodes.done;
     });
+}
+
+function makeFolder(path: string): void {
+  try {
+    mkdirSync(path, { recursive: true, mode: 0o700 });
+  } catch (error) {
+    throw new ObError('OBS_EXPORT_FAILED', { path, why: (error as Error).message }, error);
+  }
 }
