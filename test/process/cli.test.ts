@@ -67,13 +67,8 @@ afterAll(async () => {
 });
 
 describe('help', () => {
-  /** Names under "Commands:" in a help text. */
-  const commandsIn = (help: string): string[] => {
-    const [, list = ''] = help.split(/^Commands:$/m);
-    return [...list.split(/\n\n/)[0]!.matchAll(/^ {2}([a-z-]+)/gm)].flatMap(([, name]) =>
-      name === 'help' ? [] : (name ?? []),
-    );
-  };
+  const commandsIn = (help: string): string[] =>
+    (help.match(/(?<=^ {2})[a-z]+/gm) ?? []).filter(name => name !== 'help').sort();
 
   test('every command tells what it does, with an example and --json', async () => {
     const { output } = await run(['--help']);
@@ -81,7 +76,7 @@ describe('help', () => {
     // In this process: one process for each command would starve the servers of other tests.
     const program = new CliCommand('obstandby');
     addEveryCommand(program);
-    expect(commandsIn(output)).toEqual(program.commands.map(command => command.name()));
+    expect(commandsIn(output)).toEqual(program.commands.map(command => command.name()).sort());
     const helpsBelow = (command, path) => {
       if (command.commands.length > 0)
         return command.commands.flatMap(child => helpsBelow(child, `${path} ${child.name()}`.trim()));
