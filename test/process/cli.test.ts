@@ -32,7 +32,9 @@ interface Answer {
 }
 
 function run(parameters: readonly string[], environment: NodeJS.ProcessEnv = {}): Promise<Answer> {
-  const env = { ...process.env, OBSTANDBY_PASSWORD: password, ...environment };
+  // The command would warn of the variables that control the tests.
+  const inherited = Object.entries(process.env).filter(([name]) => !name.startsWith('OBSTANDBY_'));
+  const env = { ...Object.fromEntries(inherited), OBSTANDBY_PASSWORD: password, ...environment };
   return new Promise(resolve => {
     execFile(process.execPath, [program, ...parameters], { env }, (error, output, errors) =>
       resolve({ exitCode: error === null ? 0 : Number(error.code), output, errors }),
