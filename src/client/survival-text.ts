@@ -25,7 +25,7 @@ export function figureTexts(answer: Omit<Answer, 'reason' | 'fix'>, tenant: stri
   return [
     range,
     tenant === null
-      ? 'Not all tested at this site: obstandby jobs schedule restore-test --every 7d'
+      ? 'Not all tested at this site. To see whether and when restore tests run: obstandby jobs list'
       : `Never tested at this site: obstandby jobs run restore-test ${tenant}`,
   ];
 }

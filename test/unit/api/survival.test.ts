@@ -156,6 +156,8 @@ describe('a mistaken DELETE', () => {
       'Last tested 1970-01-01 00:00:09 UTC.',
     ]);
     expect(figureTexts(mistake(noProblems), 't1')[1]).toMatch(/^Never tested.*jobs run restore-test t1$/);
+    // The tests may be scheduled already, as they are after `obstandby init`.
+    expect(figureTexts(mistake(noProblems), null)[1]).toMatch(/^Not all tested.*obstandby jobs list$/);
     expect(figureTexts(mistake({ jobs: [] }), 't1')[1]).toMatch(/unknown/);
   });
 });
