@@ -32,7 +32,7 @@ export function tenantSettings(
   const rootPassword = passwordFrom(options) ?? '';
   if (rootPassword === '')
     output.note(
-      'root gets no password, so anyone who can reach the SQL port can log in. To give it one, set OBSTANDBY_PASSWORD.',
+      "root gets no password, so anyone on the server's machine can log in, and nobody elsewhere. To give it one, set OBSTANDBY_PASSWORD.",
     );
   return { rootPassword, dialect: options.dialect ?? 'sqlite', ...placementOf(options) };
 }
@@ -112,6 +112,9 @@ export async function adoptAll(
 async function backupText({ api }: CommandContext): Promise<string[]> {
   const site = await api.call('site-status', {}).catch(nullOnObError);
   if (site === null) return [];
+  // After a role change, tenants may inherit the archive of a paired site.
+  if (site.defaultArchive === null && site.pairings.length > 0)
+    return ['This site has no default archive of its own. To see whether they get backups: obstandby status'];
   return site.defaultArchive === null
     ? ['They have no backups. To archive every tenant: obstandby archive default URI']
     : [

@@ -33,7 +33,7 @@ async function connectText(api: ApiClient, name: string, hasPassword: boolean): 
   const connect = `mysql ${at}-u root@${name}`;
   return hasPassword
     ? `${connect} -p`
-    : `${connect}\nNEXT: root has no password, so anyone who can reach this port can log in. To set one: ALTER USER root IDENTIFIED BY '…'`;
+    : `${connect}\nNEXT: root has no password, so anyone on the server's machine can log in, and nobody elsewhere. To set one: ALTER USER root IDENTIFIED BY '…'`;
 }
 
 export function addTenant(program: CliCommand): void {
