@@ -75,7 +75,9 @@ export function showProgress(output: Output, ended: number, total: number, tenan
   if (output.json) return;
   const filled = Math.floor((ended / total) * barWidth);
   const bar = `[${'█'.repeat(filled).padEnd(barWidth, '·')}] ${ended}/${total}`;
-  if (process.stderr.isTTY) process.stderr.write(`\r\u001b[K${ended === total ? '' : `${bar} ${tenant}`}`);
+  // A line that wraps cannot be redrawn.
+  const line = ended === total ? '' : `${bar} ${tenant}`.slice(0, (process.stderr.columns || 80) - 1);
+  if (process.stderr.isTTY) process.stderr.write(`\r\u001b[K${line}`);
   else if (total > 10 && Math.floor((ended * 10) / total) > Math.floor(((ended - 1) * 10) / total))
     output.note(bar);
 }

@@ -1,5 +1,5 @@
-import { expect, test } from 'vitest';
-import { forEachTenant } from '../../../src/cli/batch.ts';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { forEachTenant, showProgress } from '../../../src/cli/batch.ts';
 
 test('an action on many tenants sees the real role of a dormant one', async () => {
   let info = { name: 'shop', role: 'STANDBY', roleEpoch: 0, dormant: 'unopened' };
@@ -14,4 +14,18 @@ test('an action on many tenants sees the real role of a dormant one', async () =
     return { state: 'done', detail: '' };
   });
   expect(roles).toEqual(['PRIMARY']);
+});
+
+test('the progress bar fits on one line of the terminal, so that the next one replaces it', () => {
+  const written = [];
+  const stderr = { isTTY: true, columns: 80, write: text => written.push(text) };
+  const spy = vi.spyOn(process, 'stderr', 'get').mockReturnValue(stderr);
+  onTestFinished(() => spy.mockRestore());
+  showProgress({ json: false }, 1, 200, 'x'.repeat(63));
+  // A terminal without a size reports 0.
+  stderr.columns = 0;
+  showProgress({ json: false }, 1, 200, 'shop');
+  const [long, short] = written.map(text => text.replace('\r\u001b[K', ''));
+  expect(long).toHaveLength(79);
+  expect(short).toMatch(/] 1\/200 shop$/);
 });
