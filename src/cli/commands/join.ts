@@ -54,8 +54,6 @@ interface Joining {
 }
 
 const retryMs = 500;
-/** From port 2883 to 2891. */
-const proxyLibsqlDistance = 8;
 
 export function addJoin(program: CliCommand): void {
   program
@@ -126,7 +124,7 @@ async function readInvitation(output: Output, { invitationFile }: JoinOptions): 
   const piped = decodeTextFile(await buffer(process.stdin));
   if (piped.trim() !== '') return piped;
   throw usageError(
-    'pass the invitation on standard input, with --invitation-file or in $OBSTANDBY_INVITATION',
+    'pass the invitation on standard input, with --invitation-file or in $OBSTANDBY_INVITATION; to restart what has joined already, use obstandby server or obstandby proxy run',
   );
 }
 
@@ -215,17 +213,14 @@ async function joinAsServer(joining: Joining): Promise<number> {
 async function joinAsProxy(joining: Joining): Promise<undefined> {
   const { output, options, invitation, steps, machine, path, newFile } = joining;
   if (newFile !== null) {
-    const { host = '127.0.0.1', port = '2883' } = options;
-    const { sql } = portsFrom(port);
-    // Tokens must not cross a network without TLS, so --host does not open this port.
-    const libsql = options.libsql === true ? { libsql: { port: sql + proxyLibsqlDistance } } : {};
-    const settings = { ...localSettings({ host, port: sql }), ...libsql };
+    const { host = '127.0.0.1', port = '2883', libsql } = options;
+    const settings = localSettings({ host, port: portsFrom(port).sql, libsql });
     const { sites, names } = await withRetries(joining, () => machine.fetchSites(newFile));
     await steps.writePrivate(newFile, proxyConfigText({ name: invitation.invitee, sites, ...settings }));
     await steps.dropClaim(newFile);
     output.result(
       { ok: true, joined: true, sites: names },
-      `Wrote ${newFile} for ${names.join(', ')}. The file contains secrets.`,
+      `Wrote ${newFile} for ${names.join(', ')}. The file contains secrets. Later, obstandby proxy run in its directory starts this proxy too.`,
     );
   } else output.note('The proxy already has a configuration, so the invitation is not used.');
   return runProxyCommand(output, path === null ? {} : { config: path });
@@ -241,7 +236,9 @@ async function checkedConfig(
     checkedArchive(config);
     if (written.length > 0) {
       await steps.checkPorts(config);
-      output.note(`Wrote ${written.join(' and ')}. Later, obstandby server starts this server too.`);
+      output.note(
+        `Wrote ${written.join(' and ')}. Later, obstandby server in that directory starts this server too.`,
+      );
     }
     return config;
   } catch (error) {

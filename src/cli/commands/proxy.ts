@@ -33,6 +33,8 @@ import { addProxyFleet } from './proxy-fleet.ts';
 
 const defaultPort = 2883;
 const defaultHttpPort = 2884;
+/** From port 2883 to 2891. */
+const libsqlDistance = 8;
 const joinMs = 60_000;
 
 interface FileOptions {
@@ -40,6 +42,7 @@ interface FileOptions {
   readonly host: string;
   readonly port: number;
   readonly httpPort?: number;
+  readonly libsql?: boolean | undefined;
   readonly versionsDir?: string;
   readonly out: string;
 }
@@ -71,6 +74,7 @@ const withFileOptions = (command: CliCommand): CliCommand =>
       'port for /health and /metrics (default: 2884, or any free port if --port is not 2883)',
       portNumber,
     )
+    .option('--libsql', 'also serve libSQL clients, on loopback at --port plus 8 (2891)')
     .option('--versions-dir <dir>', 'directory of the versions that proxy upgrade may select')
     .option('--out <file>', 'configuration file to create', 'proxy.yaml')
     .option('--json', 'print the result as one line of JSON');
@@ -134,11 +138,15 @@ export async function runProxyCommand(output: Output, options: ProgramOptions): 
 export function localSettings(
   options: Omit<FileOptions, 'out'>,
 ): Omit<Parameters<typeof proxyConfigText>[0], 'sites'> {
-  const { host, port, caFile, versionsDir } = options;
+  const { host, port, libsql = false, caFile, versionsDir } = options;
   const httpPort = options.httpPort ?? (port === defaultPort ? defaultHttpPort : 0);
   if (port !== 0 && port === httpPort) throw usageError('--port and --http-port must differ');
+  const libsqlPort = port === 0 ? 0 : port + libsqlDistance;
+  if (libsql && libsqlPort > 65_535) throw usageError('--port is too high for --libsql');
   return {
     sql: { host, port },
+    // Tokens must not cross a network without TLS, so --host does not open this port.
+    ...(libsql ? { libsql: { port: libsqlPort } } : {}),
     http: { port: httpPort },
     ...(caFile === undefined ? {} : { servers: { tlsCaFile: resolve(caFile) } }),
     ...(versionsDir === undefined ? {} : { versionsDirectory: resolve(versionsDir) }),
