@@ -38,6 +38,6 @@ export const invitationErrors = {
   OBS_INVITATION_SITE_PENDING: {
     kind: 'unavailable',
     message: 'the proxy is to serve site {site} too, which is invited and has not joined yet',
-    hint: 'Run obstandby join there first. To do without it, run obstandby invite revoke at the inviting site, or obstandby standby unfollow if that invitation was used.',
+    hint: 'Run obstandby join there, and then repeat this command. To do without it, run obstandby invite revoke at the inviting site, or obstandby standby unfollow if that invitation was used.',
   },
 } as const satisfies Record<string, CatalogueRow>;

@@ -29,6 +29,6 @@ export const transferErrors = {
   },
   OBS_EXPORT_FAILED: {
     message: 'cannot export to {path}: {why}',
-    hint: 'No file was written. Check the path and the free disk space, then run the command again.',
+    hint: 'No file was written, and an export never replaces one. Check the path and the free disk space, then run the command again.',
   },
 } as const satisfies Record<string, CatalogueRow>;
