@@ -65,8 +65,7 @@ const redemption = z.discriminatedUnion('kind', [
 ]);
 export type Redemption = z.output<typeof redemption>;
 
-const proxyTokenName = /^proxy-[0-9a-f]{8}$/;
-const proxyRequest = z.object({ token: z.string().regex(proxyTokenName) });
+const proxyRequest = z.object({ token: z.string().regex(/^proxy-[0-9a-f]{8}$/) });
 
 const stateOf = ({ claim: used, expireTime }: StoredInvitation, now: number): InvitationInfo['state'] =>
   used !== null ? 'used' : now < expireTime ? 'open' : 'expired';
@@ -79,13 +78,12 @@ export class Invitations implements InvitationOperations {
   }
 
   async invite({ kind, invitee, validMs }: InvitationRequest): ReturnType<InvitationOperations['invite']> {
-    const { store, ports, operations, random, clock } = this.#options;
+    const { store, ports, random, clock } = this.#options;
     const addresses = ports.advertise();
     if (addresses === null) throw new ObError('OBS_SERVER_STARTING');
     ports.mustBeUpgraded();
     if (kind === 'server' && ports.cluster === null) throw new ObError('OBS_CLUSTER_OF_ONE');
     if (kind === 'site') this.#mustBeNewSite(store.state, invitee);
-    const tokens = kind === 'site' ? await operations.tokens() : [];
     const id = Buffer.from(random.bytes(8)).toString('hex');
     const secret = Buffer.from(random.bytes(32)).toString('base64url');
     const keys = scramVerifierOf(await deriveScramKeys(secret, Buffer.from(id), scramIterationsMin));
@@ -106,8 +104,6 @@ export class Invitations implements InvitationOperations {
       kind === 'server' &&
         ports.cluster?.isEncrypted === false &&
         'The servers of this cluster do not encrypt their connections, and neither will the new one. See obstandby cluster secret --tls.',
-      tokens.some(({ name }) => proxyTokenName.test(name)) &&
-        `The proxies that this site has now will not follow a switchover or failover to ${invitee}. When it has joined, give each a new configuration with obstandby invite proxy or obstandby proxy init.`,
     ].filter(warning => warning !== false);
     const invitation = invitationText({ ...info, secret, pin: ports.pin, site: ports.name, addresses });
     return { ...info, state: 'open', invitation, warnings };

@@ -16,7 +16,7 @@ const asSite = digit => ({ kind: 'site', claim: digit.repeat(64), pin: digit.rep
 
 /** A sys tenant with one row. `lead` starts a new leader of the root service on it. */
 function site() {
-  const world = { nowMs: 0, rows: [], tokens: [], losesResponse: false };
+  const world = { nowMs: 0, rows: [], losesResponse: false };
   const session = {
     query: async () => world.rows,
     run: async (_, sealed) => {
@@ -37,7 +37,6 @@ function site() {
         mustBeUpgraded() {},
         record() {},
       },
-      operations: { tokens: async () => world.tokens },
       clock: { wall: () => world.nowMs * 1_000 },
       random: nodeRandom,
       logger: { info() {} },
@@ -110,16 +109,6 @@ test('a proxy waits for a site that is invited', async () => {
   await a.invite();
   const request = { kind: 'proxy', claim: '1'.repeat(64) };
   expect(await codeOf(a.redeem(await a.invite('app', 'proxy'), request))).toBe('OBS_INVITATION_SITE_PENDING');
-});
-
-test('a site that is invited after a proxy was set up comes with a warning', async () => {
-  const a = await site();
-  const warnings = async kind => (await a.root.invite({ kind, invitee: 'b', validMs: 1_000 })).warnings;
-  a.tokens = [{ name: 'prometheus' }];
-  expect(await warnings('site')).toEqual([]);
-  a.tokens.push({ name: 'proxy-0123abcd' });
-  expect(await warnings('site')).toEqual([expect.stringMatching(/proxies .* switchover or failover to b\./)]);
-  expect(await warnings('proxy')).toEqual([]);
 });
 
 test('the number of invitations is bounded, and only an open one is never displaced', async () => {
