@@ -16,7 +16,7 @@ import type { LocalSite } from '../../src/lab/local-site.ts';
 import { RegisterClients } from './history/register-clients.ts';
 import { endAll } from './lone-site.ts';
 import { NodeRelays } from './node-relays.ts';
-import { credentials, password, retryMs, tenant, until } from './two-sites.ts';
+import { credentials, password, retryMs, tenant, timeoutOf, until } from './two-sites.ts';
 
 const probeTimeoutMs = 5000;
 const shownLines = 25;
@@ -152,7 +152,7 @@ export async function queryAt(
   });
   try {
     let last: unknown = [];
-    for (const sql of statements) [last] = await connection.query({ sql, timeout: probeTimeoutMs });
+    for (const sql of statements) [last] = await connection.query({ sql, timeout: timeoutOf(sql) });
     return last as Record<string, unknown>[];
   } finally {
     connection.destroy();

@@ -19,6 +19,10 @@ export const retryMs = 40;
 const settleMs = 30_000;
 const probeTimeoutMs = 5000;
 
+/** A write that hangs shows that a server takes none. A read may first have to start a reader process. */
+export const timeoutOf = (sql: string): number =>
+  /^\s*(SELECT|SHOW)\b/i.test(sql) ? settleMs : probeTimeoutMs;
+
 type Transport = 'tcp' | 'archive';
 
 export interface TwoSites {
@@ -111,7 +115,7 @@ export async function query(site: LocalSite, sql: string): Promise<Record<string
     connectTimeout: probeTimeoutMs,
   });
   try {
-    const [rows] = await connection.query({ sql, timeout: probeTimeoutMs });
+    const [rows] = await connection.query({ sql, timeout: timeoutOf(sql) });
     return rows as Record<string, unknown>[];
   } finally {
     connection.destroy();
