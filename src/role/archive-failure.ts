@@ -13,12 +13,12 @@ export const isEmptyArchive = ({ code }: ObError): boolean =>
 const withNextStep = (error: ObError, nextStep: string): ObError =>
   new ObError(error.code, { ...error.details, nextStep }, error);
 
-/** For a failover without `--force`. */
+/** For a failover that does not skip the archive. */
 export const blocksFailover = (error: ObError, tenant: string): ObError =>
   withNextStep(
     error,
     'The archive may have more log, and the failover must claim its epoch there. Make the archive usable and run the command ' +
-      `again. To promote this site without it: obstandby failover ${tenant} --force`,
+      `again. To promote this site without it: obstandby failover ${tenant} --skip-archive`,
   );
 
 /** For a switchover, or its rollback, after the primary was sealed. */

@@ -136,7 +136,7 @@ test('an empty mount point is fenced after a restart, once the archive is back',
   mkdirSync(directory);
   await expect(failOver(there, false)).rejects.toMatchObject({
     code: 'OBS_ARCHIVE_NO_TENANT',
-    hint: expect.stringContaining('--force'),
+    hint: expect.stringContaining('--skip-archive'),
   });
   await failOver(there, true);
   await there.restart(await there.writable());

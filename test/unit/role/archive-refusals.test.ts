@@ -33,7 +33,7 @@ describe.each(archiveFaults)('an archive that is %s', fault => {
     world.chain.fault = fault;
     const { code, hint } = errorOf(world, command(world, 'B', 'activate'));
     expect(code).toMatch(/^OBS_ARCHIVE_/);
-    expect(hint).toContain('obstandby failover shop --force');
+    expect(hint).toContain('obstandby failover shop --skip-archive');
     expect(b.row.operation).toBeNull();
 
     command(world, 'B', 'activate', true);
@@ -56,7 +56,7 @@ describe.each(archiveFaults)('an archive that is %s', fault => {
     stopAt(world, 'B', 'F4');
     world.chain.fault = fault;
     world.settle();
-    expect(errorOf(world, command(world, 'B', 'resume')).hint).toContain('--force');
+    expect(errorOf(world, command(world, 'B', 'resume')).hint).toContain('--skip-archive');
     expect(refusalOf(world, command(world, 'B', kind, true))).toBeNull();
     expect(world.site('B').row.operation).toBeNull();
   });
