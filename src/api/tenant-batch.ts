@@ -3,6 +3,8 @@
  * fails does not stop the others.
  */
 import { isObError, ObError } from '../base/errors.ts';
+import { scnUnlimited } from '../base/scalars.ts';
+import type { TenantInfo } from './tenant-types.ts';
 
 export const batchParallelDefault = 6;
 export const batchParallelMax = 64;
@@ -95,3 +97,9 @@ export const outcomeSummary = (outcomes: readonly TenantOutcome[]): string =>
   [...Map.groupBy(outcomes, ({ state }) => state)]
     .map(([state, group]) => `${group.length} ${state}`)
     .join(', ');
+
+/** Why a command for all standbys of a site leaves this one out, or null. */
+export function whyNotFollowing({ standby, recoveryUntilScn }: TenantInfo): string | null {
+  const isRestoredCopy = (standby?.source ?? null) === null && recoveryUntilScn !== scnUnlimited;
+  return isRestoredCopy ? 'a restored copy, which follows no primary' : null;
+}

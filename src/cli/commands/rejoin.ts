@@ -1,5 +1,6 @@
 /** `obstandby reinstate` and `obstandby drill`, for one tenant or for all that the command applies to. */
 import type { DrillOutcome, ReinstateOutcome } from '../../api/rejoin-types.ts';
+import { whyNotFollowing } from '../../api/tenant-batch.ts';
 import { bytesText } from '../../base/quantities.ts';
 import { forEachTenant, type SelectionOptions, selectionOf, withSelection } from '../batch.ts';
 import type { CliCommand } from '../cli-command.ts';
@@ -34,10 +35,13 @@ export function addRejoin(program: CliCommand): void {
           return exitCodes.done;
         }
         if (isGiven) throw usageError('--from names the primary of one tenant only');
-        return forEachTenant({ api, output }, selection, async ({ name, role, writesRefused, settling }) => {
+        return forEachTenant({ api, output }, selection, async info => {
+          const { name, role, writesRefused, settling } = info;
           // An old primary that has just restarted does not know yet that it was replaced.
           if (role === 'PRIMARY' && writesRefused === null && !settling)
             return { state: 'skipped', detail: 'it is the primary' };
+          const reason = whyNotFollowing(info);
+          if (reason !== null) return { state: 'skipped', detail: reason };
           const outcome = await api.call('reinstate', { name, ...input });
           const state = outcome.action === 'none' ? 'skipped' : input.planOnly ? 'planned' : 'done';
           return { state, detail: reinstateLines(outcome, input.planOnly).join('; '), ...outcome };

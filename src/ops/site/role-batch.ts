@@ -6,10 +6,9 @@
  */
 import type { ServerOperations } from '../../api/operations.ts';
 import type { BatchReport, RoleChangeOutcome, SiteRoleChange } from '../../api/site-types.ts';
-import { type ActionResult, runBatch, selectTenants } from '../../api/tenant-batch.ts';
+import { type ActionResult, runBatch, selectTenants, whyNotFollowing } from '../../api/tenant-batch.ts';
 import type { Progress, SilentSite, StepReport, TenantInfo } from '../../api/tenant-types.ts';
 import { isObError, ObError } from '../../base/errors.ts';
-import { scnUnlimited } from '../../base/scalars.ts';
 import type { Clock } from '../../platform/clock.ts';
 import { awakeStatus } from '../awake-status.ts';
 import { overridesValidMs, probeValidMs } from './limits.ts';
@@ -200,17 +199,11 @@ export class RoleBatch {
 }
 
 /** Null for a tenant that a switchover or failover of the site applies to. Epoch 0 means that its role is not known. */
-function whyNotPromoted({
-  role,
-  roleEpoch,
-  switchoverStatus,
-  standby,
-  recoveryUntilScn,
-}: TenantInfo): string | null {
+function whyNotPromoted(tenant: TenantInfo): string | null {
+  const { role, roleEpoch, switchoverStatus } = tenant;
   if (roleEpoch === 0 || switchoverStatus !== 'NORMAL') return null;
   if (role === 'PRIMARY') return 'already primary here';
-  const isRestoredCopy = (standby?.source ?? null) === null && recoveryUntilScn !== scnUnlimited;
-  return isRestoredCopy ? 'a restored copy, which follows no primary' : null;
+  return whyNotFollowing(tenant);
 }
 
 /** A refusal is final, and the operator has seen it. */

@@ -1,6 +1,13 @@
 import { expect, test } from 'vitest';
-import { matchesGlob, outcomeSummary, runBatch, selectTenants } from '../../../src/api/tenant-batch.ts';
+import {
+  matchesGlob,
+  outcomeSummary,
+  runBatch,
+  selectTenants,
+  whyNotFollowing,
+} from '../../../src/api/tenant-batch.ts';
 import { ObError } from '../../../src/base/errors.ts';
+import { scnUnlimited } from '../../../src/base/scalars.ts';
 
 const named = (...names) => names.map(name => ({ name }));
 
@@ -37,4 +44,10 @@ test('a batch is bounded, and a failure does not stop the other tenants', async 
   expect(most).toBe(2);
   expect(outcomes[0]).toMatchObject({ tenant: 'a', error: { code: 'OBS_ROLE_NO_STANDBY' } });
   expect(outcomeSummary(outcomes)).toBe('1 failed, 4 done');
+});
+
+test('only a bounded standby without a source is a restored copy', () => {
+  expect(whyNotFollowing({ standby: { source: null }, recoveryUntilScn: 5 })).toMatch(/restored copy/);
+  expect(whyNotFollowing({ standby: { source: 'SERVICE=a:1' }, recoveryUntilScn: 5 })).toBeNull();
+  expect(whyNotFollowing({ standby: null, recoveryUntilScn: scnUnlimited })).toBeNull();
 });
