@@ -125,7 +125,7 @@ test.each([
   ['a standby site without its primary', standby(1, { syncStatus: 'CHECK NETWORK' }), 'no'],
   ['a standby site that does not know its lag', standby(0, { lag: unknownLag }), 'unknown'],
   ['a fenced old primary', { ...standby(0), fenced: true }, 'no'],
-])('the loss of a site with %s', (_, tenant, verdict, lossSeconds = undefined) => {
+])('the loss of a site with %s', (_, tenant, verdict, lossSeconds) => {
   const { site } = survival(tenant);
   expect([site.verdict, site.lossSeconds]).toEqual([verdict, lossSeconds]);
 });
@@ -141,7 +141,7 @@ describe('a mistaken DELETE', () => {
     ['a pause', archive({ state: 'SUSPEND' }), 'no'],
     ['an interruption', archive({ state: 'INTERRUPTED' }), 'no'],
     ['an archiver that is starting', archive({ state: 'BEGINNING' }), 'unknown'],
-  ])('an archive with %s', (_, given, verdict, from = undefined) => {
+  ])('an archive with %s', (_, given, verdict, from) => {
     const { mistake } = survival({ archive: given });
     expect([mistake.verdict, mistake.restorableFrom]).toEqual([verdict, from]);
   });
