@@ -39,7 +39,9 @@ export async function inspectArchive(
   const { store, tenant } = archive;
   const layout = new TenantLayout(tenant.incarnation);
   const { state } = head;
-  const absent = await missingKeys(store, neededManifests(layout, head));
+  const manifests = neededManifests(layout, head);
+  // A full inspection reads the newest manifest, so it need not look for it.
+  const absent = await missingKeys(store, scope === 'full' ? manifests.slice(0, -1) : manifests);
   if (absent.has(layout.manifest(state.number))) return 'stale';
   if (scope === 'full' && !(await new ManifestChain(store, layout, tenant).holds(head))) return 'stale';
   return {

@@ -148,6 +148,13 @@ export class ArchiveReader {
     }
   }
 
+  /** Whether the last head that was read ends there. Throws what `head` does about the format. */
+  async endsAt(position: LogPosition): Promise<boolean> {
+    await this.#open();
+    const { end } = this.#head.state;
+    return end !== null && samePosition(end, position);
+  }
+
   /** How far the log goes at least up to that SCN (null: to its end), by the last head that was read. */
   lsnBefore(until: Scn | null): Lsn {
     return (

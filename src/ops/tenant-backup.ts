@@ -2,7 +2,7 @@
 import type { BackupOutcome, BackupReuse } from '../api/job-types.ts';
 import type { Progress } from '../api/tenant-types.ts';
 import { readCatalog } from '../archive/backup/catalog.ts';
-import { writeBaseBackup } from '../archive/backup/base-backup.ts';
+import { listBaseBackups, writeBaseBackup } from '../archive/backup/base-backup.ts';
 import { type InspectedArchive, mustBeRestorable } from '../archive/inspection.ts';
 import { ArchiveReader } from '../archive/restore-reader.ts';
 import { isObError, ObError } from '../base/errors.ts';
@@ -46,11 +46,13 @@ async function backUp(
   const isOwnDest = userTenant.archive.dest?.location === location;
   const isShared = isOwnDest && row.role !== 'PRIMARY';
   // Check before copying: a later failure would waste the copy and leave its pieces behind.
-  if (isOwnDest && !isShared) {
+  const isArchiving = isOwnDest && !isShared;
+  if (isArchiving) {
     await userTenant.archive.running();
     await userTenant.archive.inspectAndFlushTo(lsn(0), archiveSealMs);
   }
-  const store = await openHostStore(host, location, isOwnDest ? 'write' : 'begin');
+  // The archiver has tested writes to its own destination.
+  const store = await openHostStore(host, location, isArchiving ? 'read' : isOwnDest ? 'write' : 'begin');
   try {
     const archive = { store, tenant: { name, incarnation, stream: userLogStream }, clock: host.clock };
     if (isShared && !(await isWrittenElsewhere(archive, host.siteId)))
@@ -88,7 +90,10 @@ async function reusable(
   siteId: string,
   { since, standbySince }: BackupReuse,
 ): Promise<BackupRecord | undefined> {
-  const { owner, backups } = await readCatalog(archive, Math.min(since, standbySince ?? since));
+  const listed = await listBaseBackups(archive.store, archive.tenant.incarnation, () => {});
+  const recent = listed.filter(({ wall }) => wall >= Math.min(since, standbySince ?? since));
+  if (recent.length === 0) return undefined;
+  const { owner, backups } = await readCatalog(archive, recent);
   const isPreferred = (site: string): boolean => site !== owner && (siteId === owner || site < siteId);
   const found = backups.findLast(
     ({ record, restorable }) => restorable && (record.wall >= since || isPreferred(record.siteId)),

@@ -2,7 +2,9 @@
 import { existsSync, mkdtempSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
+import { FileObjectStore } from '../../src/archive/file/object-store.ts';
+import { SerialQueue } from '../../src/base/serial-queue.ts';
 import { TenantHandlers } from '../../src/ops/tenant-handlers.ts';
 import { tenantInfo } from '../../src/replica/tenant-info.ts';
 import type { TenantRegistry } from '../../src/replica/tenant-registry.ts';
@@ -134,4 +136,47 @@ test('archiving does not begin to a deferred destination, nor to the next one, u
   await control.setLogArchiveDestState('shop', 'ENABLE');
   await control.archivelog('shop');
   await node.userTenant.archive.flushTo(node.userTenant.log.state().end.lsn, 10_000);
+});
+
+test('the first archive, backup and restore test of a tenant take a fixed number of requests', async () => {
+  const { archive, log } = node.userTenant;
+  await run(node, 'CREATE TABLE t (id INTEGER)');
+  onTestFinished(() => void vi.restoreAllMocks());
+  // Without a closed SCN the archiver never goes quiet, so no timer adds a request.
+  vi.spyOn(log, 'closedScn').mockReturnValue(null);
+  const calls: string[] = [];
+  // One request at a time: otherwise the count depends on when the head hint arrives.
+  const queue = new SerialQueue();
+  type Requests = Record<string, (this: unknown, ...given: unknown[]) => Promise<unknown>>;
+  const requests = FileObjectStore.prototype as unknown as Requests;
+  for (const name of ['preflight', 'get', 'getRange', 'list', 'put', 'putIfAbsent', 'delete']) {
+    const request = requests[name];
+    vi.spyOn(requests, name).mockImplementation(function (this: unknown, ...given) {
+      calls.push(`${name} ${String(given[0])}`);
+      return queue.run(() => request.apply(this, given));
+    });
+  }
+  const requestsOf = async (work: () => Promise<unknown>) => {
+    await work();
+    // The tenants of a server share the probe of concurrent writes.
+    const own = calls.splice(0).filter(call => !call.includes(' probe/'));
+    const count = (pattern: RegExp): number => own.filter(call => pattern.test(call)).length;
+    return {
+      all: own.length,
+      writes: count(/^(put|delete|preflight (begin|write))/),
+      manifestReads: count(/^get.*\/manifest\//),
+    };
+  };
+  const start = await requestsOf(async () => {
+    await control.setLogArchiveDest('shop', `LOCATION=file://${join(root, 'archive')}?create=true`);
+    await control.archivelog('shop');
+    await archive.flushTo(log.state().end.lsn, 60_000);
+  });
+  const backup = await requestsOf(() => control.backup('shop', { reuse: { since: 0 } }));
+  const restoreTest = await requestsOf(() => control.restoreTest('shop'));
+  expect({ start, backup, restoreTest }).toEqual({
+    start: { all: 22, writes: 10, manifestReads: 6 },
+    backup: { all: 36, writes: 5, manifestReads: 11 },
+    restoreTest: { all: 30, writes: 0, manifestReads: 16 },
+  });
 });

@@ -22,6 +22,7 @@ import type {
   Outcome,
   RoundState,
 } from './language.ts';
+import { headOf } from '../chain/archive-head.ts';
 import type { ChainHead } from '../chain/chain-core.ts';
 import { EpochFence } from '../chain/epoch-fence.ts';
 import { auditArchive, inspectArchive } from '../inspection.ts';
@@ -486,8 +487,11 @@ export class Archiver {
     const [first, ...rest] = records;
     if (first?.kind === 'claim') {
       const fence = new EpochFence(this.#options);
-      if (await fence.claimMissed({ log, openings }, { epoch, cut })) return { kind: 'manifestLost' };
-      if (cut !== null) records = [{ ...first, cut: await fence.sharedCut({ log, openings }, cut) }, ...rest];
+      // If the chain has moved past this head, the manifest below is lost and the chain is loaded again.
+      const known = headOf(this.#options.tenant, effect.head.state);
+      const history = { log, openings };
+      if (await fence.claimMissed(history, { epoch, cut }, known)) return { kind: 'manifestLost' };
+      if (cut !== null) records = [{ ...first, cut: await fence.sharedCut(history, cut, known) }, ...rest];
     }
     // Creating the next number proves nothing about the ones before it.
     if (!(await this.#chain.holds(effect.head))) return { kind: 'manifestLost' };

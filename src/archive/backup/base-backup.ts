@@ -14,11 +14,11 @@ import { momentText } from '../../base/moment.ts';
 import { type Lsn, lsn, type Scn } from '../../base/scalars.ts';
 import { type BackupPiece, type BackupRecord, decodeBackup, encodeBackup } from '../../codec/backup.ts';
 import type { ObjectStore } from '../../platform/object-store.ts';
-import { type ArchiveAccess, ensureFormat } from '../archive-format.ts';
+import { type ArchiveAccess, checkFormat } from '../archive-format.ts';
 import type { ArchiveHead } from '../chain/archive-head.ts';
 import { compress, decompress } from '../compression.ts';
 import { TenantLayout } from '../layout.ts';
-import { piecesInFlightMax } from '../limits.ts';
+import { listedBackupKeysMax, piecesInFlightMax } from '../limits.ts';
 import { joinBytes } from '../store/object-key.ts';
 import { pipelined } from '../store/pipeline.ts';
 import type { ArchiveReader } from '../restore-reader.ts';
@@ -48,7 +48,7 @@ export interface BackupOptions extends ArchiveAccess {
 export async function writeBaseBackup(options: BackupOptions): Promise<BackupRecord> {
   const { store, tenant, snapshot, random } = options;
   const layout = new TenantLayout(tenant.incarnation);
-  await ensureFormat(store, tenant);
+  await checkFormat(store, tenant);
   const backupId = layout.backupId(snapshot.startScn, random.uuid());
   const stored: string[] = [];
   const record = await storePieces(options, backupId, stored).catch(async (error: unknown) => {
@@ -133,12 +133,12 @@ export async function* backupIds(store: ObjectStore, incarnation: string): Async
   const layout = new TenantLayout(incarnation);
   let after = '';
   for (;;) {
-    const [next] = await store.list(layout.backups, { after, max: 1 });
-    if (next === undefined) return;
-    const id = next.slice(layout.backups.length).split('/')[0] ?? '';
-    yield id;
-    // pieces may be many; go to the next backup at once
-    after = `${layout.backups}${id}/zzzz`;
+    const keys = await store.list(layout.backups, { after, max: listedBackupKeysMax });
+    const ids = [...new Set(keys.map(key => key.slice(layout.backups.length).split('/')[0] ?? ''))];
+    yield* ids;
+    if (keys.length < listedBackupKeysMax) return;
+    // Skips the remaining pieces of the last one, which may be many.
+    after = `${layout.backups}${ids.at(-1)}/zzzz`;
   }
 }
 
@@ -265,10 +265,10 @@ export const outsideRange = (dest: string, until: Scn | null, from: Scn, to: Scn
     toTime: momentText(to),
   });
 
-/** Whether the archive's history goes through there. */
+/** Whether the archive's history goes through there, by the reader's last head if that reaches so far. */
 export async function isArchived(reader: ArchiveReader, position: LogPosition): Promise<boolean> {
   try {
-    await reader.confirm(position);
+    if (!(await reader.endsAt(position))) await reader.confirm(position);
     return true;
   } catch (error) {
     if (isObError(error, 'OBS_ARCHIVE_DIVERGED')) return false;

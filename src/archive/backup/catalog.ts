@@ -36,12 +36,12 @@ const isRetired = ({ state }: ChainHead, { incarnation }: ArchivedTenant, backup
 };
 
 /**
- * Goes by the manifests and the backup records; it does not check that the other objects exist. Backups completed before
- * `since` are ignored, and so are damaged records, which `auditBackups` reports.
+ * Goes by the manifests and the backup records; it does not check that the other objects exist. It covers the `listed`
+ * backups, by default all. Damaged records are ignored; `auditBackups` reports them.
  */
 export async function readCatalog(
   { store, tenant, clock }: InspectedArchive,
-  since = 0,
+  listed?: readonly BackupRecord[],
 ): Promise<BackupCatalog> {
   const evidence = await new QuietMarkers(store, tenant.incarnation).evidence();
   const chain = await loadChain(store, tenant);
@@ -50,9 +50,9 @@ export async function readCatalog(
     begin === null || end === null ? [] : [...earlier, { begin, end: { ...end, scn: checkpointScn } }];
   const reader = new ArchiveReader({ store, clock, identity: tenant, known: chain });
   const backups = [];
-  for (const record of await listBaseBackups(store, tenant.incarnation, () => {})) {
+  for (const record of listed ?? (await listBaseBackups(store, tenant.incarnation, () => {}))) {
     const { backupId, start, minimum } = record;
-    if (record.wall < since || isRetired(chain, tenant, backupId)) continue;
+    if (isRetired(chain, tenant, backupId)) continue;
     const stretch = stretches.find(each => each.begin.lsn <= start.lsn && minimum.lsn <= each.end.lsn);
     // Only the checksum tells on which side of a failover a backup was taken.
     const mayBeCut = epochs.some(({ cut }) => cut !== null && cut.lsn < minimum.lsn);

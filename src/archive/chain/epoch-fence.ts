@@ -138,15 +138,17 @@ export class EpochFence {
 
   /**
    * Claims for the sites that opened them the epochs that the archive has to hear of before `next`, so that log which a
-   * failover left behind is cut off where it was left. True when there were any. Throws what `claimEpoch` throws.
+   * failover left behind is cut off where it was left. True when there were any. `known` is a head that the caller has just read.
+   * Throws what `claimEpoch` throws.
    */
   async claimMissed(
     history: OwnHistory,
     next: { readonly epoch: RoleEpoch; readonly cut: LogPosition | null },
+    known?: ArchiveHead,
   ): Promise<boolean> {
     const { store, tenant, clock } = this.#options;
     const reader = new ArchiveReader({ store, clock, identity: tenant });
-    const missed = await missedEpochs(reader, await this.head(), history, next);
+    const missed = await missedEpochs(reader, known ?? (await this.head()), history, next);
     for (const { epoch, site: siteId, cut } of missed) {
       const { kind } = await this.claimEpoch({ epoch, siteId, cut, operationId: '' });
       if (kind === 'lost') break;
@@ -155,9 +157,10 @@ export class EpochFence {
   }
 
   /** The cut to claim with for a log that ends at `cut`: an earlier one if the archive has another branch. */
-  async sharedCut(history: OwnHistory, cut: LogPosition): Promise<LogPosition> {
+  async sharedCut(history: OwnHistory, cut: LogPosition, known?: ArchiveHead): Promise<LogPosition> {
     const { store, tenant, clock } = this.#options;
-    return sharedCut(new ArchiveReader({ store, clock, identity: tenant }), await this.head(), history, cut);
+    const reader = new ArchiveReader({ store, clock, identity: tenant });
+    return sharedCut(reader, known ?? (await this.head()), history, cut);
   }
 
   /**

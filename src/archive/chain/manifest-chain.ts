@@ -198,16 +198,17 @@ export class ManifestChain {
   }
 
   async #fold(newest: number): Promise<ChainHead> {
-    const { fullAt } = (await this.required(newest)).manifest;
-    const base = await this.required(fullAt);
+    const last = await this.required(newest);
+    const linkAt = async (number: number): Promise<ManifestLink> =>
+      number === newest ? last : this.required(number);
+    const { fullAt } = last.manifest;
+    const base = await linkAt(fullAt);
     if (base.manifest.state === null || base.manifest.state.number !== fullAt)
       throw this.#corrupt(fullAt, 'it has no full state');
     let head: ChainHead = { state: base.manifest.state, hash: base.hash, fullAt };
     for (let number = fullAt + 1; number <= newest; number += parallelReads) {
       const count = Math.min(parallelReads, newest - number + 1);
-      const links = await Promise.all(
-        Array.from({ length: count }, (_, index) => this.required(number + index)),
-      );
+      const links = await Promise.all(Array.from({ length: count }, (_, index) => linkAt(number + index)));
       for (const link of links) {
         const next = linked(head, link);
         if ('why' in next) throw this.#corrupt(link.manifest.number, next.why);
