@@ -74,8 +74,8 @@ export const readSetMsMax = 200;
 export const readSetCompareMsMax = 1_000;
 /** Writes and write transactions waiting for a tenant's writer. */
 export const writersWaitingMax = 65_536;
-/** Event-loop turns for which requests to an idle worker may wait to be batched with others. */
-export const gatherTurnsMax = 8;
+/** Messages in a row that go to a worker at once. A port delivers prompt replies without returning to the event loop. */
+export const ungatheredMessagesMax = 32;
 /** Statements that may share one SQLite commit. */
 export const batchStatementsMax = 1_024;
 /** Bytes of SQL and parameters in one batch; a larger statement runs alone. */

@@ -111,11 +111,19 @@ export class EngineTransaction {
     const writing: Writing = { kind: 'write', turn, pipelined, mayRefuseCommit: true, mayDeferKeys: false };
     this.#open = writing;
     if (pipelined) {
+      // It travels with the first statement.
       host.channel.send('begin', request, { settle: settled => this.#begun(writing, settled) });
       return;
     }
     try {
-      writing.mayRefuseCommit = (await ask(host, 'begin', request, undefined)).mayRefuseCommit;
+      const start = await new Promise<TransactionStart>((resolve, reject) => {
+        const pending = new PendingAnswer(host, 'begin', undefined, { resolve, reject });
+        host.channel.send('begin', request, {
+          settle: settled => pending.settle(settled),
+          holdsWriter: true,
+        });
+      });
+      writing.mayRefuseCommit = start.mayRefuseCommit;
     } catch (error) {
       this.#ended(writing);
       this.throwNotice();
@@ -144,7 +152,7 @@ export class EngineTransaction {
       open.mayDeferKeys ||=
         ((statement.pragmas ?? 0) & deferForeignKeysBit) !== 0 || definingWords.has(firstWord(statement.sql));
     try {
-      return await this.#sendStep(statement, claim, limit, open.kind === 'write' && open.pipelined);
+      return await this.#sendStep(statement, claim, limit, open);
     } catch (error) {
       if (error instanceof EndedTransaction) {
         this.#ended(open);
@@ -172,20 +180,20 @@ export class EngineTransaction {
     statement: Statement,
     claim: number | undefined,
     limit: StatementLimit,
-    pipelined: boolean,
+    open: Reading | Writing,
   ): Promise<StatementResult> {
     const host = this.#host;
     const request = { session: this.#session, statement };
-    if (!pipelined) return ask(host, 'step', request, claim, limit);
+    if (open.kind === 'read') return ask(host, 'step', request, claim, limit);
     return new Promise((resolve, reject) => {
       const pending = new PendingAnswer(host, 'step', claim, { resolve, reject });
       const settle = (settled: Settled<StatementResult>) => {
-        const isCurrent = claim !== undefined && host.outdated(claim) === undefined;
+        const isCurrent = open.pipelined && claim !== undefined && host.outdated(claim) === undefined;
         if (isCurrent && host.pipeline.hasRoom && settled.kind === 'answer' && isProvisional(settled.value))
           resolve(settled.value);
         else pending.settle(settled);
       };
-      host.channel.send('step', request, { settle, limit });
+      host.channel.send('step', request, { settle, limit, holdsWriter: true });
     });
   }
 
@@ -220,7 +228,7 @@ export class EngineTransaction {
         };
         pipeline.settle(settled.sequence, { release, undone: reject });
       };
-      channel.send('commit', { session: this.#session, isFinal }, { settle });
+      channel.send('commit', { session: this.#session, isFinal }, { settle, holdsWriter: true });
       if (isFinal) open.turn.release();
     });
   }

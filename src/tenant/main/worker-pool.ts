@@ -2,7 +2,7 @@
  * The main thread's side of the worker threads that run SQLite. A tenant stays on one worker while its database is open
  * (`isolation/placement.ts`). The requests of a few event-loop turns are sent as one message, and so are the replies: one message per request would double the
  * cost of a small statement. A worker handles one message at a time. Requests that arrive while it is busy are sent together
- * afterwards, and share one commit and one wake-up.
+ * afterwards, and share one commit and one wake-up. A transaction that holds the writer does not wait for other requests.
  *
  * If a worker exits unexpectedly, all its databases become unusable and the process must exit (`onFatal`).
  */
@@ -20,7 +20,7 @@ import type { StatementLimit } from '../isolation/statement-limit.ts';
 import {
   batchBytesMax,
   batchStatementsMax,
-  gatherTurnsMax,
+  ungatheredMessagesMax,
   workerRequestsMax,
   workersMax,
 } from '../limits.ts';
@@ -66,6 +66,8 @@ export interface Settler<Value> {
   settle(settled: Settled<Value>): void;
   /** For a client's statement, the limit to notify if it runs long. */
   readonly limit?: StatementLimit | undefined;
+  /** Other writers wait for this request, so it does not wait for other requests. */
+  readonly holdsWriter?: boolean;
 }
 
 export interface Captured {
@@ -96,10 +98,12 @@ interface Line extends PlacedWorker {
   /** A separate port, because the worker's built-in one looks up the environment for each message. */
   readonly port: MessagePort;
   readonly outgoing: WorkerRequest[];
-  /** The number of requests since the last message. */
-  waiting: number;
-  /** A message will be sent within a few turns. */
-  flushing: boolean;
+  /** One of the outgoing requests holds a tenant's writer. */
+  holdsWriter: boolean;
+  /** Set while a message is due within two turns. */
+  gathering: NodeJS.Immediate | undefined;
+  /** The messages that were sent since the last gathered one. */
+  ungathered: number;
   /** The send time of the message that the worker has not finished. */
   busySinceMs: number | undefined;
   /** The worker needs a message even if there are no requests. */
@@ -202,8 +206,9 @@ export class WorkerPool {
       onStarted,
       port,
       outgoing: [],
-      waiting: 0,
-      flushing: false,
+      holdsWriter: false,
+      gathering: undefined,
+      ungathered: 0,
       busySinceMs: undefined,
       hasBacklog: false,
       longRequest: 0,
@@ -218,6 +223,8 @@ export class WorkerPool {
         line.longTenant = undefined;
       }
       this.#receive(line, replies);
+      // The worker continues while the responses are written.
+      this.#postIfUrgent(line);
       this.#flush(line);
     });
     worker.on('error', error => this.#fail(error instanceof Error ? error : new Error(String(error))));
@@ -265,32 +272,43 @@ export class WorkerPool {
     const id = this.#pending.add(settler as Settler<never>);
     if (kind === 'write') addWrite(line.outgoing, tenant, id, request as WriteRequest);
     else line.outgoing.push({ ...request, kind, id, tenant } as unknown as WorkerRequest);
-    line.waiting += 1;
+    line.holdsWriter ||= settler.holdsWriter === true;
     if (tenant === line.longTenant && kind === 'read') sendOvertaking(line, line.outgoing.length - 1);
     this.#flush(line);
   }
 
-  #flush(line: Line): void {
-    if (line.flushing || line.busySinceMs !== undefined || (line.outgoing.length === 0 && !line.hasBacklog))
-      return;
-    line.flushing = true;
-    setImmediate(() => setImmediate(() => this.#gather(line, line.waiting, gatherTurnsMax)));
-  }
-
   /**
-   * Clients that were answered together send their next requests within a few turns. Sending the first alone would make
-   * the others wait for its commit, so the message is sent after a turn that adds no request.
+   * Clients that were answered together send their next requests within two turns. Sending the first alone would make the
+   * others wait for its commit, so requests are gathered that long, unless they are urgent.
    */
-  #gather(line: Line, waiting: number, turnsLeft: number): void {
-    if (line.waiting > waiting && turnsLeft > 0) {
-      setImmediate(() => this.#gather(line, line.waiting, turnsLeft - 1));
+  #flush(line: Line): void {
+    if (line.busySinceMs !== undefined || (line.outgoing.length === 0 && !line.hasBacklog)) return;
+    if (isUrgent(line)) {
+      // After all microtasks, so that a COMMIT travels with the first statement of the writer's next holder.
+      queueMicrotask(() => process.nextTick(() => this.#postIfUrgent(line)));
       return;
     }
-    line.flushing = false;
+    line.gathering ??= setImmediate(() => {
+      line.gathering = setImmediate(() => {
+        line.ungathered = 0;
+        this.#post(line);
+      });
+    });
+  }
+
+  #postIfUrgent(line: Line): void {
+    if (line.busySinceMs !== undefined || !isUrgent(line)) return;
+    line.ungathered += 1;
+    this.#post(line);
+  }
+
+  #post(line: Line): void {
+    clearImmediate(line.gathering);
+    line.gathering = undefined;
+    line.holdsWriter = false;
     line.busySinceMs = this.#clock.now();
     line.hasBacklog = false;
     line.progress += 1;
-    line.waiting = 0;
     line.port.postMessage(flattenRequests(line.outgoing));
     line.outgoing.length = 0;
   }
@@ -352,6 +370,8 @@ export class WorkerPool {
     }
   }
 }
+
+const isUrgent = (line: Line): boolean => line.holdsWriter && line.ungathered < ungatheredMessagesMax;
 
 /**
  * Simple reads do not wait for a long statement of their tenant; above all, a login that has come to KILL it. They may overtake

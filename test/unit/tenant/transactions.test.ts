@@ -1,4 +1,5 @@
 /** Pipelined and upgradable transactions, when the log is slow, the role changes or the WAL reaches its limit. */
+import { MessagePort } from 'node:worker_threads';
 import Database from 'better-sqlite3';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { databasePath } from '../../../src/tenant/database-path.ts';
@@ -18,6 +19,7 @@ beforeEach(async () => {
   await run(one, 'INSERT INTO t VALUES (1, 1), (2, 2)');
 });
 afterEach(async () => {
+  vi.restoreAllMocks();
   site.log.regain();
   await site.close();
   expect(site.fatal).toEqual([]);
@@ -55,6 +57,22 @@ test.each([
   expect(answered).not.toHaveBeenCalled();
   await site.log.release();
   await Promise.all([held, calling]);
+});
+
+test('a COMMIT reaches the worker in the same turn, with the first statement of the next transaction', async () => {
+  await one.begin('write', { pipelined: true });
+  await run(one, 'UPDATE t SET a = 7 WHERE id = 1');
+  const sql = 'UPDATE t SET a = a + 1 WHERE id = 1';
+  const next = two.begin('write', { pipelined: true }).then(() => run(two, sql));
+  const post = vi.spyOn(MessagePort.prototype, 'postMessage');
+  const inThisTurn = new Promise(resolve => setImmediate(() => resolve(post.mock.calls[0]?.[0])));
+  const committing = one.commit();
+  expect(await inThisTurn).toEqual(
+    expect.arrayContaining([expect.objectContaining({ kind: 'commit' }), sql]),
+  );
+  await Promise.all([committing, next]);
+  await two.commit();
+  expect(await rows(one, 'SELECT a FROM t WHERE id = 1')).toEqual([[8]]);
 });
 
 test('it cannot commit if the commit before it is undone', async () => {
