@@ -15,6 +15,7 @@ import { tenantTokenName } from '../base/tenant-token.ts';
 import type { ArbitrationRecords, ServerEventInfo } from './cluster-types.ts';
 import { eventModules } from './event-types.ts';
 import { fleetOperations } from './fleet-operations.ts';
+import { autoFailoverOperations } from './auto-failover-types.ts';
 import { invitationOperations } from './invitation-operations.ts';
 import { type JobFilter, type JobPage, jobInputs } from './job-types.ts';
 import { parameterNames } from './parameters.ts';
@@ -642,6 +643,7 @@ export const operations = {
     route: { runsAt: 'tenant-leader', arity: 1, repeatable: true },
   }),
   ...invitationOperations,
+  ...autoFailoverOperations,
   ...fleetOperations,
 };
 

@@ -31,6 +31,7 @@ import type {
 } from './job-types.ts';
 import type { ParameterName } from './parameters.ts';
 import type { ProtectionInfo, ProtectionOrder } from './protection-types.ts';
+import type { AutoFailoverOperations } from './auto-failover-types.ts';
 import type { SiteOperations } from './site-types.ts';
 import type { DrillOutcome, ReinstateOutcome } from './rejoin-types.ts';
 import type {
@@ -53,7 +54,7 @@ import type {
 } from './token-types.ts';
 import type { Verification } from './verify-types.ts';
 
-export interface ServerOperations extends SiteOperations, FleetOperations {
+export interface ServerOperations extends SiteOperations, FleetOperations, AutoFailoverOperations {
   tenants(): Promise<readonly TenantInfo[]>;
   tenant(name: string): Promise<TenantInfo>;
   createTenant(

@@ -1,6 +1,7 @@
 /** Inputs and results of the operations on a whole site: pairing, the default archive, and role changes of many tenants. */
 import { z } from 'zod';
 import type { FailoverOverride } from '../role/row.ts';
+import type { AutoFailoverInfo } from './auto-failover-types.ts';
 import type { InvitationOperations } from './invitation-types.ts';
 import { batchParallelDefault, batchParallelMax, type TenantOutcome } from './tenant-batch.ts';
 import type { LossCertificate, Progress, StepReport } from './tenant-types.ts';
@@ -72,6 +73,8 @@ export interface SiteInfo {
   readonly findings: readonly SiteFinding[];
   /** a role change of many tenants that was interrupted */
   readonly interrupted: { readonly kind: SiteRoleChange['kind']; readonly tenants: number } | null;
+  /** Absent unless automatic failover is enabled. */
+  readonly autoFailover?: AutoFailoverInfo;
 }
 
 export interface SiteOperations extends InvitationOperations {

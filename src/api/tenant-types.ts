@@ -11,6 +11,7 @@ import type {
   TenantRole,
   UnfencedArchive,
 } from '../role/row.ts';
+import type { AutomaticOrder } from '../role/observer/eligibility.ts';
 import type { StepReport } from '../role/steps.ts';
 import type { StandbyLag, SyncStatus } from '../standby/sync-status.ts';
 import type { ArbitrationState } from './parameters.ts';
@@ -153,6 +154,8 @@ export interface FailoverOptions {
   readonly verify: boolean;
   /** set by a failover of many tenants, which probes their primary's site once */
   readonly silent?: SilentSite;
+  /** set by the root service, once the lease of the primary's site is revoked */
+  readonly automatic?: AutomaticOrder;
 }
 
 export interface FailoverOutcome {

@@ -16,6 +16,7 @@ import { jobErrors } from './catalogue/jobs.ts';
 import { libsqlErrors } from './catalogue/libsql.ts';
 import { logErrors } from './catalogue/log.ts';
 import { peerErrors } from './catalogue/peer.ts';
+import { failoverErrors } from './catalogue/failover.ts';
 import { protectionErrors } from './catalogue/protection.ts';
 import { proxyErrors } from './catalogue/proxy.ts';
 import { queryErrors } from './catalogue/query.ts';
@@ -47,6 +48,7 @@ const rows = {
   ...transferErrors,
   ...roleErrors,
   ...protectionErrors,
+  ...failoverErrors,
   ...rejoinErrors,
   ...siteErrors,
   ...invitationErrors,

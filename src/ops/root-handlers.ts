@@ -12,6 +12,7 @@ import type {
 } from '../api/job-types.ts';
 import type { RootOperations } from '../api/operations.ts';
 import type { ParameterName } from '../api/parameters.ts';
+import type { AutoFailoverOperations } from '../api/auto-failover-types.ts';
 import type { SiteOperations } from '../api/site-types.ts';
 import type { ReinstateOutcome } from '../api/rejoin-types.ts';
 import type { Progress } from '../api/tenant-types.ts';
@@ -37,6 +38,7 @@ export interface RootHandlersOptions {
   readonly collation?: string | undefined;
   readonly scheduler: () => Scheduler;
   readonly site: () => SiteOperations;
+  readonly autoFailover: () => AutoFailoverOperations;
 }
 
 const placeOf = ({ locality, primaryZone, arbitration }: TenantPlacement): TenantPlace => ({
@@ -278,6 +280,10 @@ export class RootHandlers implements Omit<RootOperations, keyof FleetOperations>
   readonly revokeInvitation: SiteOperations['revokeInvitation'] = id =>
     this.#options.site().revokeInvitation(id);
   readonly changeRoles: SiteOperations['changeRoles'] = (...all) => this.#options.site().changeRoles(...all);
+  readonly enableAutoFailover: AutoFailoverOperations['enableAutoFailover'] = request =>
+    this.#options.autoFailover().enableAutoFailover(request);
+  readonly disableAutoFailover: AutoFailoverOperations['disableAutoFailover'] = request =>
+    this.#options.autoFailover().disableAutoFailover(request);
 
   #exists(name: string): boolean {
     return this.#root.rootState.named(name) !== undefined;

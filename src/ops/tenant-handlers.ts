@@ -47,7 +47,7 @@ import { type UserTenant, untilWritable } from '../replica/user-tenant.ts';
 import { Verifier } from '../replica/verify/verifier.ts';
 import type { CommandResult } from '../role/commands.ts';
 import { type RoleChange, roleChangesOf } from '../role/history.ts';
-import { isUnfinished } from '../role/row.ts';
+import { isUnfinished, type RoleRow } from '../role/row.ts';
 import { refuseUnfinished } from '../role/transition.ts';
 import { parseArchiveDest } from '../sys/archive-dest.ts';
 import type { StoredArchiveDest } from '../sys/sys-store.ts';
@@ -348,6 +348,7 @@ export class TenantHandlers implements LocalOperations {
     progress?: Progress,
   ): Promise<StepReport[]> {
     const { role } = this.#registry.get(name);
+    this.#mustHaveLease(role.view().row);
     return steps(await role.command({ kind: 'switchover-to-primary', verify }, progress));
   }
 
@@ -357,6 +358,7 @@ export class TenantHandlers implements LocalOperations {
     progress?: Progress,
   ): Promise<SwitchoverOutcome> {
     const { role, archive } = this.#registry.get(name);
+    this.#mustHaveLease(role.view().row);
     const operationId = this.#host.random.uuid();
     if (!planOnly) await archive.prepareSwitchover();
     const result = await role.command({ kind: 'switchover', operationId, planOnly }, progress);
@@ -377,6 +379,7 @@ export class TenantHandlers implements LocalOperations {
   ): Promise<FailoverOutcome> {
     const tenant = this.#registry.get(name);
     const { role, sharedProbe } = tenant.lead();
+    if (options.automatic === undefined) this.#mustHaveLease(role.view().row);
     const operationId = this.#host.random.uuid();
     const result = await sharedProbe.during(silentSite, () =>
       role.command({ kind: 'activate', operationId, ...options }, progress),
@@ -390,6 +393,12 @@ export class TenantHandlers implements LocalOperations {
       ...unfencedArchiveInfo(result.row),
       ...(damage === null ? {} : { damage }),
     };
+  }
+
+  /** A standby that was promoted without the site's lease would acknowledge nothing. */
+  #mustHaveLease(row: RoleRow): void {
+    if (row.role === 'STANDBY' && !isUnfinished(row) && this.#host.siteLease?.isHeld === false)
+      throw new ObError('OBS_FAILOVER_NO_LEASE', { tenant: row.tenant });
   }
 
   async resume(name: string, progress?: Progress): Promise<StepReport[]> {

@@ -46,7 +46,10 @@ const validity = sequence(
 );
 
 /** Must never change its result for the same arguments: other sites have stored the pin. */
-export function derivePinnedKey(secret: Uint8Array | string, purpose: 'site' | 'cluster'): PinnedKey {
+export function derivePinnedKey(
+  secret: Uint8Array | string,
+  purpose: 'site' | 'cluster' | 'observer',
+): PinnedKey {
   const scalar = Buffer.from(hkdfSync('sha256', secret, '', `obstandby ${purpose} TLS key`, 32));
   // This keeps it below the order of the curve.
   scalar.writeUInt8(scalar.readUInt8(0) & 0x7f, 0);

@@ -25,6 +25,7 @@ import type { WorkerPool } from '../tenant/main/worker-pool.ts';
 import type { RetryQueue } from './leader/retry-queue.ts';
 import type { ClosedEndRequests } from './follower-scns.ts';
 import type { PollScheduler } from './poll-scheduler.ts';
+import type { SiteLease } from './site-lease.ts';
 import type { SiteNames } from './site-names.ts';
 import type { SourceContacts } from './source-contacts.ts';
 
@@ -114,6 +115,8 @@ export interface TenantHost extends ReplicaHost {
   readonly siteNames: SiteNames;
   readonly sourceServers: SourceServers;
   readonly sourceContacts?: SourceContacts;
+  /** Absent where automatic failover cannot be enabled. */
+  readonly siteLease?: SiteLease;
   /** The environment variables for object stores, such as AWS_*. */
   readonly variables: Readonly<Record<string, string | undefined>>;
   /** Returns the standbys that pull from the tenant, or recently did. */

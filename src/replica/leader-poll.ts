@@ -21,11 +21,11 @@ import {
   scn,
   type TenantId,
   tenantId,
-  type WallMicros,
   wallMicros,
 } from '../base/scalars.ts';
 import type { LogStream } from '../logstream/log-stream.ts';
 import { type Clock, sleep, type Timer } from '../platform/clock.ts';
+import { elapsedMs, type Instant } from '../role/observer/protocol.ts';
 import type { ClosedEnd } from '../standby/closed-scn.ts';
 import type { ClusterPorts, ReplicaHost, TenantSettings } from './host.ts';
 import { heardLeaderMs, leaderPollMs, leaderPollRetryMs, memberRequestMs } from './limits.ts';
@@ -71,10 +71,7 @@ export interface Guidance {
 export type LeaderPolicy = Pick<Guidance, 'keptFrom' | 'delayMs' | 'serves' | 'owes'>;
 
 /** A time on both clocks of this node. The monotonic one stops during a suspend, and the wall clock can be set. */
-export interface Moment {
-  readonly at: MonoMs;
-  readonly wall: WallMicros;
-}
+export type Moment = Instant;
 
 export const momentOf = (clock: Clock): Moment => ({ at: clock.now(), wall: clock.wall() });
 
@@ -84,8 +81,7 @@ const before = ({ at, wall }: Moment, ms: number): Moment => ({
 });
 
 /** Uses the clock that shows more elapsed time, so that a suspend or a clock change overestimates the age. */
-export const ageMs = (clock: Clock, { at, wall }: Moment): number =>
-  Math.max(clock.now() - at, Math.abs(clock.wall() - wall) / 1_000);
+export const ageMs = (clock: Clock, since: Moment): number => elapsedMs(since, momentOf(clock));
 
 /** A local replica that answers polls. `guidance` throws OBS_TENANT_NOT_LEADER if it does not lead. */
 export interface GuideSource {

@@ -96,3 +96,10 @@ export const wantedMs = 10_000;
 /** Interval between the retries of a server's role managers, and how long a tenant that was asked for is exempt. */
 export const roleRetryGapMs = 20;
 export const roleRetryHurryMs = 3_000;
+/** The interval at which a site renews its lease for automatic failover, and a server its share of it. */
+export const siteLeaseRenewMs = (thresholdMs: number): number => Math.min(1_000, thresholdMs / 20);
+/** The same for a server that lacks the lease, and the time limit of its request. */
+export const siteLeaseRetryMs = 100;
+export const siteLeaseCallMs = 2_000;
+/** The time limit for having a waiver stored by the observer or the other site. */
+export const waiverCallMs = 10_000;

@@ -7,6 +7,7 @@ import { ObError } from '../base/errors.ts';
 import { roleEpoch, type Scn, scnUnlimited } from '../base/scalars.ts';
 import { blocksSwitchover, isArchiveFailure } from './archive-failure.ts';
 import { beginActivate, forceActivate, refuseReturnedPrimary, verifyActivation } from './failover.ts';
+import type { AutomaticOrder } from './observer/eligibility.ts';
 import { runOperation } from './operation.ts';
 import { skips } from './overrides.ts';
 import { call, type Procedure, type RoleContext } from './procedure.ts';
@@ -29,6 +30,7 @@ export type RoleCommand =
       readonly maxLagMs: number | null;
       readonly force: boolean;
       readonly overrides?: readonly FailoverOverride[];
+      readonly automatic?: AutomaticOrder;
       readonly verify: boolean;
     }
   | { readonly kind: 'resume' }
@@ -152,6 +154,8 @@ function* activate(
     return planned(row, 'activate', 'F1', detail);
   }
   if (underWay(row, ['activate'])) {
+    // An automatic order must not lend its overrides to an operator's failover.
+    if (command.automatic !== undefined && row.operation?.automatic === undefined) refuseUnfinished(row);
     if (!skips(command, 'primary')) yield* refuseReturnedPrimary(context);
     return yield* run(context, yield* forceActivate(context, row, command));
   }

@@ -15,6 +15,8 @@ import { isLeaderless } from '../base/silence.ts';
 import { blocksFailover, isArchiveFailure } from './archive-failure.ts';
 import { inspectArchive, surveyArchives, takeArchivedLog } from './archived-log.ts';
 import { giveUpFailover } from './failover-rollback.ts';
+import { type AutomaticOrder, revocationOf } from './observer/eligibility.ts';
+import { judgeAutomatic, notEligible } from './observer/promotion.ts';
 import { decide } from './opening.ts';
 import { isOverridden, skips } from './overrides.ts';
 import type { EpochClaim, LocalObservation } from './ports.ts';
@@ -34,7 +36,7 @@ import {
   type SourceContact,
   withCancelled,
 } from './row.ts';
-import { describeSite, describeSource } from './seal-search.ts';
+import { describeSite, describeSource, type Search } from './seal-search.ts';
 import { advance, begin, change, claimLost, current, load, refuseFenced, rowChanged } from './transition.ts';
 
 export interface ActivateOrder {
@@ -43,6 +45,8 @@ export interface ActivateOrder {
   readonly maxLagMs: number | null;
   readonly force: boolean;
   readonly overrides?: readonly FailoverOverride[];
+  /** The primary's lease is revoked, so it is not probed. Comes with the overrides `primary` and `archive`. */
+  readonly automatic?: AutomaticOrder;
 }
 
 interface ActivateFinding {
@@ -123,9 +127,7 @@ function* lostSuccessor(context: RoleContext, { by }: FencedRecord): Procedure<S
  */
 function* checkActivation(context: RoleContext, order: ActivateOrder): Procedure<ActivateFinding> {
   const row = context.row();
-  const { found, addresses } = yield* skips(order, 'primary')
-    ? describeSource(context)
-    : refuseAlive(context);
+  const { found, addresses } = yield* probe(context, order);
   const successor = row.fenced === null ? null : yield* lostSuccessor(context, row.fenced);
   const survey = yield* surveyArchives(context, order);
   yield* call('local', 'stopPulling');
@@ -140,16 +142,13 @@ function* checkActivation(context: RoleContext, order: ActivateOrder): Procedure
   if (!skips(order, 'primary')) yield* refuseUnknownPrimary(context, survey.readable);
   const observed = yield* call('local', 'observe');
   const local = { ...observed, contact: withArchived(context, observed.contact, archived.end) };
-  const protection = judgeProtection(context.row(), local, context.now());
-  const loss =
-    successor === null
-      ? protection?.verdict === 'certified' && local.applyProblem === null
-        ? 'no acknowledged commit is missing'
-        : judgeLag(context, order, local)
-      : `everything that site ${successor.site} committed after it fenced this site will be discarded`;
+  const { loss, protection } =
+    order.automatic === undefined
+      ? judgeLoss(context, order, local, successor)
+      : judgeAutomatic(context.row(), order.automatic, local, context.now());
   const detail = [loss, ...archived.notes, ...survey.notes].join('; ');
   const address = found?.address ?? addresses[0] ?? null;
-  const site = found?.description.site ?? row.operation?.peer?.site ?? 'unknown';
+  const site = found?.description.site ?? order.automatic?.peer ?? row.operation?.peer?.site ?? 'unknown';
   const source = address === null ? null : { site, address };
   const epoch = order.force ? context.row().epoch : row.epoch;
   return {
@@ -159,6 +158,36 @@ function* checkActivation(context: RoleContext, order: ActivateOrder): Procedure
     protection,
     detail,
     epoch,
+  };
+}
+
+function* probe(
+  context: RoleContext,
+  order: ActivateOrder,
+): Procedure<Pick<Search, 'found'> & { readonly addresses: readonly string[] }> {
+  if (order.automatic === undefined)
+    return yield* skips(order, 'primary') ? describeSource(context) : refuseAlive(context);
+  const addresses = yield* call('peers', 'sourceAddresses');
+  if (addresses.length === 0)
+    throw notEligible(context.row(), 'it has no network source, so its primary could not be fenced');
+  return { found: null, addresses };
+}
+
+function judgeLoss(
+  context: RoleContext,
+  order: ActivateOrder,
+  local: LocalObservation,
+  successor: SiteAddress | null,
+): ReturnType<typeof judgeAutomatic> {
+  const protection = judgeProtection(context.row(), local, context.now());
+  if (successor !== null) {
+    const loss = `everything that site ${successor.site} committed after it fenced this site will be discarded`;
+    return { loss, protection };
+  }
+  const isCertified = protection?.verdict === 'certified' && local.applyProblem === null;
+  return {
+    loss: isCertified ? 'no acknowledged commit is missing' : judgeLag(context, order, local),
+    protection,
   };
 }
 
@@ -249,7 +278,8 @@ function* checkAndRecord(context: RoleContext, before: RoleRow, order: ActivateO
     contact: { ...local.contact, end: laterOf(local.contact.end, local.end) },
     forced: order.force,
     ...(order.overrides?.length ? { overrides: order.overrides } : {}),
-    ...(finding.isSourceFound ? {} : { beganWithoutSource: true }),
+    ...(order.automatic === undefined ? {} : { automatic: revocationOf(order.automatic) }),
+    ...(finding.isSourceFound || order.automatic !== undefined ? {} : { beganWithoutSource: true }),
     ...(before.fenced === null ? {} : { fenced: before.fenced }),
     previousRecoveryUntilScn: before.recoveryUntilScn,
   };
@@ -334,8 +364,24 @@ function cancelledBy(row: RoleRow): readonly string[] {
   return row.sealed === null ? first : withCancelled({ ...row, cancelled: first }, row.sealed.operationId);
 }
 
+/** Ends a failover that has claimed nothing. The site remains a standby. */
+function* abandon(context: RoleContext, row: RoleRow): Procedure<void> {
+  const { operation } = current(row);
+  const given = yield* advance(context, row, 'V1', each => ({
+    ...each,
+    operation: { ...operation, kind: 'undo-activate' },
+  }));
+  yield* giveUpFailover(context, given);
+}
+
 /** F2: all replicas stop accepting log. */
 export function* stopTakingLog(context: RoleContext, row: RoleRow): Procedure<RoleRow> {
+  const { automatic, forced } = current(row).operation;
+  // The order may be late. The row is stored by now, so if the revocation still stands, it lasts until the old primary is fenced.
+  if (automatic !== undefined && !forced && !(yield* call('lease', 'confirm', automatic))) {
+    yield* abandon(context, row);
+    throw notEligible(row, 'the other site has returned');
+  }
   yield* call('local', 'stopPulling');
   const { end, accessMode } = yield* call('local', 'observe');
   // A former primary may have stopped before it closed its engine, or before its log left APPEND.
@@ -376,12 +422,8 @@ export function* claimAndActivate(context: RoleContext, row: RoleRow): Procedure
   if (!skips(operation, 'primary')) yield* refuseAlive(context);
   const claimed = yield* claimForFailover(context, operation);
   if (claimed.lostTo !== null) {
-    // Another site was promoted or reopened. This site claimed nothing, and remains a standby.
-    const given = yield* advance(context, row, 'V1', each => ({
-      ...each,
-      operation: { ...operation, kind: 'undo-activate' },
-    }));
-    yield* giveUpFailover(context, given);
+    // Another site was promoted or reopened.
+    yield* abandon(context, row);
     throw claimLost(row, claimed.lostTo);
   }
   const { epoch, detail, unfenced } = claimed;
@@ -402,7 +444,9 @@ export function* claimAndActivate(context: RoleContext, row: RoleRow): Procedure
     ...(operation.protection === undefined
       ? {}
       : { protection: verdictAtCut(operation.protection, cut.scn) }),
-    forced: isOverridden(operation),
+    ...(operation.automatic === undefined
+      ? { forced: isOverridden(operation) }
+      : { forced: operation.forced, automatic: true }),
   };
   return yield* decide(context, row, {
     event: 'opened',

@@ -32,3 +32,8 @@ export const degradedIntervalsMax = 16;
 /** How often a seal checks that the standby's lease has ended, and how long it waits beyond the lease. */
 export const leaseEndPollMs = 5;
 export const leaseEndSlackMs = 5_000;
+/** A site counts only this share of its lease, in case its clock is slower than a grantor's. */
+export const siteLeaseShare = 0.9;
+/** Waivers in one renewal of a site's lease, and at one grantor. */
+export const waiversPerRenewalMax = 500;
+export const waiversMax = 200_000;

@@ -10,7 +10,7 @@ import { ObError } from '../base/errors.ts';
 import type { LogPosition } from '../base/log-access.ts';
 import { type RoleEpoch, scnUnlimited } from '../base/scalars.ts';
 import { call, type Procedure, type RoleContext } from './procedure.ts';
-import { protectionOf } from './protection/record.ts';
+import { protectionOf, withoutPromise } from './protection/record.ts';
 import { type OpeningRecord, ownOpenings, type RoleRow, withCancelled, withOpening } from './row.ts';
 import type { StepId } from './steps.ts';
 import { advance, current, finish, refuseFenced, rowChanged } from './transition.ts';
@@ -70,7 +70,7 @@ export function* decide(
         ),
         sealed: null,
         // The mode in force depends on the opening that this one replaces.
-        ...(each.protection === undefined ? {} : { protection: protectionOf(each) }),
+        ...(each.protection === undefined ? {} : { protection: withoutPromise(protectionOf(each)) }),
         ...decision.also?.(each),
       };
     },

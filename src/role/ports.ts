@@ -10,6 +10,7 @@ import type { AccessMode, LogPosition } from '../base/log-access.ts';
 import type { Lsn, RoleEpoch, Scn, WallMicros } from '../base/scalars.ts';
 import type { RoleEntry } from '../codec/role-entry.ts';
 import type { ControlReply, ControlRequest } from './control-ops.ts';
+import type { Revocation } from './observer/site-core.ts';
 import type { HeldLease } from './protection/verdict.ts';
 import type { EpochStart, LogSuffix, RoleRow, SealRecord, SourceContact } from './row.ts';
 import type { JournalEntry } from './steps.ts';
@@ -47,6 +48,8 @@ export interface LocalObservation {
   readonly pullProblem: string | null;
   readonly writable: boolean;
   readonly contact: SourceContact;
+  /** An apply delay holds received log back. */
+  readonly isDelayed?: boolean;
   /** The last lease that a synchronous primary granted this standby. */
   readonly lease?: HeldLease | null;
 }
@@ -168,6 +171,14 @@ export interface KnownArchives {
   claim(name: string, claim: EpochClaim, cut: LogPosition): Promise<void>;
 }
 
+/** The site's part in automatic failover. It is called only at a site that is enrolled. */
+export interface SiteLeasePort {
+  /** Resolves once the other site can no longer promote this tenant automatically from `epoch`. */
+  waiveEpoch(epoch: RoleEpoch): Promise<void>;
+  /** Whether promotions under this revocation may still begin. */
+  confirm(revocation: Revocation): Promise<boolean>;
+}
+
 interface Timer {
   /** Resolves after `ms`, or when the manager closes. */
   sleep(ms: number): Promise<void>;
@@ -179,6 +190,7 @@ export interface RolePorts {
   readonly peers: Peers;
   readonly archive: ArchiveFence;
   readonly archives: KnownArchives;
+  readonly lease: SiteLeasePort;
   readonly timer: Timer;
 }
 

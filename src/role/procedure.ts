@@ -65,6 +65,8 @@ export interface RoleSettings {
   readonly restartFencing: 'strict' | 'off';
   /** The source may be dormant, and background requests should not wake it. `source-awake` follows when this ends. */
   readonly awaitsSource?: boolean;
+  /** The site is enrolled for automatic failover. */
+  readonly isEnrolled?: boolean;
 }
 
 /** The state that a procedure can read besides its arguments. The core owns it, and a site's procedures share it. */

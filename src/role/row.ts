@@ -9,6 +9,7 @@
 import type { LogPosition } from '../base/log-access.ts';
 import { type RoleEpoch, roleEpoch, type Scn, scnUnlimited, type WallMicros } from '../base/scalars.ts';
 import { roleCancelledMax, roleOpeningsMax } from './limits.ts';
+import type { Revocation } from './observer/site-core.ts';
 import type { ProtectionRecord } from './protection/record.ts';
 import type { ProtectionVerdict } from './protection/verdict.ts';
 import type { OperationKind, StepId } from './steps.ts';
@@ -187,6 +188,7 @@ export interface LossCertificate {
   /** Present if the tenant was in a synchronous mode. */
   readonly protection?: ProtectionVerdict;
   readonly forced: boolean;
+  readonly automatic?: true;
 }
 
 /** The site that a failover has to notify. */
@@ -231,6 +233,8 @@ export interface RoleOperation {
   readonly forced: boolean;
   /** The guards that an unforced failover skips. */
   readonly overrides?: readonly FailoverOverride[];
+  /** What an automatic failover rests on, in place of a probe of the primary. */
+  readonly automatic?: Revocation;
   /** When the failover began, no source described itself, other than one that only relays log. */
   readonly beganWithoutSource?: true;
   /** The fence that a forced failover overrode. A rollback restores it. */

@@ -102,6 +102,8 @@ export function* drainAndSeal(context: RoleContext, row: RoleRow): Procedure<Rol
   refuseUnconfirmed(context);
   // Ending the lease takes a stored change at each site. Writes go on meanwhile, and still wait for the standby (P4).
   yield* awaitLeaseEnd(context);
+  // A site that knows nothing of the seal must not promote its standby beside the next primary (X1).
+  if (context.settings.isEnrolled === true) yield* call('lease', 'waiveEpoch', row.epoch);
   yield* call('local', 'drainWrites', `switchover ${operation.id}`, context.settings.drainMs);
   const { accessMode, end } = yield* call('local', 'observe');
   if (accessMode !== 'APPEND') return yield* advance(context, row, 'S4', each => each, `at LSN ${end.lsn}`);

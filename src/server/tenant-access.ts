@@ -113,7 +113,8 @@ function replicaStatus(
     identity: replica.tenant.incarnation,
     leads: isActive && replica.log.holdsLease() && replica.leadership?.outdated === null,
     primary: accessMode === 'APPEND',
-    writable,
+    // Without the lease it would acknowledge nothing, so a proxy holds the request instead.
+    writable: writable && (replica.tenant.id === sysTenantId || host.siteLease?.isHeld !== false),
     epoch,
     term: proposalId,
     scn: replica.scns.probe(),

@@ -33,7 +33,12 @@ const calls = {
   insertRole: repeatable((store, ...of: Of<'insertRole'>) => store.insertRole(...of)),
   role: repeatable((store, ...of: Of<'role'>) => store.role(...of)),
   roleSummaries: repeatable((store, ...of: Of<'roleSummaries'>) => store.roleSummaries(...of)),
-  unitState: repeatable((store, ...of: Of<'startState'>) => store.startState(...of)),
+  unitState: repeatable(async (store, id: TenantId, honoursLease?: true) => {
+    const state = await store.startState(id);
+    if (state.needsLease !== true || honoursLease === true) return state;
+    const why = 'automatic failover is enabled, and the release of this server cannot lead a tenant safely';
+    throw new ObError('OBS_CLUSTER_NO_LEADER', { what: `tenant ${id}`, why });
+  }),
   // A repeat of a successful call is refused, with the row that the first call stored.
   compareAndSet: repeatable((store, ...[id, ...of]: OfRole<'compareAndSet'>) =>
     rolesOf(store, id).compareAndSet(...of),

@@ -65,6 +65,12 @@ export const sysMigrations: readonly (readonly string[])[] = [
 ];
 
 /**
+ * A row of `__obs_version` while the site is enrolled for automatic failover. Releases that would ignore the lease take it for a
+ * newer schema, and refuse to lead the sys tenant.
+ */
+export const enrolledVersion = 1_000;
+
+/**
  * Tables that earlier releases can ignore. They do not raise the version, so a server that is not upgraded yet can still lead
  * the sys tenant. Every new leader runs these statements.
  */
@@ -77,6 +83,10 @@ export const sysAdditions: readonly string[] = [
   'CREATE INDEX IF NOT EXISTS __obs_history_module ON __obs_history (module)',
   // Pairings, the default archive and an unfinished role change of many tenants, in one encrypted row.
   'CREATE TABLE IF NOT EXISTS __obs_site (id INTEGER PRIMARY KEY, sealed TEXT NOT NULL)',
+  // Automatic failover: the site's state in one encrypted row, and the other site's waivers.
+  'CREATE TABLE IF NOT EXISTS __obs_auto_failover (id INTEGER PRIMARY KEY, sealed TEXT NOT NULL)',
+  `CREATE TABLE IF NOT EXISTS __obs_waiver (
+    incarnation TEXT PRIMARY KEY, epoch INTEGER NOT NULL, version INTEGER NOT NULL) WITHOUT ROWID`,
   'CREATE TABLE IF NOT EXISTS __obs_proxy_fleet (name TEXT PRIMARY KEY, row TEXT NOT NULL)',
   // Servers that read the topology in pages. Any other one limits the number of tenants.
   'CREATE TABLE IF NOT EXISTS __obs_topology_reader (node_id TEXT PRIMARY KEY) WITHOUT ROWID',

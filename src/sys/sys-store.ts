@@ -78,6 +78,8 @@ export interface TenantStartState {
   readonly restoreSource: StoredRestoreSource | null;
   readonly sourceEnd: StoredSourceEnd | null;
   readonly archiveDest: StoredArchiveDest | null;
+  /** The site is enrolled for automatic failover, so the leader answers only within the site's lease. */
+  readonly needsLease?: true;
 }
 
 /** What a server needs to know of a tenant whose replica it has not opened. */

@@ -22,7 +22,7 @@ import {
 } from './history-table.ts';
 import { followerRoutes, isSameLogin, routeFromJson, routeToJson } from './peer-route.ts';
 import { SysRoleStore } from './role-store.ts';
-import { sysAdditions, sysMigrations, tenantTables } from './sys-schema.ts';
+import { enrolledVersion, sysAdditions, sysMigrations, tenantTables } from './sys-schema.ts';
 import { type SysRow, SysSession } from './sys-session.ts';
 import type {
   KnownFollower,
@@ -55,6 +55,10 @@ export class SysTables implements SysStore {
       JSON.stringify(ends),
     );
   }, sourceEndsPerWriteMax);
+  readonly #isEnrolled = coalesced<null, boolean>(async () => {
+    const rows = await this.#session.query('SELECT 1 FROM __obs_version WHERE version = ?', enrolledVersion);
+    return rows.length > 0;
+  }, Number.POSITIVE_INFINITY);
   readonly #box: SecretBox;
   /** Caches the stored routes, so that not every login of a standby causes a write. */
   readonly #knownFollowers = new Map<string, string>();
@@ -70,7 +74,10 @@ export class SysTables implements SysStore {
   static async open(engine: TenantEngine, box: SecretBox): Promise<SysTables> {
     const session = new SysSession(engine);
     await session.run('CREATE TABLE IF NOT EXISTS __obs_version (version INTEGER NOT NULL)');
-    const [row] = await session.query('SELECT max(version) AS version FROM __obs_version');
+    const [row] = await session.query(
+      'SELECT max(version) AS version FROM __obs_version WHERE version <> ?',
+      enrolledVersion,
+    );
     const version = Number(row?.['version'] ?? 0);
     if (version > sysMigrations.length) {
       throw new ObError('OBS_SERVER_FORMAT_NEWER', {
@@ -185,13 +192,15 @@ export class SysTables implements SysStore {
   }
 
   async startState(id: TenantId): Promise<TenantStartState> {
-    const [row, [source], [end], [dest]] = await Promise.all([
+    const [row, [source], [end], [dest], isEnrolled] = await Promise.all([
       this.role(id),
       this.#session.rowsOf('__obs_restore_source', id),
       this.#sourceEnds.rowsOf('__obs_source_end', id),
       this.#session.rowsOf('__obs_archive_dest', id),
+      this.#isEnrolled(null),
     ]);
     return {
+      ...(isEnrolled ? { needsLease: true } : {}),
       epoch: row.epoch,
       recoveryUntilScn: row.recoveryUntilScn,
       restoreSource: source === undefined ? null : this.#openSource(id, source),

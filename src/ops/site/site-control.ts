@@ -1,5 +1,6 @@
 /** The operations on the whole site, and the requests of paired sites. Runs while this server leads the root service. */
 import { z } from 'zod';
+import type { AutoFailoverInfo } from '../../api/auto-failover-types.ts';
 import type { ServerOperations } from '../../api/operations.ts';
 import type {
   FollowRequest,
@@ -39,6 +40,10 @@ export interface SitePorts extends InvitationPorts {
   readonly isSourceSilent: (tenant: TenantInfo) => Promise<boolean>;
   /** Ends the replication connections of this user on every server that responds. */
   readonly disconnect: (user: string) => Promise<void>;
+  readonly autoFailover?: () => {
+    info(): Promise<AutoFailoverInfo | undefined>;
+    mustNotUse(user: string): void;
+  };
 }
 
 export interface SiteControlOptions {
@@ -92,9 +97,27 @@ export class SiteControl extends Invitations implements SiteOperations {
     this.#reconciler.stop();
   }
 
-  site(): Promise<SiteInfo> {
+  get pairings(): readonly Pairing[] {
+    return this.#options.store.state.pairings;
+  }
+
+  /** Throws OBS_SITE_NOT_PAIRED unless this user's site can be reached over the network. */
+  routeTo(user: string): Pairing & { readonly from: string; readonly secret: string } {
+    const pairing = this.#pairingOf(user);
+    const { from = null, secret = null } = pairing ?? {};
+    if (pairing === undefined || from === null || secret === null)
+      throw new ObError('OBS_SITE_NOT_PAIRED', { site: user });
+    return { ...pairing, from, secret };
+  }
+
+  async incarnationsAt(user: string): Promise<readonly string[]> {
+    return (await this.#list(this.routeTo(user), null)).tenants.map(({ incarnation }) => incarnation);
+  }
+
+  async site(): Promise<SiteInfo> {
+    const autoFailover = await this.#options.ports.autoFailover?.().info();
     const { pairings, defaultArchive, journal } = this.#options.store.state;
-    return Promise.resolve({
+    return {
       pairings: pairings.map(({ site, from, pattern, archive }) => ({
         site,
         from,
@@ -108,7 +131,8 @@ export class SiteControl extends Invitations implements SiteOperations {
         journal === null || this.#batch.isRunning
           ? null
           : { kind: journal.request.kind, tenants: journal.tenants.length },
-    });
+      ...(autoFailover && { autoFailover }),
+    };
   }
 
   async issueCredential({ site }: { site: string }): Promise<{ secret: string; from: string | null }> {
@@ -180,6 +204,7 @@ export class SiteControl extends Invitations implements SiteOperations {
     const pairing = store.state.pairings.find(each => each.site === site);
     if (pairing === undefined) throw new ObError('OBS_SITE_NOT_PAIRED', { site: publicLocation(site) });
     const user = pairing.secret === null ? null : userOf(pairing.secret);
+    if (user !== null) ports.autoFailover?.().mustNotUse(user);
     const primaries = user === null ? [] : await this.#protectedPrimaries();
     const waiting = primaries.find(({ protection }) => protection?.standbyUser === user);
     if (waiting !== undefined)

@@ -3,7 +3,8 @@ import { must } from '../../base/assert.ts';
 import type { RoleEpoch } from '../../base/scalars.ts';
 import type { RoleView } from '../../role/core.ts';
 import { RoleDriver } from '../../role/driver.ts';
-import type { RoleStore } from '../../role/ports.ts';
+import { wholeEpoch } from '../../role/observer/waivers.ts';
+import type { RoleStore, SiteLeasePort } from '../../role/ports.ts';
 import type { RoleSettings } from '../../role/procedure.ts';
 import { protectionOf } from '../../role/protection/record.ts';
 import { isUnfinished, ownOpenings, type RoleRow } from '../../role/row.ts';
@@ -13,6 +14,7 @@ import type { TenantHost } from '../host.ts';
 import type { LeaderTerm } from '../leader-term.ts';
 import { userLogStream } from '../replica-log.ts';
 import type { ForkState } from '../rejoin/fork-state.ts';
+import type { SiteLease } from '../site-lease.ts';
 import type { TenantReplica } from '../tenant-replica.ts';
 import { SiteArchives } from './known-archives.ts';
 import { MemberReleases } from './member-releases.ts';
@@ -120,8 +122,14 @@ export class LeaderServices {
       archive,
       row: () => this.role.view().row,
     });
+    const { incarnation } = record;
+    const siteLease = (): SiteLease => must(host.siteLease, 'the lease of an enrolled site');
+    const lease: SiteLeasePort = {
+      waiveEpoch: epoch => term.race(siteLease().waive({ incarnation, epoch, version: wholeEpoch })),
+      confirm: revocation => term.race(siteLease().confirm(revocation)),
+    };
     this.#role = await RoleDriver.start({
-      ports: { store, local, peers: this.#peers, archive, archives, timer },
+      ports: { store, local, peers: this.#peers, archive, archives, lease, timer },
       settings: roleSettings(host, replica, pull),
       clock: host.clock,
       onChange: view => {
@@ -211,6 +219,9 @@ export class LeaderServices {
 const roleSettings = (host: TenantHost, replica: TenantReplica, pull: StandbyPull): RoleSettings => ({
   get awaitsSource() {
     return pull.awaitsSource;
+  },
+  get isEnrolled() {
+    return host.siteLease?.isRequired === true;
   },
   get address() {
     return host.advertise();

@@ -25,7 +25,7 @@ import type { MemberReleases } from './member-releases.ts';
 import { type ProtectionReply, type ProtectionRequest, protectionRequest } from './protection-messages.ts';
 
 export interface PrimaryProtectionOptions {
-  readonly host: Pick<TenantHost, 'clock' | 'random' | 'onFatal'>;
+  readonly host: Pick<TenantHost, 'clock' | 'random' | 'onFatal' | 'siteLease'>;
   readonly log: Pick<LogAccess, 'state' | 'holdsLease'>;
   readonly releases: MemberReleases;
   readonly role: RoleDriver;
@@ -56,7 +56,9 @@ export class PrimaryProtection implements ReplyHold {
   #tick: (Timer & { readonly ms: number }) | null = null;
   #slowdown: Timer | null = null;
   #isStoring = false;
+  #isWaiving = false;
   #closed = false;
+  readonly #unwatch: (() => void) | undefined;
 
   constructor(options: PrimaryProtectionOptions) {
     const { host, log, role } = options;
@@ -65,6 +67,11 @@ export class PrimaryProtection implements ReplyHold {
     this.#core = new PrimaryCore(this.#row, log.state().end, host.clock.now());
     this.#leader = host.random.uuid();
     this.isOpen = this.#core.isOpen;
+    this.#unwatch = host.siteLease?.watch(() => this.#advance());
+  }
+
+  get row(): RoleRow {
+    return this.#row;
   }
 
   get level(): ProtectionLevel {
@@ -154,6 +161,7 @@ export class PrimaryProtection implements ReplyHold {
   /** The engine keeps consulting a closed hold, which refuses what the standby has not confirmed. */
   close(): void {
     this.#closed = true;
+    this.#unwatch?.();
     this.#tick?.cancel();
     this.#slowdown?.cancel();
     this.#refuseAll();
@@ -162,8 +170,10 @@ export class PrimaryProtection implements ReplyHold {
 
   #advance(): void {
     if (this.#closed) return;
+    this.#core.terms = this.#options.host.siteLease?.terms ?? null;
     this.#release();
     this.#storeTransition();
+    this.#waivePromise();
     for (const poll of this.polls) if (!this.isUpToDate(poll)) poll.answer();
     this.#scheduleTick();
   }
@@ -183,7 +193,9 @@ export class PrimaryProtection implements ReplyHold {
   #tickMs(): number {
     if (this.#held.length > 0) return protectionTickMs;
     const { mode, lease, standby, timeoutMs } = this.#core.record;
-    if (!holdsWrites(this.#row) || (lease === null && !isSynchronous(mode))) return Number.POSITIVE_INFINITY;
+    if (!holdsWrites(this.#row)) return Number.POSITIVE_INFINITY;
+    if (!this.#core.isPromiseSettled) return protectionTickMs;
+    if (lease === null && !isSynchronous(mode)) return Number.POSITIVE_INFINITY;
     if (this.level !== mode || standby === null || !this.#core.grantsTo(standby)) return protectionTickMs;
     return mode === 'maximum-availability' ? timeoutMs / 5 : Number.POSITIVE_INFINITY;
   }
@@ -233,6 +245,28 @@ export class PrimaryProtection implements ReplyHold {
           // The next tick plans again.
           this.#isStoring = false;
           if (!isSurvivable(error)) host.onFatal(error);
+        },
+      );
+  }
+
+  #waivePromise(): void {
+    const { siteLease, onFatal } = this.#options.host;
+    const core = this.#core;
+    const promise = this.#isWaiving || !holdsWrites(this.#row) ? null : core.dueWaiver();
+    if (promise === null || siteLease === undefined) return;
+    this.#isWaiving = true;
+    siteLease
+      .waive({ incarnation: this.#row.incarnation, epoch: promise.epoch, version: promise.version })
+      .then(
+        () => {
+          this.#isWaiving = false;
+          core.waived(promise);
+          this.#advance();
+        },
+        (error: unknown) => {
+          // The next tick asks again.
+          this.#isWaiving = false;
+          if (!isSurvivable(error)) onFatal(error);
         },
       );
   }

@@ -32,5 +32,16 @@ export const protectionReply = stamp.extend({
   /** Commits wait for this standby rather than another. */
   isChosen: z.boolean(),
   lease: z.object({ ms: whole, floorLsn: whole }).nullable(),
+  /** Only with automatic failover. */
+  promise: z
+    .object({
+      enrolment: z.string().max(64),
+      standby: z.object({ site: z.string().max(64), tenant: z.string().max(128) }),
+      maxLagMs: whole,
+      epoch: whole.transform(roleEpoch),
+      version: whole,
+      floorLsn: whole.nullable(),
+    })
+    .optional(),
 });
 export type ProtectionReply = z.output<typeof protectionReply>;

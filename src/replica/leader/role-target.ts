@@ -85,6 +85,7 @@ export class RoleTarget implements LocalTenant {
       pullProblem: this.#replica.damage?.message ?? this.#pull.problem(),
       writable: this.writable,
       contact: this.#pull.contact(),
+      isDelayed: this.#pull.delayMs > 0,
       lease: this.#lease?.() ?? null,
     });
   }

@@ -9,7 +9,7 @@ import type { LogAccess } from '../../base/log-access.ts';
 import { scnUnlimited } from '../../base/scalars.ts';
 import { sleep, type Timer } from '../../platform/clock.ts';
 import type { RoleDriver } from '../../role/driver.ts';
-import { copyOfReply, type ProtectionLevel } from '../../role/protection/record.ts';
+import { copyOfReply, type ProtectionLevel, protectionOf } from '../../role/protection/record.ts';
 import type { HeldLease } from '../../role/protection/verdict.ts';
 import type { PeerConnection } from '../../standby/network/peer-connection.ts';
 import type { TenantHost } from '../host.ts';
@@ -96,6 +96,14 @@ export class StandbyProtection {
         this.#take(reply, asked);
         await this.#copy(role, connection, reply);
         taken = { leader: reply.leader, serial: reply.serial, state: reply.state };
+        // With a bounded RPO the next reply would take long, and only a reply lets this standby accept the promise.
+        if (
+          reply.mode === 'bounded-rpo' &&
+          reply.promise?.version !== protectionOf(role.view().row).promise?.version
+        ) {
+          await sleep(host.clock, protectionRenewMs);
+          taken = { ...taken, state: '' };
+        }
       } catch (error) {
         if (!isObError(error) || isFatal(error)) throw error;
         if (unknownOpCodes.has(error.code)) return;
@@ -128,7 +136,8 @@ export class StandbyProtection {
   async #copy(role: RoleDriver, { peer }: PeerConnection, reply: ProtectionReply): Promise<void> {
     const { mode, maxLagMs, timeoutMs } = reply;
     const setting = { mode, maxLagMs, timeoutMs, standby: { site: peer.site, tenant: peer.tenant } };
-    const change = copyOfReply(role.view().row, setting, this.#lease, this.#options.log.state().end.lsn);
+    const { end } = this.#options.log.state();
+    const change = copyOfReply(role.view().row, setting, this.#lease, end.lsn, reply.promise);
     if (change !== null) await role.command({ kind: 'protection', change });
   }
 

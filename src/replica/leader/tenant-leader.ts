@@ -21,6 +21,7 @@ import type { TenantStartState } from '../../sys/sys-store.ts';
 import type { Leadership } from '../leader-term.ts';
 import { KeepAwake } from './keep-awake.ts';
 import { LeaderServices, type TenantLeaderOptions } from './leader-services.ts';
+import { LeaseHold } from './lease-hold.ts';
 import { isConfirming, isUnanswered } from './next-step.ts';
 import { peerAdapter } from './peer-adapter.ts';
 import { PrimaryProtection } from './primary-protection.ts';
@@ -60,12 +61,25 @@ export class TenantLeader extends LeaderServices implements Leadership {
         log.state().accessMode === 'APPEND' && replica.learnLastServed(),
       ]),
     );
+    const { siteLease } = host;
+    if (stored.needsLease === true) siteLease?.require();
     const leader = new TenantLeader(options, stored);
     await leader.startRole(view => leader.follow(view));
     const { role, releases } = leader;
     // The role manager reads its row again before it promotes the engine, so no commit can miss this hold.
-    leader.#protection = new PrimaryProtection({ host, log, releases, role });
-    replica.replyHold = leader.#protection;
+    const protection = new PrimaryProtection({ host, log, releases, role });
+    leader.#protection = protection;
+    replica.replyHold =
+      siteLease === undefined
+        ? protection
+        : new LeaseHold({
+            lease: siteLease,
+            protection,
+            log,
+            row: () => protection.row,
+            isClosed: () => leader.isClosed,
+            isFollower: () => replica.hasEngine && replica.engine.state().mode === 'follower',
+          });
     if (host.cluster !== null)
       leader.#shipping = new ShippingWatch({
         clock: host.clock,

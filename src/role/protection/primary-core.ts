@@ -4,20 +4,26 @@
  *
  * A lease is the promise to acknowledge nothing that its holder lacks. Must never release an unconfirmed reply while a
  * lease may be outstanding (P1), or in maximum protection (P2). docs/protection.md has the argument.
+ *
+ * With automatic failover it also makes a promise that does not expire. Must never drop that before its waiver is stored (X2).
  */
-import type { Lsn, MonoMs, Scn, WallMicros } from '../../base/scalars.ts';
+import type { Lsn, MonoMs, RoleEpoch, Scn, WallMicros } from '../../base/scalars.ts';
 import { degradedIntervalsMax, slowdownMsMax } from '../limits.ts';
+import type { PromiseTerms } from '../observer/server-lease.ts';
 import type { RoleRow } from '../row.ts';
 import {
   endDegrade,
+  type FailoverPromise,
   isDegraded,
   isPrimaryAtRest,
   isSameStandby,
   isSynchronous,
+  type OfferedPromise,
   type ProtectionLevel,
   type ProtectionRecord,
   protectionOf,
   type StandbyId,
+  withoutPromise,
 } from './record.ts';
 
 export interface Position {
@@ -38,6 +44,12 @@ interface Progress {
 }
 
 export class PrimaryCore {
+  /** The driver keeps this up to date. */
+  terms: PromiseTerms = null;
+  #epoch: RoleEpoch;
+  /** The versions of the promise whose waiver was requested, and of the one whose waiver is stored. */
+  #waivingVersion: number | null = null;
+  #waivedVersion: number | null = null;
   #record: ProtectionRecord;
   #isAtRest: boolean;
   /** This leader stored the record, so a late write of an earlier leader cannot replace it. */
@@ -58,6 +70,7 @@ export class PrimaryCore {
   constructor(row: RoleRow, end: Position, now: MonoMs) {
     this.#record = protectionOf(row);
     this.#isAtRest = isPrimaryAtRest(row);
+    this.#epoch = row.epoch;
     this.#progress = { acked: null, heardAt: now };
     this.#waitsSince = end.lsn;
     // The previous leader may have renewed the lease a moment ago.
@@ -70,13 +83,14 @@ export class PrimaryCore {
 
   /** True if replies need not wait. */
   get isOpen(): boolean {
-    return !this.#waits && this.#record.mode !== 'bounded-rpo';
+    return !this.#waits && this.#record.mode !== 'bounded-rpo' && this.#record.promise === undefined;
   }
 
   get level(): ProtectionLevel {
-    const { mode, lease } = this.#record;
+    const { mode, lease, promise } = this.#record;
     if (this.#isDegrading) return 'pre-maximum-performance';
-    if (!isSynchronous(mode)) return lease === null ? mode : 'pre-maximum-performance';
+    const isStricter = lease !== null || (promise?.maxLagMs ?? Number.POSITIVE_INFINITY) < this.#modeLagMs;
+    if (!isSynchronous(mode)) return isStricter ? 'pre-maximum-performance' : mode;
     const hasAll = (this.#progress.acked?.lsn ?? -1) >= this.#waitsSince;
     return hasAll && !isDegraded(this.#record) ? mode : 'resynchronization';
   }
@@ -87,6 +101,7 @@ export class PrimaryCore {
     const waited = this.#waits;
     this.#record = protectionOf(row);
     this.#isAtRest = isPrimaryAtRest(row);
+    this.#epoch = row.epoch;
     const isOtherStandby = !isSameStandby(before.standby, this.#record.standby);
     if (isOtherStandby) this.#progress = { acked: null, heardAt: now };
     else if (before.mode === 'maximum-performance') this.#progress = { ...this.#progress, heardAt: now };
@@ -130,12 +145,14 @@ export class PrimaryCore {
   /** Returns the total delay of such a reply, which is infinite until the standby confirms more log. */
   delayMs(position: Position): number {
     if (this.isOpen || position.lsn <= this.#releasedLsn) return 0;
-    const { lease, standby, maxLagMs } = this.#record;
+    const { lease, standby, promise } = this.#record;
     const { acked } = this.#progress;
     if (acked === null || (lease !== null && !isSameStandby(lease.standby, standby)))
       return Number.POSITIVE_INFINITY;
+    if (promise !== undefined && !isSameStandby(promise.standby, standby)) return Number.POSITIVE_INFINITY;
     if (position.lsn <= acked.lsn) return 0;
-    if (this.#waits || maxLagMs === null) return Number.POSITIVE_INFINITY;
+    if (this.#waits) return Number.POSITIVE_INFINITY;
+    const maxLagMs = Math.min(this.#modeLagMs, promise?.maxLagMs ?? Number.POSITIVE_INFINITY);
     // An SCN is the time of its commit. The delay grows over the second half of the bound.
     const share = (position.scn - acked.scn) / 1_000 / maxLagMs;
     return share > 1 ? Number.POSITIVE_INFINITY : Math.max(0, 2 * share - 1) * slowdownMsMax;
@@ -152,15 +169,29 @@ export class PrimaryCore {
     standby: StandbyId,
     mayGrant: boolean,
     now: MonoMs,
-  ): { readonly serial: number; readonly lease: LeaseGrant | null } {
+  ): { readonly serial: number; readonly lease: LeaseGrant | null; readonly promise?: OfferedPromise } {
     this.#serial += 1;
     const serial = this.#serial;
-    if (!mayGrant || !this.grantsTo(standby)) return { serial, lease: null };
+    const offer = this.#offer(standby, mayGrant);
+    if (!mayGrant || !this.grantsTo(standby)) return { serial, lease: null, ...offer };
     const ms = this.#record.timeoutMs;
     this.#grantSerial = serial;
     this.#leaseEnd = Math.max(this.#leaseEnd, now + ms);
     const floorLsn = Math.max(this.#waitsSince, this.#releasedLsn, this.#progress.acked?.lsn ?? 0);
-    return { serial, lease: { ms, floorLsn } };
+    return { serial, lease: { ms, floorLsn }, ...offer };
+  }
+
+  /** The promise that must be waived before the next transition. Once returned, it is dropped whatever else changes. */
+  dueWaiver(): FailoverPromise | null {
+    const { promise } = this.#record;
+    if (promise === undefined || this.#waivedVersion === promise.version || !this.#endsPromise) return null;
+    this.#waivingVersion = promise.version;
+    return promise;
+  }
+
+  /** The observer or the standby's site has stored the waiver of that promise. */
+  waived({ version }: FailoverPromise): void {
+    this.#waivedVersion = version;
   }
 
   grantsTo(standby: StandbyId): boolean {
@@ -179,6 +210,8 @@ export class PrimaryCore {
       // This decision is final, because the record may be stored even if its write seems to fail.
       if (Math.max(waitedMs, now - this.#progress.heardAt) >= timeoutMs) this.#isDegrading = true;
     }
+    if (this.#endsPromise)
+      return this.#waivedVersion === record.promise?.version ? withoutPromise(next) : null;
     const isLeaseOver = lease === null || now >= this.#leaseEnd;
     if (this.#isDegrading) {
       const degraded = [...record.degraded, { from: wall, to: null }].slice(-degradedIntervalsMax);
@@ -189,14 +222,61 @@ export class PrimaryCore {
       this.#ownVersion = null;
       return { ...next, lease: null };
     }
-    if (!this.#wantsLease || standby === null || this.grantsTo(standby)) return null;
-    return { ...next, lease: { standby, ms: timeoutMs } };
+    const wanted = record.promise === undefined && this.#isAtRest ? this.#wantedPromise : null;
+    const promised = wanted && { promise: { ...wanted, epoch: this.#epoch, version: next.version } };
+    if (!this.#wantsLease || standby === null || this.grantsTo(standby))
+      return promised && { ...next, ...promised };
+    return { ...next, ...promised, lease: { standby, ms: timeoutMs } };
+  }
+
+  /** The stored promise is the one that the setting and the enrolment call for. */
+  get isPromiseSettled(): boolean {
+    return this.#record.promise === undefined ? this.#wantedPromise === null : !this.#endsPromise;
+  }
+
+  #offer(standby: StandbyId, mayGrant: boolean): { readonly promise?: OfferedPromise } {
+    const { promise } = this.#record;
+    if (promise === undefined || !isSameStandby(standby, promise.standby)) return {};
+    const knowsFloor = mayGrant && isSameStandby(standby, this.#record.standby);
+    const floorLsn = knowsFloor ? Math.max(this.#waitsSince, this.#progress.acked?.lsn ?? 0) : null;
+    return { promise: { ...promise, floorLsn } };
+  }
+
+  get #modeLagMs(): number {
+    const { mode, maxLagMs } = this.#record;
+    return isSynchronous(mode) ? 0 : (maxLagMs ?? Number.POSITIVE_INFINITY);
+  }
+
+  get #wantedPromise(): Omit<FailoverPromise, 'epoch' | 'version'> | null {
+    const { standby, promise } = this.#record;
+    const maxLagMs = this.#modeLagMs;
+    // Until the server has heard from its root service, a stored promise is taken to be of the present enrolment.
+    const terms =
+      this.terms === 'unknown' ? promise && { ...promise, peer: promise.standby.site } : this.terms;
+    if (!terms || standby?.site !== terms.peer || !Number.isFinite(maxLagMs)) return null;
+    return isDegraded(this.#record) || this.#isDegrading
+      ? null
+      : { enrolment: terms.enrolment, standby, maxLagMs };
+  }
+
+  get #endsPromise(): boolean {
+    const { promise } = this.#record;
+    if (promise === undefined) return false;
+    const wanted = this.#wantedPromise;
+    const isWanted = wanted?.enrolment === promise.enrolment && wanted.maxLagMs === promise.maxLagMs;
+    return (
+      !isWanted || !isSameStandby(wanted.standby, promise.standby) || this.#waivingVersion === promise.version
+    );
   }
 
   /** Replies wait for the standby's confirmation. */
   get #waits(): boolean {
     const record = this.#record;
-    return record.lease !== null || (isSynchronous(record.mode) && !isDegraded(record));
+    return (
+      record.lease !== null ||
+      record.promise?.maxLagMs === 0 ||
+      (isSynchronous(record.mode) && !isDegraded(record))
+    );
   }
 
   get #wantsLease(): boolean {

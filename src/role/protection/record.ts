@@ -42,6 +42,25 @@ export interface DegradedInterval {
   readonly to: WallMicros | null;
 }
 
+/**
+ * What a primary has promised the standby that would replace it automatically. It binds the primary, whatever its mode, until the
+ * observer or that standby's site has stored a waiver.
+ */
+export interface FailoverPromise {
+  readonly enrolment: string;
+  readonly standby: StandbyId;
+  /** The most that an acknowledged commit is ahead of the standby: 0 in a synchronous mode. */
+  readonly maxLagMs: number;
+  readonly epoch: RoleEpoch;
+  /** The version of the primary's record that made it. */
+  readonly version: number;
+}
+
+/** `floorLsn`: the commits acknowledged before the promise end there. Null if the leader cannot tell. */
+export interface OfferedPromise extends FailoverPromise {
+  readonly floorLsn: number | null;
+}
+
 export interface ProtectionRecord extends ProtectionSetting {
   /** Every change increments the version. */
   readonly version: number;
@@ -53,6 +72,8 @@ export interface ProtectionRecord extends ProtectionSetting {
   readonly degraded: readonly DegradedInterval[];
   /** At a standby: the epoch in which it last had every commit of a primary that waits for it in maximum protection. */
   readonly synchronizedIn?: RoleEpoch | null;
+  /** At a standby: the primary's promise, once the log has reached its floor. */
+  readonly promise?: FailoverPromise;
 }
 
 const initial: ProtectionRecord = {
@@ -88,6 +109,18 @@ export const isPrimaryAtRest = (row: RoleRow): boolean =>
 export const endDegrade = (record: ProtectionRecord, now: WallMicros): readonly DegradedInterval[] =>
   record.degraded.map(({ from, to }) => ({ from, to: to ?? now }));
 
+export function withoutPromise(record: ProtectionRecord): ProtectionRecord {
+  const { promise, ...rest } = record;
+  return promise === undefined ? record : rest;
+}
+
+const isSamePromise = (a?: FailoverPromise, b?: FailoverPromise): boolean =>
+  a?.enrolment === b?.enrolment && a?.epoch === b?.epoch && a?.version === b?.version;
+
+/** A failover may truncate the log, so a standby holds no promise during one. */
+const isFailingOver = ({ operation }: RoleRow): boolean =>
+  operation?.kind === 'activate' || operation?.kind === 'undo-activate';
+
 /** The lease stays: only the primary's core knows when it has ended. */
 function withSetting(
   record: ProtectionRecord,
@@ -107,13 +140,18 @@ export const afterFailover = (row: RoleRow, now: WallMicros): Pick<RoleRow, 'pro
 
 /** A failover may truncate log that this standby has confirmed, and then be rolled back. */
 export const beforeFailover = ({ protection }: RoleRow): Pick<RoleRow, 'protection'> =>
-  protection === undefined ? {} : { protection: { ...protection, synchronizedIn: null } };
+  protection === undefined ? {} : { protection: { ...withoutPromise(protection), synchronizedIn: null } };
 
 export type ProtectionChange =
   /** An operator changes the setting at the primary. */
   | { readonly kind: 'set'; readonly setting: ProtectionSetting }
   /** A standby copies its source's setting. */
-  | { readonly kind: 'copy'; readonly setting: ProtectionSetting; readonly synchronizedIn?: RoleEpoch | null }
+  | {
+      readonly kind: 'copy';
+      readonly setting: ProtectionSetting;
+      readonly synchronizedIn?: RoleEpoch | null;
+      readonly promise?: FailoverPromise;
+    }
   /** The primary's core decided on a transition from the previous record. */
   | { readonly kind: 'transition'; readonly record: ProtectionRecord };
 
@@ -123,6 +161,7 @@ export function copyOfReply(
   setting: ProtectionSetting,
   lease: { readonly epoch: RoleEpoch; readonly floorLsn: number } | null,
   endLsn: number,
+  offered?: OfferedPromise,
 ): ProtectionChange | null {
   const { mode, maxLagMs, timeoutMs, standby } = setting;
   const hasAll = lease !== null && mode === 'maximum-protection' && endLsn >= lease.floorLsn;
@@ -130,17 +169,32 @@ export function copyOfReply(
   const stored = protectionOf(row);
   const isSame = stored.mode === mode && stored.maxLagMs === maxLagMs && stored.timeoutMs === timeoutMs;
   const hasPartner = mode === 'maximum-performance' || isSameStandby(stored.standby, standby);
-  return isSame && hasPartner && stored.lease === null && (stored.synchronizedIn ?? null) === synchronizedIn
+  const promise = offered === undefined ? undefined : accepted(row, offered, endLsn);
+  const isCurrent =
+    (stored.synchronizedIn ?? null) === synchronizedIn && isSamePromise(stored.promise, promise);
+  return isSame && hasPartner && stored.lease === null && isCurrent
     ? null
-    : { kind: 'copy', setting, synchronizedIn };
+    : { kind: 'copy', setting, synchronizedIn, ...(promise && { promise }) };
+}
+
+function accepted(
+  row: RoleRow,
+  { floorLsn, ...promise }: OfferedPromise,
+  endLsn: number,
+): FailoverPromise | undefined {
+  const hasAll =
+    isSamePromise(protectionOf(row).promise, promise) || (floorLsn !== null && endLsn >= floorLsn);
+  return hasAll && !isFailingOver(row) ? promise : undefined;
 }
 
 export function* changeProtection(context: RoleContext, asked: ProtectionChange): Procedure<RoleRow> {
   const guard = (row: RoleRow): void => {
     if (asked.kind === 'transition') {
-      const { version, lease } = asked.record;
+      const { version, lease, promise } = asked.record;
       if (version !== protectionOf(row).version + 1) throw rowChanged(row);
       if (lease !== null && !isPrimaryAtRest(row)) throw rowChanged(row);
+      // A new epoch drops the promise without a new version.
+      if (promise !== undefined && promise.epoch !== row.epoch) throw rowChanged(row);
     } else if (asked.kind === 'copy') {
       if (holdsWrites(row)) throw rowChanged(row);
     } else if (!holdsWrites(row)) {
@@ -154,10 +208,14 @@ export function* changeProtection(context: RoleContext, asked: ProtectionChange)
     const record = { ...withSetting(before, asked.setting, now), epoch: row.epoch };
     if (asked.kind === 'set') return { ...row, protection: record };
     const synchronizedIn = isUnfinished(row) ? null : (asked.synchronizedIn ?? null);
-    return {
-      ...row,
-      protection: { ...record, lease: null, degraded: endDegrade(before, now), synchronizedIn },
+    const promise = isFailingOver(row) ? undefined : asked.promise;
+    const copy = {
+      lease: null,
+      degraded: endDegrade(before, now),
+      synchronizedIn,
+      ...(promise && { promise }),
     };
+    return { ...row, protection: { ...withoutPromise(record), ...copy } };
   });
 }
 

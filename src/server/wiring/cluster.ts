@@ -3,6 +3,7 @@
  * must run it, and the root service, which runs while this server leads the sys tenant.
  */
 import { z } from 'zod';
+import type { AutoFailoverOperations } from '../../api/auto-failover-types.ts';
 import type { SiteOperations } from '../../api/site-types.ts';
 import { ObError } from '../../base/errors.ts';
 import type { NodeId, TenantId } from '../../base/scalars.ts';
@@ -51,6 +52,7 @@ export interface ClusterComponentsOptions {
   readonly local: LocalOperations;
   readonly jobs: JobSettings;
   readonly site: () => SiteOperations;
+  readonly autoFailover: () => AutoFailoverOperations;
   readonly tokens: ApiTokens;
   readonly events: EventLog;
   readonly sysIncarnation: string;

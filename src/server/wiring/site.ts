@@ -16,6 +16,7 @@ import { scramIterationsMin, type ScramVerifier } from '../../codec/scram.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
 import { siteRecordOf } from '../../ops/config-server/records-core.ts';
 import type { NewEvent } from '../../ops/events/event-log.ts';
+import { peerCommandMs } from '../../ops/failover/limits.ts';
 import { isSiteUser, SiteVerifiers, userOf } from '../../ops/site/credential.ts';
 import { isInvitedUser, refusedError } from '../../ops/site/invitation-text.ts';
 import { invitationCallMs, listingMax, siteCallMs } from '../../ops/site/limits.ts';
@@ -32,6 +33,7 @@ import { decryptJson, encryptJson } from '../../rpc/encrypted-json.ts';
 import { parseBody } from '../../rpc/node-body.ts';
 import type { NodeCalls } from '../../rpc/node-calls.ts';
 import type { SecretBox } from '../../rpc/secret-box.ts';
+import type { PeerConnection } from '../../standby/network/peer-connection.ts';
 import type { PeerDirectory, PeerIdentity, PeerTenant } from '../../standby/network/peer-tenant.ts';
 import { SysSession } from '../../sys/sys-session.ts';
 import type { TenantEngine } from '../../tenant/engine.ts';
@@ -50,10 +52,14 @@ export interface SiteComponentsOptions {
   readonly secretKey: Uint8Array;
   readonly clusterSecret: string | null;
   readonly record: (event: NewEvent) => void;
+  readonly autoFailover: NonNullable<SitePorts['autoFailover']>;
 }
 
 const listOp = 'list-tenants';
 const proxyOp = 'admit-proxy';
+/** A paired site's request about automatic failover, and the same on its way to the root service. */
+export const failoverOp = 'auto-failover';
+export const failoverRootOp = 'failover.peer';
 const sealedBody = z.object({ sealed: z.string() });
 const relayed = z.object({ op: z.string(), user: z.string(), from: z.string(), request: z.unknown() });
 const storedVerifier = z.object({ id: z.string(), storedKey: z.hex(), serverKey: z.hex() }).nullable();
@@ -184,12 +190,12 @@ export class SiteComponents {
     return parseBody(shape, (opened as { value: unknown }).value);
   }
 
-  async #askRoot(op: string, body: object): Promise<unknown> {
-    const options = { findMs: rootCallMs, timeoutMs: siteCallMs, repeatable: true };
+  async #askRoot(op: string, body: object, timeoutMs: number = siteCallMs): Promise<unknown> {
+    const options = { findMs: rootCallMs, timeoutMs, repeatable: true };
     try {
       return await this.#options.node.leaders.ask(sysTenantId, 'the root service', op, body, options);
     } catch (error) {
-      if (!isSurvivable(error) || error.code.startsWith('OBS_PEER_')) throw error;
+      if (!isSurvivable(error) || /^OBS_(PEER|FAILOVER)_/.test(error.code)) throw error;
       // The other site must neither take this site for dead nor its credential for revoked.
       throw new ObError(
         'OBS_PEER_NOT_READY',
@@ -221,6 +227,8 @@ export class SiteComponents {
       openSnapshot: () => Promise.reject(refusal()),
       control: (op, request, peer) => {
         if (op === listOp) return this.#askRoot('site.listing', { user: peer.user, request });
+        if (op === failoverOp && isSiteUser(peer.user))
+          return this.#askRoot(failoverRootOp, { user: peer.user, request }, peerCommandMs);
         return op === redeemOp || op === proxyOp ? this.#admit(op, request, peer) : Promise.reject(refusal());
       },
       epochSeen: () => {},
@@ -237,6 +245,7 @@ export class SiteComponents {
       advertise: () => host.advertise(),
       pin,
       record,
+      autoFailover: this.#options.autoFailover,
       httpUrls: () =>
         node.topology === null
           ? []
@@ -282,17 +291,16 @@ export class SiteComponents {
   }
 }
 
-async function askPairedSite(
+export function connectPairedSite(
   host: TenantHost,
   from: string,
   secret: string,
-  op: string,
-  request: object,
-): Promise<unknown> {
+  timeoutMs: number,
+): Promise<PeerConnection> {
   const link = new PeerLink({ host, localTenant: 'sys', incarnation: null });
   const credential = { kind: 'password', user: userOf(secret), password: secret } as const;
   const route = { addresses: addressesOf(from.replaceAll(',', ';')), tenant: 'sys', credential };
-  const connection = await link.connect(route, roleEpoch(0), siteCallMs).catch((error: unknown) => {
+  return link.connect(route, roleEpoch(0), timeoutMs).catch((error: unknown) => {
     if (!isSurvivable(error)) throw error;
     if (error.code === 'OBS_PEER_ACCESS_DENIED')
       throw new ObError('OBS_SITE_CREDENTIAL_REFUSED', { address: from }, error);
@@ -303,6 +311,16 @@ async function askPairedSite(
       error,
     );
   });
+}
+
+async function askPairedSite(
+  host: TenantHost,
+  from: string,
+  secret: string,
+  op: string,
+  request: object,
+): Promise<unknown> {
+  const connection = await connectPairedSite(host, from, secret, siteCallMs);
   try {
     return await connection.control(op, request, op === listOp ? siteCallMs : invitationCallMs);
   } finally {

@@ -35,6 +35,7 @@ import { PollScheduler } from '../../replica/poll-scheduler.ts';
 import { LocalProvisioner } from '../../replica/local-provisioner.ts';
 import { copyStreamOp, serveCopy } from '../../replica/rebuild.ts';
 import { ReplicaSet } from '../../replica/replica-set.ts';
+import { SiteLease } from '../../replica/site-lease.ts';
 import { SysTenant } from '../../replica/sys-tenant.ts';
 import { TenantRegistry } from '../../replica/tenant-registry.ts';
 import type { TenantReplica } from '../../replica/tenant-replica.ts';
@@ -54,6 +55,7 @@ import { SysClient } from '../../sys/sys-client.ts';
 import type { TenantEngine } from '../../tenant/engine.ts';
 import type { ClusterIdentity } from '../cluster-identity.ts';
 import { ClusterComponents } from './cluster.ts';
+import { FailoverComponents } from './failover.ts';
 import { SiteComponents } from './site.ts';
 import { composeRejoin } from './rejoin.ts';
 import type { ServerConfig } from '../config/schema.ts';
@@ -94,6 +96,8 @@ export class TenantComponents {
   /** the same key on every server of the cluster */
   readonly box: SecretBox;
   readonly proxyKey: string;
+  readonly #lease: SiteLease;
+  readonly #failover: FailoverComponents;
   readonly #rejoin: ReturnType<typeof composeRejoin>;
   readonly #opened = Promise.withResolvers<void>();
   readonly #stops: (() => void)[] = [];
@@ -106,8 +110,18 @@ export class TenantComponents {
     this.box = new SecretBox(directory.secretKey, nodeRandom);
     this.proxyKey = proxyKeyOf(cluster?.identity.secret ?? directory.httpToken);
     const calls: NodeCalls = cluster?.links ?? new LoneCalls(self);
+    this.#lease = new SiteLease({
+      ...options.host,
+      askRoot: (op, body, timeoutMs) =>
+        this.control.node.leaders.ask(sysTenantId, 'the root service', op, body, {
+          findMs: Math.min(timeoutMs, sysFindMs),
+          timeoutMs,
+          repeatable: true,
+        }),
+    });
     this.host = {
       ...options.host,
+      siteLease: this.#lease,
       dataDirectory: config.dataDirectory,
       takeovers: new TaskLimiter(takeoversAtOnceMax),
       returns: new TaskLimiter(returnsAtOnceMax),
@@ -156,18 +170,7 @@ export class TenantComponents {
           box: this.box,
           createUsers: engine => createSysUsers(engine, sysPassword),
           replicasOpened: this.#opened.promise,
-          work: async parts => {
-            const stopSite = await this.site.lead(parts.engine);
-            const root = await this.control.onLead(parts).catch(async (error: unknown) => {
-              await stopSite();
-              throw error;
-            });
-            return {
-              stop: async () => {
-                await Promise.all([stopSite(), root.stop()]);
-              },
-            };
-          },
+          work: parts => this.#leadRoot(parts),
         }),
     });
     this.local = new TenantHandlers({ host: this.host, registry: this.registry, tokens: tenantTokens });
@@ -195,6 +198,17 @@ export class TenantComponents {
       config,
       secretKey: directory.secretKey,
       clusterSecret: cluster?.identity.secret ?? null,
+      record: event => this.events.record(event),
+      autoFailover: () => this.#failover.control(),
+    });
+    this.#failover = new FailoverComponents({
+      host: this.host,
+      lease: this.#lease,
+      node,
+      operations,
+      calls,
+      box: this.box,
+      site: () => this.site.control(),
       record: event => this.events.record(event),
     });
     this.#rejoin = composeRejoin(this, calls);
@@ -242,6 +256,25 @@ export class TenantComponents {
     if (cluster === null) await this.#rootLeads();
   }
 
+  async #leadRoot(parts: Parameters<ClusterComponents['onLead']>[0]): Promise<{ stop(): Promise<void> }> {
+    const stops: (() => Promise<void>)[] = [];
+    const stop = async (): Promise<void> => void (await Promise.all(stops.map(each => each())));
+    const leads = (): boolean => {
+      const log = this.replicas.sys?.replica.log;
+      return log?.state().proposalId === parts.epoch && log.holdsLease();
+    };
+    try {
+      stops.push(await this.site.lead(parts.engine));
+      stops.push(await this.#failover.lead(parts.engine, leads));
+      const root = await this.control.onLead(parts);
+      stops.push(() => root.stop());
+      return { stop };
+    } catch (error) {
+      await stop();
+      throw error;
+    }
+  }
+
   /** Whoever asks a server of its own for a tenant is not told that there is none because it has only just begun. */
   async #rootLeads(): Promise<void> {
     const { clock } = this.host;
@@ -283,6 +316,7 @@ export class TenantComponents {
     ]);
     for (const stop of this.#stops) stop();
     await this.replicas.close();
+    this.#lease.stop();
     await this.transfers.staging.clear();
   }
 
@@ -303,6 +337,7 @@ export class TenantComponents {
       local: this.local,
       jobs: config.jobs,
       site: () => this.site.control(),
+      autoFailover: () => this.#failover.control(),
       tokens: this.tokens,
       events: this.events,
       sysIncarnation: `sys-${directory.siteId}`,

@@ -1,0 +1,39 @@
+/** Errors of automatic failover. */
+import type { CatalogueRow } from '../error-kind.ts';
+
+export const failoverErrors = {
+  OBS_FAILOVER_LEASE_LOST: {
+    kind: 'unknown',
+    message:
+      'tenant {tenant} cannot confirm the statement, because this site has lost its lease for automatic failover',
+    hint: 'The other site may be primary now; see obstandby status. A write may have been committed: read back before you retry it.',
+    mysql: { number: 4012, sqlState: 'HY000' },
+  },
+  OBS_FAILOVER_NO_LEASE: {
+    message:
+      'tenant {tenant} would acknowledge nothing as primary here, because this site has no lease for automatic failover',
+    hint: 'Wait until obstandby status shows the lease. If the observer and the other site are both down, run obstandby auto-failover disable --force first.',
+  },
+  OBS_FAILOVER_NO_CONSENT: {
+    kind: 'unavailable',
+    message: 'neither the observer nor the other site has agreed to {what}: {why}',
+    hint: 'Bring one of them back. If both are down and the other site was not promoted, run obstandby auto-failover disable --force.',
+  },
+  OBS_FAILOVER_NOT_ELIGIBLE: {
+    message: 'tenant {tenant} was not promoted automatically: {why}',
+    hint: 'Check what it would lose with obstandby failover {tenant} --plan.',
+  },
+  OBS_FAILOVER_REFUSED: {
+    message: 'cannot {what}: {why}',
+    hint: 'Next: {next}.',
+  },
+  OBS_FAILOVER_OBSERVER_UNREACHABLE: {
+    kind: 'unavailable',
+    message: 'the observer at {address} does not respond: {why}',
+    hint: 'Start it with obstandby observer, and check that both sites can reach its port.',
+  },
+  OBS_FAILOVER_OBSERVER_REFUSED: {
+    message: 'the observer at {address} refused the request: {why}',
+    hint: 'Check the address, and use the file observer.secret from its data directory.',
+  },
+} as const satisfies Record<string, CatalogueRow>;

@@ -1,0 +1,305 @@
+/**
+ * Driver of `role/observer/site-core.ts` for one enrolment, while this server leads the root service: renews the lease with both
+ * grantors, answers the servers and the other site, and runs the failover.
+ *
+ * Must never act on a result of the core before `#settled` has passed it.
+ */
+import type { SiteFinding } from '../../api/site-types.ts';
+import type { TenantOutcome } from '../../api/tenant-batch.ts';
+import { isSurvivable, ObError } from '../../base/errors.ts';
+import { sleep } from '../../platform/clock.ts';
+import { momentOf } from '../../replica/leader-poll.ts';
+import { siteLeaseRenewMs } from '../../replica/limits.ts';
+import { type FailoverPlan, planFailover } from '../../role/observer/eligibility.ts';
+import { type Answer, answerSchema, type Renewal, type Waiver } from '../../role/observer/protocol.ts';
+import type { ServerGrant } from '../../role/observer/server-lease.ts';
+import { type Grantor, type Revocation, SiteCore } from '../../role/observer/site-core.ts';
+import { parseBody } from '../../rpc/node-body.ts';
+import type { NewEvent } from '../events/event-log.ts';
+import type { Routes, StoredFailover } from './failover-store.ts';
+import { consentPollMs, consentWaitMs, renewalTimeoutMs, retryMs, retryMsMax } from './limits.ts';
+import { Loop } from './loop.ts';
+import type { ObserverLink } from './observer-link.ts';
+import type { FailoverPorts, PeerLink } from './ports.ts';
+import { promoteTenants, reinstateTenants, summaryOf, termsOf, unfencedTenants } from './promotions.ts';
+import { countsOf, refusalOf, type SiteView } from './report.ts';
+
+export class EnrolledSite {
+  readonly core: SiteCore;
+  readonly routes: Routes;
+  readonly peer: PeerLink;
+  readonly #ports: FailoverPorts;
+  readonly #observer: ObserverLink;
+  readonly #renewals: readonly Loop[];
+  readonly #work: Loop;
+  /** The last answer of each grantor, or the error in its place. */
+  readonly #heard: Record<Grantor, Answer | ObError | null> = { observer: null, peer: null };
+  /** What the last pass over the servers or tenants left undone. */
+  #undone: SiteFinding | null = null;
+  #workPauseMs = retryMs;
+  #owesReinstatement: boolean;
+  /** The last event of each kind of condition, so that each change is recorded once. */
+  readonly #noted = new Map<string, string>();
+  #isStopped = false;
+
+  constructor(ports: FailoverPorts, { state, ...routes }: StoredFailover, waivers: readonly Waiver[]) {
+    const { clock, onFatal } = ports;
+    this.#ports = ports;
+    this.routes = routes;
+    this.core = new SiteCore(ports.site.id, state, waivers, clock.now());
+    this.peer = ports.connectPeer(routes.user);
+    this.#observer = ports.connectObserver(routes.observer);
+    this.#owesReinstatement = state.enrolment.reinstates && state.failedOverAt !== null;
+    this.#renewals = (['observer', 'peer'] as const).map(
+      to => new Loop(clock, () => this.#renew(to), onFatal),
+    );
+    this.#work = new Loop(clock, () => this.#doWork(), onFatal);
+    if (state.phase === 'off') this.#noted.set('phase', 'DISABLED');
+    this.#work.wake();
+    this.#renewNow();
+  }
+
+  get view(): SiteView {
+    const { core } = this;
+    const { site, clock } = this.#ports;
+    const { address } = this.routes.observer;
+    return { core, name: site.name, address, heard: this.#heard, undone: this.#undone, now: momentOf(clock) };
+  }
+
+  async plan(): Promise<FailoverPlan> {
+    const rows = await this.#ports.store.recentRows();
+    return planFailover(rows, termsOf(this.core), incarnation => this.core.waivers.of(incarnation));
+  }
+
+  grantToServer(): Promise<ServerGrant | null> {
+    return this.#settled(this.core.grantToServer(momentOf(this.#ports.clock)));
+  }
+
+  confirms(revocation: Revocation): Promise<boolean> {
+    return this.#settled(this.core.confirms(revocation));
+  }
+
+  serve(renewal: Renewal): Promise<Answer> {
+    const { core } = this;
+    const wasBack = core.isPeerBack;
+    const answer = core.serve(renewal, this.#ports.clock.now());
+    if (answer.outcome === 'granted') this.#noted.delete('refusal');
+    // The other site's return ends the pause after a failed pass.
+    if (core.isPeerBack && !wasBack) this.#work.wake();
+    return this.#settled(answer);
+  }
+
+  /** Resolves once a grantor has stored them. Throws OBS_FAILOVER_NO_CONSENT. */
+  async waive(waivers: readonly Waiver[]): Promise<void> {
+    const { core } = this;
+    for (const waiver of waivers) core.request(waiver);
+    this.#renewNow();
+    await this.until(() => !waivers.some(waiver => core.isPending(waiver)));
+    const isWaived = waivers.map(waiver => core.withdraw(waiver)).every(Boolean);
+    if (!(await this.#settled(isWaived))) throw this.noConsent('release the tenant from its promise');
+  }
+
+  /** Whether `end` would succeed without force, to judge by the last answers. */
+  get mayEnd(): boolean {
+    const isGranted = Object.values(this.#heard).some(
+      each => !(each instanceof ObError) && each?.outcome === 'granted',
+    );
+    return isGranted || this.core.state.revocation !== null;
+  }
+
+  /** Resolves with whether the enrolment has ended. If not, it ends as soon as a grantor responds. */
+  async end(force: boolean): Promise<boolean> {
+    this.core.end(force);
+    this.#renewNow();
+    await this.until(() => this.core.state.phase === 'off');
+    return this.#settled(this.core.state.phase === 'off');
+  }
+
+  /** Waits for a condition that the grantors bring about, for a bounded time. */
+  async until(isMet: () => boolean | Promise<boolean>, pollMs: number = consentPollMs): Promise<void> {
+    const { clock } = this.#ports;
+    const deadline = clock.now() + consentWaitMs;
+    while (!(await isMet()) && !this.#isStopped && clock.now() < deadline) await sleep(clock, pollMs);
+  }
+
+  noConsent(what: string): ObError {
+    const why = Object.entries(this.#heard).map(([to, heard]) => {
+      const said =
+        heard instanceof ObError ? heard.message : `the lease is ${heard?.outcome ?? 'unknown'} there`;
+      return `${to === 'peer' ? this.core.peer.name : to}: ${said}`;
+    });
+    return new ObError('OBS_FAILOVER_NO_CONSENT', { what, why: why.join('; ') });
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    for (const loop of [...this.#renewals, this.#work]) loop.stop();
+    this.#observer.close();
+    this.peer.close();
+  }
+
+  /** Resolves with `result` once the core's changes are durable, if this server still led after it was computed. */
+  async #settled<Result>(result: Result): Promise<Result> {
+    const { store, leads } = this.#ports;
+    if (this.#isStopped)
+      throw new ObError('OBS_CLUSTER_NOT_LEADER', { what: 'the root service', self: '', node: null });
+    const { state, waivers } = this.core.takeChanges();
+    store.save(state === null ? null : { ...this.routes, state }, waivers);
+    if (state?.phase === 'off') this.#note('phase', 'DISABLED', {});
+    await store.saved;
+    if (!leads()) await store.mustLead();
+    return result;
+  }
+
+  #renewNow(): void {
+    for (const loop of this.#renewals) loop.wake();
+  }
+
+  async #renew(to: Grantor): Promise<number | null> {
+    const { core } = this;
+    const { clock } = this.#ports;
+    const { thresholdMs } = core.state.enrolment;
+    const timeoutMs = renewalTimeoutMs(thresholdMs);
+    try {
+      const sent = momentOf(clock);
+      const renewal = await this.#settled(core.renewal(to));
+      if (renewal === null) return null;
+      const answer =
+        to === 'observer'
+          ? await this.#observer.renew(renewal, timeoutMs)
+          : parseBody(answerSchema, await this.peer.ask({ kind: 'renew', renewal }, timeoutMs));
+      this.#heard[to] = answer;
+      core.answered(renewal, sent, answer);
+      if (core.isRevoked) this.#owesReinstatement = core.state.enrolment.reinstates;
+      if (to === 'observer' && (await this.#consider(answer))) return 0;
+    } catch (error) {
+      if (!isSurvivable(error)) throw error;
+      if (this.#isStopped) return null;
+      this.#heard[to] = error;
+      if (to === 'observer' && this.#isPeerSilent) this.#note('refusal', 'REFUSED', { why: error.message });
+    }
+    this.#noteLease();
+    return siteLeaseRenewMs(thresholdMs);
+  }
+
+  get #isPeerSilent(): boolean {
+    const { phase, revocation, enrolment } = this.core.state;
+    const silentMs = this.core.peerSilentMs(this.#ports.clock.now());
+    return phase === 'on' && revocation === null && silentMs >= enrolment.thresholdMs;
+  }
+
+  /** Returns true if the observer must be asked again at once. */
+  async #consider({ other }: Answer): Promise<boolean> {
+    const { core } = this;
+    const { clock } = this.#ports;
+    const plan = this.#isPeerSilent ? await this.plan() : null;
+    const silentMs = core.peerSilentMs(clock.now());
+    const decision = await this.#settled(core.consider(plan?.isPossible === true, momentOf(clock)));
+    if (plan === null || decision === 'ask') return decision === 'ask';
+    const evidence = { silentMs, observerSilentMs: other?.silentMs ?? null, ...countsOf(plan) };
+    if (decision === 'revoked') {
+      const { enrolment, generation } = core.state;
+      const detail = { ...evidence, staying: plan.stay.length, generation };
+      this.#record(enrolment.observeOnly ? 'WOULD_FAIL_OVER' : 'DECIDED', detail);
+      this.#work.wake();
+    } else if (plan.promote.length + plan.stay.length > 0) {
+      const why = refusalOf(this.view, plan);
+      if (why !== null) this.#note('refusal', 'REFUSED', { why, ...evidence }, why);
+    }
+    return false;
+  }
+
+  /** Does whatever the state calls for beyond renewals. Resolves with the pause before it is repeated. */
+  async #doWork(): Promise<number | null> {
+    try {
+      await this.#settled(null);
+      this.#undone = (await this.#enforce()) ?? (await this.#failOver()) ?? (await this.#reinstate());
+    } catch (error) {
+      if (!isSurvivable(error)) throw error;
+      this.#undone = { subject: 'automatic failover', problem: error.message, nextStep: error.hint };
+    }
+    const { phase, revocation } = this.core.state;
+    const isIdle = this.#undone === null;
+    const isUrgent = revocation === 'closing' || phase === 'starting';
+    this.#workPauseMs = isIdle || isUrgent ? retryMs : Math.min(retryMsMax, 2 * this.#workPauseMs);
+    if (!isIdle || isUrgent) return this.#workPauseMs;
+    return phase !== 'off' && this.core.state.enrolment.reinstates ? retryMs : null;
+  }
+
+  async #enforce(): Promise<null> {
+    const { core } = this;
+    if (core.state.phase !== 'starting') return null;
+    // The servers drop their leases, so their replies would wait if the site had none to pass on.
+    await this.until(() => core.remainingMs(momentOf(this.#ports.clock)) > 0);
+    if (!core.state.enrolment.observeOnly) await this.#ports.askServers(true);
+    core.enforced();
+    this.#renewNow();
+    return null;
+  }
+
+  async #failOver(): Promise<SiteFinding | null> {
+    const { core } = this;
+    if (core.state.revocation === null) return null;
+    const failure = this.#report('PROMOTED', await promoteTenants(this.#ports, core), 'promoted');
+    core.promoted();
+    if ((await this.#settled(core.state.revocation)) !== 'closing') return failure;
+    const [first, ...more] = await unfencedTenants(this.#ports, core.peer.id, this.routes.user);
+    if (first !== undefined)
+      return {
+        subject: core.peer.name,
+        problem: `it gets no lease until it has fenced ${first}${more.length > 0 ? ` and ${more.length} more` : ''}`,
+        nextStep: `If this lasts, run obstandby status ${first} at both sites.`,
+      };
+    core.readmit(this.#ports.clock.now());
+    await this.#settled(null);
+    this.#record('READMITTED', {});
+    this.#renewNow();
+    return null;
+  }
+
+  async #reinstate(): Promise<SiteFinding | null> {
+    const { core } = this;
+    const isReadmitted = !core.isRevoked && core.remainingMs(momentOf(this.#ports.clock)) > 0;
+    if (!this.#owesReinstatement || !isReadmitted) return null;
+    const failure = this.#report(
+      'REINSTATED',
+      await reinstateTenants(this.#ports, core.peer.id),
+      'reinstated',
+    );
+    this.#owesReinstatement = failure !== null;
+    return failure;
+  }
+
+  #report(event: string, outcomes: readonly TenantOutcome[], done: string): SiteFinding | null {
+    const failed = outcomes.filter(({ state }) => state === 'failed');
+    const detail = summaryOf(outcomes);
+    if (failed.length < outcomes.length) this.#record(event, detail);
+    else if (failed.length > 0) this.#note(event, event, detail, JSON.stringify(detail));
+    const [first] = failed;
+    if (first === undefined) return null;
+    const more = failed.length > 1 ? `, nor ${failed.length - 1} more` : '';
+    const nextStep = `It is retried. See obstandby status ${first.tenant}.`;
+    return { subject: first.tenant, problem: `it could not be ${done}${more}: ${first.detail}`, nextStep };
+  }
+
+  /** The first lease of a leadership is no news. */
+  #noteLease(): void {
+    const isHeld = this.core.remainingMs(momentOf(this.#ports.clock)) > 0;
+    if (this.core.state.phase === 'off') return;
+    if (this.#noted.has('lease')) this.#note('lease', isHeld ? 'LEASE_REGAINED' : 'LEASE_LOST', {});
+    else if (isHeld) this.#noted.set('lease', 'LEASE_REGAINED');
+  }
+
+  #note(condition: string, event: string, detail: NewEvent['detail'], key: string = event): void {
+    if (this.#noted.get(condition) !== key) this.#record(event, detail);
+    this.#noted.set(condition, key);
+  }
+
+  #record(name: string, given: NewEvent['detail']): void {
+    const { record, logger } = this.#ports;
+    const event = `AUTO_FAILOVER_${name}`;
+    const detail = { site: this.core.peer.name, ...given };
+    logger.warn({ event, ...detail }, 'automatic failover');
+    record({ module: 'ROLE', event, tenant: null, detail });
+  }
+}

@@ -1,0 +1,313 @@
+/**
+ * Enables and disables automatic failover, and answers the requests of the servers and of the paired site. Runs while this server
+ * leads the root service. Enabling always makes a new enrolment, after the previous one has ended at both sites.
+ */
+import { hash } from 'node:crypto';
+import { z } from 'zod';
+import {
+  type AutoFailoverInfo,
+  type AutoFailoverOperations,
+  type DisableAutoFailover,
+  type EnableAutoFailover,
+  takeoverSchema,
+  type Takeover,
+} from '../../api/auto-failover-types.ts';
+import { parseAddress } from '../../base/address.ts';
+import { isObError, isSurvivable, ObError } from '../../base/errors.ts';
+import { SerialQueue } from '../../base/serial-queue.ts';
+import { planFailover } from '../../role/observer/eligibility.ts';
+import { type Enrolment, enrolmentSchema, renewalSchema, type Waiver } from '../../role/observer/protocol.ts';
+import type { ServerGrant } from '../../role/observer/server-lease.ts';
+import { mayEnrol, newSiteState, type Revocation } from '../../role/observer/site-core.ts';
+import { decryptJson, encryptJson } from '../../rpc/encrypted-json.ts';
+import { parseBody } from '../../rpc/node-body.ts';
+import { SecretBox } from '../../rpc/secret-box.ts';
+import { userOf } from '../site/credential.ts';
+import { EnrolledSite } from './enrolled-site.ts';
+import type { Routes } from './failover-store.ts';
+import { controlCallMs, peerCommandMs, reportCallMs } from './limits.ts';
+import type { ObserverLink, ObserverRoute } from './observer-link.ts';
+import type { FailoverPorts, PeerLink } from './ports.ts';
+import { incomingTakeover, infoOf, settingsOf, takeoverOf } from './report.ts';
+
+const siteSchema = enrolmentSchema.shape.sites.def.items[0];
+/** `observer` is encrypted, because it has a secret and the connection between the sites may be plain. */
+const peerRequest = z.discriminatedUnion('kind', [
+  z.object({ kind: z.literal('renew'), renewal: renewalSchema }),
+  z.object({ kind: z.literal('report') }),
+  z.object({
+    kind: z.literal('check'),
+    from: siteSchema,
+    others: enrolmentSchema.shape.others,
+    observer: z.string(),
+  }),
+  z.object({ kind: z.literal('disable') }),
+  z.object({
+    kind: z.literal('enrol'),
+    enrolment: enrolmentSchema,
+    after: z.string().nullable(),
+    observer: z.string(),
+  }),
+]);
+const report = z.object({ takeover: takeoverSchema.nullable() });
+const checked = report.extend({ site: siteSchema, last: z.string().nullable() });
+const observerRoute = z.object({ address: z.string(), secret: z.string() });
+
+type Site = z.output<typeof siteSchema>;
+
+const refused = (what: string, why: string, next: string): ObError =>
+  new ObError('OBS_FAILOVER_REFUSED', { what, why, next });
+export const cannotEnable = (why: string, next: string): ObError =>
+  refused('enable automatic failover', why, next);
+
+export class FailoverControl implements AutoFailoverOperations {
+  readonly #ports: FailoverPorts;
+  readonly #commands = new SerialQueue();
+  #site: EnrolledSite | null = null;
+
+  private constructor(ports: FailoverPorts) {
+    this.#ports = ports;
+  }
+
+  static async open(ports: FailoverPorts): Promise<FailoverControl> {
+    const control = new FailoverControl(ports);
+    const found = await ports.store.load();
+    if (found !== null) control.#site = new EnrolledSite(ports, found.stored, found.waivers);
+    return control;
+  }
+
+  stop(): void {
+    this.#site?.stop();
+  }
+
+  /** The enrolment, unless it has ended. */
+  get #enabled(): EnrolledSite | null {
+    return this.#site?.core.state.phase === 'off' ? null : this.#site;
+  }
+
+  // --- requests of the servers ---
+
+  async grantToServer(): Promise<ServerGrant | null> {
+    if (this.#site !== null) return this.#site.grantToServer();
+    await this.#ports.store.mustLead();
+    return null;
+  }
+
+  waive(waivers: readonly Waiver[]): Promise<void> {
+    return this.#site?.waive(waivers) ?? this.#ports.store.mustLead();
+  }
+
+  async confirms(revocation: Revocation): Promise<boolean> {
+    return (await this.#site?.confirms(revocation)) ?? false;
+  }
+
+  // --- commands ---
+
+  /** Throws if automatic failover depends on the pairing of this user. */
+  mustNotUse(user: string): void {
+    if (this.#enabled?.routes.user !== user) return;
+    throw refused('end the pairing', 'automatic failover uses it', 'run obstandby auto-failover disable');
+  }
+
+  async info(): Promise<AutoFailoverInfo | undefined> {
+    const site = this.#enabled;
+    if (site === null) return undefined;
+    const ask = async (): Promise<Takeover | null> =>
+      parseBody(report, await site.peer.ask({ kind: 'report' }, reportCallMs)).takeover;
+    const isSilent = site.view.heard.peer instanceof ObError;
+    const [plan, outgoing] = await Promise.all([site.plan(), isSilent ? undefined : unlessFailed(ask())]);
+    return infoOf(site.view, plan, outgoing);
+  }
+
+  enableAutoFailover(request: EnableAutoFailover): Promise<AutoFailoverInfo> {
+    return this.#commands.run(async () => {
+      const { observer: address, secret, site: name } = request;
+      if (parseAddress(address) === undefined)
+        throw cannotEnable("the observer's address is malformed", 'give it as HOST:PORT');
+      const routes = { observer: { address, secret }, user: this.#userOf(name) };
+      const peer = this.#ports.connectPeer(routes.user);
+      try {
+        return await this.#enable(request, routes, peer);
+      } finally {
+        peer.close();
+      }
+    });
+  }
+
+  async #enable(request: EnableAutoFailover, routes: Routes, peer: PeerLink): Promise<AutoFailoverInfo> {
+    const { site: own, random } = this.#ports;
+    const { others, planOnly } = request;
+    const observer = encryptJson(this.#boxOf(routes.user), 'observer', routes.observer);
+    await this.#check(routes);
+    const there = parseBody(
+      checked,
+      await peer
+        .ask({ kind: 'check', from: own, others, observer }, peerCommandMs)
+        .catch((error: unknown) => {
+          if (!isObError(error, 'OBS_PEER_BAD_REQUEST')) throw error;
+          throw cannotEnable('the other site runs a release without it', 'upgrade all its servers');
+        }),
+    );
+    const enrolment = enrolmentSchema.parse({ ...request, id: random.uuid(), sites: [own, there.site] });
+    const takeovers = [await this.#preview(there.site, others), there.takeover].flatMap(each => each ?? []);
+    const reached = { holdsLease: true, reachesObserver: true, reachesSite: true };
+    const planned: AutoFailoverInfo = {
+      ...settingsOf(enrolment),
+      ...reached,
+      site: there.site.name,
+      observer: request.observer,
+      phase: 'starting',
+      replaced: null,
+      failedOverAt: null,
+      takeovers,
+      findings: [],
+    };
+    if (planOnly) return planned;
+    const last = this.#site?.core.state.enrolment.id ?? null;
+    await this.#disable(false);
+    await peer.ask({ kind: 'disable' }, peerCommandMs);
+    await this.#withObserver(routes.observer, link => link.register(enrolment, controlCallMs));
+    await peer.ask({ kind: 'enrol', enrolment, after: there.last, observer }, peerCommandMs);
+    await this.#enrol(enrolment, last, routes);
+    // The tenants make their promises in the next moments.
+    const promised = (all: readonly Takeover[]): number =>
+      all.reduce((sum, { synchronous, bounded }) => sum + synchronous + bounded, 0);
+    let info = planned;
+    await this.#site?.until(async () => {
+      info = (await this.info()) ?? planned;
+      const isWaiting = info.takeovers.some(
+        ({ obstacles }, at) => obstacles.length > (takeovers[at]?.obstacles.length ?? 0),
+      );
+      return info.phase === 'on' && !isWaiting && promised(info.takeovers) >= promised(takeovers);
+    }, reportCallMs / 4);
+    return info;
+  }
+
+  disableAutoFailover({
+    force,
+    planOnly,
+  }: DisableAutoFailover): ReturnType<AutoFailoverOperations['disableAutoFailover']> {
+    return this.#commands.run(async () => {
+      const site = this.#enabled;
+      if (site === null) return { wasEnabled: false, site: null, isPeerDone: false };
+      const outcome = { wasEnabled: true, site: site.core.peer.name };
+      if (planOnly) {
+        if (!force && !site.mayEnd) throw site.noConsent('disable automatic failover');
+        return { ...outcome, isPeerDone: (await this.info())?.reachesSite === true };
+      }
+      await this.#disable(force);
+      const isSilent = site.view.heard.peer instanceof ObError;
+      const done = isSilent
+        ? undefined
+        : await unlessFailed(site.peer.ask({ kind: 'disable' }, peerCommandMs));
+      return { ...outcome, isPeerDone: done !== undefined };
+    });
+  }
+
+  // --- requests of the paired site ---
+
+  async servePeer(user: string, body: unknown): Promise<object> {
+    const parsed = peerRequest.safeParse(body);
+    if (!parsed.success)
+      throw new ObError('OBS_PEER_BAD_REQUEST', { what: 'malformed request of automatic failover' });
+    const request = parsed.data;
+    const box = (): SecretBox => this.#boxOf(user);
+    const routesOf = (sealed: string): Routes => ({
+      user,
+      observer: parseBody(observerRoute, decryptJson(box(), 'observer', sealed)),
+    });
+    const site = this.#site?.routes.user === user ? this.#site : null;
+    switch (request.kind) {
+      case 'renew':
+        return (await site?.serve(request.renewal)) ?? { outcome: 'unknown' };
+      case 'report':
+        return { takeover: site === null ? null : incomingTakeover(site.view, await site.plan()) };
+      case 'check': {
+        await this.#check(routesOf(request.observer));
+        const last = this.#site?.core.state.enrolment.id ?? null;
+        return { site: this.#ports.site, last, takeover: await this.#preview(request.from, request.others) };
+      }
+      case 'disable':
+        if (site !== null) await this.#disable(false);
+        return {};
+      case 'enrol':
+        await this.#enrol(request.enrolment, request.after, routesOf(request.observer));
+        return {};
+    }
+  }
+
+  // --- this site's part of a command ---
+
+  async #check({ user, observer }: Routes): Promise<void> {
+    const { site, askServers } = this.#ports;
+    const enabled = this.#enabled;
+    if (enabled !== null && enabled.routes.user !== user) {
+      const why = `${site.name} has it enabled with ${enabled.core.peer.name}`;
+      throw cannotEnable(why, 'run obstandby auto-failover disable there');
+    }
+    await askServers(false);
+    await this.#withObserver(observer, link => link.probe(controlCallMs));
+  }
+
+  /** Judges the tenants by their modes, as observe-only mode does. */
+  async #preview(from: Site, others: Enrolment['others']): Promise<Takeover | null> {
+    const terms = { enrolment: { id: '', others, observeOnly: true }, peer: from.id };
+    const plan = planFailover(await this.#ports.store.rows(), terms, () => null);
+    return takeoverOf(plan, { from: from.name, to: this.#ports.site.name });
+  }
+
+  async #disable(force: boolean): Promise<void> {
+    const site = this.#enabled;
+    if (site !== null && !(await site.end(force))) throw site.noConsent('disable automatic failover');
+  }
+
+  async #enrol(enrolment: Enrolment, after: string | null, routes: Routes): Promise<void> {
+    const { store, site, record } = this.#ports;
+    if (!mayEnrol(this.#site?.core.state ?? null, after))
+      throw cannotEnable(`another command has changed it at ${site.name} meanwhile`, 'repeat this one');
+    const stored = { ...routes, state: newSiteState(enrolment) };
+    this.#site?.stop();
+    store.replace(stored);
+    this.#site = new EnrolledSite(this.#ports, stored, []);
+    await store.saved;
+    const { others, thresholdMs, observeOnly } = enrolment;
+    const pair = { site: this.#site.core.peer.name, observer: routes.observer.address };
+    const detail = { ...pair, mode: observeOnly ? 'observe-only' : 'enforced', others, thresholdMs };
+    record({ module: 'ROLE', event: 'AUTO_FAILOVER_ENABLED', tenant: null, detail });
+  }
+
+  async #withObserver(route: ObserverRoute, work: (link: ObserverLink) => Promise<void>): Promise<void> {
+    const link = this.#ports.connectObserver(route);
+    await work(link).finally(() => link.close());
+  }
+
+  #userOf(name: string | null): string {
+    const secrets = this.#ports
+      .pairings()
+      .flatMap(({ site, from, secret }) =>
+        secret !== null && from !== null && (name ?? site) === site ? secret : [],
+      );
+    const [secret] = secrets;
+    if (secrets.length > 1) throw cannotEnable('this site is paired with several', 'name one with --site');
+    if (secret !== undefined) return userOf(secret);
+    const why =
+      name === null
+        ? 'this site is not paired with another over the network'
+        : `${name} is not paired with this site`;
+    throw cannotEnable(why, 'pair the sites with obstandby invite site');
+  }
+
+  #boxOf(user: string): SecretBox {
+    const { pairings, random } = this.#ports;
+    const secret =
+      pairings().find(each => each.secret !== null && userOf(each.secret) === user)?.secret ?? null;
+    if (secret === null) throw new ObError('OBS_SITE_NOT_PAIRED', { site: user });
+    return new SecretBox(hash('sha256', `obstandby observer ${secret}`, 'buffer'), random);
+  }
+}
+
+const unlessFailed = <Value>(work: Promise<Value>): Promise<Value | undefined> =>
+  work.catch((error: unknown) => {
+    if (!isSurvivable(error)) throw error;
+    return undefined;
+  });

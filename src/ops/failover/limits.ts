@@ -1,0 +1,22 @@
+/** Fixed limits of automatic failover. */
+
+/** The time limit of one renewal. A shorter one would drop answers that still extend the lease. */
+export const renewalTimeoutMs = (thresholdMs: number): number => Math.min(5_000, thresholdMs / 2);
+/** A request of a command to the observer or a server, and one to the other site, which makes such requests itself. */
+export const controlCallMs = 5_000;
+export const peerCommandMs = 30_000;
+/** How long a command or a waiver waits for a grantor, and how often it looks. */
+export const consentWaitMs = 8_000;
+export const consentPollMs = 20;
+/** The pause before a failed change of the sys tenant, or a failed pass over the tenants, is repeated. The second doubles. */
+export const retryMs = 500;
+export const retryMsMax = 30_000;
+export const promotionsParallel = 32;
+export const reinstatementsParallel = 3;
+/** How long the role rows are reused for `status` and for planning: a minimum, and an amount per tenant. */
+export const rowsValidMs = 1_000;
+export const rowsValidMsPerTenant = 2;
+/** `status` waits this long for the other site's report. */
+export const reportCallMs = 1_000;
+/** Tenants named for each reason in a report. */
+export const namesMax = 5;

@@ -1,0 +1,36 @@
+/** What automatic failover needs from the rest of the server. */
+import type { ServerOperations } from '../../api/operations.ts';
+import type { Clock } from '../../platform/clock.ts';
+import type { Logger } from '../../platform/logger.ts';
+import type { Random } from '../../platform/random.ts';
+import type { NewEvent } from '../events/event-log.ts';
+import type { Pairing } from '../site/site-store.ts';
+import type { FailoverStore } from './failover-store.ts';
+import type { ObserverLink, ObserverRoute } from './observer-link.ts';
+
+/** A connection to a paired site's root service. It logs in when it is first used, and after a failure. */
+export interface PeerLink {
+  ask(request: object, timeoutMs: number): Promise<unknown>;
+  close(): void;
+}
+
+export interface FailoverPorts {
+  readonly site: { readonly id: string; readonly name: string };
+  readonly store: FailoverStore;
+  readonly operations: ServerOperations;
+  /** Whether this leadership of the sys tenant is inside its lease. */
+  readonly leads: () => boolean;
+  readonly pairings: () => readonly Pairing[];
+  readonly connectObserver: (route: ObserverRoute) => ObserverLink;
+  /** `user` names the pairing. */
+  readonly connectPeer: (user: string) => PeerLink;
+  /** The incarnations of the paired site's tenants. */
+  readonly listPeer: (user: string) => Promise<readonly string[]>;
+  /** Asks every server whether it honours the lease. With `reset`, each drops its own and needs a new one. Throws OBS_FAILOVER_REFUSED. */
+  readonly askServers: (reset: boolean) => Promise<void>;
+  readonly record: (event: NewEvent) => void;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+  readonly onFatal: (error: unknown) => void;
+}

@@ -1,0 +1,86 @@
+/** The work on tenants that follows a revocation: promoting them here, and reinstating them at the site that was replaced. */
+import { outcomeSummary, runBatch, type TenantOutcome } from '../../api/tenant-batch.ts';
+import {
+  type AutomaticOrder,
+  blocksReturn,
+  type FailoverTerms,
+  isMidFailover,
+  planFailover,
+} from '../../role/observer/eligibility.ts';
+import type { SiteCore } from '../../role/observer/site-core.ts';
+import type { RoleRow } from '../../role/row.ts';
+import { promotionsParallel, reinstatementsParallel } from './limits.ts';
+import type { FailoverPorts } from './ports.ts';
+
+export const termsOf = ({ state, peer }: SiteCore): FailoverTerms => ({
+  enrolment: state.enrolment,
+  peer: peer.id,
+});
+
+function forEach(
+  { clock }: FailoverPorts,
+  rows: readonly RoleRow[],
+  parallel: number,
+  action: (row: RoleRow) => Promise<unknown>,
+): Promise<TenantOutcome[]> {
+  return runBatch(
+    rows.map(row => ({ name: row.tenant, row })),
+    ({ row }) => action(row).then(() => ({ state: 'done' as const, detail: '' })),
+    { parallel, now: () => clock.now() },
+  );
+}
+
+/** Finishes the automatic failovers that have begun, and starts the others while the revocation allows it. */
+export async function promoteTenants(
+  ports: FailoverPorts,
+  core: SiteCore,
+): Promise<readonly TenantOutcome[]> {
+  const { store, operations } = ports;
+  const rows = await store.rows();
+  const { enrolment, generation, revocation } = core.state;
+  const terms = termsOf(core);
+  const { promote } = planFailover(rows, terms, incarnation => core.waivers.of(incarnation));
+  const mayStart = revocation === 'promoting' && !enrolment.observeOnly;
+  const protectedFirst = promote.toSorted(
+    (a, b) => Number(a.maxLossMs === null) - Number(b.maxLossMs === null),
+  );
+  const due = [...rows.filter(isMidFailover), ...(mayStart ? protectedFirst.map(({ row }) => row) : [])];
+  return forEach(ports, due, promotionsParallel, ({ tenant, incarnation, operation }) => {
+    if (operation?.kind === 'undo-activate') return operations.resume(tenant);
+    const automatic: AutomaticOrder = { ...terms, generation, waiver: core.waivers.of(incarnation) };
+    const guards = { maxLagMs: null, force: false, overrides: ['primary', 'archive'] } as const;
+    return operations.activateStandby(tenant, { ...guards, verify: false, automatic });
+  });
+}
+
+/** The promoted tenants that the other site may still take for its own. They are woken, so that they notify it. */
+export async function unfencedTenants(ports: FailoverPorts, peer: string, user: string): Promise<string[]> {
+  const { store, operations, listPeer } = ports;
+  const blocking = (await store.rows()).filter(row => blocksReturn(row, peer));
+  if (blocking.length === 0) return [];
+  // A tenant that was dropped there never answers its fence notice.
+  const there = new Set(await listPeer(user));
+  const left = blocking.filter(({ incarnation }) => there.has(incarnation));
+  await forEach(ports, left, promotionsParallel, ({ tenant }) => operations.lossCertificate(tenant));
+  return left.map(({ tenant }) => tenant);
+}
+
+/** Reinstates the tenants that the other site has fenced. */
+export async function reinstateTenants(
+  ports: FailoverPorts,
+  peer: string,
+): Promise<readonly TenantOutcome[]> {
+  const fenced = (await ports.store.rows()).filter(row => row.fenced?.by.site === peer);
+  return forEach(ports, fenced, reinstatementsParallel, ({ tenant }) =>
+    ports.operations.reinstate(tenant, { source: '', planOnly: false }, () => {}),
+  );
+}
+
+/** The detail of an event. */
+export function summaryOf(outcomes: readonly TenantOutcome[]): Record<string, string> {
+  const failed = outcomes.find(({ state }) => state === 'failed');
+  return {
+    tenants: outcomeSummary(outcomes),
+    ...(failed && { firstFailure: `${failed.tenant}: ${failed.detail}` }),
+  };
+}

@@ -1,0 +1,192 @@
+/** Says whether an automatic failover could happen now, and if not, why. Pure. */
+import type { AutoFailoverInfo, Takeover } from '../../api/auto-failover-types.ts';
+import type { SiteFinding } from '../../api/site-types.ts';
+import { ObError } from '../../base/errors.ts';
+import type { FailoverPlan } from '../../role/observer/eligibility.ts';
+import type { Answer, Enrolment, Instant } from '../../role/observer/protocol.ts';
+import type { Grantor, SiteCore } from '../../role/observer/site-core.ts';
+import { namesMax } from './limits.ts';
+
+export interface SiteView {
+  readonly core: SiteCore;
+  readonly name: string;
+  /** the observer's */
+  readonly address: string;
+  readonly heard: Readonly<Record<Grantor, Answer | ObError | null>>;
+  readonly undone: SiteFinding | null;
+  readonly now: Instant;
+}
+
+const finding = (problem: string, nextStep: string): SiteFinding => ({
+  subject: 'automatic failover',
+  problem,
+  nextStep,
+});
+
+const enableAgain = 'Run obstandby auto-failover enable again.';
+
+export function countsOf({ promote }: FailoverPlan): Pick<Takeover, 'synchronous' | 'bounded' | 'unbounded'> {
+  const synchronous = promote.filter(({ maxLossMs }) => maxLossMs === 0).length;
+  const unbounded = promote.filter(({ maxLossMs }) => maxLossMs === null).length;
+  return { synchronous, bounded: promote.length - synchronous - unbounded, unbounded };
+}
+
+function planObstacle(
+  { promote, stay: [first], isPossible }: FailoverPlan,
+  from: string,
+): SiteFinding | null {
+  if (isPossible || first === undefined) return null;
+  const example = `${first.row.tenant} would stay, because ${first.why}`;
+  const protect = `At ${from}, run obstandby protection ${first.row.tenant} maximum-availability, or see why it is degraded`;
+  return promote.length === 0
+    ? finding(`no tenant of ${from} can be promoted: ${example}`, `${protect}.`)
+    : finding(`others is set to block, and ${example}`, `${protect}. Or enable it with --others leave.`);
+}
+
+/** Null if `to` has no standby of a primary at `from`. */
+export function takeoverOf(
+  plan: FailoverPlan,
+  { from, to }: Pick<Takeover, 'from' | 'to'>,
+  obstacles: readonly SiteFinding[] = [],
+): Takeover | null {
+  if (plan.promote.length + plan.stay.length === 0) return null;
+  const staying = [...Map.groupBy(plan.stay, ({ why }) => why)].map(([why, group]) => ({
+    why,
+    count: group.length,
+    tenants: group.slice(0, namesMax).map(({ row }) => row.tenant),
+  }));
+  const own = planObstacle(plan, from);
+  return { from, to, ...countsOf(plan), staying, obstacles: own === null ? obstacles : [...obstacles, own] };
+}
+
+function observerObstacle({ heard: { observer }, name, address }: SiteView): SiteFinding | null {
+  if (observer instanceof ObError) return finding(`at ${name}, ${observer.message}`, observer.hint);
+  if (observer === null)
+    return finding(`${name} has not reached the observer yet`, 'Look again in a moment.');
+  if (observer.outcome !== 'unknown') return null;
+  return finding(
+    `the observer at ${address} does not know these sites; it may have lost its journal`,
+    enableAgain,
+  );
+}
+
+/** What prevents this site from taking over, whatever its tenants. */
+function siteObstacles(view: SiteView): SiteFinding[] {
+  const { core, name, heard, now } = view;
+  const cooldown = Math.ceil(core.cooldownMs(now) / 1_000);
+  const other = heard.observer instanceof ObError ? undefined : heard.observer?.other;
+  return [
+    observerObstacle(view),
+    core.isRevoked &&
+      finding(`${name} was replaced and has no lease`, `See obstandby status at ${core.peer.name}.`),
+    other?.isEnforced === false &&
+      finding(
+        `not every server of ${core.peer.name} has confirmed the lease`,
+        'Start its servers that are down.',
+      ),
+    cooldown > 0 &&
+      finding(
+        `the minimum interval since the last one ends in ${cooldown} s`,
+        'Until then, fail over by hand.',
+      ),
+  ].flatMap(each => each || []);
+}
+
+/** What would happen if the other site were lost. Null also once it has been replaced. */
+export const incomingTakeover = (view: SiteView, plan: FailoverPlan): Takeover | null =>
+  view.core.state.revocation === null
+    ? takeoverOf(plan, { from: view.core.peer.name, to: view.name }, siteObstacles(view))
+    : null;
+
+/** Why this site does not take over from a silent one, in words that stay the same while the cause does. Null if it is about to. */
+export function refusalOf({ core, heard, now }: SiteView, plan: FailoverPlan): string | null {
+  const other = heard.observer instanceof ObError ? undefined : heard.observer?.other;
+  const { thresholdMs } = core.state.enrolment;
+  if (other === undefined) return 'the observer does not grant this site a lease';
+  if (other.silentMs < thresholdMs / 2) return 'the observer still hears from the other site';
+  if (!other.isEnforced) return 'not every server of the other site has confirmed the lease';
+  if (core.cooldownMs(now) > 0) return 'the last automatic failover is too recent';
+  return planObstacle(plan, core.peer.name)?.problem ?? null;
+}
+
+const isReached = (heard: Answer | ObError | null): boolean =>
+  heard !== null && !(heard instanceof ObError) && heard.outcome !== 'unknown';
+
+export const settingsOf = ({ others, thresholdMs, intervalMs, reinstates, observeOnly }: Enrolment) => ({
+  others,
+  thresholdMs,
+  intervalMs,
+  reinstates,
+  observeOnly,
+});
+
+/** `outgoing`: the other site's report, or undefined if it gave none. */
+export function infoOf(
+  view: SiteView,
+  plan: FailoverPlan,
+  outgoing: Takeover | null | undefined,
+): AutoFailoverInfo {
+  const { core, heard, now } = view;
+  const { enrolment, phase, revocation, failedOverAt } = core.state;
+  const site = core.peer.name;
+  const holdsLease = core.remainingMs(now) > 0;
+  const incoming = incomingTakeover(view, plan);
+  const takeovers = [incoming, outgoing].flatMap(each => each ?? []);
+  const findings = [view.undone, siteFinding(view, holdsLease, outgoing !== undefined)].flatMap(
+    each => each ?? [],
+  );
+  const unobserved = incoming === null ? observerObstacle(view) : null;
+  if (unobserved !== null) findings.push(unobserved);
+  if (findings.length + takeovers.length === 0)
+    findings.push(
+      finding('no tenant has a standby at the other site', 'See obstandby status for the pairing.'),
+    );
+  return {
+    ...settingsOf(enrolment),
+    site,
+    observer: view.address,
+    phase: phase === 'off' ? 'ending' : phase,
+    holdsLease,
+    reachesObserver: isReached(heard.observer),
+    reachesSite: isReached(heard.peer),
+    replaced: revocation !== null ? 'other' : core.isRevoked ? 'this' : null,
+    failedOverAt,
+    takeovers,
+    findings,
+  };
+}
+
+/** The most important thing to know about the two sites. */
+function siteFinding({ core, heard }: SiteView, holdsLease: boolean, hasReport: boolean): SiteFinding | null {
+  const { enrolment, phase, revocation } = core.state;
+  const site = core.peer.name;
+  const [replaced, stops] = enrolment.observeOnly
+    ? ['would have replaced', 'would acknowledge']
+    : ['has replaced', 'acknowledge'];
+  if (revocation !== null)
+    return finding(
+      `this site ${replaced} ${site}, which is not back yet`,
+      `Start ${site}. If it is gone for good, run obstandby auto-failover disable.`,
+    );
+  if (core.isRevoked)
+    return finding(
+      `${site} ${replaced} this site, whose primaries ${stops} nothing`,
+      `Restore the connection between the sites. This one gets its lease back once ${site} has fenced the tenants that it promoted.`,
+    );
+  if (!holdsLease)
+    return finding(
+      `this site has no lease, so its primaries ${stops} nothing`,
+      `Restore the connection to the observer or to ${site}. If both are down and ${site} was not promoted, run obstandby auto-failover disable --force.`,
+    );
+  if (phase === 'ending') return finding('it is being disabled', `Bring the observer or ${site} back.`);
+  if (phase === 'starting')
+    return finding('not every server has confirmed the lease', 'Start the servers that are down.');
+  if (!(heard.peer instanceof ObError) && heard.peer?.outcome === 'unknown')
+    return finding(`it is not enabled at ${site}`, enableAgain);
+  return hasReport
+    ? null
+    : finding(
+        `${site} does not respond`,
+        `Bring it back. If the observer is lost too, this site's primaries stop.`,
+      );
+}

@@ -1,0 +1,67 @@
+/**
+ * Withholds a primary's acknowledgements and strong reads while its server lacks the site's lease. A reply passes the protection
+ * mode first, so that the lease is checked at the moment it leaves.
+ *
+ * Must never release a reply without the lease, or after an interruption of the lease in which the tenant may have been fenced
+ * at another leader (X1).
+ */
+import { ObError } from '../../base/errors.ts';
+import type { LogAccess } from '../../base/log-access.ts';
+import type { Lsn } from '../../base/scalars.ts';
+import type { RoleRow } from '../../role/row.ts';
+import type { ReplyHold, ReplyWaiter } from '../../tenant/main/commit-pipeline.ts';
+import type { SiteLease } from '../site-lease.ts';
+
+export interface LeaseHoldOptions {
+  readonly lease: Pick<SiteLease, 'isRequired' | 'isHeld' | 'interruptions' | 'wait'>;
+  readonly protection: ReplyHold;
+  readonly log: Pick<LogAccess, 'holdsLease'>;
+  readonly row: () => RoleRow;
+  readonly isClosed: () => boolean;
+  /** The engine replays log, so its replies are reads of a standby. */
+  readonly isFollower: () => boolean;
+}
+
+export class LeaseHold implements ReplyHold {
+  readonly #options: LeaseHoldOptions;
+  /** The lease's count of interruptions when this server was last known to lead the tenant. */
+  #checkedAt = -1;
+
+  constructor(options: LeaseHoldOptions) {
+    this.#options = options;
+  }
+
+  get isOpen(): boolean {
+    return this.#options.protection.isOpen && this.#isLeased();
+  }
+
+  hold(lsn: Lsn, waiter: ReplyWaiter): void {
+    const { lease, protection, row, isFollower } = this.#options;
+    if (isFollower()) return protection.hold(lsn, waiter);
+    const { tenant, epoch } = row();
+    const refuse = (): void => waiter.release(new ObError('OBS_FAILOVER_LEASE_LOST', { tenant }));
+    const retry = (): boolean => {
+      if (lease.isRequired && row().epoch !== epoch) refuse();
+      else if (this.#isLeased()) waiter.release();
+      else if (this.#options.isClosed()) refuse();
+      else return false;
+      return true;
+    };
+    protection.hold(lsn, {
+      release: refusal => {
+        if (refusal !== undefined) waiter.release(refusal);
+        else if (!retry()) lease.wait({ retry, refuse });
+      },
+      undone: error => waiter.undone(error),
+    });
+  }
+
+  #isLeased(): boolean {
+    const { lease, log, row, isClosed } = this.#options;
+    if (!lease.isRequired) return true;
+    if (!lease.isHeld || row().fenced !== null) return false;
+    if (this.#checkedAt !== lease.interruptions && !isClosed() && log.holdsLease())
+      this.#checkedAt = lease.interruptions;
+    return this.#checkedAt === lease.interruptions;
+  }
+}

@@ -1,0 +1,108 @@
+/**
+ * Which standbys an automatic failover may promote, judged from their role rows and the primary's waivers. Pure.
+ *
+ * Must never rely on a promise that is waived, or that was made in another epoch or enrolment (X2).
+ */
+import { scnUnlimited } from '../../base/scalars.ts';
+import { possibleHeirs } from '../heir-notice.ts';
+import { protectionOf } from '../protection/record.ts';
+import { holdsWrites, type RoleRow } from '../row.ts';
+import type { Enrolment, Waiver } from './protocol.ts';
+import type { Revocation } from './site-core.ts';
+import { covers, wholeEpoch } from './waivers.ts';
+
+export interface FailoverTerms {
+  readonly enrolment: Pick<Enrolment, 'id' | 'others' | 'observeOnly'>;
+  /** The id of the site that would be replaced. */
+  readonly peer: string;
+}
+
+/** The order to promote one tenant. Its leader judges the row again once it has stopped pulling. */
+export interface AutomaticOrder extends FailoverTerms {
+  readonly generation: number;
+  readonly waiver: Waiver | null;
+}
+
+export type Eligibility =
+  /** `maxLossMs` is 0 for a synchronous tenant, and null for one without a bound. */
+  | { readonly kind: 'promote'; readonly maxLossMs: number | null }
+  | { readonly kind: 'stays'; readonly why: string };
+
+export const revocationOf = ({ enrolment, generation }: AutomaticOrder): Revocation => ({
+  enrolment: enrolment.id,
+  generation,
+});
+
+const openerOf = ({ openings, primary }: RoleRow, epoch: number): string | undefined =>
+  (openings.find(each => each.epoch === epoch) ?? (primary?.epoch === epoch ? primary : undefined))?.site;
+
+const stays = (why: string): Eligibility => ({ kind: 'stays', why });
+
+/** Null for a tenant whose primary is not at the other site. */
+export function eligibilityOf(row: RoleRow, terms: FailoverTerms, waiver: Waiver | null): Eligibility | null {
+  const { enrolment, peer } = terms;
+  const { mode, maxLagMs, promise = null } = protectionOf(row);
+  const isPromised =
+    promise?.enrolment === enrolment.id &&
+    promise.epoch === row.epoch &&
+    promise.standby.site === row.site &&
+    promise.standby.tenant === row.tenant;
+  const isPaused = row.recoveryUntilScn !== scnUnlimited && row.operation?.kind !== 'activate';
+  if (holdsWrites(row) || row.role !== 'STANDBY' || (isPaused && row.primary === null && !isPromised))
+    return null;
+  if (!isPromised && openerOf(row, row.epoch) !== peer) return null;
+  if (row.fenced !== null) return stays('it is fenced and has not been reinstated');
+  const isSwitching = row.switchoverStatus === 'PREPARE SWITCHING TO PRIMARY';
+  if (row.sealed !== null || (row.operation !== null && !isSwitching))
+    return stays('it has an unfinished role change');
+  if (isPaused) return stays('it stops at a recovery target');
+  if (covers(waiver, { epoch: row.epoch, version: wholeEpoch }))
+    return stays('its primary began a switchover');
+  if (isPromised && !covers(waiver, promise)) return { kind: 'promote', maxLossMs: promise.maxLagMs };
+  if (mode !== 'maximum-performance')
+    // No promises are made in observe-only mode.
+    return enrolment.observeOnly
+      ? { kind: 'promote', maxLossMs: maxLagMs ?? 0 }
+      : stays('it is degraded, still catching up, or not the standby that commits wait for');
+  if (enrolment.others !== 'promote') return stays('it is in maximum performance');
+  if (possibleHeirs(row).length > 0) return stays('its primary may have switched over to a third site');
+  return { kind: 'promote', maxLossMs: null };
+}
+
+export interface FailoverPlan {
+  readonly promote: readonly { readonly row: RoleRow; readonly maxLossMs: number | null }[];
+  readonly stay: readonly { readonly row: RoleRow; readonly why: string }[];
+  /** Some tenant would be promoted, and the setting allows those that would not. */
+  readonly isPossible: boolean;
+}
+
+export function planFailover(
+  rows: readonly RoleRow[],
+  terms: FailoverTerms,
+  waiverOf: (incarnation: string) => Waiver | null,
+): FailoverPlan {
+  const copies = Map.groupBy(rows, ({ incarnation }) => incarnation);
+  const promote: FailoverPlan['promote'][number][] = [];
+  const stay: FailoverPlan['stay'][number][] = [];
+  for (const row of rows) {
+    const found = eligibilityOf(row, terms, waiverOf(row.incarnation));
+    if (found === null) continue;
+    if (found.kind === 'stays') stay.push({ row, why: found.why });
+    else if (found.maxLossMs === null && copies.get(row.incarnation)?.length !== 1)
+      stay.push({ row, why: 'this site has several copies of it' });
+    else promote.push({ row, maxLossMs: found.maxLossMs });
+  }
+  const isBlocked = terms.enrolment.others === 'block' && stay.length > 0;
+  return { promote, stay, isPossible: promote.length > 0 && !isBlocked };
+}
+
+/** The tenant has an automatic failover, or the rollback of one, to finish. */
+export const isMidFailover = ({ operation }: RoleRow): boolean => operation?.automatic !== undefined;
+
+/** The other site may still take this tenant for its own, although it is or may become primary here. */
+export function blocksReturn(row: RoleRow, peer: string): boolean {
+  const { operation, fenced, unfenced, certificate } = row;
+  if (operation?.kind === 'activate') return true;
+  if (fenced !== null || unfenced === null || certificate === null) return false;
+  return certificate.automatic === true || openerOf(row, certificate.oldEpoch) === peer;
+}

@@ -1,0 +1,85 @@
+/**
+ * The messages of automatic failover. Each of two sites renews its lease with two grantors: the observer and the other site.
+ * Unknown fields are ignored. docs/automatic-failover.md has the safety argument.
+ */
+import { z } from 'zod';
+import type { MonoMs, WallMicros } from '../../base/scalars.ts';
+import { waiversMax, waiversPerRenewalMax } from '../limits.ts';
+
+const whole = z.int().min(0);
+const id = z.string().min(1).max(64);
+
+/** What happens if some tenants cannot fail over within a promise: no failover, one without them, or one with the asynchronous ones. */
+export const othersSettings = ['block', 'leave', 'promote'] as const;
+
+/** The settings of a pair of sites. They never change: other settings are a new enrolment, with a new id. */
+export const enrolmentSchema = z.object({
+  id,
+  sites: z.tuple([z.object({ id, name: z.string().max(128) }), z.object({ id, name: z.string().max(128) })]),
+  /** The length of a lease, and so the silence after which it may be revoked. */
+  thresholdMs: whole.min(1),
+  /** The least time between two automatic failovers. */
+  intervalMs: whole,
+  others: z.enum(othersSettings),
+  reinstates: z.boolean(),
+  observeOnly: z.boolean(),
+});
+export type Enrolment = z.output<typeof enrolmentSchema>;
+
+/** Voids a primary's promises for one tenant, up to this version of this epoch. */
+export const waiverSchema = z.object({ incarnation: id, epoch: whole, version: whole });
+export type Waiver = z.output<typeof waiverSchema>;
+
+export const renewalSchema = z.object({
+  enrolment: id,
+  site: id,
+  /** Grows whenever the sender has finished or abandoned a revocation. */
+  generation: whole,
+  /** Every server of the sender withholds its replies without a lease. */
+  isEnforced: z.boolean(),
+  /** To the observer: the sender wants the other site's lease revoked. */
+  revokes: z.boolean(),
+  /** The sender will start no revocation any more, and asks to be released from the lease. */
+  ends: z.boolean(),
+  waivers: z.array(waiverSchema).max(waiversPerRenewalMax).readonly(),
+});
+export type Renewal = z.output<typeof renewalSchema>;
+
+export const answerSchema = z.object({
+  /** `ended`: this grantor will never revoke the sender's lease. `unknown`: it has no such enrolment. */
+  outcome: z.enum(['granted', 'revoked', 'ended', 'unknown']),
+  /** The renewal's waivers are durable. */
+  isWaived: z.boolean().optional(),
+  /** From the observer: what it knows of the other site. */
+  other: z
+    .object({
+      silentMs: whole,
+      isEnforced: z.boolean(),
+      /** The sender's generation for which that site's lease is revoked. */
+      revokedIn: whole.nullable(),
+      /** All waivers, in response to `revokes` once the lease is revoked. */
+      waivers: z.array(waiverSchema).max(waiversMax).readonly().optional(),
+    })
+    .optional(),
+  /** From a site: the time of the last automatic failover that it knows of. */
+  failedOverAt: whole.nullable().optional(),
+});
+export type Answer = z.output<typeof answerSchema>;
+
+/** What a core has changed. Its driver must store this before it acts on any result that the core has returned. */
+export interface Changes<State> {
+  readonly state: State | null;
+  readonly waivers: readonly Waiver[];
+}
+
+export interface Instant {
+  readonly at: MonoMs;
+  readonly wall: WallMicros;
+}
+
+/** A holder measures its lease on both clocks, because the monotonic one may stand still while a machine is suspended. */
+export const elapsedMs = (since: Instant, now: Instant): number =>
+  Math.max(now.at - since.at, Math.abs(now.wall - since.wall) / 1_000);
+
+export const otherSite = ({ sites }: Enrolment, self: string): Enrolment['sites'][number] =>
+  sites[0].id === self ? sites[1] : sites[0];

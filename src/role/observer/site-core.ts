@@ -1,0 +1,257 @@
+/**
+ * One site's part in automatic failover, at the leader of its sys tenant. Pure. It holds this site's lease and passes it on to
+ * the servers, grants the other site's lease, and revokes that one together with the observer.
+ *
+ * Its driver acts on a result only after the changes so far are durable, and only if this server still led after the call.
+ * Must never confirm a failover unless both grantors have stopped and their leases have run out, or grant the other site's
+ * lease again before every promoted tenant is fenced there (X1).
+ */
+import type { MonoMs } from '../../base/scalars.ts';
+import { siteLeaseShare, waiversPerRenewalMax } from '../limits.ts';
+import {
+  type Answer,
+  type Changes,
+  type Enrolment,
+  elapsedMs,
+  type Instant,
+  otherSite,
+  type Renewal,
+  type Waiver,
+} from './protocol.ts';
+import type { ServerGrant } from './server-lease.ts';
+import { Waivers } from './waivers.ts';
+
+export type Grantor = 'observer' | 'peer';
+
+export interface SiteState {
+  readonly enrolment: Enrolment;
+  /** `starting`: some server may not know yet that it needs a lease. `ending`: waits until a grantor releases this site. */
+  readonly phase: 'starting' | 'on' | 'ending' | 'off';
+  readonly generation: number;
+  /** Of the other site's lease. `closing`: that site is back, so no further promotion may begin. */
+  readonly revocation: 'promoting' | 'closing' | null;
+  /** Wall time in microseconds. */
+  readonly failedOverAt: number | null;
+}
+
+/** Identifies the revocation that a promotion rests on. */
+export interface Revocation {
+  readonly enrolment: string;
+  readonly generation: number;
+}
+
+export const newSiteState = (enrolment: Enrolment): SiteState => ({
+  enrolment,
+  phase: 'starting',
+  generation: 0,
+  revocation: null,
+  failedOverAt: null,
+});
+
+/** `after` is the last enrolment that the sender saw here, so a delayed request cannot bring an ended one back. */
+export const mayEnrol = (state: SiteState | null, after: string | null): boolean =>
+  (state?.enrolment.id ?? null) === after && (state === null || state.phase === 'off');
+
+/** Whether this site's servers must hold a lease. */
+export const needsLease = (state: SiteState | null): boolean =>
+  state !== null && state.phase !== 'off' && !state.enrolment.observeOnly;
+
+export class SiteCore {
+  readonly waivers: Waivers;
+  readonly #self: string;
+  #state: SiteState;
+  #saved: SiteState;
+  #peerGrantedAt: MonoMs;
+  /** When the newest granted renewal was sent. */
+  #leasedAt: Instant | null = null;
+  #isRevoked = false;
+  /** The other site has asked for a lease since it was revoked. */
+  #isPeerBack = false;
+  /** The observer's revocation in this generation. `isComplete`: its waivers have been merged. */
+  #approval: { readonly isComplete: boolean } | null = null;
+  #wantsRevocation = false;
+  readonly #pending = new Set<Waiver>();
+
+  constructor(self: string, state: SiteState, waivers: Iterable<Waiver>, now: MonoMs) {
+    this.#self = self;
+    this.#state = state;
+    this.#saved = state;
+    this.waivers = new Waivers(waivers);
+    // The previous leader may have granted the lease a moment ago.
+    this.#peerGrantedAt = now;
+  }
+
+  get state(): SiteState {
+    return this.#state;
+  }
+
+  get peer(): Enrolment['sites'][number] {
+    return otherSite(this.#state.enrolment, this.#self);
+  }
+
+  /** A grantor has said that this site's lease is revoked, and none has granted it since. */
+  get isRevoked(): boolean {
+    return this.#isRevoked;
+  }
+
+  get isPeerBack(): boolean {
+    return this.#isPeerBack;
+  }
+
+  takeChanges(): Changes<SiteState> {
+    const state = this.#state === this.#saved ? null : this.#state;
+    this.#saved = this.#state;
+    return { state, waivers: this.waivers.takeUnsaved() };
+  }
+
+  // --- as a holder ---
+
+  /** Every server has dropped its lease and needs a new one. */
+  enforced(): void {
+    if (this.#state.phase === 'starting') this.#change({ phase: 'on' });
+  }
+
+  /** Null once the enrolment has ended. */
+  renewal(to: Grantor): Renewal | null {
+    const { enrolment, phase, generation } = this.#state;
+    if (phase === 'off') return null;
+    return {
+      enrolment: enrolment.id,
+      site: this.#self,
+      generation,
+      isEnforced: phase === 'on',
+      revokes: to === 'observer' && this.#wantsRevocation,
+      ends: phase === 'ending',
+      waivers: [...this.#pending].slice(0, waiversPerRenewalMax),
+    };
+  }
+
+  /** `sent`: a time before the renewal was sent. */
+  answered(renewal: Renewal, sent: Instant, { outcome, isWaived, other, failedOverAt }: Answer): void {
+    if (outcome === 'unknown') return;
+    this.#isRevoked = outcome === 'revoked';
+    if ((failedOverAt ?? 0) > (this.#state.failedOverAt ?? 0))
+      this.#change({ failedOverAt: failedOverAt ?? null });
+    if (outcome === 'ended') this.end(true);
+    if (outcome !== 'granted') return;
+    if (this.#leasedAt === null || sent.at > this.#leasedAt.at) this.#leasedAt = sent;
+    if (isWaived === true) for (const waiver of renewal.waivers) this.#pending.delete(waiver);
+    if (other?.revokedIn !== this.#state.generation || this.#state.revocation !== null) return;
+    this.waivers.merge(other.waivers ?? []);
+    this.#approval = { isComplete: this.#approval?.isComplete === true || other.waivers !== undefined };
+  }
+
+  /** A site that has revoked the other's lease cannot lose its own, so it needs no grantor. */
+  remainingMs(now: Instant): number {
+    const leaseMs = this.#state.enrolment.thresholdMs * siteLeaseShare;
+    if (this.#state.revocation !== null) return leaseMs;
+    return this.#leasedAt === null ? 0 : Math.max(0, leaseMs - elapsedMs(this.#leasedAt, now));
+  }
+
+  /** Null if the servers need no lease. */
+  grantToServer(now: Instant): ServerGrant | null {
+    if (!needsLease(this.#state)) return null;
+    const { id: enrolment, thresholdMs } = this.#state.enrolment;
+    const ms = Math.floor(this.remainingMs(now));
+    return { enrolment, peer: this.peer.id, thresholdMs, ms, isRevoked: this.#isRevoked };
+  }
+
+  /** The next renewals carry the waiver, until a grantor has stored it or `withdraw` is called. */
+  request(waiver: Waiver): void {
+    this.#pending.add(waiver);
+  }
+
+  /** Ends the request, and returns whether the promise is waived. */
+  withdraw(waiver: Waiver): boolean {
+    return !this.#pending.delete(waiver) || this.#state.phase === 'off';
+  }
+
+  isPending(waiver: Waiver): boolean {
+    return this.#pending.has(waiver) && this.#state.phase !== 'off';
+  }
+
+  /** `isReleased`: a grantor, or an operator, has said that this site's lease will never be revoked. */
+  end(isReleased: boolean): void {
+    const { phase, revocation } = this.#state;
+    const next = isReleased || revocation !== null ? 'off' : 'ending';
+    if (phase !== 'off' && phase !== next) this.#change({ phase: next });
+  }
+
+  // --- as a grantor ---
+
+  serve(renewal: Renewal, now: MonoMs): Answer {
+    const { enrolment, revocation, failedOverAt } = this.#state;
+    if (renewal.enrolment !== enrolment.id || renewal.site !== this.peer.id) return { outcome: 'unknown' };
+    if (revocation !== null) {
+      this.#isPeerBack = true;
+      return { outcome: 'revoked', failedOverAt };
+    }
+    if (renewal.ends) this.end(false);
+    if (this.#state.phase === 'ending' || this.#state.phase === 'off') return { outcome: 'ended' };
+    this.#peerGrantedAt = now;
+    this.#wantsRevocation = false;
+    return { outcome: 'granted', isWaived: this.waivers.accept(renewal.waivers), failedOverAt };
+  }
+
+  peerSilentMs(now: MonoMs): number {
+    return Math.floor(now - this.#peerGrantedAt);
+  }
+
+  /** The time until the last automatic failover is long enough ago. */
+  cooldownMs({ wall }: Instant): number {
+    const { failedOverAt, enrolment } = this.#state;
+    if (failedOverAt === null) return 0;
+    return Math.max(0, enrolment.intervalMs - Math.abs(wall - failedOverAt) / 1_000);
+  }
+
+  /** The lease that this site granted has run out, and nothing but the observer and the tenants prevents a revocation. */
+  mayRevoke(now: Instant): boolean {
+    const { phase, revocation, enrolment } = this.#state;
+    const isSilent = this.peerSilentMs(now.at) >= enrolment.thresholdMs;
+    return phase === 'on' && revocation === null && isSilent && this.cooldownMs(now) === 0;
+  }
+
+  /**
+   * Call after each answer of the observer. `hasPlan`: with the waivers known now, the tenants allow a failover. `ask`: send the
+   * observer a renewal at once.
+   */
+  consider(hasPlan: boolean, now: Instant): 'revoked' | 'abandoned' | 'ask' | 'wait' {
+    const approval = this.#approval;
+    const wanted = this.#wantsRevocation;
+    this.#wantsRevocation = hasPlan && this.mayRevoke(now);
+    if (this.#wantsRevocation && approval?.isComplete !== true) return wanted ? 'wait' : 'ask';
+    if (approval === null) return 'wait';
+    this.#approval = null;
+    if (!this.#wantsRevocation) {
+      this.#change({ generation: this.#state.generation + 1 });
+      return 'abandoned';
+    }
+    this.#wantsRevocation = false;
+    this.#isPeerBack = false;
+    this.#change({ revocation: 'promoting', failedOverAt: now.wall });
+    return 'revoked';
+  }
+
+  /** Whether a promotion that its tenant has already recorded may proceed. */
+  confirms({ enrolment, generation }: Revocation): boolean {
+    const state = this.#state;
+    const isCurrent = enrolment === state.enrolment.id && generation === state.generation;
+    return isCurrent && state.revocation === 'promoting' && !state.enrolment.observeOnly;
+  }
+
+  /** Call when every tenant has had its turn. Promotions end only if the other site is back to serve what is left. */
+  promoted(): void {
+    if (this.#state.revocation === 'promoting' && this.#isPeerBack) this.#change({ revocation: 'closing' });
+  }
+
+  /** Call if no role row `blocksReturn`. The rows must have been read after `closing` was durable. */
+  readmit(now: MonoMs): void {
+    if (this.#state.revocation !== 'closing') return;
+    this.#peerGrantedAt = now;
+    this.#change({ revocation: null, generation: this.#state.generation + 1 });
+  }
+
+  #change(change: Partial<SiteState>): void {
+    this.#state = { ...this.#state, ...change };
+  }
+}

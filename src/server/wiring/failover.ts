@@ -1,0 +1,146 @@
+/** Connects automatic failover to the root service, to the servers of this site, to the paired site and to the observer. */
+import { z } from 'zod';
+import type { ServerOperations } from '../../api/operations.ts';
+import { isSurvivable, ObError } from '../../base/errors.ts';
+import { sysTenantId } from '../../base/scalars.ts';
+import type { ClusterNode } from '../../cluster/cluster-node.ts';
+import type { NewEvent } from '../../ops/events/event-log.ts';
+import { cannotEnable, FailoverControl } from '../../ops/failover/failover-control.ts';
+import { FailoverStore } from '../../ops/failover/failover-store.ts';
+import { controlCallMs } from '../../ops/failover/limits.ts';
+import type { PeerLink } from '../../ops/failover/ports.ts';
+import type { SiteControl } from '../../ops/site/site-control.ts';
+import type { TenantHost } from '../../replica/host.ts';
+import { type SiteLease, siteLeaseOps } from '../../replica/site-lease.ts';
+import { waiversPerRenewalMax } from '../../role/limits.ts';
+import { waiverSchema } from '../../role/observer/protocol.ts';
+import { parseBody } from '../../rpc/node-body.ts';
+import type { NodeCalls } from '../../rpc/node-calls.ts';
+import type { SecretBox } from '../../rpc/secret-box.ts';
+import type { PeerConnection } from '../../standby/network/peer-connection.ts';
+import { SysSession } from '../../sys/sys-session.ts';
+import type { TenantEngine } from '../../tenant/engine.ts';
+import { connectObserver } from '../observer/client.ts';
+import { connectPairedSite, failoverOp, failoverRootOp } from './site.ts';
+
+export interface FailoverComponentsOptions {
+  readonly host: TenantHost;
+  readonly lease: SiteLease;
+  readonly node: ClusterNode;
+  readonly operations: ServerOperations;
+  readonly calls: NodeCalls;
+  readonly box: SecretBox;
+  readonly site: () => SiteControl;
+  readonly record: (event: NewEvent) => void;
+}
+
+const waiversBody = z.object({ waivers: z.array(waiverSchema).max(waiversPerRenewalMax) });
+const revocationBody = z.object({ enrolment: z.string(), generation: z.int() });
+const enforceBody = z.object({ reset: z.boolean() });
+const relayed = z.object({ user: z.string(), request: z.unknown() });
+
+export class FailoverComponents {
+  readonly #options: FailoverComponentsOptions;
+  #control: FailoverControl | null = null;
+
+  constructor(options: FailoverComponentsOptions) {
+    const { calls, lease } = options;
+    this.#options = options;
+    calls.onRequest(siteLeaseOps.renew, async () => ({ grant: await this.control().grantToServer() }));
+    calls.onRequest(siteLeaseOps.waive, async body =>
+      this.control().waive(parseBody(waiversBody, body).waivers),
+    );
+    calls.onRequest(siteLeaseOps.confirm, async body => ({
+      isConfirmed: await this.control().confirms(parseBody(revocationBody, body)),
+    }));
+    calls.onRequest(siteLeaseOps.enforce, async body => {
+      if (parseBody(enforceBody, body).reset) lease.reset();
+    });
+    calls.onRequest(failoverRootOp, async body => {
+      const { user, request } = parseBody(relayed, body);
+      return this.control().servePeer(user, request);
+    });
+  }
+
+  /** Runs automatic failover here until the returned function is called. `leads`: this leadership is inside its lease. */
+  async lead(engine: TenantEngine, leads: () => boolean): Promise<() => Promise<void>> {
+    const { host, box, operations, site, record } = this.#options;
+    const store = new FailoverStore(new SysSession(engine), box, host.clock);
+    const control = await FailoverControl.open({
+      ...host,
+      site: { id: host.siteId, name: host.clusterName },
+      store,
+      operations,
+      leads,
+      record,
+      pairings: () => site().pairings,
+      connectObserver,
+      connectPeer: user => this.#connectPeer(user),
+      listPeer: user => site().incarnationsAt(user),
+      askServers: reset => this.#askServers(reset),
+    }).catch(async (error: unknown) => {
+      await store.close();
+      throw error;
+    });
+    this.#control = control;
+    return () => {
+      this.#control = null;
+      control.stop();
+      return store.close();
+    };
+  }
+
+  /** Throws OBS_CLUSTER_NOT_LEADER unless this server leads the root service. */
+  control(): FailoverControl {
+    if (this.#control !== null) return this.#control;
+    const { self } = this.#options.host;
+    const leader = this.#options.node.leaders.leaderOf(sysTenantId);
+    throw new ObError('OBS_CLUSTER_NOT_LEADER', {
+      what: 'the root service',
+      self,
+      node: leader === self ? null : leader,
+    });
+  }
+
+  async #askServers(reset: boolean): Promise<void> {
+    const { calls, node, host } = this.#options;
+    await Promise.all(
+      node.root().rootState.topology.servers.map(async ({ nodeId, address }) => {
+        try {
+          await calls.request(nodeId, siteLeaseOps.enforce, { reset }, { timeoutMs: controlCallMs });
+        } catch (error) {
+          if (!isSurvivable(error)) throw error;
+          const server = `server ${address} of ${host.clusterName}`;
+          throw error.code === 'OBS_NODE_BAD_REQUEST'
+            ? cannotEnable(`${server} runs a release without it`, 'upgrade that server')
+            : cannotEnable(`${server} does not respond`, 'start that server, or remove it from the cluster');
+        }
+      }),
+    );
+  }
+
+  #connectPeer(user: string): PeerLink {
+    const { host, site } = this.#options;
+    let current: Promise<PeerConnection> | null = null;
+    const drop = (connecting: Promise<PeerConnection> | null): void => {
+      if (current === connecting) current = null;
+      connecting?.then(connection => connection.close()).catch(() => {});
+    };
+    const connect = async (timeoutMs: number): Promise<PeerConnection> => {
+      const { from, secret } = site().routeTo(user);
+      return connectPairedSite(host, from, secret, Math.min(timeoutMs, controlCallMs));
+    };
+    return {
+      ask: async (request, timeoutMs) => {
+        const connecting = (current ??= connect(timeoutMs));
+        try {
+          return await (await connecting).control(failoverOp, request, timeoutMs);
+        } catch (error) {
+          drop(connecting);
+          throw error;
+        }
+      },
+      close: () => drop(current),
+    };
+  }
+}
