@@ -42,7 +42,9 @@ test('only changes that are safe to make twice are repeatable', () => {
   const repeatable = Object.values(operations).filter(({ changes, route }) => changes && route.repeatable);
   expect(repeatable.map(({ method }) => method).sort()).toEqual([
     'checkpoint',
+    'disableAutoFailover',
     'drill',
+    'enableAutoFailover',
     'expireCells',
     'follow',
     'issueCredential',
