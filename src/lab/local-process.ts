@@ -30,6 +30,8 @@ export async function endProcess(child: ChildProcess, signal: NodeJS.Signals = '
 
 export class LocalProcess {
   readonly name: string;
+  /** A command that executes the process in its own place, such as `nsenter`. */
+  wrapper: readonly string[] = [];
   protected readonly logFile: string;
   #child: ChildProcess | undefined;
   #isPaused = false;
@@ -87,7 +89,8 @@ export class LocalProcess {
   /** Starts a command. The result reads its next line of JSON, and rejects if that is an error or the process has ended. */
   protected launch<Line>(words: readonly string[], env = process.env): () => Promise<Line> {
     const log = openSync(this.logFile, 'a', 0o600);
-    const child = spawn(process.execPath, [program, ...words, '--json'], {
+    const [command = '', ...parameters] = [...this.wrapper, process.execPath, program, ...words, '--json'];
+    const child = spawn(command, parameters, {
       stdio: ['ignore', 'pipe', log],
       env: Object.fromEntries(Object.entries(env).filter(isPassedOn)),
     });
