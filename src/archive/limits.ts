@@ -3,7 +3,13 @@
 // --- archive ---
 /** A segment is uploaded once it has this many log bytes, without waiting for the lag target. */
 export const segmentTargetBytes = 8_388_608;
+/** Runs and objects of this size or more use pooled buffers, which have room for a segment and one more group. */
+export const pooledBytesMin = 2_097_152;
+export const pooledBufferBytes = segmentTargetBytes + 2_097_152;
 export const segmentsInFlightMax = 4;
+/** For this long, and up to this many segments, a batch replaces each stored segment with the next one. */
+export const batchRefillMs = 1_000;
+export const batchSegmentsMax = 64;
 /** Log bytes in flight on the slowest link; a single group may be this large. */
 export const flightBytesMin = 1_048_576;
 export const compactionRunMin = 32;

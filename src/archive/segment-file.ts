@@ -11,7 +11,7 @@ import { type LogStreamId, type Lsn, lsn, type RoleEpoch, scn } from '../base/sc
 import { decodeGroup, samePosition } from '../codec/clog.ts';
 import type { SegmentRecord } from '../codec/manifest.ts';
 import { decodeSegment, encodeSegment } from '../codec/segment.ts';
-import { compress, decompress, isCompressible } from './compression.ts';
+import { compress, decompress, freeCompressed, isCompressible } from './compression.ts';
 
 const threadedHashBytesMin = 1_048_576;
 
@@ -33,7 +33,13 @@ export interface PackedSegment {
   readonly sha256: string;
 }
 
-export async function packSegment(log: ArchivedLog, epoch: RoleEpoch, run: LogChunk): Promise<PackedSegment> {
+/** Overwrites `into`, if given, which may hold the run behind the room for a header. */
+export async function packSegment(
+  log: ArchivedLog,
+  epoch: RoleEpoch,
+  run: LogChunk,
+  into?: Uint8Array,
+): Promise<PackedSegment> {
   const packed = isCompressible(run.bytes) ? await compress(run.bytes) : run.bytes;
   const helps = packed.length < run.bytes.length;
   const header = {
@@ -45,7 +51,8 @@ export async function packSegment(log: ArchivedLog, epoch: RoleEpoch, run: LogCh
     compression: helps ? ('zstd' as const) : ('none' as const),
     rawBytes: run.bytes.length,
   };
-  const bytes = encodeSegment(header, helps ? packed : run.bytes);
+  const bytes = encodeSegment(header, helps ? packed : run.bytes, into);
+  if (packed !== run.bytes) freeCompressed(packed);
   return { bytes, sha256: await sha256InThread(bytes) };
 }
 

@@ -4,10 +4,10 @@
  */
 import { must } from '../base/assert.ts';
 import { ObError } from '../base/errors.ts';
-import type { LogChunk } from '../base/log-access.ts';
 import type { RoleEpoch } from '../base/scalars.ts';
 import type { SegmentRecord } from '../codec/manifest.ts';
 import type { ObjectStore } from '../platform/object-store.ts';
+import { type LogRun, runBuffers } from './archiver/log-run.ts';
 import type { TenantLayout } from './layout.ts';
 import { type ArchivedLog, packSegment, type SegmentRun, unpackSegment } from './segment-file.ts';
 
@@ -24,11 +24,12 @@ export class SegmentShelf {
     this.#log = log;
   }
 
+  /** Uses up a pooled run: its bytes are overwritten, and its buffer is reused. */
   async store(
-    run: LogChunk,
+    run: LogRun,
     where: { readonly roundId: number; readonly pieceId: number; readonly epoch: RoleEpoch },
   ): Promise<SegmentRecord> {
-    const packed = await packSegment(this.#log, where.epoch, run);
+    const packed = await packSegment(this.#log, where.epoch, run, run.pooled);
     const { start, end } = run;
     const key = this.#layout.segment({
       ...where,
@@ -37,7 +38,8 @@ export class SegmentShelf {
       end: end.lsn,
       sha256: packed.sha256,
     });
-    await this.#store.put(key, packed.bytes);
+    await this.#store.put(key, packed.bytes, packed.sha256);
+    if (run.pooled !== undefined) runBuffers.give(run.pooled);
     return { key, sha256: packed.sha256, storedBytes: packed.bytes.length, ...where, start, end };
   }
 

@@ -11,7 +11,7 @@ import type { LogPosition } from '../base/log-access.ts';
 import { type LogStreamId, logStreamId, lsn, type RoleEpoch, roleEpoch, scn } from '../base/scalars.ts';
 import { segmentRawBytesMax } from './limits.ts';
 
-const segmentHeaderBytes = 176;
+export const segmentHeaderBytes = 176;
 const segmentVersion = 1;
 
 const magic = 0x4753424f; // "OBSG"
@@ -35,13 +35,15 @@ export type SegmentDecoding =
   | { readonly kind: 'newer'; readonly version: number }
   | { readonly kind: 'problem'; readonly why: string };
 
-export function encodeSegment(header: SegmentHeader, body: Uint8Array): Uint8Array {
+/** Writes to the start of `into`, if given. A body that lies behind the header there already is not copied. */
+export function encodeSegment(header: SegmentHeader, body: Uint8Array, into?: Uint8Array): Uint8Array {
   assert(header.end.lsn - header.start.lsn === header.rawBytes, 'a segment holds exactly its LSN range');
   assert(header.rawBytes <= segmentRawBytesMax, 'a segment is bounded');
   const name = new TextEncoder().encode(header.incarnation);
   assert(name.length > 0 && name.length <= incarnationBytesMax, 'an incarnation has 1 to 64 bytes');
-  const bytes = new Uint8Array(segmentHeaderBytes + body.length);
-  const view = new DataView(bytes.buffer);
+  const length = segmentHeaderBytes + body.length;
+  const bytes = into?.fill(0, 0, segmentHeaderBytes).subarray(0, length) ?? new Uint8Array(length);
+  const view = new DataView(bytes.buffer, bytes.byteOffset);
   const u64 = (at: number, value: number) => view.setBigUint64(at, BigInt(value), true);
   view.setUint32(0, magic, true);
   view.setUint16(4, segmentVersion, true);

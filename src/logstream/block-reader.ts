@@ -6,7 +6,14 @@ import { groupBytesMax } from '../base/limits.ts';
 import type { LogChunk, LogPosition } from '../base/log-access.ts';
 import { type Lsn, lsn, type Scn } from '../base/scalars.ts';
 import { blockHeaderBytes, blockIdOf, blockStart, decodeBlockHeader } from '../codec/block-header.ts';
-import { type ClogProblem, decodeGroup, isProblem, problem } from '../codec/clog.ts';
+import {
+  type ClogProblem,
+  decodeGroup,
+  decodeGroupHeader,
+  groupHeaderBytes,
+  isProblem,
+  problem,
+} from '../codec/clog.ts';
 import type { ClosedGroup } from '../codec/group-builder.ts';
 import type { BlockStore } from './block-store.ts';
 import { KnownPositions } from './known-positions.ts';
@@ -19,6 +26,13 @@ const smallSlackBytes = 16_384;
  * start of a block whose header is damaged.
  */
 export type ReadProblem = ClogProblem & { readonly at?: LogPosition; readonly isHeaderLost?: boolean };
+
+export interface ReadTargets {
+  /** receives the groups themselves */
+  readonly groups?: ClosedGroup[] | undefined;
+  /** receives the bytes, as in `LogReader.read` */
+  readonly into?: Uint8Array | undefined;
+}
 
 export class BlockReader {
   readonly #store: BlockStore;
@@ -44,9 +58,13 @@ export class BlockReader {
   /**
    * Reads groups, starting with the one that holds byte `from`, which is before `end`. Returns at least one, up to
    * `bytesMax`, inside one block and none beyond `end`.
-   * @param groups receives the groups themselves
    */
-  async read(from: Lsn, bytesMax: number, end: Lsn, groups?: ClosedGroup[]): Promise<LogChunk | ReadProblem> {
+  async read(
+    from: Lsn,
+    bytesMax: number,
+    end: Lsn,
+    { groups, into }: ReadTargets = {},
+  ): Promise<LogChunk | ReadProblem> {
     const cuts = this.#cuts;
     const near = await this.#near(from);
     if (isProblem(near)) return near;
@@ -59,7 +77,8 @@ export class BlockReader {
     let slack = smallSlackBytes;
     for (;;) {
       const wanted = start === undefined ? from - position.lsn : bytesMax - bytes;
-      const piece = await this.#store.read(position.lsn, Math.min(blockReadBytes, wanted) + slack);
+      const length = Math.min(blockReadBytes, wanted) + slack;
+      const piece = await this.#store.read(position.lsn, length, into?.subarray(bytes));
       let offset = 0;
       let from0 = 0;
       let isFull = false;
@@ -69,6 +88,10 @@ export class BlockReader {
           if (!group.incomplete || (offset === 0 && slack === groupBytesMax))
             return { ...group, at: position };
           if (offset === 0) slack = groupBytesMax;
+          // The rest of a group that will not fit is not worth another read.
+          const header = decodeGroupHeader(piece, offset, position.lsn);
+          const groupBytes = isProblem(header) ? 0 : groupHeaderBytes + header.payloadBytes;
+          isFull = start !== undefined && bytes + groupBytes > bytesMax;
           break;
         }
         if (group.end.lsn > from) {
@@ -92,7 +115,12 @@ export class BlockReader {
         offset += group.bytes.length;
         position = group.end;
       }
-      if (start !== undefined) parts.push(piece.subarray(from0, offset));
+      if (start !== undefined) {
+        const part = piece.subarray(from0, offset);
+        parts.push(part);
+        // This copies nothing if the part was read into its place.
+        into?.set(part, bytes - part.length);
+      }
       const isDone = position.lsn >= end || blockIdOf(position.lsn, this.#store.blockBytes) !== block;
       if (start !== undefined && (isFull || isDone || bytes >= bytesMax)) {
         if (cuts === this.#cuts) this.#known.onRead(position);
@@ -100,7 +128,9 @@ export class BlockReader {
         return {
           start,
           end: position,
-          bytes: parts.length === 1 && only !== undefined ? only : Buffer.concat(parts),
+          bytes:
+            into?.subarray(0, bytes) ??
+            (parts.length === 1 && only !== undefined ? only : Buffer.concat(parts)),
         };
       }
     }

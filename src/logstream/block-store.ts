@@ -156,17 +156,17 @@ export class BlockStore {
   }
 
   /** Log bytes [from, from + length) of one block; short where its file ends. */
-  async read(from: Lsn, length: number): Promise<Uint8Array> {
+  async read(from: Lsn, length: number, into?: Uint8Array): Promise<Uint8Array> {
     const blockId = blockIdOf(from, this.blockBytes);
     const position = positionInBlock(from, this.blockBytes);
-    return this.readFile(blockId, position, Math.min(length, this.blockBytes - position));
+    return this.readFile(blockId, position, Math.min(length, this.blockBytes - position), into);
   }
 
   /** Reads bytes of a block's file. Unreadable sectors are returned as damaged data. */
-  async readFile(blockId: number, position: number, length: number): Promise<Uint8Array> {
+  async readFile(blockId: number, position: number, length: number, into?: Uint8Array): Promise<Uint8Array> {
     const file = await this.#options.disk.open(this.path(blockId), { create: false });
     try {
-      return await readAround(file, position, length);
+      return await readAround(file, position, length, into);
     } finally {
       await file.close();
     }

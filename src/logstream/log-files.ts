@@ -13,7 +13,7 @@ import { type ClogProblem, decodeGroups, isProblem } from '../codec/clog.ts';
 import type { ClosedGroup } from '../codec/group-builder.ts';
 import { codeOf } from '../platform/disk.ts';
 import type { Logger } from '../platform/logger.ts';
-import { BlockReader, type ReadProblem } from './block-reader.ts';
+import { BlockReader, type ReadTargets, type ReadProblem } from './block-reader.ts';
 import { type BlockStore, isDiskFull } from './block-store.ts';
 import { LogTail } from './log-tail.ts';
 import { diskError } from './refusals.ts';
@@ -119,14 +119,13 @@ export class LogFiles {
   /**
    * Reads groups from disk, from the one that holds byte `from` up to `end`. Throws OBS_LOG_CORRUPT, OBS_LOG_BUSY if
    * some of them were truncated meanwhile, and what the disk throws.
-   * @param options.groups receives the groups themselves
    * @param options.mends whether to repair damaged log from another replica
    */
   async read(
     from: Lsn,
     bytesMax: number,
     end: Lsn,
-    { mends = true, groups }: { readonly mends?: boolean; readonly groups?: ClosedGroup[] } = {},
+    { mends = true, ...targets }: ReadTargets & { readonly mends?: boolean } = {},
   ): Promise<LogChunk> {
     const { stream } = this.#options;
     const cuts = this.#cuts;
@@ -137,8 +136,8 @@ export class LogFiles {
     this.#reads.add(reading);
     try {
       for (let mended = -1; ; ) {
-        groups?.splice(0);
-        const found = await this.#reader.read(from, bytesMax, end, groups).catch((error: unknown) => {
+        targets.groups?.splice(0);
+        const found = await this.#reader.read(from, bytesMax, end, targets).catch((error: unknown) => {
           // The file may have been removed by a truncation.
           mustBeThere(end);
           throw error;

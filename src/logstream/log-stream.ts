@@ -358,10 +358,10 @@ export class LogStream implements LogAccess, ReplicatedLog {
 
   // --- reading ---
 
-  async read(from: Lsn, bytesMax: number): Promise<LogChunk> {
+  async read(from: Lsn, bytesMax: number, into?: Uint8Array): Promise<LogChunk> {
     const recent = this.readRecent(from, bytesMax);
     if (recent !== undefined) return recent;
-    return this.#readDisk(from, bytesMax, true);
+    return this.#readDisk(from, bytesMax, true, into);
   }
 
   /** Like `read`, but only from memory. Returns an empty chunk at the end, and undefined if `from` is not cached. */
@@ -372,11 +372,11 @@ export class LogStream implements LogAccess, ReplicatedLog {
     return this.#files.recent(from, Math.min(bytesMax, readBytesMax), committed.lsn);
   }
 
-  async #readDisk(from: Lsn, bytesMax: number, mends: boolean): Promise<LogChunk> {
+  async #readDisk(from: Lsn, bytesMax: number, mends: boolean, into?: Uint8Array): Promise<LogChunk> {
     this.#mustBeReadable(from);
     const end = this.#driver.committed.lsn;
     try {
-      return await this.#files.read(from, Math.min(bytesMax, readBytesMax), end, { mends });
+      return await this.#files.read(from, Math.min(bytesMax, readBytesMax), end, { mends, into });
     } catch (error) {
       if (error instanceof ObError || error instanceof AssertionError) throw error;
       // A block that was recycled while it was read.

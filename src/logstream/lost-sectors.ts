@@ -13,8 +13,13 @@ const pageBytes = 4_096;
 const lostByte = 0xff;
 
 /** Like `DiskFile.read`, but replaces unreadable bytes with `lostByte`. */
-export async function readAround(file: DiskFile, position: number, length: number): Promise<Uint8Array> {
-  const found = await readWhole(file, position, length);
+export async function readAround(
+  file: DiskFile,
+  position: number,
+  length: number,
+  into?: Uint8Array,
+): Promise<Uint8Array> {
+  const found = await readWhole(file, position, length, into);
   if (found !== undefined) return found;
   const firstPage = Math.floor(position / pageBytes);
   const pages = Math.ceil((position + length) / pageBytes) - firstPage;
@@ -64,9 +69,14 @@ export async function writeOver(
 
 const lost = (length: number): Uint8Array => new Uint8Array(length).fill(lostByte);
 
-async function readWhole(file: DiskFile, position: number, length: number): Promise<Uint8Array | undefined> {
+async function readWhole(
+  file: DiskFile,
+  position: number,
+  length: number,
+  into?: Uint8Array,
+): Promise<Uint8Array | undefined> {
   try {
-    return await file.read(position, length);
+    return await file.read(position, length, into);
   } catch (error) {
     if (codeOf(error) !== 'EIO') throw error;
     return undefined;

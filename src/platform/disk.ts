@@ -18,8 +18,8 @@ import { descriptorRetryMs, writeFragmentsMax } from '../base/limits.ts';
 
 export interface DiskFile {
   readonly path: string;
-  /** The bytes at `position`; fewer than `length` only at the end of the file. */
-  read(position: number, length: number): Promise<Uint8Array>;
+  /** The bytes at `position`; fewer than `length` only at the end of the file. They may be returned in `into`. */
+  read(position: number, length: number, into?: Uint8Array): Promise<Uint8Array>;
   /** Resolves when the bytes are on stable storage. At most one at a time. */
   writeDurable(position: number, parts: readonly Uint8Array[]): Promise<void>;
   /** Ordinary write; durable only after `sync`. */
@@ -150,13 +150,14 @@ class NodeFile implements DiskFile {
   }
 
   /** Large buffers cause major garbage collections, and most block files are much smaller than one read. */
-  async read(position: number, length: number): Promise<Uint8Array> {
+  async read(position: number, length: number, into?: Uint8Array): Promise<Uint8Array> {
+    if (into !== undefined && into.length >= length) return this.#read(position, into.subarray(0, length));
     const leftBytes = length > smallReadBytes ? (await this.size()) - position : length;
-    return this.#read(position, Math.max(0, Math.min(length, leftBytes)));
+    return this.#read(position, new Uint8Array(Math.max(0, Math.min(length, leftBytes))));
   }
 
-  #read(position: number, length: number): Promise<Uint8Array> {
-    const bytes = new Uint8Array(length);
+  #read(position: number, bytes: Uint8Array): Promise<Uint8Array> {
+    const { length } = bytes;
     return new Promise((resolve, reject) => {
       const readOn = (offset: number): void => {
         fs.read(this.#durable, bytes, offset, length - offset, position + offset, (error, count) => {

@@ -22,8 +22,12 @@ export interface ObjectStore {
    * `exists`: other bytes were there before.
    */
   putIfAbsent(key: string, bytes: Uint8Array): Promise<'created' | 'exists'>;
-  /** Creates or overwrites with no condition. Only for content-determined keys (a repeat writes equal bytes). */
-  put(key: string, bytes: Uint8Array): Promise<void>;
+  /**
+   * Creates or overwrites with no condition. Only for content-determined keys (a repeat writes equal bytes). The caller may
+   * reuse `bytes` after a success.
+   * @param sha256 of the bytes, in hex, if the caller has it
+   */
+  put(key: string, bytes: Uint8Array, sha256?: string): Promise<void>;
   /** Removes if present. */
   delete(key: string): Promise<void>;
   /**

@@ -157,7 +157,7 @@ export class Instruments implements ReplicaObserver, SqlObserver {
       get: key => read(store.get(key)),
       getRange: (key, start, length) => read(store.getRange(key, start, length)),
       putIfAbsent: (key, bytes) => write(store.putIfAbsent(key, bytes), bytes),
-      put: (key, bytes) => write(store.put(key, bytes), bytes),
+      put: (key, bytes, sha256) => write(store.put(key, bytes, sha256), bytes),
       delete: key => this.#counted('delete', store.delete(key)),
       list: (prefix, options) => this.#counted('list', store.list(prefix, options)),
       close: () => store.close(),
@@ -169,7 +169,7 @@ export class Instruments implements ReplicaObserver, SqlObserver {
     return {
       path: file.path,
       writeDurable: (position, parts) => this.#timed(this.#fsyncs, file.writeDurable(position, parts)),
-      read: (position, length) => file.read(position, length),
+      read: (position, length, into) => file.read(position, length, into),
       write: (position, bytes) => file.write(position, bytes),
       sync: () => file.sync(),
       truncate: length => file.truncate(length),

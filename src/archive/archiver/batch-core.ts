@@ -11,6 +11,7 @@ import { type Lsn, lsn, type MonoMs, type Scn } from '../../base/scalars.ts';
 import type { ArchiveState, ManifestRecord, RoundRecord, SegmentRecord } from '../../codec/manifest.ts';
 import type { PieceCut, ReadRun } from './language.ts';
 import { openRoundOf, pieceOf } from '../chain/chain-core.ts';
+import { batchRefillMs, batchSegmentsMax, segmentTargetBytes } from '../limits.ts';
 
 export interface Batch {
   readonly since: MonoMs;
@@ -77,6 +78,13 @@ export const nextRead = (batch: Batch): { readonly from: Lsn; readonly continues
     ? { from: batch.from, continues: batch.continues }
     : { from: last.end.lsn, continues: last.end };
 };
+
+/** Whether to read another run now. Refilling keeps a fast store busy, and its time limit keeps the manifest from being late. */
+export function takesRun(batch: Batch, committed: Lsn, flightBytesMax: number, now: MonoMs): boolean {
+  if (batch.reading || committed - nextRead(batch).from < segmentTargetBytes) return false;
+  const isRefilled = now < batch.since + batchRefillMs && batch.runs.length < batchSegmentsMax;
+  return (batch.runs.length - (isRefilled ? batch.stored.size : 0)) * segmentTargetBytes < flightBytesMax;
+}
 
 export const withRun = (batch: Batch, run: ReadRun): Batch => ({
   ...batch,

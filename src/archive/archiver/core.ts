@@ -35,6 +35,7 @@ import {
   emptyRoundRecords,
   nextRead,
   openBatch,
+  takesRun,
   withRun,
 } from './batch-core.ts';
 import { type ChainHead, headEpochOf, openRoundOf, ownerOf } from '../chain/chain-core.ts';
@@ -263,6 +264,7 @@ export class ArchiveCore {
       case 'segmentStored': {
         const batch = this.#batch();
         this.#patchBatch({ stored: new Map([...batch.stored, [result.runId, result.record]]) });
+        if (this.#mode.kind === 'running') this.#readMore(now);
         this.#finishBatch(now);
         return;
       }
@@ -580,9 +582,12 @@ export class ArchiveCore {
       roundId: batch.roundId,
       epoch: this.#settings.epoch,
     });
-    const left = must(this.#committed, 'a committed end').lsn - run.end.lsn;
-    const hasRoom = batch.runs.length * segmentTargetBytes < this.#flight.bytesMax;
-    if (hasRoom && left >= segmentTargetBytes) this.#readNext(batch);
+    this.#readMore(now);
+  }
+
+  #readMore(now: ArchiverTime): void {
+    const [batch, committed] = [this.#batch(), must(this.#committed, 'a committed end')];
+    if (takesRun(batch, committed.lsn, this.#flight.bytesMax, now.mono)) this.#readNext(batch);
   }
 
   #finishBatch(now: ArchiverTime): void {

@@ -6,7 +6,7 @@
 import { AssertionError, assert, must, unreachable } from '../../base/assert.ts';
 import { isSurvivable, ObError } from '../../base/errors.ts';
 import { archiveRunBytesMax, optionalHoldBytesDefault } from '../../base/limits.ts';
-import type { LogChunk, LogHold, LogPosition, ReplicatedLog } from '../../base/log-access.ts';
+import type { LogHold, LogPosition, ReplicatedLog } from '../../base/log-access.ts';
 import { type Lsn, lsn, type RoleEpoch, type Scn, scn } from '../../base/scalars.ts';
 import type { RoundRecord, SealRecord, SegmentRecord } from '../../codec/manifest.ts';
 import type { Timer } from '../../platform/clock.ts';
@@ -28,7 +28,7 @@ import { EpochFence } from '../chain/epoch-fence.ts';
 import { auditArchive, inspectArchive } from '../inspection.ts';
 import { TenantLayout } from '../layout.ts';
 import { archiverNoticeMs, archiverQuietMs, idleArchiveMsDefault, manifestDeletionsMax } from '../limits.ts';
-import { readLogRange, readLogRun } from './log-run.ts';
+import { type LogRun, readLogRange, readLogRun } from './log-run.ts';
 import { ManifestChain } from '../chain/manifest-chain.ts';
 import { compareHistory, type OpenedEpoch } from './missed-epochs.ts';
 import { QuietMarkers } from '../watermark/quiet-markers.ts';
@@ -96,9 +96,9 @@ export class Archiver {
   readonly #chain: ManifestChain;
   readonly #shelf: SegmentShelf;
   readonly #nonce: string;
-  readonly #runs = new Map<number, LogChunk>();
+  readonly #runs = new Map<number, { readonly chunk: LogRun; readonly claim: RunClaim }>();
   readonly #budget: RunBudget;
-  /** of the runs in hand, and of the one that is read */
+  /** of the batch's runs, including the one that is being read */
   readonly #claims: RunClaim[] = [];
   readonly #callers = new Map<number, Caller>();
   #nextRunId = 1;
@@ -307,9 +307,11 @@ export class Archiver {
         return this.#work(effect.generation, () => this.#readRun(effect));
       case 'storeRun':
         return this.#work(effect.generation, async () => {
-          const chunk = must(this.#runs.get(effect.run.runId), 'a run in hand');
+          const { chunk, claim } = must(this.#runs.get(effect.run.runId), 'a run in hand');
           const { roundId, epoch, run } = effect;
           const record = await this.#shelf.store(chunk, { roundId, pieceId: run.pieceId, epoch });
+          this.#runs.delete(run.runId);
+          claim.release();
           return { kind: 'segmentStored', runId: run.runId, record };
         });
       case 'writeManifest':
@@ -447,7 +449,7 @@ export class Archiver {
     this.#claims.push(claim);
     if (claim.granted !== null) {
       // Everybody could wait for what the others have: a batch that has begun goes with what it has.
-      if (this.#runs.size > 0) {
+      if (this.#claims.length > 1) {
         claim.release();
         return { kind: 'runEmpty' };
       }
@@ -465,7 +467,7 @@ export class Archiver {
       case 'run': {
         const { chunk, firstScn, pieceId, substantial } = reading;
         const runId = this.#nextRunId++;
-        this.#runs.set(runId, chunk);
+        this.#runs.set(runId, { chunk, claim });
         return {
           kind: 'runRead',
           run: { runId, start: chunk.start, end: chunk.end, firstScn, pieceId, substantial },

@@ -4,23 +4,34 @@
  * Must never read past the committed end (H1).
  */
 import { assert, must } from '../../base/assert.ts';
+import { BufferPool } from '../../base/buffer-pool.ts';
 import { isObError, ObError } from '../../base/errors.ts';
+import { groupBytesMax } from '../../base/limits.ts';
 import type { LogChunk, LogPosition, ReplicatedLog } from '../../base/log-access.ts';
 import { type Lsn, lsn, type Scn } from '../../base/scalars.ts';
 import { decodeGroupHeader, decodeGroups, isProblem, samePosition } from '../../codec/clog.ts';
 import { decodeEntries } from '../../codec/clog-entry.ts';
+import { segmentHeaderBytes } from '../../codec/segment.ts';
 import type { PieceCut } from './language.ts';
 import { pieceOf } from '../chain/chain-core.ts';
+import { pooledBufferBytes, pooledBytesMin } from '../limits.ts';
 import { joinBytes } from '../store/object-key.ts';
 import { indexRun } from '../segment-file.ts';
 
 /** Runs above this are not searched for changes: keep-alives are small. */
 const keepAliveRunBytesMax = 65_536;
 
+export const runBuffers = new BufferPool(pooledBufferBytes);
+
+export interface LogRun extends LogChunk {
+  /** one of `runBuffers`, which has the bytes behind the room for a segment header */
+  readonly pooled?: Uint8Array<ArrayBuffer> | undefined;
+}
+
 export type RunReading =
   | {
       readonly kind: 'run';
-      readonly chunk: LogChunk;
+      readonly chunk: LogRun;
       readonly firstScn: Scn;
       readonly pieceId: number;
       readonly substantial: boolean;
@@ -34,7 +45,9 @@ export async function readLogRun(
   dest: string,
   wanted: { from: Lsn; continues: LogPosition | null; bytesMax: number; pieces: PieceCut },
 ): Promise<RunReading> {
-  const chunk = await readOn(log, wanted);
+  const size = Math.min(wanted.bytesMax, log.state().end.lsn - wanted.from);
+  const pooled = size >= pooledBytesMin ? runBuffers.take() : undefined;
+  const chunk = await readOn(log, wanted, pooled?.subarray(segmentHeaderBytes));
   if (chunk === 'recycled') return { kind: 'recycled', begin: log.state().beginLsn };
   const { stream } = log.state();
   const corrupt = (at: Lsn, what: string) => new ObError('OBS_LOG_CORRUPT', { stream, lsn: at, what });
@@ -52,7 +65,7 @@ export async function readLogRun(
   assert(end.lsn === lsn(start.lsn + bytes.length), 'a run is as long as its LSN range');
   return {
     kind: 'run',
-    chunk: { start, end, bytes },
+    chunk: { start, end, bytes, pooled },
     firstScn: first.maxScn,
     pieceId,
     substantial: bytes.length > keepAliveRunBytesMax || holdsChanges(start, bytes),
@@ -78,16 +91,24 @@ export async function readLogRange(
   return indexed.kind !== 'problem' && samePosition(indexed.run.end, end) ? { start, end, bytes } : undefined;
 }
 
-/** Joins reads, which end at blocks, up to the wanted size. */
+/** Joins reads, which end at blocks, up to about the wanted size. */
 async function readOn(
   log: ReplicatedLog,
   { from, continues, bytesMax }: { from: Lsn; continues: LogPosition | null; bytesMax: number },
+  into?: Uint8Array,
 ): Promise<LogChunk | 'recycled'> {
   const parts: LogChunk[] = [];
   let size = 0;
   let at = from;
-  while (size < bytesMax) {
-    const chunk = await readPart(log, at, parts.at(-1)?.end ?? continues, bytesMax - size);
+  // A group that does not fit into the last bit would be read for nothing.
+  while (size <= bytesMax - Math.min(groupBytesMax, bytesMax / 8)) {
+    const chunk = await readPart(
+      log,
+      at,
+      parts.at(-1)?.end ?? continues,
+      bytesMax - size,
+      into?.subarray(size),
+    );
     if (parts.length > 0) {
       // a last group may be larger than what was left: it is for the next run
       if (chunk === undefined || chunk.bytes.length === 0 || size + chunk.bytes.length > bytesMax) break;
@@ -100,14 +121,19 @@ async function readOn(
       return 'recycled';
     }
     parts.push(chunk);
+    // This copies nothing if the chunk was read into its place.
+    into?.set(chunk.bytes, size);
     size += chunk.bytes.length;
     at = chunk.end.lsn;
     if (chunk.bytes.length === 0) break;
   }
-  const [first, ...more] = parts;
-  if (first === undefined || more.length === 0) return must(first, 'a chunk');
-  const { end } = must(parts.at(-1), 'a chunk');
-  return { start: first.start, end, bytes: joinBytes(parts.map(({ bytes }) => bytes)) };
+  const [first, { end }] = [must(parts[0], 'a chunk'), must(parts.at(-1), 'a chunk')];
+  if (into === undefined && parts.length === 1) return first;
+  return {
+    start: first.start,
+    end,
+    bytes: into?.subarray(0, size) ?? joinBytes(parts.map(({ bytes }) => bytes)),
+  };
 }
 
 /** Log that is recycled here may be elsewhere, behind the position that it `follows`; undefined if it is not. */
@@ -116,9 +142,10 @@ async function readPart(
   from: Lsn,
   follows: LogPosition | null,
   bytesMax: number,
+  into?: Uint8Array,
 ): Promise<LogChunk | undefined> {
   try {
-    return await log.read(from, bytesMax);
+    return await log.read(from, bytesMax, into);
   } catch (error) {
     if (!isObError(error, 'OBS_LOG_RECYCLED')) throw error;
     return follows === null ? undefined : log.readElsewhere(follows);

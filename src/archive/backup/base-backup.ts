@@ -81,7 +81,7 @@ async function storePieces(
     const packed = await compress(bytes);
     const sha256 = await sha256InThread(packed);
     const key = layout.backupPiece(backupId, index, sha256);
-    await store.put(key, packed);
+    await store.put(key, packed, sha256);
     stored.push(key);
     return { key, sha256, position, rawBytes: bytes.length, storedBytes: packed.length };
   });

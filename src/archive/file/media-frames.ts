@@ -2,7 +2,7 @@
  * The pipe protocol between a server and its media processes: a small JSON header followed by the object's raw bytes. Node's
  * built-in IPC is not used because it copies large objects many times and stalls the sender.
  */
-import type { Readable, Writable } from 'node:stream';
+import type { Writable } from 'node:stream';
 import type { ErrorDetails } from '../../base/errors.ts';
 import type { ObjectDirectory } from './object-directory.ts';
 
@@ -46,50 +46,51 @@ export function writeFrame(to: Writable, head: MediaRequest | MediaAnswer, body?
   if (body !== undefined && body.length > 0) to.write(body);
 }
 
-export function readFrames<Head extends MediaRequest | MediaAnswer>(
-  from: Readable,
-  take: (head: Head, body: Uint8Array | undefined) => void,
-): void {
-  let prefix: Buffer | null = null;
-  let part = new Part(prefixBytes);
-  from.on('data', (chunk: Buffer) => {
-    let rest = chunk;
-    while (rest.length > 0) {
-      rest = rest.subarray(part.fill(rest));
-      if (!part.isWhole) continue;
-      if (prefix === null) {
-        prefix = part.bytes;
-        part = new Part(prefix.readUInt32LE(0) + Math.max(0, prefix.readUInt32LE(4) - 1));
-        continue;
-      }
-      const headBytes = prefix.readUInt32LE(0);
-      const hasBody = prefix.readUInt32LE(4) > 0;
-      const head = JSON.parse(part.bytes.toString('utf8', 0, headBytes)) as Head;
-      const { buffer, byteOffset, length } = part.bytes.subarray(headBytes);
-      const body = hasBody ? new Uint8Array(buffer, byteOffset, length) : undefined;
-      prefix = null;
-      part = new Part(prefixBytes);
-      take(head, body);
-    }
-  });
-}
-
-class Part {
-  readonly bytes: Buffer;
+/** Collects frames from the chunks of a pipe. */
+export class FrameReader<Head extends MediaRequest | MediaAnswer> {
+  readonly #take: (head: Head, body: Uint8Array<ArrayBuffer> | undefined) => void;
+  readonly #allocate: (length: number) => Uint8Array<ArrayBuffer>;
+  readonly #prefix = Buffer.alloc(prefixBytes);
+  /** the prefix, or the head and the body */
+  #part: Uint8Array<ArrayBuffer> = this.#prefix;
   #filled = 0;
 
-  constructor(length: number) {
-    this.bytes = Buffer.allocUnsafeSlow(length);
+  constructor(
+    take: (head: Head, body: Uint8Array<ArrayBuffer> | undefined) => void,
+    allocate: (length: number) => Uint8Array<ArrayBuffer> = length => Buffer.allocUnsafeSlow(length),
+  ) {
+    this.#take = take;
+    this.#allocate = allocate;
   }
 
-  get isWhole(): boolean {
-    return this.#filled === this.bytes.length;
+  /** Where the next bytes belong. `push` copies nothing if they were read there. */
+  get space(): Uint8Array {
+    return this.#part.subarray(this.#filled);
   }
 
-  /** Takes what it needs; how much that was. */
-  fill(from: Buffer): number {
-    const taken = from.copy(this.bytes, this.#filled);
-    this.#filled += taken;
-    return taken;
+  push(chunk: Uint8Array): void {
+    for (let at = 0; at < chunk.length; ) {
+      const piece = chunk.subarray(at, at + this.#part.length - this.#filled);
+      this.#part.set(piece, this.#filled);
+      this.#filled += piece.length;
+      at += piece.length;
+      if (this.#filled === this.#part.length) this.#endPart();
+    }
+  }
+
+  #endPart(): void {
+    const [headBytes, bodyMark] = [this.#prefix.readUInt32LE(0), this.#prefix.readUInt32LE(4)];
+    this.#filled = 0;
+    if (this.#part === this.#prefix) {
+      this.#part = this.#allocate(headBytes + Math.max(0, bodyMark - 1));
+      return;
+    }
+    const { buffer, byteOffset, length } = this.#part;
+    this.#part = this.#prefix;
+    const head = JSON.parse(Buffer.from(buffer, byteOffset, headBytes).toString()) as Head;
+    this.#take(
+      head,
+      bodyMark > 0 ? new Uint8Array(buffer, byteOffset + headBytes, length - headBytes) : undefined,
+    );
   }
 }

@@ -15,9 +15,9 @@ import { moduleBeside } from '../../platform/thread.ts';
 import { mediaBytesMax, mediaCallsMax, mediaIdleMs, mediaProcessesMax } from '../limits.ts';
 import {
   type DirectoryCall,
+  FrameReader,
   type MediaAnswer,
   type MediaRequest,
-  readFrames,
   writeFrame,
 } from './media-frames.ts';
 import { mountPointOf } from './mount-point.ts';
@@ -143,7 +143,8 @@ export class Media {
     // The exit event reports these failures.
     stdin.on('error', () => {}).unref();
     stdout.on('error', () => {}).unref();
-    readFrames<MediaAnswer>(stdout, (answer, body) => this.#take(answer, body));
+    const answers = new FrameReader<MediaAnswer>((answer, body) => this.#take(answer, body));
+    stdout.on('data', (chunk: Buffer) => answers.push(chunk));
     for (const [id, { path }] of this.#watches) writeFrame(stdin, { kind: 'watch', id, path });
     return started;
   }

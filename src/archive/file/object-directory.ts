@@ -265,7 +265,8 @@ const removeFile = async (path: string): Promise<void> => {
 async function writeFlushed(path: string, bytes: Uint8Array, directoryMode: number): Promise<void> {
   const file = await open(path, 'wx', directoryMode & 0o666);
   try {
-    await file.writeFile(bytes);
+    // Not `writeFile`, which goes to the thread pool for every 512 KiB.
+    for (let done = 0; done < bytes.length; ) done += (await file.write(bytes, done)).bytesWritten;
     await file.sync();
   } finally {
     await file.close();

@@ -116,9 +116,9 @@ export class S3ObjectStore implements ObjectStore {
     }
   }
 
-  async put(key: string, bytes: Uint8Array): Promise<void> {
+  async put(key: string, bytes: Uint8Array, sha256?: string): Promise<void> {
     checkKey(key);
-    await this.#retrying(`PUT ${key}`, transfer => this.#put(key, bytes, false, transfer));
+    await this.#retrying(`PUT ${key}`, transfer => this.#put(key, bytes, false, transfer, sha256));
   }
 
   async delete(key: string): Promise<void> {
@@ -199,7 +199,13 @@ export class S3ObjectStore implements ObjectStore {
     );
   }
 
-  async #put(key: string, bytes: Uint8Array, ifAbsent: boolean, transfer: Transfer): Promise<undefined> {
+  async #put(
+    key: string,
+    bytes: Uint8Array,
+    ifAbsent: boolean,
+    transfer: Transfer,
+    sha256?: string,
+  ): Promise<undefined> {
     const command = new PutObjectCommand({
       Bucket: this.#bucket,
       Key: this.#prefix + key,
@@ -211,7 +217,7 @@ export class S3ObjectStore implements ObjectStore {
     });
     if (bytes.length > uploadSliceBytes) {
       // The signature covers the content by this hash, which the SDK would compute on the event loop.
-      const hash = await sha256InThread(bytes);
+      const hash = sha256 ?? (await sha256InThread(bytes));
       command.middlewareStack.add(
         next => call => {
           const request = call.request as { headers: Record<string, string>; body: unknown };

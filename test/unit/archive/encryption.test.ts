@@ -1,10 +1,10 @@
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { ensureFormat, findTenant } from '../../../src/archive/archive-format.ts';
 import { dumpArchiveObject } from '../../../src/archive/dump.ts';
-import { ArchiveKey } from '../../../src/archive/encryption.ts';
+import { ArchiveKey, encryptedStore } from '../../../src/archive/encryption.ts';
 import { openObjectStore } from '../../../src/archive/store/open.ts';
 import { verifyArchive } from '../../../src/archive/verify.ts';
 import { logStreamId, roleEpoch } from '../../../src/base/scalars.ts';
@@ -55,6 +55,14 @@ test('only the key reads the data, and an altered object is damage', async () =>
   expect((await verifyArchive(store, tenant)).problems).toEqual([
     expect.stringContaining('decryption failed'),
   ]);
+});
+
+test('the hash of the plain bytes is not passed on with the encrypted ones', async () => {
+  const store = await open(null, 'hashes');
+  const put = vi.spyOn(store, 'put');
+  const key = 'tenant-one/round-000001/segment';
+  await encryptedStore(store, await ArchiveKey.read(join(root, 'key'))).put(key, secret, 'ab'.repeat(32));
+  expect(put.mock.calls).toEqual([[key, expect.any(Uint8Array)]]);
 });
 
 test.each(['other', null])('readers and writers with the key file %s are refused', async keyFile => {

@@ -7,7 +7,12 @@ import type {
   ArchiverInput,
 } from '../../../src/archive/archiver/language.ts';
 import { applyManifest, type ChainHead, emptyArchive } from '../../../src/archive/chain/chain-core.ts';
-import { segmentTargetBytes, storeRequestMsDefault } from '../../../src/archive/limits.ts';
+import {
+  batchRefillMs,
+  segmentsInFlightMax,
+  segmentTargetBytes,
+  storeRequestMsDefault,
+} from '../../../src/archive/limits.ts';
 import type { LogPosition } from '../../../src/base/log-access.ts';
 import { logStreamId, lsn, monoMs, roleEpoch, scn, wallMicros } from '../../../src/base/scalars.ts';
 import { noHash, type SegmentRecord } from '../../../src/codec/manifest.ts';
@@ -52,6 +57,9 @@ class SlowMedia {
   bytesPerSecond: number;
   /** requests that ended before their bytes had arrived */
   timeouts = 0;
+  /** the most segments that were in flight at once, and the times of the manifests */
+  sentMax = 0;
+  readonly manifestsAt: number[] = [];
 
   constructor(logBytes: number, bytesPerSecond: number) {
     this.#logBytes = logBytes;
@@ -110,7 +118,7 @@ class SlowMedia {
       }
       case 'storeRun':
       case 'merge':
-        this.#sent.push(effect);
+        this.sentMax = Math.max(this.sentMax, this.#sent.push(effect));
         return;
       case 'writeManifest': {
         const { head, records } = effect;
@@ -122,6 +130,7 @@ class SlowMedia {
           records,
         });
         if (step.kind === 'broken') throw new Error(step.why);
+        this.manifestsAt.push(this.#nowMs);
         this.#head = { ...this.#head, state: step.state };
         this.#answer(effect, { kind: 'manifestWritten', head: this.#head });
         return;
@@ -183,4 +192,13 @@ test('media that are quick again are given segments of full size side by side', 
   media.run(20);
   expect(media.archived - before).toBeGreaterThan(16 * segmentTargetBytes);
   expect(media.timeouts).toBeLessThan(20);
+});
+
+test('fast media get the next segment without waiting for a manifest, which still comes in time', () => {
+  const flightMs = 250;
+  const media = new SlowMedia(4_000_000_000, (segmentsInFlightMax * segmentTargetBytes * 1_000) / flightMs);
+  media.run(5);
+  expect(media.sentMax).toBe(segmentsInFlightMax);
+  // The first is the claim.
+  expect(media.manifestsAt.slice(0, 4)).toEqual([0, 1, 2, 3].map(count => count * batchRefillMs));
 });

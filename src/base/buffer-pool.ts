@@ -1,0 +1,36 @@
+/**
+ * Keeps bulk transfers from causing garbage collections. V8 starts a major collection for every 64 MiB of buffers that await
+ * one, which in a server costs more than hashing those bytes.
+ */
+
+/** Reuses buffers of one size. Unused ones are held weakly, so the next major collection frees them. */
+export class BufferPool {
+  readonly #bufferBytes: number;
+  readonly #unused: WeakRef<ArrayBuffer>[] = [];
+
+  constructor(bufferBytes: number) {
+    this.#bufferBytes = bufferBytes;
+  }
+
+  /** It may hold the bytes of its last use. */
+  take(): Uint8Array<ArrayBuffer> {
+    for (let next = this.#unused.pop(); next !== undefined; next = this.#unused.pop()) {
+      const buffer = next.deref();
+      if (buffer !== undefined) return new Uint8Array(buffer);
+    }
+    return new Uint8Array(this.#bufferBytes);
+  }
+
+  /** Call at most once for each `take`, when nothing uses the buffer any more. After a failed write, something still may. */
+  give(taken: Uint8Array<ArrayBuffer>): void {
+    this.#unused.push(new WeakRef(taken.buffer));
+  }
+}
+
+/**
+ * Frees a buffer that a library allocated, unless `bytes` is only a part of it. All its views become empty.
+ * Must never be called while an asynchronous call reads or writes it.
+ */
+export function freeBytes({ buffer, length }: Uint8Array): void {
+  if (buffer instanceof ArrayBuffer && length === buffer.byteLength) buffer.transfer(0);
+}
