@@ -27,7 +27,7 @@ export interface SysTenantOptions {
   readonly box: SecretBox;
   /** Creates the first users of a new sys tenant. Does nothing if there are any. */
   readonly createUsers: (engine: TenantEngine) => Promise<void>;
-  /** The root service waits for this, because it begins with this server's replicas. The tables do not. */
+  /** Resolves when this server has opened its other replicas. */
   readonly replicasOpened: Promise<void>;
   /** Starts the root service. It is retried while the term lasts. */
   readonly work: (parts: {
@@ -35,6 +35,8 @@ export interface SysTenantOptions {
     readonly store: SysStore;
     /** The proposal of this term. */
     readonly epoch: number;
+    /** The root service waits for this, because it begins with this server's replicas. Rejects if the term ends. */
+    readonly replicasOpened: () => Promise<void>;
   }) => Promise<SysWork>;
 }
 
@@ -97,13 +99,13 @@ class SysLeadership implements Leadership {
   }
 
   async #begin(replica: TenantReplica): Promise<void> {
-    const { host, work, replicasOpened } = this.#options;
+    const { host, work } = this.#options;
+    // That can take minutes, and the next term cannot begin before this one is closed.
+    const replicasOpened = (): Promise<void> => this.#term.race(this.#options.replicasOpened);
     const epoch = replica.log.state().proposalId;
     while (!this.#term.over && this.#work === null) {
       try {
-        // That can take minutes, and the next term cannot begin before this one is closed.
-        await this.#term.race(replicasOpened);
-        this.#work = await work({ engine: replica.engine, store: this.store, epoch });
+        this.#work = await work({ engine: replica.engine, store: this.store, epoch, replicasOpened });
       } catch (error) {
         if (!isSurvivable(error)) throw error;
         if (this.#term.over) return;

@@ -36,7 +36,7 @@ import { LocalProvisioner } from '../../replica/local-provisioner.ts';
 import { copyStreamOp, serveCopy } from '../../replica/rebuild.ts';
 import { ReplicaSet } from '../../replica/replica-set.ts';
 import { SiteLease } from '../../replica/site-lease.ts';
-import { SysTenant } from '../../replica/sys-tenant.ts';
+import { SysTenant, type SysTenantOptions } from '../../replica/sys-tenant.ts';
 import { TenantRegistry } from '../../replica/tenant-registry.ts';
 import type { TenantReplica } from '../../replica/tenant-replica.ts';
 import { openExport } from '../../replica/transfer/export.ts';
@@ -256,7 +256,7 @@ export class TenantComponents {
     if (cluster === null) await this.#rootLeads();
   }
 
-  async #leadRoot(parts: Parameters<ClusterComponents['onLead']>[0]): Promise<{ stop(): Promise<void> }> {
+  async #leadRoot(parts: Parameters<SysTenantOptions['work']>[0]): Promise<{ stop(): Promise<void> }> {
     const stops: (() => Promise<void>)[] = [];
     const stop = async (): Promise<void> => void (await Promise.all(stops.map(each => each())));
     const leads = (): boolean => {
@@ -264,8 +264,10 @@ export class TenantComponents {
       return log?.state().proposalId === parts.epoch && log.holdsLease();
     };
     try {
-      stops.push(await this.site.lead(parts.engine));
+      // The site's lease must not lapse while this server opens its replicas.
       stops.push(await this.#failover.lead(parts.engine, leads));
+      await parts.replicasOpened();
+      stops.push(await this.site.lead(parts.engine));
       const root = await this.control.onLead(parts);
       stops.push(() => root.stop());
       return { stop };

@@ -228,7 +228,8 @@ test('a term of the sys tenant can end while its server is still opening replica
   const tables = { close: vi.fn() };
   vi.spyOn(SysTables, 'open').mockResolvedValue(tables);
   const open = vi.spyOn(TenantReplica, 'open').mockResolvedValue({});
-  const work = vi.fn();
+  const rootService = vi.fn();
+  const work = parts => parts.replicasOpened().then(rootService);
   const replicasOpened = new Promise(() => {});
   await SysTenant.open({ host: { onFatal: expect.unreachable }, createUsers: vi.fn(), replicasOpened, work });
   const replica = {
@@ -240,7 +241,7 @@ test('a term of the sys tenant can end while its server is still opening replica
   const leadership = await open.mock.calls[0][0].lead(replica, term);
   term.end();
   await leadership.close();
-  expect(work).not.toHaveBeenCalled();
+  expect(rootService).not.toHaveBeenCalled();
   expect(tables.close).toHaveBeenCalled();
 });
 
