@@ -17,6 +17,7 @@ export const exitCodes = {
 const guards: ReadonlySet<string> = new Set([
   'OBS_CLI_UNCONFIRMED',
   'OBS_SITE_BUSY',
+  'OBS_FAILOVER_NO_CONSENT',
   'OBS_SERVER_FOLLOWER_CONNECTED',
   'OBS_SERVER_TENANT_HAS_STANDBYS',
   'OBS_SERVER_TENANT_STANDBYS_UNKNOWN',

@@ -4,8 +4,8 @@ import type { Command } from 'commander';
 const groups: Readonly<Record<string, readonly string[]>> = {
   'First steps:': ['init', 'server', 'adopt', 'status', 'dashboard', 'doctor', 'demo'],
   'Use tenants:': ['tenant', 'sql', 'token', 'proxy'],
-  'Add sites and servers:': ['invite', 'join', 'standby', 'protection', 'cluster', 'arbiter'],
-  'Change roles:': ['switchover', 'failover', 'resume', 'rollback', 'reinstate', 'drill'],
+  'Add sites and servers:': ['invite', 'join', 'standby', 'protection', 'cluster', 'arbiter', 'observer'],
+  'Change roles:': ['switchover', 'failover', 'auto-failover', 'resume', 'rollback', 'reinstate', 'drill'],
   'Back up and restore:': ['archive', 'backup', 'restore', 'jobs', 'verify'],
   'Investigate:': ['events', 'history', 'dump', 'bench'],
 };

@@ -19,8 +19,9 @@ const program = new CliCommand('obstandby')
     '\nExit codes:\n  0  success\n  1  failed; nothing was changed\n  2  usage error\n  3  refused by a safety check\n  4  incomplete; the output says what remains\n  5  outcome unknown; for a role change, run obstandby resume',
   );
 
-// An arbiter must start quickly and stay small, so it does not load the other commands.
+// An arbiter and an observer must start quickly and stay small, so they do not load the other commands.
 if (process.argv[2] === 'arbiter') (await import('./commands/arbiter.ts')).addArbiter(program);
+else if (process.argv[2] === 'observer') (await import('./commands/observer.ts')).addObserver(program);
 else (await import('./every-command.ts')).addEveryCommand(program);
 
 // commander ends the process by itself only where we cannot set the code first

@@ -1,4 +1,4 @@
-/** The options of the commands that run a server, an arbiter or a proxy, and the rule by which they find their configuration. */
+/** The options of the commands that run a server, an arbiter, an observer or a proxy, and the rule by which they find their configuration. */
 import { existsSync } from 'node:fs';
 import type { Environment } from '../server/config/file.ts';
 import { type Program, prefixes, variableOf } from '../server/config/variables.ts';
@@ -16,9 +16,15 @@ export const defaultFiles = {
   server: 'obstandby.yaml',
   proxy: 'proxy.yaml',
   arbiter: 'arbiter.yaml',
+  observer: 'observer.yaml',
 } as const;
 /** Without a file, the environment must set this key. */
-const requiredKeys = { server: 'dataDirectory', proxy: 'sites', arbiter: 'dataDirectory' } as const;
+const requiredKeys = {
+  server: 'dataDirectory',
+  proxy: 'sites',
+  arbiter: 'dataDirectory',
+  observer: 'dataDirectory',
+} as const;
 
 export const configDefaultText = (program: Program): string =>
   `default: $${prefixes[program]}CONFIG or ./${defaultFiles[program]}`;
@@ -42,7 +48,12 @@ export function findConfig({ config }: ProgramOptions, program: Program): string
 export function configPath(options: ProgramOptions, program: Program): string | null {
   const path = findConfig(options, program);
   if (path !== undefined) return path;
-  const init = { server: 'run obstandby init, ', proxy: 'run obstandby proxy init, ', arbiter: '' }[program];
+  const init = {
+    server: 'run obstandby init, ',
+    proxy: 'run obstandby proxy init, ',
+    arbiter: '',
+    observer: '',
+  }[program];
   throw usageError(
     `there is no configuration; ${init}specify a file with --config FILE, or set ${variableOf(program, requiredKeys[program])}`,
   );

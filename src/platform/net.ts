@@ -175,7 +175,7 @@ const isOfSystem = ({ code = '' }: NodeJS.ErrnoException): boolean =>
 /** The server name, by which a listener selects the key. */
 const pinnedName = (pins: readonly string[]): string => `${pins.join('.')}.invalid`;
 
-function hasPin(socket: TLSSocket, pins: readonly string[]): boolean {
+export function hasPin(socket: TLSSocket, pins: readonly string[]): boolean {
   try {
     const certificate = socket.getPeerX509Certificate();
     return certificate !== undefined && pins.includes(pinOf(certificate.publicKey));

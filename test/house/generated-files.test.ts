@@ -4,6 +4,7 @@ import { expect, test } from 'vitest';
 import { openApiDocument } from '../../src/api/openapi.ts';
 import { sampleArbiterConfig } from '../../src/server/arbiter/config.ts';
 import { sampleConfig } from '../../src/server/config/server-config.ts';
+import { sampleObserverConfig } from '../../src/server/observer/config.ts';
 import { sampleProxyConfig } from '../../src/server/proxy/config.ts';
 import { cliReference, configurationReference, errorReference } from './reference-pages.ts';
 
@@ -12,6 +13,7 @@ const root = new URL('../../', import.meta.url);
 test.each([
   ['config/server.sample.yaml', sampleConfig],
   ['config/arbiter.sample.yaml', sampleArbiterConfig],
+  ['config/observer.sample.yaml', sampleObserverConfig],
   ['config/proxy.sample.yaml', sampleProxyConfig],
   ['docs/reference/cli.md', cliReference],
   ['docs/reference/configuration.md', configurationReference],

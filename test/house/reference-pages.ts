@@ -9,6 +9,7 @@ import { arbiterKeys } from '../../src/server/arbiter/config.ts';
 import type { ConfigKey } from '../../src/server/config/keys.ts';
 import { configKeys } from '../../src/server/config/schema.ts';
 import { type Program, variableOf } from '../../src/server/config/variables.ts';
+import { observerKeys } from '../../src/server/observer/config.ts';
 import { proxyKeys } from '../../src/server/proxy/config.ts';
 
 const page = (title: string, source: string, parts: readonly string[]): string =>
@@ -107,6 +108,9 @@ export const configurationReference = (): string =>
     '## Arbiter',
     'An arbiter has its own file, which `obstandby arbiter --sample` prints.',
     ...keySections('arbiter', arbiterKeys()),
+    '## Observer',
+    'An observer has its own file, which `obstandby observer --sample` prints.',
+    ...keySections('observer', observerKeys()),
     '## Proxy',
     '`obstandby proxy init` writes the required keys, and `obstandby proxy run --sample` prints all.',
     ...keySections('proxy', proxyKeys()),

@@ -1,4 +1,4 @@
-/** Errors of the arbiter's process (OBS_ARBITER_*), and of the arbitration service as a cluster uses it (OBS_ARBITRATION_*). */
+/** Errors of the processes of the arbiter and the observer, and of the arbitration service as a cluster uses it (OBS_ARBITRATION_*). */
 import type { CatalogueRow } from '../error-kind.ts';
 
 const sqlState = 'HY000';
@@ -22,6 +22,28 @@ export const arbitrationErrors = {
   OBS_ARBITER_DIRECTORY_LOCKED: {
     message: 'data directory {path} is in use by another arbiter',
     hint: 'Stop the other arbiter, or use a different data directory.',
+  },
+  OBS_OBSERVER_JOURNAL_DAMAGED: {
+    kind: 'corrupt',
+    message: '{path} is damaged at byte {at}: {what}',
+    hint: 'Move the journal away and start the observer without one; never use an older copy. Then run obstandby auto-failover enable again for each pair of sites.',
+  },
+  OBS_OBSERVER_DISK_FAILED: {
+    kind: 'disk',
+    message: 'could not {what} the journal {path}: {why}',
+    hint: 'Check the disk, then restart the observer. Every answer that it gave was durable.',
+  },
+  OBS_OBSERVER_DIRECTORY_FOREIGN: {
+    message: 'data directory {path} does not belong to an observer: {why}',
+    hint: 'Give the observer an empty directory of its own.',
+  },
+  OBS_OBSERVER_DIRECTORY_LOCKED: {
+    message: 'data directory {path} is in use by another observer',
+    hint: 'Stop the other observer, or use a different data directory.',
+  },
+  OBS_OBSERVER_SECRET_SHORT: {
+    message: '{path} has fewer than {length} characters',
+    hint: 'Put the secret back. Or delete the file, start the observer, and run obstandby auto-failover enable with its new secret.',
   },
   OBS_ARBITER_NO_SUCH_CLUSTER: {
     message: "the arbiter at {address} serves no cluster named '{cluster}'",

@@ -48,10 +48,10 @@ export function addArbiter(program: CliCommand): void {
         );
         return 0;
       }
-      const { address, httpAddress, nodeId, ended } = await startArbiter(config);
+      const { announcement, ended } = await startArbiter(config);
       output.result(
-        { ok: true, ready: true, address, httpAddress, nodeId, pid: process.pid },
-        `ready: servers on ${address}, status on ${httpAddress}`,
+        { ok: true, ready: true, ...announcement },
+        `ready: servers on ${announcement.address}, status on ${announcement.httpAddress}`,
       );
       // Write the compile cache now, so that the next start is fast even after SIGKILL.
       setImmediate(() => flushCompileCache());

@@ -1,6 +1,6 @@
 /**
- * The arbiter's only data file: an append-only key-value journal in which the newest value of each key wins. Each batch is
- * durable before anything acts on it. Changes made while a batch is being written share the next write.
+ * The only data file of an arbiter or an observer: an append-only key-value journal in which the newest value of each key wins.
+ * Each batch is durable before anything acts on it. Changes made while a batch is being written share the next write.
  *
  * Each batch is stored twice in a row: {magic u32, sequence u32, payload bytes u32, crc32 u32 over the first 12 header bytes
  * and the payload}, then the payload as JSON. A final batch with no intact copy is a torn write and is truncated; nothing
@@ -43,7 +43,16 @@ interface Noted {
   readonly durable: () => void;
 }
 
+const owners = {
+  arbiter: { damaged: 'OBS_ARBITER_JOURNAL_DAMAGED', failed: 'OBS_ARBITER_DISK_FAILED', work: 'voting' },
+  observer: { damaged: 'OBS_OBSERVER_JOURNAL_DAMAGED', failed: 'OBS_OBSERVER_DISK_FAILED', work: 'failover' },
+} as const;
+
+export type JournalOwner = keyof typeof owners;
+
 export interface ArbiterJournalOptions {
+  /** The program that errors name; by default the arbiter. */
+  readonly owner?: JournalOwner;
   readonly disk: Disk;
   readonly path: string;
   /** Used to wait for space on a full disk. If null, a full disk is an ordinary failure. */
@@ -86,7 +95,7 @@ export class ArbiterJournal {
     this.#file = file;
   }
 
-  /** Reads the journal, or creates it. Throws OBS_ARBITER_JOURNAL_DAMAGED, OBS_ARBITER_DISK_FAILED. */
+  /** Reads the journal, or creates it. Throws the owner's JOURNAL_DAMAGED and DISK_FAILED. */
   static async open(options: ArbiterJournalOptions): Promise<ArbiterJournal> {
     const { disk, path } = options;
     try {
@@ -95,7 +104,7 @@ export class ArbiterJournal {
       await journal.#recover(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength));
       return journal;
     } catch (error) {
-      throw error instanceof ObError ? error : diskFailed(path, 'read', error);
+      throw error instanceof ObError ? error : diskFailed(options, 'read', error);
     }
   }
 
@@ -144,11 +153,10 @@ export class ArbiterJournal {
       await this.#write();
     } catch (error) {
       this.#failed = true;
-      const { path, onFatal } = this.#options;
-      onFatal(
+      this.#options.onFatal(
         error instanceof ObError || error instanceof AssertionError
           ? error
-          : diskFailed(path, 'write', error),
+          : diskFailed(this.#options, 'write', error),
       );
     }
   }
@@ -177,11 +185,12 @@ export class ArbiterJournal {
 
   /** Returns false if the journal was closed while it waited for space. */
   async #append(parts: readonly Uint8Array[]): Promise<boolean> {
-    const { path, waits } = this.#options;
+    const { path, waits, owner = 'arbiter' } = this.#options;
+    const { work } = owners[owner];
     for (;;) {
       try {
         await this.#file.writeDurable(this.#bytes, parts);
-        if (this.#isFull) waits?.logger.info({ path }, 'disk space is available again; voting resumes');
+        if (this.#isFull) waits?.logger.info({ path }, `disk space is available again; ${work} resumes`);
         this.#isFull = false;
         return true;
       } catch (error) {
@@ -191,7 +200,7 @@ export class ArbiterJournal {
       await this.#file.truncate(this.#bytes);
       if (this.#isClosing) return false;
       if (!this.#isFull)
-        waits.logger.error({ path }, 'the disk is full; voting is suspended until space is freed');
+        waits.logger.error({ path }, `the disk is full; ${work} is suspended until space is freed`);
       this.#isFull = true;
       await this.#pause(waits.clock);
     }
@@ -272,9 +281,8 @@ export class ArbiterJournal {
   }
 
   async #recover(bytes: Buffer): Promise<void> {
-    const { path } = this.#options;
     if (bytes.length > arbiterJournalBytesMax)
-      throw damaged(path, 0, 'the file exceeds the maximum journal size');
+      throw damaged(this.#options, 0, 'the file exceeds the maximum journal size');
     let isWhole = true;
     let at = 0;
     let last: readonly Uint8Array[] = [];
@@ -282,7 +290,11 @@ export class ArbiterJournal {
       const next = findBatch(bytes, at, this.#sequence + 1);
       if (next === undefined) break;
       if (next.sequence !== this.#sequence + 1)
-        throw damaged(path, at, `batch ${this.#sequence + 1} is missing before batch ${next.sequence}`);
+        throw damaged(
+          this.#options,
+          at,
+          `batch ${this.#sequence + 1} is missing before batch ${next.sequence}`,
+        );
       for (const change of next.changes) this.#apply(change);
       this.#sequence = next.sequence;
       const size = next.end - next.start;
@@ -351,8 +363,11 @@ export function decodeBatch(bytes: Buffer, at: number): Batch | undefined {
 const isSame = (bytes: Buffer, start: number, end: number, otherEnd: number): boolean =>
   bytes.subarray(start, end).equals(bytes.subarray(end, otherEnd));
 
-const damaged = (path: string, at: number, what: string): ObError =>
-  new ObError('OBS_ARBITER_JOURNAL_DAMAGED', { path, at, what });
+const damaged = ({ path, owner = 'arbiter' }: ArbiterJournalOptions, at: number, what: string): ObError =>
+  new ObError(owners[owner].damaged, { path, at, what });
 
-const diskFailed = (path: string, what: string, cause: unknown): ObError =>
-  new ObError('OBS_ARBITER_DISK_FAILED', { path, what, why: codeOf(cause) ?? String(cause) }, cause);
+const diskFailed = (
+  { path, owner = 'arbiter' }: ArbiterJournalOptions,
+  what: string,
+  cause: unknown,
+): ObError => new ObError(owners[owner].failed, { path, what, why: codeOf(cause) ?? String(cause) }, cause);

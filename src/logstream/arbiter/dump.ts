@@ -1,6 +1,6 @@
 /**
- * Dumps an arbiter's journal as text and as values. Each batch of promises is shown once, however many of its copies are
- * intact. It is meant for inspecting a damaged journal, which the arbiter itself refuses to open.
+ * Dumps the journal of an arbiter or an observer as text and as values. Each batch is shown once, however many of its copies are
+ * intact. It is meant for inspecting a damaged journal, which its owner refuses to open.
  */
 import type { LogDumpRecord } from '../dump.ts';
 import { decodeBatch, findBatch, journalMagic } from './arbiter-journal.ts';
@@ -36,7 +36,7 @@ function* dumpBatches(journal: Buffer): Generator<LogDumpRecord> {
     };
   }
   if (at === journal.length) return;
-  // Nothing has acted on this batch. A journal ends this way when its arbiter is killed.
+  // Nothing has acted on this batch. A journal ends this way when its process is killed.
   const restBytes = journal.length - at;
   yield {
     text: `at byte ${at}: ${restBytes} bytes of an incompletely written batch`,

@@ -1,10 +1,10 @@
 /** Arbiter configuration: its listen address, its data directory and the clusters it votes for. */
-import { dirname, resolve } from 'node:path';
 import { z } from 'zod';
 import { arbiterClustersMax } from '../../base/limits.ts';
-import { type Environment, noEnvironment, parseSettings, readSource, sampleText } from '../config/file.ts';
+import { noEnvironment, parseSettings, sampleText } from '../config/file.ts';
 import { configPath, withTlsPaths } from '../config/values.ts';
 import { type ConfigKey, filePath, host, keysOf, notes, port, section, text } from '../config/keys.ts';
+import { configReader, monitoringKeys, portProblems } from '../witness/config.ts';
 
 const cluster = z.strictObject({
   name: z.string().regex(/^[A-Za-z0-9_.-]{1,64}$/, 'must be 1 to 64 letters, digits, "_", "." or "-"'),
@@ -40,17 +40,7 @@ const arbiterSchema = z.strictObject({
     'Connections from cluster servers.',
   ),
 
-  http: section(
-    {
-      host: host('Listen address for /health, /status and /metrics.'),
-      port: port(2888, 'HTTP port; 0 selects a free port.'),
-    },
-    'Monitoring: JSON status and /metrics (bearer token from <dataDirectory>/http.token).',
-  ),
-
-  logLevel: z.enum(['debug', 'info', 'warn', 'error', 'silent']).default('info').register(notes, {
-    description: 'Minimum level of the log records written to standard error as JSON lines.',
-  }),
+  ...monitoringKeys(2888),
 });
 
 export type ArbiterConfig = z.output<typeof arbiterSchema>;
@@ -60,11 +50,10 @@ function relations(config: ArbiterConfig): string[] {
   const names = config.clusters.map(({ name }) => name);
   if (new Set(names).size !== names.length)
     problems.push('clusters: names must be unique, because a connection identifies its cluster by name');
-  const { listen, http } = config;
+  const { listen } = config;
   if ((listen.tlsCertFile === null) !== (listen.tlsKeyFile === null))
     problems.push('listen.tlsKeyFile: tlsCertFile and tlsKeyFile must be set together');
-  if (listen.port !== 0 && listen.port === http.port) problems.push('listen.port, http.port: must differ');
-  return problems;
+  return [...problems, ...portProblems(config)];
 }
 
 /** Relative paths are relative to `baseDirectory`. Throws OBS_CONFIG_INVALID. */
@@ -85,11 +74,7 @@ export function parseArbiterConfig(
   };
 }
 
-/** With a null path, the environment is the whole configuration. Throws OBS_CONFIG_UNREADABLE, OBS_CONFIG_INVALID. */
-export const readArbiterConfig = (path: string | null, environment: Environment): ArbiterConfig =>
-  path === null
-    ? parseArbiterConfig('', process.cwd(), environment)
-    : parseArbiterConfig(readSource(path), dirname(resolve(path)), environment);
+export const readArbiterConfig = configReader(parseArbiterConfig);
 
 export const arbiterKeys = (): ConfigKey[] => keysOf(arbiterSchema.shape);
 

@@ -15,6 +15,7 @@ export const prefixes = {
   server: 'OBSTANDBY_',
   proxy: 'OBSTANDBY_PROXY_',
   arbiter: 'OBSTANDBY_ARBITER_',
+  observer: 'OBSTANDBY_OBSERVER_',
 } as const;
 
 export type Program = keyof typeof prefixes;
@@ -46,7 +47,9 @@ const isServiceLink = (name: string, value: string): boolean =>
   (name.endsWith('_PORT') && /^(tcp|udp|sctp):\/\//.test(value));
 
 const programOf = (name: string): Program | undefined =>
-  (['proxy', 'arbiter', 'server'] as const).find(each => name.toUpperCase().startsWith(prefixes[each]));
+  (['proxy', 'arbiter', 'observer', 'server'] as const).find(each =>
+    name.toUpperCase().startsWith(prefixes[each]),
+  );
 
 /** An empty variable counts as unset. */
 export function overridesOf(program: Program, keys: readonly ConfigKey[], variables: Variables): Overrides {
@@ -57,6 +60,7 @@ export function overridesOf(program: Program, keys: readonly ConfigKey[], variab
   for (const [variable, text = ''] of Object.entries(variables)) {
     if (text === '' || programOf(variable) !== program || isServiceLink(variable, text)) continue;
     if (commandVariables.test(variable.slice(prefixes[program].length))) continue;
+    if (/^OBSTANDBY_OBSERVER_SECRET(_FILE)?$/.test(variable)) continue;
     const name = byName.has(variable) ? variable : variable.replace(/_FILE$/, '');
     const key = byName.get(name);
     if (key === undefined) {

@@ -1,0 +1,40 @@
+/** Observer configuration: its listen address and its data directory. */
+import { z } from 'zod';
+import { noEnvironment, parseSettings, sampleText } from '../config/file.ts';
+import { type ConfigKey, host, keysOf, port, section, text } from '../config/keys.ts';
+import { configPath } from '../config/values.ts';
+import { configReader, monitoringKeys, portProblems, type WitnessConfig } from '../witness/config.ts';
+
+const schema = z.strictObject({
+  dataDirectory: text(
+    'Directory for the journal and observer.secret, created with mode 0700. Each observer needs its own.',
+  ),
+
+  listen: section(
+    {
+      host: host('Listen address. Every server of both sites must reach it.'),
+      port: port(
+        2889,
+        'Port for the sites; 0 selects a free port. The observer opens no outgoing connections.',
+      ),
+    },
+    'Connections from the sites. They always use TLS, with a key derived from observer.secret.',
+  ),
+
+  ...monitoringKeys(2890),
+});
+
+function parseObserverConfig(
+  source: string,
+  baseDirectory: string,
+  environment = noEnvironment,
+): WitnessConfig {
+  const config = parseSettings(source, { program: 'observer', schema, relations: portProblems }, environment);
+  return { ...config, dataDirectory: configPath(baseDirectory, config.dataDirectory) };
+}
+
+export const readObserverConfig = configReader(parseObserverConfig);
+
+export const observerKeys = (): ConfigKey[] => keysOf(schema.shape);
+
+export const sampleObserverConfig = (): string => sampleText('obstandby observer', observerKeys());
