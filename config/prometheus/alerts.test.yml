@@ -238,3 +238,63 @@ tests:
         exp_samples:
           - { labels: '{alertname="ObstandbyNotServing"}', value: 1 }
           - { labels: '{alertname="ObstandbyStandbyApplyLag"}', value: 1 }
+
+  - name: automatic failover is ready through a short loss of the lease and the observer, or only observes
+    interval: 1m
+    input_series:
+      - { series: 'obstandby_site_lease_held{site="a", instance="a1"}', values: '1 1 1 1 1 0 1+0x90' }
+      - { series: 'obstandby_auto_failover_state{site="a", instance="a1", state="ready"}', values: '1 1 1 1 0 0 1+0x90' }
+      - { series: 'obstandby_auto_failover_state{site="a", instance="a1", state="not-possible"}', values: '0 0 0 0 1 1 0+0x90' }
+      - { series: 'obstandby_auto_failover_unreachable{site="a", instance="a1", party="observer"}', values: '0 0 0 0 1 1 0+0x90' }
+      - { series: 'obstandby_auto_failover_last_timestamp_seconds{site="a", instance="a1"}', values: '0+0x90' }
+      - { series: 'obstandby_auto_failover_state{site="b", instance="b1", state="observe-only"}', values: '1+0x90' }
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples: []
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 12m
+        exp_samples: []
+
+  - name: the observer is down
+    interval: 1m
+    input_series:
+      - { series: 'obstandby_auto_failover_state{site="a", instance="a1", state="not-possible"}', values: '1+0x90' }
+      - { series: 'obstandby_auto_failover_unreachable{site="a", instance="a1", party="observer"}', values: '1+0x90' }
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 3m
+        exp_samples:
+          - { labels: '{alertname="ObstandbyObserverUnreachable"}', value: 1 }
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 6m
+        exp_samples:
+          - { labels: '{alertname="ObstandbyObserverUnreachable"}', value: 1 }
+          - { labels: '{alertname="ObstandbyFailoverNotPossible"}', value: 1 }
+
+  - name: a site is cut off and replaced, and returns
+    interval: 1m
+    input_series:
+      - { series: 'obstandby_site_lease_held{site="a", instance="a1"}', values: '0+0x10 1+0x80' }
+      - { series: 'obstandby_auto_failover_state{site="b", instance="b1", state="failed-over"}', values: '1+0x10 0+0x80' }
+      - { series: 'obstandby_auto_failover_unreachable{site="b", instance="b1", party="site"}', values: '1+0x10 0+0x80' }
+      - { series: 'obstandby_auto_failover_last_timestamp_seconds{site="b", instance="b1"}', values: '0 45+0x90' }
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 2m
+        exp_samples:
+          - { labels: '{alertname="ObstandbyLeaseLost"}', value: 1 }
+          - { labels: '{alertname="ObstandbyFailedOver"}', value: 1 }
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 6m
+        exp_samples:
+          - { labels: '{alertname="ObstandbyLeaseLost"}', value: 1 }
+          - { labels: '{alertname="ObstandbyFailedOver"}', value: 1 }
+          - { labels: '{alertname="ObstandbyFailoverNotPossible"}', value: 1 }
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - { labels: '{alertname="ObstandbyFailedOver"}', value: 1 }
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 70m
+        exp_samples: []

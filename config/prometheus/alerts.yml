@@ -168,6 +168,39 @@ groups:
           summary: "The archive of {{ $labels.tenant }} at {{ $labels.site }} needs an operator"
           description: "Run obstandby status {{ $labels.tenant }} at that site for the next step."
 
+  - name: obstandby-auto-failover
+    rules:
+      - alert: ObstandbyLeaseLost
+        expr: obstandby_site_lease_held == 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} at {{ $labels.site }} has no lease, so its primaries acknowledge nothing"
+          description: "The site is cut off from the observer and the other site, or was replaced. Run obstandby status at both sites."
+
+      - alert: ObstandbyFailedOver
+        expr: time() - (max by (site) (obstandby_auto_failover_last_timestamp_seconds) > 0) < 3600
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.site }} reports an automatic failover {{ $value | humanizeDuration }} ago"
+          description: "Run obstandby status at both sites. Reinstate the old primaries, and set the protection modes again."
+
+      - alert: ObstandbyFailoverNotPossible
+        expr: max by (site) (obstandby_auto_failover_state{state!~"ready|observe-only"}) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.site }} reports that no automatic failover could happen"
+          description: "Run obstandby status at that site for the cause and the next step."
+
+      - alert: ObstandbyObserverUnreachable
+        expr: max by (site) (obstandby_auto_failover_unreachable{party="observer"}) == 1
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.site }} cannot renew its lease with the observer"
+          description: "Start the observer, or check the network. If the other site is lost too, the primaries stop."
+
   - name: obstandby-jobs
     rules:
       - alert: ObstandbyJobsFailed

@@ -1,4 +1,5 @@
 /** What the dashboard and `status --watch` show: how well each tenant of a site is protected. Times are milliseconds since 1970. */
+import type { AutoFailoverSummary } from './auto-failover-summary.ts';
 import type { ReplicaInfo } from './cluster-types.ts';
 import type { ProxyReport } from './route-protocol.ts';
 import type { Question, SiteSurvival, Survival } from './survival-types.ts';
@@ -80,6 +81,8 @@ export interface Overview {
   readonly headline: string;
   /** null without tenants */
   readonly survival: SiteSurvival | null;
+  /** absent unless it is enabled and the root service has responded */
+  readonly autoFailover?: AutoFailoverSummary;
   /** what to do, most urgent first */
   readonly nextSteps: readonly string[];
   readonly servers: readonly ServerSummary[];

@@ -55,6 +55,8 @@ export interface TenantInfo {
   readonly fenced?: true;
   /** why this primary refuses writes, or null */
   readonly writesRefused: string | null;
+  /** present at a primary that is stopped only because its server lacks the site's lease for automatic failover */
+  readonly lacksLease?: true;
   readonly nextStep: string | null;
   /** Present until the archive that a forced failover could not use has been fenced. */
   readonly unfencedArchive?: UnfencedArchiveInfo;

@@ -4,6 +4,7 @@ import type { Lag, Overview, TenantSummary } from '../api/overview-types.ts';
 import { isObError } from '../base/errors.ts';
 import { ageText } from '../base/quantities.ts';
 import type { ApiClient } from '../client/api-client.ts';
+import { autoFailoverLines } from './auto-failover-lines.ts';
 import { stageText } from './lag-text.ts';
 import { type Output, table } from './output.ts';
 import { survivalLines } from './survival-lines.ts';
@@ -45,7 +46,7 @@ export async function watchStatus(connect: () => ApiClient, output: Output): Pro
 
 /** Leaves out the best tenants if there are more than fit into `linesMax`. */
 function overviewText(
-  { site, time, headline, nextSteps, survival, tenants }: Overview,
+  { site, time, headline, nextSteps, survival, autoFailover, tenants }: Overview,
   linesMax: number,
 ): string {
   const head = [
@@ -54,6 +55,7 @@ function overviewText(
     ...nextSteps.slice(0, 1),
     // A server of release 0.2.0 sends no answers.
     ...survivalLines(survival ?? null),
+    ...autoFailoverLines(autoFailover),
     '',
   ];
   const shown = tenants.slice(0, Math.max(1, linesMax - head.length - 6));

@@ -15,7 +15,7 @@ export function certificateText(certificate: LossCertificate | null): string {
           ? 'nothing'
           : `${lostTransactions} transactions: LSN ${cutLsn}…${lostLsnEnd}, SCN ${cutScn}…${lostScnEnd}`;
   return [
-    `LOSS CERTIFICATE of tenant ${tenant}, epoch ${oldEpoch} → ${newEpoch}${certificate.forced ? ' (forced)' : ''}`,
+    `LOSS CERTIFICATE of tenant ${tenant}, epoch ${oldEpoch} → ${newEpoch}${certificate.automatic ? ' (automatic)' : ''}${certificate.forced ? ' (forced)' : ''}`,
     `  kept: everything up to LSN ${cutLsn}, SCN ${cutScn} (${timeText(cutScn)})`,
     `  lost: ${known}`,
     ...protectionLines(certificate),

@@ -1,5 +1,6 @@
 /** Describes a cluster event in words, for the command line and the dashboard. */
 import type { ClusterEvent } from '../api/event-types.ts';
+import { secondsText } from '../base/quantities.ts';
 
 export interface EventText {
   /** the tenant's name, a count of tenants, or empty */
@@ -23,12 +24,16 @@ export function eventText({ module, event, tenant, address, detail }: ClusterEve
   }
   if (module === 'DRILL')
     return text(`Drill ${event.toLowerCase()}`, `first write after ${field('firstWriteMs')} ms`);
+  const failover = autoFailoverText(event, field);
+  if (failover !== null) return { ...text(...failover), subject: '' };
   const replica = `The replica on ${field('server') || field('replica')}`;
   switch (event) {
     case 'ROLE_CHANGE':
       return text(
         `Role changed from ${field('from').toLowerCase()} to ${field('to').toLowerCase()}`,
-        [field('operation'), `epoch ${field('epoch')}`].filter(part => part !== '').join(', '),
+        [`${field('trigger')} ${field('operation')}`.trim(), `epoch ${field('epoch')}`]
+          .filter(part => part !== '')
+          .join(', '),
       );
     case 'PROTECTION_MODE':
       return text(`Protection mode changed from ${field('from')} to ${field('to')}`);
@@ -53,5 +58,55 @@ export function eventText({ module, event, tenant, address, detail }: ClusterEve
       return text('Server started', `version ${field('version')}`);
     default:
       return text(`${module} ${event}`, JSON.stringify(detail));
+  }
+}
+
+/** What happened and its evidence; null for other events. */
+function autoFailoverText(event: string, field: (key: string) => string): [string, string] | null {
+  const site = field('site');
+  /** The parts whose fields are present and not 0. */
+  const note = (parts: Record<string, (value: string) => string>): string =>
+    Object.entries(parts)
+      .flatMap(([key, part]) => (['', '0'].includes(field(key)) ? [] : part(field(key))))
+      .join('; ');
+  const time = (ms: string): string => secondsText(Number(ms) / 1_000);
+  const silence = {
+    silentMs: (ms: string) => `silent here for ${time(ms)}`,
+    observerSilentMs: (ms: string) => `at the observer for ${time(ms)}`,
+  };
+  const evidence = note({
+    ...silence,
+    synchronous: count => `${count} to promote without loss`,
+    bounded: count => `${count} to promote with a bounded loss`,
+    unbounded: count => `${count} to promote without the last commits`,
+    staying: count => `${count} not to promote`,
+  });
+  const outcome = note({ tenants: String, firstFailure: failure => `first failure: ${failure}` });
+  const settings = `observer ${field('observer')}, threshold ${time(field('thresholdMs'))}, others: ${field('others')}`;
+  switch (event) {
+    case 'AUTO_FAILOVER_ENABLED': {
+      const mode = field('mode') === 'observe-only' ? ' in observe-only mode' : '';
+      return [`Automatic failover with ${site} enabled${mode}`, settings];
+    }
+    case 'AUTO_FAILOVER_DISABLED':
+      return [`Automatic failover with ${site} disabled`, ''];
+    case 'AUTO_FAILOVER_DECIDED':
+      return [`Automatic failover: this site takes over from ${site}`, evidence];
+    case 'AUTO_FAILOVER_WOULD_FAIL_OVER':
+      return [`Observe-only: this site would have taken over from ${site}`, evidence];
+    case 'AUTO_FAILOVER_REFUSED':
+      return [`No automatic failover from ${site}: ${field('why')}`, note(silence)];
+    case 'AUTO_FAILOVER_PROMOTED':
+      return [`Automatic promotion of the standbys of ${site}`, outcome];
+    case 'AUTO_FAILOVER_READMITTED':
+      return [`${site} is back, and may hold its lease again`, ''];
+    case 'AUTO_FAILOVER_REINSTATED':
+      return [`Automatic reinstatement as standbys of ${site}`, outcome];
+    case 'AUTO_FAILOVER_LEASE_LOST':
+      return ['This site lost its lease', `neither the observer nor ${site} renewed it`];
+    case 'AUTO_FAILOVER_LEASE_REGAINED':
+      return ['This site has its lease again', ''];
+    default:
+      return null;
   }
 }

@@ -1,5 +1,6 @@
 /** The three questions, answered for the site or for one tenant. A stale answer is unknown, whatever it was. */
 import type { ComponentChildren, JSX } from 'preact';
+import type { AutoFailoverState, AutoFailoverSummary } from '../api/auto-failover-summary.ts';
 import {
   type Question,
   questions,
@@ -44,8 +45,44 @@ function AnswerCard(props: {
   );
 }
 
+const failoverTones: Readonly<Record<AutoFailoverState, string>> = {
+  ready: 'ok',
+  'observe-only': 'unknown',
+  'not-possible': 'warning',
+  'failed-over': 'warning',
+  'no-lease': 'critical',
+  replaced: 'critical',
+};
+
+/** Its problems and next steps are in the notice at the top of the page. */
+function AutoFailoverCard({
+  summary,
+  isStale,
+}: {
+  summary: AutoFailoverSummary;
+  isStale: boolean;
+}): JSX.Element {
+  const { state, staying, headline, details } = summary;
+  const isPartial = state === 'ready' && staying > 0;
+  const [tone, label] = isStale
+    ? ['unknown', 'unknown']
+    : isPartial
+      ? ['warning', 'partly ready']
+      : [failoverTones[state], state.replace('-', ' ')];
+  return (
+    <section class={`card answer ${tone}`}>
+      <h2>Automatic failover</h2>
+      <p class="verdict">
+        <span class={`status ${tone}`}>{sentence(label)}</span>
+      </p>
+      {!isStale && <AdviceList texts={state === 'ready' ? details : [headline, ...details]} />}
+    </section>
+  );
+}
+
 export const SiteAnswers = (props: {
   survival: SiteSurvival;
+  autoFailover: AutoFailoverSummary | undefined;
   isStale: boolean;
   onList: (question: Question) => void;
 }): JSX.Element => (
@@ -69,6 +106,7 @@ export const SiteAnswers = (props: {
         </AnswerCard>
       );
     })}
+    {props.autoFailover && <AutoFailoverCard summary={props.autoFailover} isStale={props.isStale} />}
   </div>
 );
 

@@ -21,7 +21,7 @@ function toneOf({ health, survival }: Overview): string {
 }
 
 export function OverviewPage({ overview, isStale }: PageProps): JSX.Element {
-  const { headline, nextSteps, survival, remoteSites, proxies } = overview;
+  const { headline, nextSteps, survival, autoFailover, remoteSites, proxies } = overview;
   const [lacking, setLacking] = useState<Question>();
   const list = (question: Question): void => {
     setLacking(question);
@@ -37,7 +37,9 @@ export function OverviewPage({ overview, isStale }: PageProps): JSX.Element {
           <AdviceList texts={nextSteps} />
         </section>
       )}
-      {survival !== null && <SiteAnswers survival={survival} isStale={isStale} onList={list} />}
+      {survival !== null && (
+        <SiteAnswers survival={survival} autoFailover={autoFailover} isStale={isStale} onList={list} />
+      )}
       <Servers overview={overview} isStale={isStale} />
       <div class="sites">
         {remoteSites.map(site => (

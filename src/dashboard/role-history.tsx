@@ -21,10 +21,12 @@ export function RoleHistory({ info, time }: { info: TenantInfo; time: number }):
   return (
     <section class="card">
       <h2>Role changes</h2>
-      {changes.map(({ id, kind, state, startTime, steps }) => (
+      {changes.map(({ id, kind, state, startTime, steps, automatic }) => (
         <details key={`${id} ${kind}`}>
           <summary>
-            <span class={`status ${state === 'done' ? 'ok' : 'warning'}`}>{sentence(kind)}</span>{' '}
+            <span class={`status ${state === 'done' ? 'ok' : 'warning'}`}>
+              {sentence(automatic ? `automatic ${kind}` : kind)}
+            </span>{' '}
             <span class="muted">
               {momentText(startTime)}
               {state !== 'done' && `, stopped at ${steps.at(-1)?.step}`}

@@ -22,13 +22,21 @@ import type { TenantLeader } from './leader/tenant-leader.ts';
 import type { ReplicaFile } from './replica-file.ts';
 import type { UserTenant } from './user-tenant.ts';
 
+const withoutLease = {
+  lacksLease: true,
+  writesRefused: 'no lease, so no write is acknowledged',
+  nextStep: 'Wait for the lease of automatic failover. To see why it is missing, run obstandby status.',
+} as const;
+
 /** A replica that does not lead reports only its own state, without the role row or the leader's standbys. */
 export function tenantInfo(host: TenantHost, userTenant: UserTenant): TenantInfo {
   const { leadership, replica } = userTenant;
   const known = leadership === null ? replicaInfo(userTenant) : leaderInfo(host, userTenant, leadership);
   const info: TenantInfo = replica.log.isDormant ? { ...known, dormant: 'unelected' } : known;
   const { damageInfo: damage, damagesFound } = replica;
-  if (damage === null) return { ...info, damagesFound };
+  const lacksLease =
+    info.role === 'PRIMARY' && info.writesRefused === null && host.siteLease?.isHeld === false;
+  if (damage === null) return { ...info, damagesFound, ...(lacksLease && withoutLease) };
   const writesRefused = info.role === 'PRIMARY' ? damage.message : info.writesRefused;
   return { ...info, damagesFound, damage, writesRefused, nextStep: damage.hint, settling: false };
 }

@@ -15,6 +15,7 @@ import { isLeaderless } from '../base/silence.ts';
 import { blocksFailover, isArchiveFailure } from './archive-failure.ts';
 import { inspectArchive, surveyArchives, takeArchivedLog } from './archived-log.ts';
 import { giveUpFailover } from './failover-rollback.ts';
+import { automaticNote } from './history.ts';
 import { type AutomaticOrder, revocationOf } from './observer/eligibility.ts';
 import { judgeAutomatic, notEligible } from './observer/promotion.ts';
 import { decide } from './opening.ts';
@@ -146,7 +147,8 @@ function* checkActivation(context: RoleContext, order: ActivateOrder): Procedure
     order.automatic === undefined
       ? judgeLoss(context, order, local, successor)
       : judgeAutomatic(context.row(), order.automatic, local, context.now());
-  const detail = [loss, ...archived.notes, ...survey.notes].join('; ');
+  const origin = order.automatic === undefined ? [] : [automaticNote];
+  const detail = [...origin, loss, ...archived.notes, ...survey.notes].join('; ');
   const address = found?.address ?? addresses[0] ?? null;
   const site = found?.description.site ?? order.automatic?.peer ?? row.operation?.peer?.site ?? 'unknown';
   const source = address === null ? null : { site, address };

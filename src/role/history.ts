@@ -1,4 +1,4 @@
-/** Groups the journal into the role changes that an operator started. Pure. */
+/** Groups the journal into role changes. Pure. */
 import type { WallMicros } from '../base/scalars.ts';
 import { type JournalEntry, type OperationKind, type StepReport, stepReport } from './steps.ts';
 
@@ -9,7 +9,12 @@ export interface RoleChange {
   readonly state: StepReport['state'];
   readonly startTime: WallMicros;
   readonly steps: readonly StepReport[];
+  /** Present if no operator started this failover. */
+  readonly automatic?: true;
 }
+
+/** Begins the detail of step F1 in an automatic failover. It is stored in the journal. */
+export const automaticNote = 'automatic failover';
 
 /** What the operator calls each kind of operation. */
 export const roleChangeKinds: Readonly<Record<OperationKind, RoleChange['kind'] | null>> = {
@@ -31,6 +36,8 @@ export function roleChangesOf(journal: readonly JournalEntry[]): RoleChange[] {
     const kind = first === undefined ? null : roleChangeKinds[first.kind];
     if (first === undefined || kind === null) return [];
     const { state } = entries.at(-1) ?? first;
-    return { id: first.operationId, kind, state, startTime: first.startTime, steps: entries.map(stepReport) };
+    const change = { id: first.operationId, kind, state, startTime: first.startTime };
+    const isAutomatic = first.step === 'F1' && first.detail.startsWith(automaticNote);
+    return { ...change, steps: entries.map(stepReport), ...(isAutomatic && { automatic: true as const }) };
   });
 }

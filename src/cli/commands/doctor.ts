@@ -47,12 +47,13 @@ export function addDoctor(program: CliCommand): void {
           tenants: async () => connectTarget(target).call('tenant-list', {}),
           async site() {
             const api = connectTarget(target);
-            const [{ sysPasswordSet }, cluster, jobs] = await Promise.all([
+            const [{ sysPasswordSet }, cluster, jobs, { autoFailover }] = await Promise.all([
               api.about(),
               api.call('cluster-status', {}),
               api.call('jobs', { tenant: null, problemsOnly: true }),
+              api.call('site-status', {}),
             ]);
-            return { sysPasswordSet, cluster, jobs };
+            return { sysPasswordSet, cluster, jobs, autoFailover };
           },
         },
       });

@@ -202,8 +202,8 @@ export function addRoleChanges(program: CliCommand): void {
       output.nameSites(await api.about());
       const changes = await api.call('role-history', { name });
       const texts = changes.map(
-        ({ startTime, kind, state, steps }) =>
-          `${timeText(startTime)} ${kind}: ${state}\n${stepsText(steps)}`,
+        ({ startTime, kind, state, steps, automatic }) =>
+          `${timeText(startTime)} ${automatic ? 'automatic ' : ''}${kind}: ${state}\n${stepsText(steps)}`,
       );
       output.result({ ok: true, tenant: name, changes }, texts.join('\n\n') || 'No role changes yet');
     });

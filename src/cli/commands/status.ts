@@ -1,5 +1,6 @@
 /** `obstandby status`: shows each tenant's role, standbys and lag, what it survives, and the required actions. */
 
+import { summarizeAutoFailover } from '../../api/auto-failover-summary.ts';
 import type { ClusterInfo } from '../../api/cluster-types.ts';
 import { jobSteps } from '../../api/job-attention.ts';
 import { isUnprotected, siteSteps, unprotectedText } from '../../api/site-attention.ts';
@@ -15,6 +16,7 @@ import { protectionText } from '../../client/protection-text.ts';
 import { answerText, figureTexts } from '../../client/survival-text.ts';
 import { timeText } from '../../client/time-text.ts';
 import { nextSteps } from '../../server/entry.ts';
+import { autoFailoverAlarm, autoFailoverLines } from '../auto-failover-lines.ts';
 import type { CliCommand } from '../cli-command.ts';
 import { serversText } from '../cluster-text.ts';
 import { type CommonOptions, nullOnObError, withTarget } from '../command.ts';
@@ -71,15 +73,21 @@ export function addStatus(program: CliCommand): void {
         const survivalOf = survivalIn(cluster, jobs);
         const tenants = infos.map(info => ({ ...info, survival: survivalOf(info) }));
         const survival = siteSurvival(tenants);
+        const autoFailover = site?.autoFailover && summarizeAutoFailover(site.autoFailover);
         const steps = [
+          ...(autoFailover?.steps ?? []),
           ...nextSteps(cluster),
           ...(jobs === null ? [] : jobSteps(jobs)),
           ...(site === null ? [] : siteSteps(site)),
         ];
         const unprotected = tenants.filter(isUnprotected).map(({ name }) => name);
+        const lines = [...autoFailoverLines(autoFailover), ...siteLines(site, unprotected), ...steps];
         output.result(
-          { server, tenants, cluster, site, unprotected, survival, nextSteps: steps },
-          overviewText(server, tenants, cluster, survival, [...siteLines(site, unprotected), ...steps]),
+          { server, tenants, cluster, site, unprotected, survival, autoFailover, nextSteps: steps },
+          [
+            ...autoFailoverAlarm(autoFailover, tenants),
+            overviewText(server, tenants, cluster, survival, lines),
+          ].join('\n'),
         );
         // Cluster problems count even if every tenant is available: one more failure could stop them.
         const isWhole = steps.length === 0 && tenants.every(info => attention(info) === '');
@@ -142,9 +150,11 @@ function overviewText(
     table(columns, rows),
     ...survivalLines(survival),
     ...steps,
-    // For a replica that failed to open or is damaged, the cluster's steps give more detail.
-    ...tenants.flatMap(({ name, nextStep, failure, damage }) =>
-      nextStep === null || failure !== null || damage !== undefined ? [] : [`${name}: ${nextStep}`],
+    // For a replica that failed to open or is damaged, the cluster's steps give more detail. A missing lease is reported once.
+    ...tenants.flatMap(({ name, nextStep, failure, damage, lacksLease }) =>
+      nextStep === null || failure !== null || damage !== undefined || lacksLease
+        ? []
+        : [`${name}: ${nextStep}`],
     ),
     ...(tenants.length === 0
       ? ['No tenants yet. To create one: obstandby tenant create NAME, or obstandby standby create NAME']

@@ -24,7 +24,7 @@ import type { LoadMeter } from './load.ts';
 import { overviewOf, replicasOf, type SiteStatus } from './overview.ts';
 
 export interface MonitorOptions {
-  readonly operations: Pick<ServerOperations, 'tenants' | 'cluster' | 'jobs'>;
+  readonly operations: Pick<ServerOperations, 'tenants' | 'cluster' | 'jobs' | 'site'>;
   /** much cheaper than the status of the tenants */
   readonly lags: () => Promise<readonly TenantLags[]>;
   readonly siteNames: () => Overview['siteNames'];
@@ -52,8 +52,8 @@ export class Monitor {
   readonly #watchers = new Set<(overview: Overview) => void>();
   #latest: Sample | null = null;
   #sampling: Promise<Sample> | null = null;
-  #jobs: { readonly report: SiteStatus['jobs']; readonly at: number } | null = null;
-  #isAskingForJobs = false;
+  #root: (Pick<SiteStatus, 'jobs' | 'autoFailover'> & { readonly at: number }) | null = null;
+  #isAskingRoot = false;
   #saving: Promise<void> | null = null;
   #savedAt: number;
   #tenantCount = 0;
@@ -155,16 +155,17 @@ export class Monitor {
   async #collect(): Promise<Sample> {
     const { operations, siteNames, proxies, registered, history, clock } = this.#options;
     const started = clock.now();
-    void this.#askForJobs();
+    void this.#askRoot();
     const [tenants, cluster] = await Promise.all([operations.tenants(), operations.cluster()]);
     const intervalMs = Math.max(watchedSampleMs, tenants.length * watchedSampleMsPerTenant);
-    const jobs = this.#jobs !== null && started - this.#jobs.at < 3 * intervalMs ? this.#jobs.report : null;
+    const root = this.#root !== null && started - this.#root.at < 3 * intervalMs ? this.#root : null;
     const time = this.#record(
       tenants.map(info => ({ tenantId: info.tenantId, name: info.name, lags: lagsOf(info) })),
     );
     const status = {
       time,
-      jobs,
+      jobs: root?.jobs ?? null,
+      autoFailover: root?.autoFailover,
       tenants,
       cluster,
       registered: registered(),
@@ -177,17 +178,20 @@ export class Monitor {
     return this.#latest;
   }
 
-  /** No sample waits for this: the scheduler may be unreachable just when the lag matters most. */
-  async #askForJobs(): Promise<void> {
-    if (this.#isAskingForJobs) return;
-    this.#isAskingForJobs = true;
+  /** No sample waits for this: the root service may be unreachable just when the lag matters most. */
+  async #askRoot(): Promise<void> {
+    if (this.#isAskingRoot) return;
+    this.#isAskingRoot = true;
     const { operations, clock } = this.#options;
-    const report = await operations.jobs({ tenant: null, problemsOnly: true }).catch(() => null);
-    this.#jobs = { report, at: clock.now() };
+    const [jobs, site] = await Promise.all([
+      operations.jobs({ tenant: null, problemsOnly: true }).catch(() => null),
+      operations.site().catch(() => null),
+    ]);
+    this.#root = { jobs, autoFailover: site?.autoFailover, at: clock.now() };
     // With many tenants, the next sample would be long in coming.
-    const isAwaited = report !== null && this.#sampling === null && this.#latest?.status.jobs === null;
+    const isAwaited = jobs !== null && this.#sampling === null && this.#latest?.status.jobs === null;
     if (isAwaited && this.#watchers.size > 0) this.#schedule(0);
-    this.#isAskingForJobs = false;
+    this.#isAskingRoot = false;
   }
 
   /** Returns the time of the sample. */

@@ -1,4 +1,6 @@
 /** Builds the dashboard's views of a site from the status of its tenants and its cluster. Pure. */
+import { leaseAlarm, summarizeAutoFailover } from '../../api/auto-failover-summary.ts';
+import type { AutoFailoverInfo } from '../../api/auto-failover-types.ts';
 import type { ClusterInfo, ReplicaInfo } from '../../api/cluster-types.ts';
 import { jobSteps } from '../../api/job-attention.ts';
 import { atRiskWarningSeconds, lagsOf } from '../../api/lags.ts';
@@ -30,6 +32,7 @@ export interface SiteStatus {
   /** milliseconds since 1970 */
   readonly time: number;
   readonly jobs: JobReport;
+  readonly autoFailover: AutoFailoverInfo | undefined;
   readonly tenants: readonly TenantInfo[];
   readonly cluster: ClusterInfo;
   /** what the tenants' copies at other sites have registered */
@@ -39,7 +42,16 @@ export interface SiteStatus {
 }
 
 export function overviewOf(
-  { time, jobs, tenants, cluster, registered, siteNames: heard, proxies }: SiteStatus,
+  {
+    time,
+    jobs,
+    autoFailover: failoverInfo,
+    tenants,
+    cluster,
+    registered,
+    siteNames: heard,
+    proxies,
+  }: SiteStatus,
   trendOf: (tenant: TenantInfo) => TenantSummary['trend'],
 ): Omit<Overview, 'time' | 'intervalMs'> {
   // A server that leads no tenant has not heard from the other sites itself.
@@ -62,18 +74,29 @@ export function overviewOf(
   const clusterSteps = [...nextSteps(cluster), ...(jobs === null ? [] : jobSteps({ ...jobs, jobs: [] }))];
   const worst = summaries[0]?.health ?? 'ok';
   const survival = siteSurvival(summaries);
-  const alarm = twoPrimariesAlarm(proxies) ?? lostSourceAlarm(tenants, siteNames);
+  const autoFailover = failoverInfo && summarizeAutoFailover(failoverInfo);
+  const alarm =
+    leaseAlarm(autoFailover, tenants) ?? twoPrimariesAlarm(proxies) ?? lostSourceAlarm(tenants, siteNames);
+  const siteSteps = [...(autoFailover?.steps ?? []), ...clusterSteps];
+  // A takeover explains the tenants' warnings, so it comes before them.
+  const isFailoverFirst =
+    autoFailover?.state === 'failed-over'
+      ? worst !== 'critical'
+      : autoFailover?.state === 'not-possible' && worst === 'ok';
   const withRole = (role: TenantInfo['role']): number => summaries.filter(each => each.role === role).length;
   return {
     site: cluster.clusterName,
     siteNames,
-    health: alarm !== null ? 'critical' : worst === 'ok' && clusterSteps.length > 0 ? 'warning' : worst,
-    headline: alarm?.headline ?? headlineOf(summaries, survival, clusterSteps.length > 0),
+    health: alarm !== null ? 'critical' : worst === 'ok' && siteSteps.length > 0 ? 'warning' : worst,
+    headline:
+      alarm?.headline ??
+      (isFailoverFirst ? autoFailover?.headline : null) ??
+      headlineOf(summaries, survival, siteSteps.length > 0),
     survival,
-    nextSteps: [...(alarm === null ? [] : [alarm.step]), ...clusterSteps, ...tenantSteps(summaries)].slice(
-      0,
-      overviewStepsMax,
-    ),
+    ...(autoFailover && { autoFailover }),
+    nextSteps: [
+      ...new Set([...(alarm === null ? [] : [alarm.step]), ...siteSteps, ...tenantSteps(summaries)]),
+    ].slice(0, overviewStepsMax),
     servers: serversOf(cluster, summaries),
     proxies,
     counts: {

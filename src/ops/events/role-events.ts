@@ -16,7 +16,7 @@ export function roleEvents(before: RoleRow, after: RoleRow): NewEvent[] {
       tenant,
       detail: { by: fenced.by.site, epoch: fenced.by.epoch },
     });
-  const kind = (after.operation ?? before.operation)?.kind;
+  const { kind, automatic } = after.operation ?? before.operation ?? {};
   // A new tenant is a standby until it first opens.
   if (role !== before.role && kind !== 'bootstrap') {
     const operation = kind === undefined ? null : roleChangeKinds[kind];
@@ -24,7 +24,7 @@ export function roleEvents(before: RoleRow, after: RoleRow): NewEvent[] {
       module: 'ROLE',
       event: 'ROLE_CHANGE',
       tenant,
-      detail: { from: before.role, to: role, epoch, operation },
+      detail: { from: before.role, to: role, epoch, operation, ...(automatic && { trigger: 'automatic' }) },
     });
   }
   return [...events, ...protectionEvents(before, after)];

@@ -15,7 +15,7 @@ import {
 import { parseAddress } from '../../base/address.ts';
 import { isObError, isSurvivable, ObError } from '../../base/errors.ts';
 import { SerialQueue } from '../../base/serial-queue.ts';
-import { planFailover } from '../../role/observer/eligibility.ts';
+import { type FailoverPlan, planFailover } from '../../role/observer/eligibility.ts';
 import { type Enrolment, enrolmentSchema, renewalSchema, type Waiver } from '../../role/observer/protocol.ts';
 import type { ServerGrant } from '../../role/observer/server-lease.ts';
 import { mayEnrol, newSiteState, type Revocation } from '../../role/observer/site-core.ts';
@@ -25,7 +25,7 @@ import { SecretBox } from '../../rpc/secret-box.ts';
 import { userOf } from '../site/credential.ts';
 import { EnrolledSite } from './enrolled-site.ts';
 import type { Routes } from './failover-store.ts';
-import { controlCallMs, peerCommandMs, reportCallMs } from './limits.ts';
+import { controlCallMs, peerCommandMs, reportCallMs, reportValidMs } from './limits.ts';
 import type { ObserverLink, ObserverRoute } from './observer-link.ts';
 import type { FailoverPorts, PeerLink } from './ports.ts';
 import { incomingTakeover, infoOf, settingsOf, takeoverOf } from './report.ts';
@@ -64,6 +64,9 @@ export class FailoverControl implements AutoFailoverOperations {
   readonly #ports: FailoverPorts;
   readonly #commands = new SerialQueue();
   #site: EnrolledSite | null = null;
+  /** The costly parts of the last `info`. */
+  #last: { site: EnrolledSite; plan: FailoverPlan; outgoing: Takeover | null | undefined } | null = null;
+  #refreshAt = 0;
 
   private constructor(ports: FailoverPorts) {
     this.#ports = ports;
@@ -116,7 +119,22 @@ export class FailoverControl implements AutoFailoverOperations {
       parseBody(report, await site.peer.ask({ kind: 'report' }, reportCallMs)).takeover;
     const isSilent = site.view.heard.peer instanceof ObError;
     const [plan, outgoing] = await Promise.all([site.plan(), isSilent ? undefined : unlessFailed(ask())]);
+    this.#last = { site, plan, outgoing };
     return infoOf(site.view, plan, outgoing);
+  }
+
+  /** Like `info`, but waits for nothing. The lease is current; the tenants are judged in the background, and not ready until then. */
+  recentInfo(): AutoFailoverInfo | undefined {
+    const { clock, onFatal } = this.#ports;
+    const site = this.#enabled;
+    if (site === null) return undefined;
+    if (clock.now() >= this.#refreshAt) {
+      this.#refreshAt = clock.now() + reportValidMs;
+      unlessFailed(this.info()).catch(onFatal);
+    }
+    const last = this.#last?.site === site ? this.#last : null;
+    const outgoing = site.view.heard.peer instanceof ObError ? undefined : last?.outgoing;
+    return infoOf(site.view, last?.plan ?? { promote: [], stay: [], isPossible: false }, outgoing);
   }
 
   enableAutoFailover(request: EnableAutoFailover): Promise<AutoFailoverInfo> {

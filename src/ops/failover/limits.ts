@@ -18,5 +18,7 @@ export const rowsValidMs = 1_000;
 export const rowsValidMsPerTenant = 2;
 /** `status` waits this long for the other site's report. */
 export const reportCallMs = 1_000;
+/** How long the metrics reuse the plan and the other site's report. */
+export const reportValidMs = 30_000;
 /** Tenants named for each reason in a report. */
 export const namesMax = 5;

@@ -5,6 +5,8 @@ import { ObError } from '../../base/errors.ts';
 import type { FailoverPlan } from '../../role/observer/eligibility.ts';
 import type { Answer, Enrolment, Instant } from '../../role/observer/protocol.ts';
 import type { Grantor, SiteCore } from '../../role/observer/site-core.ts';
+import { protectionOf } from '../../role/protection/record.ts';
+import type { RoleRow } from '../../role/row.ts';
 import { namesMax } from './limits.ts';
 
 export interface SiteView {
@@ -31,22 +33,35 @@ export function countsOf({ promote }: FailoverPlan): Pick<Takeover, 'synchronous
   return { synchronous, bounded: promote.length - synchronous - unbounded, unbounded };
 }
 
+type Direction = Pick<Takeover, 'from' | 'to'>;
+
+/** What would let this standby be promoted. */
+function remedyOf(row: RoleRow, { from, to }: Direction): string {
+  if (row.fenced !== null) return `Run obstandby reinstate ${row.tenant} at ${to}.`;
+  return protectionOf(row).mode === 'maximum-performance'
+    ? `Run obstandby protection ${row.tenant} maximum-availability at ${from}.`
+    : `See why with obstandby status ${row.tenant} at both sites.`;
+}
+
 function planObstacle(
   { promote, stay: [first], isPossible }: FailoverPlan,
-  from: string,
+  direction: Direction,
 ): SiteFinding | null {
   if (isPossible || first === undefined) return null;
   const example = `${first.row.tenant} would stay, because ${first.why}`;
-  const protect = `At ${from}, run obstandby protection ${first.row.tenant} maximum-availability, or see why it is degraded`;
+  const remedy = remedyOf(first.row, direction);
   return promote.length === 0
-    ? finding(`no tenant of ${from} can be promoted: ${example}`, `${protect}.`)
-    : finding(`others is set to block, and ${example}`, `${protect}. Or enable it with --others leave.`);
+    ? finding(`no tenant of ${direction.from} can be promoted: ${example}`, remedy)
+    : finding(
+        `others is set to block, and ${example}`,
+        `${remedy} Or enable automatic failover with --others leave.`,
+      );
 }
 
 /** Null if `to` has no standby of a primary at `from`. */
 export function takeoverOf(
   plan: FailoverPlan,
-  { from, to }: Pick<Takeover, 'from' | 'to'>,
+  { from, to }: Direction,
   obstacles: readonly SiteFinding[] = [],
 ): Takeover | null {
   if (plan.promote.length + plan.stay.length === 0) return null;
@@ -55,7 +70,7 @@ export function takeoverOf(
     count: group.length,
     tenants: group.slice(0, namesMax).map(({ row }) => row.tenant),
   }));
-  const own = planObstacle(plan, from);
+  const own = planObstacle(plan, { from, to });
   return { from, to, ...countsOf(plan), staying, obstacles: own === null ? obstacles : [...obstacles, own] };
 }
 
@@ -86,7 +101,7 @@ function siteObstacles(view: SiteView): SiteFinding[] {
       ),
     cooldown > 0 &&
       finding(
-        `the minimum interval since the last one ends in ${cooldown} s`,
+        `the minimum interval since the last failover ends in ${cooldown} s`,
         'Until then, fail over by hand.',
       ),
   ].flatMap(each => each || []);
@@ -99,14 +114,14 @@ export const incomingTakeover = (view: SiteView, plan: FailoverPlan): Takeover |
     : null;
 
 /** Why this site does not take over from a silent one, in words that stay the same while the cause does. Null if it is about to. */
-export function refusalOf({ core, heard, now }: SiteView, plan: FailoverPlan): string | null {
+export function refusalOf({ core, name, heard, now }: SiteView, plan: FailoverPlan): string | null {
   const other = heard.observer instanceof ObError ? undefined : heard.observer?.other;
   const { thresholdMs } = core.state.enrolment;
   if (other === undefined) return 'the observer does not grant this site a lease';
   if (other.silentMs < thresholdMs / 2) return 'the observer still hears from the other site';
   if (!other.isEnforced) return 'not every server of the other site has confirmed the lease';
   if (core.cooldownMs(now) > 0) return 'the last automatic failover is too recent';
-  return planObstacle(plan, core.peer.name)?.problem ?? null;
+  return planObstacle(plan, { from: core.peer.name, to: name })?.problem ?? null;
 }
 
 const isReached = (heard: Answer | ObError | null): boolean =>
@@ -132,7 +147,7 @@ export function infoOf(
   const holdsLease = core.remainingMs(now) > 0;
   const incoming = incomingTakeover(view, plan);
   const takeovers = [incoming, outgoing].flatMap(each => each ?? []);
-  const findings = [view.undone, siteFinding(view, holdsLease, outgoing !== undefined)].flatMap(
+  const findings = [siteFinding(view, incoming !== null, outgoing !== undefined), view.undone].flatMap(
     each => each ?? [],
   );
   const unobserved = incoming === null ? observerObstacle(view) : null;
@@ -157,27 +172,37 @@ export function infoOf(
 }
 
 /** The most important thing to know about the two sites. */
-function siteFinding({ core, heard }: SiteView, holdsLease: boolean, hasReport: boolean): SiteFinding | null {
+function siteFinding(
+  { core, heard, now }: SiteView,
+  hasStandbys: boolean,
+  hasReport: boolean,
+): SiteFinding | null {
   const { enrolment, phase, revocation } = core.state;
   const site = core.peer.name;
   const [replaced, stops] = enrolment.observeOnly
     ? ['would have replaced', 'would acknowledge']
     : ['has replaced', 'acknowledge'];
+  if (revocation !== null && core.isPeerBack)
+    return finding(`${site} is back, and waits for its lease`, 'Look again in a moment.');
   if (revocation !== null)
     return finding(
       `this site ${replaced} ${site}, which is not back yet`,
-      `Start ${site}. If it is gone for good, run obstandby auto-failover disable.`,
+      enrolment.observeOnly
+        ? `Start ${site}, or begin a failover by hand with obstandby failover --all --plan.`
+        : `Start ${site}. If it is gone for good, run obstandby auto-failover disable.`,
     );
   if (core.isRevoked)
     return finding(
       `${site} ${replaced} this site, whose primaries ${stops} nothing`,
       `Restore the connection between the sites. This one gets its lease back once ${site} has fenced the tenants that it promoted.`,
     );
-  if (!holdsLease)
+  if (core.remainingMs(now) === 0) {
+    const takeOver = hasStandbys ? ' To take over its tenants, then run obstandby failover --all.' : '';
     return finding(
       `this site has no lease, so its primaries ${stops} nothing`,
-      `Restore the connection to the observer or to ${site}. If both are down and ${site} was not promoted, run obstandby auto-failover disable --force.`,
+      `Restore the connection to the observer or to ${site}. If both are down and ${site} was not promoted, run obstandby auto-failover disable --force.${takeOver}`,
     );
+  }
   if (phase === 'ending') return finding('it is being disabled', `Bring the observer or ${site} back.`);
   if (phase === 'starting')
     return finding('not every server has confirmed the lease', 'Start the servers that are down.');
@@ -187,6 +212,6 @@ function siteFinding({ core, heard }: SiteView, holdsLease: boolean, hasReport: 
     ? null
     : finding(
         `${site} does not respond`,
-        `Bring it back. If the observer is lost too, this site's primaries stop.`,
+        `Bring it back. If the observer is lost too, this site's primaries ${enrolment.observeOnly ? 'would ' : ''}stop.`,
       );
 }

@@ -1,5 +1,6 @@
 /** Gathers what `production.ts` grades. */
 import { stat } from 'node:fs/promises';
+import type { AutoFailoverInfo } from '../../api/auto-failover-types.ts';
 import type { ClusterInfo } from '../../api/cluster-types.ts';
 import type { JobList } from '../../api/job-types.ts';
 import { siteSurvival, survivalIn } from '../../api/survival.ts';
@@ -12,6 +13,7 @@ import { type Certificates, readCertificates } from '../certificates.ts';
 import type { ServerConfig } from '../config/schema.ts';
 import { type Check, namesText, ok, skipped, type Verdict, warning } from './grades.ts';
 import {
+  gradeAutoFailover,
   gradeCertificates,
   gradeFencing,
   gradeJobs,
@@ -26,6 +28,7 @@ export interface SiteReport {
   readonly cluster: ClusterInfo;
   /** with the failed and overdue jobs only */
   readonly jobs: JobList;
+  readonly autoFailover: AutoFailoverInfo | undefined;
 }
 
 /** `site` and `tenants` are null if the server did not report them. */
@@ -52,6 +55,7 @@ export function productionChecks(
         () => warning('the rest of the checklist needs a serving server', 'Start it, and run this again.'),
       ],
     ];
+  const { autoFailover } = site;
   const survivalOf = survivalIn(site.cluster, site.jobs);
   const survival = siteSurvival(tenants.map(info => ({ name: info.name, survival: survivalOf(info) })));
   return [
@@ -61,6 +65,9 @@ export function productionChecks(
     ...questions.map(
       (question): Check => [question, () => gradeSurvival(survival?.[question], questionText[question])],
     ),
+    ...(autoFailover === undefined
+      ? []
+      : [['failover', () => gradeAutoFailover(autoFailover)] satisfies Check]),
     ['archive-disk', () => checkArchiveDisks(config, tenants)],
     ['jobs', () => gradeJobs(site.jobs)],
   ];

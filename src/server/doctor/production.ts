@@ -1,4 +1,6 @@
 /** Grades the production checklist of docs/deployment.md for `obstandby doctor --production`. Pure. */
+import { leaseAlarm, summarizeAutoFailover } from '../../api/auto-failover-summary.ts';
+import type { AutoFailoverInfo } from '../../api/auto-failover-types.ts';
 import type { ClusterInfo } from '../../api/cluster-types.ts';
 import type { JobKind, JobList } from '../../api/job-types.ts';
 import type { SiteAnswer } from '../../api/survival-types.ts';
@@ -90,6 +92,14 @@ export function gradeSurvival(answer: SiteAnswer | undefined, accident: string):
         fix ?? '',
       ),
     );
+}
+
+export function gradeAutoFailover(info: AutoFailoverInfo): Verdict {
+  const summary = summarizeAutoFailover(info);
+  const { state, headline, steps } = summary;
+  if (state === 'ready') return ok('an automatic failover could happen now');
+  const fix = steps[0] ?? 'Run obstandby auto-failover enable without --observe-only.';
+  return (leaseAlarm(summary, []) === null ? warning : failed)(headline, fix);
 }
 
 const wantedJobs: readonly (readonly [JobKind, string])[] = [

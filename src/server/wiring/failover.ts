@@ -1,5 +1,6 @@
 /** Connects automatic failover to the root service, to the servers of this site, to the paired site and to the observer. */
 import { z } from 'zod';
+import type { AutoFailoverInfo } from '../../api/auto-failover-types.ts';
 import type { ServerOperations } from '../../api/operations.ts';
 import { isSurvivable, ObError } from '../../base/errors.ts';
 import { sysTenantId } from '../../base/scalars.ts';
@@ -88,6 +89,10 @@ export class FailoverComponents {
       control.stop();
       return store.close();
     };
+  }
+
+  recentInfo(): AutoFailoverInfo | undefined {
+    return this.#control?.recentInfo();
   }
 
   /** Throws OBS_CLUSTER_NOT_LEADER unless this server leads the root service. */

@@ -5,6 +5,7 @@ import type { Registry } from 'prom-client';
 import { readHistory, writeHistory } from '../../ops/dashboard/history-file.ts';
 import { LoadMeter } from '../../ops/dashboard/load.ts';
 import { Monitor } from '../../ops/dashboard/monitor.ts';
+import { addFailoverMetrics } from '../../ops/failover/failover-metrics.ts';
 import { addJobMetrics } from '../../ops/jobs/job-metrics.ts';
 import { addServerMetrics, boundedFreeBytes, type ServerMetricSources } from '../../ops/metrics-server.ts';
 import { nodeDisk } from '../../platform/disk.ts';
@@ -25,10 +26,14 @@ interface MonitoringOptions extends Pick<ServerMetricSources, 'identity' | 'conn
 
 export async function startMonitoring(options: MonitoringOptions): Promise<Monitor> {
   const { parts, configServer, links, dataDirectory, metrics, instruments, identity, connections } = options;
-  const { clock, logger, self, siteNames, load } = parts.host;
+  const { clock, logger, self, siteNames, load, siteLease } = parts.host;
   const { operations, node, jobs } = parts.control;
   const freeBytes = boundedFreeBytes(() => nodeDisk.freeBytes(dataDirectory), clock);
   addJobMetrics(metrics, jobs);
+  addFailoverMetrics(metrics, {
+    info: () => parts.failover.recentInfo(),
+    holdsLease: () => siteLease?.isHeld !== false,
+  });
   addServerMetrics(metrics, {
     identity,
     connections,

@@ -87,6 +87,7 @@ export class TenantComponents {
   readonly replicas: ReplicaSet;
   readonly control: ClusterComponents;
   readonly site: SiteComponents;
+  readonly failover: FailoverComponents;
   /** what this server's own replicas do and tell */
   readonly local: TenantHandlers;
   readonly transfers: Transfers;
@@ -97,7 +98,6 @@ export class TenantComponents {
   readonly box: SecretBox;
   readonly proxyKey: string;
   readonly #lease: SiteLease;
-  readonly #failover: FailoverComponents;
   readonly #rejoin: ReturnType<typeof composeRejoin>;
   readonly #opened = Promise.withResolvers<void>();
   readonly #stops: (() => void)[] = [];
@@ -199,9 +199,9 @@ export class TenantComponents {
       secretKey: directory.secretKey,
       clusterSecret: cluster?.identity.secret ?? null,
       record: event => this.events.record(event),
-      autoFailover: () => this.#failover.control(),
+      autoFailover: () => this.failover.control(),
     });
-    this.#failover = new FailoverComponents({
+    this.failover = new FailoverComponents({
       host: this.host,
       lease: this.#lease,
       node,
@@ -265,7 +265,7 @@ export class TenantComponents {
     };
     try {
       // The site's lease must not lapse while this server opens its replicas.
-      stops.push(await this.#failover.lead(parts.engine, leads));
+      stops.push(await this.failover.lead(parts.engine, leads));
       await parts.replicasOpened();
       stops.push(await this.site.lead(parts.engine));
       const root = await this.control.onLead(parts);
@@ -339,7 +339,7 @@ export class TenantComponents {
       local: this.local,
       jobs: config.jobs,
       site: () => this.site.control(),
-      autoFailover: () => this.#failover.control(),
+      autoFailover: () => this.failover.control(),
       tokens: this.tokens,
       events: this.events,
       sysIncarnation: `sys-${directory.siteId}`,

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { roleChangesOf } from '../../../src/role/history.ts';
+import { automaticNote, roleChangesOf } from '../../../src/role/history.ts';
 
 const entry = (operationId, kind, step, state = 'done') => ({
   operationId,
@@ -26,4 +26,13 @@ test('lists role changes newest first, a rollback on its own, and not the creati
     ['failover', 'failed', 'F2', 'F3'],
     ['switchover', 'done', 'S1', 'S2'],
   ]);
+});
+
+test('only a failover whose first step says so is automatic', () => {
+  const changes = roleChangesOf([
+    entry('a', 'activate', 'F1'),
+    { ...entry('b', 'activate', 'F1'), detail: `${automaticNote}; no acknowledged commit is missing` },
+    entry('b', 'activate', 'F2'),
+  ]);
+  expect(changes.map(({ automatic }) => automatic)).toEqual([true, undefined]);
 });

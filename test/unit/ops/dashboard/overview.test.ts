@@ -2,16 +2,18 @@ import { expect, test } from 'vitest';
 import { overviewOf, selectTenants } from '../../../../src/ops/dashboard/overview.ts';
 import { unknownLag } from '../../../../src/standby/sync-status.ts';
 import { clusterInfo } from '../../../support/cluster-info.ts';
+import { failoverInfos } from '../../../support/failover-view.ts';
 import { tenantInfo } from '../../../support/tenant-info.ts';
 
 const { endLsn, endScn } = tenantInfo().log;
 const cluster = { clusterName: 'rome', servers: [], tenants: [], replicas: [], silent: [], problem: null };
 
-const overview = (tenants, differences = {}, jobs = null, proxies = []) =>
+const overview = (tenants, differences = {}, jobs = null, proxies = [], autoFailover = undefined) =>
   overviewOf(
     {
       time: 100_000,
       jobs,
+      autoFailover,
       proxies,
       registered: [],
       tenants: tenants.map(tenantInfo),
@@ -213,4 +215,23 @@ test('a failed job is a warning, and the last backup is shown by its age', () =>
     headline: 'shop needs attention: the backup job failed.',
     tenants: [{ backupAgeSeconds: 60 }],
   });
+});
+
+test.each([
+  ['ready', 'ok', /^t1 is running/, 0],
+  ['observe-only', 'ok', /^t1 is running/, 0],
+  ['not-possible', 'warning', /^No automatic failover could happen/, 1],
+  ['failed-over', 'warning', /^This site has taken over from rome/, 1],
+  ['no-lease', 'critical', /^This site has no lease/, 2],
+  ['replaced', 'critical', /^This site was replaced by rome/, 1],
+])('automatic failover in state %s makes the site %s', (state, health, headline, steps) => {
+  const shown = overview([{ followers: [follower(0, 0)] }], {}, null, [], failoverInfos[state]);
+  expect(shown).toMatchObject({ health, headline: expect.stringMatching(headline), autoFailover: { state } });
+  expect(shown.nextSteps).toHaveLength(steps);
+});
+
+test('primaries without the lease are critical while the root service does not respond', () => {
+  const shown = overview([{ followers: [follower(0, 0)], lacksLease: true, writesRefused: 'no lease' }]);
+  expect(shown).toMatchObject({ health: 'critical', tenants: [{ health: 'critical' }] });
+  expect(shown.headline).toContain('lacks the lease');
 });

@@ -25,6 +25,7 @@ beforeEach(async () => {
       problem: null,
     }),
     jobs: () => new Promise(() => {}),
+    site: () => new Promise(() => {}),
     resume: async () => ran.push('resume'),
     dropTenant: async () => ran.push('drop'),
   };

@@ -1,0 +1,116 @@
+import { expect, test } from 'vitest';
+import { isAutoFailoverReady } from '../../../../src/api/auto-failover-types.ts';
+import { infoOf, refusalOf, takeoverOf } from '../../../../src/ops/failover/report.ts';
+import {
+  down,
+  failoverInfo,
+  failoverPlan,
+  granted,
+  justNow,
+  siteView,
+  staying,
+} from '../../../support/failover-view.ts';
+
+const direction = { from: 'rome', to: 'oslo' };
+const problems = ({ findings, takeovers }) =>
+  [...findings, ...takeovers.flatMap(({ obstacles }) => obstacles)].map(
+    ({ problem, nextStep }) => `${problem}. ${nextStep}`,
+  );
+const observed = other => ({ ...granted, other: { ...granted.other, ...other } });
+
+test('a site that reaches both parties and has a standby to promote is ready', () => {
+  const info = failoverInfo({}, failoverPlan([0, 0, 2_000, null]));
+  expect(isAutoFailoverReady(info)).toBe(true);
+  expect(info).toMatchObject({ site: 'rome', holdsLease: true, reachesObserver: true, reachesSite: true });
+  expect(info.takeovers).toEqual([
+    { ...direction, synchronous: 2, bounded: 1, unbounded: 1, staying: [], obstacles: [] },
+  ]);
+});
+
+test.each([
+  ['the observer is down', { observer: down }, /^at oslo, the observer at obs:2889 does not respond/],
+  ['the observer has not answered yet', { observer: null }, /has not reached the observer yet/],
+  ['the observer lost its journal', { observer: { outcome: 'unknown' } }, /lost its journal.*enable again/],
+  ['the other site is down', { peer: down }, /^rome does not respond.*primaries stop/],
+  ['the other site has no enrolment', { peer: { outcome: 'unknown' } }, /not enabled at rome/],
+  ['a server there lacks the lease', { observer: observed({ isEnforced: false }) }, /every server of rome/],
+  ['a server here lacks the lease', { state: { phase: 'starting' } }, /not every server has/],
+  ['it is being disabled', { state: { phase: 'ending' } }, /being disabled/],
+  ['the last failover is recent', { state: { failedOverAt: justNow } }, /ends in 595 s/],
+])('it is not ready if %s', (_, options, text) => {
+  const info = failoverInfo(options);
+  expect(isAutoFailoverReady(info)).toBe(false);
+  expect(problems(info)).toEqual([expect.stringMatching(text)]);
+});
+
+test("the primary site reports the other site's takeover, and its own way to the observer", () => {
+  const outgoing = takeoverOf(failoverPlan(), { from: 'oslo', to: 'rome' });
+  expect(isAutoFailoverReady(infoOf(siteView(), failoverPlan([]), outgoing))).toBe(true);
+  expect(problems(infoOf(siteView({ observer: down }), failoverPlan([]), outgoing))).toEqual([
+    expect.stringContaining('at oslo, the observer'),
+  ]);
+  expect(problems(failoverInfo({}, failoverPlan([])))).toEqual([
+    expect.stringContaining('no tenant has a standby'),
+  ]);
+});
+
+test.each([
+  [{}, 'Run obstandby protection shop maximum-availability at rome.'],
+  [{ fenced: {} }, 'Run obstandby reinstate shop at oslo.'],
+  [{ protection: { mode: 'maximum-availability' } }, 'See why with obstandby status shop at both sites.'],
+])('the next step suits the standby that would stay: %j', (row, nextStep) => {
+  const stay = [staying('shop', 'why', row)];
+  expect(takeoverOf(failoverPlan([], stay), direction).obstacles).toMatchObject([{ nextStep }]);
+  expect(takeoverOf(failoverPlan([0], stay, false), direction).obstacles).toMatchObject([
+    { nextStep: `${nextStep} Or enable automatic failover with --others leave.` },
+  ]);
+  expect(takeoverOf(failoverPlan([0], stay), direction).obstacles).toEqual([]);
+});
+
+test('standbys that stay are counted by reason, and only the first are named', () => {
+  const stay = [...'abcdefg'].map(name => staying(name, name === 'b' ? 'fenced' : 'slow'));
+  expect(takeoverOf(failoverPlan([0], stay), direction).staying).toEqual([
+    { why: 'slow', count: 6, tenants: [...'acdef'] },
+    { why: 'fenced', count: 1, tenants: ['b'] },
+  ]);
+});
+
+test('a site without its lease says so first, and advises a failover only if it has standbys', () => {
+  const view = { ...siteView({ observer: down, peer: down }), undone: { problem: 'other', nextStep: '' } };
+  const first = plan => problems(infoOf(view, plan, undefined))[0];
+  expect(first(failoverPlan([]))).toMatch(/^this site has no lease.*disable --force\.$/);
+  expect(first(failoverPlan())).toMatch(/disable --force.*failover --all/);
+});
+
+test('after a failover, each site says which one was replaced', () => {
+  const old = failoverInfo({ observer: { outcome: 'revoked' }, peer: down });
+  expect(old).toMatchObject({ replaced: 'this', holdsLease: false });
+  expect(problems(old)[0]).toMatch(/^rome has replaced this site/);
+
+  const view = siteView({ peer: down, state: { revocation: 'promoting' } });
+  const info = () => infoOf(view, failoverPlan(), undefined);
+  expect(info()).toMatchObject({ replaced: 'other', holdsLease: true, takeovers: [] });
+  expect(problems(info())).toEqual([expect.stringContaining('rome, which is not back yet')]);
+  view.core.serve({ enrolment: 'e1', site: 's1' }, view.now.at);
+  expect(problems(info())).toEqual([expect.stringContaining('rome is back')]);
+});
+
+test.each([
+  [{ observer: down, peer: down }, 'would acknowledge nothing'],
+  [{ peer: down }, 'primaries would stop'],
+  [{ observer: { outcome: 'revoked' }, peer: down }, 'rome would have replaced this site'],
+  [{ peer: down, state: { revocation: 'promoting' } }, 'begin a failover by hand'],
+])('observe-only mode reports what would have happened: %#', (options, text) => {
+  expect(problems(failoverInfo({ ...options, settings: { observeOnly: true } }))[0]).toContain(text);
+});
+
+test('a refusal names the first thing that prevents the failover', () => {
+  const silent = observed({ silentMs: 30_000 });
+  const why = (options, plan = failoverPlan()) => refusalOf(siteView({ peer: down, ...options }), plan);
+  expect(why({ observer: down })).toContain('does not grant');
+  expect(why({})).toContain('still hears');
+  expect(why({ observer: observed({ silentMs: 30_000, isEnforced: false }) })).toContain('not every server');
+  expect(why({ observer: silent, state: { failedOverAt: justNow } })).toContain('too recent');
+  expect(why({ observer: silent }, failoverPlan([], [staying('shop')]))).toContain('shop would stay');
+  expect(why({ observer: silent })).toBeNull();
+});
