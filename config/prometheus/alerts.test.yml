@@ -11,6 +11,8 @@ tests:
       - { series: 'obstandby_server_info{job="obstandby-site-a", site="a", instance="a1"}', values: '1+0x90' }
       - { series: 'up{job="obstandby-arbiter", instance="x"}', values: '1+0x90' }
       - { series: 'obstandby_arbiter_uptime_seconds{job="obstandby-arbiter", instance="x"}', values: '0+60x90' }
+      - { series: 'up{job="obstandby-observer", instance="o"}', values: '1+0x90' }
+      - { series: 'obstandby_observer_uptime_seconds{job="obstandby-observer", instance="o"}', values: '0+60x90' }
       - { series: 'up{job="obstandby-proxy", instance="p"}', values: '1+0x90' }
       - { series: 'obstandby_proxy_workers{job="obstandby-proxy", instance="p"}', values: '2+0x90' }
       - { series: 'obstandby_standby_apply_lag_seconds{job="obstandby-site-b", site="b", instance="b1", tenant="delayed"}', values: '3601+0x90' }

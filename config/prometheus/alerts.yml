@@ -13,7 +13,7 @@ groups:
       - alert: ObstandbyNotServing
         expr: |
           up{job=~"obstandby.*"} == 1
-          unless on (job, instance) (obstandby_server_info or obstandby_arbiter_uptime_seconds or obstandby_proxy_workers > 0)
+          unless on (job, instance) (obstandby_server_info or obstandby_arbiter_uptime_seconds or obstandby_observer_uptime_seconds or obstandby_proxy_workers > 0)
         for: 10m
         labels: { severity: warning }
         annotations:

@@ -35,6 +35,13 @@ scrape_configs:
   #   static_configs:
   #     - targets: ["arbiter.example.com:2888"]
 
+  # If you run an observer. Its token is a copy of http.token in its data directory.
+  # - job_name: obstandby-observer
+  #   authorization:
+  #     credentials_file: observer.token
+  #   static_configs:
+  #     - targets: ["observer.example.com:2890"]
+
   # If you run proxies. The token is the content of their http.tokenFile.
   # - job_name: obstandby-proxy
   #   authorization:

@@ -136,7 +136,7 @@ describe.runIf(isPresent('the metrics test', ['prometheus', 'promtool']))('with 
 
   test('each selector of the alerts matches samples', async () => {
     const selectors = rules.flatMap(({ expr }) =>
-      expr.match(/\b(up\b|obstandby_(?!arbiter|proxy)\w+)(\{.*?\})?/g),
+      expr.match(/\b(up\b|obstandby_(?!arbiter|observer|proxy)\w+)(\{.*?\})?/g),
     );
     await expect.poll(() => withoutSamples(selectors), { interval: 500 }).toEqual([]);
   });
