@@ -3,6 +3,7 @@ import type { RoleChangeOutcome } from '../api/site-types.ts';
 import { runBatch } from '../api/tenant-batch.ts';
 import type { TenantInfo } from '../api/tenant-types.ts';
 import { ObError, reviveError } from '../base/errors.ts';
+import type { ApiClient } from '../client/api-client.ts';
 import type { LocalSite } from './local-site.ts';
 import { holdsWithin } from './wait.ts';
 
@@ -38,7 +39,10 @@ export async function pairSites(primary: LocalSite, standby: LocalSite, count: n
 const isFollowing = ({ status, switchoverStatus, standby }: TenantInfo): boolean =>
   status === 'NORMAL' && switchoverStatus === 'NORMAL' && standby?.syncStatus === 'NORMAL';
 
-export async function untilFollowing(standby: LocalSite, count: number): Promise<void> {
+export async function untilFollowing(
+  standby: { readonly api: Pick<ApiClient, 'call'> },
+  count: number,
+): Promise<void> {
   let following = 0;
   const allFollow = async (): Promise<boolean> => {
     following = (await standby.api.call('tenant-list', {})).filter(isFollowing).length;

@@ -1,0 +1,18 @@
+/** An observer process on loopback. */
+import { readFileSync } from 'node:fs';
+import { LocalWitness } from './local-witness.ts';
+
+export class LocalObserver extends LocalWitness<{ readonly secretFile: string }> {
+  /** `listen`: further keys of the configuration's `listen` section */
+  constructor(name: string, parent: string, environment = process.env, listen: object = {}) {
+    super('observer', name, parent, environment, { listen });
+  }
+
+  get secretFile(): string {
+    return this.ready.secretFile;
+  }
+
+  get secret(): string {
+    return readFileSync(this.secretFile, 'utf8');
+  }
+}
