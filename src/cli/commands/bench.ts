@@ -37,12 +37,12 @@ export function addBench(program: CliCommand): void {
     )
     .option(
       '--minutes <n>',
-      'rto: length of the full-load phase (default: 1; 10 with --long); fleet: length of the idle phase',
+      'rto, auto-failover: length of the full-load phase (default: 1; 10 with --long); fleet: length of the idle phase',
     )
     .option('--tenants <n>', 'fleet: number of tenants (default: 50; 5000 with --long)')
     .option('--json', 'print only JSON on standard output')
     .description(
-      'run a benchmark on this machine: capture, commit, oltp, protection, apply, lag, switchover, site, memory, fleet, neighbours, rto, streams, arbitration, observe, proxy, client, adopt, archive, restore, reinstate',
+      'run a benchmark on this machine: capture, commit, oltp, protection, apply, lag, switchover, site, auto-failover, memory, fleet, neighbours, rto, streams, arbitration, observe, proxy, client, adopt, archive, restore, reinstate',
     )
     .examples('bench commit --json', 'bench commit --small', 'bench rto --long')
     .run(async (output, name: string | undefined, options: BenchOptions) => {

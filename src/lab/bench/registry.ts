@@ -3,6 +3,7 @@ import { adoptBench } from './adopt.ts';
 import { applyBench } from './apply.ts';
 import { arbitrationBench } from './arbitration.ts';
 import { archiveBench } from './archive.ts';
+import { autoFailoverBench } from './auto-failover.ts';
 import type { Bench } from './bench.ts';
 import { captureBench } from './capture.ts';
 import { clientBench } from './client.ts';
@@ -31,6 +32,7 @@ export const benches: readonly Bench[] = [
   lagBench,
   switchoverBench,
   siteBench,
+  autoFailoverBench,
   memoryBench,
   fleetBench,
   neighboursBench,
