@@ -4,6 +4,7 @@
  * change by replay, so their shapes are kept under SQLite's schema version, which each load reads again. Nothing is kept
  * across leader terms.
  */
+import { hash } from 'node:crypto';
 import type { TenantEngine } from '../tenant/engine.ts';
 import { tableShapesMax } from './limits.ts';
 import type { TableShape } from './plan.ts';
@@ -11,6 +12,26 @@ import type { TableShape } from './plan.ts';
 /** As SQLite compares names: without regard to ASCII case, and to no other. */
 export const tableKey = (name: string): string =>
   name.toLowerCase() === name ? name : name.replaceAll(/[A-Z]+/g, letters => letters.toLowerCase());
+
+/** The shapes that are in use in this process, by the hash of their content. */
+const shapesInUse = new Map<string, WeakRef<TableShape>>();
+const collected = new FinalizationRegistry<string>(key => {
+  if (shapesInUse.get(key)?.deref() === undefined) shapesInUse.delete(key);
+});
+
+/**
+ * Returns one object for equal shapes. The dialect keeps one translation of each text, and uses it only with the same shape
+ * objects, so the tenants of one application would otherwise replace each other's at every statement.
+ */
+function shared(shape: TableShape | null): TableShape | null {
+  if (shape === null) return null;
+  const key = hash('sha256', JSON.stringify(shape));
+  const equal = shapesInUse.get(key)?.deref();
+  if (equal !== undefined) return equal;
+  shapesInUse.set(key, new WeakRef(shape));
+  collected.register(shape, key);
+  return shape;
+}
 
 export class TableShapes {
   readonly #engine: TenantEngine;
@@ -60,7 +81,7 @@ export class TableShapes {
     const loaded = new Map<string, TableShape | null>();
     for (const name of names) {
       const known = this.get(name);
-      const shape = known === undefined ? await read(name) : known;
+      const shape = known === undefined ? shared(await read(name)) : known;
       loaded.set(tableKey(name), shape);
       this.#heedMode();
       if (snapshot || version !== this.#version || this.#shapes.size >= tableShapesMax) continue;
@@ -78,7 +99,8 @@ export class TableShapes {
     if (this.#replayed.schemaVersion !== schemaVersion || this.#replayed.shapes.size >= tableShapesMax)
       this.#replayed = { schemaVersion, shapes: new Map() };
     const { shapes } = this.#replayed;
-    for (const name of names) if (!shapes.has(tableKey(name))) shapes.set(tableKey(name), await read(name));
+    for (const name of names)
+      if (!shapes.has(tableKey(name))) shapes.set(tableKey(name), shared(await read(name)));
     return new Map(names.map(name => [tableKey(name), shapes.get(tableKey(name)) ?? null]));
   }
 
