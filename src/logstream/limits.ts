@@ -40,6 +40,9 @@ export const repairAsksMax = 16;
 export const repairServesMax = 4;
 /** Wake-ups of log streams are rounded up to multiples of this, so that streams wake together. */
 export const streamTickMs = 10;
+/** A commit notice waits for the next push this long for each busy stream of its server, up to the maximum. */
+export const noticeDelayMsPerStream = 4;
+export const noticeDelayMsMax = 100;
 /** A wake-up that comes this much too late shows that the event loop has stalled. */
 export const loopStallMs = 50;
 /** Streams that one server has awake for recovery: the adaptive limit at first, its maximum, and its minimum. */

@@ -17,7 +17,7 @@ import {
   sysTenantId,
 } from '../base/scalars.ts';
 import type { ClosedGroup } from '../codec/group-builder.ts';
-import { laneOf, type PalfMessage } from '../codec/palf-message.ts';
+import { type Lane, laneOf, type PalfMessage } from '../codec/palf-message.ts';
 import { decodePalfMessage, encodePalfMessage } from '../codec/palf-message-codec.ts';
 import type { PalfCore } from '../palf/core.ts';
 import type { PalfEffect, PalfReply, PalfSend } from '../palf/effects.ts';
@@ -27,6 +27,7 @@ import type { Clock } from '../platform/clock.ts';
 import type { Logger } from '../platform/logger.ts';
 import type { MemberNet, StreamKey } from '../rpc/member-net.ts';
 import { WriteGivenUp } from './block-store.ts';
+import { CommitNotices } from './commit-notices.ts';
 import { type ElectingStream, ElectionTurn } from './election-turn.ts';
 import type { LogFiles } from './log-files.ts';
 import type { MetaFile } from './meta-file.ts';
@@ -74,6 +75,7 @@ export class StreamDriver {
   readonly #clock: Clock;
   readonly #timers: StreamTimers;
   readonly #alarm: StreamAlarm;
+  readonly #notices: CommitNotices | undefined;
   /** Set while the end of a follower's ticket is held back. */
   #overdueAlarm: StreamAlarm | undefined;
   /** When another stream last completed a write. */
@@ -116,6 +118,7 @@ export class StreamDriver {
         },
       };
       this.rest = rest;
+      this.#notices = new CommitNotices(clock, services.busy, notice => this.#transmit(notice, 'log'));
       // Every other tenant needs the sys tenant to open.
       this.turn = new ElectionTurn(services.elections, stream, peers.key.tenantId === sysTenantId);
     }
@@ -215,6 +218,7 @@ export class StreamDriver {
     this.#alarm.cancel();
     this.#overdueAlarm?.cancel();
     this.#releaseAlarm?.cancel();
+    this.#notices?.stop();
     this.rest?.stop();
     this.turn?.leave();
   }
@@ -310,13 +314,22 @@ export class StreamDriver {
     this.#ring();
   };
 
-  #send({ to, message }: PalfSend): void {
+  #send(send: PalfSend): void {
+    const notices = this.#notices;
+    // At a standby, the strong reads of a follower wait for the notice.
+    const mayWait = send.message.kind === 'commit' && this.#core.outline().record.accessMode === 'APPEND';
+    if (mayWait && notices !== undefined) return notices.delay(send);
+    notices?.before(send);
+    this.#transmit(send, laneOf(send.message));
+  }
+
+  #transmit({ to, message }: PalfSend, lane: Lane): void {
     const { peers } = this.#options;
     if (peers === null) throw new AssertionError('a log stream without a network has one member');
     if (message.kind === 'support') this.turn?.onSupportSent(to);
     // The same message goes to several members.
     if (this.#encoded?.message !== message) this.#encoded = { message, parts: encodePalfMessage(message) };
-    peers.net.send(to, peers.key, this.#encoded.parts, laneOf(message));
+    peers.net.send(to, peers.key, this.#encoded.parts, lane);
   }
 
   // --- the disk ---

@@ -1,6 +1,7 @@
 /** What all log streams of a cluster's server share, so that thousands of them cost little more than one. */
 import { type MonoMs, monoMs } from '../base/scalars.ts';
 import { type PalfSettings, palfSettingsDefault } from '../palf/settings.ts';
+import type { BusyStreams } from './commit-notices.ts';
 import { ElectionQueue } from './election-queue.ts';
 import { ServerLeases, type ServerLeasesOptions } from './server-leases.ts';
 
@@ -9,6 +10,7 @@ export interface StreamServices {
   readonly elections: ElectionQueue;
   /** The last durable write that any stream has completed. */
   readonly lastWrite: { at: MonoMs; by: object | null };
+  readonly busy: BusyStreams;
 }
 
 /** `timing` must be that of the log streams. */
@@ -20,5 +22,6 @@ export function streamServices(
     leases: new ServerLeases({ ...options, timing }),
     elections: new ElectionQueue(options.clock, timing.leaseMs),
     lastWrite: { at: monoMs(0), by: null },
+    busy: { count: 0 },
   };
 }

@@ -4,7 +4,12 @@ import { must } from '../../../src/base/assert.ts';
 import { logStreamId, type NodeId, nodeId, tenantId } from '../../../src/base/scalars.ts';
 import { decodePalfMessage } from '../../../src/codec/palf-message-codec.ts';
 import { decodeServerLease, encodeServerLease } from '../../../src/codec/server-lease-message.ts';
-import { electionsMax, electionsOverloaded } from '../../../src/logstream/limits.ts';
+import {
+  electionsMax,
+  electionsOverloaded,
+  noticeDelayMsMax,
+  streamTickMs,
+} from '../../../src/logstream/limits.ts';
 import { LogStream } from '../../../src/logstream/log-stream.ts';
 import { streamServices } from '../../../src/logstream/stream-services.ts';
 import { palfSettingsDefault } from '../../../src/palf/settings.ts';
@@ -189,6 +194,27 @@ simulated('a busy stream sends no renewals, also if it was never idle', () => {
   void log.changeConfig({ kind: 'demote', node: fleet.c.id }, log.state().config.version);
   expect(fleet.count(() => fleet.write(30))['renew a>b']).toBeGreaterThan(0);
   expect(fleet.count(() => fleet.write(100))).toEqual({ ...writesTo('b', 100), ...writesTo('c', 100) });
+});
+
+simulated('a commit of a busy server takes four messages, and the last is announced in bounded time', () => {
+  const fleet = new Fleet(50);
+  const writeAll = (rounds: number) => {
+    for (let round = 0; round < rounds; round++) {
+      for (const log of fleet.a.logs) log.append(redo('entry'));
+      fleet.pass(40);
+    }
+  };
+  writeAll(2);
+  const counts = fleet.count(() => writeAll(20));
+  expect(counts).toMatchObject({ 'push a>b': 1_000, 'ack b>a': 1_000, 'push a>c': 1_000, 'ack c>a': 1_000 });
+  expect(Object.values(counts).reduce((sum, count) => sum + count)).toBeLessThanOrEqual(4_100);
+  const ends = (server: Server) => server.logs.map(log => log.state().end.lsn);
+  fleet.pass(noticeDelayMsMax);
+  expect([ends(fleet.b), ends(fleet.c)]).toEqual([ends(fleet.a), ends(fleet.a)]);
+  // The server is no longer busy.
+  fleet.a.log(49).append(redo('alone'));
+  fleet.pass(3 * streamTickMs);
+  expect(ends(fleet.b)).toEqual(ends(fleet.a));
 });
 
 simulated('news for the followers wakes them for a moment, and takes no message of the stream', () => {
