@@ -76,6 +76,8 @@ export const readSetCompareMsMax = 1_000;
 export const writersWaitingMax = 65_536;
 /** Messages in a row that go to a worker at once. A port delivers prompt replies without returning to the event loop. */
 export const ungatheredMessagesMax = 32;
+/** This many reads go to an idle worker at once, so that it runs them while the event loop decodes further ones. */
+export const readsGatheredMax = 8;
 /** Statements that may share one SQLite commit. */
 export const batchStatementsMax = 1_024;
 /** Bytes of SQL and parameters in one batch; a larger statement runs alone. */

@@ -20,6 +20,7 @@ import type { StatementLimit } from '../isolation/statement-limit.ts';
 import {
   batchBytesMax,
   batchStatementsMax,
+  readsGatheredMax,
   ungatheredMessagesMax,
   workerRequestsMax,
   workersMax,
@@ -100,6 +101,8 @@ interface Line extends PlacedWorker {
   readonly outgoing: WorkerRequest[];
   /** One of the outgoing requests holds a tenant's writer. */
   holdsWriter: boolean;
+  /** One of them is a write that later ones could share a commit with. */
+  hasWrites: boolean;
   /** Set while a message is due within two turns. */
   gathering: NodeJS.Immediate | undefined;
   /** The messages that were sent since the last gathered one. */
@@ -207,6 +210,7 @@ export class WorkerPool {
       port,
       outgoing: [],
       holdsWriter: false,
+      hasWrites: false,
       gathering: undefined,
       ungathered: 0,
       busySinceMs: undefined,
@@ -224,7 +228,7 @@ export class WorkerPool {
       }
       this.#receive(line, replies);
       // The worker continues while the responses are written.
-      this.#postIfUrgent(line);
+      this.#postIfUrgent(line, 1);
       this.#flush(line);
     });
     worker.on('error', error => this.#fail(error instanceof Error ? error : new Error(String(error))));
@@ -272,6 +276,7 @@ export class WorkerPool {
     const id = this.#pending.add(settler as Settler<never>);
     if (kind === 'write') addWrite(line.outgoing, tenant, id, request as WriteRequest);
     else line.outgoing.push({ ...request, kind, id, tenant } as unknown as WorkerRequest);
+    line.hasWrites ||= kind === 'write';
     line.holdsWriter ||= settler.holdsWriter === true;
     if (tenant === line.longTenant && kind === 'read') sendOvertaking(line, line.outgoing.length - 1);
     this.#flush(line);
@@ -283,9 +288,9 @@ export class WorkerPool {
    */
   #flush(line: Line): void {
     if (line.busySinceMs !== undefined || (line.outgoing.length === 0 && !line.hasBacklog)) return;
-    if (isUrgent(line)) {
+    if (isUrgent(line, readsGatheredMax)) {
       // After all microtasks, so that a COMMIT travels with the first statement of the writer's next holder.
-      queueMicrotask(() => process.nextTick(() => this.#postIfUrgent(line)));
+      queueMicrotask(() => process.nextTick(() => this.#postIfUrgent(line, readsGatheredMax)));
       return;
     }
     line.gathering ??= setImmediate(() => {
@@ -296,8 +301,8 @@ export class WorkerPool {
     });
   }
 
-  #postIfUrgent(line: Line): void {
-    if (line.busySinceMs !== undefined || !isUrgent(line)) return;
+  #postIfUrgent(line: Line, readsMin: number): void {
+    if (line.busySinceMs !== undefined || !isUrgent(line, readsMin)) return;
     line.ungathered += 1;
     this.#post(line);
   }
@@ -306,6 +311,7 @@ export class WorkerPool {
     clearImmediate(line.gathering);
     line.gathering = undefined;
     line.holdsWriter = false;
+    line.hasWrites = false;
     line.busySinceMs = this.#clock.now();
     line.hasBacklog = false;
     line.progress += 1;
@@ -371,7 +377,8 @@ export class WorkerPool {
   }
 }
 
-const isUrgent = (line: Line): boolean => line.holdsWriter && line.ungathered < ungatheredMessagesMax;
+const isUrgent = ({ holdsWriter, hasWrites, outgoing, ungathered }: Line, readsMin: number): boolean =>
+  (holdsWriter || (!hasWrites && outgoing.length >= readsMin)) && ungathered < ungatheredMessagesMax;
 
 /**
  * Simple reads do not wait for a long statement of their tenant; above all, a login that has come to KILL it. They may overtake

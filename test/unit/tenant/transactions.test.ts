@@ -4,6 +4,7 @@ import Database from 'better-sqlite3';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { databasePath } from '../../../src/tenant/database-path.ts';
 import type { EngineSession } from '../../../src/tenant/engine.ts';
+import { readsGatheredMax } from '../../../src/tenant/limits.ts';
 import { outcomeOf, rows, run, TenantSite } from '../../support/tenant-site.ts';
 
 const walBytesMax = 262_144;
@@ -73,6 +74,20 @@ test('a COMMIT reaches the worker in the same turn, with the first statement of 
   await Promise.all([committing, next]);
   await two.commit();
   expect(await rows(one, 'SELECT a FROM t WHERE id = 1')).toEqual([[8]]);
+});
+
+test('many reads reach the worker in the same turn, but wait for more if a write is among them', async () => {
+  const readers = Array.from({ length: readsGatheredMax }, () => site.engine.openSession());
+  const post = vi.spyOn(MessagePort.prototype, 'postMessage');
+  const messagesInThisTurn = async (send: () => Promise<unknown>[]) => {
+    post.mockClear();
+    const counted = new Promise(resolve => setImmediate(() => resolve(post.mock.calls.length)));
+    await Promise.all(send());
+    return counted;
+  };
+  const readAll = () => readers.map(reader => run(reader, 'SELECT * FROM t'));
+  expect(await messagesInThisTurn(readAll)).toBe(1);
+  expect(await messagesInThisTurn(() => [run(one, 'DELETE FROM t'), ...readAll()])).toBe(0);
 });
 
 test('it cannot commit if the commit before it is undone', async () => {
