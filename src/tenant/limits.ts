@@ -85,6 +85,10 @@ export const batchBytesMax = 8_388_608;
 /** Captured commits, and their bytes, appended to the log but not yet committed; further writes wait. */
 export const commitsInFlightMax = 64;
 export const commitBytesInFlightMax = 33_554_432;
+/** While this many writers wait, up to this many commits wait this long to share a log write. */
+export const gatherWritersMin = 2;
+export const gatherCommitsMax = 8;
+export const gatherCommitsMs = 2;
 /** Log bytes sent to a worker in one message during recovery and apply. */
 export const applyChunkBytesMax = 4_194_304;
 /** With more open databases than this, each closes as soon as it is idle. An open one has about seven descriptors. */

@@ -2,6 +2,9 @@
  * The commit pipeline: appends captured redo to the log in local commit order, and notifies sessions when it is committed
  * there. Local commits continue while earlier ones are being flushed.
  *
+ * While transactions queue for the writer, their commits are gathered briefly to share a log write. That delays only their own
+ * COMMITs, whose clients would otherwise wait in the queue. Any other reply that depends on them ends the gathering.
+ *
  * A commit that the log rejects is undone in the database, along with all later ones. If leadership ends after the log
  * accepted a commit but before it is known to be committed, its outcome is unknown and is never reported as anything else.
  * Maintains K4 and promise 1.
@@ -9,7 +12,8 @@
 import { isObError, ObError } from '../../base/errors.ts';
 import type { LogAppender, LogPosition } from '../../base/log-access.ts';
 import type { Lsn } from '../../base/scalars.ts';
-import { commitBytesInFlightMax, commitsInFlightMax } from '../limits.ts';
+import type { Clock, Timer } from '../../platform/clock.ts';
+import { commitBytesInFlightMax, commitsInFlightMax, gatherCommitsMax, gatherCommitsMs } from '../limits.ts';
 import { ReplyGate } from './reply-gate.ts';
 import type { Captured } from './worker-pool.ts';
 
@@ -30,6 +34,9 @@ interface Undo {
 export interface CommitPipelineOptions {
   readonly tenant: string;
   readonly log: LogAppender;
+  readonly clock: Clock;
+  /** True if further transactions are about to commit. */
+  readonly expectsMore: () => boolean;
   /** Undoes every local commit after `keep`. The owner calls `undone` when that has finished. */
   readonly undo: (keep: number) => void;
   readonly onLost: (cause: ObError) => void;
@@ -60,8 +67,9 @@ export class CommitPipeline {
   readonly #options: CommitPipelineOptions;
   readonly #gate = new ReplyGate<ReplyWaiter>(waiter => this.#release(waiter));
   #inFlight: InFlight[] = [];
-  /** Captured commits that wait for space in the log's window. */
+  /** Captured commits that wait for space in the log's window or, while `#gathering` is set, for further commits. */
   #backlog: Captured[] = [];
+  #gathering: Timer | undefined;
   #bytes = 0;
   #appendedSequence = 0;
   #undo: Undo | undefined;
@@ -82,10 +90,14 @@ export class CommitPipeline {
   /** While this is false, further writes must wait, or unreplicated commits would pile up. */
   get hasRoom(): boolean {
     return (
-      this.#backlog.length === 0 &&
-      this.#inFlight.length < commitsInFlightMax &&
+      !this.#isBlocked &&
+      this.#inFlight.length + this.#backlog.length < commitsInFlightMax &&
       this.#bytes < commitBytesInFlightMax
     );
+  }
+
+  get #isBlocked(): boolean {
+    return this.#backlog.length > 0 && this.#gathering === undefined;
   }
 
   get quiet(): boolean {
@@ -121,6 +133,7 @@ export class CommitPipeline {
    */
   leadershipEnded(cause: ObError): void {
     this.#end(cause);
+    this.#stopGathering();
     if (this.#inFlight.length === 0 && this.#backlog.length > 0) this.#takeBack(this.#gate.committed, cause);
   }
 
@@ -128,11 +141,18 @@ export class CommitPipeline {
     // This commit ran before the worker received the undo, which removes it too.
     if (this.#undo !== undefined && commit.sequence > this.#undo.keep) return;
     this.#bytes += commit.bytes;
-    if (this.#backlog.length > 0) this.#backlog.push(commit);
-    else this.#append(commit);
+    const [isBlocked, hasRoom] = [this.#isBlocked, this.hasRoom];
+    this.#backlog.push(commit);
+    if (isBlocked) return;
+    const { clock, expectsMore } = this.#options;
+    if (expectsMore() && hasRoom && this.#backlog.length < gatherCommitsMax)
+      this.#gathering ??= clock.after(gatherCommitsMs, () => this.#appendGathered());
+    else this.#appendGathered();
   }
 
-  settle(sequence: number, waiter: ReplyWaiter): void {
+  /** `isCommit`: the reply acknowledges an explicit transaction. */
+  settle(sequence: number, waiter: ReplyWaiter, isCommit = false): void {
+    if (this.#gathering !== undefined && !isCommit && sequence > this.#lastTaken) this.#appendGathered();
     const undo = this.#undo;
     if (undo === undefined || sequence <= undo.keep) this.#gate.wait(sequence, waiter);
     else waiter.undone(this.#whyUndone(sequence, undo.error));
@@ -142,7 +162,7 @@ export class CommitPipeline {
   advanced(end: LogPosition): void {
     const next = this.#inFlight.find(({ endLsn }) => endLsn > end.lsn);
     if (next === undefined || next.startLsn >= end.lsn) this.#resume = end;
-    if (this.#backlog.length > 0) queueMicrotask(() => this.#retry());
+    if (this.#isBlocked) queueMicrotask(() => this.#retry());
   }
 
   undone(): void {
@@ -156,6 +176,7 @@ export class CommitPipeline {
 
   /** Resolves when every commit in flight has been committed or undone. */
   whenQuiet(): Promise<void> {
+    if (this.#gathering !== undefined) this.#appendGathered();
     if (this.quiet) return Promise.resolve();
     return new Promise(resolve => this.#quietWaiters.push(resolve));
   }
@@ -202,7 +223,18 @@ export class CommitPipeline {
     return this.#inFlight.length > 0 || end.lsn < maxLsn;
   }
 
+  #appendGathered(): void {
+    this.#stopGathering();
+    this.#retry();
+  }
+
+  #stopGathering(): void {
+    this.#gathering?.cancel();
+    this.#gathering = undefined;
+  }
+
   #retry(): void {
+    if (this.#gathering !== undefined) return;
     for (let commit = this.#backlog.shift(); commit !== undefined; commit = this.#backlog.shift()) {
       if (!this.#append(commit)) return;
     }
@@ -258,6 +290,7 @@ export class CommitPipeline {
   }
 
   #takeBack(keep: number, error: ObError): void {
+    this.#stopGathering();
     this.#backlog = [];
     this.#bytes = 0;
     for (const commit of this.#inFlight) this.#bytes += commit.bytes;

@@ -226,7 +226,7 @@ export class EngineTransaction {
           else if (refusal === undefined) resolve();
           else reject(refusal);
         };
-        pipeline.settle(settled.sequence, { release, undone: reject });
+        pipeline.settle(settled.sequence, { release, undone: reject }, true);
       };
       channel.send('commit', { session: this.#session, isFinal }, { settle, holdsWriter: true });
       if (isFinal) open.turn.release();

@@ -27,7 +27,7 @@ import { HotSnapshot } from './hot-snapshot.ts';
 import { IdleTicker } from './idle-ticker.ts';
 import { drainStatementMsMin, moveLockWaitMs } from '../isolation/limits.ts';
 import type { Movable } from '../isolation/placement.ts';
-import { engineSessionsMax } from '../limits.ts';
+import { engineSessionsMax, gatherWritersMin } from '../limits.ts';
 import { feedLog, type RecoveryOptions, recoverFile } from './log-feed.ts';
 import type { LongRead, LongReadOrder } from './long-reads.ts';
 import { PageScrub } from './page-scrub.ts';
@@ -126,6 +126,8 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
       {
         tenant,
         log,
+        clock,
+        expectsMore: () => this.writers.length >= gatherWritersMin,
         undo: keep => this.#undo(keep),
         onLost: cause => this.#logLost(cause),
         hold: options.replyHold,
