@@ -36,8 +36,9 @@ export function autoFailoverState(info: AutoFailoverInfo): AutoFailoverState {
   return isAutoFailoverReady(info) ? 'ready' : 'not-possible';
 }
 
-/** The site's primaries acknowledge nothing. */
-const isSiteStopped = (state: AutoFailoverState): boolean => state === 'no-lease' || state === 'replaced';
+/** The site's primaries acknowledge nothing. Their own next steps, such as `tenant open`, cannot help then. */
+export const isSiteStopped = (state: AutoFailoverState | undefined): boolean =>
+  state === 'no-lease' || state === 'replaced';
 
 export const stayingCount = (takeovers: readonly Takeover[]): number =>
   takeovers.flatMap(({ staying }) => staying).reduce((sum, { count }) => sum + count, 0);

@@ -50,9 +50,9 @@ function takeoverLines({
 }
 
 function headline(info: AutoFailoverInfo): string {
-  const mode = info.observeOnly ? 'enabled in observe-only mode' : 'enabled';
   if (info.phase === 'ending') return 'being disabled';
-  return `${mode}, ${isAutoFailoverReady(info) ? 'and ready' : 'but NOT ready'}`;
+  if (info.observeOnly) return 'enabled in observe-only mode, so NO tenant fails over';
+  return `enabled, ${isAutoFailoverReady(info) ? 'and ready' : 'but NOT ready'}`;
 }
 
 function stateLines({
@@ -92,6 +92,9 @@ export function autoFailoverText(info: AutoFailoverInfo, view: 'plan' | 'enabled
   const nothing = view === 'plan' && takeovers.length === 0;
   return [
     head,
+    ...(info.observeOnly && takeovers.length > 0
+      ? [['Without --observe-only, the following would apply.']]
+      : []),
     ...takeovers.map(takeoverLines),
     ...(nothing ? [['No tenant has a standby at the other site, so none would fail over.']] : []),
     ...(view === 'status' ? [] : [[costText(info)]]),

@@ -1,6 +1,6 @@
 /** `obstandby status`: shows each tenant's role, standbys and lag, what it survives, and the required actions. */
 
-import { summarizeAutoFailover } from '../../api/auto-failover-summary.ts';
+import { isSiteStopped, summarizeAutoFailover } from '../../api/auto-failover-summary.ts';
 import type { ClusterInfo } from '../../api/cluster-types.ts';
 import { jobSteps } from '../../api/job-attention.ts';
 import { isUnprotected, siteSteps, unprotectedText } from '../../api/site-attention.ts';
@@ -81,7 +81,14 @@ export function addStatus(program: CliCommand): void {
           ...(site === null ? [] : siteSteps(site)),
         ];
         const unprotected = tenants.filter(isUnprotected).map(({ name }) => name);
-        const lines = [...autoFailoverLines(autoFailover), ...siteLines(site, unprotected), ...steps];
+        const isStopped = isSiteStopped(autoFailover?.state);
+        const advised = tenants.filter(({ role }) => !isStopped || role !== 'PRIMARY');
+        const lines = [
+          ...autoFailoverLines(autoFailover),
+          ...siteLines(site, unprotected),
+          ...steps,
+          ...tenantSteps(advised),
+        ];
         output.result(
           { server, tenants, cluster, site, unprotected, survival, autoFailover, nextSteps: steps },
           [
@@ -113,6 +120,12 @@ const siteLines = (site: SiteInfo | null, unprotected: readonly string[]): strin
   ...(site?.pending.length ? [`Being set up: ${site.pending.join(', ')}`] : []),
   ...(unprotected.length === 0 ? [] : [unprotectedText(unprotected)]),
 ];
+
+/** For a replica that failed to open or is damaged, the cluster's steps give more detail. A missing lease is reported once. */
+const tenantSteps = (tenants: readonly TenantInfo[]): string[] =>
+  tenants.flatMap(({ name, nextStep, failure, damage, lacksLease }) =>
+    nextStep === null || failure !== null || damage !== undefined || lacksLease ? [] : `${name}: ${nextStep}`,
+  );
 
 function overviewText(
   server: { clusterName: string; sqlAddress: string; pid: number; sysPasswordSet?: boolean | null },
@@ -150,12 +163,6 @@ function overviewText(
     table(columns, rows),
     ...survivalLines(survival),
     ...steps,
-    // For a replica that failed to open or is damaged, the cluster's steps give more detail. A missing lease is reported once.
-    ...tenants.flatMap(({ name, nextStep, failure, damage, lacksLease }) =>
-      nextStep === null || failure !== null || damage !== undefined || lacksLease
-        ? []
-        : [`${name}: ${nextStep}`],
-    ),
     ...(tenants.length === 0
       ? ['No tenants yet. To create one: obstandby tenant create NAME, or obstandby standby create NAME']
       : []),

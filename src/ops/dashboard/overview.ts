@@ -1,5 +1,5 @@
 /** Builds the dashboard's views of a site from the status of its tenants and its cluster. Pure. */
-import { leaseAlarm, summarizeAutoFailover } from '../../api/auto-failover-summary.ts';
+import { isSiteStopped, leaseAlarm, summarizeAutoFailover } from '../../api/auto-failover-summary.ts';
 import type { AutoFailoverInfo } from '../../api/auto-failover-types.ts';
 import type { ClusterInfo, ReplicaInfo } from '../../api/cluster-types.ts';
 import { jobSteps } from '../../api/job-attention.ts';
@@ -75,27 +75,25 @@ export function overviewOf(
   const worst = summaries[0]?.health ?? 'ok';
   const survival = siteSurvival(summaries);
   const autoFailover = failoverInfo && summarizeAutoFailover(failoverInfo);
-  const alarm =
-    leaseAlarm(autoFailover, tenants) ?? twoPrimariesAlarm(proxies) ?? lostSourceAlarm(tenants, siteNames);
-  const siteSteps = [...(autoFailover?.steps ?? []), ...clusterSteps];
-  // A takeover explains the tenants' warnings, so it comes before them.
-  const isFailoverFirst =
-    autoFailover?.state === 'failed-over'
-      ? worst !== 'critical'
-      : autoFailover?.state === 'not-possible' && worst === 'ok';
+  const { state, headline: failoverHeadline, steps: failoverSteps = [] } = autoFailover ?? {};
+  const urgent = leaseAlarm(autoFailover, tenants) ?? twoPrimariesAlarm(proxies);
+  const alarm = urgent ?? lostSourceAlarm(tenants, siteNames);
+  const siteSteps = [...failoverSteps, ...clusterSteps];
+  // A takeover explains the tenants' problems, so it comes before them.
+  const isFailoverFirst = state === 'failed-over' || (state === 'not-possible' && worst === 'ok');
+  const advised = isSiteStopped(state) ? summaries.filter(({ role }) => role !== 'PRIMARY') : summaries;
   const withRole = (role: TenantInfo['role']): number => summaries.filter(each => each.role === role).length;
   return {
     site: cluster.clusterName,
     siteNames,
     health: alarm !== null ? 'critical' : worst === 'ok' && siteSteps.length > 0 ? 'warning' : worst,
     headline:
-      alarm?.headline ??
-      (isFailoverFirst ? autoFailover?.headline : null) ??
+      (urgent === null && isFailoverFirst ? failoverHeadline : alarm?.headline) ??
       headlineOf(summaries, survival, siteSteps.length > 0),
     survival,
     ...(autoFailover && { autoFailover }),
     nextSteps: [
-      ...new Set([...(alarm === null ? [] : [alarm.step]), ...siteSteps, ...tenantSteps(summaries)]),
+      ...new Set([...(alarm === null ? [] : [alarm.step]), ...siteSteps, ...tenantSteps(advised)]),
     ].slice(0, overviewStepsMax),
     servers: serversOf(cluster, summaries),
     proxies,

@@ -147,9 +147,7 @@ export function infoOf(
   const holdsLease = core.remainingMs(now) > 0;
   const incoming = incomingTakeover(view, plan);
   const takeovers = [incoming, outgoing].flatMap(each => each ?? []);
-  const findings = [siteFinding(view, incoming !== null, outgoing !== undefined), view.undone].flatMap(
-    each => each ?? [],
-  );
+  const findings = [siteFinding(view, plan, outgoing !== undefined), view.undone].flatMap(each => each ?? []);
   const unobserved = incoming === null ? observerObstacle(view) : null;
   if (unobserved !== null) findings.push(unobserved);
   if (findings.length + takeovers.length === 0)
@@ -174,7 +172,7 @@ export function infoOf(
 /** The most important thing to know about the two sites. */
 function siteFinding(
   { core, heard, now }: SiteView,
-  hasStandbys: boolean,
+  { promote, stay }: FailoverPlan,
   hasReport: boolean,
 ): SiteFinding | null {
   const { enrolment, phase, revocation } = core.state;
@@ -184,12 +182,14 @@ function siteFinding(
     : ['has replaced', 'acknowledge'];
   if (revocation !== null && core.isPeerBack)
     return finding(`${site} is back, and waits for its lease`, 'Look again in a moment.');
+  const rest =
+    stay.length > 0 ? ' For the standbys that were not promoted, see obstandby failover --all --plan.' : '';
   if (revocation !== null)
     return finding(
       `this site ${replaced} ${site}, which is not back yet`,
       enrolment.observeOnly
         ? `Start ${site}, or begin a failover by hand with obstandby failover --all --plan.`
-        : `Start ${site}. If it is gone for good, run obstandby auto-failover disable.`,
+        : `Start ${site}. If it is gone for good, run obstandby auto-failover disable.${rest}`,
     );
   if (core.isRevoked)
     return finding(
@@ -197,7 +197,8 @@ function siteFinding(
       `Restore the connection between the sites. This one gets its lease back once ${site} has fenced the tenants that it promoted.`,
     );
   if (core.remainingMs(now) === 0) {
-    const takeOver = hasStandbys ? ' To take over its tenants, then run obstandby failover --all.' : '';
+    const takeOver =
+      promote.length + stay.length > 0 ? ' To take over its tenants, then run obstandby failover --all.' : '';
     return finding(
       `this site has no lease, so its primaries ${stops} nothing`,
       `Restore the connection to the observer or to ${site}. If both are down and ${site} was not promoted, run obstandby auto-failover disable --force.${takeOver}`,

@@ -1,5 +1,5 @@
 /** Grades the production checklist of docs/deployment.md for `obstandby doctor --production`. Pure. */
-import { leaseAlarm, summarizeAutoFailover } from '../../api/auto-failover-summary.ts';
+import { isSiteStopped, summarizeAutoFailover } from '../../api/auto-failover-summary.ts';
 import type { AutoFailoverInfo } from '../../api/auto-failover-types.ts';
 import type { ClusterInfo } from '../../api/cluster-types.ts';
 import type { JobKind, JobList } from '../../api/job-types.ts';
@@ -95,11 +95,10 @@ export function gradeSurvival(answer: SiteAnswer | undefined, accident: string):
 }
 
 export function gradeAutoFailover(info: AutoFailoverInfo): Verdict {
-  const summary = summarizeAutoFailover(info);
-  const { state, headline, steps } = summary;
+  const { state, headline, steps } = summarizeAutoFailover(info);
   if (state === 'ready') return ok('an automatic failover could happen now');
   const fix = steps[0] ?? 'Run obstandby auto-failover enable without --observe-only.';
-  return (leaseAlarm(summary, []) === null ? warning : failed)(headline, fix);
+  return (isSiteStopped(state) ? failed : warning)(headline, fix);
 }
 
 const wantedJobs: readonly (readonly [JobKind, string])[] = [

@@ -235,3 +235,16 @@ test('primaries without the lease are critical while the root service does not r
   expect(shown).toMatchObject({ health: 'critical', tenants: [{ health: 'critical' }] });
   expect(shown.headline).toContain('lacks the lease');
 });
+
+test('a takeover leads the page, although the standbys that stayed are critical', () => {
+  const left = standby(unknownLag, 'CHECK NETWORK');
+  const shown = overview([left, { ...left, name: 't2' }], {}, null, [], failoverInfos['failed-over']);
+  expect(shown).toMatchObject({ health: 'critical', headline: expect.stringContaining('has taken over') });
+});
+
+test('a replaced site does not advise opening its primaries', () => {
+  const closed = { writesRefused: 'unconfirmed', nextStep: 'Run obstandby tenant open t1' };
+  const steps = info => overview([closed], {}, null, [], info).nextSteps.join();
+  expect(steps(undefined)).toContain('tenant open');
+  expect(steps(failoverInfos.replaced)).not.toContain('tenant open');
+});

@@ -91,6 +91,9 @@ test('after a failover, each site says which one was replaced', () => {
   const info = () => infoOf(view, failoverPlan(), undefined);
   expect(info()).toMatchObject({ replaced: 'other', holdsLease: true, takeovers: [] });
   expect(problems(info())).toEqual([expect.stringContaining('rome, which is not back yet')]);
+  expect(problems(infoOf(view, failoverPlan([], [staying('shop')]), undefined))[0]).toContain(
+    'failover --all',
+  );
   view.core.serve({ enrolment: 'e1', site: 's1' }, view.now.at);
   expect(problems(info())).toEqual([expect.stringContaining('rome is back')]);
 });

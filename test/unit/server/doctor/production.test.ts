@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { parseConfig } from '../../../../src/server/config/server-config.ts';
 import {
+  gradeAutoFailover,
   gradeCertificates,
   gradeFencing,
   gradeJobs,
@@ -9,6 +10,7 @@ import {
   gradeSysPassword,
   gradeTls,
 } from '../../../../src/server/doctor/production.ts';
+import { failoverInfos } from '../../../support/failover-view.ts';
 
 const config = (text: string) => parseConfig(`dataDirectory: d\n${text}`, '/etc/o');
 const grades = verdicts =>
@@ -89,4 +91,13 @@ test('jobs must be scheduled, running and successful', () => {
       ({ detail }) => detail,
     ),
   ).toEqual(['backup is paused', 'the site has no retention schedule', 'failed or overdue: verify of a']);
+});
+
+test.each([
+  ['ready', 'ok'],
+  ['observe-only', 'warning'],
+  ['not-possible', 'warning'],
+  ['no-lease', 'failed'],
+])('automatic failover in state %s is graded %s', (state, grade) => {
+  expect(gradeAutoFailover(failoverInfos[state]).grade).toBe(grade);
 });
