@@ -87,6 +87,7 @@ export class StatementCost {
   readonly #isRead: boolean;
   #loops: Loops | undefined;
   #isRewritten = false;
+  #checked: Database.Statement | undefined;
 
   constructor(catalog: LoopCatalog, sql: string, kind: StatementKind) {
     this.#catalog = catalog;
@@ -104,11 +105,12 @@ export class StatementCost {
   }
 
   /**
-   * Call before each run. Returns, at most once, a statement with checks that replaces the original from then on. Throws
+   * Call before each run. Returns a statement with checks if this run must use it instead of the original. Throws
    * OBS_TENANT_STATEMENT_LONG for a long statement that cannot have checks.
    */
   beforeRun(bound: readonly unknown[]): Database.Statement | undefined {
-    if (this.#isRewritten || !isSupervised()) return undefined;
+    if (this.#isRewritten) return this.#isReadOfOneTable && !isSharing() ? undefined : this.#checked;
+    if (!isSupervised()) return undefined;
     const catalog = this.#catalog;
     if (this.#passesOverTables) leaveIfLong(catalog.scanMs);
     const { scans, searches } = this.#loopsOf(bound);
@@ -120,7 +122,12 @@ export class StatementCost {
     const checked = text === undefined ? undefined : catalog.tryPrepare(text);
     if (checked === undefined && this.mayBeUnbounded(bound)) leaveIfLong(Number.POSITIVE_INFINITY);
     else this.#isRewritten = true;
+    this.#checked = checked;
     return checked;
+  }
+
+  get #isReadOfOneTable(): boolean {
+    return this.#isRead && this.#loops?.scans === 1 && this.#loops.searches === 0;
   }
 
   /** Most statements are judged by their text alone, because a plan costs as much as preparing them again. */

@@ -42,7 +42,8 @@ export class PreparedStatement {
   readonly returnsRows: boolean;
   /** The statement may fail after writing, and SQLite would not roll that back. */
   readonly mayFailHalfDone: boolean;
-  /** It is replaced by a statement with interrupt checks if it may run long. */
+  readonly #original: Database.Statement;
+  /** The original, or a statement with interrupt checks if this run may be long. */
   #statement: Database.Statement;
   readonly #cost: StatementCost;
   /** A variant with limits, as a fast path for small results. Undefined if unavailable or once a result exceeded it. */
@@ -80,7 +81,8 @@ export class PreparedStatement {
     this.kind = kind;
     this.#declaredTypes = declaredTypes;
     this.#connection = connection;
-    this.#statement = connection.prepare(sql);
+    this.#original = connection.prepare(sql);
+    this.#statement = this.#original;
     if (this.#statement.reader) this.#statement.raw(true);
     this.readOnly = kind === 'read' || (kind === 'with' && this.#statement.readonly);
     const verb = firstWord(sql);
@@ -124,10 +126,10 @@ export class PreparedStatement {
     return this.#cost.mayBeUnbounded(bound);
   }
 
-  #useChecked(checked: Database.Statement): void {
+  #use(statement: Database.Statement): void {
     // The original's columns are kept, because an expression is named by its text.
     this.columns();
-    this.#statement = checked.reader ? checked.raw(true) : checked;
+    this.#statement = statement.reader ? statement.raw(true) : statement;
     this.#limited = undefined;
   }
 
@@ -155,8 +157,8 @@ export class PreparedStatement {
    * statement whose result is too large has written: the caller undoes it.
    */
   run(bound: readonly unknown[], rowsMax: number, bytesMax = engineResultBytesMax): StatementResult {
-    const checked = this.#cost.beforeRun(bound);
-    if (checked !== undefined) this.#useChecked(checked);
+    const statement = this.#cost.beforeRun(bound) ?? this.#original;
+    if (statement !== this.#statement) this.#use(statement);
     // Discard the warnings of an earlier statement that failed.
     takeWarnings();
     this.#bytesMax = this.readOnly ? bytesMax : engineResultBytesMax;

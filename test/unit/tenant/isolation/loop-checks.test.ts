@@ -111,6 +111,31 @@ test.each([
   expect(run('SELECT n FROM x UNION ALL SELECT count(*) FROM t2')).toMatchObject({ rows: [[-1], [0]] });
 });
 
+test('a kept read of one table has checks only while its thread is shared', () => {
+  const signals = new WorkerSignals();
+  const onLong = vi.fn<(id: number) => void>(id => signals.interrupt(id));
+  superviseStatements({ signals, onLong });
+  // Each check finds that the statement has run long, and the database counts as large.
+  let now = 0;
+  const spies = [
+    vi.spyOn(performance, 'now').mockImplementation(() => (now += 1_000)),
+    vi.spyOn(LoopCatalog.prototype, 'scanMs', 'get').mockReturnValue(1_000),
+  ];
+  onTestFinished(() => {
+    superviseStatements(undefined);
+    for (const spy of spies) spy.mockRestore();
+  });
+  const scan = (isDedicated: boolean) => {
+    signals.allowLong(isDedicated);
+    beginStatement(1, false);
+    return run('SELECT sum(id + v) AS total FROM a');
+  };
+  for (let round = 0; round < 3; round++) {
+    expect(() => scan(false)).toThrow('interrupted');
+    expect(scan(true)).toMatchObject({ columns: [{ name: 'total' }], rows: [[200_030_001]] });
+  }
+});
+
 test('a trigger that cannot be rewritten runs as it is', () => {
   const other = SqlConnection.openWriter(join(directory, 'other.db'), 4096);
   other.exec(`CREATE TABLE t (begin); CREATE TABLE copy (n);
