@@ -12,7 +12,7 @@ import { waitFor } from '../wait.ts';
 import { type Bench, type BenchContext, type Figures, median } from './bench.ts';
 
 const thresholdMs = 5_000;
-/** Tenants that have writers, spread over the order in which tenants are promoted. */
+/** Tenants that have writers. */
 const writtenMax = 20;
 const writersPerTenant = 2;
 const waitMs = 300_000;
@@ -74,21 +74,25 @@ async function run({ directory, long, small, minutes, note }: BenchContext): Pro
     const resumed = await Promise.all(
       ledgers.map(ledger => ledger.nextAcknowledgement(waitMs).then(sinceKill)),
     );
-    await Promise.all(ledgers.map(ledger => ledger.stop()));
-    let lostCommits = 0;
-    for (const ledger of ledgers) lostCommits += ledger.missingFrom(await ledger.rows()).length;
     await waitFor(
       'every promotion',
       waitMs,
-      async () => (await standby.api.call('tenant-list', {})).every(({ role }) => role === 'PRIMARY'),
-      500,
+      async () => (await countEvents(standby, 'AUTO_FAILOVER_PROMOTED')) > 0,
+      250,
     );
+    const allTenantsSeconds = sinceKill();
+    await Promise.all(ledgers.map(ledger => ledger.stop()));
+    let lostCommits = 0;
+    for (const ledger of ledgers) lostCommits += ledger.missingFrom(await ledger.rows()).length;
+    const notPromoted = (await standby.api.call('tenant-list', {})).filter(
+      ({ role }) => role !== 'PRIMARY',
+    ).length;
     const seconds = {
       firstSeconds: Math.min(...resumed),
       medianSeconds: median(resumed),
       lastSeconds: Math.max(...resumed),
     };
-    return { tenants, ...underLoad, ...seconds, lostCommits };
+    return { tenants, ...underLoad, ...seconds, allTenantsSeconds, notPromoted, lostCommits };
   } finally {
     await Promise.all(ledgers.map(ledger => ledger.stop()));
   }
@@ -98,6 +102,11 @@ export const autoFailoverBench: Bench = {
   name: 'auto-failover',
   description:
     'full load, then the time until writes resume after the primary site is killed: 20 tenants, or 200 with --long',
-  goals: { failoversUnderLoad: { atMost: 0 }, lostCommits: { atMost: 0 }, lastSeconds: { atMost: 10 } },
+  goals: {
+    failoversUnderLoad: { atMost: 0 },
+    lostCommits: { atMost: 0 },
+    notPromoted: { atMost: 0 },
+    lastSeconds: { atMost: 10 },
+  },
   run,
 };

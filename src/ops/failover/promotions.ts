@@ -30,6 +30,16 @@ function forEach(
   );
 }
 
+/** The tenants in use do not wait for thousands of idle ones, whose logs stand still. */
+async function byLastWrite(
+  { operations }: FailoverPorts,
+  rows: readonly RoleRow[],
+): Promise<readonly RoleRow[]> {
+  if (rows.length <= promotionsParallel) return rows;
+  const ends = new Map((await operations.tenants()).map(({ name, log }) => [name, log.endScn]));
+  return rows.toSorted((one, other) => (ends.get(other.tenant) ?? 0) - (ends.get(one.tenant) ?? 0));
+}
+
 /** Finishes the automatic failovers that have begun, and starts the others while the revocation allows it. */
 export async function promoteTenants(
   ports: FailoverPorts,
@@ -41,10 +51,13 @@ export async function promoteTenants(
   const terms = termsOf(core);
   const { promote } = planFailover(rows, terms, incarnation => core.waivers.of(incarnation));
   const mayStart = revocation === 'promoting' && !enrolment.observeOnly;
-  const protectedFirst = promote.toSorted(
-    (a, b) => Number(a.maxLossMs === null) - Number(b.maxLossMs === null),
-  );
-  const due = [...rows.filter(isMidFailover), ...(mayStart ? protectedFirst.map(({ row }) => row) : [])];
+  const starting = mayStart
+    ? await byLastWrite(
+        ports,
+        promote.map(({ row }) => row),
+      )
+    : [];
+  const due = [...rows.filter(isMidFailover), ...starting];
   return forEach(ports, due, promotionsParallel, ({ tenant, incarnation, operation }) => {
     if (operation?.kind === 'undo-activate') return operations.resume(tenant);
     const automatic: AutomaticOrder = { ...terms, generation, waiver: core.waivers.of(incarnation) };
