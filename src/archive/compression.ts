@@ -5,7 +5,6 @@
  */
 import { promisify } from 'node:util';
 import { constants, zstdCompress, zstdCompressSync, zstdDecompress, zstdDecompressSync } from 'node:zlib';
-import { freeBytes } from '../base/buffer-pool.ts';
 
 const inlineBytesMax = 65_536;
 const outputBytesMin = 1_024;
@@ -31,11 +30,6 @@ export function isCompressible(bytes: Uint8Array): boolean {
 export async function compress(bytes: Uint8Array): Promise<Uint8Array> {
   if (bytes.length <= inlineBytesMax) return zstdCompressSync(bytes, { params });
   return compressInThread(bytes, { params, chunkSize: bytes.length + outputBytesMin });
-}
-
-/** Frees a large result of `compress`, whose buffer is as large as the input was. Small ones may share theirs. */
-export function freeCompressed({ buffer }: Uint8Array): void {
-  if (buffer.byteLength > inlineBytesMax + outputBytesMin) freeBytes(new Uint8Array(buffer));
 }
 
 /** Rejects with `corrupt` when the bytes are no zstd frame or give more than `rawBytes`; may give fewer. */

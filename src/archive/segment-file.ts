@@ -5,13 +5,14 @@
  */
 import { createHash, subtle } from 'node:crypto';
 import { must } from '../base/assert.ts';
+import { freeBuffer } from '../base/buffer-pool.ts';
 import { ObError } from '../base/errors.ts';
 import type { LogChunk, LogPosition } from '../base/log-access.ts';
 import { type LogStreamId, type Lsn, lsn, type RoleEpoch, scn } from '../base/scalars.ts';
 import { decodeGroup, samePosition } from '../codec/clog.ts';
 import type { SegmentRecord } from '../codec/manifest.ts';
 import { decodeSegment, encodeSegment } from '../codec/segment.ts';
-import { compress, decompress, freeCompressed, isCompressible } from './compression.ts';
+import { compress, decompress, isCompressible } from './compression.ts';
 
 const threadedHashBytesMin = 1_048_576;
 
@@ -52,7 +53,7 @@ export async function packSegment(
     rawBytes: run.bytes.length,
   };
   const bytes = encodeSegment(header, helps ? packed : run.bytes, into);
-  if (packed !== run.bytes) freeCompressed(packed);
+  if (packed !== run.bytes) freeBuffer(packed);
   return { bytes, sha256: await sha256InThread(bytes) };
 }
 

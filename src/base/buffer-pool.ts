@@ -28,9 +28,10 @@ export class BufferPool {
 }
 
 /**
- * Frees a buffer that a library allocated, unless `bytes` is only a part of it. All its views become empty.
- * Must never be called while an asynchronous call reads or writes it.
+ * Frees a buffer at once, and empties all its views. A small part of a buffer is left alone, because Node shares those.
+ * Must never be called while anything else uses the buffer, such as an asynchronous write.
  */
-export function freeBytes({ buffer, length }: Uint8Array): void {
-  if (buffer instanceof ArrayBuffer && length === buffer.byteLength) buffer.transfer(0);
+export function freeBuffer({ buffer, length }: Uint8Array): void {
+  const isOwn = length === buffer.byteLength || length > Buffer.poolSize;
+  if (isOwn && buffer instanceof ArrayBuffer) buffer.transfer(0);
 }

@@ -121,12 +121,18 @@ export class ApiClient {
     };
   }
 
-  async uploadChunk(id: string, offset: number, body: Uint8Array<ArrayBuffer>): Promise<void> {
-    const headers = { 'content-type': 'application/octet-stream' };
+  async uploadChunk(id: string, offset: number, chunk: Uint8Array<ArrayBuffer>): Promise<void> {
+    const headers = { 'content-type': 'application/octet-stream', 'content-length': String(chunk.length) };
+    // `fetch` would copy an array twice.
+    const body = new ReadableStream({
+      start(controller) {
+        controller.enqueue(chunk);
+        controller.close();
+      },
+    });
+    const request = { method: 'PUT', headers, body, duplex: 'half' } as const;
     try {
-      await (
-        await this.#request(`/api/v1/files/uploads/${id}/${offset}`, { method: 'PUT', headers, body })
-      ).text();
+      await (await this.#request(`/api/v1/files/uploads/${id}/${offset}`, request)).text();
     } catch (error) {
       if (error instanceof ObError && error.kind !== 'unknown') throw error;
       throw new ObError('OBS_ADOPT_UPLOAD', { why: 'the connection was lost' }, error);

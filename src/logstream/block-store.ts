@@ -37,6 +37,9 @@ import {
 } from './limits.ts';
 import { isReadable, readAround, writeOver } from './lost-sectors.ts';
 
+/** Shared and never written, so it takes no memory. */
+const zeroFill = new Uint8Array(zeroFillBytesMax);
+
 export interface BlockStoreOptions {
   readonly disk: Disk;
   readonly clock: Clock;
@@ -388,11 +391,9 @@ export class BlockStore {
     // writes are small, except ahead of a large waiting write, whose flush many round trips would make look slow.
     for (let at = block.filledTo; at < to; ) {
       const isLarge = needed - at >= zeroFillLargeBytes;
-      const zeros = new Uint8Array(
-        Math.min(to - at, isLarge ? Math.min(needed - at, zeroFillBytesMax) : zeroFillBytesMin),
-      );
-      await block.file.write(at, zeros);
-      at += zeros.length;
+      const length = Math.min(to - at, isLarge ? Math.min(needed - at, zeroFillBytesMax) : zeroFillBytesMin);
+      await block.file.write(at, zeroFill.subarray(0, length));
+      at += length;
     }
     try {
       await block.file.sync();

@@ -1,8 +1,10 @@
 /** The HTTP routes that carry database files: uploads for `tenant-adopt`, and exports. They need a token with the scope `operate`. */
-import type { FastifyInstance, FastifyRequest } from 'fastify';
+import { finished, type Readable } from 'node:stream';
+import { errorCodes, type FastifyInstance, type FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { Caller } from '../api/event-types.ts';
 import { exportRequest, newUpload } from '../api/file-requests.ts';
+import { BufferPool, freeBuffer } from '../base/buffer-pool.ts';
 import { ObError } from '../base/errors.ts';
 import { uploadChunkBytesMax } from '../base/limits.ts';
 import { type Scn, scn } from '../base/scalars.ts';
@@ -23,6 +25,26 @@ function parse<Shape extends z.ZodType>(shape: Shape, value: unknown): z.output<
   return parsed.data;
 }
 
+const chunkBuffers = new BufferPool(uploadChunkBytesMax);
+
+/** Collects a body in a pooled buffer. Fastify's parser would leave twice its size to the garbage collector. */
+function readChunk(_request: FastifyRequest, body: Readable): Promise<Uint8Array> {
+  return new Promise((resolve, reject) => {
+    const buffer = chunkBuffers.take();
+    let length = 0;
+    body.on('data', (part: Buffer) => {
+      length += part.length;
+      if (length > buffer.length) reject(new errorCodes.FST_ERR_CTP_BODY_TOO_LARGE());
+      else buffer.set(part, length - part.length);
+      freeBuffer(part);
+    });
+    finished(body, error => {
+      if (error) reject(new ObError('OBS_ADOPT_UPLOAD', { why: 'the connection was lost' }, error));
+      else resolve(buffer.subarray(0, length));
+    });
+  });
+}
+
 export function addTransferRoutes(
   app: FastifyInstance,
   access: HttpAccess,
@@ -37,18 +59,19 @@ export function addTransferRoutes(
   const onRequest = async (request: FastifyRequest): Promise<void> => {
     access.check(request, 'token', 'operate');
   };
-  app.addContentTypeParser('application/octet-stream', { parseAs: 'buffer' }, (_request, body, done) =>
-    done(null, body),
-  );
   app.post('/api/v1/files/uploads', { onRequest }, request =>
     transfers().staging.beginUpload(parse(newUpload, request.body).bytes),
   );
-  app.put('/api/v1/files/uploads/:id/:offset', { onRequest, bodyLimit: uploadChunkBytesMax }, request => {
-    const { id, offset } = parse(chunkPlace, request.params);
-    const chunk = parse(z.instanceof(Uint8Array), request.body);
-    return transfers()
-      .staging.append(id, offset, chunk)
-      .then(() => ({}));
+  // In a scope of its own, so that no other route has this parser.
+  void app.register(async scope => {
+    scope.addContentTypeParser('application/octet-stream', readChunk);
+    scope.put('/api/v1/files/uploads/:id/:offset', { onRequest }, async request => {
+      const { id, offset } = parse(chunkPlace, request.params);
+      const chunk = parse(z.instanceof(Uint8Array), request.body);
+      await transfers().staging.append(id, offset, chunk);
+      chunkBuffers.give(chunk);
+      return {};
+    });
   });
   app.post('/api/v1/files/export', { onRequest }, async (request, reply) => {
     const { name, untilScn } = parse(exportRequest, request.body);

@@ -3,7 +3,8 @@
  * dump, and the removal of the server's tables from an exported one. Must never write to a source.
  */
 import { createHash } from 'node:crypto';
-import { createReadStream, statSync, truncateSync } from 'node:fs';
+import { statSync, truncateSync } from 'node:fs';
+import { open } from 'node:fs/promises';
 import Database from 'better-sqlite3';
 import { openObjectStore } from '../archive/store/open.ts';
 import { parseStoreLocation } from '../archive/store/location.ts';
@@ -20,6 +21,7 @@ import { checkSchema } from './sqlite-schema-check.ts';
 import { copySource, headerOf } from './sqlite-source.ts';
 
 const headerBytes = 100;
+const digestReadBytes = 1_048_576;
 const headerSql = `SELECT page_count * page_size, user_version, application_id
   FROM pragma_page_count, pragma_page_size, pragma_user_version, pragma_application_id`;
 
@@ -55,9 +57,14 @@ export async function copyForAdoption(source: string, path: string): Promise<str
 
 async function digestOf(path: string, start: number, prefix: string): Promise<string> {
   const digest = createHash('sha256').update(prefix);
-  for await (const bytes of createReadStream(path, { start, highWaterMark: 1_048_576 }))
-    digest.update(bytes as Buffer);
-  return digest.digest('hex');
+  await using file = await open(path);
+  const buffer = Buffer.allocUnsafe(Math.min((await file.stat()).size, digestReadBytes));
+  for (let at = start; ; ) {
+    const { bytesRead } = await file.read(buffer, 0, buffer.length, at);
+    if (bytesRead === 0) return digest.digest('hex');
+    digest.update(buffer.subarray(0, bytesRead));
+    at += bytesRead;
+  }
 }
 
 /** Checks the copy of `source` at `path`, and makes it ready for upload. Returns warnings. Throws OBS_ADOPT_*. */

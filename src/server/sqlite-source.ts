@@ -5,6 +5,7 @@
 import {
   chmodSync,
   closeSync,
+  copyFileSync,
   existsSync,
   openSync,
   readSync,
@@ -88,7 +89,13 @@ async function backUp(source: string, path: string): Promise<void> {
   try {
     // Waits for a writer's lock, and reports a truncated file.
     database.exec('BEGIN; SELECT count(*) FROM sqlite_schema');
-    await database.backup(path, { progress: () => allPages });
+    if (database.pragma('journal_mode', { simple: true }) === 'wal' || statSync(source).size === 0)
+      await database.backup(path, { progress: () => allPages });
+    else {
+      // The read lock keeps writers out of the file. Closing any descriptor of it ends the lock, so nothing may run meanwhile.
+      copyFileSync(source, path);
+      chmodSync(path, 0o600);
+    }
   } catch (error) {
     // SQLite takes a journal that it may not read for hot, and then cannot open the file.
     const isHot = /^SQLITE_(READONLY_ROLLBACK|CANTOPEN)$/.test((error as { code?: string }).code ?? '');

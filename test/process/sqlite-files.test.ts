@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import Database from 'better-sqlite3';
 import { createConnection } from 'mysql2/promise';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { uploadChunkBytesMax } from '../../src/base/limits.ts';
 import { adopt, exportTenant } from '../../src/cli/transfer.ts';
 import { LocalCluster } from '../../src/lab/local-cluster.ts';
 import { LocalProxy } from '../../src/lab/local-proxy.ts';
@@ -292,6 +293,18 @@ test('adopt continues a folder, and takes no other file or tenant for one that i
     'f-eu_1 skipped',
   ]);
   expect(await exported(site, 'f-cut')).toEqual(contentOf(join(folder, 'cut.db')));
+});
+
+test('an upload refuses a chunk above the limit, and then accepts one of that size', async () => {
+  const { id } = await site.api.beginUpload(uploadChunkBytesMax + 1);
+  await expect(site.api.uploadChunk(id, 0, new Uint8Array(uploadChunkBytesMax + 1))).rejects.toMatchObject({
+    code: 'OBS_API_BAD_REQUEST',
+    message: expect.stringContaining('too large') as string,
+  });
+  await site.api.uploadChunk(id, 0, new Uint8Array(uploadChunkBytesMax));
+  await expect(site.api.uploadChunk(id, 0, new Uint8Array(1))).rejects.toMatchObject({
+    message: expect.stringContaining(`expected byte ${uploadChunkBytesMax}`) as string,
+  });
 });
 
 test('an incomplete upload leaves no tenant and no file', async () => {

@@ -3,6 +3,7 @@
  * also written to the log as redo, so that the log is the tenant's whole history, as replicas and archives expect.
  */
 import { type FileHandle, open } from 'node:fs/promises';
+import { freeBuffer } from '../../base/buffer-pool.ts';
 import { ObError } from '../../base/errors.ts';
 import { admitPollMs, tenantOpenMs } from '../../base/limits.ts';
 import { encodeCheckpointFile } from '../../codec/checkpoint-record.ts';
@@ -74,7 +75,10 @@ async function logPages(
     const { bytesRead } = await file.read(buffer.bytes, 0, transferChunkBytes, done * pageBytes);
     encoder.begin(pageBytes);
     for (let at = 0; at < bytesRead; at += pageBytes) encoder.wholePage(++done, buffer, at);
-    const { endLsn } = log.append({ kind: 'redo', body: encoder.finish(0, done) });
+    const body = encoder.finish(0, done);
+    const { endLsn } = log.append({ kind: 'redo', body });
+    // The log has copied them.
+    for (const part of body) freeBuffer(part);
     const previous = committing;
     // The file has these pages, so a database that is larger than the log's quota can recycle them.
     committing = log.committed(endLsn).then(() => log.advanceBase(endLsn));

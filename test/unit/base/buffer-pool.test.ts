@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { BufferPool, freeBytes } from '../../../src/base/buffer-pool.ts';
+import { BufferPool, freeBuffer } from '../../../src/base/buffer-pool.ts';
 
 test('a buffer is reused whole, and only after it was given back', () => {
   const pool = new BufferPool(16);
@@ -12,10 +12,10 @@ test('a buffer is reused whole, and only after it was given back', () => {
   expect(pool.take().buffer).not.toBe(first.buffer);
 });
 
-test('bytes that share their buffer are not freed', () => {
-  const bytes = new Uint8Array(16);
-  freeBytes(bytes.subarray(1));
-  expect(bytes).toHaveLength(16);
-  freeBytes(bytes);
-  expect(bytes.buffer.detached).toBe(true);
+test("a buffer is freed, unless it is one of Node's shared ones", () => {
+  const shared = Buffer.from('small');
+  const own = [new Uint8Array(16), new Uint8Array(1_048_576).subarray(8)];
+  for (const bytes of [shared, ...own]) freeBuffer(bytes);
+  expect(shared.toString()).toBe('small');
+  expect(own.map(({ buffer }) => buffer.detached)).toEqual([true, true]);
 });

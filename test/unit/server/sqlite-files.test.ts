@@ -1,8 +1,10 @@
-import { copyFileSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { copyFileSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import Database from 'better-sqlite3';
-import { afterAll, expect, test } from 'vitest';
+import { afterAll, expect, onTestFinished, test } from 'vitest';
 import { copyForAdoption, finishExport, prepareCopy } from '../../../src/server/sqlite-files.ts';
 import { endAll, temporaryDirectory } from '../../support/lone-site.ts';
 import { contentOf, sampleSchema } from '../../support/sqlite-sample.ts';
@@ -138,6 +140,33 @@ test.each([true, false])(
     copy.close();
   },
 );
+
+test('copies one state of a database with a rollback journal that another process writes', async () => {
+  const source = newPath();
+  new Database(source)
+    .exec(
+      'CREATE TABLE a AS SELECT 0 AS n; CREATE TABLE filler AS SELECT zeroblob(16000000); CREATE TABLE b AS SELECT 0 AS n',
+    )
+    .close();
+  const script = `
+    const database = new sqlite.DatabaseSync(${JSON.stringify(source)}, { timeout: 60000 });
+    database.exec('PRAGMA synchronous = OFF');
+    setInterval(() => database.exec('BEGIN; UPDATE a SET n = n + 1; UPDATE b SET n = n + 1; COMMIT'), 2);
+    console.log('writing');`;
+  const writer = spawn(process.execPath, ['--eval', `const sqlite = require('node:sqlite'); ${script}`]);
+  onTestFinished(() => void writer.kill());
+  await once(writer.stdout, 'data');
+  for (const states = new Set<number>(); states.size < 5; ) {
+    const path = newPath();
+    await copyForAdoption(source, path);
+    const copy = new Database(path);
+    const [first, last] = copy.prepare('SELECT a.n, b.n FROM a, b').raw().get() as number[];
+    copy.close();
+    rmSync(path);
+    expect({ last, exitCode: writer.exitCode }).toEqual({ last: first, exitCode: null });
+    states.add(first);
+  }
+});
 
 /** The application has the function `mine`. `edit` stands for a module, a tokenizer or a collation of its own. */
 function applicationFile(schema: string, edit: readonly [string, string] = ['', '']): string {
