@@ -126,6 +126,11 @@ test('after a switchover it protects the other site, and leaves the asynchronous
   );
   await writers.assertNothingLost(await sqlOf(rome));
   await until(
+    'the history',
+    () => rome.call('role-history', { name: synchronous }),
+    ([last]) => last.automatic,
+  );
+  await until(
     'the evidence',
     () => decisionsAt(rome),
     ([{ detail }]) => detail.synchronous + detail.bounded === 2 && detail.staying === 1,
@@ -163,6 +168,16 @@ test('a site that has lost both other parties stops, until it is disabled by for
     errno: 4012,
     message: expect.stringContaining('lost its lease'),
   });
+  await until(
+    'a status that shows the stop',
+    () => rome.call('tenant-show', { name: bounded }),
+    ({ lacksLease, writesRefused }) => lacksLease && writesRefused !== null,
+  );
+  await until(
+    'metrics that show the stop',
+    async () => (await rome.leaderOf('sys')).api.metrics(),
+    text => text.includes('\nobstandby_site_lease_held 0') && text.includes('{state="no-lease"} 1'),
+  );
   await expect(rome.call('failover', { name: plain })).rejects.toMatchObject({
     code: 'OBS_FAILOVER_NO_LEASE',
   });
