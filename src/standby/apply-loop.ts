@@ -158,7 +158,8 @@ export class ApplyLoop {
     const { clock } = this.#options;
     const waitMs = this.#gatheredAt - clock.now();
     if (waitMs <= 0) return false;
-    this.#gather ??= clock.after(waitMs, () => {
+    // Node drops the fraction of a delay, and the timer would have to be set again.
+    this.#gather ??= clock.after(Math.ceil(waitMs), () => {
       this.#gather = null;
       this.#pump();
     });

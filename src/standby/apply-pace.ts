@@ -1,10 +1,16 @@
 /**
  * Spaces the applies of all followers of a server. An apply has a fixed cost, on the event loop and in a worker, that exceeds
  * that of the few commits in it. The more tenants are busy, the longer each of them gathers log, up to a bound.
+ * Those that gather for long are due at the same instants, so that they share a message to their worker.
  */
 import { type MonoMs, monoMs } from '../base/scalars.ts';
 import type { Clock } from '../platform/clock.ts';
-import { followerApplyGatherMs, followerApplyGatherMsMax, followerApplySpacingMs } from './limits.ts';
+import {
+  followerApplyGatherMs,
+  followerApplyGatherMsMax,
+  followerApplySlotMs,
+  followerApplySpacingMs,
+} from './limits.ts';
 
 /** The followers of a server share its clock. */
 const lastDue = new WeakMap<Clock, number>();
@@ -17,5 +23,5 @@ export function nextFollowerApply(clock: Clock): MonoMs {
     now + followerApplyGatherMsMax,
   );
   lastDue.set(clock, due);
-  return monoMs(Math.max(due, now + followerApplyGatherMs));
+  return monoMs(Math.max(due - (due % followerApplySlotMs), now + followerApplyGatherMs));
 }
