@@ -100,7 +100,7 @@ export const archiveReadBytes = 4_194_304;
 export const applyBytes = 4_194_304;
 export const appliesMax = 2;
 /** Log that arrives within this interval is applied as one batch: applying one group costs as much as applying many. */
-export const applyGatherMs = 10;
+export const applyGatherMs = 5;
 /** The same interval on a Paxos follower. No commit or strong read waits for its database; only weak reads get staler. */
 export const followerApplyGatherMs = 40;
 /** With many busy tenants that interval grows, up to the maximum, until a server's applies are this far apart on average. */
