@@ -4,7 +4,7 @@ import { operation } from './operation-row.ts';
 import type { SiteFinding } from './site-types.ts';
 
 export const autoFailoverThresholdMs = { min: 2_000, default: 30_000, max: 3_600_000 } as const;
-export const autoFailoverIntervalDefaultMs = 600_000;
+const autoFailoverIntervalDefaultMs = 600_000;
 
 const enableInput = z.strictObject({
   /** The paired site; null if there is only one. */

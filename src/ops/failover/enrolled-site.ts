@@ -18,7 +18,7 @@ import { parseBody } from '../../rpc/node-body.ts';
 import type { NewEvent } from '../events/event-log.ts';
 import type { Routes, StoredFailover } from './failover-store.ts';
 import { consentPollMs, consentWaitMs, renewalTimeoutMs, retryMs, retryMsMax } from './limits.ts';
-import { Loop } from './loop.ts';
+import { Loop, unlessFailed } from './loop.ts';
 import type { ObserverLink } from './observer-link.ts';
 import type { FailoverPorts, PeerLink } from './ports.ts';
 import { promoteTenants, reinstateTenants, summaryOf, termsOf, unfencedTenants } from './promotions.ts';
@@ -176,10 +176,16 @@ export class EnrolledSite {
       if (!isSurvivable(error)) throw error;
       if (this.#isStopped) return null;
       this.#heard[to] = error;
-      if (to === 'observer' && this.#isPeerSilent) this.#note('refusal', 'REFUSED', { why: error.message });
+      if (to === 'observer' && this.#isPeerSilent) await this.#noteUnobserved(error);
     }
     this.#noteLease();
     return siteLeaseRenewMs(thresholdMs);
+  }
+
+  async #noteUnobserved({ code, message }: ObError): Promise<void> {
+    const plan = await unlessFailed(this.plan());
+    if (plan !== undefined && plan.promote.length > 0)
+      this.#note('refusal', 'REFUSED', { why: message }, code);
   }
 
   get #isPeerSilent(): boolean {

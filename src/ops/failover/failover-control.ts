@@ -13,7 +13,7 @@ import {
   type Takeover,
 } from '../../api/auto-failover-types.ts';
 import { parseAddress } from '../../base/address.ts';
-import { isObError, isSurvivable, ObError } from '../../base/errors.ts';
+import { isObError, ObError } from '../../base/errors.ts';
 import { SerialQueue } from '../../base/serial-queue.ts';
 import { type FailoverPlan, planFailover } from '../../role/observer/eligibility.ts';
 import { type Enrolment, enrolmentSchema, renewalSchema, type Waiver } from '../../role/observer/protocol.ts';
@@ -26,6 +26,7 @@ import { userOf } from '../site/credential.ts';
 import { EnrolledSite } from './enrolled-site.ts';
 import type { Routes } from './failover-store.ts';
 import { controlCallMs, peerCommandMs, reportCallMs, reportValidMs } from './limits.ts';
+import { unlessFailed } from './loop.ts';
 import type { ObserverLink, ObserverRoute } from './observer-link.ts';
 import type { FailoverPorts, PeerLink } from './ports.ts';
 import { incomingTakeover, infoOf, settingsOf, takeoverOf } from './report.ts';
@@ -323,9 +324,3 @@ export class FailoverControl implements AutoFailoverOperations {
     return new SecretBox(hash('sha256', `obstandby observer ${secret}`, 'buffer'), random);
   }
 }
-
-const unlessFailed = <Value>(work: Promise<Value>): Promise<Value | undefined> =>
-  work.catch((error: unknown) => {
-    if (!isSurvivable(error)) throw error;
-    return undefined;
-  });

@@ -1,4 +1,5 @@
-/** Repeats a task, one run at a time. */
+/** Background tasks: repeats one, a run at a time, and tolerates the failures that a later run may not have. */
+import { isSurvivable } from '../../base/errors.ts';
 import type { Clock, Timer } from '../../platform/clock.ts';
 
 export class Loop {
@@ -37,3 +38,9 @@ export class Loop {
     this.#timer?.cancel();
   }
 }
+
+export const unlessFailed = <Value>(work: Promise<Value>): Promise<Value | undefined> =>
+  work.catch((error: unknown) => {
+    if (!isSurvivable(error)) throw error;
+    return undefined;
+  });

@@ -10,7 +10,7 @@ const whole = z.int().min(0);
 const id = z.string().min(1).max(64);
 
 /** What happens if some tenants cannot fail over within a promise: no failover, one without them, or one with the asynchronous ones. */
-export const othersSettings = ['block', 'leave', 'promote'] as const;
+const othersSettings = ['block', 'leave', 'promote'] as const;
 
 /** The settings of a pair of sites. They never change: other settings are a new enrolment, with a new id. */
 export const enrolmentSchema = z.object({
