@@ -165,7 +165,7 @@ export const quiescenceMutants = ofCore(
         ),
       ],
       caughtBy: /^Q2:/,
-      seed: 22,
+      seed: 36,
     },
     {
       mistake: 'a leader stays quiet while its disk is stuck',
