@@ -1,4 +1,4 @@
-# One image for a server, a proxy or an arbiter. In the root of a checkout:
+# One image for a server, a proxy, an arbiter or an observer. In the root of a checkout:
 #   docker build -f deploy/Dockerfile -t obstandby .
 FROM node:24-bookworm-slim AS build
 WORKDIR /opt/obstandby

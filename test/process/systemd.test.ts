@@ -31,7 +31,7 @@ describe.runIf(isPresent('the systemd test', programs))('under systemd', () => {
     return socket;
   }
 
-  test.each(['obstandby', 'obstandby-arbiter', 'obstandby-proxy'])(
+  test.each(['obstandby', 'obstandby-arbiter', 'obstandby-observer', 'obstandby-proxy'])(
     '%s.service is valid and hardened',
     name => {
       const analyze = (...words: string[]) =>

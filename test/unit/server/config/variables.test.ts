@@ -4,6 +4,7 @@ import { join, resolve } from 'node:path';
 import { afterAll, afterEach, expect, test, vi } from 'vitest';
 import { connectTarget } from '../../../../src/cli/target.ts';
 import { arbiterKeys, readArbiterConfig } from '../../../../src/server/arbiter/config.ts';
+import { observerKeys } from '../../../../src/server/observer/config.ts';
 import { configKeys } from '../../../../src/server/config/schema.ts';
 import { parseConfig, readConfig } from '../../../../src/server/config/server-config.ts';
 import { overridesOf, variableOf } from '../../../../src/server/config/variables.ts';
@@ -35,6 +36,7 @@ test.each([
   ['server', configKeys()],
   ['proxy', proxyKeys()],
   ['arbiter', arbiterKeys()],
+  ['observer', observerKeys()],
 ] as const)('every key of the %s has a variable and a file variable of its own', (program, keys) => {
   const file = fileWith('value', '7\n');
   for (const { path } of keys.filter(key => !key.isSection))
