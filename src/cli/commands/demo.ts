@@ -34,10 +34,10 @@ export function addDemo(program: CliCommand): void {
   program
     .command('demo')
     .addOption(
-      new Option('--archive <kind>', 'ship the log through an archive instead of TCP').choices([
-        'file',
-        's3',
-      ]),
+      new Option(
+        '--archive <kind>',
+        'ship the log through an archive instead of TCP, and fail over by command',
+      ).choices(['file', 's3']),
     )
     .addOption(
       new Option(
@@ -54,10 +54,12 @@ export function addDemo(program: CliCommand): void {
     .option('--small', 'use one server per site instead of three')
     .option(
       '--keep',
-      'leave the sites and the proxy running under a small load, and print dashboard URLs and how to connect',
+      'leave all processes running under a small load, and print dashboard URLs and how to connect',
     )
     .option('--json', 'print the result as one line of JSON')
-    .description('Run two local sites under load through a leader failure, two switchovers and a failover')
+    .description(
+      'Run two local sites under load through a leader failure, two switchovers and an automatic failover',
+    )
     .addHelpText(
       'after',
       '\nExamples:\n  obstandby demo\n  obstandby demo --small\n  obstandby demo --shape 2F1A --json\n  obstandby demo --archive file --json\n  AWS_ENDPOINT_URL_S3=http://127.0.0.1:9000 AWS_ACCESS_KEY_ID=… AWS_SECRET_ACCESS_KEY=… obstandby demo --archive s3',
@@ -78,7 +80,7 @@ export function addDemo(program: CliCommand): void {
       const { commits, lostCommits, leaderKill, switchover, failover, lag, sitesEqual, proxyClient } = result;
       const text = [
         `${commits} acknowledged commits, ${lostCommits} unaccounted for, ${failover.certifiedLost} lost and listed in the loss certificate`,
-        `Write downtime: leader killed ${leaderKill.gapMs} ms, switchover ${switchover.gapMs} ms, failover ${failover.gapMs} ms; apply lag p50 ${lag.p50Ms} ms, p99 ${lag.p99Ms} ms`,
+        `Write downtime: leader killed ${leaderKill.gapMs} ms, switchover ${switchover.gapMs} ms, ${failover.automatic ? 'automatic ' : ''}failover ${failover.gapMs} ms; apply lag p50 ${lag.p50Ms} ms, p99 ${lag.p99Ms} ms`,
         `A client without retries, through the proxy: ${proxyClient.commits} commits; it ${proxyClient.connectionLost ? 'LOST' : 'kept'} its one connection`,
         `  leader killed:   ${clientText(proxyClient.leaderKill)}`,
         `  switchover:      ${clientText(proxyClient.switchover)}`,

@@ -1,22 +1,26 @@
 /**
  * The main demo. Runs two sites on loopback, each a cluster of three servers, with a sample database under write load.
- * Kills the leader, switches over and back, kills a whole site and fails over, then checks the loss certificate against
- * the clients' own ledger. One more client, which never retries, goes through the proxy. Takes about a minute.
+ * Kills the leader, switches over and back, kills a whole site, then checks the loss certificate against the clients' own
+ * ledger. Over TCP the failover is automatic; through an archive it takes a command. One more client, which never retries, goes
+ * through the proxy. Takes about a minute.
  */
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { autoFailoverThresholdMs } from '../../api/auto-failover-types.ts';
 import type { LossCertificate } from '../../api/tenant-types.ts';
 import { must } from '../../base/assert.ts';
 import { certificateText } from '../../client/certificate-text.ts';
 import { startBackgroundLoad } from '../../lab/background-load.ts';
 import { Ledger } from '../../lab/ledger.ts';
 import { LocalCluster } from '../../lab/local-cluster.ts';
+import { LocalObserver } from '../../lab/local-observer.ts';
 import { LocalProxy } from '../../lab/local-proxy.ts';
 import { type ClientView, PlainClient } from '../../lab/plain-client.ts';
 import { holdsWithin } from '../../lab/wait.ts';
 import type { Output } from '../output.ts';
 import { adopt } from '../transfer.ts';
+import { enableAutoFailover } from './auto-failover.ts';
 import { loadChinook } from './chinook.ts';
 import { LagWatch } from './lag-watch.ts';
 import { onStage } from './stage.ts';
@@ -38,6 +42,7 @@ export interface DemoResult {
   readonly leaderKill: { readonly gapMs: number };
   readonly switchover: { readonly gapMs: number };
   readonly failover: {
+    readonly automatic: boolean;
     readonly gapMs: number;
     readonly certificateExact: boolean;
     readonly certifiedLost: number;
@@ -54,6 +59,8 @@ const phaseMs = 3000;
 const settings = { archive: { lagTargetMs: 500 } };
 const settleMs = 30_000;
 const pollMs = 50;
+/** Shorter than an election or a restart may take, so it is enabled only after the leader was killed. */
+const thresholdMs = 3_000;
 /** The hold must outlast the restart of a single server on a slow machine. */
 const proxySettings = { workers: 1, holdMs: 2 * settleMs };
 
@@ -80,11 +87,13 @@ export function runDemo(options: DemoOptions, output: Output): Promise<DemoResul
     const sites: Sites = [await make('site-a'), await make('site-b')];
     for (const site of sites) stage.add(site.servers);
     const proxy = new LocalProxy(directory, proxySettings);
-    stage.add([proxy]);
-    const result = await play(options, output, directory, sites, proxy);
+    const observer = options.transport === 'tcp' ? new LocalObserver('observer', directory) : null;
+    const others = observer === null ? [proxy] : [proxy, observer];
+    stage.add(others);
+    const result = await play(options, output, directory, sites, proxy, observer);
     if (options.keep) {
       stage.keep();
-      for (const kept of [...sites, proxy]) kept.detach();
+      for (const kept of [...sites, ...others]) kept.detach();
     }
     return result;
   });
@@ -96,16 +105,17 @@ async function play(
   directory: string,
   [a, b]: Sites,
   proxy: LocalProxy,
+  observer: LocalObserver | null,
 ): Promise<DemoResult> {
   const tenant = options.database === undefined ? 'chinook' : 'demo';
   const password = randomBytes(12).toString('hex');
   const credentials = { user: `root@${tenant}`, password };
   const { progress } = output;
-  const transport = createTransport({ kind: options.transport, tenant, password, directory, progress });
+  const transport = createTransport({ kind: options.transport, tenant, directory, progress });
 
   const size = options.small ? 'one server each' : `${a.servers.length} servers each`;
   output.note(`Starting two sites of ${size} in ${directory}; transport: ${options.transport}`);
-  await Promise.all([a.start(), b.start()]);
+  await Promise.all([a.start(), b.start(), observer?.start()]);
   const about = await Promise.all(
     [a, b].flatMap(({ servers }) => servers.slice(0, 1).map(({ api }) => api.about())),
   );
@@ -167,15 +177,25 @@ async function play(
     output.note(
       `Compared all ${replicas.length} databases page by page: ${sitesEqual ? 'identical' : 'NOT identical'}`,
     );
+    if (observer !== null) {
+      output.note(
+        `Enabling maximum availability, and automatic failover with an observer and a threshold of ${thresholdMs / 1_000} s`,
+      );
+      await enableAutoFailover({ primary: a, tenant, observer, thresholdMs });
+    }
     ledger.resume();
     plain.start();
     await sleep(phaseMs / 2);
 
     lag.watch(undefined);
-    output.note('Killing all servers of site-a (SIGKILL), then failing over to site-b');
+    const next =
+      observer === null
+        ? ', then failing over to site-b'
+        : '; no command follows, and site-b takes over by itself';
+    output.note(`Killing all servers of site-a (SIGKILL)${next}`);
     const failover = await measure(clients, output, async () => {
       await a.kill();
-      await b.call('failover', { name: tenant, maxLagMs: 30_000 }, progress);
+      if (observer === null) await b.call('failover', { name: tenant, maxLagMs: 30_000 }, progress);
     });
     await sleep(phaseMs / 3);
     await Promise.all([ledger.stop(), plain.stop()]);
@@ -196,13 +216,15 @@ async function play(
     const old = await ledger.rowsAt((await a.leaderOf(tenant)).sqlPort);
     const verdict = judge(ledger, await ledger.rowsAt((await b.leaderOf(tenant)).sqlPort), old, certificate);
     output.note(certificateText(certificate));
+    const isModeKept = observer === null || verdict.certifiedLost === 0;
     const result: DemoResult = {
-      ok: verdict.ok && sitesEqual && isClientUnharmed(proxyClient),
+      ok: verdict.ok && isModeKept && sitesEqual && isClientUnharmed(proxyClient),
       commits: verdict.commits,
       lostCommits: verdict.lostCommits,
       leaderKill: { gapMs: leaderKill.gapMs },
       switchover: { gapMs: Math.max(there.gapMs, back.gapMs) },
       failover: {
+        automatic: observer !== null,
         gapMs: failover.gapMs,
         certificateExact: verdict.certificateExact,
         certifiedLost: verdict.certifiedLost,
@@ -212,10 +234,21 @@ async function play(
       proxyClient,
     };
     if (options.keep && result.ok) {
-      output.note('Recreating the standby at site-a, whose log has diverged');
-      await a.call('tenant-drop', { name: tenant, force: true });
-      await transport.createStandby(a, b);
-      if (options.transport === 'tcp') {
+      if (observer === null) {
+        output.note('Recreating the standby at site-a, whose log has diverged');
+        await a.call('tenant-drop', { name: tenant, force: true });
+        await transport.createStandby(a, b);
+      } else {
+        output.note(
+          'Reinstating site-a as the standby, and enabling automatic failover with the default threshold',
+        );
+        await a.call('reinstate', { name: tenant }, progress);
+        await enableAutoFailover({
+          primary: b,
+          tenant,
+          observer,
+          thresholdMs: autoFailoverThresholdMs.default,
+        });
         await b.call('archive-dest', {
           name: tenant,
           dest: `LOCATION=file://${join(directory, 'archive')}?create=true`,
@@ -225,7 +258,7 @@ async function play(
       await b.call('job-schedule', { kind: 'backup', schedule: { when: '1m' } });
       await b.call('job-schedule', { kind: 'retention', schedule: { when: '5m', keepMs: 900_000 } });
     }
-    if (options.keep) output.note(await leaveRunning(a, b, proxy, tenant, credentials));
+    if (options.keep) output.note(await leaveRunning(a, b, proxy, observer, tenant, credentials));
     return result;
   } finally {
     lag.stop();
@@ -313,6 +346,7 @@ async function leaveRunning(
   a: LocalCluster,
   b: LocalCluster,
   proxy: LocalProxy,
+  observer: LocalObserver | null,
   tenant: string,
   credentials: { user: string; password: string },
 ): Promise<string> {
@@ -325,6 +359,6 @@ async function leaveRunning(
     `  Dashboard of ${b.name}: ${(await primary.api.loginUrl()).url}`,
     `  Connect through the proxy: mysql -h 127.0.0.1 -P ${proxy.sqlPort} -u ${credentials.user} -p${credentials.password}`,
     ...servers.map(server => `  obstandby status --config ${server.configFile}`),
-    `  To stop them: kill ${[load, proxy.pid, ...servers.map(({ pid }) => pid)].join(' ')}`,
+    `  To stop them: kill ${[load, ...[proxy, observer ?? [], servers].flat().map(({ pid }) => pid)].join(' ')}`,
   ].join('\n');
 }

@@ -1,11 +1,12 @@
 /**
  * Connects the demo's two sites, over TCP or through an archive only (a directory, or an S3 bucket that the demo
- * creates). Over TCP one switchover command drives both sites; through an archive each site runs its own half.
+ * creates). Over TCP the sites are paired, and one switchover command drives both; through an archive each site runs its own half.
  */
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
 import type { Progress } from '../../api/tenant-types.ts';
 import type { LocalCluster } from '../../lab/local-cluster.ts';
+import { untilFollowing } from '../../lab/paired-sites.ts';
 import { usageError } from '../exit-codes.ts';
 
 export type TransportKind = 'tcp' | 'file' | 's3';
@@ -20,7 +21,6 @@ export interface DemoTransport {
 export interface TransportOptions {
   readonly kind: TransportKind;
   readonly tenant: string;
-  readonly password: string;
   readonly directory: string;
   readonly progress: Progress;
 }
@@ -29,12 +29,13 @@ export function createTransport(options: TransportOptions): DemoTransport {
   return options.kind === 'tcp' ? tcpTransport(options) : archiveTransport(options);
 }
 
-function tcpTransport({ tenant, password, progress }: TransportOptions): DemoTransport {
+function tcpTransport({ tenant, progress }: TransportOptions): DemoTransport {
   return {
     async preparePrimary() {},
     async createStandby(standby, primary) {
-      const source = `SERVICE=${primary.peerAddresses} USER=root@${tenant} PASSWORD=${password}`;
-      await standby.call('standby-create', { name: tenant, source }, progress);
+      const credential = await primary.call('standby-credential', { site: standby.name });
+      await standby.call('standby-follow', credential);
+      await untilFollowing({ api: standby }, 1);
     },
     async switchover(_from, to) {
       await to.call('switchover', { name: tenant }, progress);
