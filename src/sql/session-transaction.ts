@@ -174,7 +174,9 @@ export class SessionTransaction {
     if (!reads && level === 'REPEATABLE-READ' && wantsSnapshot) return this.#beginSnapshot();
     this.#isDeferred = !reads && level !== 'SERIALIZABLE' && immediate !== true;
     if (this.#isDeferred) return;
-    const options = { lockWaitMs: this.lockWaitMs, mayWantWriter: !asked };
+    // Behind a proxy, the reads of a snapshot are not checked again.
+    const current = this.#state.owner.purpose !== undefined && !this.#state.settings.weakReads;
+    const options = { lockWaitMs: this.lockWaitMs, mayWantWriter: !asked, current };
     await this.call(engine => engine.begin(reads ? 'read' : 'write', options));
   }
 

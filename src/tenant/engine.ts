@@ -138,6 +138,8 @@ export interface BeginOptions {
    * changed by then, or by the time the WAL reaches its limit.
    */
   readonly upgradable?: boolean;
+  /** Beginning this read transaction is a strong read, so that weak reads in it show a snapshot that was current. */
+  readonly current?: boolean;
   /**
    * A pipelined write transaction does not hold the writer while earlier commits replicate. `begin` resolves when the
    * writer is granted; if it fails later, the next call ends the transaction. Row counts are provisional until COMMIT.

@@ -153,7 +153,9 @@ export class TenantSession implements EngineSession {
   begin(kind: 'read' | 'write', options: BeginOptions = {}): Promise<void> {
     const transaction = this.#transaction;
     return this.#inOrder(() =>
-      kind === 'read' ? transaction.beginRead(options) : transaction.beginWrite(options, this.#foreignKeys),
+      kind === 'read'
+        ? transaction.beginRead(options, this.#claimOf(options.current !== true))
+        : transaction.beginWrite(options, this.#foreignKeys),
     );
   }
 

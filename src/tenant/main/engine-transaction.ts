@@ -83,10 +83,20 @@ export class EngineTransaction {
     if (notice !== undefined) throw notice;
   }
 
-  async beginRead({ mayWantWriter = false, upgradable = false }: BeginOptions): Promise<void> {
+  async beginRead(
+    { mayWantWriter = false, upgradable = false }: BeginOptions,
+    claim: number | undefined,
+  ): Promise<void> {
     if (this.isOpen) throw stateError('that no transaction is open');
     const access = upgradable ? 'upgradable' : 'read';
-    await askAgain(this.#host, 'begin', { session: this.#session, access, foreignKeys: false }, undefined);
+    const session = this.#session;
+    try {
+      await askAgain(this.#host, 'begin', { session, access, foreignKeys: false }, claim);
+    } catch (error) {
+      // The worker may have begun it before the reply was refused.
+      if (claim !== undefined) this.#host.channel.send('rollback', { session }, ignored);
+      throw error;
+    }
     this.#open = { kind: 'read', mayWantWriter, upgradable };
   }
 

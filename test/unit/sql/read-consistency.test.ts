@@ -1,13 +1,16 @@
 /** Which statements a replica that does not lead may answer: weak reads alone, however they are asked for. */
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
 import { ObError } from '../../../src/base/errors.ts';
 import { tenantId } from '../../../src/base/scalars.ts';
+import type { SessionPurpose } from '../../../src/mysql/proxy-login.ts';
 import { nodeClock } from '../../../src/platform/clock.ts';
 import { nodeRandom } from '../../../src/platform/random.ts';
 import { MysqlDialect } from '../../../src/sql/dialect/translate.ts';
 import { frontEndLimits } from '../../../src/sql/front-end-limits.ts';
 import { Session } from '../../../src/sql/session.ts';
+import type { TenantEngine } from '../../../src/tenant/engine.ts';
 import { DirectEngine } from '../../support/direct-engine.ts';
+import { TenantSite } from '../../support/tenant-site.ts';
 
 let engine: DirectEngine;
 let leads: boolean;
@@ -27,10 +30,8 @@ const outcome = async (text: string): Promise<unknown> => {
   }
 };
 
-beforeEach(async () => {
-  engine = new DirectEngine();
-  leads = true;
-  session = new Session(
+const sessionOn = (tenantEngine: TenantEngine, purpose?: SessionPurpose): Session =>
+  new Session(
     {
       services: {
         dialect: new MysqlDialect(),
@@ -50,7 +51,7 @@ beforeEach(async () => {
       tenant: {
         id: tenantId(1002),
         name: 'acme',
-        engine: engine.engine,
+        engine: tenantEngine,
         info: () => ({}) as never,
         writable: () => leads,
         admit: () => (leads ? undefined : Promise.reject(notLeader())),
@@ -59,8 +60,14 @@ beforeEach(async () => {
       host: '127.0.0.1',
       privileges: new Set(['ALL']),
       connectionId: 1,
+      purpose,
     },
   );
+
+beforeEach(async () => {
+  engine = new DirectEngine();
+  leads = true;
+  session = sessionOn(engine.engine);
   await run('CREATE TABLE t (id INTEGER PRIMARY KEY, v TEXT)');
   await run("INSERT INTO t VALUES (1, 'v')");
   leads = false;
@@ -133,3 +140,26 @@ test('a reset connection reads strongly again', async () => {
   await session.reset();
   expect(await outcome('SELECT id FROM t')).toBe('OBS_TENANT_NOT_LEADER');
 });
+
+test.each(['START TRANSACTION READ ONLY', 'START TRANSACTION WITH CONSISTENT SNAPSHOT'])(
+  'behind a proxy, whose snapshots are read without further checks, this is a strong read: %s',
+  async begin => {
+    const refusal = new ObError('OBS_FAILOVER_LEASE_LOST', { tenant: 'acme' });
+    const hold = { isOpen: true, hold: (_lsn, waiter) => waiter.release(refusal) };
+    const site = await TenantSite.open({ engine: { replyHold: () => hold } });
+    onTestFinished(() => site.close());
+    await session.close();
+    leads = true;
+    session = sessionOn(site.engine, 'primary');
+    await run('CREATE TABLE t (id INTEGER PRIMARY KEY)');
+    hold.isOpen = false;
+    expect(await outcome(begin)).toBe(refusal.code);
+    hold.isOpen = true;
+    await run(begin);
+    hold.isOpen = false;
+    expect(await outcome('SELECT id FROM t')).toEqual([]);
+    await run('COMMIT');
+    await run('SET ob_read_consistency = WEAK');
+    expect(await outcome(begin)).toBe('done');
+  },
+);
