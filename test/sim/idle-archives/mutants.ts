@@ -54,13 +54,13 @@ const mutants: readonly Mutant[] = [
     mistake: 'a reader believes a marker of a fenced epoch',
     patches: [misreadsEvidence(({ marker }, { epoch }) => ({ marker: { ...marker, epoch } }))],
     caughtBy: /^H6:/,
-    seed: 1,
+    seed: 2,
   },
   {
     mistake: 'a reader believes a marker of another log end',
     patches: [misreadsEvidence(({ marker }, { end }) => ({ marker: { ...marker, end: end ?? marker.end } }))],
     caughtBy: /^H6:/,
-    seed: 22,
+    seed: 27,
   },
   {
     mistake: 'a reader applies the watermark to a closed ticket',
@@ -70,13 +70,13 @@ const mutants: readonly Mutant[] = [
       })),
     ],
     caughtBy: /^H6:/,
-    seed: 86,
+    seed: 92,
   },
   {
     mistake: 'a reader reads the chain before the watermark',
     patches: [readsChainFirst, skipsReload(() => earlierHead.getStore() !== undefined)],
     caughtBy: /^H6:/,
-    seed: 1,
+    seed: 3,
   },
   {
     mistake: 'a claim sends no notice to idle archivers',
@@ -90,7 +90,7 @@ const mutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: /^H[67]:/,
-    seed: 133,
+    seed: 278,
   },
   {
     mistake: 'an archiver does not read the chain after it stored a marker',
@@ -107,7 +107,7 @@ const mutants: readonly Mutant[] = [
       }),
     ],
     caughtBy: /^H[67]:/,
-    seed: 7,
+    seed: 11,
   },
   {
     mistake: 'a deposed leader stays in the watermark',
