@@ -19,6 +19,11 @@ export const failoverErrors = {
     message: 'neither the observer nor the other site has agreed to {what}: {why}',
     hint: 'Bring one of them back. If both are down and the other site was not promoted, run obstandby auto-failover disable --force.',
   },
+  OBS_FAILOVER_REPLACED: {
+    kind: 'unavailable',
+    message: 'cannot {what}: {site} has replaced this site, and has not given its lease back yet',
+    hint: 'Restore the connection between the sites. With auto-failover disable --force, both would accept writes: use it only if {site} is gone for good.',
+  },
   OBS_FAILOVER_NOT_ELIGIBLE: {
     message: 'tenant {tenant} was not promoted automatically: {why}',
     hint: 'Check what it would lose with obstandby failover {tenant} --plan.',
@@ -34,6 +39,6 @@ export const failoverErrors = {
   },
   OBS_FAILOVER_OBSERVER_REFUSED: {
     message: 'the observer at {address} refused the request: {why}',
-    hint: 'Check the address, and use the file observer.secret from its data directory.',
+    hint: 'Check the address, and run obstandby auto-failover enable with the observer.secret that is now in its data directory.',
   },
 } as const satisfies Record<string, CatalogueRow>;

@@ -61,6 +61,13 @@ const refused = (what: string, why: string, next: string): ObError =>
 export const cannotEnable = (why: string, next: string): ObError =>
   refused('enable automatic failover', why, next);
 
+function cannotDisable(site: EnrolledSite, note: string): ObError {
+  const what = `disable automatic failover${note}`;
+  return site.core.isRevoked
+    ? new ObError('OBS_FAILOVER_REPLACED', { what, site: site.core.peer.name })
+    : site.noConsent(what);
+}
+
 export class FailoverControl implements AutoFailoverOperations {
   readonly #ports: FailoverPorts;
   readonly #commands = new SerialQueue();
@@ -211,7 +218,7 @@ export class FailoverControl implements AutoFailoverOperations {
       if (site === null) return { wasEnabled: false, site: null, isPeerDone: false };
       const outcome = { wasEnabled: true, site: site.core.peer.name };
       if (planOnly) {
-        if (!force && !site.mayEnd) throw site.noConsent('disable automatic failover');
+        if (!force && !site.mayEnd) throw cannotDisable(site, '');
         return { ...outcome, isPeerDone: (await this.info())?.reachesSite === true };
       }
       await this.#disable(force);
@@ -277,7 +284,7 @@ export class FailoverControl implements AutoFailoverOperations {
 
   async #disable(force: boolean): Promise<void> {
     const site = this.#enabled;
-    if (site !== null && !(await site.end(force))) throw site.noConsent('disable automatic failover');
+    if (site !== null && !(await site.end(force))) throw cannotDisable(site, ' (the request stays pending)');
   }
 
   async #enrol(enrolment: Enrolment, after: string | null, routes: Routes): Promise<void> {

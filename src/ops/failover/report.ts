@@ -209,10 +209,14 @@ function siteFinding(
     return finding('not every server has confirmed the lease', 'Start the servers that are down.');
   if (!(heard.peer instanceof ObError) && heard.peer?.outcome === 'unknown')
     return finding(`it is not enabled at ${site}`, enableAgain);
+  const byHand =
+    promote.length + stay.length > 0
+      ? ' If it is down and this site does not take over, start with obstandby failover --all --plan.'
+      : '';
   return hasReport
     ? null
     : finding(
         `${site} does not respond`,
-        `Bring it back. If the observer is lost too, this site's primaries ${enrolment.observeOnly ? 'would ' : ''}stop.`,
+        `Bring it back. If the observer is lost too, this site's primaries ${enrolment.observeOnly ? 'would ' : ''}stop.${byHand}`,
       );
 }

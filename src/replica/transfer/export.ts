@@ -33,7 +33,12 @@ export async function openExport(
 }
 
 /** Waits until the replica shows every commit from before the call. Returns a warning if it does not in time. */
-async function catchUp({ clock }: TenantHost, { replica }: UserTenant): Promise<string | null> {
+export async function catchUp(
+  { clock, siteLease }: TenantHost,
+  { replica }: UserTenant,
+): Promise<string | null> {
+  if (replica.engine.leads && siteLease?.isHeld === false)
+    return 'this site has no lease, so the other site may be primary, with commits that the export lacks';
   const [asOf, deadline] = [clock.wall(), clock.now() + exportCatchUpMs];
   for (;;) {
     const readable = replica.scns.probe();

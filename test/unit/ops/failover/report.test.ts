@@ -82,6 +82,12 @@ test('a site without its lease says so first, and advises a failover only if it 
   expect(first(failoverPlan())).toMatch(/disable --force.*failover --all/);
 });
 
+test('while the other site is silent, a site with its standbys says how to take over by hand', () => {
+  const first = plan => problems(failoverInfo({ peer: down }, plan))[0];
+  expect(first(failoverPlan([0], [staying('shop')], false))).toContain('failover --all --plan');
+  expect(first(failoverPlan([]))).not.toContain('failover --all');
+});
+
 test('after a failover, each site says which one was replaced', () => {
   const old = failoverInfo({ observer: { outcome: 'revoked' }, peer: down });
   expect(old).toMatchObject({ replaced: 'this', holdsLease: false });
