@@ -16,6 +16,7 @@ import { asksHeirFirst, type Notice, notifyOldPrimary, owesNotice } from './fenc
 import { archiveToFence, fenceArchive } from './late-fence.ts';
 import { roleEffectsMax, roleProceduresMax } from './limits.ts';
 import { lacksLineage, recoverLineage } from './lineage.ts';
+import { isUnconfirmed } from './observer/eligibility.ts';
 import { runOperation } from './operation.ts';
 import { skips } from './overrides.ts';
 import { findPrimary, followPrimary, reachPrimary, searches } from './primary-search.ts';
@@ -532,6 +533,7 @@ export class RoleCore {
     if (archiveToFence(row) !== null && !isUnfinished(row))
       this.#startErrand('fence-archive', this.#fenceArchive());
     if (this.#booting) return;
+    if (isUnconfirmed(row) && this.#lane === null) this.#startErrand('confirm-failover', this.#confirm());
     this.#isSearchDeferred = this.#context.settings.awaitsSource === true;
     if (this.#isSearchDeferred) return;
     // The search runs at every new epoch, and at every start because an address may have changed.
@@ -557,6 +559,13 @@ export class RoleCore {
     this.#epochSeen(newer);
     // The task restarts at once if the row does not record the fence yet.
     yield* call('timer', 'sleep', this.#context.settings.fenceRetryMs);
+  }
+
+  *#confirm(): Procedure<undefined> {
+    yield* call('timer', 'sleep', this.#context.settings.fenceRetryMs);
+    if (!isUnconfirmed(this.#row) || this.#lane !== null) return;
+    const procedure = runCommand(this.#context, { kind: 'resume' });
+    this.#enterLane({ name: 'automatic failover', token: 0, procedure });
   }
 
   *#search(): Procedure<undefined> {

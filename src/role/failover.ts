@@ -298,7 +298,8 @@ function* checkAndRecord(context: RoleContext, before: RoleRow, order: ActivateO
     },
     build: row => ({
       ...row,
-      ...beforeFailover(row),
+      // An order that F2 does not confirm leaves the promise for the next one.
+      ...(order.automatic === undefined ? beforeFailover(row) : {}),
       switchoverStatus: 'PREPARE FLASHBACK',
       recoveryUntilScn: local.end.scn,
       sealed: null,
@@ -392,7 +393,11 @@ export function* stopTakingLog(context: RoleContext, row: RoleRow): Procedure<Ro
   if (accessMode === 'APPEND' || accessMode === 'RAW_WRITE') {
     yield* call('local', 'changeMode', 'PREPARE_FLASHBACK', end.scn);
   }
-  return yield* advance(context, row, 'F3', each => ({ ...each, switchoverStatus: 'FLASHBACK' }));
+  return yield* advance(context, row, 'F3', each => ({
+    ...each,
+    ...beforeFailover(each),
+    switchoverStatus: 'FLASHBACK',
+  }));
 }
 
 /** F3: truncates the log after the last whole transaction, where the new history starts. */

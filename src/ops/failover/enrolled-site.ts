@@ -10,7 +10,8 @@ import { isSurvivable, ObError } from '../../base/errors.ts';
 import { sleep } from '../../platform/clock.ts';
 import { momentOf } from '../../replica/leader-poll.ts';
 import { siteLeaseRenewMs } from '../../replica/limits.ts';
-import { type FailoverPlan, planFailover } from '../../role/observer/eligibility.ts';
+import { waiversPerRenewalMax } from '../../role/limits.ts';
+import { type FailoverPlan, pastWaivers, planFailover } from '../../role/observer/eligibility.ts';
 import { type Answer, answerSchema, type Renewal, type Waiver } from '../../role/observer/protocol.ts';
 import type { ServerGrant } from '../../role/observer/server-lease.ts';
 import { type Grantor, type Revocation, SiteCore } from '../../role/observer/site-core.ts';
@@ -104,7 +105,7 @@ export class EnrolledSite {
     const isGranted = Object.values(this.#heard).some(
       each => !(each instanceof ObError) && each?.outcome === 'granted',
     );
-    return isGranted || this.core.state.revocation !== null;
+    return isGranted || this.core.isIrrevocable;
   }
 
   /** Resolves with whether the enrolment has ended. If not, it ends as soon as a grantor responds. */
@@ -235,9 +236,14 @@ export class EnrolledSite {
   async #enforce(): Promise<null> {
     const { core } = this;
     if (core.state.phase !== 'starting') return null;
-    // The servers drop their leases, so their replies would wait if the site had none to pass on.
-    await this.until(() => core.remainingMs(momentOf(this.#ports.clock)) > 0);
-    if (!core.state.enrolment.observeOnly) await this.#ports.askServers(true);
+    // After an interrupted command the other site may never enrol, and this one would depend on the observer alone.
+    const { peer } = this.#heard;
+    if (peer instanceof ObError || peer?.outcome !== 'granted') return null;
+    const { observeOnly, others } = core.state.enrolment;
+    if (!observeOnly) await this.#ports.askServers(true);
+    // From here on, every seal asks for its own waiver.
+    const waivers = others === 'promote' ? pastWaivers(await this.#ports.store.rows()) : [];
+    while (waivers.length > 0) await this.waive(waivers.splice(0, waiversPerRenewalMax));
     core.enforced();
     this.#renewNow();
     return null;
@@ -246,6 +252,7 @@ export class EnrolledSite {
   async #failOver(): Promise<SiteFinding | null> {
     const { core } = this;
     if (core.state.revocation === null) return null;
+    core.reopen(this.#ports.clock.now());
     const failure = this.#report('PROMOTED', await promoteTenants(this.#ports, core), 'promoted');
     core.promoted();
     if ((await this.#settled(core.state.revocation)) !== 'closing') return failure;

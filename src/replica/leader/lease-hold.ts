@@ -25,10 +25,11 @@ export interface LeaseHoldOptions {
 export class LeaseHold implements ReplyHold {
   readonly #options: LeaseHoldOptions;
   /** The lease's count of interruptions when this server was last known to lead the tenant. */
-  #checkedAt = -1;
+  #checkedAt: number;
 
   constructor(options: LeaseHoldOptions) {
     this.#options = options;
+    this.#checkedAt = options.lease.isRequired ? -1 : options.lease.interruptions;
   }
 
   get isOpen(): boolean {
@@ -39,11 +40,13 @@ export class LeaseHold implements ReplyHold {
     const { lease, protection, row, isFollower } = this.#options;
     if (isFollower()) return protection.hold(lsn, waiter);
     const { tenant, epoch } = row();
+    const { interruptions } = lease;
     const refuse = (): void => waiter.release(new ObError('OBS_FAILOVER_LEASE_LOST', { tenant }));
     const retry = (): boolean => {
-      if (lease.isRequired && row().epoch !== epoch) refuse();
+      const wasRequired = lease.isRequired || lease.interruptions !== interruptions;
+      if (wasRequired && row().epoch !== epoch) refuse();
       else if (this.#isLeased()) waiter.release();
-      else if (this.#options.isClosed()) refuse();
+      else if (this.#options.isClosed() || !lease.isRequired) refuse();
       else return false;
       return true;
     };
@@ -58,7 +61,8 @@ export class LeaseHold implements ReplyHold {
 
   #isLeased(): boolean {
     const { lease, log, row, isClosed } = this.#options;
-    if (!lease.isRequired) return true;
+    // An interruption that ended with automatic failover being disabled may have had a failover in it too.
+    if (!lease.isRequired && this.#checkedAt === lease.interruptions) return true;
     if (!lease.isHeld || row().fenced !== null) return false;
     if (this.#checkedAt !== lease.interruptions && !isClosed() && log.holdsLease())
       this.#checkedAt = lease.interruptions;

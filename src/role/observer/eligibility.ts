@@ -96,8 +96,28 @@ export function planFailover(
   return { promote, stay, isPossible: promote.length > 0 && !isBlocked };
 }
 
+/**
+ * Waives the epochs that have ended or are ending at this site. A new enrolment has no waivers, and a standby without a promise
+ * may have missed the switchover that ended its epoch.
+ */
+export const pastWaivers = (rows: readonly RoleRow[]): Waiver[] =>
+  rows.flatMap(({ incarnation, epoch, sealed, operation, switchoverStatus }) => {
+    const isSealing = operation?.kind === 'to-standby' || operation?.kind === 'reopen';
+    const isEnding = sealed !== null || (isSealing && switchoverStatus !== 'SWITCHING TO PRIMARY');
+    return isEnding || epoch > 1
+      ? { incarnation, epoch: isEnding ? epoch : epoch - 1, version: wholeEpoch }
+      : [];
+  });
+
 /** The tenant has an automatic failover, or the rollback of one, to finish. */
 export const isMidFailover = ({ operation }: RoleRow): boolean => operation?.automatic !== undefined;
+
+/**
+ * A late order may begin a failover after the root service has stopped looking for any. It never passes F2, so the tenant itself
+ * repeats that step and the rollback.
+ */
+export const isUnconfirmed = (row: RoleRow): boolean =>
+  isMidFailover(row) && (row.step === 'F2' || row.step === 'V1');
 
 /** The other site may still take this tenant for its own, although it is or may become primary here. */
 export function blocksReturn(row: RoleRow, peer: string): boolean {

@@ -23,6 +23,8 @@ export interface ObserverState {
   /** The site that had the other one's lease revoked. */
   readonly revocation: { readonly by: string; readonly generation: number } | null;
   readonly isEnded: boolean;
+  /** The latest automatic failover that a site has reported. */
+  readonly failedOverAt?: number;
 }
 
 export const newObserverState = (enrolment: Enrolment): ObserverState => ({
@@ -61,6 +63,8 @@ export class ObserverCore {
     if (renewal.enrolment !== enrolment.id || !this.#grantedAt.has(site)) return { outcome: 'unknown' };
     if (revocation !== null && revocation.by !== site) return { outcome: 'revoked' };
     if (revocation !== null && generation > revocation.generation) this.#change({ revocation: null });
+    const reportedAt = renewal.failedOverAt ?? 0;
+    if (reportedAt > (this.#state.failedOverAt ?? 0)) this.#change({ failedOverAt: reportedAt });
     if (renewal.ends && !this.#state.isEnded) this.#change({ isEnded: true });
     if (this.#state.isEnded) return { outcome: 'ended' };
     this.#grantedAt.set(site, now);
@@ -73,7 +77,13 @@ export class ObserverCore {
     const revokedIn = this.#state.revocation?.generation ?? null;
     const isWaived = this.#waivers.accept(renewal.waivers);
     const waivers = renewal.revokes && revokedIn !== null ? { waivers: this.#waivers.all } : {};
-    return { outcome: 'granted', isWaived, other: { silentMs, isEnforced, revokedIn, ...waivers } };
+    const { failedOverAt } = this.#state;
+    return {
+      outcome: 'granted',
+      isWaived,
+      other: { silentMs, isEnforced, revokedIn, ...waivers },
+      ...(failedOverAt === undefined ? {} : { failedOverAt }),
+    };
   }
 
   takeChanges(): Changes<ObserverState> {

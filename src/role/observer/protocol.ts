@@ -42,6 +42,8 @@ export const renewalSchema = z.object({
   /** The sender will start no revocation any more, and asks to be released from the lease. */
   ends: z.boolean(),
   waivers: z.array(waiverSchema).max(waiversPerRenewalMax).readonly(),
+  /** The observer passes this on, because the other site may get no answer from the sender before it has to take over. */
+  failedOverAt: whole.nullable().optional(),
 });
 export type Renewal = z.output<typeof renewalSchema>;
 
@@ -61,7 +63,7 @@ export const answerSchema = z.object({
       waivers: z.array(waiverSchema).max(waiversMax).readonly().optional(),
     })
     .optional(),
-  /** From a site: the time of the last automatic failover that it knows of. */
+  /** The time of the last automatic failover that the grantor knows of. */
   failedOverAt: whole.nullable().optional(),
 });
 export type Answer = z.output<typeof answerSchema>;

@@ -25,7 +25,7 @@ export type Grantor = 'observer' | 'peer';
 
 export interface SiteState {
   readonly enrolment: Enrolment;
-  /** `starting`: some server may not know yet that it needs a lease. `ending`: waits until a grantor releases this site. */
+  /** `starting`: the other site or some server may not know of the enrolment yet. `ending`: waits until a grantor releases this site. */
   readonly phase: 'starting' | 'on' | 'ending' | 'off';
   readonly generation: number;
   /** Of the other site's lease. `closing`: that site is back, so no further promotion may begin. */
@@ -67,6 +67,7 @@ export class SiteCore {
   #isRevoked = false;
   /** The other site has asked for a lease since it was revoked. */
   #isPeerBack = false;
+  #peerAskedAt: MonoMs;
   /** The observer's revocation in this generation. `isComplete`: its waivers have been merged. */
   #approval: { readonly isComplete: boolean } | null = null;
   #wantsRevocation = false;
@@ -79,6 +80,7 @@ export class SiteCore {
     this.waivers = new Waivers(waivers);
     // The previous leader may have granted the lease a moment ago.
     this.#peerGrantedAt = now;
+    this.#peerAskedAt = now;
   }
 
   get state(): SiteState {
@@ -113,7 +115,7 @@ export class SiteCore {
 
   /** Null once the enrolment has ended. */
   renewal(to: Grantor): Renewal | null {
-    const { enrolment, phase, generation } = this.#state;
+    const { enrolment, phase, generation, failedOverAt } = this.#state;
     if (phase === 'off') return null;
     return {
       enrolment: enrolment.id,
@@ -123,6 +125,7 @@ export class SiteCore {
       revokes: to === 'observer' && this.#wantsRevocation,
       ends: phase === 'ending',
       waivers: [...this.#pending].slice(0, waiversPerRenewalMax),
+      failedOverAt,
     };
   }
 
@@ -141,10 +144,17 @@ export class SiteCore {
     this.#approval = { isComplete: this.#approval?.isComplete === true || other.waivers !== undefined };
   }
 
-  /** A site that has revoked the other's lease cannot lose its own, so it needs no grantor. */
+  /**
+   * This site needs no grantor, because the observer would not revoke its lease: it has revoked the other site's, or has never
+   * heard that this one is enforced.
+   */
+  get isIrrevocable(): boolean {
+    return this.#state.revocation !== null || this.#state.phase === 'starting';
+  }
+
   remainingMs(now: Instant): number {
     const leaseMs = this.#state.enrolment.thresholdMs * siteLeaseShare;
-    if (this.#state.revocation !== null) return leaseMs;
+    if (this.isIrrevocable) return leaseMs;
     return this.#leasedAt === null ? 0 : Math.max(0, leaseMs - elapsedMs(this.#leasedAt, now));
   }
 
@@ -172,8 +182,8 @@ export class SiteCore {
 
   /** `isReleased`: a grantor, or an operator, has said that this site's lease will never be revoked. */
   end(isReleased: boolean): void {
-    const { phase, revocation } = this.#state;
-    const next = isReleased || revocation !== null ? 'off' : 'ending';
+    const { phase } = this.#state;
+    const next = isReleased || this.isIrrevocable ? 'off' : 'ending';
     if (phase !== 'off' && phase !== next) this.#change({ phase: next });
   }
 
@@ -184,6 +194,7 @@ export class SiteCore {
     if (renewal.enrolment !== enrolment.id || renewal.site !== this.peer.id) return { outcome: 'unknown' };
     if (revocation !== null) {
       this.#isPeerBack = true;
+      this.#peerAskedAt = now;
       return { outcome: 'revoked', failedOverAt };
     }
     if (renewal.ends) this.end(false);
@@ -237,6 +248,14 @@ export class SiteCore {
     const state = this.#state;
     const isCurrent = enrolment === state.enrolment.id && generation === state.generation;
     return isCurrent && state.revocation === 'promoting' && !state.enrolment.observeOnly;
+  }
+
+  /** Call before the tenants get their turn. If the other site is lost again before its readmission, promotions continue. */
+  reopen(now: MonoMs): void {
+    const { revocation, enrolment } = this.#state;
+    if (revocation === null || now - this.#peerAskedAt < enrolment.thresholdMs) return;
+    this.#isPeerBack = false;
+    if (revocation === 'closing') this.#change({ revocation: 'promoting' });
   }
 
   /** Call when every tenant has had its turn. Promotions end only if the other site is back to serve what is left. */

@@ -47,8 +47,7 @@ export class PrimaryCore {
   /** The driver keeps this up to date. */
   terms: PromiseTerms = null;
   #epoch: RoleEpoch;
-  /** The versions of the promise whose waiver was requested, and of the one whose waiver is stored. */
-  #waivingVersion: number | null = null;
+  /** The version of the promise whose waiver is stored. */
   #waivedVersion: number | null = null;
   #record: ProtectionRecord;
   #isAtRest: boolean;
@@ -181,12 +180,10 @@ export class PrimaryCore {
     return { serial, lease: { ms, floorLsn }, ...offer };
   }
 
-  /** The promise that must be waived before the next transition. Once returned, it is dropped whatever else changes. */
+  /** The promise that must be waived before the next transition. */
   dueWaiver(): FailoverPromise | null {
     const { promise } = this.#record;
-    if (promise === undefined || this.#waivedVersion === promise.version || !this.#endsPromise) return null;
-    this.#waivingVersion = promise.version;
-    return promise;
+    return promise?.isEnding === true && this.#waivedVersion !== promise.version ? promise : null;
   }
 
   /** The observer or the standby's site has stored the waiver of that promise. */
@@ -202,7 +199,7 @@ export class PrimaryCore {
   /** The transition to store, if one is due. `waitedMs`: how long the oldest waiting reply has waited. */
   plan(end: Position, waitedMs: number, now: MonoMs, wall: WallMicros): ProtectionRecord | null {
     const record = this.#record;
-    const { mode, standby, timeoutMs, lease } = record;
+    const { mode, standby, timeoutMs, lease, promise } = record;
     const next = { ...record, version: record.version + 1 };
     if (mode === 'maximum-availability' && this.#isAtRest) {
       if (isDegraded(record))
@@ -210,8 +207,11 @@ export class PrimaryCore {
       // This decision is final, because the record may be stored even if its write seems to fail.
       if (Math.max(waitedMs, now - this.#progress.heardAt) >= timeoutMs) this.#isDegrading = true;
     }
-    if (this.#endsPromise)
-      return this.#waivedVersion === record.promise?.version ? withoutPromise(next) : null;
+    // During a role change, a record with a lease cannot be stored, so the lease ends first.
+    if (promise !== undefined && this.#endsPromise && (this.#isAtRest || lease === null)) {
+      if (promise.isEnding !== true) return { ...next, promise: { ...promise, isEnding: true } };
+      return this.#waivedVersion === promise.version ? withoutPromise(next) : null;
+    }
     const isLeaseOver = lease === null || now >= this.#leaseEnd;
     if (this.#isDegrading) {
       const degraded = [...record.degraded, { from: wall, to: null }].slice(-degradedIntervalsMax);
@@ -222,7 +222,7 @@ export class PrimaryCore {
       this.#ownVersion = null;
       return { ...next, lease: null };
     }
-    const wanted = record.promise === undefined && this.#isAtRest ? this.#wantedPromise : null;
+    const wanted = promise === undefined && this.#isAtRest ? this.#wantedPromise : null;
     const promised = wanted && { promise: { ...wanted, epoch: this.#epoch, version: next.version } };
     if (!this.#wantsLease || standby === null || this.grantsTo(standby))
       return promised && { ...next, ...promised };
@@ -264,9 +264,7 @@ export class PrimaryCore {
     if (promise === undefined) return false;
     const wanted = this.#wantedPromise;
     const isWanted = wanted?.enrolment === promise.enrolment && wanted.maxLagMs === promise.maxLagMs;
-    return (
-      !isWanted || !isSameStandby(wanted.standby, promise.standby) || this.#waivingVersion === promise.version
-    );
+    return !isWanted || !isSameStandby(wanted.standby, promise.standby) || promise.isEnding === true;
   }
 
   /** Replies wait for the standby's confirmation. */

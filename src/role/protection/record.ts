@@ -54,6 +54,8 @@ export interface FailoverPromise {
   readonly epoch: RoleEpoch;
   /** The version of the primary's record that made it. */
   readonly version: number;
+  /** Stored before the waiver is requested. Otherwise the next leader would keep a promise that no failover relies on. */
+  readonly isEnding?: true;
 }
 
 /** `floorLsn`: the commits acknowledged before the promise end there. Null if the leader cannot tell. */

@@ -105,3 +105,19 @@ test('a new lease does not reopen a server that may no longer lead the tenant', 
   await pass(1_000);
   expect([lease.isHeld, write.outcome]).toEqual([true, 'waiting']);
 });
+
+test.for([
+  ['nothing has changed', {}, 'released'],
+  [
+    'the tenant follows a newer epoch',
+    { row: { tenant: 'shop', epoch: 2, fenced: null } },
+    'OBS_FAILOVER_LEASE_LOST',
+  ],
+  ['another server leads the tenant', { leads: false }, 'OBS_FAILOVER_LEASE_LOST'],
+])('a reply waits until automatic failover is disabled, and %s', async ([, change, outcome]) => {
+  const { state, reply, pass } = await cutOffServer();
+  const sent = reply();
+  Object.assign(state, change, { grant: null });
+  await pass(200);
+  expect(sent.outcome).toBe(outcome);
+});
