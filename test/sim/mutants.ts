@@ -8,6 +8,7 @@ import { repairMutants } from './group/mutants/repair.ts';
 import { replicationMutants } from './group/mutants/replication.ts';
 import { idleArchiveMutants } from './idle-archives/mutants.ts';
 import { type Mutant, tryMutant } from './mutation.ts';
+import { observerMutants } from './observer/mutants.ts';
 import { overloadMutants } from './overload/mutants.ts';
 import { quietMutants } from './quiet/mutants.ts';
 import type { SwarmName } from './simulators.ts';
@@ -23,6 +24,7 @@ export const allMutants = [
   ...inSwarm('overload', overloadMutants),
   ...inSwarm('sites', logMutants),
   ...inSwarm('quiet', quietMutants),
+  ...inSwarm('observer', observerMutants),
   ...inSwarm('idle-archives', idleArchiveMutants),
   // Last, because these simulators leave the process changed.
   ...inSwarm('clusters', clusterMutants),

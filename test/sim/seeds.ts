@@ -12,6 +12,7 @@ export const seedCounts = {
   failovers: { quick: 30, long: 300 },
   overrides: { quick: 100, long: 1_000 },
   protection: { quick: 30, long: 300 },
+  observer: { quick: 200, long: 2_000 },
   quiet: { quick: 2, long: 20 },
   clusters: { quick: 2, long: 33 },
   planned: { quick: 0, long: 3 },

@@ -46,6 +46,7 @@ export const simulators = {
     (await import('./role/override-run.ts')).runOverrides({ seed, trace }),
   protection: async (seed, { trace } = {}) =>
     (await import('./role/protection-run.ts')).runProtection({ seed, trace }),
+  observer: async (seed, { trace } = {}) => (await import('./observer/random-run.ts')).runRandom(seed, trace),
   overload: async (seed, { trace } = {}) =>
     new (await import('./overload/world.ts')).OverloadWorld(seed, trace).run(),
   quiet: async (seed, { trace } = {}) => new (await import('./quiet/world.ts')).QuietWorld(seed, trace).run(),

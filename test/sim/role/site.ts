@@ -77,6 +77,8 @@ export class ModelSite {
   refused = false;
   pulling = false;
   pending: PendingEffect[] = [];
+  /** the server that leads the tenant stands still */
+  isPaused: () => boolean = () => false;
   /** set by the model of the protection modes */
   lease: () => HeldLease | null = () => null;
 
@@ -96,6 +98,10 @@ export class ModelSite {
 
   get up(): boolean {
     return this.core !== null;
+  }
+
+  get runs(): boolean {
+    return this.up && !this.isPaused();
   }
 
   /** A client's write would be taken and acknowledged at this instant. */

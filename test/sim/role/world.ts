@@ -38,6 +38,7 @@ export type Transport = 'network' | 'archive' | 'both' | 'one archive';
 export interface WorldOptions {
   readonly sites: number;
   readonly transport: Transport;
+  readonly tenant?: { readonly tenant: string; readonly incarnation: string };
   /** 0 ≤ x < 1; without it the oldest effect is always next */
   readonly random?: () => number;
   readonly mutant?: Mutant;
@@ -97,6 +98,10 @@ export class World {
   crashPlan: { readonly site: string; readonly at: number; readonly when: 'before' | 'after' } | null = null;
   /** the effect at which the plan stopped a site */
   crashedAt: string | null = null;
+  /** carries out the timers and the calls for the site's lease, in a simulation that has its own time */
+  delegate:
+    | ((site: ModelSite, effect: RoleEffect, finish: (outcome: Outcome<unknown>) => void) => void)
+    | null = null;
   #nextWrite = 1;
   #nextOperation = 1;
   #nextToken = 1;
@@ -107,7 +112,7 @@ export class World {
     const archived = options.transport !== 'network';
     for (let index = 0; index < options.sites; index += 1) {
       const name = String.fromCharCode(65 + index);
-      const identity = { tenant: 'shop', incarnation: 'inc-1', site: name };
+      const identity = { tenant: 'shop', incarnation: 'inc-1', ...options.tenant, site: name };
       const site = new ModelSite({
         row:
           index === 0
@@ -159,7 +164,7 @@ export class World {
     for (const [key, call] of this.#calls) {
       if (key.startsWith(`${name}/`)) {
         this.#calls.delete(key);
-        this.#answer(call, { kind: 'failed', error: unavailable() });
+        this.#answer(call, { kind: 'failed', error: timedOut });
       }
     }
     this.options.check?.(this);
@@ -218,15 +223,21 @@ export class World {
   }
 
   connected(from: ModelSite, to: ModelSite): boolean {
-    return from.up && to.up && !this.cut.has(`${from.name}>${to.name}`);
+    return from.runs && to.runs && !this.cut.has(`${from.name}>${to.name}`);
   }
 
   #take(site: ModelSite, outputs: readonly RoleOutput[]): void {
     for (const output of outputs) {
       switch (output.kind) {
-        case 'effect':
-          site.pending.push({ effectId: output.effectId, effect: output.effect, waiting: false, tries: 0 });
+        case 'effect': {
+          const { effectId, effect } = output;
+          const waiting = this.delegate !== null && (effect.port === 'timer' || effect.port === 'lease');
+          const pending = { effectId, effect, waiting, tries: 0 };
+          site.pending.push(pending);
+          const call = { caller: site, generation: site.generation, pending };
+          if (waiting) this.delegate?.(site, effect, outcome => this.#answer(call, outcome));
           break;
+        }
         case 'reply': {
           const key = `${site.name}/${output.token}`;
           const call = this.#calls.get(key);
@@ -236,7 +247,7 @@ export class World {
           }
           this.#calls.delete(key);
           const lost = this.loseReply?.() === true || !this.connected(site, call.caller);
-          this.#answer(call, lost ? { kind: 'failed', error: unavailable() } : overTheWire(output.outcome));
+          this.#answer(call, lost ? { kind: 'failed', error: timedOut } : overTheWire(output.outcome));
           break;
         }
         case 'progress':
@@ -268,6 +279,7 @@ export class World {
       'local.finalSeal',
       'local.countSuffix',
     ];
+    if (!site.runs) return [];
     let queueTaken = false;
     return site.pending.filter(pending => {
       const { kind } = pending.effect;
@@ -282,7 +294,7 @@ export class World {
   /** Retries that never end by themselves (a restart check, a notice) are woken a few times, then left asleep. */
   #wakeSleeper(): boolean {
     for (const site of this.sites) {
-      const sleeper = site.pending.find(({ effect }) => effect.kind === 'timer.sleep');
+      const sleeper = site.pending.find(({ effect, waiting }) => effect.kind === 'timer.sleep' && !waiting);
       if (sleeper === undefined || (this.#sleeps.get(site) ?? 0) >= sleepTriesMax) continue;
       this.#sleeps.set(site, (this.#sleeps.get(site) ?? 0) + 1);
       this.#finish(site, sleeper, { kind: 'ok', value: undefined });
@@ -417,7 +429,7 @@ export class World {
       case 'peers.control': {
         const [address, request] = effect.parameters;
         const target = this.at(address);
-        if (target === undefined || !this.connected(site, target)) throw unavailable();
+        if (target === undefined || !this.connected(site, target)) throw timedOut;
         const refusal = this.refusals.get(target.name);
         if (refusal !== undefined) throw refusal;
         const leaderless = this.elections.get(target.name) ?? 0;
@@ -596,8 +608,7 @@ export class World {
 
 export const notLeader = (): ObError => new ObError('OBS_PEER_NOT_LEADER', { tenant: 'shop' });
 
-const unavailable = (): ObError =>
-  new ObError('OBS_PEER_TIMEOUT', { address: 'the site', what: 'anything', timeoutMs: 1 });
+const timedOut = new ObError('OBS_PEER_TIMEOUT', { address: 'the site', what: 'anything', timeoutMs: 1 });
 
 const overTheWire = (outcome: Outcome<CommandResult | ControlReply>): Outcome<unknown> =>
   outcome.kind === 'failed'

@@ -1,0 +1,198 @@
+/**
+ * The world of the observer simulation: two paired sites A and B, their observer, sometimes a third site C, and one or two
+ * tenants with clients at every site. It has the faults and the operator's actions; a run decides when they happen.
+ */
+import type { EnableAutoFailover } from '../../../src/api/auto-failover-types.ts';
+import { must } from '../../../src/base/assert.ts';
+import type { ProtectionMode } from '../../../src/role/protection/record.ts';
+import { idOf } from '../role/protection.ts';
+import { Invariants } from './invariants.ts';
+import { calm, type Machine, Network, type Process, type Sim } from './machines.ts';
+import { ModelObserver } from './observer.ts';
+import { Site } from './site.ts';
+import { Tenant } from './tenant.ts';
+
+export const thresholdMs = 2_000;
+export const maxLagMs = 700;
+
+export type Settings = Pick<EnableAutoFailover, 'others' | 'intervalMs' | 'reinstates' | 'observeOnly'>;
+
+export interface Layout {
+  /** The number of servers of each site. */
+  readonly servers: readonly number[];
+  readonly tenants: number;
+}
+
+export class ObserverWorld {
+  readonly sim: Sim;
+  readonly network: Network;
+  readonly observer: ModelObserver;
+  readonly sites: readonly Site[];
+  readonly tenants: readonly Tenant[];
+  readonly invariants: Invariants;
+  /** The weather for orders to promote. */
+  orders = calm;
+  isStormy = false;
+  /** Wall clocks have jumped. */
+  hasJumped = false;
+  /** Links `from>to` that are cut for one tenant only, as `name from>to`. */
+  readonly #tenantCuts = new Set<string>();
+
+  constructor(sim: Sim, layout: Layout) {
+    this.sim = sim;
+    this.network = new Network(sim);
+    this.observer = new ModelObserver(sim);
+    this.invariants = new Invariants(this);
+    this.sites = layout.servers.map((servers, at) => new Site(this, 'ABC'.charAt(at), servers));
+    this.tenants = ['shop', 'mail'].slice(0, layout.tenants).map(name => new Tenant(this, name));
+    sim.loop.after(0, () => this.#beat());
+  }
+
+  get pair(): readonly Site[] {
+    return this.sites.slice(0, 2);
+  }
+
+  get machines(): readonly Machine[] {
+    return [...this.sites.flatMap(site => site.machines), this.observer.machine];
+  }
+
+  site(name: string): Site {
+    return must(
+      this.sites.find(site => site.name === name),
+      `site ${name}`,
+    );
+  }
+
+  peerOf({ name }: Site): Site {
+    return this.site(name === 'A' ? 'B' : 'A');
+  }
+
+  processOn(machine: Machine): Process {
+    if (machine === this.observer.machine) return this.observer.process;
+    const { servers, machines } = this.site(machine.party);
+    return must(servers[machines.indexOf(machine)], 'server of a machine').process;
+  }
+
+  // --- faults; each returns the function that ends it ---
+
+  /** `links` are `from>to`, between parties or between machines. */
+  cut(links: readonly string[]): () => void {
+    const { cuts } = this.network;
+    const change = (by: number): void => {
+      this.sim.trace?.(`${by > 0 ? 'cut' : 'healed'} ${links.join(' ')}`);
+      for (const link of links) {
+        const causes = (cuts.get(link) ?? 0) + by;
+        if (causes > 0) cuts.set(link, causes);
+        else cuts.delete(link);
+      }
+      this.#copyCuts();
+    };
+    change(1);
+    return () => change(-1);
+  }
+
+  isolate(party: string): () => void {
+    const others = [...this.sites.map(({ name }) => name), 'observer'].filter(each => each !== party);
+    return this.cut(others.flatMap(other => [`${party}>${other}`, `${other}>${party}`]));
+  }
+
+  /** The sites still renew their leases with each other. */
+  cutTenant({ name }: Tenant, link: string): () => void {
+    this.#tenantCuts.add(`${name} ${link}`);
+    this.#copyCuts();
+    return () => {
+      this.#tenantCuts.delete(`${name} ${link}`);
+      this.#copyCuts();
+    };
+  }
+
+  crash(machines: readonly Machine[]): () => void {
+    for (const machine of machines) {
+      this.sim.trace?.(`${machine.name} crashes`);
+      const process = this.processOn(machine);
+      if (machine === this.observer.machine) this.observer.crash();
+      else process.crash();
+      for (const tenant of this.tenants)
+        if (tenant.leaders.get(machine.party)?.server.process === process) tenant.depose(machine.party, 0);
+    }
+    return () => {
+      for (const machine of machines) {
+        this.sim.trace?.(`${machine.name} starts`);
+        if (machine === this.observer.machine) this.observer.start();
+        else this.site(machine.party).start(machine);
+      }
+    };
+  }
+
+  pause(machines: readonly Machine[], isSuspended = false): () => void {
+    const processes = machines.map(machine => this.processOn(machine));
+    const names = machines.map(({ name }) => name).join(' ');
+    this.sim.trace?.(`${names} ${isSuspended ? 'suspended' : 'paused'}`);
+    for (const process of processes) process.pause(isSuspended);
+    return () => {
+      this.sim.trace?.(`${names} resumed`);
+      for (const process of processes) process.resume();
+      for (const tenant of this.tenants) tenant.kick();
+    };
+  }
+
+  // --- the operator ---
+
+  enable(site: Site, settings: Settings): void {
+    const request = {
+      ...settings,
+      site: null,
+      observer: 'observer:2889',
+      secret: 'secret',
+      thresholdMs,
+      planOnly: false,
+    };
+    this.sim.trace?.(`enable at ${site.name}: ${JSON.stringify(settings)}`);
+    if (site.root?.server.process.runs === true)
+      site.root.control?.enableAutoFailover(request).catch(this.sim.tolerate);
+  }
+
+  disable(site: Site): void {
+    this.sim.trace?.(`disable at ${site.name}`);
+    if (site.root?.server.process.runs === true)
+      site.root.control?.disableAutoFailover({ force: false, planOnly: false }).catch(this.sim.tolerate);
+  }
+
+  /** Commits wait for the other site of the pair, unless `standby` names one. */
+  protect(tenant: Tenant, mode: ProtectionMode, timeoutMs: number, standby?: string): void {
+    const { primary, roles } = tenant;
+    if (primary === undefined) return;
+    const chosen =
+      standby !== undefined && standby !== primary.name ? standby : this.peerOf(this.site(primary.name)).name;
+    const setting = {
+      mode,
+      maxLagMs: mode === 'bounded-rpo' ? maxLagMs : null,
+      timeoutMs,
+      standby: idOf(roles.site(chosen)),
+    };
+    tenant.command(primary.name, { kind: 'protection', change: { kind: 'set', setting } });
+  }
+
+  #copyCuts(): void {
+    for (const tenant of this.tenants) {
+      const own = [...this.#tenantCuts].flatMap(each => (each.startsWith(tenant.name) ? each.slice(-3) : []));
+      tenant.roles.cut.clear();
+      for (const link of [...this.network.cuts.keys(), ...own]) tenant.roles.cut.add(link);
+      tenant.kick();
+    }
+  }
+
+  /** Replaces the leaders that do not run, and lets the clients work. */
+  #beat(): void {
+    const { sim } = this;
+    for (const site of this.sites) {
+      const { running } = site;
+      if (running.length === 0) continue;
+      if (site.name !== 'C' && site.root?.server.process.runs !== true) site.lead(sim.random.pick(running));
+      for (const tenant of this.tenants)
+        if (tenant.serverAt(site)?.process.runs !== true) tenant.lead(site, sim.random.pick(running));
+    }
+    for (const tenant of this.tenants) tenant.beat(sim.chance(0.6));
+    sim.loop.after(sim.grainMs * (0.5 + sim.upTo(0.8)), () => this.#beat());
+  }
+}
