@@ -16,6 +16,6 @@ http:
   # Listen address for /health, /status and /metrics.
   host: "127.0.0.1"
   # HTTP port; 0 selects a free port. (0 … 65535)
-  port: 2890
+  port: 2892
 # Minimum level of the log records written to standard error as JSON lines. (debug | info | warn | error | silent)
 logLevel: "info"

@@ -40,7 +40,7 @@ scrape_configs:
   #   authorization:
   #     credentials_file: observer.token
   #   static_configs:
-  #     - targets: ["observer.example.com:2890"]
+  #     - targets: ["observer.example.com:2892"]
 
   # If you run proxies. The token is the content of their http.tokenFile.
   # - job_name: obstandby-proxy

@@ -21,7 +21,7 @@ const schema = z.strictObject({
     'Connections from the sites. They always use TLS, with a key derived from observer.secret.',
   ),
 
-  ...monitoringKeys(2890),
+  ...monitoringKeys(2892),
 });
 
 function parseObserverConfig(
