@@ -89,7 +89,7 @@ export class LocalProcess {
   /** Starts a command. The result reads its next line of JSON, and rejects if that is an error or the process has ended. */
   protected launch<Line>(words: readonly string[], env = process.env): () => Promise<Line> {
     const log = openSync(this.logFile, 'a', 0o600);
-    const [command = '', ...parameters] = [...this.wrapper, process.execPath, program, ...words, '--json'];
+    const [command, ...parameters] = [...this.wrapper, process.execPath, program, ...words, '--json'];
     const child = spawn(command, parameters, {
       stdio: ['ignore', 'pipe', log],
       env: Object.fromEntries(Object.entries(env).filter(isPassedOn)),

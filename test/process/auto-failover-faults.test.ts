@@ -41,7 +41,7 @@ test.skipIf(!isPresent('partitions', ['a network namespace'], canIsolate))(
     shell.stdout.setEncoding('utf8').on('data', text => (transcript += text));
     onTestFinished(({ task }) => {
       if (task.result?.state === 'fail') console.error(transcript);
-      if (shell.signalCode === null && shell.exitCode === null) process.kill(-shell.pid, 'SIGKILL');
+      if (shell.signalCode === null && shell.exitCode === null) process.kill(-Number(shell.pid), 'SIGKILL');
       rmSync(directory, { recursive: true, force: true, maxRetries: 5 });
     });
     await once(shell, 'close');

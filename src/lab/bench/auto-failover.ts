@@ -21,7 +21,8 @@ const countEvents = async (site: LocalSite, name: string): Promise<number> =>
   (await site.api.call('event-list', { module: 'ROLE', limit: 1_000 })).filter(({ event }) => event === name)
     .length;
 
-async function run({ directory, long, small, minutes, note }: BenchContext): Promise<Figures> {
+async function run(context: BenchContext): Promise<Figures> {
+  const { directory, long, small, minutes } = context;
   const tenants = long ? 200 : small ? 4 : 20;
   await using first = await LocalCluster.make('site-a', directory, { servers: 1 });
   await using second = await LocalCluster.make('site-b', directory, { servers: 1 });
@@ -29,7 +30,7 @@ async function run({ directory, long, small, minutes, note }: BenchContext): Pro
   await using proxy = new LocalProxy(directory, { workers: 1 });
   await Promise.all([first.start(), second.start(), observer.start()]);
   const [primary, standby] = [must(first.servers[0], 'a server'), must(second.servers[0], 'a server')];
-  note(`Creating, pairing and protecting ${tenants} tenants`);
+  context.note(`Creating, pairing and protecting ${tenants} tenants`);
   const names = await pairSites(primary, standby, tenants);
   for (const name of names) await primary.api.call('tenant-protection', { name, mode: 'maximum-protection' });
   const { address, secret } = observer;
@@ -61,7 +62,7 @@ async function run({ directory, long, small, minutes, note }: BenchContext): Pro
   for (const ledger of ledgers) ledger.start(writersPerTenant);
   try {
     const loadMs = (minutes ?? (long ? 10 : small ? 0.05 : 1)) * 60_000;
-    note(`Full load for ${loadMs / 1_000} s`);
+    context.note(`Full load for ${loadMs / 1_000} s`);
     await sleep(loadMs);
     const underLoad = {
       commitsPerSecond: sum(({ acknowledged }) => acknowledged.size) / (loadMs / 1_000),

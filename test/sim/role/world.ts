@@ -495,6 +495,10 @@ export class World {
         this.chain.claim(effect.parameters[1], effect.parameters[2]);
         return undefined;
 
+      case 'lease.confirm':
+      case 'lease.waiveEpoch':
+        throw new Error('only the observer simulation has a site lease');
+
       case 'timer.sleep':
         return undefined;
     }

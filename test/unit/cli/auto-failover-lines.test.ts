@@ -10,7 +10,7 @@ test('a site without automatic failover has no line about it', () => {
 });
 
 test('a ready site says what a failover would promote, and what it would leave', () => {
-  const stay = [...'abcdef'].map(name => staying(name));
+  const stay = 'abcdef'.split('').map(name => staying(name));
   expect(lines(failoverInfo({}, failoverPlan([0, 0, 2_000], stay)))).toEqual([
     'Automatic failover: ready',
     '  An automatic failover could happen now.',

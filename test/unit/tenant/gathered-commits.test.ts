@@ -60,9 +60,16 @@ test('a commit with a short queue behind it does not wait', async () => {
 });
 
 test.each([
-  ['its time is over', () => clock.advance(gatherCommitsMs)],
+  ['its time is over', async () => clock.advance(gatherCommitsMs)],
   ['another session reads it', async () => expect(await count()).toBe(1)],
-  ['writes are drained', () => Promise.all([site.engine.drainWrites('a test', 0), clock.advance(0)])],
+  [
+    'writes are drained',
+    async () => {
+      const drained = site.engine.drainWrites('a test', 0);
+      clock.advance(0);
+      await drained;
+    },
+  ],
 ])('a gathered commit is acknowledged only after it was appended, when %s', async (_, end) => {
   const { committed, answered } = await commitBefore(2);
   expect(site.log.appended).toEqual([]);

@@ -8,7 +8,7 @@ import { tenantInfo } from '../../../support/tenant-info.ts';
 const { endLsn, endScn } = tenantInfo().log;
 const cluster = { clusterName: 'rome', servers: [], tenants: [], replicas: [], silent: [], problem: null };
 
-const overview = (tenants, differences = {}, jobs = null, proxies = [], autoFailover = undefined) =>
+const overview = (tenants, differences = {}, jobs = null, proxies = [], autoFailover) =>
   overviewOf(
     {
       time: 100_000,

@@ -68,9 +68,9 @@ test.each([
 });
 
 test('standbys that stay are counted by reason, and only the first are named', () => {
-  const stay = [...'abcdefg'].map(name => staying(name, name === 'b' ? 'fenced' : 'slow'));
+  const stay = 'abcdefg'.split('').map(name => staying(name, name === 'b' ? 'fenced' : 'slow'));
   expect(takeoverOf(failoverPlan([0], stay), direction).staying).toEqual([
-    { why: 'slow', count: 6, tenants: [...'acdef'] },
+    { why: 'slow', count: 6, tenants: 'acdef'.split('') },
     { why: 'fenced', count: 1, tenants: ['b'] },
   ]);
 });
