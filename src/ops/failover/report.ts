@@ -205,10 +205,10 @@ function siteFinding(
     );
   }
   if (phase === 'ending') return finding('it is being disabled', `Bring the observer or ${site} back.`);
-  if (phase === 'starting')
-    return finding('not every server has confirmed the lease', 'Start the servers that are down.');
   if (!(heard.peer instanceof ObError) && heard.peer?.outcome === 'unknown')
     return finding(`it is not enabled at ${site}`, enableAgain);
+  if (phase === 'starting' && !(heard.peer instanceof ObError))
+    return finding('not every server has confirmed the lease', 'Start the servers that are down.');
   const byHand =
     promote.length + stay.length > 0
       ? ' If it is down and this site does not take over, start with obstandby failover --all --plan.'

@@ -35,6 +35,16 @@ test.each([
   ['the other site has no enrolment', { peer: { outcome: 'unknown' } }, /not enabled at rome/],
   ['a server there lacks the lease', { observer: observed({ isEnforced: false }) }, /every server of rome/],
   ['a server here lacks the lease', { state: { phase: 'starting' } }, /not every server has/],
+  [
+    'only this site has enrolled',
+    { state: { phase: 'starting' }, peer: { outcome: 'unknown' } },
+    /not enabled at rome/,
+  ],
+  [
+    'the other site is down at the start',
+    { state: { phase: 'starting' }, peer: down },
+    /^rome does not respond/,
+  ],
   ['it is being disabled', { state: { phase: 'ending' } }, /being disabled/],
   ['the last failover is recent', { state: { failedOverAt: justNow } }, /ends in 595 s/],
 ])('it is not ready if %s', (_, options, text) => {
