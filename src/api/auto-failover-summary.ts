@@ -46,17 +46,20 @@ export const stayingCount = (takeovers: readonly Takeover[]): number =>
 export function summarizeAutoFailover(info: AutoFailoverInfo): AutoFailoverSummary {
   const { site, observer, thresholdMs, takeovers, findings, failedOverAt, observeOnly } = info;
   const state = autoFailoverState(info);
+  // The state is also `not-possible` if one direction is, or while the silence of the other site nears the threshold.
+  const possible = info.phase === 'on' ? takeovers.filter(({ obstacles }) => obstacles.length === 0) : [];
+  const directions = possible.map(({ from, to }) => `from ${from} to ${to}`).join(' or ');
   const headline = {
     ready: 'An automatic failover could happen now.',
     'observe-only': 'Failovers are only recorded: no standby is promoted automatically.',
-    'not-possible': 'No automatic failover could happen now.',
+    'not-possible': possible.length === 0 ? 'No automatic failover could happen now.' : `An automatic failover could happen only ${directions}.`,
     'failed-over': `This site has taken over from ${site} by an automatic failover.`,
     'no-lease': 'This site has no lease: its primaries acknowledge no writes.',
     replaced: `This site was replaced by ${site}: its primaries acknowledge no writes.`,
   }[state];
   const last = observeOnly ? 'A failover would last have happened' : 'The last automatic failover was';
   const details = [
-    ...(isSiteStopped(state) ? [] : takeovers.flatMap(each => takeoverTexts(each, state))),
+    ...(isSiteStopped(state) ? [] : takeovers.flatMap(each => takeoverTexts(each, state, possible.includes(each)))),
     ...(failedOverAt === null
       ? []
       : [`${last} at ${new Date(failedOverAt / 1_000).toISOString().slice(0, 19).replace('T', ' ')} UTC.`]),
@@ -83,8 +86,8 @@ export function leaseAlarm(
   };
 }
 
-function takeoverTexts(takeover: Takeover, state: AutoFailoverState): string[] {
-  const { from, to, synchronous, bounded, unbounded, staying, obstacles } = takeover;
+function takeoverTexts(takeover: Takeover, state: AutoFailoverState, isPossible: boolean): string[] {
+  const { from, to, synchronous, bounded, unbounded, staying } = takeover;
   const groups = [
     [synchronous, 'without loss'],
     [bounded, 'with a bounded loss'],
@@ -93,9 +96,8 @@ function takeoverTexts(takeover: Takeover, state: AutoFailoverState): string[] {
   const promoted = groups
     .flatMap(([count, loss]) => (count === 0 ? [] : `${countText(count, 'tenant')} ${loss}`))
     .join(', ');
-  const isPossible = obstacles.length === 0;
   return [
-    ...(isPossible && state === 'ready' ? [`If ${from} is lost, ${to} promotes ${promoted}.`] : []),
+    ...(isPossible && state !== 'observe-only' ? [`If ${from} is lost, ${to} promotes ${promoted}.`] : []),
     ...(isPossible && state === 'observe-only'
       ? [`If it were enforced, ${to} could promote ${promoted}.`]
       : []),

@@ -47,6 +47,7 @@ export function sqlDirectory(parts: Parts): TenantDirectory {
         return replica.engine;
       },
       admit: () => replica.admit(),
+      lacksLease: () => lacksLease(host, replica),
       status: () => replicaStatus(host, replica, more.writable(), epoch()),
       entryScn: () => (replica.hasEngine ? replica.engine.state().readableScn : 0),
       ...more,
@@ -100,6 +101,9 @@ export function sqlDirectory(parts: Parts): TenantDirectory {
   };
 }
 
+const lacksLease = ({ siteLease }: TenantHost, { tenant }: TenantReplica): boolean =>
+  tenant.id !== sysTenantId && siteLease?.isHeld === false;
+
 function replicaStatus(
   host: TenantHost,
   replica: TenantReplica,
@@ -114,7 +118,7 @@ function replicaStatus(
     leads: isActive && replica.log.holdsLease() && replica.leadership?.outdated === null,
     primary: accessMode === 'APPEND',
     // Without the lease it would acknowledge nothing, so a proxy holds the request instead.
-    writable: writable && (replica.tenant.id === sysTenantId || host.siteLease?.isHeld !== false),
+    writable: writable && !lacksLease(host, replica),
     epoch,
     term: proposalId,
     scn: replica.scns.probe(),

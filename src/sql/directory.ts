@@ -18,6 +18,8 @@ export interface TenantAccess {
   entryScn?(): number;
   /** primary, in APPEND, not draining: false makes transactions read-only from their start */
   writable(): boolean;
+  /** The site has no lease for automatic failover, so a write would be committed but not acknowledged. */
+  lacksLease?(): boolean;
   /**
    * A statement that must see the newest may run here: undefined at once, or when this replica has opened. Rejects with
    * who leads.

@@ -167,6 +167,7 @@ export class SessionTransaction {
         tenant: tenant.name,
         why: 'it is not open as primary',
       });
+    if (!asked) this.mustHaveLease();
     this.isReadOnly = reads;
     this.#chosenReadOnly = readOnly || (writes !== true && readsByDefault);
     this.#level = level;
@@ -247,13 +248,22 @@ export class SessionTransaction {
     this.#isDeferred = false;
     this.#isUpgradable = false;
     for (const sql of this.#savepoints.take()) {
-      this.noteWrite();
+      this.admitWrite();
       await this.call(engine => engine.execute({ sql, parameters: [], rowsMax: 0 }));
     }
   }
 
-  noteWrite(): void {
+  admitWrite(): void {
+    if (!this.isOpen) this.mustHaveLease();
     this.#foreignKeys.written = true;
+  }
+
+  /** A proxy holds a refused write until some site can acknowledge it. One that had run would end with an unknown outcome. */
+  mustHaveLease(): void {
+    const { purpose, tenant } = this.#state.owner;
+    if (purpose !== 'primary' || tenant.lacksLease?.() !== true) return;
+    const why = 'its site has no lease for automatic failover';
+    throw new ObError('OBS_TENANT_WRITES_REFUSED', { tenant: tenant.name, why });
   }
 
   /** SQLite switches foreign keys only outside transactions, so one that has not written yet becomes deferred. */

@@ -207,6 +207,7 @@ export class Session {
         const admitted = this.owner.tenant.admit();
         if (admitted !== undefined) await admitted;
       }
+      if (takesWriter(plan)) this.#transaction.mustHaveLease();
       const running = this.#transaction.engine.execute(request);
       const result = await (takesWriter(plan) ? running : this.#transaction.reading.answer(running));
       return this.#executed(plan, result, parameters);
@@ -460,7 +461,7 @@ export class Session {
     const request = this.#request(plan, parameters);
     const admitted = request.weak ? undefined : this.owner.tenant.admit();
     if (admitted !== undefined) await admitted;
-    if (takesWriter(plan)) this.#transaction.noteWrite();
+    if (takesWriter(plan)) this.#transaction.admitWrite();
     const result = await this.#transaction.call(engine => {
       const running = engine.execute(request);
       return takesWriter(plan) ? running : this.#transaction.reading.answer(running);

@@ -44,3 +44,13 @@ test('primaries without the lease raise the alarm, whatever the root service say
   for (const summary of [undefined, summarizeAutoFailover(failoverInfos.ready)])
     expect(autoFailoverAlarm(summary, [{ lacksLease: true }, {}])[0]).toMatch(/^STOPPED: .* for 1 tenant:/);
 });
+
+test('a site whose primary has just fallen silent does not deny the failover that is about to happen', () => {
+  expect(lines(failoverInfo({ peer: down })).slice(0, 3)).toEqual([
+    'Automatic failover: not possible',
+    '  An automatic failover could happen only from rome to oslo.',
+    '  If rome is lost, oslo promotes 1 tenant without loss.',
+  ]);
+  for (const options of [{ peer: down, state: { phase: 'ending' } }, { observer: down }])
+    expect(lines(failoverInfo(options)).join()).toMatch(/No automatic failover could happen now\.,  Observer/);
+});

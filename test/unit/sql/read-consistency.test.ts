@@ -14,6 +14,7 @@ import { TenantSite } from '../../support/tenant-site.ts';
 
 let engine: DirectEngine;
 let leads: boolean;
+let lacksLease: boolean;
 let session: Session;
 
 const notLeader = (): ObError =>
@@ -54,6 +55,7 @@ const sessionOn = (tenantEngine: TenantEngine, purpose?: SessionPurpose): Sessio
         engine: tenantEngine,
         info: () => ({}) as never,
         writable: () => leads,
+        lacksLease: () => lacksLease,
         admit: () => (leads ? undefined : Promise.reject(notLeader())),
       },
       user: 'app',
@@ -66,6 +68,7 @@ const sessionOn = (tenantEngine: TenantEngine, purpose?: SessionPurpose): Sessio
 
 beforeEach(async () => {
   engine = new DirectEngine();
+  lacksLease = false;
   leads = true;
   session = sessionOn(engine.engine);
   await run('CREATE TABLE t (id INTEGER PRIMARY KEY, v TEXT)');
@@ -163,3 +166,15 @@ test.each(['START TRANSACTION READ ONLY', 'START TRANSACTION WITH CONSISTENT SNA
     expect(await outcome(begin)).toBe('done');
   },
 );
+
+test('without the lease of its site, a primary leaves new writes with the proxy, which can repeat them', async () => {
+  await session.close();
+  leads = true;
+  session = sessionOn(engine.engine, 'primary');
+  await run('BEGIN');
+  lacksLease = true;
+  for (const text of ["INSERT INTO t VALUES (2, 'open')", 'ROLLBACK']) expect(await outcome(text)).toBe('done');
+  for (const text of ["INSERT INTO t VALUES (3, 'w')", 'CREATE TABLE u (id INTEGER)', 'BEGIN'])
+    expect([text, await outcome(text)]).toEqual([text, 'OBS_TENANT_WRITES_REFUSED']);
+  expect(await outcome('SELECT /*+ READ_CONSISTENCY(WEAK) */ id FROM t')).toEqual([[1]]);
+});
