@@ -52,14 +52,19 @@ export function summarizeAutoFailover(info: AutoFailoverInfo): AutoFailoverSumma
   const headline = {
     ready: 'An automatic failover could happen now.',
     'observe-only': 'Failovers are only recorded: no standby is promoted automatically.',
-    'not-possible': possible.length === 0 ? 'No automatic failover could happen now.' : `An automatic failover could happen only ${directions}.`,
+    'not-possible':
+      possible.length === 0
+        ? 'No automatic failover could happen now.'
+        : `An automatic failover could happen only ${directions}.`,
     'failed-over': `This site has taken over from ${site} by an automatic failover.`,
     'no-lease': 'This site has no lease: its primaries acknowledge no writes.',
     replaced: `This site was replaced by ${site}: its primaries acknowledge no writes.`,
   }[state];
   const last = observeOnly ? 'A failover would last have happened' : 'The last automatic failover was';
   const details = [
-    ...(isSiteStopped(state) ? [] : takeovers.flatMap(each => takeoverTexts(each, state, possible.includes(each)))),
+    ...(isSiteStopped(state)
+      ? []
+      : takeovers.flatMap(each => takeoverTexts(each, state, possible.includes(each)))),
     ...(failedOverAt === null
       ? []
       : [`${last} at ${new Date(failedOverAt / 1_000).toISOString().slice(0, 19).replace('T', ' ')} UTC.`]),

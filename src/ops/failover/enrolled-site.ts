@@ -209,7 +209,7 @@ export class EnrolledSite {
       const detail = { ...evidence, staying: plan.stay.length, generation };
       this.#record(enrolment.observeOnly ? 'WOULD_FAIL_OVER' : 'DECIDED', detail);
       this.#work.wake();
-    } else if (plan.promote.length + plan.stay.length > 0) {
+    } else if (this.#isPeerSilent && plan.promote.length + plan.stay.length > 0) {
       const why = refusalOf(this.view, plan);
       if (why !== null) this.#note('refusal', 'REFUSED', { why, ...evidence }, why);
     }
@@ -261,7 +261,7 @@ export class EnrolledSite {
       return {
         subject: core.peer.name,
         problem: `it gets no lease until it has fenced ${first}${more.length > 0 ? ` and ${more.length} more` : ''}`,
-        nextStep: `If this lasts, run obstandby status ${first} at both sites.`,
+        nextStep: `If this lasts, run obstandby status ${first} at both sites. If it cannot be opened at ${core.peer.name}, drop it there.`,
       };
     core.readmit(this.#ports.clock.now());
     await this.#settled(null);

@@ -47,10 +47,10 @@ export async function promoteTenants(
 ): Promise<readonly TenantOutcome[]> {
   const { store, operations } = ports;
   const rows = await store.rows();
-  const { enrolment, generation, revocation } = core.state;
+  const { enrolment, generation } = core.state;
   const terms = termsOf(core);
   const { promote } = planFailover(rows, terms, incarnation => core.waivers.of(incarnation));
-  const mayStart = revocation === 'promoting' && !enrolment.observeOnly;
+  const mayStart = core.confirms({ enrolment: enrolment.id, generation });
   const starting = mayStart
     ? await byLastWrite(
         ports,

@@ -8,7 +8,7 @@
 import { ObError } from '../../base/errors.ts';
 import type { LogAccess } from '../../base/log-access.ts';
 import type { Lsn } from '../../base/scalars.ts';
-import type { RoleRow } from '../../role/row.ts';
+import { holdsWrites, type RoleRow } from '../../role/row.ts';
 import type { ReplyHold, ReplyWaiter } from '../../tenant/main/commit-pipeline.ts';
 import type { SiteLease } from '../site-lease.ts';
 
@@ -18,7 +18,7 @@ export interface LeaseHoldOptions {
   readonly log: Pick<LogAccess, 'holdsLease'>;
   readonly row: () => RoleRow;
   readonly isClosed: () => boolean;
-  /** The engine replays log, so its replies are reads of a standby. */
+  /** The engine replays log, so its replies are reads: of a standby, a fenced tenant, or a primary that has not opened yet. */
   readonly isFollower: () => boolean;
 }
 
@@ -38,7 +38,7 @@ export class LeaseHold implements ReplyHold {
 
   hold(lsn: Lsn, waiter: ReplyWaiter): void {
     const { lease, protection, row, isFollower } = this.#options;
-    if (isFollower()) return protection.hold(lsn, waiter);
+    if (isFollower() && !holdsWrites(row())) return protection.hold(lsn, waiter);
     const { tenant, epoch } = row();
     const { interruptions } = lease;
     const refuse = (): void => waiter.release(new ObError('OBS_FAILOVER_LEASE_LOST', { tenant }));
@@ -52,7 +52,9 @@ export class LeaseHold implements ReplyHold {
     };
     protection.hold(lsn, {
       release: refusal => {
-        if (refusal !== undefined) waiter.release(refusal);
+        // That error advises lowering the mode, which needs the lease.
+        if (refusal?.code === 'OBS_PROTECTION_STANDBY_TIMEOUT' && !lease.isHeld) refuse();
+        else if (refusal !== undefined) waiter.release(refusal);
         else if (!retry()) lease.wait({ retry, refuse });
       },
       undone: error => waiter.undone(error),

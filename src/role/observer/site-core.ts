@@ -243,11 +243,11 @@ export class SiteCore {
     return 'revoked';
   }
 
-  /** Whether a promotion that its tenant has already recorded may proceed. */
+  /** Whether a promotion may proceed. A revocation outlasts its enrolment if the other site was disabled by force. */
   confirms({ enrolment, generation }: Revocation): boolean {
     const state = this.#state;
     const isCurrent = enrolment === state.enrolment.id && generation === state.generation;
-    return isCurrent && state.revocation === 'promoting' && !state.enrolment.observeOnly;
+    return isCurrent && state.revocation === 'promoting' && needsLease(state);
   }
 
   /** Call before the tenants get their turn. If the other site is lost again before its readmission, promotions continue. */

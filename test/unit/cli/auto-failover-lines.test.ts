@@ -52,5 +52,7 @@ test('a site whose primary has just fallen silent does not deny the failover tha
     '  If rome is lost, oslo promotes 1 tenant without loss.',
   ]);
   for (const options of [{ peer: down, state: { phase: 'ending' } }, { observer: down }])
-    expect(lines(failoverInfo(options)).join()).toMatch(/No automatic failover could happen now\.,  Observer/);
+    expect(lines(failoverInfo(options)).join()).toMatch(
+      /No automatic failover could happen now\.,  Observer/,
+    );
 });

@@ -15,6 +15,7 @@ function server() {
     asked: 0,
     leads: true,
     isFollower: false,
+    protectionRefusal: undefined,
     row: { tenant: 'shop', epoch: 1, fenced: null },
   };
   const lease = new SiteLease({
@@ -29,7 +30,7 @@ function server() {
   });
   const hold = new LeaseHold({
     lease,
-    protection: { isOpen: true, hold: (_lsn, waiter) => waiter.release() },
+    protection: { isOpen: true, hold: (_lsn, waiter) => waiter.release(state.protectionRefusal) },
     log: { holdsLease: () => state.leads },
     row: () => state.row,
     isClosed: () => false,
@@ -120,4 +121,21 @@ test.for([
   Object.assign(state, change, { grant: null });
   await pass(200);
   expect(sent.outcome).toBe(outcome);
+});
+
+test('a primary that has not opened for writes answers no strong read without the lease', async () => {
+  const { state, reply } = await cutOffServer();
+  Object.assign(state, { isFollower: true, row: { ...state.row, role: 'PRIMARY' } });
+  expect(reply().outcome).toBe('waiting');
+  state.row = { ...state.row, fenced: {} };
+  expect(reply().outcome).toBe('released');
+});
+
+test('a reply that timed out at the standby names the lost lease, because lowering the mode would not help', async () => {
+  const { state, reply, pass } = await cutOffServer();
+  state.protectionRefusal = new ObError('OBS_PROTECTION_STANDBY_TIMEOUT', {});
+  expect(reply().outcome).toBe('OBS_FAILOVER_LEASE_LOST');
+  state.grant = granted;
+  await pass(100);
+  expect(reply().outcome).toBe('OBS_PROTECTION_STANDBY_TIMEOUT');
 });

@@ -173,7 +173,8 @@ test('without the lease of its site, a primary leaves new writes with the proxy,
   session = sessionOn(engine.engine, 'primary');
   await run('BEGIN');
   lacksLease = true;
-  for (const text of ["INSERT INTO t VALUES (2, 'open')", 'ROLLBACK']) expect(await outcome(text)).toBe('done');
+  for (const text of ["INSERT INTO t VALUES (2, 'open')", 'ROLLBACK'])
+    expect(await outcome(text)).toBe('done');
   for (const text of ["INSERT INTO t VALUES (3, 'w')", 'CREATE TABLE u (id INTEGER)', 'BEGIN'])
     expect([text, await outcome(text)]).toEqual([text, 'OBS_TENANT_WRITES_REFUSED']);
   expect(await outcome('SELECT /*+ READ_CONSISTENCY(WEAK) */ id FROM t')).toEqual([[1]]);

@@ -1,10 +1,25 @@
 /** The root service's commands and work for automatic failover, with grantors and tenants that the test plays. */
 import { setImmediate as turn } from 'node:timers/promises';
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { scnUnlimited } from '../../../../src/base/scalars.ts';
 import { FailoverControl } from '../../../../src/ops/failover/failover-control.ts';
 import { silentLogger } from '../../../../src/platform/logger.ts';
 import { down, granted, siteView } from '../../../support/failover-view.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
+
+const standby = {
+  tenant: 'shop',
+  incarnation: 'i1',
+  role: 'STANDBY',
+  switchoverStatus: 'NORMAL',
+  epoch: 1,
+  openings: [{ epoch: 1, site: 's1' }],
+  recoveryUntilScn: scnUnlimited,
+  primary: null,
+  operation: null,
+  fenced: null,
+  sealed: null,
+};
 
 /** Runs oslo. `answers` has what the observer and rome respond. */
 async function oslo({ state = {}, settings = {}, answers = {}, rows = [] }) {
@@ -15,7 +30,6 @@ async function oslo({ state = {}, settings = {}, answers = {}, rows = [] }) {
     return answer;
   };
   const stored = { state: siteView({ observer: null, peer: null, state, settings }).core.state };
-  const readRows = vi.fn(async () => rows);
   const ports = {
     site: { id: 's2', name: 'oslo' },
     store: {
@@ -24,10 +38,10 @@ async function oslo({ state = {}, settings = {}, answers = {}, rows = [] }) {
         waivers: [],
       }),
       save: () => {},
-      rows: readRows,
+      rows: async () => rows,
       recentRows: vi.fn(async () => rows),
     },
-    operations: { activateStandby: vi.fn(async () => {}) },
+    operations: { activateStandby: vi.fn(async () => {}), reinstate: vi.fn(async () => {}) },
     leads: () => true,
     connectObserver: () => ({ renew: answerOf('observer'), close: () => {} }),
     connectPeer: () => ({ ask: answerOf('peer'), close: () => {} }),
@@ -68,4 +82,38 @@ test.each([
   answers.observer = { ...granted, outcome: 'ended' };
   await pass(30_000);
   expect(await control.info()).toBeUndefined();
+});
+
+test.each([
+  ['on', true],
+  ['off', false],
+])('in phase %s, a revocation that never ended promotes standbys: %s', async (phase, promotes) => {
+  const state = { phase, revocation: 'promoting' };
+  const { control, ports } = await oslo({ state, settings: { others: 'promote' }, rows: [standby] });
+  expect(ports.operations.activateStandby).toHaveBeenCalledTimes(Number(promotes));
+  expect(await control.confirms({ enrolment: 'e1', generation: 0 })).toBe(promotes);
+});
+
+test('a site that learns of its replacement reinstates its tenants once it has the lease again', async () => {
+  const answers = { observer: granted, peer: granted };
+  const rows = [{ ...standby, fenced: { by: { site: 's1' } } }];
+  const { ports, pass } = await oslo({ settings: { reinstates: true }, answers, rows });
+  Object.assign(answers, { observer: { outcome: 'revoked' }, peer: { outcome: 'revoked' } });
+  await pass(30_000);
+  expect(ports.operations.reinstate).not.toHaveBeenCalled();
+  Object.assign(answers, { observer: granted, peer: granted });
+  await pass(30_000);
+  expect(ports.operations.reinstate).toHaveBeenCalledOnce();
+});
+
+test('no refusal is recorded about a site that responded while the tenants were judged', async () => {
+  const { control, ports, pass } = await oslo({ answers: { observer: granted }, rows: [standby] });
+  ports.store.recentRows.mockImplementation(async () => {
+    const renewal = { enrolment: 'e1', site: 's1', generation: 0, isEnforced: true, revokes: false };
+    await control.servePeer('u', { kind: 'renew', renewal: { ...renewal, ends: false, waivers: [] } });
+    return [standby];
+  });
+  await pass(40_000);
+  expect(ports.store.recentRows).toHaveBeenCalled();
+  expect(ports.record).not.toHaveBeenCalled();
 });
