@@ -297,7 +297,8 @@ class RandomRun {
     sim.runUntil(() => !before.some(isWaiving), 2 * waiverCallMs);
     sim.runFor(1.5 * thresholdMs);
     const due = dueToFailOver(world, lost);
-    if (due.length !== before.length || due.some(tenant => !before.includes(tenant))) return;
+    if (world.hasCommand || due.length !== before.length || due.some(tenant => !before.includes(tenant)))
+      return;
     if (due.length > 1) this.#flicker(lost);
     if (sim.chance(0.5)) world.crash(lost.machines);
     else world.isolate(lost.name);

@@ -4,6 +4,7 @@
  */
 import type { EnableAutoFailover } from '../../../src/api/auto-failover-types.ts';
 import { must } from '../../../src/base/assert.ts';
+import type { FailoverControl } from '../../../src/ops/failover/failover-control.ts';
 import type { ProtectionMode } from '../../../src/role/protection/record.ts';
 import { idOf } from '../role/protection.ts';
 import { Invariants } from './invariants.ts';
@@ -37,6 +38,7 @@ export class ObserverWorld {
   hasJumped = false;
   /** Links `from>to` that are cut for one tenant only, as `name from>to`. */
   readonly #tenantCuts = new Set<string>();
+  readonly #commands = new Set<{ readonly process: Process }>();
 
   constructor(sim: Sim, layout: Layout) {
     this.sim = sim;
@@ -54,6 +56,11 @@ export class ObserverWorld {
 
   get machines(): readonly Machine[] {
     return [...this.sites.flatMap(site => site.machines), this.observer.machine];
+  }
+
+  /** An `enable` or a `disable` has not ended yet. */
+  get hasCommand(): boolean {
+    return [...this.#commands].some(({ process }) => process.isAlive);
   }
 
   site(name: string): Site {
@@ -148,14 +155,12 @@ export class ObserverWorld {
       planOnly: false,
     };
     this.sim.trace?.(`enable at ${site.name}: ${JSON.stringify(settings)}`);
-    if (site.root?.server.process.runs === true)
-      site.root.control?.enableAutoFailover(request).catch(this.sim.tolerate);
+    this.#command(site, control => control.enableAutoFailover(request));
   }
 
   disable(site: Site): void {
     this.sim.trace?.(`disable at ${site.name}`);
-    if (site.root?.server.process.runs === true)
-      site.root.control?.disableAutoFailover({ force: false, planOnly: false }).catch(this.sim.tolerate);
+    this.#command(site, control => control.disableAutoFailover({ force: false, planOnly: false }));
   }
 
   /** Commits wait for the other site of the pair, unless `standby` names one. */
@@ -171,6 +176,15 @@ export class ObserverWorld {
       standby: idOf(roles.site(chosen)),
     };
     tenant.command(primary.name, { kind: 'protection', change: { kind: 'set', setting } });
+  }
+
+  #command({ root }: Site, run: (control: FailoverControl) => Promise<unknown>): void {
+    if (!root?.control || !root.server.process.runs) return;
+    const command = { process: root.server.process };
+    this.#commands.add(command);
+    void run(root.control)
+      .catch(this.sim.tolerate)
+      .finally(() => this.#commands.delete(command));
   }
 
   #copyCuts(): void {
