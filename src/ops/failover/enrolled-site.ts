@@ -172,6 +172,7 @@ export class EnrolledSite {
       this.#heard[to] = answer;
       core.answered(renewal, sent, answer);
       if (core.isRevoked) this.#owesReinstatement = core.state.enrolment.reinstates;
+      if (this.#mayReinstate && this.#undone === null) this.#work.wake();
       if (to === 'observer' && (await this.#consider(answer))) return 0;
     } catch (error) {
       if (!isSurvivable(error)) throw error;
@@ -229,8 +230,7 @@ export class EnrolledSite {
     const isIdle = this.#undone === null;
     const isUrgent = revocation === 'closing' || phase === 'starting';
     this.#workPauseMs = isIdle || isUrgent ? retryMs : Math.min(retryMsMax, 2 * this.#workPauseMs);
-    if (!isIdle || isUrgent) return this.#workPauseMs;
-    return phase !== 'off' && this.core.state.enrolment.reinstates ? retryMs : null;
+    return isIdle && !isUrgent ? null : this.#workPauseMs;
   }
 
   async #enforce(): Promise<null> {
@@ -270,10 +270,15 @@ export class EnrolledSite {
     return null;
   }
 
+  /** The tenants that the other site promoted are fenced by the time this one has its lease again. */
+  get #mayReinstate(): boolean {
+    const { core } = this;
+    return this.#owesReinstatement && !core.isRevoked && core.remainingMs(momentOf(this.#ports.clock)) > 0;
+  }
+
   async #reinstate(): Promise<SiteFinding | null> {
     const { core } = this;
-    const isReadmitted = !core.isRevoked && core.remainingMs(momentOf(this.#ports.clock)) > 0;
-    if (!this.#owesReinstatement || !isReadmitted) return null;
+    if (!this.#mayReinstate) return null;
     const failure = this.#report(
       'REINSTATED',
       await reinstateTenants(this.#ports, core.peer.id),

@@ -37,8 +37,9 @@ export class LeaseHold implements ReplyHold {
   }
 
   hold(lsn: Lsn, waiter: ReplyWaiter): void {
-    const { lease, protection, row, isFollower } = this.#options;
-    if (isFollower() && !holdsWrites(row())) return protection.hold(lsn, waiter);
+    const { lease, protection, row, isFollower, isClosed } = this.#options;
+    // The row of an ended leadership is out of date, and a follower answers strong reads only for a standby.
+    if (isFollower() && (isClosed() || !holdsWrites(row()))) return protection.hold(lsn, waiter);
     const { tenant, epoch } = row();
     const { interruptions } = lease;
     const refuse = (): void => waiter.release(new ObError('OBS_FAILOVER_LEASE_LOST', { tenant }));
@@ -46,7 +47,7 @@ export class LeaseHold implements ReplyHold {
       const wasRequired = lease.isRequired || lease.interruptions !== interruptions;
       if (wasRequired && row().epoch !== epoch) refuse();
       else if (this.#isLeased()) waiter.release();
-      else if (this.#options.isClosed() || !lease.isRequired) refuse();
+      else if (isClosed() || !lease.isRequired) refuse();
       else return false;
       return true;
     };

@@ -64,7 +64,7 @@ export const observerMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: /^X1/,
-    seed: 231,
+    seed: 3_003,
   },
   {
     mistake: 'the observer forgets its grants when it restarts',
@@ -149,7 +149,7 @@ export const observerMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: /^X[12]/,
-    seed: 1_129,
+    seed: 2_268,
   },
   {
     mistake: 'a primary is sealed without a waiver',
@@ -261,7 +261,7 @@ export const observerMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: /^X3.*waived/,
-    seed: 25,
+    seed: 190,
   },
   {
     mistake: 'only the observer grants a lease',

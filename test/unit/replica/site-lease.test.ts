@@ -15,6 +15,7 @@ function server() {
     asked: 0,
     leads: true,
     isFollower: false,
+    isClosed: false,
     protectionRefusal: undefined,
     row: { tenant: 'shop', epoch: 1, fenced: null },
   };
@@ -33,7 +34,7 @@ function server() {
     protection: { isOpen: true, hold: (_lsn, waiter) => waiter.release(state.protectionRefusal) },
     log: { holdsLease: () => state.leads },
     row: () => state.row,
-    isClosed: () => false,
+    isClosed: () => state.isClosed,
     isFollower: () => state.isFollower,
   });
   const reply = () => {
@@ -138,4 +139,10 @@ test('a reply that timed out at the standby names the lost lease, because loweri
   state.grant = granted;
   await pass(100);
   expect(reply().outcome).toBe('OBS_PROTECTION_STANDBY_TIMEOUT');
+});
+
+test('a server that once led the primary answers the reads of a standby', async () => {
+  const { state, reply } = await cutOffServer();
+  Object.assign(state, { isClosed: true, isFollower: true, row: { ...state.row, role: 'PRIMARY' } });
+  expect(reply().outcome).toBe('released');
 });
