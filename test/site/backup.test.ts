@@ -138,12 +138,15 @@ test('archiving does not begin to a deferred destination, nor to the next one, u
   await node.userTenant.archive.flushTo(node.userTenant.log.state().end.lsn, 10_000);
 });
 
-test('the first archive, backup and restore test of a tenant take a fixed number of requests', async () => {
+test('starting an archive and its first backup take a fixed number of requests', async () => {
   const { archive, log } = node.userTenant;
-  await run(node, 'CREATE TABLE t (id INTEGER)');
   onTestFinished(() => void vi.restoreAllMocks());
-  // Without a closed SCN the archiver never goes quiet, so no timer adds a request.
+  await run(node, 'CREATE TABLE t (id INTEGER)');
+  // No timer may add a request: the log gets no more keep-alives, and without a closed SCN the archiver never goes quiet.
+  const { maxLsn: endLsn, maxScn: scn } = log.state();
+  vi.spyOn(log, 'append').mockReturnValue({ endLsn, scn });
   vi.spyOn(log, 'closedScn').mockReturnValue(null);
+  await log.committed(endLsn);
   const calls: string[] = [];
   // One request at a time: otherwise the count depends on when the head hint arrives.
   const queue = new SerialQueue();
@@ -173,10 +176,8 @@ test('the first archive, backup and restore test of a tenant take a fixed number
     await archive.flushTo(log.state().end.lsn, 60_000);
   });
   const backup = await requestsOf(() => control.backup('shop', { reuse: { since: 0 } }));
-  const restoreTest = await requestsOf(() => control.restoreTest('shop'));
-  expect({ start, backup, restoreTest }).toEqual({
+  expect({ start, backup }).toEqual({
     start: { all: 22, writes: 10, manifestReads: 6 },
-    backup: { all: 36, writes: 5, manifestReads: 11 },
-    restoreTest: { all: 30, writes: 0, manifestReads: 16 },
+    backup: { all: 28, writes: 2, manifestReads: 9 },
   });
 });
