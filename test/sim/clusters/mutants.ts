@@ -102,7 +102,7 @@ export const clusterMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: /^no way forward[^]*--force[^]*F4[^]*OBS_ARCHIVE_/,
-    seed: 35,
+    seed: 170,
     seedsMax,
   },
 ];
