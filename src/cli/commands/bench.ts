@@ -42,7 +42,7 @@ export function addBench(program: CliCommand): void {
     .option('--tenants <n>', 'fleet: number of tenants (default: 50; 5000 with --long)')
     .option('--json', 'print only JSON on standard output')
     .description(
-      'run a benchmark on this machine: capture, commit, oltp, protection, apply, lag, switchover, site, auto-failover, memory, fleet, neighbours, rto, streams, arbitration, observe, proxy, client, adopt, archive, restore, reinstate',
+      'run a benchmark on this machine: capture, commit, oltp, protection, apply, lag, switchover, site, auto-failover, memory, fleet, neighbours, flush, rto, streams, arbitration, observe, proxy, client, adopt, archive, restore, reinstate',
     )
     .examples('bench commit --json', 'bench commit --small', 'bench rto --long')
     .run(async (output, name: string | undefined, options: BenchOptions) => {

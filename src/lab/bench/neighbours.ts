@@ -4,14 +4,11 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Connection } from 'mysql2/promise';
-import { must } from '../../base/assert.ts';
 import { LocalCluster } from '../local-cluster.ts';
-import type { LocalSite } from '../local-site.ts';
-import { waitFor } from '../wait.ts';
 import { type Bench, type BenchContext, type Figures, measureRounds, percentile } from './bench.ts';
-import { cpuTicks } from './machine.ts';
-import { connectTo, rootPassword, targetAt } from './primary-site.ts';
-import { fillTable, sysbench, updateScript } from './sysbench.ts';
+import { busyNames, busyRows, cpuMicrosOf, createTenants, updateAll } from './busy-tenants.ts';
+import { connectTo, targetAt } from './primary-site.ts';
+import { fillTable } from './sysbench.ts';
 
 /** Enough that some share a worker with the noisy tenant, wherever it is placed. */
 const neighbours = ['small1', 'small2', 'small3'];
@@ -21,22 +18,8 @@ const commitIntervalMs = 10;
 const bulkStatementBytes = 1_048_576;
 const endlessWrite =
   'INSERT INTO notes WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c) SELECT n, n FROM c WHERE n < 0';
-const busyRows = 1_000;
 /** of the one busy tenant, as in the goal of the commit benchmark */
 const busyClients = 16;
-const leaderWaitMs = 60_000;
-
-async function createTenants(cluster: LocalCluster, names: readonly string[]): Promise<LocalSite> {
-  const leader = must(cluster.servers[0], 'a server');
-  for (const name of names) await cluster.call('tenant-create', { name, rootPassword, primaryZone: 'zone1' });
-  for (const name of names)
-    await waitFor(
-      `the leader of ${name}`,
-      leaderWaitMs,
-      async () => (await cluster.leaderOf(name)) === leader,
-    );
-  return leader;
-}
 
 async function run(context: BenchContext): Promise<Figures> {
   await using cluster = await LocalCluster.make('bench', context.directory);
@@ -121,27 +104,14 @@ async function measureThroughput(
   cluster: LocalCluster,
   seconds: number,
 ): Promise<Figures> {
-  const count = context.tenants ?? (context.small ? 10 : 100);
-  const tenants = Array.from({ length: count }, (_, index) => `busy${index + 1}`);
+  const tenants = busyNames(context);
   const leader = await createTenants(cluster, tenants);
   for (const name of tenants) await fillTable(targetAt(leader, name), busyRows);
-  const cpuMs = (): number => cluster.servers.reduce((sum, { pid }) => sum + cpuTicks(pid ?? 0) * 10, 0);
-  /** The time includes starting the clients, so that the rates of many are never added up beyond their overlap. */
   const load = async (names: readonly string[], threads: number) => {
-    const [startMs, startCpuMs] = [performance.now(), cpuMs()];
-    const options = {
-      script: updateScript,
-      command: 'run',
-      threads,
-      seconds: 2 * seconds,
-      rows: busyRows,
-    } as const;
-    const results = await Promise.all(names.map(name => sysbench(targetAt(leader, name), options)));
-    const commits = results.reduce((sum, result) => sum + result.transactionsPerSecond * options.seconds, 0);
-    return {
-      perSecond: (commits * 1_000) / (performance.now() - startMs),
-      cpuMicros: ((cpuMs() - startCpuMs) * 1_000) / commits,
-    };
+    const startCpuMicros = cpuMicrosOf(cluster);
+    const targets = names.map(name => targetAt(leader, name));
+    const { commits, perSecond } = await updateAll(targets, threads, 2 * seconds);
+    return { perSecond, cpuMicros: (cpuMicrosOf(cluster) - startCpuMicros) / commits };
   };
   const before = await cluster.proposals(tenants);
   const throughput = await measureRounds(context, 'Throughput', async () => {
@@ -155,7 +125,11 @@ async function measureThroughput(
       manyBusyCpuMicrosPerCommit: many.cpuMicros,
     };
   });
-  return { tenants: count, ...throughput, leaderChanges: (await cluster.proposals(tenants)) - before };
+  return {
+    tenants: tenants.length,
+    ...throughput,
+    leaderChanges: (await cluster.proposals(tenants)) - before,
+  };
 }
 
 export const neighboursBench: Bench = {

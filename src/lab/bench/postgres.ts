@@ -19,6 +19,7 @@ import { must } from '../../base/assert.ts';
 import { ObError } from '../../base/errors.ts';
 import { freePort } from '../free-port.ts';
 import { endProcess } from '../local-process.ts';
+import type { SlowDisk } from './slow-disk.ts';
 import type { SysbenchTarget } from './sysbench.ts';
 
 const binariesRoot = '/usr/lib/postgresql';
@@ -49,11 +50,13 @@ export async function startPostgres(
   directory: string,
   standbys = 0,
   settings: readonly string[] = [],
+  disk?: SlowDisk,
 ): Promise<Postgres> {
   const installation = findInstallation();
   const { binary, identity } = installation;
   // PostgreSQL's user must be able to reach its directory inside this one.
   if (identity !== undefined) chmodSync(directory, 0o711);
+  if (identity !== undefined && disk !== undefined) chownSync(disk.stateFile, identity.uid, identity.gid);
   const options = { ...identity, cwd: '/', stdio: 'ignore' as const };
   const primaryDirectory = makeDirectory(directory, 'postgres', identity);
   execFileSync(
@@ -68,7 +71,7 @@ export async function startPostgres(
     for (const { child } of started.toReversed()) await endProcess(child, 'SIGINT');
   };
   try {
-    const primary = await run(installation, primaryDirectory, settings);
+    const primary = await run(installation, primaryDirectory, settings, disk);
     started.push(primary);
     const names = Array.from({ length: standbys }, (_, index) => `s${index + 1}`);
     for (const name of names) {
@@ -79,7 +82,7 @@ export async function startPostgres(
         ['-D', copy, '-d', source, '-R', '-X', 'stream', '-c', 'fast'],
         options,
       );
-      started.push(await run(installation, copy, settings));
+      started.push(await run(installation, copy, settings, disk));
     }
     const psql = (sql: string): string =>
       execFileSync(
@@ -151,13 +154,14 @@ async function run(
   { binary, identity }: Installation,
   data: string,
   own: readonly string[],
+  disk: SlowDisk | undefined,
 ): Promise<Instance> {
   const port = await freePort();
   const settings = ['max_connections=200', 'shared_buffers=256MB', ...own];
   const child = spawn(
     binary('postgres'),
     ['-D', data, '-p', String(port), '-h', '127.0.0.1', '-k', data, ...settings.flatMap(one => ['-c', one])],
-    { ...identity, cwd: '/', stdio: 'ignore' },
+    { ...identity, cwd: '/', stdio: 'ignore', env: disk?.environment },
   );
   const isReady = (): boolean =>
     spawnSync(binary('pg_isready'), ['-h', '127.0.0.1', '-p', String(port)], { cwd: '/' }).status === 0;

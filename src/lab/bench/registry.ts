@@ -9,6 +9,7 @@ import { captureBench } from './capture.ts';
 import { clientBench } from './client.ts';
 import { commitBench } from './commit.ts';
 import { fleetBench } from './fleet.ts';
+import { flushBench } from './flush.ts';
 import { lagBench } from './lag.ts';
 import { memoryBench } from './memory.ts';
 import { neighboursBench } from './neighbours.ts';
@@ -36,6 +37,7 @@ export const benches: readonly Bench[] = [
   memoryBench,
   fleetBench,
   neighboursBench,
+  flushBench,
   rtoBench,
   streamsBench,
   arbitrationBench,

@@ -9,7 +9,7 @@ export const updateScript = 'oltp_update_non_index';
 
 export type SysbenchTarget =
   | { readonly driver: 'mysql'; readonly port: number; readonly user: string; readonly password: string }
-  | { readonly driver: 'pgsql'; readonly port: number };
+  | { readonly driver: 'pgsql'; readonly port: number; readonly database?: string };
 
 export interface SysbenchRun {
   readonly script: string;
@@ -53,7 +53,7 @@ export async function sysbench(target: SysbenchTarget, options: SysbenchRun): Pr
           '--pgsql-host=127.0.0.1',
           `--pgsql-port=${target.port}`,
           '--pgsql-user=bench',
-          '--pgsql-db=bench',
+          `--pgsql-db=${target.database ?? 'bench'}`,
         ];
   const flags = [
     options.script,
