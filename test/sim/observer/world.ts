@@ -14,7 +14,7 @@ import { Site } from './site.ts';
 import { Tenant } from './tenant.ts';
 
 export const thresholdMs = 2_000;
-export const maxLagMs = 700;
+const maxLagMs = 700;
 
 export type Settings = Pick<EnableAutoFailover, 'others' | 'intervalMs' | 'reinstates' | 'observeOnly'>;
 
