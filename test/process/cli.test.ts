@@ -70,7 +70,7 @@ afterAll(async () => {
 
 describe('help', () => {
   const commandsIn = (help: string): string[] =>
-    (help.match(/(?<=^ {2})[a-z]+/gm) ?? []).filter(name => name !== 'help').sort();
+    (help.match(/(?<=^ {2})[a-z][a-z-]*/gm) ?? []).filter(name => name !== 'help').sort();
 
   test('every command tells what it does, with an example and --json', async () => {
     const { output } = await run(['--help']);
