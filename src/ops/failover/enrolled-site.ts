@@ -171,6 +171,7 @@ export class EnrolledSite {
           : parseBody(answerSchema, await this.peer.ask({ kind: 'renew', renewal }, timeoutMs));
       this.#heard[to] = answer;
       core.answered(renewal, sent, answer);
+      if (to === 'observer' && answer.outcome === 'unknown') core.forgotten();
       if (core.isRevoked) this.#owesReinstatement = core.state.enrolment.reinstates;
       if (this.#mayReinstate && this.#undone === null) this.#work.wake();
       if (to === 'observer' && (await this.#consider(answer))) return 0;

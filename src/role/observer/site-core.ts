@@ -187,6 +187,11 @@ export class SiteCore {
     if (phase !== 'off' && phase !== next) this.#change({ phase: next });
   }
 
+  /** The observer does not know the enrolment. One that is still starting can never work, and might find no grantor for a waiver. */
+  forgotten(): void {
+    if (this.#state.phase === 'starting') this.end(false);
+  }
+
   // --- as a grantor ---
 
   serve(renewal: Renewal, now: MonoMs): Answer {

@@ -64,3 +64,7 @@ test.for(inShards('observer crashes', modes))(
     expect(crashed).toEqual(new Set(['A', 'B', 'observer']));
   },
 );
+
+test('an interrupted enable ends by itself if the observer has lost its journal', async () => {
+  expect(await runSeedRange('observer', [88_201])).toMatchObject({ AUTO_FAILOVER_ENABLED: 2 });
+});
