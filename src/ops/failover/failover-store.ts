@@ -123,7 +123,7 @@ export class FailoverStore {
         await sleep(this.#clock, retryMs);
       }
     });
-    // Whoever acts on the change awaits it.
+    // Callers see a failure through `saved`.
     this.#saved.catch(() => {});
   }
 }

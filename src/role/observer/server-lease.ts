@@ -35,7 +35,7 @@ export class ServerLease {
     return this.#isRequired;
   }
 
-  /** How often the lease was obtained anew. The site may have been replaced and readmitted in between. */
+  /** How often the lease was regained after a lapse. The site may have been replaced and readmitted in between. */
   get interruptions(): number {
     return this.#interruptions;
   }
