@@ -151,8 +151,10 @@ test('a bounded RPO holds commits once the standby is that far behind', async ()
   const [primary, standby] = [await here.writable(), await there.led()];
   await run(primary, 'INSERT INTO t VALUES (1)');
   await standby.userTenant.pull.stop();
-  const lagMicros = () => primary.userTenant.log.state().end.scn - standby.userTenant.log.state().end.scn;
-  await expect.poll(lagMicros).toBeGreaterThan(200_000);
+  // The standby may be complete up to the primary's end, although its own last entry is much older.
+  const endScn = () => primary.userTenant.log.state().end.scn;
+  const stoppedScn = endScn();
+  await expect.poll(endScn).toBeGreaterThan(stoppedScn + 200_000);
   const write = await held(primary, run(primary, 'INSERT INTO t VALUES (2)'));
   await standby.userTenant.pull.start();
   await write.reply;
