@@ -19,8 +19,13 @@ export const cpuMicrosOf = (cluster: LocalCluster): number =>
 
 /** Returns the server that leads them. */
 export async function createTenants(cluster: LocalCluster, names: readonly string[]): Promise<LocalSite> {
-  const leader = must(cluster.servers[0], 'a server');
   for (const name of names) await cluster.call('tenant-create', { name, rootPassword, primaryZone: 'zone1' });
+  return untilLedByFirst(cluster, names);
+}
+
+/** Waits until the first server, which is their primary zone, leads all these tenants. Returns that server. */
+export async function untilLedByFirst(cluster: LocalCluster, names: readonly string[]): Promise<LocalSite> {
+  const leader = must(cluster.servers[0], 'a server');
   for (const name of names)
     await waitFor(
       `the leader of ${name}`,

@@ -4,7 +4,7 @@
  */
 import { LocalCluster } from '../local-cluster.ts';
 import { type Bench, type BenchContext, type Figures, measureRounds } from './bench.ts';
-import { busyNames, busyRows, cpuMicrosOf, createTenants, updateAll } from './busy-tenants.ts';
+import { busyNames, busyRows, cpuMicrosOf, createTenants, untilLedByFirst, updateAll } from './busy-tenants.ts';
 import { startPostgres } from './postgres.ts';
 import { targetAt } from './primary-site.ts';
 import { SlowDisk } from './slow-disk.ts';
@@ -54,6 +54,8 @@ async function run(context: BenchContext): Promise<Figures> {
   const compare = (delayMs: number): Promise<Figures> =>
     measureRounds(context, `${delayMs} ms added to each flush`, async round => {
       const before = round % 2 === 0 ? await load(peer, delayMs) : null;
+      // PostgreSQL's round can stall the shared disk for long enough to move leaders.
+      await untilLedByFirst(cluster, names);
       const own = await load(ours, delayMs);
       const other = before ?? (await load(peer, delayMs));
       return {
