@@ -1,20 +1,25 @@
 /**
  * sysbench's OLTP workloads at 16 clients on three full replicas, compared with PostgreSQL with two quorum standbys. Both run
  * at READ COMMITTED, in interleaved rounds. `--small` compares one server with PostgreSQL's local commit.
+ *
+ * The `Distant` figures have 1 ms of round-trip time between the clients and either side. The `First` figures are those of a
+ * workload's first seconds.
  */
 import type { Bench, BenchContext, Figures } from './bench.ts';
+import { DelayRelay } from './delay-relay.ts';
 import { benchTenant, query } from './primary-site.ts';
-import { compare, withBothClusters } from './sysbench-pairs.ts';
+import { compare, type Sides, withBothClusters } from './sysbench-pairs.ts';
 
+const writing = { readWrite: 'oltp_read_write', writeOnly: 'oltp_write_only' };
 /** The reads come first, so that they meet neither side's checkpoints. */
 const workloads = {
   pointSelect: 'oltp_point_select',
   readOnly: 'oltp_read_only',
-  readWrite: 'oltp_read_write',
-  writeOnly: 'oltp_write_only',
+  ...writing,
   update: 'oltp_update_non_index',
 };
 const clients = 16;
+const roundTripMs = 1;
 
 const run = (context: BenchContext): Promise<Figures> =>
   withBothClusters(context, async (sides, cluster) => {
@@ -22,22 +27,35 @@ const run = (context: BenchContext): Promise<Figures> =>
     await query(await cluster.leaderOf(benchTenant), [
       'SET GLOBAL TRANSACTION ISOLATION LEVEL READ COMMITTED',
     ]);
+    using relay = new DelayRelay(roundTripMs);
+    const distant: Sides = {
+      ours: async () => relay.to(await sides.ours()),
+      peer: await relay.to(sides.peer),
+    };
     const figures: Figures = {};
-    let clientErrors = 0;
-    for (const [name, script] of Object.entries(workloads)) {
-      const { ratio, perSecond, peerPerSecond, p95Ms, errors } = await compare(
-        context,
-        sides,
-        script,
-        clients,
-      );
-      figures[`${name}Ratio`] = ratio;
-      figures[`${name}PerSecond`] = perSecond;
-      figures[`${name}PeerPerSecond`] = peerPerSecond;
-      figures[`${name}P95Ms`] = p95Ms;
-      clientErrors += errors;
-    }
-    return { ...figures, clientErrors };
+    /** Returns the number of errors. */
+    const measure = async (
+      variant: string,
+      between: Sides,
+      scripts: Record<string, string>,
+    ): Promise<number> => {
+      let errors = 0;
+      for (const [workload, script] of Object.entries(scripts)) {
+        const name = workload + variant;
+        context.note(name);
+        const result = await compare(context, between, script, clients);
+        figures[`${name}Ratio`] = result.ratio;
+        figures[`${name}PerSecond`] = result.perSecond;
+        figures[`${name}PeerPerSecond`] = result.peerPerSecond;
+        figures[`${name}P95Ms`] = result.p95Ms;
+        figures[`${name}FirstRatio`] = result.firstRatio;
+        figures[`${name}FirstPerSecond`] = result.firstPerSecond;
+        errors += result.errors;
+      }
+      return errors;
+    };
+    const clientErrors = (await measure('', sides, workloads)) + (await measure('Distant', distant, writing));
+    return { ...figures, distantDelayMs: relay.meanDelayMs, clientErrors };
   });
 
 export const oltpBench: Bench = {

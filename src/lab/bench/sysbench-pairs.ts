@@ -19,10 +19,16 @@ const lengths = {
 };
 const attempts = 3;
 
-/** Medians of the rounds, except `errors`, which is the total. Latencies and errors are obstandby's. */
-type Comparison = Record<'ratio' | 'perSecond' | 'peerPerSecond' | 'p50Ms' | 'p95Ms' | 'errors', number>;
+/**
+ * Medians of the rounds, except `errors`, which is the total, and the `first` figures, which are those of the warm-up. Latencies
+ * and errors are obstandby's.
+ */
+type Comparison = Record<
+  'ratio' | 'perSecond' | 'peerPerSecond' | 'firstRatio' | 'firstPerSecond' | 'p50Ms' | 'p95Ms' | 'errors',
+  number
+>;
 
-interface Sides {
+export interface Sides {
   /** The server that leads the tenant now. */
   readonly ours: () => Promise<SysbenchTarget>;
   readonly peer: SysbenchTarget;
@@ -52,8 +58,9 @@ export async function compare(
 ): Promise<Comparison> {
   const { secondsPerRound: seconds, warmUpSeconds } = lengths[context.long ? 'long' : 'short'];
   const load = { script, command: 'run', threads, seconds, rows: benchRows } as const;
-  await sysbench(sides.peer, { ...load, seconds: warmUpSeconds });
-  await atLeader(context, sides, { ...load, seconds: warmUpSeconds });
+  const warmUp = { ...load, seconds: warmUpSeconds };
+  const peerFirstPerSecond = (await sysbench(sides.peer, warmUp)).transactionsPerSecond;
+  const firstPerSecond = (await atLeader(context, sides, warmUp)).transactionsPerSecond;
   let errors = 0;
   const medians = await measureRounds(context, `${script}, ${threads} clients`, async round => {
     const before = round % 2 === 0 ? await sysbench(sides.peer, load) : null;
@@ -69,7 +76,7 @@ export async function compare(
       p95Ms: ours.p95Ms,
     };
   });
-  return { ...medians, errors };
+  return { ...medians, firstRatio: firstPerSecond / peerFirstPerSecond, firstPerSecond, errors };
 }
 
 /** On an overloaded machine, the leader may change during a run. That run is repeated. */
