@@ -10,6 +10,9 @@ export const containersMax = (bodyBytes: number): number => 10_000 + bodyBytes /
 export const storedTextsMax = 1_024;
 /** Requests and steps that need no server would otherwise all run in one turn of the event loop. */
 export const stepsPerTurn = 256;
+/** A larger transaction is not offered to the server whole. The other options of that command take less than the second limit. */
+export const wholeBytesMax = 524_288;
+export const wholeOptionsBytes = 128;
 export const conditionDepthMax = 32;
 /** Sessions that no stream uses are kept this long, because a client opens a new stream for each statement. */
 export const spareSessionMs = 10_000;

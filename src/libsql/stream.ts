@@ -7,8 +7,9 @@
 import { setImmediate } from 'node:timers/promises';
 import { ObError } from '../base/errors.ts';
 import { firstToken, splitInSteps } from '../base/sqlite-script.ts';
-import { type LibsqlOptions, sessionClosed, unauthorized } from '../mysql/libsql-command.ts';
-import { stepsPerTurn, storedTextsMax } from './limits.ts';
+import { type LibsqlOptions, sessionClosed, unauthorized, wholeSeparator } from '../mysql/libsql-command.ts';
+import { wholeTransactionLength } from '../mysql/whole-transaction.ts';
+import { stepsPerTurn, storedTextsMax, wholeBytesMax, wholeOptionsBytes } from './limits.ts';
 import { type Batch, holds, type SqlText, type Statement, type StreamRequest } from './requests.ts';
 import type { Login, SessionPool } from './session-pool.ts';
 import { Failure, failureOf, type SqlSession } from './sql-session.ts';
@@ -177,11 +178,14 @@ export class Stream {
 
   /** An error that breaks the stream fails the whole batch. */
   async #batch({ steps }: Batch, outcomes: Outcome[]): Promise<Outcome[]> {
-    for (const { condition = null, stmt } of steps) {
+    for (const [index, { condition = null, stmt }] of steps.entries()) {
+      if (index < outcomes.length) continue;
       await this.#nextStep();
       try {
         const runs = condition === null || holds(condition, outcomes, !this.#inTransaction);
-        outcomes.push(runs ? await this.#execute(stmt) : null);
+        if (runs)
+          outcomes.push(...((await this.#executeWhole(steps, outcomes)) ?? [await this.#execute(stmt)]));
+        else outcomes.push(null);
       } catch (error) {
         if (this.#broken !== undefined || this.#isClosed) throw error;
         outcomes.push({ type: 'error', error: this.#errorText(error) });
@@ -192,7 +196,46 @@ export class Stream {
 
   async #execute(statement: Statement): Promise<Result> {
     const { args, named_args, want_rows } = statement;
-    const text = await this.#run(this.#textOf(statement), { args, named_args, want_rows });
+    return this.#resultOf(await this.#run(this.#textOf(statement), { args, named_args, want_rows }));
+  }
+
+  /** If the next step begins a transaction whose steps all run unless one fails, offers it whole. Undefined: nothing has run. */
+  async #executeWhole(steps: Batch['steps'], outcomes: readonly Outcome[]): Promise<Result[] | undefined> {
+    if (this.#inTransaction) return undefined;
+    const textAt = (index: number): string | undefined => {
+      const { sql = null, sql_id: id = null } = steps[index]?.stmt ?? {};
+      return id === null ? (sql ?? undefined) : sql === null ? this.#texts.get(id) : undefined;
+    };
+    const from = outcomes.length;
+    const taken = steps.slice(from, from + wholeTransactionLength(textAt, from));
+    if (taken.length === 0) return undefined;
+    const succeeded: Parameters<typeof holds>[1][number][] = [...outcomes];
+    for (const { condition = null } of taken) {
+      if (condition !== null && !holds(condition, succeeded, succeeded.length === from)) return undefined;
+      succeeded.push({ type: 'ok' });
+    }
+    const texts = taken.map(({ stmt }) => this.#textOf(stmt));
+    if (texts.reduce((sum, text) => sum + text.length, 0) > wholeBytesMax) return undefined;
+    const script = texts.join(wholeSeparator);
+    const whole = taken.map(({ stmt }) => {
+      const { args, named_args, want_rows } = stmt;
+      return { args, named_args, want_rows, length: this.#textOf(stmt).length };
+    });
+    const bytes = Buffer.byteLength(script + JSON.stringify(whole)) + wholeOptionsBytes;
+    if (bytes > wholeBytesMax) return undefined;
+    // A proxy may repeat this question, so a server that was lost earlier causes no unknown outcome.
+    if (bytes > Number(await this.#run('BEGIN', { whole: [] }))) return undefined;
+    try {
+      const text = await this.#run(script, { whole });
+      return text === '' ? undefined : text.split('\n\n').map(each => this.#resultOf(each));
+    } catch (error) {
+      // As after a COMMIT that failed.
+      this.#break(failureOf(error));
+      throw error;
+    }
+  }
+
+  #resultOf(text: string): Result {
     const [cols = '', counts = '', ...rows] = this.#counted(text).split('\n');
     return { type: 'ok', cols, counts, rows };
   }

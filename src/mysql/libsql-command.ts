@@ -8,6 +8,9 @@
  *
  * The lines of a result are its columns, its counts and each row. A description is one line. Any other error packet comes from the
  * proxy or from the connection, and ends the session.
+ *
+ * With `whole`, the SQL is the statements of a transaction, joined by `wholeSeparator`. The response has their results with an
+ * empty line between them, or is empty if nothing has run. An empty `whole` only asks for the size limit of a command.
  */
 import { z } from 'zod';
 import { catalogue } from '../base/catalogue.ts';
@@ -17,6 +20,7 @@ import type { PacketWriter } from './packet-writer.ts';
 import { decodeJson } from './proxy-login.ts';
 
 export const libsqlCommand = 0xf3;
+export const wholeSeparator = ';\n';
 
 /** Unlike `z.array`, it stops at the first invalid item. Describing millions of them would block the event loop. */
 export const listOf = <Item>(item: z.ZodType<Item>): z.ZodType<Item[]> =>
@@ -52,6 +56,7 @@ export const statementFields = {
 const libsqlOptions = z.object({
   ...statementFields,
   describes: z.boolean().optional(),
+  whole: listOf(z.object({ ...statementFields, length: z.uint32() })).optional(),
   /** A stream begins, so the session is reset first. */
   isFirst: z.boolean(),
   /** The limit for the columns and rows of the result. */
@@ -68,6 +73,10 @@ const optionsAt = (payload: Buffer): number =>
   textAt + (payload.length < textAt ? 0 : payload.readUInt32LE(1));
 
 export const libsqlTextOf = (payload: Buffer): Buffer => payload.subarray(textAt, optionsAt(payload));
+
+/** JSON escapes the quotes in a value, so only the option can match. */
+export const hasWholeTransaction = (payload: Buffer): boolean =>
+  payload.includes('"whole":[{', optionsAt(payload));
 
 /** Throws OBS_SQL_MALFORMED_PACKET. */
 export const libsqlOptionsOf = (payload: Buffer): LibsqlOptions =>

@@ -10,7 +10,7 @@ import { encodeError } from '../mysql/answers.ts';
 import { ByteReader } from '../mysql/byte-reader.ts';
 import { decodeChangeUser, parseLoginName } from '../mysql/handshake.ts';
 import { killQueryOf } from '../mysql/kill-command.ts';
-import { libsqlCommand, libsqlTextOf } from '../mysql/libsql-command.ts';
+import { hasWholeTransaction, libsqlCommand, libsqlTextOf } from '../mysql/libsql-command.ts';
 import { loginBytesMax, loginTimeoutMs, longDataBytesMax } from '../mysql/limits.ts';
 import { PacketChannel } from '../mysql/packet-channel.ts';
 import type { Packet } from '../mysql/packet-reader.ts';
@@ -264,7 +264,7 @@ export class ClientConnection {
         // No read goes to a replica: a libSQL client's own writes were made in other sessions.
         return session.run({
           bytes: this.#framed(payload),
-          classification: ofKind(classify(text, false).kind),
+          classification: ofKind(hasWholeTransaction(payload) ? 'other' : classify(text, false).kind),
         });
       }
       case command.processKill:

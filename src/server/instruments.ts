@@ -124,6 +124,15 @@ export class Instruments implements ReplicaObserver, SqlObserver {
           ? session.execute(request)
           : this.#timed(this.#commits, session.execute(request));
       },
+      executeWhole: async transaction => {
+        const started = this.#clock.now();
+        const results = await session.executeWhole(transaction);
+        if (results === undefined) return undefined;
+        const { statements } = this.#work;
+        statements.set(tenant, (statements.get(tenant) ?? 0) + results.length);
+        this.#commits.observe((this.#clock.now() - started) / 1_000);
+        return results;
+      },
       begin(kind, options) {
         writes = kind === 'write';
         return session.begin(kind, options);

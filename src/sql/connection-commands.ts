@@ -19,6 +19,7 @@ import {
   type ResultFrame,
 } from '../mysql/result-set.ts';
 import { convertParameters, decodeParameters, withDoubles } from '../mysql/statement-parameters.ts';
+import { wholeTransactionLength } from '../mysql/whole-transaction.ts';
 import { capability, command, status } from '../mysql/wire-constants.ts';
 import type { RowStream } from '../tenant/engine.ts';
 import { toLocal } from '../builtins/values/time-zones.ts';
@@ -171,12 +172,21 @@ export class ConnectionCommands {
       });
     }
     let next = sequence;
+    let wholeEnd = 0;
     for (const [index, text] of statements.entries()) {
+      if (index < wholeEnd) continue;
       // Statements that need no worker, such as SET, would otherwise all run in one turn of the event loop.
       if ((index + 1) % statementsPerTurn === 0) await setImmediate();
       if (this.#channel.closed) return;
       const more = index < statements.length - 1;
       try {
+        const end = index + wholeTransactionLength(at => statements[at], index);
+        const afterWhole =
+          end > index && (await this.#whole(statements, index, end, source.textIsBytes, next));
+        if (afterWhole !== false) {
+          [next, wholeEnd] = [afterWhole, end];
+          continue;
+        }
         const answer = await this.#session.run({ text, textIsBytes: source.textIsBytes }, []);
         if (isStreamed(answer)) {
           next = await this.#stream(answer, 'text', next, more);
@@ -189,6 +199,28 @@ export class ConnectionCommands {
       }
       await this.#channel.send(this.#writer.take(), more);
     }
+  }
+
+  /** Runs a transaction whole, and sends all its responses. Returns the next packet's number, or false if nothing has run. */
+  async #whole(
+    texts: readonly string[],
+    from: number,
+    to: number,
+    textIsBytes: boolean,
+    sequence: number,
+  ): Promise<number | false> {
+    const statements = texts.slice(from, to).map(text => ({ text, textIsBytes, parameters: [] }));
+    const responses: Buffer[] = [];
+    let next = sequence;
+    const hasRun = await this.#session.runWhole(statements, this.#resultBytesMax, (answer, index) => {
+      next = this.#encode(answer, 'text', next, from + index < texts.length - 1);
+      responses.push(this.#writer.take());
+    });
+    if (!hasRun) return false;
+    // A proxy's frame takes its packet number from the writer, which other connections have used since.
+    this.#writer.start(next);
+    await this.#channel.send(Buffer.concat(responses), to < texts.length);
+    return next;
   }
 
   /** Sends a large result, and fetches each batch only when the client has room for it. Returns the next packet's number. */

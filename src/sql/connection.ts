@@ -258,7 +258,7 @@ export class Connection {
       channel,
       writer: this.#host.writer,
       session,
-      token: isToken ? new TokenSession(session, this.#host.clock) : undefined,
+      token: isToken ? new TokenSession(session, this.#host) : undefined,
       capabilities: attempt.capabilities,
       resultBytesMax: this.#host.limits.resultBytesMax,
       statistics: () => this.#host.statistics(),

@@ -72,6 +72,12 @@ export const translationsWaitingMax = 1_024;
 export const translationIdleMs = 30_000;
 /** Added to the nice value of a translation thread, so that commits get a processor first. */
 export const translationNiceness = 5;
+/** Texts, parameters and results of a transaction that runs whole, and the share of its lock wait that it spends on that. */
+export const wholeTransactionBytesMax = 262_144;
+export const wholeTransactionWaitShare = 0.1;
+/** A result takes at most this many times its size in the engine when it is encoded for a client. */
+export const encodedResultFactor = 64;
+
 /** A multi-statement query lets other connections run after this many statements. */
 export const statementsPerTurn = 16;
 export const viewQueriesWaitingMax = 256;

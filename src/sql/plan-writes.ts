@@ -1,5 +1,5 @@
 /** Decides which plans a read-only session or transaction refuses. A plan counts as a write unless it is known to write nothing. */
-import { isIsolationVariable } from './isolation.ts';
+import { isTransactionDefault } from './isolation.ts';
 import { dialectVariable } from './native/tenant-dialect.ts';
 import type { Plan } from './plan.ts';
 
@@ -10,7 +10,7 @@ export function mayWrite(plan: Plan): boolean {
     case 'set':
       // Only these global values are stored.
       return plan.assignments.some(
-        ({ scope, name }) => scope === 'global' && (name === dialectVariable || isIsolationVariable(name)),
+        ({ scope, name }) => scope === 'global' && (name === dialectVariable || isTransactionDefault(name)),
       );
     case 'user':
       return plan.statement.kind !== 'show-grants';

@@ -62,7 +62,7 @@ export const snapshotItems: {
     reset({ state, translator }) {
       state.settings = state.settings.cleared();
       translator.resetDialect();
-      state.settings.useTenantIsolation();
+      state.settings.useTenantDefaults();
     },
   },
   /** the current database, and the names that mean the tenant's */

@@ -7,7 +7,14 @@ import { ObError } from '../base/errors.ts';
 import { type CharacterSet, characterSet } from '../mysql/character-sets.ts';
 import { isTimeZone } from '../builtins/values/time-zones.ts';
 import { deferForeignKeysBit, writePragmas } from '../tenant/write-pragmas.ts';
-import { type IsolationLevel, isIsolationVariable, isolationVariable, parseIsolation } from './isolation.ts';
+import {
+  type IsolationLevel,
+  isIsolationVariable,
+  isolationVariable,
+  optimisticVariable,
+  parseIsolation,
+  type TransactionDefaults,
+} from './isolation.ts';
 import { lockWaitSecondsMax, sessionVariableBytesMax, sessionVariablesMax } from './limits.ts';
 import { type DialectName, dialectVariable, parseDialect } from './native/tenant-dialect.ts';
 import type { Assignment } from './plan.ts';
@@ -67,8 +74,9 @@ export class SessionSettings {
   #timeoutMs: number | undefined;
   /** of `max_execution_time`; 0: no limit of its own */
   #executionMs = 0;
-  /** the tenant's default, as it was at login or as this session has set it since */
-  tenantIsolation: IsolationLevel = 'SERIALIZABLE';
+  /** as they were at login, or as this session has set them since */
+  tenantDefaults: TransactionDefaults = { isolation: 'SERIALIZABLE', optimistic: false };
+  optimistic = false;
   #isolation: IsolationLevel = 'SERIALIZABLE';
   /** of the next transaction alone */
   #nextIsolation: IsolationLevel | undefined;
@@ -76,17 +84,20 @@ export class SessionSettings {
 
   /** `global.NAME` is the tenant's own default, where it has one. */
   variable(name: string): Cell | undefined {
+    if (name === `global.${optimisticVariable}`) return Number(this.tenantDefaults.optimistic);
     if (name.startsWith('global.'))
-      return isIsolationVariable(name.slice('global.'.length)) ? this.tenantIsolation : undefined;
+      return isIsolationVariable(name.slice('global.'.length)) ? this.tenantDefaults.isolation : undefined;
     if (name === 'transaction_read_only' || name === 'tx_read_only')
       return Number(this.#readOnlyTransactions);
     return isIsolationVariable(name) ? this.#isolation : this.#variables.get(name);
   }
 
-  /** A session variable from here on, so that it moves with the session. */
-  useTenantIsolation(): void {
-    if (this.tenantIsolation !== 'SERIALIZABLE')
-      this.assign({ scope: 'session', name: isolationVariable, value: this.tenantIsolation });
+  /** They are session variables from here on, so that they move with the session. */
+  useTenantDefaults(): void {
+    const { isolation, optimistic } = this.tenantDefaults;
+    if (isolation !== 'SERIALIZABLE')
+      this.assign({ scope: 'session', name: isolationVariable, value: isolation });
+    if (optimistic) this.assign({ scope: 'session', name: optimisticVariable, value: 1 });
   }
 
   userVariable(name: string): Cell {
@@ -111,7 +122,7 @@ export class SessionSettings {
   cleared(): SessionSettings {
     const settings = new SessionSettings();
     settings.version = this.version + 1;
-    settings.tenantIsolation = this.tenantIsolation;
+    settings.tenantDefaults = this.tenantDefaults;
     settings.useLoginCharacterSet(this.#loginCharacterSet);
     return settings;
   }
@@ -249,6 +260,9 @@ export class SessionSettings {
       case 'tx_isolation':
         this.#isolation = parseIsolation(name, value);
         return { kind: 'none' };
+      case optimisticVariable:
+        this.optimistic = switchValue(name, value);
+        return { kind: 'none' };
       case 'ob_read_consistency':
         this.weakReads = consistency(name, value) === 'WEAK';
         return { kind: 'none' };
@@ -333,6 +347,12 @@ function wholeNumber(name: string, value: Cell, min: number): number {
 }
 
 export const isOn = (value: Cell): boolean => switchValues.get(String(value).toLowerCase()) === true;
+
+/** Throws OBS_SQL_VARIABLE. */
+export const parseTransactionDefault = ({ name, value }: Assignment): Partial<TransactionDefaults> =>
+  name === optimisticVariable
+    ? { optimistic: switchValue(name, value) }
+    : { isolation: parseIsolation(name, value) };
 
 function switchValue(name: string, value: Cell): boolean {
   const on = switchValues.get(String(value).toLowerCase());

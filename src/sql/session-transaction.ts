@@ -4,11 +4,13 @@
  *
  * SERIALIZABLE takes the writer at BEGIN. The other levels take it at their first write or locking read. Until then READ
  * COMMITTED has no transaction in the engine, and REPEATABLE READ has an upgradable snapshot from its first read on.
+ *
+ * An optimistic transaction begins its writes in the engine without the writer. At SERIALIZABLE it first reads as REPEATABLE READ does.
  */
 import { isObError, ObError } from '../base/errors.ts';
-import type { EngineSession } from '../tenant/engine.ts';
+import type { EngineSession, StatementRequest, StatementResult } from '../tenant/engine.ts';
 import { ForeignKeyChecks } from './foreign-key-checks.ts';
-import { mayNameTable } from '../tenant/statement-guard.ts';
+import { firstWord, mayNameTable, mayVary } from '../tenant/statement-guard.ts';
 import { type IsolationLevel, isolationVariable } from './isolation.ts';
 import { PendingSavepoints } from './pending-savepoints.ts';
 import type { BeginPlan, EnginePlan } from './plan.ts';
@@ -40,6 +42,9 @@ export class SessionTransaction {
   /** The engine's transaction is the upgradable snapshot of REPEATABLE READ. */
   #isUpgradable = false;
   #level: IsolationLevel = 'SERIALIZABLE';
+  #isOptimistic = false;
+  /** The next transaction is taken for the retry, and is not optimistic, so that it cannot lose again. */
+  #hasConflicted = false;
   readonly #savepoints = new PendingSavepoints();
   isReadOnly = false;
   /** The client chose READ ONLY for the open transaction. A snapshot or a standby also gives a read transaction. */
@@ -71,6 +76,7 @@ export class SessionTransaction {
   resume(): void {
     this.#isDeferred = true;
     this.#level = 'READ-COMMITTED';
+    this.#isOptimistic = this.#state.settings.optimistic;
   }
 
   get isDeferred(): boolean {
@@ -79,7 +85,15 @@ export class SessionTransaction {
 
   /** Reads run as they do outside transactions. */
   get readsCommitted(): boolean {
-    return this.#isDeferred && this.#level !== 'REPEATABLE-READ';
+    return this.#isDeferred && !this.#readsSnapshot;
+  }
+
+  get #readsSnapshot(): boolean {
+    return this.#level === 'REPEATABLE-READ' || (this.#level === 'SERIALIZABLE' && this.#isOptimistic);
+  }
+
+  get isOptimistic(): boolean {
+    return this.#isOptimistic && this.engine.inTransaction;
   }
 
   /** A transaction is open that may write, and has not taken the writer. */
@@ -121,6 +135,9 @@ export class SessionTransaction {
       const left = this.reading.takeLeft();
       if (left !== undefined) await this.#afterLeft(left);
       return await call(this.engine);
+    } catch (error) {
+      this.#hasConflicted ||= isObError(error, 'OBS_TENANT_SERIALIZATION');
+      throw error;
     } finally {
       // A transaction that was ended during a call is open as far as its client knows, until it is told.
       const wasPromised = this.#promised;
@@ -134,6 +151,13 @@ export class SessionTransaction {
       if (this.#foreignKeys.waits && !this.#promised)
         await this.#foreignKeys.settle(this.engine).catch(() => undefined);
     }
+  }
+
+  /** An optimistic transaction need not repeat these reads, because any change of the schema ends it. */
+  readSchema(request: StatementRequest): Promise<StatementResult> {
+    if (!this.isOptimistic || this.hasOwnSchema) return this.call(engine => engine.execute(request));
+    const outside = this.openEngine();
+    return outside.execute(request).finally(() => outside.close());
   }
 
   /** A read that was given up may have failed and taken its transaction with it: nothing of that may run outside of it. */
@@ -172,8 +196,11 @@ export class SessionTransaction {
     this.#chosenReadOnly = readOnly || (writes !== true && readsByDefault);
     this.#level = level;
     this.#savepoints.take();
-    if (!reads && level === 'REPEATABLE-READ' && wantsSnapshot) return this.#beginSnapshot();
-    this.#isDeferred = !reads && level !== 'SERIALIZABLE' && immediate !== true;
+    this.#isOptimistic =
+      this.#state.settings.optimistic && !reads && immediate !== true && !this.#hasConflicted;
+    this.#hasConflicted &&= reads;
+    if (!reads && this.#readsSnapshot && wantsSnapshot) return this.#beginSnapshot();
+    this.#isDeferred = !reads && (level !== 'SERIALIZABLE' || this.#isOptimistic) && immediate !== true;
     if (this.#isDeferred) return;
     // Behind a proxy, the reads of a snapshot are not checked again.
     const current = this.#state.owner.purpose !== undefined && !this.#state.settings.weakReads;
@@ -196,6 +223,27 @@ export class SessionTransaction {
     }
   }
 
+  /** A transaction that begins now could run whole. Throws what BEGIN would throw. */
+  async admitsWhole(): Promise<boolean> {
+    const { settings, owner } = this.#state;
+    // Some drivers escape values differently from their first OK packet on.
+    const isSettled = this.#state.clientName === owner.clientName;
+    if (this.isOpen || !isSettled || settings.weakReads || this.forbidsWrites(false)) return false;
+    await owner.tenant.admit();
+    return owner.purpose !== 'replica' && owner.tenant.writable() && owner.tenant.lacksLease?.() !== true;
+  }
+
+  /** Shows a transaction that has run whole as open, while `answer` responds to its statements up to the COMMIT. */
+  showWhole(answer: () => void): void {
+    [this.#isDeferred, this.isReadOnly, this.locksTables, this.#hasConflicted] = [true, false, false, false];
+    try {
+      answer();
+    } finally {
+      this.#isDeferred = false;
+      this.#state.settings.dropNextTransaction();
+    }
+  }
+
   /** MySQL's implicit commit. */
   async commitOpen(): Promise<void> {
     if (this.#isDeferred) this.#state.settings.transactionEnded();
@@ -207,8 +255,12 @@ export class SessionTransaction {
   /** In a transaction that lacks the writer: takes it, or a snapshot, if the statement needs that. */
   prepareFor(plan: EnginePlan): Promise<void> | undefined {
     if (takesWriter(plan)) return this.beginWrite();
-    const needsSnapshot = this.#isDeferred && this.#level === 'REPEATABLE-READ' && mayNameTable(plan.sql);
-    return needsSnapshot ? this.#beginSnapshot() : undefined;
+    if (!this.#readsSnapshot) return undefined;
+    const { sql } = plan;
+    // A snapshot's comparison would miss the first, and always fail for the second.
+    if (this.#isOptimistic && (firstWord(sql) === 'PRAGMA' || (mayNameTable(sql) && mayVary(sql))))
+      return this.beginWrite();
+    return this.#isDeferred && mayNameTable(sql) ? this.#beginSnapshot() : undefined;
   }
 
   /** False: the engine must run this savepoint statement. */
@@ -218,10 +270,10 @@ export class SessionTransaction {
 
   async #beginSnapshot(): Promise<void> {
     try {
-      await this.call(engine => engine.begin('read', { upgradable: true }));
+      await this.call(engine => engine.begin('read', { upgradable: true, optimistic: this.#isOptimistic }));
     } catch (error) {
       // No reader is free. Holding the writer keeps the data as it is too.
-      if (isObError(error, 'OBS_TENANT_OVERLOADED')) return this.beginWrite();
+      if (isObError(error, 'OBS_TENANT_OVERLOADED')) return this.beginWrite(false);
       throw error;
     }
     this.#isDeferred = false;
@@ -233,17 +285,18 @@ export class SessionTransaction {
     this.isReadOnly = false;
     this.#chosenReadOnly = this.#state.settings.takeReadOnly();
     this.#level = this.#state.settings.isolation;
+    this.#isOptimistic = false;
     this.#savepoints.take();
     return this.beginWrite();
   }
 
-  /** Takes the writer. An open transaction stays as it is if the writer cannot be had. */
-  async beginWrite(): Promise<void> {
+  /** Takes the writer, unless `optimistic`. An open transaction stays as it is if the writer cannot be had. */
+  async beginWrite(optimistic = this.#isOptimistic): Promise<void> {
     const admitted = this.#state.owner.tenant.admit();
     if (admitted !== undefined) await admitted;
     if (this.#isUpgradable && this.#foreignKeys.waits)
       await this.call(engine => this.#foreignKeys.settle(engine));
-    const options = { lockWaitMs: this.lockWaitMs, pipelined: this.#level !== 'SERIALIZABLE' };
+    const options = { lockWaitMs: this.lockWaitMs, pipelined: this.#level !== 'SERIALIZABLE', optimistic };
     await this.call(engine => engine.begin('write', options));
     this.#isDeferred = false;
     this.#isUpgradable = false;

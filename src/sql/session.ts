@@ -5,7 +5,7 @@
  * A result is returned only after the engine has released it, so it has the engine's durability guarantee (K4). Statements
  * run one at a time; the caller must await each. The session remains usable after any error.
  */
-import { unreachable } from '../base/assert.ts';
+import { must, unreachable } from '../base/assert.ts';
 import type { Cell, Column } from '../base/cell.ts';
 import { withoutWeights } from '../base/collations.ts';
 import { isObError, ObError, reviveError } from '../base/errors.ts';
@@ -14,6 +14,7 @@ import type { DoneResult, EngineSession, StatementResult } from '../tenant/engin
 import { applyClause, runProcedure } from './client-statements.ts';
 import { executeDatabaseStatement, readDatabaseInfo } from './database-statements.ts';
 import { withInternalSession } from './internal-session.ts';
+import { encodedResultFactor, wholeTransactionBytesMax, wholeTransactionWaitShare } from './limits.ts';
 import { NamedLocks } from './named-locks.ts';
 import { dialectVariable, parseDialect, storeTenantDialect } from './native/tenant-dialect.ts';
 import type {
@@ -34,22 +35,18 @@ import { PreparedStatements } from './prepared-statements.ts';
 import { holds, privilegeOf } from './privileges.ts';
 import { withTypes } from './result-types.ts';
 import { areSteps, runSteps } from './write-steps.ts';
-import { mayNameTable } from '../tenant/statement-guard.ts';
-import {
-  isIsolationVariable,
-  parseIsolation,
-  readTenantIsolation,
-  storeTenantIsolation,
-} from './isolation.ts';
+import { mayNameTable, mayVary } from '../tenant/statement-guard.ts';
+import { isTransactionDefault, readTransactionDefaults, storeTransactionDefault } from './isolation.ts';
 import { takesWriter } from './running-read.ts';
 import type { SessionHost } from './session-host.ts';
 import { resetSession, type SessionParts } from './session-items.ts';
-import type { SessionSettings } from './session-settings.ts';
+import { parseTransactionDefault, type SessionSettings } from './session-settings.ts';
 import { type SessionOwner, SessionState } from './session-state.ts';
 import { type Progress, SessionTransaction } from './session-transaction.ts';
 import { type StatementText, StatementTranslator } from './statement-translator.ts';
 import { executeUserStatement } from './user-statements.ts';
 import { withUtf8Conversions } from './utf16-text.ts';
+import { type ClientStatement, wholePlans } from './whole-plans.ts';
 
 interface DoneAnswer {
   readonly kind: 'ok';
@@ -158,10 +155,9 @@ export class Session {
 
   /** Call at login. */
   async useTenantDefaults(): Promise<void> {
-    const reading = readTenantIsolation(this.owner.tenant.engine);
-    const [level] = await Promise.all([reading, this.translator.useTenantDialect()]);
-    this.settings.tenantIsolation = level;
-    this.settings.useTenantIsolation();
+    const reading = readTransactionDefaults(this.owner.tenant.engine);
+    [this.settings.tenantDefaults] = await Promise.all([reading, this.translator.useTenantDialect()]);
+    this.settings.useTenantDefaults();
   }
 
   /** Runs one statement. Throws `ObError`; the error is then the session's only warning. */
@@ -213,6 +209,52 @@ export class Session {
       return this.#executed(plan, result, parameters);
     } catch (failure) {
       const error = withDatabaseName(failure, this.#state.schema ?? this.#state.tenant);
+      this.#state.noteError(error);
+      throw error;
+    }
+  }
+
+  /**
+   * Commits the statements from a BEGIN to its COMMIT at once, then calls `respond` for each, with the session as it is after that
+   * statement. False: nothing has changed, and they must run one by one. `bytesMax`: the room for the encoded results.
+   */
+  async runWhole(
+    statements: readonly ClientStatement[],
+    bytesMax: number,
+    respond: (answer: StatementAnswer, index: number) => void,
+  ): Promise<boolean> {
+    const [transaction, { schemaVersion }] = [this.#transaction, this];
+    const parametersOf = (step: number) => statements[step + 1]?.parameters ?? [];
+    const requestOf = (plan: EnginePlan, step: number) => {
+      this.#mustBeAllowed(plan);
+      return { plan, ...this.#request(plan, parametersOf(step)) };
+    };
+    try {
+      this.#locks.mustNotBeLost();
+      if (!(await transaction.admitsWhole())) return false;
+      const requests = await wholePlans(this.translator, statements)
+        .then(plans => plans?.map(requestOf))
+        .catch(() => undefined);
+      if (requests === undefined) return false;
+      const whole = {
+        statements: requests,
+        bytesMax: Math.min(wholeTransactionBytesMax, Math.floor(bytesMax / encodedResultFactor)),
+        waitMs: transaction.lockWaitMs * wholeTransactionWaitShare,
+        isCurrent: () => this.schemaVersion === schemaVersion,
+      };
+      const results = await transaction.call(engine => engine.executeWhole(whole));
+      if (results === undefined) return false;
+      this.#state.clearWarnings();
+      transaction.showWhole(() => {
+        respond(plainOk, 0);
+        for (const [step, { plan }] of requests.entries()) {
+          respond(this.#executed(plan, must(results[step], 'a result'), parametersOf(step)), step + 1);
+          this.#state.clearWarnings();
+        }
+      });
+      respond(plainOk, statements.length - 1);
+      return true;
+    } catch (error) {
       this.#state.noteError(error);
       throw error;
     }
@@ -484,6 +526,12 @@ export class Session {
       lockWaitMs: this.#state.settings.lockWaitMs,
       // The engine has the last word on a statement that the dialect took for a read.
       readOnly: !mayWrite(plan),
+      needsWriter:
+        this.#transaction.isOptimistic &&
+        (plan.locking === true ||
+          (this.#state.generatedIds(plan.ids, parameters) ?? 0) > 0 ||
+          mayVary(plan.sql)),
+      hidesRowid: plan.ids === undefined,
     };
   }
 
@@ -597,12 +645,12 @@ export class Session {
       await this.owner.tenant.admit();
       return storeTenantDialect(this.owner.tenant.engine, dialect);
     }
-    if (assignment.scope === 'global' && isIsolationVariable(assignment.name)) {
-      const level = parseIsolation(assignment.name, assignment.value);
+    if (assignment.scope === 'global' && isTransactionDefault(assignment.name)) {
+      const chosen = parseTransactionDefault(assignment);
       await this.#transaction.commitOpen();
       await this.owner.tenant.admit();
-      await storeTenantIsolation(this.owner.tenant.engine, level);
-      this.settings.tenantIsolation = level;
+      await storeTransactionDefault(this.owner.tenant.engine, chosen);
+      this.settings.tenantDefaults = { ...this.settings.tenantDefaults, ...chosen };
       return;
     }
     const change = this.#state.settings.assign(assignment);
@@ -717,9 +765,7 @@ export class Session {
 
   readonly #query: SchemaQuery = async (sql, parameters = []) => {
     const rowsMax = this.#host.limits.resultRowsMax;
-    const result = await this.#transaction.call(engine =>
-      engine.execute({ sql, parameters, rowsMax, weak: true }),
-    );
+    const result = await this.#transaction.readSchema({ sql, parameters, rowsMax, weak: true });
     return result.kind === 'rows' ? result : { kind: 'rows', columns: [], rows: [] };
   };
 }

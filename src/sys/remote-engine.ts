@@ -86,6 +86,7 @@ function awaySession({ leaders, box, elsewhere }: RemoteSysOptions, internal: bo
       const answer = await leaders.ask(sysTenantId, 'the sys tenant', sysReadOp, seal(box, asked), call);
       return open(box, answer) as StatementResult;
     },
+    executeWhole: () => Promise.resolve(undefined),
     describe: refuse,
     begin: kind => (kind === 'read' ? Promise.resolve() : refuse()),
     commit: () => Promise.resolve(),

@@ -49,6 +49,21 @@ export interface StatementRequest {
   readonly requestId?: RequestId | undefined;
   /** Outside transactions, it is refused with OBS_TENANT_READ_TRANSACTION if it turns out to write. */
   readonly readOnly?: boolean;
+  /** An optimistic transaction takes the writer before this statement. */
+  readonly needsWriter?: boolean;
+  /** The client is not shown the row id of this write, so an optimistic transaction may commit with another. */
+  readonly hidesRowid?: boolean;
+}
+
+/** The statements between a BEGIN and a COMMIT that a client has sent together. */
+export interface WholeTransaction {
+  readonly statements: readonly StatementRequest[];
+  /** The limit for all texts, parameters and results. */
+  readonly bytesMax: number;
+  /** How long it waits for the writer. */
+  readonly waitMs: number;
+  /** Asked when the writer is free. False: the statements must be translated again. */
+  isCurrent(): boolean;
 }
 
 export interface RowBatch {
@@ -95,6 +110,10 @@ export type StatementResult =
     }
   | DoneResult;
 
+/** The result shows only that rows were changed. LAST_INSERT_ID(value) and warnings may show stored values. */
+export const isProvisional = (result: StatementResult): boolean =>
+  result.kind === 'done' && result.changes > 0 && !result.remembered && result.warnings === undefined;
+
 /** A statement's metadata, obtained by preparing it without running it. */
 export interface StatementDescription {
   readonly parameterCount: number;
@@ -112,6 +131,11 @@ export interface EngineSession {
   /** The engine ended the transaction and has not notified the client yet. The next call throws the reason. */
   readonly owesNotice: boolean;
   execute(request: StatementRequest): Promise<StatementResult>;
+  /**
+   * Commits a transaction as one member of a write batch. Resolves with undefined, and nothing has changed, if it must run
+   * statement by statement; every error of a statement leads to that. Rejects only if its commit cannot be acknowledged.
+   */
+  executeWhole(transaction: WholeTransaction): Promise<readonly StatementResult[] | undefined>;
   describe(sql: string): Promise<StatementDescription>;
   /** `read`: a snapshot without the writer. `write`: waits for the writer; it may continue an upgradable transaction. */
   begin(kind: 'read' | 'write', options?: BeginOptions): Promise<void>;
@@ -145,6 +169,11 @@ export interface BeginOptions {
    * writer is granted; if it fails later, the next call ends the transaction. Row counts are provisional until COMMIT.
    */
   readonly pipelined?: boolean;
+  /**
+   * An optimistic write transaction takes the writer only when a statement needs that. It ends with OBS_TENANT_SERIALIZATION
+   * unless all its results are the same when it commits. Set this also for the upgradable transaction that it continues.
+   */
+  readonly optimistic?: boolean;
 }
 
 export interface SessionOptions {

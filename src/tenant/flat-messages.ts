@@ -34,7 +34,7 @@ export function flattenRequests(requests: readonly WorkerRequest[]): FlatMessage
       flat.push(mark.read, request.id, request.tenant, request.mayLeave);
       pushStatement(flat, request.statement);
     } else if (request.kind === 'step') {
-      flat.push(mark.step, request.id, request.tenant, request.session);
+      flat.push(mark.step, request.id, request.tenant, request.session, request.hidesRowid);
       pushStatement(flat, request.statement);
     } else flat.push(request);
   }
@@ -139,6 +139,7 @@ const readStep = (values: Values): Whole<Request<'step'>> => ({
   id: values.number(),
   tenant: values.number(),
   session: values.number(),
+  hidesRowid: values.next() as boolean | undefined,
   statement: readStatement(values),
 });
 

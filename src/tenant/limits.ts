@@ -72,6 +72,12 @@ export const readSetBytesMax = 1_048_576;
 export const readSetMsMax = 200;
 /** A comparison that is still in a long loop after this counts as a change. */
 export const readSetCompareMsMax = 1_000;
+/** CPU time of the statements of a whole or optimistic transaction. A slower one takes the writer. */
+export const shortTransactionMsMax = 50;
+/** An optimistic transaction is repeated for each statement, so it takes the writer beyond these. Bytes include results. */
+export const optimisticWritesMax = 8;
+export const optimisticStatementsMax = 32;
+export const optimisticBytesMax = 65_536;
 /** Writes and write transactions waiting for a tenant's writer. */
 export const writersWaitingMax = 65_536;
 /** Messages in a row that go to a worker at once. A port delivers prompt replies without returning to the event loop. */

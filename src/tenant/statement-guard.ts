@@ -121,6 +121,12 @@ const readingWords = new Set(['SELECT', 'VALUES', 'WITH', 'EXPLAIN', 'PRAGMA']);
 /** SQLite reads a table after FROM or as `x IN table`. Those words in a literal match too, which is safe. */
 export const mayNameTable = (sql: string): boolean => /\bfrom\b|\bin\b(?!\s*\()/i.test(sql);
 
+/** The text may call a function whose value depends on the time, on chance or on the connection. */
+export const mayVary = (sql: string): boolean =>
+  /\b(?:random|randomblob|changes|total_changes|last_insert_rowid)\s*\(|\bcurrent_(?:date|time)|'now'|(?:date|time|day|epoch)\s*\(\s*\)/i.test(
+    sql,
+  );
+
 /** First word of a statement, upper case, or an empty text. */
 export function firstWord(sql: string): string {
   const first = firstToken(sql) ?? '';

@@ -80,6 +80,9 @@ export interface CopiedState {
   readonly storage: StorageState;
 }
 
+/** `recorded` is upgradable too, and keeps the results of its reads. */
+export type ReadAccess = 'read' | 'upgradable' | 'recorded';
+
 export interface TransactionStart {
   /** A deferred foreign key may be violated at COMMIT. */
   readonly mayRefuseCommit: boolean;
@@ -131,19 +134,36 @@ export interface WorkerOperations {
   /** One statement outside transactions that may write; shares its commit with its neighbours in the message. */
   write: { request: { statement: Statement; foreignKeys: boolean }; answer: StatementResult };
   describe: { request: { sql: string; internal: boolean }; answer: StatementDescription };
-  /** `upgrade` turns an `upgradable` read transaction into a write transaction, or ends it. */
+  /** `upgrade` turns an upgradable or optimistic transaction into a write transaction, or ends it. */
   begin: {
     request: {
       session: SessionHandle;
-      access: 'read' | 'upgradable' | 'write' | 'upgrade';
+      access: ReadAccess | 'write' | 'upgrade';
       foreignKeys: boolean;
     };
     answer: TransactionStart;
   };
-  /** A statement of the session's transaction. */
+  /** `hasSnapshot`: it continues the session's `recorded` transaction. */
+  beginOptimistic: {
+    request: { session: SessionHandle; foreignKeys: boolean; hasSnapshot: boolean };
+    answer: null;
+  };
+  /** A statement of the session's transaction. An optimistic one needs a free writer, and answers null if it must keep it. */
   step: {
-    request: { session: SessionHandle; statement: Statement };
-    answer: StatementResult;
+    request: { session: SessionHandle; statement: Statement; hidesRowid?: boolean | undefined };
+    answer: StatementResult | null;
+  };
+  /**
+   * Commits a transaction like a `write`, or fails without a change: the `whole` one, whose results are the answer, or else the
+   * session's optimistic one, which ends either way.
+   */
+  transaction: {
+    request: {
+      session: SessionHandle;
+      foreignKeys: boolean;
+      whole?: { readonly statements: readonly Statement[]; readonly bytesMax: number };
+    };
+    answer: readonly StatementResult[];
   };
   /** Starts a query that is read in batches. Outside transactions it gets a snapshot of its own. */
   openCursor: {

@@ -179,6 +179,10 @@ class DirectSession implements EngineSession {
     return this.#own !== undefined;
   }
 
+  executeWhole(): Promise<undefined> {
+    return Promise.resolve(undefined);
+  }
+
   get owesNotice(): boolean {
     return this.#notice !== undefined;
   }

@@ -3,7 +3,7 @@
  * at READ COMMITTED, in interleaved rounds. `--small` compares one server with PostgreSQL's local commit.
  *
  * The `Distant` figures have 1 ms of round-trip time between the clients and either side. The `First` figures are those of a
- * workload's first seconds.
+ * workload's first seconds. The `Optimistic` ones have `ob_optimistic_transactions` on.
  */
 import type { Bench, BenchContext, Figures } from './bench.ts';
 import { DelayRelay } from './delay-relay.ts';
@@ -55,7 +55,11 @@ const run = (context: BenchContext): Promise<Figures> =>
       return errors;
     };
     const clientErrors = (await measure('', sides, workloads)) + (await measure('Distant', distant, writing));
-    return { ...figures, distantDelayMs: relay.meanDelayMs, clientErrors };
+    await query(await cluster.leaderOf(benchTenant), ['SET GLOBAL ob_optimistic_transactions = ON']);
+    // sysbench retries a transaction after a conflict.
+    const optimisticConflicts =
+      (await measure('Optimistic', sides, writing)) + (await measure('DistantOptimistic', distant, writing));
+    return { ...figures, distantDelayMs: relay.meanDelayMs, clientErrors, optimisticConflicts };
   });
 
 export const oltpBench: Bench = {

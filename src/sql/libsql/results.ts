@@ -39,6 +39,11 @@ function valueText(cell: Cell, isExact: boolean): string {
     : `{"type":"float","value":${floatText(cell)}}`;
 }
 
+export function rowLine(row: readonly Cell[], columns: readonly Column[]): string {
+  const isExact = columns[0]?.isExact === true;
+  return `[${row.map(cell => valueText(cell, isExact)).join()}]`;
+}
+
 /** The JSON of all large results that are being built. */
 let encodingBytes = 0;
 
@@ -47,7 +52,6 @@ export async function rowLines(
   answer: RowsAnswer,
   { want_rows, bytesMax }: LibsqlOptions,
 ): Promise<string[]> {
-  const isExact = answer.columns[0]?.isExact === true;
   const lines: string[] = [];
   let [bytes, counted] = [0, 0];
   try {
@@ -57,7 +61,7 @@ export async function rowLines(
         const isHuge = row.some(
           cell => (typeof cell === 'string' || cell instanceof Uint8Array) && cell.length > bytesMax,
         );
-        const line = isHuge ? '' : `[${row.map(cell => valueText(cell, isExact)).join()}]`;
+        const line = isHuge ? '' : rowLine(row, answer.columns);
         bytes += Buffer.byteLength(line) + 1;
         if (isHuge || bytes > bytesMax) throw new ObError('OBS_LIBSQL_RESPONSE_TOO_LARGE');
         lines.push(line);

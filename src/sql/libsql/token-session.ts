@@ -2,16 +2,23 @@
  * Serves the command of `mysql/libsql-command.ts` in the session of a tenant token, by SQLite's rules where they differ from MySQL's.
  * A token's session runs no other command.
  */
-import { ObError } from '../../base/errors.ts';
-import { type LibsqlOptions, libsqlOptionsOf, libsqlTextOf } from '../../mysql/libsql-command.ts';
+import { isObError, ObError } from '../../base/errors.ts';
+import {
+  type LibsqlOptions,
+  libsqlOptionsOf,
+  libsqlTextOf,
+  wholeSeparator,
+} from '../../mysql/libsql-command.ts';
 import type { Clock } from '../../platform/clock.ts';
 import { exactMark } from '../../tenant/engine.ts';
 import { tokenCheckMs } from '../limits.ts';
 import { dialectVariable } from '../native/tenant-dialect.ts';
 import { mayWrite } from '../plan-writes.ts';
-import type { Session } from '../session.ts';
+import type { Session, StatementAnswer } from '../session.ts';
+import type { SessionHost } from '../session-host.ts';
 import { readUser } from '../users.ts';
-import { describedColumns, parametersOf, rowLines } from './results.ts';
+import type { ClientStatement } from '../whole-plans.ts';
+import { describedColumns, parametersOf, rowLine, rowLines } from './results.ts';
 import {
   argumentsOf,
   headOf,
@@ -29,11 +36,14 @@ const noText: NumberedText = { sql: '', names: [], uses: [] };
 export class TokenSession {
   readonly #session: Session;
   readonly #clock: Clock;
+  /** As it was at login, like the connection's. */
+  readonly #commandBytesMax: number;
   #checkedAt: number;
 
-  constructor(session: Session, clock: Clock) {
+  constructor(session: Session, { clock, limits }: SessionHost) {
     this.#session = session;
     this.#clock = clock;
+    this.#commandBytesMax = limits.statementBytesMax;
     this.#checkedAt = clock.now();
   }
 
@@ -46,6 +56,7 @@ export class TokenSession {
     if (settings.dialect !== 'sqlite')
       settings.assign({ scope: 'session', name: dialectVariable, value: 'sqlite' });
     const source = { text: libsqlTextOf(payload).toString(), textIsBytes: false };
+    if (options.whole !== undefined) return this.#executeWhole(source.text, options);
     const [text = '', second] = await this.#session.translator.split(source);
     if (second !== undefined) throw new ObError('OBS_SQL_ONE_STATEMENT');
     if (options.describes === true) return [JSON.stringify(await this.#describe(text))];
@@ -94,13 +105,55 @@ export class TokenSession {
     const before = state.totalChanges;
     const answer =
       text.sql === '' ? undefined : await session.run({ text: text.sql, textIsBytes: false }, parameters);
+    const head = this.#head(answer, before);
+    return answer?.kind === 'rows' ? head.concat(await rowLines(answer, options)) : head;
+  }
+
+  /** The lines of the columns and the counts. `changesBefore`: the session's total before the statement. */
+  #head(answer: StatementAnswer | undefined, changesBefore: number): string[] {
+    const { state } = this.#session.parts;
     const hasRows = answer?.kind === 'rows';
     const counts = {
-      affected_row_count: state.totalChanges - before,
+      affected_row_count: state.totalChanges - changesBefore,
       last_insert_rowid: hasRows && answer.written === undefined ? null : String(state.lastInsertId),
     };
-    const head = [JSON.stringify(describedColumns(hasRows ? answer.columns : [])), JSON.stringify(counts)];
-    return hasRows ? head.concat(await rowLines(answer, options)) : head;
+    return [JSON.stringify(describedColumns(hasRows ? answer.columns : [])), JSON.stringify(counts)];
+  }
+
+  /** Returns no lines if the statements must run one by one. */
+  async #executeWhole(script: string, options: LibsqlOptions): Promise<readonly string[]> {
+    const { whole = [], bytesMax } = options;
+    if (whole.length === 0) {
+      await this.#session.owner.tenant.admit();
+      return [String(this.#commandBytesMax)];
+    }
+    const statements: ClientStatement[] = [];
+    let from = 0;
+    try {
+      for (const { length, ...given } of whole) {
+        const source = { text: script.slice(from, from + length), textIsBytes: false };
+        from += length + wholeSeparator.length;
+        const [text = '', second] = await this.#session.translator.split(source);
+        if (second !== undefined) return [];
+        const control = transactionStatement(text, headOf(text));
+        const numbered = control === 'COMMIT' ? { ...noText, sql: control } : await this.#rewrite(text);
+        const parameters = parametersOf(argumentsOf(numbered, { ...options, ...given }));
+        statements.push({ text: numbered.sql, textIsBytes: false, parameters });
+      }
+    } catch (error) {
+      if (isObError(error)) return [];
+      throw error;
+    }
+    const { state } = this.#session.parts;
+    const results: string[] = [];
+    let before = state.totalChanges;
+    await this.#session.runWhole(statements, bytesMax, (answer, index) => {
+      const isWanted = answer.kind === 'rows' && whole[index]?.want_rows !== false;
+      const rows = isWanted ? answer.rows.map(row => rowLine(row, answer.columns)) : [];
+      results.push(this.#head(answer, before).concat(rows).join('\n'));
+      before = state.totalChanges;
+    });
+    return [results.join('\n\n')];
   }
 
   async #describe(text: string): Promise<object> {

@@ -14,6 +14,7 @@ import type {
   StatementDescription,
   StatementRequest,
   StatementResult,
+  WholeTransaction,
 } from '../engine.ts';
 import { EngineTransaction, stateError, type TransactionHost } from './engine-transaction.ts';
 import { ask, askAgain, ignored } from './gated-requests.ts';
@@ -29,8 +30,6 @@ import type { SessionHandle, Statement } from '../worker-messages.ts';
 export interface SessionHost extends TransactionHost {
   readonly tenant: string;
   beginCall(isClient: boolean): void;
-  /** Returns the current leader term, or undefined on a follower, whose replies may be stale. */
-  term(): number | undefined;
   forget(session: TenantSession): void;
   /** Throws OBS_TENANT_OVERLOADED. */
   startLongRead(order: Omit<LongReadOrder, 'path'>, limitMs: number): LongRead;
@@ -96,7 +95,8 @@ export class TenantSession implements EngineSession {
     if (this.#isFree && !isLarge && !readOnly && !startsAsRead(sql))
       return this.#writeNow(statement, request.timeoutMs);
     const run: Run = () => {
-      if (this.inTransaction) return this.#transaction.step(statement, this.#claimOf(weak), this.#limit);
+      if (this.inTransaction)
+        return this.#transaction.step(statement, this.#claimOf(weak), this.#limit, request);
       return readOnly || startsAsRead(sql)
         ? this.#read(statement, weak, readOnly, limitMs)
         : this.#write(statement);
@@ -142,6 +142,14 @@ export class TenantSession implements EngineSession {
   #throwIfEnded(): void {
     this.#transaction.throwNotice();
     if (this.#limit.reason !== undefined) throw this.#limit.reason;
+  }
+
+  executeWhole(transaction: WholeTransaction): Promise<readonly StatementResult[] | undefined> {
+    const [internal, pragmas] = [this.#internal, this.#pragmas?.()];
+    const statements = transaction.statements.map(
+      ({ sql, parameters, rowsMax }): Statement => ({ sql, parameters, rowsMax, internal, pragmas }),
+    );
+    return this.#inOrder(() => this.#transaction.runWhole(statements, transaction, this.#foreignKeys));
   }
 
   describe(sql: string): Promise<StatementDescription> {

@@ -3,17 +3,24 @@
  * the notice that its client gets if the engine ends it.
  *
  * The worker runs a tenant's requests in order, so the writer is passed on as soon as the request that frees it is sent. That
- * requires a request that cannot leave the transaction open.
+ * requires a request that cannot leave the transaction open. A whole or optimistic transaction takes only shared turns, like a
+ * single write.
  */
 import { assert } from '../../base/assert.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import type { Clock, Timer } from '../../platform/clock.ts';
-import type { BeginOptions, StatementResult } from '../engine.ts';
+import {
+  type BeginOptions,
+  isProvisional,
+  type StatementRequest,
+  type StatementResult,
+  type WholeTransaction,
+} from '../engine.ts';
 import { ask, askAgain, ignored, type RequestHost } from './gated-requests.ts';
 import type { StatementLimit } from '../isolation/statement-limit.ts';
 import { EndedTransaction, PendingAnswer, UndoneAnswer, UntoldStep } from './pending-answer.ts';
 import { firstWord } from '../statement-guard.ts';
-import type { SessionHandle, Statement, TransactionStart } from '../worker-messages.ts';
+import type { SessionHandle, Statement, TransactionStart, WorkerOperations } from '../worker-messages.ts';
 import { deferForeignKeysBit } from '../write-pragmas.ts';
 import type { Settled } from './worker-pool.ts';
 import type { WriterQueue, WriterTurn } from './writer-queue.ts';
@@ -23,6 +30,8 @@ export interface TransactionHost extends RequestHost {
   readonly clock: Clock;
   readonly limits: { readonly lockWaitMs: number; readonly idleInTransactionMs: number };
   refuseWrites(): void;
+  /** Returns the current leader term, or undefined on a follower, whose replies may be stale. */
+  term(): number | undefined;
 }
 
 interface Reading {
@@ -41,12 +50,21 @@ interface Writing {
   mayDeferKeys: boolean;
 }
 
+interface Optimistic {
+  readonly kind: 'optimistic';
+  readonly pipelined: boolean;
+  readonly lockWaitMs: number;
+  readonly foreignKeys: boolean;
+}
+
+type Open = Reading | Writing | Optimistic;
+
 export class EngineTransaction {
   readonly #host: TransactionHost;
   readonly #session: SessionHandle;
   readonly #internal: boolean;
   readonly #idleMs: number;
-  #open: Reading | Writing | undefined;
+  #open: Open | undefined;
   /** The error for the client's next call, if the engine ended its transaction. */
   #notice: ObError | undefined;
   #idleTimer: Timer | undefined;
@@ -66,7 +84,7 @@ export class EngineTransaction {
   }
 
   get writes(): boolean {
-    return this.#open?.kind === 'write';
+    return this.#open !== undefined && this.#open.kind !== 'read';
   }
 
   get isUpgradable(): boolean {
@@ -84,11 +102,11 @@ export class EngineTransaction {
   }
 
   async beginRead(
-    { mayWantWriter = false, upgradable = false }: BeginOptions,
+    { mayWantWriter = false, upgradable = false, optimistic = false }: BeginOptions,
     claim: number | undefined,
   ): Promise<void> {
     if (this.isOpen) throw stateError('that no transaction is open');
-    const access = upgradable ? 'upgradable' : 'read';
+    const access = upgradable ? (optimistic ? 'recorded' : 'upgradable') : 'read';
     const session = this.#session;
     try {
       await askAgain(this.#host, 'begin', { session, access, foreignKeys: false }, claim);
@@ -101,12 +119,24 @@ export class EngineTransaction {
   }
 
   /** An upgradable transaction stays open if it cannot acquire the writer. */
-  async beginWrite({ lockWaitMs, pipelined = false }: BeginOptions, foreignKeys: boolean): Promise<void> {
+  async beginWrite(options: BeginOptions, foreignKeys: boolean): Promise<void> {
     const host = this.#host;
+    const { lockWaitMs = host.limits.lockWaitMs, pipelined = false } = options;
     if (this.isOpen && !this.isUpgradable) throw stateError('that no transaction is open');
+    if (options.optimistic !== true) return this.#takeWriter({ lockWaitMs, pipelined, foreignKeys });
     host.refuseWrites();
-    const turn = await this.#writerTurn(lockWaitMs ?? host.limits.lockWaitMs);
+    const request = { session: this.#session, foreignKeys, hasSnapshot: this.isOpen };
+    host.channel.send('beginOptimistic', request, ignored);
+    this.#open = { kind: 'optimistic', pipelined, lockWaitMs, foreignKeys };
+  }
+
+  async #takeWriter({ lockWaitMs, pipelined, foreignKeys }: Omit<Optimistic, 'kind'>): Promise<void> {
+    const host = this.#host;
+    host.refuseWrites();
+    const turn = await this.#writerTurn(lockWaitMs);
     try {
+      // An optimistic transaction may have been ended while it waited.
+      this.throwNotice();
       host.refuseWrites();
     } catch (error) {
       turn.release();
@@ -151,18 +181,57 @@ export class EngineTransaction {
     }
   }
 
-  async step(
+  step(
     statement: Statement,
     claim: number | undefined,
     limit: StatementLimit,
+    request: StatementRequest,
   ): Promise<StatementResult> {
     const open = this.#open;
     assert(open !== undefined, 'a step runs in a transaction');
+    if (open.kind === 'optimistic') return this.#stepOptimistic(open, statement, claim, limit, request);
+    // Only an optimistic step is answered with null.
+    return this.#step(open, statement, claim, limit) as Promise<StatementResult>;
+  }
+
+  /** The transaction stays optimistic if it cannot acquire the writer. */
+  async #stepOptimistic(
+    open: Optimistic,
+    statement: Statement,
+    claim: number | undefined,
+    limit: StatementLimit,
+    request: StatementRequest,
+  ): Promise<StatementResult> {
+    try {
+      const attempt = () => this.#step(open, statement, claim, limit, request.hidesRowid);
+      const result = request.needsWriter === true ? null : await this.#inSharedTurn(open.lockWaitMs, attempt);
+      if (result !== null) return result;
+      await this.#takeWriter(open);
+    } catch (error) {
+      try {
+        this.#host.refuseWrites();
+      } catch (refusal) {
+        this.end(endedBy(refusal as ObError), false);
+      }
+      this.throwNotice();
+      throw error;
+    }
+    this.throwNotice();
+    return this.step(statement, claim, limit, request);
+  }
+
+  async #step(
+    open: Open,
+    statement: Statement,
+    claim: number | undefined,
+    limit: StatementLimit,
+    hidesRowid?: boolean,
+  ): Promise<StatementResult | null> {
     if (open.kind === 'write')
       open.mayDeferKeys ||=
         ((statement.pragmas ?? 0) & deferForeignKeysBit) !== 0 || definingWords.has(firstWord(statement.sql));
     try {
-      return await this.#sendStep(statement, claim, limit, open);
+      return await this.#sendStep({ session: this.#session, statement, hidesRowid }, claim, limit, open);
     } catch (error) {
       if (error instanceof EndedTransaction) {
         this.#ended(open);
@@ -176,7 +245,7 @@ export class EngineTransaction {
       if (!(error instanceof UntoldStep)) throw error;
       // The statement's changes are in the transaction, so a client that retried it would apply them twice. Internal
       // callers roll back after any error, and follow this one's redirect.
-      if (open.kind === 'write' && !this.#internal) this.end(endedBy(error.reason), false);
+      if (open.kind !== 'read' && !this.#internal) this.end(endedBy(error.reason), false);
       this.throwNotice();
       throw error.reason;
     }
@@ -187,23 +256,23 @@ export class EngineTransaction {
    * provisional anyway: COMMIT waits for them, and an undo ends the transaction. Rows, errors and "no row matched" are reads.
    */
   #sendStep(
-    statement: Statement,
+    request: WorkerOperations['step']['request'],
     claim: number | undefined,
     limit: StatementLimit,
-    open: Reading | Writing,
-  ): Promise<StatementResult> {
+    open: Open,
+  ): Promise<StatementResult | null> {
     const host = this.#host;
-    const request = { session: this.#session, statement };
     if (open.kind === 'read') return ask(host, 'step', request, claim, limit);
     return new Promise((resolve, reject) => {
       const pending = new PendingAnswer(host, 'step', claim, { resolve, reject });
-      const settle = (settled: Settled<StatementResult>) => {
+      const settle = (settled: Settled<StatementResult | null>) => {
         const isCurrent = open.pipelined && claim !== undefined && host.outdated(claim) === undefined;
-        if (isCurrent && host.pipeline.hasRoom && settled.kind === 'answer' && isProvisional(settled.value))
-          resolve(settled.value);
+        const isEarly = (result: StatementResult | null) =>
+          result === null || (isCurrent && host.pipeline.hasRoom && isProvisional(result));
+        if (settled.kind === 'answer' && isEarly(settled.value)) resolve(settled.value);
         else pending.settle(settled);
       };
-      host.channel.send('step', request, { settle, limit, holdsWriter: true });
+      host.channel.send('step', request, { settle, limit, holdsWriter: open.kind === 'write' });
     });
   }
 
@@ -215,8 +284,80 @@ export class EngineTransaction {
     this.throwNotice();
   }
 
+  async runWhole(
+    statements: readonly Statement[],
+    transaction: WholeTransaction,
+    foreignKeys: boolean,
+  ): Promise<readonly StatementResult[] | undefined> {
+    if (this.isOpen) throw stateError('that no transaction is open');
+    let mayHaveCommitted = false;
+    try {
+      return await this.#inSharedTurn(transaction.waitMs, async () => {
+        if (!transaction.isCurrent()) return undefined;
+        const whole = { statements, bytesMax: transaction.bytesMax };
+        return this.#sendBatched({ session: this.#session, foreignKeys, whole }, () => {
+          mayHaveCommitted = true;
+        });
+      });
+    } catch (error) {
+      if (!(error instanceof UndoneAnswer) && mayHaveCommitted) throw error;
+      if (error instanceof UndoneAnswer && error.reason.code === 'OBS_TENANT_OUTCOME_UNKNOWN')
+        throw error.reason;
+      return undefined;
+    }
+  }
+
+  /** It ends whatever the outcome, so an error must not invite the client to send COMMIT again. */
+  async #commitOptimistic(open: Optimistic): Promise<void> {
+    try {
+      await this.#inSharedTurn(open.lockWaitMs, () => {
+        this.#ended(open);
+        return this.#sendBatched({ session: this.#session, foreignKeys: open.foreignKeys });
+      });
+    } catch (error) {
+      if (isObError(error, 'OBS_TENANT_LOCK_WAIT'))
+        this.end(new ObError('OBS_TENANT_SERIALIZATION', { why: 'another kept the writer too long' }), false);
+      else if (isObError(error)) this.end(endedBy(error), false);
+      this.throwNotice();
+      throw error instanceof UndoneAnswer ? error.reason : error;
+    }
+  }
+
+  /** A failure shows no data, so it waits for no commit. `onRun`: the worker has committed it. */
+  #sendBatched(
+    request: WorkerOperations['transaction']['request'],
+    onRun?: () => void,
+  ): Promise<readonly StatementResult[]> {
+    const host = this.#host;
+    return new Promise((resolve, reject) => {
+      const pending = new PendingAnswer(host, 'transaction', host.term(), { resolve, reject });
+      const settle = (settled: Settled<readonly StatementResult[]>) => {
+        if (settled.kind === 'failure') return reject(settled.error);
+        onRun?.();
+        pending.settle(settled);
+      };
+      host.channel.send('transaction', request, { settle });
+    });
+  }
+
+  /** Calls `send` when the writer is free, unless the transaction or the session has ended by then. `send` must not throw. */
+  #inSharedTurn<Value>(waitMs: number, send: () => Promise<Value>): Promise<Value> {
+    return new Promise((resolve, reject) => {
+      if (this.#closedBy !== undefined) throw this.#closedBy;
+      this.#host.refuseWrites();
+      const grant = () => {
+        const ending = this.#closedBy ?? this.#notice;
+        if (ending === undefined) resolve(send());
+        else reject(ending);
+      };
+      this.#cancelWait = reject;
+      this.#host.writers.shared(waitMs, grant, reject);
+    });
+  }
+
   async commit(): Promise<void> {
     const open = this.#open;
+    if (open?.kind === 'optimistic') return this.#commitOptimistic(open);
     // Each read has waited for what it saw, so there is nothing left to confirm.
     if (open?.kind !== 'write') return this.rollback();
     const { channel, pipeline } = this.#host;
@@ -247,7 +388,7 @@ export class EngineTransaction {
     const open = this.#open;
     if (open === undefined) throw stateError('an open transaction');
     const request = { session: this.#session };
-    if (open.kind === 'read') {
+    if (open.kind !== 'write') {
       this.#host.channel.send('rollback', request, ignored);
       return this.#ended(open);
     }
@@ -288,7 +429,7 @@ export class EngineTransaction {
     this.#idleTimer = undefined;
   }
 
-  #ended(transaction: Reading | Writing): void {
+  #ended(transaction: Open): void {
     if (this.#open === transaction) this.#open = undefined;
     if (transaction.kind === 'write') transaction.turn.release();
   }
@@ -311,10 +452,6 @@ export class EngineTransaction {
 
 /** Only these can add a foreign key. */
 const definingWords: ReadonlySet<string> = new Set(['CREATE', 'ALTER']);
-
-/** LAST_INSERT_ID(value) and warnings may show stored values. */
-const isProvisional = (result: StatementResult): boolean =>
-  result.kind === 'done' && result.changes > 0 && !result.remembered && result.warnings === undefined;
 
 const endedBy = (reason: ObError): ObError =>
   new ObError('OBS_TENANT_TRANSACTION_ENDED', { why: reason.message }, reason);

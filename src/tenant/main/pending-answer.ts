@@ -59,7 +59,8 @@ export class PendingAnswer<Name extends OperationName>
 
   release(refusal?: ObError): void {
     const settled = must(this.#settled, 'an answer is released after it came');
-    const isKept = (this.#waited || refusal !== undefined) && this.#kind === 'write';
+    const commits = this.#kind === 'write' || this.#kind === 'transaction';
+    const isKept = (this.#waited || refusal !== undefined) && commits;
     const outdated =
       (this.#claim === undefined || isKept ? undefined : this.#host.outdated(this.#claim)) ?? refusal;
     if (settled.kind === 'answer') {

@@ -276,7 +276,7 @@ export class WorkerPool {
     const id = this.#pending.add(settler as Settler<never>);
     if (kind === 'write') addWrite(line.outgoing, tenant, id, request as WriteRequest);
     else line.outgoing.push({ ...request, kind, id, tenant } as unknown as WorkerRequest);
-    line.hasWrites ||= kind === 'write';
+    line.hasWrites ||= kind === 'write' || kind === 'transaction';
     line.holdsWriter ||= settler.holdsWriter === true;
     if (tenant === line.longTenant && kind === 'read') sendOvertaking(line, line.outgoing.length - 1);
     this.#flush(line);

@@ -4,7 +4,7 @@
  */
 import type { Cell } from '../../base/cell.ts';
 import { ObError } from '../../base/errors.ts';
-import type { Parameter } from '../engine.ts';
+import type { Parameter, StatementResult } from '../engine.ts';
 
 const int64Max = 2n ** 63n - 1n;
 const int64Min = -(2n ** 63n);
@@ -67,3 +67,6 @@ export function rowBytes(row: readonly Parameter[]): number {
   }
   return bytes;
 }
+
+export const resultBytes = (result: StatementResult): number =>
+  result.kind === 'rows' ? result.rows.reduce((bytes, row) => bytes + rowBytes(row), 0) : 0;

@@ -7,7 +7,8 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { isObError } from '../../base/errors.ts';
-import { bindable, rowBytes } from './cells.ts';
+import { bindable, resultBytes, rowBytes } from './cells.ts';
+import type { StatementResult } from '../engine.ts';
 import { withDeadline } from '../isolation/interrupt-check.ts';
 import {
   readSetCompareMsMax,
@@ -22,22 +23,37 @@ import { mayNameTable, type StatementKind } from '../statement-guard.ts';
 import type { GuardedStatement } from './write-batch.ts';
 import type { Statement } from '../worker-messages.ts';
 
+interface Read extends GuardedStatement {
+  readonly shown: StatementResult | undefined;
+}
+
 export class ReadSet {
+  readonly #keepsResults: boolean;
   /** Undefined once the reads are too many to repeat. */
-  #reads: GuardedStatement[] | undefined = [];
+  #reads: Read[] | undefined = [];
   #bytes = 0;
   #ms = 0;
 
+  /** `keepsResults`: reads are compared with what the client was shown, and one that failed cannot be compared. */
+  constructor(keepsResults: boolean) {
+    this.#keepsResults = keepsResults;
+  }
+
   /** Runs a read of the transaction. */
-  record<Result>(statement: Statement, kind: StatementKind, run: () => Result): Result {
-    if (this.#reads === undefined || !mayNameTable(statement.sql)) return run();
+  record(statement: Statement, kind: StatementKind, run: () => StatementResult): StatementResult {
+    const reads = this.#reads;
+    if (reads === undefined || !mayNameTable(statement.sql)) return run();
+    // Until the read has succeeded.
+    if (this.#keepsResults) this.giveUp();
     const before = process.threadCpuUsage();
     const result = run();
     const { user, system } = process.threadCpuUsage(before);
-    this.#reads.push({ statement, kind });
+    this.#reads = reads;
+    reads.push({ statement, kind, shown: this.#keepsResults ? result : undefined });
+    if (this.#keepsResults) this.#bytes += resultBytes(result);
     this.#bytes += statement.sql.length + rowBytes(statement.parameters);
     this.#ms += (user + system) / 1_000;
-    if (this.#reads.length > readSetStatementsMax || this.#bytes > readSetBytesMax || this.#ms > readSetMsMax)
+    if (reads.length > readSetStatementsMax || this.#bytes > readSetBytesMax || this.#ms > readSetMsMax)
       this.giveUp();
     return result;
   }
@@ -46,7 +62,7 @@ export class ReadSet {
     this.#reads = undefined;
   }
 
-  /** Both sides run now, so that a condition on the current time does not count as a change. */
+  /** Without kept results both sides run now, so that a condition on the current time does not count as a change. */
   isSameOn(snapshot: SqlConnection, current: SqlConnection): boolean {
     try {
       // The tables may have grown since the reads were timed.
@@ -61,13 +77,10 @@ export class ReadSet {
   }
 }
 
-function isSame(
-  { statement, kind }: GuardedStatement,
-  snapshot: SqlConnection,
-  current: SqlConnection,
-): boolean {
+function isSame({ statement, kind, shown }: Read, snapshot: SqlConnection, current: SqlConnection): boolean {
   const bound = bindable(statement.parameters);
-  const prepared = [snapshot, current].map(connection => connection.statement(statement.sql, kind));
-  const [before, now] = prepared.map(each => each.run(bound, statement.rowsMax, streamFromBytes));
-  return before?.kind === 'rows' && now?.kind === 'rows' && isDeepStrictEqual(before.rows, now.rows);
+  const runOn = (connection: SqlConnection): StatementResult =>
+    connection.statement(statement.sql, kind).run(bound, statement.rowsMax, streamFromBytes);
+  const [before, now] = [shown ?? runOn(snapshot), runOn(current)];
+  return before.kind === 'rows' && now.kind === 'rows' && isDeepStrictEqual(before.rows, now.rows);
 }

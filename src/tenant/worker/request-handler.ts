@@ -8,7 +8,13 @@
 import { assert, must, unreachable } from '../../base/assert.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import { beginStatement } from '../isolation/interrupt-check.ts';
-import { batchBytesMax, batchStatementsMax, writerCacheKibibytesMin } from '../limits.ts';
+import {
+  batchBytesMax,
+  batchStatementsMax,
+  optimisticBytesMax,
+  optimisticWritesMax,
+  writerCacheKibibytesMin,
+} from '../limits.ts';
 import { statementError } from '../sqlite-errors.ts';
 import { type NumberedCommit, TenantCore } from './tenant-core.ts';
 import {
@@ -22,7 +28,7 @@ import {
   type WorkerRequest,
   type WriteRun,
 } from '../worker-messages.ts';
-import type { GuardedStatement } from './write-batch.ts';
+import type { BatchMember } from './write-batch.ts';
 
 export class TenantRequestHandler {
   readonly #tenant: number;
@@ -30,7 +36,7 @@ export class TenantRequestHandler {
   #core: TenantCore | undefined;
   #cacheKibibytes = writerCacheKibibytesMin;
   /** The writes of the current message that have not run yet. */
-  #runs: WriteRun[] = [];
+  #runs: Gathered[] = [];
   #writes = 0;
   #writesBytes = 0;
 
@@ -46,14 +52,17 @@ export class TenantRequestHandler {
     if (this.#core !== undefined) this.#core.cacheKibibytes = kibibytes;
   }
 
-  /** Reads run at once, before the writes that came with them; writes wait for their batch. */
+  /** Reads and the statements of transactions run at once, before the writes that came with them; writes wait for their batch. */
   handle(request: WorkerRequest): void {
     switch (request.kind) {
       case 'writes':
+      case 'transaction':
         this.#gather(request);
         return;
       case 'read':
       case 'describe':
+      case 'beginOptimistic':
+      case 'step':
         this.#serve(request);
         return;
       default:
@@ -91,22 +100,38 @@ export class TenantRequestHandler {
     }
   }
 
-  #gather(run: WriteRun): void {
-    const count = run.ids.length;
-    const fits = this.#writes + count <= batchStatementsMax && this.#writesBytes + run.bytes <= batchBytesMax;
+  #gather(run: Gathered): void {
+    const count =
+      run.kind === 'writes' ? run.ids.length : (run.whole?.statements.length ?? optimisticWritesMax);
+    const bytes = run.kind === 'writes' ? run.bytes : (run.whole?.bytesMax ?? optimisticBytesMax);
+    const fits = this.#writes + count <= batchStatementsMax && this.#writesBytes + bytes <= batchBytesMax;
     if (!fits) this.flush();
     this.#runs.push(run);
     this.#writes += count;
-    this.#writesBytes += run.bytes;
+    this.#writesBytes += bytes;
   }
 
-  #runWrites(runs: readonly WriteRun[], foreignKeys: boolean): void {
+  #runWrites(runs: readonly Gathered[], foreignKeys: boolean): void {
     const core = must(this.#core, 'an open tenant');
-    const batch: GuardedStatement[] = [];
+    const batch: BatchMember[] = [];
     const owners: number[] = [];
-    for (const run of runs) this.#guard(run, batch, owners);
+    const ending: TransactionRequest[] = [];
+    for (const run of runs) {
+      if (run.kind === 'writes') this.#guard(run, batch, owners);
+      else {
+        const sequence = batch.length === 0 ? core.visibleSequence : undefined;
+        const runInBatch = () => {
+          core.refuseIfDamaged();
+          return core.runner.runInBatch(run, sequence);
+        };
+        batch.push({ kind: 'transaction', run: runInBatch });
+        owners.push(run.id);
+        if (run.whole === undefined) ending.push(run);
+      }
+    }
     if (batch.length === 0) return;
     const { outcomes, transactions } = core.runner.write(batch, foreignKeys);
+    for (const { session } of ending) core.runner.rollback(session);
     try {
       this.#capture(Math.max(1, transactions));
     } catch (error) {
@@ -121,6 +146,8 @@ export class TenantRequestHandler {
       const outcome = must(outcomes[index], 'an outcome');
       const id = must(owners[index], 'the request of an outcome');
       if (outcome.kind === 'failed') this.#fail(id, outcome.error);
+      else if (outcome.kind === 'committed')
+        this.#answer(id, ending.some(each => each.id === id) ? [] : outcome.results);
       else if (outcome.result.kind === 'rows' || outcome.result.remembered || outcome.result.warnings)
         this.#answer(id, outcome.result);
       else {
@@ -135,7 +162,7 @@ export class TenantRequestHandler {
   }
 
   /** Adds the statements of a run to a batch, with the requests they belong to; those the guard refuses are answered. */
-  #guard(run: WriteRun, batch: GuardedStatement[], owners: number[]): void {
+  #guard(run: WriteRun, batch: BatchMember[], owners: number[]): void {
     const { sql, rowsMax, internal, pragmas, ids, parameters } = run;
     const core = must(this.#core, 'an open tenant');
     try {
@@ -213,9 +240,12 @@ export class TenantRequestHandler {
         return core.runner.describe(request.sql, request.internal);
       case 'begin':
         return begin(core, request);
+      case 'beginOptimistic':
+        core.runner.beginOptimistic(request);
+        return null;
       case 'step':
         if (!request.statement.internal) core.refuseIfDamaged();
-        return core.runner.step(request.session, request.statement);
+        return core.runner.step(request.session, request.statement, core.visibleSequence, request.hidesRowid);
       case 'openCursor':
         if (!request.inTransaction) core.beginRead(request.session);
         return core.runner.openCursor(request.session, request.statement, !request.inTransaction);
@@ -229,7 +259,7 @@ export class TenantRequestHandler {
         if (core.runner.commit(request.session, request.isFinal)) this.#capture(1);
         return null;
       case 'rollback':
-        if (core.runner.has(request.session)) core.runner.rollback(request.session);
+        core.runner.rollback(request.session);
         return null;
       case 'apply':
         return core.apply(request.chunk);
@@ -314,12 +344,12 @@ export class TenantRequestHandler {
 
 function begin(core: TenantCore, request: WorkerOperations['begin']['request']): TransactionStart {
   const { session, access, foreignKeys } = request;
-  if (access === 'read' || access === 'upgradable') {
-    core.beginRead(session, access === 'upgradable');
+  if (access !== 'write' && access !== 'upgrade') {
+    core.beginRead(session, access);
     return { mayRefuseCommit: false };
   }
-  if (access === 'upgrade') core.runner.endForUpgrade(session, core.visibleSequence);
-  core.runner.beginWrite(session, foreignKeys);
+  if (access === 'upgrade') core.runner.upgrade(session, foreignKeys, core.visibleSequence);
+  else core.runner.beginWrite(session, foreignKeys);
   return { mayRefuseCommit: core.runner.mayRefuseCommit };
 }
 
@@ -331,6 +361,8 @@ function copy(core: TenantCore, { end, readersWaitMs }: WorkerOperations['copy']
     : core.runner.withoutSnapshots(core.visibleSequence, work);
 }
 
-/** Everything but writes, which are gathered. */
-type SingleRequest = Exclude<WorkerRequest, WriteRun>;
+type TransactionRequest = Extract<WorkerRequest, { readonly kind: 'transaction' }>;
+/** The requests that share commits. */
+type Gathered = WriteRun | TransactionRequest;
+type SingleRequest = Exclude<WorkerRequest, Gathered>;
 type Answer = WorkerOperations[OperationName]['answer'];

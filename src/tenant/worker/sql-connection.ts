@@ -75,6 +75,11 @@ export class SqlConnection {
     return this.connection.inTransaction;
   }
 
+  get schemaVersion(): number {
+    this.#followSchema();
+    return this.#schema;
+  }
+
   statement(sql: string, kind: StatementKind): PreparedStatement {
     if (kind === 'schema' || kind === 'alone') this.#triggers.remove();
     this.#followSchema();

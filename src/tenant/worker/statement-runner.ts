@@ -1,15 +1,19 @@
 /**
  * Runs client statements on a tenant's connections in its worker: reads, write batches and explicit transactions. One explicit
  * write transaction runs at a time, on the writer. Each read transaction has its own reader, and an upgradable one also a
- * read set (`read-set.ts`).
+ * read set (`read-set.ts`). An optimistic transaction (`short-transaction.ts`) may have such a snapshot too.
  *
  * It does not know about the log: `tenant-core.ts` captures redo after each call that may have committed.
  */
 import { assert, must } from '../../base/assert.ts';
 import { ObError } from '../../base/errors.ts';
 import { bindable } from './cells.ts';
-import type { RowBatch, StatementDescription, StatementResult } from '../engine.ts';
+import { isProvisional, type RowBatch, type StatementDescription, type StatementResult } from '../engine.ts';
+import { beginStatement } from '../isolation/interrupt-check.ts';
 import {
+  optimisticBytesMax,
+  optimisticStatementsMax,
+  optimisticWritesMax,
   readTransactionsMax,
   streamBatchBytes,
   streamFromBytes,
@@ -17,15 +21,16 @@ import {
 } from '../limits.ts';
 import { ReadSet } from './read-set.ts';
 import { type RowCursor, sampleValues } from './row-cursor.ts';
+import { conflict, ShortTransaction } from './short-transaction.ts';
 import type { SqlConnection } from './sql-connection.ts';
 import { isSqliteError, statementError } from '../sqlite-errors.ts';
 import { GuardCache } from './statement-cache.ts';
-import type { StatementKind } from '../statement-guard.ts';
-import type { SessionHandle, Statement, WorkerOperations } from '../worker-messages.ts';
+import { mayNameTable, mayVary, type StatementKind } from '../statement-guard.ts';
+import type { ReadAccess, SessionHandle, Statement, WorkerOperations } from '../worker-messages.ts';
 import {
+  type BatchMember,
   type BatchOutcome,
   explainedError,
-  type GuardedStatement,
   runBatch,
   runOneByOne,
   runUndoable,
@@ -41,6 +46,13 @@ interface ReadTransaction {
   readonly readSet: ReadSet | undefined;
 }
 
+interface Optimistic {
+  readonly steps: ShortTransaction;
+  readonly foreignKeys: boolean;
+  /** It has read on a snapshot before its first write. */
+  readonly hasSnapshot: boolean;
+}
+
 interface OpenCursor {
   readonly connection: SqlConnection;
   readonly cursor: RowCursor;
@@ -54,6 +66,7 @@ export class StatementRunner {
   readonly #openReader: () => SqlConnection;
   readonly #guard = new GuardCache();
   readonly #reads = new Map<SessionHandle, ReadTransaction>();
+  readonly #optimistic = new Map<SessionHandle, Optimistic>();
   readonly #cursors = new Map<SessionHandle, OpenCursor>();
   readonly #freeReaders: SqlConnection[] = [];
   #writing: SessionHandle | undefined;
@@ -62,6 +75,8 @@ export class StatementRunner {
   #writerServes: boolean;
   /** The schema has deferred foreign keys. Undefined after a possible schema change. */
   #defersForeignKeys: boolean | undefined;
+  /** Its defaults, triggers or views may give other values each time. Undefined likewise. */
+  #schemaMayVary: boolean | undefined;
   /** The open write transaction has changed the schema. */
   #schemaTouched = false;
   /** Counts the changes that have no sequence: replay, undo and role changes. */
@@ -84,7 +99,7 @@ export class StatementRunner {
   }
 
   get idle(): boolean {
-    return this.#writing === undefined && this.#reads.size === 0;
+    return this.#writing === undefined && this.#reads.size === 0 && this.#optimistic.size === 0;
   }
 
   /** A statement outside transactions. `isNested`: another statement is running, possibly on the writer. */
@@ -118,7 +133,7 @@ export class StatementRunner {
   }
 
   /** Writes that are ready together, of sessions with the same foreign key setting. */
-  write(batch: readonly GuardedStatement[], foreignKeys: boolean): BatchOutcome {
+  write(batch: readonly BatchMember[], foreignKeys: boolean): BatchOutcome {
     assert(this.#writerServes && this.#writing === undefined, 'the writer is free');
     this.#setForeignKeys(foreignKeys);
     if (!batch.every(({ kind }) => changesSchema(kind))) this.#writer.checkTriggers();
@@ -156,15 +171,91 @@ export class StatementRunner {
     this.#writing = session;
   }
 
-  /** Ends the session's upgradable snapshot. Throws OBS_TENANT_SERIALIZATION unless its reads hold at `sequence`, the newest commit. */
-  endForUpgrade(session: SessionHandle, sequence: number): void {
+  /**
+   * Continues an upgradable or optimistic transaction on the writer. Ends it with OBS_TENANT_SERIALIZATION unless its results
+   * hold at `sequence`, the newest commit.
+   */
+  upgrade(session: SessionHandle, foreignKeys: boolean, sequence: number): void {
+    const optimistic = this.#optimistic.get(session);
+    try {
+      if (optimistic?.hasSnapshot !== false) this.#mustHoldReads(session, sequence);
+    } finally {
+      this.#endRead(session);
+      this.#optimistic.delete(session);
+    }
+    this.beginWrite(session, foreignKeys);
+    try {
+      optimistic?.steps.repeat();
+    } catch (error) {
+      this.rollback(session);
+      throw error;
+    }
+  }
+
+  /** `sequence`: undefined inside a batch, whose earlier members may have written. */
+  #mustHoldReads(session: SessionHandle, sequence: number | undefined): void {
     const reading = this.#reads.get(session);
-    const isValid = reading !== undefined && this.#holdsNow(reading, sequence);
-    this.#endRead(session);
-    if (isValid) return;
-    const why =
-      reading === undefined ? 'its snapshot was too old to keep' : 'data that it read may have changed';
-    throw new ObError('OBS_TENANT_SERIALIZATION', { why });
+    if (reading === undefined) throw conflict('its snapshot was too old to keep');
+    if (!this.#holdsNow(reading, sequence)) throw conflict('data that it read may have changed');
+  }
+
+  beginOptimistic({
+    session,
+    foreignKeys,
+    hasSnapshot,
+  }: WorkerOperations['beginOptimistic']['request']): void {
+    const steps = new ShortTransaction(this.#writer, optimisticBytesMax);
+    this.#optimistic.set(session, { steps, foreignKeys, hasSnapshot });
+  }
+
+  /** Runs the statement after the transaction's earlier ones, and rolls all back. Null if it needs to keep the writer. */
+  #stepOptimistic(
+    { session, statement, hidesRowid }: WorkerOperations['step']['request'],
+    { steps, foreignKeys, hasSnapshot }: Optimistic,
+    kind: StatementKind,
+    sequence: number | undefined,
+  ): StatementResult | null {
+    const isFull = kind !== 'read' && kind !== 'savepoint' && steps.writes >= optimisticWritesMax;
+    if (isFull || steps.length >= optimisticStatementsMax) return null;
+    // A value that the schema computes anew in each repetition would always be a conflict.
+    const mayShowRows = kind === 'write' ? /\breturning\b/i.test(statement.sql) : mayNameTable(statement.sql);
+    if (mayShowRows && this.#mayVaryBySchema()) return null;
+    beginStatement(undefined, true);
+    let result: StatementResult | null;
+    try {
+      this.beginWrite(session, foreignKeys);
+      try {
+        steps.repeat();
+        result = this.mayRefuseCommit ? null : steps.add(statement, kind, hidesRowid);
+      } finally {
+        this.#rollbackWriter();
+      }
+      // A row count is checked at the commit, but rows must agree with all that the client has read.
+      if (hasSnapshot && result !== null && !isProvisional(result)) this.#mustHoldReads(session, sequence);
+      return result;
+    } catch (error) {
+      this.rollback(session);
+      throw error;
+    }
+  }
+
+  /** `sequence`: the newest commit, if the transaction is the first member of its batch. */
+  runInBatch(
+    { session, whole }: WorkerOperations['transaction']['request'],
+    sequence: number | undefined,
+  ): readonly StatementResult[] {
+    if (whole === undefined) {
+      const optimistic = this.#optimistic.get(session);
+      if (optimistic === undefined) throw undoneTransaction();
+      if (optimistic.hasSnapshot) this.#mustHoldReads(session, sequence);
+      return optimistic.steps.repeat();
+    }
+    const steps = new ShortTransaction(this.#writer, whole.bytesMax);
+    return whole.statements.map(statement => {
+      const result = steps.add(statement, this.guard(statement.sql, statement.internal));
+      if (result === null) throw new ObError('OBS_TENANT_TRANSACTION_STATE', { wanted: 'the writer' });
+      return result;
+    });
   }
 
   /**
@@ -196,14 +287,14 @@ export class StatementRunner {
     }
   }
 
-  #holdsNow(reading: ReadTransaction, sequence: number): boolean {
+  #holdsNow(reading: ReadTransaction, sequence: number | undefined): boolean {
     if (reading.sequence === sequence && reading.generation === this.#generation) return true;
     return this.#outside(current => reading.readSet?.isSameOn(reading.reader, current) ?? false);
   }
 
-  /** The newest commit that the session's snapshot has; undefined if it has no snapshot. */
+  /** The newest commit that the session's snapshot has; undefined if its statements run on no snapshot. */
   snapshotSequence(session: SessionHandle): number | undefined {
-    return this.#reads.get(session)?.sequence;
+    return this.#optimistic.has(session) ? undefined : this.#reads.get(session)?.sequence;
   }
 
   /** The open write transaction checks deferred foreign keys at its COMMIT. */
@@ -211,7 +302,8 @@ export class StatementRunner {
     return this.#foreignKeys === true && this.#hasDeferredForeignKeys();
   }
 
-  beginRead(session: SessionHandle, sequence: number, upgradable = false): void {
+  beginRead(session: SessionHandle, sequence: number, access: ReadAccess = 'read'): void {
+    const upgradable = access !== 'read';
     assert(!this.#reads.has(session), 'a session has one transaction');
     const count = upgradable ? upgradableTransactionsMax : readTransactionsMax;
     if (this.#reads.size >= count) {
@@ -223,14 +315,22 @@ export class StatementRunner {
     }
     const reader = this.#freeReaders.pop() ?? this.#openReader();
     reader.beginRead();
-    const readSet = upgradable ? new ReadSet() : undefined;
+    const readSet = upgradable ? new ReadSet(access === 'recorded') : undefined;
     this.#reads.set(session, { reader, sequence, generation: this.#generation, readSet });
   }
 
-  /** A statement of a session's transaction. */
-  step(session: SessionHandle, statement: Statement): StatementResult {
+  /** A statement of a session's transaction. `sequence`: the newest commit. */
+  step(
+    session: SessionHandle,
+    statement: Statement,
+    sequence?: number,
+    hidesRowid?: boolean,
+  ): StatementResult | null {
     const kind = this.#guard.kind(statement.sql, statement.internal);
     return translated(statement.sql, () => {
+      const optimistic = this.#optimistic.get(session);
+      if (optimistic !== undefined)
+        return this.#stepOptimistic({ session, statement, hidesRowid }, optimistic, kind, sequence);
       const reading = this.#reads.get(session);
       if (reading !== undefined) return this.#stepReading(session, reading, kind, statement);
       const writer = this.#writerOf(session);
@@ -296,7 +396,7 @@ export class StatementRunner {
 
   /** True while the session has a transaction open: a statement may have ended it. */
   has(session: SessionHandle): boolean {
-    return this.#writing === session || this.#reads.has(session);
+    return this.#writing === session || this.#reads.has(session) || this.#optimistic.has(session);
   }
 
   /**
@@ -316,15 +416,20 @@ export class StatementRunner {
   }
 
   rollback(session: SessionHandle): void {
-    if (this.#endRead(session)) return;
-    const writer = this.#writerOf(session);
-    writer.exec('ROLLBACK');
-    writer.rolledBack();
+    this.#optimistic.delete(session);
+    this.#endRead(session);
+    if (this.#writing === session) this.#rollbackWriter();
+  }
+
+  #rollbackWriter(): void {
+    if (this.#writer.inTransaction) this.#writer.exec('ROLLBACK');
+    this.#writer.rolledBack();
     this.#ended();
   }
 
-  /** Before an undo: ends the write transaction, and reads that have seen more than `sequence`. */
+  /** Before an undo: ends the write transactions, and reads that have seen more than `sequence`. */
   dropAfter(sequence: number): void {
+    for (const session of this.#optimistic.keys()) this.rollback(session);
     if (this.#writing !== undefined) this.rollback(this.#writing);
     for (const [session, { sequence: seen }] of this.#reads) {
       if (seen > sequence) this.#endRead(session);
@@ -333,9 +438,11 @@ export class StatementRunner {
 
   /** After an undo, or when the database was changed below the connections. */
   forget(): void {
+    for (const session of this.#optimistic.keys()) this.rollback(session);
     this.#generation += 1;
     this.#writer.forgetCommitted();
     this.#defersForeignKeys = undefined;
+    this.#schemaMayVary = undefined;
     for (const reader of this.#freeReaders) reader.forgetCommitted();
   }
 
@@ -441,6 +548,15 @@ export class StatementRunner {
     }
   }
 
+  #mayVaryBySchema(): boolean {
+    this.#schemaMayVary ??= this.#writer.connection
+      .prepare('SELECT sql FROM sqlite_schema')
+      .pluck(true)
+      .all()
+      .some(sql => mayVary(String(sql)));
+    return this.#schemaMayVary;
+  }
+
   /** Cleans up after a write transaction has committed or rolled back. */
   #ended(): void {
     this.#writing = undefined;
@@ -454,6 +570,7 @@ export class StatementRunner {
   #schemaChanged(): void {
     this.#writer.schemaMayHaveChanged();
     this.#defersForeignKeys = undefined;
+    this.#schemaMayVary = undefined;
     for (const reader of this.#freeReaders) reader.schemaMayHaveChanged();
   }
 }
@@ -461,7 +578,7 @@ export class StatementRunner {
 const undoneTransaction = (): ObError =>
   new ObError('OBS_TENANT_TRANSACTION_ENDED', { why: 'the tenant undid its most recent changes' });
 
-const changesSchema = (kind: StatementKind): boolean => kind === 'schema' || kind === 'alone';
+const changesSchema = (kind: BatchMember['kind']): boolean => kind === 'schema' || kind === 'alone';
 
 /** The error for an unrecognised statement that SQLite nevertheless prepared. Such a statement never runs. */
 const unknownStatement = (): ObError =>

@@ -41,6 +41,7 @@ import type {
   AppliedState,
   CopiedState,
   LeaderEnd,
+  ReadAccess,
   RecoveryStart,
   SessionHandle,
   SnapshotEnd,
@@ -199,10 +200,10 @@ export class TenantCore {
     return this.#served().capture?.hasAll() === false;
   }
 
-  beginRead(session: SessionHandle, upgradable = false): void {
+  beginRead(session: SessionHandle, access?: ReadAccess): void {
     const { readMarks, runner } = this.#served();
     readMarks.beforeLongReader();
-    runner.beginRead(session, this.#visibleSequence, upgradable);
+    runner.beginRead(session, this.#visibleSequence, access);
   }
 
   /** Throws OBS_TENANT_PAGE_DAMAGED once a damaged page has been found. */

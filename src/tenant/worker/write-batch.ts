@@ -1,6 +1,6 @@
 /**
  * Runs writes that are ready at the same time in one SQLite transaction. Each write is atomic, and a failed one does not
- * affect the others.
+ * affect the others. A member may also be a short transaction, which runs under a savepoint.
  *
  * SQLite's statement journal undoes a failed statement. If the failure has a wider effect (the statement rolls back the whole
  * transaction, or COMMIT fails), the batch is undone and its statements are rerun one by one, so that each gets its own
@@ -25,6 +25,7 @@ import { deferForeignKeysBit } from '../write-pragmas.ts';
 
 type Outcome =
   | { readonly kind: 'done'; readonly result: StatementResult }
+  | { readonly kind: 'committed'; readonly results: readonly StatementResult[] }
   | { readonly kind: 'failed'; readonly error: unknown };
 
 export interface BatchOutcome {
@@ -40,8 +41,16 @@ export interface GuardedStatement {
   readonly id?: number | undefined;
 }
 
+interface BatchedTransaction {
+  readonly kind: 'transaction';
+  /** Runs the statements inside the writer's transaction, or throws. It may be called again after a rollback. */
+  readonly run: () => readonly StatementResult[];
+}
+
+export type BatchMember = GuardedStatement | BatchedTransaction;
+
 /** Runs a batch on the writer, which must be outside a transaction. Never throws for a statement's failure. */
-export function runBatch(writer: SqlConnection, batch: readonly GuardedStatement[]): BatchOutcome {
+export function runBatch(writer: SqlConnection, batch: readonly BatchMember[]): BatchOutcome {
   assert(!writer.inTransaction, 'a batch starts outside transactions');
   const shared = batch.length > 1 && batch.every(({ kind }) => kind !== 'alone');
   const outcomes = (shared ? runShared(writer, batch) : undefined) ?? batch.map(one => runAlone(writer, one));
@@ -50,13 +59,13 @@ export function runBatch(writer: SqlConnection, batch: readonly GuardedStatement
 }
 
 /** Runs the statements one by one, each in a transaction of its own. */
-export function runOneByOne(writer: SqlConnection, batch: readonly GuardedStatement[]): BatchOutcome {
+export function runOneByOne(writer: SqlConnection, batch: readonly BatchMember[]): BatchOutcome {
   const outcomes = batch.map(one => runAlone(writer, one));
   return { outcomes, transactions: countTransactions(batch, outcomes) };
 }
 
 /** Returns undefined, with everything rolled back, if the statements cannot share a transaction. */
-function runShared(writer: SqlConnection, batch: readonly GuardedStatement[]): Outcome[] | undefined {
+function runShared(writer: SqlConnection, batch: readonly BatchMember[]): Outcome[] | undefined {
   const outcomes: Outcome[] = [];
   try {
     writer.beginWrite();
@@ -79,14 +88,34 @@ function runShared(writer: SqlConnection, batch: readonly GuardedStatement[]): O
   return undefined;
 }
 
-function runAlone(writer: SqlConnection, one: GuardedStatement): Outcome {
+function runAlone(writer: SqlConnection, one: BatchMember): Outcome {
   const outcome = runStatement(writer, one, 'alone');
   // A row write cannot begin a transaction, and the check would add up to 5% to its cost.
   if (one.kind !== 'write') assert(!writer.inTransaction, 'a statement by itself leaves no transaction');
   return outcome;
 }
 
-function runStatement(writer: SqlConnection, one: GuardedStatement, place: 'shared' | 'alone'): Outcome {
+function runTransaction(writer: SqlConnection, one: BatchedTransaction, place: 'shared' | 'alone'): Outcome {
+  beginStatement(undefined, false);
+  try {
+    if (place === 'alone') writer.beginWrite();
+    else writer.exec('SAVEPOINT __obs_transaction');
+    const results = one.run();
+    if (place === 'alone') writer.commit();
+    else writer.exec('RELEASE __obs_transaction');
+    return { kind: 'committed', results };
+  } catch (error) {
+    if (writer.inTransaction)
+      writer.exec(
+        place === 'alone' ? 'ROLLBACK' : 'ROLLBACK TO __obs_transaction; RELEASE __obs_transaction',
+      );
+    writer.commitFailed();
+    return { kind: 'failed', error: statementError(error, 'COMMIT') };
+  }
+}
+
+function runStatement(writer: SqlConnection, one: BatchMember, place: 'shared' | 'alone'): Outcome {
+  if (one.kind === 'transaction') return runTransaction(writer, one, place);
   const { statement, kind } = one;
   beginStatement(one.id, false);
   try {
@@ -191,15 +220,19 @@ function runVacuum(writer: SqlConnection, prepared: PreparedStatement): Statemen
   return result;
 }
 
-function countTransactions(batch: readonly GuardedStatement[], outcomes: readonly Outcome[]): number {
+function countTransactions(batch: readonly BatchMember[], outcomes: readonly Outcome[]): number {
   let count = 0;
   for (let index = 0; index < outcomes.length; index++) {
     const outcome = must(outcomes[index], 'an outcome');
     if (outcome.kind === 'failed') continue;
     const { kind } = must(batch[index], 'the statement of an outcome');
-    const { result } = outcome;
-    if (kind === 'write' && result.kind === 'done' && result.changes === 0) continue;
-    count += 1;
+    const isIdle =
+      outcome.kind === 'committed'
+        ? outcome.results.every(changesNothing)
+        : kind === 'write' && changesNothing(outcome.result);
+    if (!isIdle) count += 1;
   }
   return count;
 }
+
+const changesNothing = (result: StatementResult): boolean => result.kind === 'done' && result.changes === 0;

@@ -44,6 +44,15 @@ test('a read whose response is lost runs again, and a write or a COMMIT does not
   expect([await countOf('alone'), await countOf('batch')]).toEqual([1, 1]);
 });
 
+test('a batch that ran whole is not sent again when its response is lost', async () => {
+  const { proxy, client } = await start();
+  loseResponseTo(proxy.relay, 'at once');
+  await expect(client.batch([insert('at once')], 'write')).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' });
+  loseResponseTo(proxy.relay, 'BEGIN');
+  await client.batch([insert('later')], 'write');
+  expect([await countOf('at once'), await countOf('later')]).toEqual([1, 1]);
+});
+
 test('a transaction that loses its server fails whole, and can be rolled back', async () => {
   const { proxy, client } = await start();
   const transaction = await client.transaction();

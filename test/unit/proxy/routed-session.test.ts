@@ -56,6 +56,9 @@ describe('after an unknown outcome', () => {
       lose(entry), client.execute('INSERT INTO log (entry) VALUES (?)', [entry])
     ),
     'several statements': (client, entry, lose) => (lose(entry), client.query(`${insert(entry)}; SELECT 1`)),
+    'a whole transaction': (client, entry, lose) => (
+      lose(entry), client.query(`BEGIN; ${insert(entry)}; COMMIT`)
+    ),
     ...Object.fromEntries(
       ['COMMIT', 'BEGIN', 'DROP TABLE IF EXISTS absent'].map(commits => [
         `${commits} in a transaction`,
@@ -293,4 +296,23 @@ test('a proxy marks the logins of a session that is already open, so that a satu
   proxy.relay.cut();
   await vi.waitFor(() => client.query('SET @n = 1'), 10_000);
   expect([marks[0], marks.at(-1)]).toEqual(['false', 'true']);
+});
+
+test('a whole transaction is answered in its place among other statements', async () => {
+  const client = await (await startProxyFor(a, b)).root({ multipleStatements: true, rowsAsArray: true });
+  await client.query(insert('loads the table'));
+  const [results] = await client.query(`SELECT 1; BEGIN; ${insert('whole')}; COMMIT; ${count('whole')}`);
+  const [open, ended] = [{ serverStatus: 11 }, { serverStatus: 10 }];
+  expect(results).toMatchObject([[[1]], open, { ...open, affectedRows: 1 }, ended, [[1]]]);
+});
+
+test('an optimistic transaction that has written is lost with its leader', async () => {
+  const proxy = await startProxyFor(a, b);
+  const client = await proxy.root({ multipleStatements: true });
+  await client.query("SET ob_optimistic_transactions = ON; BEGIN; INSERT INTO log VALUES (-1, 'optimistic')");
+  await a.site.engine.drainWrites('a switchover', 600_000);
+  onTestFinished(() => a.site.engine.resumeWrites());
+  await proxy.changeLeader();
+  await expect(client.query('COMMIT')).rejects.toMatchObject({ errno: 1213 });
+  expect([await runOn(a, count('optimistic')), await runOn(b, count('optimistic'))]).toEqual([[[0]], [[0]]]);
 });

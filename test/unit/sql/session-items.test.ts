@@ -59,6 +59,7 @@ const variables = {
   innodb_lock_wait_timeout: '7',
   interactive_timeout: '700',
   max_execution_time: '70000',
+  ob_optimistic_transactions: '1',
   ob_query_timeout: '70000000',
   ob_read_consistency: "'WEAK'",
   sql_mode: "'ANSI_QUOTES'",

@@ -58,7 +58,14 @@ const request: fc.Arbitrary<WorkerRequest> = fc.oneof(
     mayLeave: fc.boolean(),
     statement,
   }),
-  fc.record({ kind: fc.constant('step' as const), id: count, tenant: count, session: count, statement }),
+  fc.record({
+    kind: fc.constant('step' as const),
+    id: count,
+    tenant: count,
+    session: count,
+    hidesRowid: fc.boolean(),
+    statement,
+  }),
   fc.record({ kind: fc.constant('undo' as const), id: count, tenant: count, sequence: count }),
 );
 

@@ -1,0 +1,52 @@
+/**
+ * Translates a transaction that arrived whole, before any of it runs. Must give the plans that its statements would get one by
+ * one, so it refuses those that may depend on what an earlier one did.
+ */
+import { setImmediate } from 'node:timers/promises';
+import type { Cell } from '../base/cell.ts';
+import { largeTextMin, statementsPerTurn } from './limits.ts';
+import type { EnginePlan, Plan } from './plan.ts';
+import { mayWrite } from './plan-writes.ts';
+import type { StatementText, StatementTranslator } from './statement-translator.ts';
+
+export interface ClientStatement extends StatementText {
+  readonly parameters: readonly Cell[];
+}
+
+/** The session's counters, in either dialect. */
+const mayReadSession = /last_insert_|row_count|found_rows|changes|@@/i;
+
+/** The plans between BEGIN and COMMIT, or undefined if the statements must run one by one. */
+export async function wholePlans(
+  translator: StatementTranslator,
+  statements: readonly ClientStatement[],
+): Promise<EnginePlan[] | undefined> {
+  if (statements.some(({ text }) => text.length >= largeTextMin || mayReadSession.test(text)))
+    return undefined;
+  const plans: EnginePlan[] = [];
+  for (const [index, statement] of statements.entries()) {
+    if ((index + 1) % statementsPerTurn === 0) await setImmediate();
+    const translated = translator.translate(statement);
+    // Tables that are loaded without the writer may be older than a schema change that is about to commit.
+    if (translated instanceof Promise) return translated.then(() => undefined);
+    const [plan, other] = translated;
+    if (plan === undefined || other !== undefined) return undefined;
+    if (index > 0 && index < statements.length - 1) {
+      if (!isPlainData(plan)) return undefined;
+      plans.push(plan);
+    } else if (plan.warnings !== undefined || !(index === 0 ? isPlainBegin(plan) : isPlainCommit(plan)))
+      return undefined;
+  }
+  return plans.some(mayWrite) ? plans : undefined;
+}
+
+const isPlainBegin = (plan: Plan): boolean => plan.kind === 'begin' && !plan.readOnly && !plan.snapshot;
+
+const isPlainCommit = (plan: Plan): boolean => plan.kind === 'commit' && !plan.chain;
+
+const isPlainData = (plan: Plan): plan is EnginePlan =>
+  plan.kind === 'engine' &&
+  plan.class !== 'ddl' &&
+  plan.class !== 'savepoint' &&
+  plan.foundRows === undefined &&
+  plan.clause === undefined;

@@ -1,0 +1,92 @@
+/** Batches that run whole. The oracle is the same batch with a comment before BEGIN, which runs step by step. */
+import { createClient } from '@libsql/client';
+import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+import { frontEndLimits } from '../../../src/sql/front-end-limits.ts';
+import { TenantSession } from '../../../src/tenant/main/engine-session.ts';
+import { createToken, startLibsql, type TestLibsql } from '../../support/libsql-port.ts';
+import { startWholeFrontEnd, type WholeFrontEnd } from '../../support/whole-front-end.ts';
+
+const statementBytesMax = 4_096;
+const offers = vi.spyOn(TenantSession.prototype, 'executeWhole');
+const ranWhole = (): boolean => offers.mock.settledResults.some(({ value }) => value !== undefined);
+let server: WholeFrontEnd;
+let port: TestLibsql;
+let authToken: string;
+
+beforeAll(async () => {
+  server = await startWholeFrontEnd({ limits: { ...frontEndLimits, statementBytesMax } });
+  port = await startLibsql(server.port);
+  authToken = await createToken(server, 'app');
+});
+afterAll(async () => {
+  await port.stop();
+  await server.stop();
+  expect(server.fatal).toEqual([]);
+});
+
+async function reset() {
+  const client = createClient({ url: port.url, authToken });
+  await client.executeMultiple(`DROP TABLE IF EXISTS child; DROP TABLE IF EXISTS t;
+    CREATE TABLE t (id INTEGER PRIMARY KEY, v UNIQUE); INSERT INTO t VALUES (1, 1);
+    CREATE TABLE child (t REFERENCES t DEFERRABLE INITIALLY DEFERRED)`);
+  offers.mockClear();
+  return client;
+}
+
+async function responseTo(begin: string, middle: readonly object[]): Promise<unknown> {
+  await reset();
+  const steps = [
+    { stmt: { sql: begin } },
+    ...middle,
+    step('COMMIT'),
+    step('ROLLBACK', { type: 'error', step: 1 }),
+  ];
+  const requests = [
+    { type: 'store_sql', sql_id: 1, sql: 'INSERT INTO t (v) VALUES (:v)' },
+    { type: 'batch', batch: { steps } },
+    { type: 'get_autocommit' },
+    { type: 'execute', stmt: { sql: 'SELECT *, changes(), total_changes(), last_insert_rowid() FROM t' } },
+    { type: 'close' },
+  ];
+  const headers = { authorization: `Bearer ${authToken}` };
+  const body = JSON.stringify({ requests });
+  return (await fetch(`${port.url}/v3/pipeline`, { method: 'POST', headers, body })).json();
+}
+
+const step = (sql: string, condition?: object) => ({ stmt: { sql }, condition });
+const insert = step("INSERT INTO t (v) VALUES ('a;\n\n😀') -- a comment");
+const stored = { stmt: { sql_id: 1, named_args: [{ name: 'v', value: { type: 'float', value: 2 } }] } };
+const unwanted = { stmt: { sql: 'SELECT * FROM t', want_rows: false } };
+
+test.each([
+  [
+    true,
+    [insert, stored, step("SELECT *, x'00ff' FROM t"), unwanted, step('UPDATE t SET v = v RETURNING id;')],
+  ],
+  [true, [insert, step('DELETE FROM t', { type: 'not', cond: { type: 'is_autocommit' } })]],
+  [false, [insert, step('DELETE FROM t', { type: 'error', step: 1 })]],
+  [false, [insert, step('INSERT INTO t VALUES (1, 2)'), stored]],
+  [false, [insert, step('INSERT INTO child VALUES (9)')]],
+  [false, [insert, step('INSERT INTO child VALUES (last_insert_rowid())')]],
+  [false, [insert, step('SELECT ?')]],
+  [false, [insert, step('SELECT 1; SELECT 2')]],
+  [false, [insert, step('')]],
+  [false, [insert, step('CREATE INDEX i ON t (v)')]],
+  [false, [insert, { stmt: { sql_id: 2 } }]],
+  [false, [1, 2].map(id => step(`INSERT INTO t (v) VALUES ('${id}${'x'.repeat(statementBytesMax / 2)}')`))],
+])('whole is %s, with the usual response: %#', async (isWhole, middle) => {
+  const expected = await responseTo('/* apart */ BEGIN', middle);
+  expect(offers).not.toHaveBeenCalled();
+  expect(await responseTo('BEGIN', middle)).toEqual(expected);
+  expect(ranWhole()).toBe(isWhole);
+});
+
+test("the stock client's batch runs whole", async () => {
+  const client = await reset();
+  const results = await client.batch(
+    [{ sql: 'INSERT INTO t (v) VALUES (?)', args: ['b'] }, 'SELECT v FROM t'],
+    'write',
+  );
+  expect(results).toMatchObject([{ rowsAffected: 1, lastInsertRowid: 2n }, { rows: [{ v: 1 }, { v: 'b' }] }]);
+  expect(ranWhole()).toBe(true);
+});
