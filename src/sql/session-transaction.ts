@@ -134,6 +134,8 @@ export class SessionTransaction {
     try {
       const left = this.reading.takeLeft();
       if (left !== undefined) await this.#afterLeft(left);
+      // A COMMIT passes the writer on before it is answered.
+      if (this.changesSchema) this.#state.shapes.clear();
       return await call(this.engine);
     } catch (error) {
       this.#hasConflicted ||= isObError(error, 'OBS_TENANT_SERIALIZATION');
@@ -158,6 +160,15 @@ export class SessionTransaction {
     if (!this.isOptimistic || this.hasOwnSchema) return this.call(engine => engine.execute(request));
     const outside = this.openEngine();
     return outside.execute(request).finally(() => outside.close());
+  }
+
+  /** An optimistic write is translated before it waits for the writer. Ends the transaction if the schema changed meanwhile. */
+  async mustKeepSchema(version: number): Promise<void> {
+    if (this.changesSchema || this.#state.shapes.isCurrent(version)) return;
+    await this.call(async engine => {
+      await engine.rollback();
+      throw new ObError('OBS_TENANT_SERIALIZATION', { why: 'the schema has changed' });
+    });
   }
 
   /** A read that was given up may have failed and taken its transaction with it: nothing of that may run outside of it. */
@@ -290,8 +301,11 @@ export class SessionTransaction {
     return this.beginWrite();
   }
 
-  /** Takes the writer, unless `optimistic`. An open transaction stays as it is if the writer cannot be had. */
-  async beginWrite(optimistic = this.#isOptimistic): Promise<void> {
+  /**
+   * Takes the writer, unless `optimistic`. An open transaction stays as it is if the writer cannot be had. Pending savepoints need
+   * the writer, since a lock wait between them would lose the rest.
+   */
+  async beginWrite(optimistic = this.#isOptimistic && this.#savepoints.isEmpty): Promise<void> {
     const admitted = this.#state.owner.tenant.admit();
     if (admitted !== undefined) await admitted;
     if (this.#isUpgradable && this.#foreignKeys.waits)

@@ -240,7 +240,7 @@ export class Session {
         statements: requests,
         bytesMax: Math.min(wholeTransactionBytesMax, Math.floor(bytesMax / encodedResultFactor)),
         waitMs: transaction.lockWaitMs * wholeTransactionWaitShare,
-        isCurrent: () => this.schemaVersion === schemaVersion,
+        isCurrent: () => this.#state.shapes.isCurrent(schemaVersion),
       };
       const results = await transaction.call(engine => engine.executeWhole(whole));
       if (results === undefined) return false;
@@ -367,21 +367,33 @@ export class Session {
     if (plans.length === 1) return this.#runPlan(only, parameters);
     const enginePlans = plans.filter(isEngine);
     for (const plan of enginePlans) this.#mustBeAllowed(plan);
-    const ddl = enginePlans.some(plan => plan.class === 'ddl');
-    if (ddl) await this.#transaction.commitOpen();
+    if (!enginePlans.some(plan => plan.class === 'ddl')) return this.#runSeveral(plans, parameters, false);
+    await this.#transaction.commitOpen();
+    return this.#state.shapes.change(() => this.#runSeveral(plans, parameters, true));
+  }
+
+  async #runSeveral(
+    plans: readonly Plan[],
+    parameters: readonly Cell[],
+    ddl: boolean,
+  ): Promise<StatementAnswer> {
+    const enginePlans = plans.filter(isEngine);
     const begins = enginePlans.length > 1 && !this.#transaction.isOpen;
     // Without autocommit the transaction stays open behind the statement; DDL commits always.
     const ends = begins && (ddl || this.#state.autocommit);
     if (this.#transaction.lacksWriter && enginePlans.some(takesWriter)) await this.#transaction.beginWrite();
     if (begins) await this.#transaction.beginImplicit();
+    // A lock wait between its plans would leave the statement half done.
+    const locking = this.#transaction.isOptimistic && enginePlans.length > 1 && enginePlans.some(takesWriter);
+    const execute = (plan: EnginePlan) => this.#execute(locking ? { ...plan, locking } : plan, parameters);
     let answer: StatementAnswer = plainOk;
     try {
       if (areSteps(plans)) {
-        const changes = await runSteps(enginePlans, plan => this.#execute(plan, parameters));
+        const changes = await runSteps(enginePlans, execute);
         answer = this.#answer({ kind: 'ok', changes });
       } else {
         for (const plan of plans)
-          answer = await (isEngine(plan) ? this.#execute(plan, parameters) : this.#runPlan(plan, parameters));
+          answer = await (isEngine(plan) ? execute(plan) : this.#runPlan(plan, parameters));
       }
       if (ends) await this.#transaction.call(engine => engine.commit());
       return answer;
@@ -390,8 +402,6 @@ export class Session {
       if (ends && this.#transaction.engine.inTransaction)
         await this.#transaction.call(engine => engine.rollback());
       throw error;
-    } finally {
-      if (ddl) this.#state.shapes.clear();
     }
   }
 
@@ -475,10 +485,8 @@ export class Session {
   async #runEngine(plan: EnginePlan, parameters: readonly Cell[]): Promise<StatementAnswer> {
     this.#mustBeAllowed(plan);
     if (plan.transactional === true && this.#transaction.isOpen) this.#transaction.changesSchema = true;
-    else if (plan.class === 'ddl') {
-      await this.#transaction.commitOpen();
-      this.#state.shapes.clear();
-    } else if (!this.#transaction.isOpen && plan.savepointWanted !== undefined) {
+    else if (plan.class === 'ddl') await this.#transaction.commitOpen();
+    else if (!this.#transaction.isOpen && plan.savepointWanted !== undefined) {
       // The transaction may have been ended for the client: OK would let it go on, and commit the rest alone.
       throw new ObError('OBS_SQL_NO_SUCH_SAVEPOINT', { name: plan.savepointWanted });
     } else if (!this.#transaction.isOpen && this.#beginsTransaction(plan)) {
@@ -494,13 +502,12 @@ export class Session {
     if (plan.class === 'savepoint' && this.#transaction.runSavepoint(plan)) return plainOk;
     const prepared = this.#transaction.lacksWriter ? this.#transaction.prepareFor(plan) : undefined;
     if (prepared !== undefined) await prepared;
-    const answer = await this.#execute(plan, parameters);
-    if (plan.class === 'ddl') this.#state.shapes.clear();
-    return answer;
+    if (plan.class !== 'ddl') return this.#execute(plan, parameters);
+    return this.#state.shapes.change(() => this.#execute(plan, parameters));
   }
 
   async #execute(plan: EnginePlan, parameters: readonly Cell[]): Promise<StatementAnswer> {
-    const request = this.#request(plan, parameters);
+    const [request, { schemaVersion }] = [this.#request(plan, parameters), this];
     const admitted = request.weak ? undefined : this.owner.tenant.admit();
     if (admitted !== undefined) await admitted;
     if (takesWriter(plan)) this.#transaction.admitWrite();
@@ -508,6 +515,8 @@ export class Session {
       const running = engine.execute(request);
       return takesWriter(plan) ? running : this.#transaction.reading.answer(running);
     });
+    if (this.#transaction.isOptimistic && mayWrite(plan))
+      await this.#transaction.mustKeepSchema(schemaVersion);
     return this.#executed(plan, result, parameters);
   }
 

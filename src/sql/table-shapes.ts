@@ -39,6 +39,8 @@ export class TableShapes {
   /** of the engine, when these shapes were read */
   #modeChanges = 0;
   #version = 0;
+  /** DDL statements that have not been answered yet */
+  #changes = 0;
   /** of a replica that does not lead */
   #replayed = { schemaVersion: -1, shapes: new Map<string, TableShape | null>() };
 
@@ -56,6 +58,23 @@ export class TableShapes {
   get version(): number {
     this.#heedMode();
     return this.#version;
+  }
+
+  /** A plan that was made at `version` fits the schema that a write gets now. */
+  isCurrent(version: number): boolean {
+    return this.#changes === 0 && this.version === version;
+  }
+
+  /** Runs a DDL statement. It takes effect some time before it is answered. */
+  async change<Result>(run: () => Promise<Result>): Promise<Result> {
+    this.#changes++;
+    this.clear();
+    try {
+      return await run();
+    } finally {
+      this.#changes--;
+      this.clear();
+    }
   }
 
   clear(): void {

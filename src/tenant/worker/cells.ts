@@ -68,5 +68,8 @@ export function rowBytes(row: readonly Parameter[]): number {
   return bytes;
 }
 
-export const resultBytes = (result: StatementResult): number =>
-  result.kind === 'rows' ? result.rows.reduce((bytes, row) => bytes + rowBytes(row), 0) : 0;
+export function resultBytes(result: StatementResult): number {
+  if (result.kind !== 'rows') return 0;
+  const columnBytes = result.columns.reduce((bytes, { name }) => bytes + 16 + name.length, 0);
+  return result.rows.reduce((bytes, row) => bytes + rowBytes(row), columnBytes);
+}

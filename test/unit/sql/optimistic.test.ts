@@ -100,6 +100,10 @@ test('READ COMMITTED does not compare the reads before the first write', async (
 
 test.each([
   ['a locking read', [`${read(2)} FOR UPDATE`]],
+  [
+    'a write to several tables',
+    ['UPDATE account, note SET balance = 0, text = 0 WHERE account.id = note.id'],
+  ],
   ['a generated key', ["INSERT INTO note (text) VALUES ('a')"]],
   ['the time', ['INSERT INTO note VALUES (1, NOW(6))']],
   ['the date', ['INSERT INTO note VALUES (1, CURRENT_DATE)']],
@@ -191,6 +195,28 @@ test('a lock wait fails a statement alone, but ends the transaction at its COMMI
   await other.query('ROLLBACK');
   await client.query('BEGIN; COMMIT');
   expect(await balances()).toEqual([100, 100]);
+});
+
+test('a savepoint outlasts a lock wait of the first write', async () => {
+  const client = await at('READ COMMITTED', 'SET innodb_lock_wait_timeout = 1', 'BEGIN', 'SAVEPOINT a');
+  await other.query('BEGIN');
+  await expect(client.query(add(1))).rejects.toMatchObject({ errno: 1205 });
+  await other.query('ROLLBACK');
+  await client.query(`${add(1)}; ROLLBACK TO a; ${add(2)}; COMMIT`);
+  expect(await balances()).toEqual([100, 101]);
+});
+
+test('a first write that waited for a schema change is a conflict', async () => {
+  const [client, changing] = [await at('SERIALIZABLE', 'BEGIN'), await connect()];
+  await other.query('BEGIN');
+  const changed = changing.query('CREATE TABLE child (id INT AUTO_INCREMENT PRIMARY KEY)');
+  await expect.poll(() => site().engine.writers.length).toBe(1);
+  const outcome = client.query('INSERT INTO child VALUES (0)').catch(error => error);
+  await expect.poll(() => site().engine.writers.length).toBe(2);
+  await Promise.all([other.query('ROLLBACK'), changed]);
+  expect(await outcome).toMatchObject(conflict);
+  await client.query('COMMIT; BEGIN; INSERT INTO child VALUES (0); COMMIT');
+  expect(await rowsOf(other, 'SELECT id FROM child')).toEqual([[1]]);
 });
 
 test('a drain does not wait for it, and ends it at its next statement', async () => {

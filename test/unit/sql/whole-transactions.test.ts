@@ -122,6 +122,45 @@ test('one that waited for a schema change is translated again', async () => {
   expect(await rowsOf(other, 'SELECT n FROM audit')).toEqual([['7.6']]);
 });
 
+test.each([
+  ['RENAME TABLE', 'RENAME TABLE spare TO fresh'],
+  ['CREATE TABLE', 'CREATE TABLE fresh (id INT AUTO_INCREMENT PRIMARY KEY, n INT)'],
+  ['CREATE TABLE with an index', 'CREATE TABLE fresh (id INT AUTO_INCREMENT PRIMARY KEY, n INT, KEY (n))'],
+])('one that is queued behind %s is translated again', async (_, change) => {
+  const [client, changing] = [await open(), await open()];
+  const adding = 'INSERT INTO fresh VALUES (0, 1)';
+  await other.query(`DROP TABLE IF EXISTS fresh, spare;
+    CREATE TABLE spare (id INT AUTO_INCREMENT PRIMARY KEY, n INT); BEGIN`);
+  const changed = changing.query(change);
+  await expect.poll(() => site().engine.writers.length).toBe(1);
+  await expect(client.prepare(adding)).rejects.toMatchObject({ errno: 1146 });
+  const waiting = client.query(`BEGIN; ${adding}; COMMIT`);
+  await expect.poll(() => site().engine.writers.length).toBe(2);
+  await Promise.all([other.query('ROLLBACK'), changed, waiting]);
+  expect(await rowsOf(other, 'SELECT * FROM fresh')).toEqual([[1, 1]]);
+});
+
+test('one that is translated between a schema change and its COMMIT is translated again', async () => {
+  const client = await open();
+  const adding = "INSERT INTO audit VALUES ('7.6')";
+  await other.query(`${sqlite}; BEGIN; DROP TRIGGER noted; DROP TABLE audit; CREATE TABLE audit (n TEXT)`);
+  await client.prepare(adding);
+  const waiting = client.query(`BEGIN; ${adding}; COMMIT`);
+  await expect.poll(() => offers.mock.calls.length).toBe(1);
+  await Promise.all([other.query('COMMIT'), waiting]);
+  expect(ranWhole()).toBe(0);
+  expect(await rowsOf(other, 'SELECT n FROM audit')).toEqual([['7.6']]);
+});
+
+test('the columns of empty results count towards the size limit', async () => {
+  const columns = Array.from({ length: 500 }, (_, index) => `column_${index} INT`);
+  await other.query(`CREATE TABLE wide (${columns.join()}); SELECT * FROM wide; DELETE FROM audit`);
+  await other.query(`BEGIN; DELETE FROM audit; SELECT * FROM wide; COMMIT`);
+  expect(ranWhole()).toBe(1);
+  await other.query(`BEGIN; DELETE FROM audit; ${'SELECT * FROM wide;'.repeat(40)} COMMIT`);
+  expect(ranWhole()).toBe(1);
+});
+
 test('a lock wait ends at the same statement as ever', async () => {
   const client = await open();
   await client.query('SET innodb_lock_wait_timeout = 1, transaction_isolation = "READ-COMMITTED"');
