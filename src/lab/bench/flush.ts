@@ -4,7 +4,14 @@
  */
 import { LocalCluster } from '../local-cluster.ts';
 import { type Bench, type BenchContext, type Figures, measureRounds } from './bench.ts';
-import { busyNames, busyRows, cpuMicrosOf, createTenants, untilLedByFirst, updateAll } from './busy-tenants.ts';
+import {
+  busyNames,
+  busyRows,
+  cpuMicrosOf,
+  createTenants,
+  untilLedByFirst,
+  updateAll,
+} from './busy-tenants.ts';
 import { startPostgres } from './postgres.ts';
 import { targetAt } from './primary-site.ts';
 import { SlowDisk } from './slow-disk.ts';
