@@ -156,10 +156,14 @@ export class SessionTransaction {
   }
 
   /** An optimistic transaction need not repeat these reads, because any change of the schema ends it. */
-  readSchema(request: StatementRequest): Promise<StatementResult> {
+  async readSchema(request: StatementRequest): Promise<StatementResult> {
     if (!this.isOptimistic || this.hasOwnSchema) return this.call(engine => engine.execute(request));
     const outside = this.openEngine();
-    return outside.execute(request).finally(() => outside.close());
+    try {
+      return await outside.execute(request);
+    } finally {
+      await outside.close();
+    }
   }
 
   /** An optimistic write is translated before it waits for the writer. Ends the transaction if the schema changed meanwhile. */

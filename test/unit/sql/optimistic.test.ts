@@ -88,7 +88,7 @@ test('an earlier member of the same batch is a conflict too', async () => {
   await expect.poll(() => site().engine.writers.length).toBeGreaterThanOrEqual(2);
   await other.query('ROLLBACK');
   expect((await outcomes).map(({ status }) => status).sort()).toEqual(['fulfilled', 'rejected']);
-  expect((await balances()).sort()).toEqual([100, 101]);
+  expect((await balances()).sort((a, b) => Number(a) - Number(b))).toEqual([100, 101]);
 });
 
 test('READ COMMITTED does not compare the reads before the first write', async () => {

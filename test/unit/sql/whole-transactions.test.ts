@@ -96,11 +96,13 @@ test('of transactions that waited together, one that fails affects no other', as
   const clients = await Promise.all([5, 1, 6].map(async n => ({ n, client: await open() })));
   await other.query('BEGIN');
   const outcomes = Promise.allSettled(
-    clients.map(({ n, client }) =>
-      client
-        .query(`BEGIN; INSERT INTO audit VALUES (${n}); INSERT INTO t (n) VALUES (${n}); COMMIT`)
-        .finally(() => client.query('ROLLBACK')),
-    ),
+    clients.map(async ({ n, client }) => {
+      try {
+        await client.query(`BEGIN; INSERT INTO audit VALUES (${n}); INSERT INTO t (n) VALUES (${n}); COMMIT`);
+      } finally {
+        await client.query('ROLLBACK');
+      }
+    }),
   );
   await expect.poll(() => offers.mock.calls.length).toBe(3);
   await other.query('ROLLBACK');
