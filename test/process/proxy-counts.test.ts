@@ -118,7 +118,9 @@ async function restart(server: LocalSite): Promise<void> {
     readFileSync(server.configFile, 'utf8').replace(/(leaseMs"?: ?)\d+/, `$1${palf.leaseMs}`),
   );
   await server.start();
-  const { endLsn } = (await rome.call('tenant-show', { name: tenant })).log;
+  // Until sys has a leader again, the restarted server does not know the tenant.
+  const show = () => rome.call('tenant-show', { name: tenant });
+  const { endLsn } = (await until(`${tenant} can be shown`, show, () => true)).log;
   await until(
     `${server.name} has caught up`,
     async () => (await rome.replicasOf(tenant)).get(server),
