@@ -217,7 +217,7 @@ export class StatementRunner {
   ): StatementResult | null {
     const isFull = kind !== 'read' && kind !== 'savepoint' && steps.writes >= optimisticWritesMax;
     if (isFull || steps.length >= optimisticStatementsMax) return null;
-    // A value that the schema computes anew in each repetition would always be a conflict.
+    // A value that the schema computes again in each repetition would always be a conflict.
     const mayShowRows = kind === 'write' ? /\breturning\b/i.test(statement.sql) : mayNameTable(statement.sql);
     if (mayShowRows && this.#mayVaryBySchema()) return null;
     beginStatement(undefined, true);
