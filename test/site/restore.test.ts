@@ -14,7 +14,8 @@ import { openObjectStore } from '../../src/archive/store/open.ts';
 import { ArchiveReader } from '../../src/archive/restore-reader.ts';
 import { must } from '../../src/base/assert.ts';
 import { monoMs, type Scn } from '../../src/base/scalars.ts';
-import { type Clock, nodeClock } from '../../src/platform/clock.ts';
+import { blockFileName } from '../../src/codec/block-header.ts';
+import { nodeClock, sleep } from '../../src/platform/clock.ts';
 import { nodeRandom } from '../../src/platform/random.ts';
 import { standbyPullMs } from '../../src/replica/limits.ts';
 import { LocalProvisioner } from '../../src/replica/local-provisioner.ts';
@@ -100,7 +101,7 @@ async function backup({ host, userTenant }: TenantNode, onBegun = (): Promise<un
 async function restored(
   onCopied = (): Promise<unknown> => Promise.resolve(),
   untilScn: Scn | null = null,
-  { clock = nodeClock, progress = () => {} }: { clock?: Clock; progress?: Progress } = {},
+  { clock = nodeClock, progress = (() => {}) as Progress, beforeLogWrite = async () => {} } = {},
 ): Promise<unknown> {
   const target = await start({ site: 'other' });
   const { host } = must(target.running[0], 'a node');
@@ -109,8 +110,15 @@ async function restored(
     await host.disk.rename(from, to);
     await onCopied();
   };
+  const open = async (path: string, options: { create: boolean }) => {
+    const file = await host.disk.open(path, options);
+    if (basename(path) !== blockFileName(0)) return file;
+    const writeDurable = file.writeDurable.bind(file);
+    file.writeDurable = (position, parts) => beforeLogWrite().then(() => writeDurable(position, parts));
+    return file;
+  };
   const works = new LocalProvisioner({
-    host: { ...host, clock, disk: { ...host.disk, rename } },
+    host: { ...host, clock, disk: { ...host.disk, rename, open } },
     registry,
     createUsers: () => Promise.resolve(),
   });
@@ -286,6 +294,16 @@ test('a restore goes on for as long as log comes, though a read may fail once', 
   };
   expect(await restored(undefined, null, { clock, progress })).toEqual([kept[0], ...kept]);
   expect(lateMs).toBeGreaterThan(standbyPullMs);
+});
+
+test('a restore outlasts a log write that stalls', { timeout }, async () => {
+  await withSegments(2);
+  let stalls = 0;
+  const beforeLogWrite = async () => {
+    if (stalls++ < 3) await sleep(nodeClock, 1_500);
+  };
+  expect(await restored(undefined, null, { beforeLogWrite })).toEqual([kept[0], ...kept]);
+  expect(stalls).toBeGreaterThan(0);
 });
 
 test('the last moment before a gap is restored', { timeout }, async () => {
