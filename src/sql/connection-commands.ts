@@ -294,13 +294,14 @@ export class ConnectionCommands {
       throw new ObError('OBS_SQL_MULTIPLE_IN_PREPARE');
     const { schemaVersion } = this.#session;
     const plans = await this.#session.translator.translate(source);
+    const { plannedFor } = this.#session.translator;
     const columns = await this.#session.describe(plans);
     const statement = this.#prepared.add(
       source,
       await this.#session.translator.countParameters(source),
       keptPlan(plans),
     );
-    statement.schemaVersion = schemaVersion;
+    Object.assign(statement, { schemaVersion, plannedFor });
     this.#answerPrepare(statement, columns, sequence);
     await this.#channel.send(this.#writer.take());
   }
@@ -321,7 +322,7 @@ export class ConnectionCommands {
       await this.#session.translator.countParameters(source),
       keptPlan(plans),
     );
-    Object.assign(statement, { types, schemaVersion });
+    Object.assign(statement, { types, schemaVersion, plannedFor: this.#session.translator.plannedFor });
   }
 
   #answerPrepare(statement: PreparedStatement, columns: readonly Column[], sequence: number): void {
@@ -371,7 +372,7 @@ export class ConnectionCommands {
       statement.schemaVersion !== this.#session.schemaVersion ||
       this.#session.settings.timeZone !== undefined
         ? await this.#session.run(statement.source, parameters)
-        : await this.#session.runPrepared(statement.plan, parameters);
+        : await this.#session.runPrepared(statement, statement.plan, parameters);
     if (isStreamed(answer)) {
       await this.#stream(answer, 'binary', sequence);
       return;

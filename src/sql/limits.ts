@@ -27,6 +27,8 @@ export const userNameLengthMax = 96;
 export const passwordLengthMax = 256;
 /** Times that the dialect may request table metadata for one statement before the statement fails. */
 export const tableRequestsMax = 5;
+/** Times that a statement is translated again because its tables changed before it ran. */
+export const translationRetriesMax = 10;
 export const tableShapesMax = 4_096;
 /** Savepoints that a transaction may have without taking the writer, and the length of each statement. */
 export const pendingSavepointsMax = 64;

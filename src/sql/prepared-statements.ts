@@ -12,6 +12,7 @@ import {
 import type { ParameterTypes } from '../mysql/statement-parameters.ts';
 import { lastPreparedId } from '../mysql/wire-constants.ts';
 import { preparedParameterBytes } from './limits.ts';
+import type { PlannedSchema } from '../tenant/engine.ts';
 import type { EnginePlan } from './plan.ts';
 import type { StatementText } from './statement-translator.ts';
 
@@ -23,6 +24,7 @@ export interface PreparedStatement {
   readonly plan: EnginePlan | null;
   /** the session's when the plan was made */
   schemaVersion: number;
+  plannedFor?: PlannedSchema | undefined;
   /** as bound last */
   types: ParameterTypes;
   readonly longData: Map<number, Uint8Array[]>;

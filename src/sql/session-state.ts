@@ -18,6 +18,7 @@ import type { DialectContext, EnginePlan, IdSource, RowsAnswer, TableShape } fro
 import type { PrivilegeSet } from './privileges.ts';
 import type { SessionHost } from './session-host.ts';
 import { SessionSettings } from './session-settings.ts';
+import type { PlannedSchema } from '../tenant/engine.ts';
 import { type TableShapes, tableKey, tableShapesOf } from './table-shapes.ts';
 
 export interface SessionOwner {
@@ -62,6 +63,8 @@ export class SessionState implements DialectContext {
   hasSeenOk = false;
   /** tables loaded for the statement being translated */
   loadedTables: ReadonlyMap<string, TableShape | null> = new Map();
+  /** the schema of the statement that was translated last, until its first request goes to the engine */
+  plannedFor: PlannedSchema | undefined;
   /** the database's stored name was read for the statement being translated */
   loadedDatabaseName = false;
   /** read with that name */
@@ -164,7 +167,7 @@ export class SessionState implements DialectContext {
 
   table(name: string): TableShape | null | undefined {
     const loaded = this.loadedTables.get(tableKey(name));
-    return loaded === undefined ? this.shapes.get(name) : loaded;
+    return loaded === undefined ? this.shapes.get(name, this.plannedFor) : loaded;
   }
 
   isOwnDatabase(name: string | null): boolean | undefined {

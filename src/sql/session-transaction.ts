@@ -134,8 +134,6 @@ export class SessionTransaction {
     try {
       const left = this.reading.takeLeft();
       if (left !== undefined) await this.#afterLeft(left);
-      // A COMMIT passes the writer on before it is answered.
-      if (this.changesSchema) this.#state.shapes.clear();
       return await call(this.engine);
     } catch (error) {
       this.#hasConflicted ||= isObError(error, 'OBS_TENANT_SERIALIZATION');
@@ -164,15 +162,6 @@ export class SessionTransaction {
     } finally {
       await outside.close();
     }
-  }
-
-  /** An optimistic write is translated before it waits for the writer. Ends the transaction if the schema changed meanwhile. */
-  async mustKeepSchema(version: number): Promise<void> {
-    if (this.changesSchema || this.#state.shapes.isCurrent(version)) return;
-    await this.call(async engine => {
-      await engine.rollback();
-      throw new ObError('OBS_TENANT_SERIALIZATION', { why: 'the schema has changed' });
-    });
   }
 
   /** A read that was given up may have failed and taken its transaction with it: nothing of that may run outside of it. */

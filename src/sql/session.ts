@@ -14,7 +14,12 @@ import type { DoneResult, EngineSession, StatementResult } from '../tenant/engin
 import { applyClause, runProcedure } from './client-statements.ts';
 import { executeDatabaseStatement, readDatabaseInfo } from './database-statements.ts';
 import { withInternalSession } from './internal-session.ts';
-import { encodedResultFactor, wholeTransactionBytesMax, wholeTransactionWaitShare } from './limits.ts';
+import {
+  encodedResultFactor,
+  translationRetriesMax,
+  wholeTransactionBytesMax,
+  wholeTransactionWaitShare,
+} from './limits.ts';
 import { NamedLocks } from './named-locks.ts';
 import { dialectVariable, parseDialect, storeTenantDialect } from './native/tenant-dialect.ts';
 import type {
@@ -31,7 +36,7 @@ import type {
 } from './plan.ts';
 import { bind, bindTyped, type ClientParameters, unconvertedPositions } from './plan-parameters.ts';
 import { commitsFirst, mayWrite } from './plan-writes.ts';
-import { PreparedStatements } from './prepared-statements.ts';
+import { type PreparedStatement, PreparedStatements } from './prepared-statements.ts';
 import { holds, privilegeOf } from './privileges.ts';
 import { withTypes } from './result-types.ts';
 import { areSteps, runSteps } from './write-steps.ts';
@@ -46,7 +51,7 @@ import { type Progress, SessionTransaction } from './session-transaction.ts';
 import { type StatementText, StatementTranslator } from './statement-translator.ts';
 import { executeUserStatement } from './user-statements.ts';
 import { withUtf8Conversions } from './utf16-text.ts';
-import { type ClientStatement, wholePlans } from './whole-plans.ts';
+import { type ClientStatement, type WholeStep, wholePlans } from './whole-plans.ts';
 
 interface DoneAnswer {
   readonly kind: 'ok';
@@ -166,36 +171,50 @@ export class Session {
       this.#locks.mustNotBeLost();
       const plans = this.translator.translate(source);
       const only = plans instanceof Promise || plans.length !== 1 ? undefined : plans[0];
-      return only?.kind === 'engine' ? this.runPrepared(only, parameters) : this.#runPlans(plans, parameters);
+      return only?.kind === 'engine'
+        ? this.#runSingle(source, only, parameters)
+        : this.#runPlans(source, plans, parameters);
     } catch (error) {
       this.#state.noteError(error);
       return Promise.reject(error);
     }
   }
 
+  /** Like `run`, with the plan that the statement has kept. */
+  runPrepared(
+    statement: PreparedStatement,
+    plan: EnginePlan,
+    parameters: readonly Cell[],
+  ): Promise<StatementAnswer> {
+    this.#state.plannedFor = statement.plannedFor;
+    return this.#runSingle(statement.source, plan, parameters);
+  }
+
   async #runPlans(
+    source: StatementText,
     translated: readonly Plan[] | Promise<readonly Plan[]>,
     parameters: readonly Cell[],
   ): Promise<StatementAnswer> {
     try {
       const plans = await translated;
-      const [only] = plans;
-      if (plans.length === 1 && only?.kind === 'engine') return await this.runPrepared(only, parameters);
+      this.#locks.mustNotBeLost();
       return await this.#runTogether(plans, parameters);
     } catch (failure) {
-      const error = withDatabaseName(failure, this.#state.schema ?? this.#state.tenant);
-      this.#state.noteError(error);
-      throw error;
+      return this.#afterFailure(failure, source, parameters);
     }
   }
 
-  async runPrepared(plan: EnginePlan, parameters: readonly Cell[]): Promise<StatementAnswer> {
+  async #runSingle(
+    source: StatementText,
+    plan: EnginePlan,
+    parameters: readonly Cell[],
+  ): Promise<StatementAnswer> {
     try {
       this.#locks.mustNotBeLost();
       this.#state.clearWarnings();
       this.#refuseIfReadOnly(plan);
-      if (plan.foundRows !== undefined) return await this.#runCounted(plan, plan.foundRows, parameters);
-      if (!this.#runsAlone(plan)) return await this.#runEngine(plan, parameters);
+      if (plan.foundRows !== undefined || !this.#runsAlone(plan))
+        return await this.#runPlan(plan, parameters);
       // nearly every statement comes here, and each promise costs: as `#runEngine`, with one
       this.#mustBeAllowed(plan);
       const request = this.#request(plan, parameters);
@@ -208,10 +227,32 @@ export class Session {
       const result = await (takesWriter(plan) ? running : this.#transaction.reading.answer(running));
       return this.#executed(plan, result, parameters);
     } catch (failure) {
-      const error = withDatabaseName(failure, this.#state.schema ?? this.#state.tenant);
-      this.#state.noteError(error);
-      throw error;
+      return this.#afterFailure(failure, source, parameters);
     }
+  }
+
+  /** A statement that was translated for another schema has had no effect, and is translated again. */
+  async #afterFailure(
+    first: unknown,
+    source: StatementText,
+    parameters: readonly Cell[],
+  ): Promise<StatementAnswer> {
+    let failure = first;
+    for (
+      let retry = 0;
+      retry < translationRetriesMax && isObError(failure, 'OBS_TENANT_SCHEMA_CHANGED');
+      retry++
+    ) {
+      this.#state.shapes.clear();
+      try {
+        return await this.#runTogether(await this.translator.translate(source, []), parameters);
+      } catch (next) {
+        failure = next;
+      }
+    }
+    const error = withDatabaseName(failure, this.#state.schema ?? this.#state.tenant);
+    this.#state.noteError(error);
+    throw error;
   }
 
   /**
@@ -223,24 +264,23 @@ export class Session {
     bytesMax: number,
     respond: (answer: StatementAnswer, index: number) => void,
   ): Promise<boolean> {
-    const [transaction, { schemaVersion }] = [this.#transaction, this];
+    const transaction = this.#transaction;
     const parametersOf = (step: number) => statements[step + 1]?.parameters ?? [];
-    const requestOf = (plan: EnginePlan, step: number) => {
+    const requestOf = ({ plan, plannedFor }: WholeStep, step: number) => {
       this.#mustBeAllowed(plan);
-      return { plan, ...this.#request(plan, parametersOf(step)) };
+      return { plan, ...this.#request(plan, parametersOf(step)), plannedFor };
     };
     try {
       this.#locks.mustNotBeLost();
       if (!(await transaction.admitsWhole())) return false;
       const requests = await wholePlans(this.translator, statements)
-        .then(plans => plans?.map(requestOf))
+        .then(steps => steps?.map(requestOf))
         .catch(() => undefined);
       if (requests === undefined) return false;
       const whole = {
         statements: requests,
         bytesMax: Math.min(wholeTransactionBytesMax, Math.floor(bytesMax / encodedResultFactor)),
         waitMs: transaction.lockWaitMs * wholeTransactionWaitShare,
-        isCurrent: () => this.#state.shapes.isCurrent(schemaVersion),
       };
       const results = await transaction.call(engine => engine.executeWhole(whole));
       if (results === undefined) return false;
@@ -266,7 +306,9 @@ export class Session {
     count: EnginePlan,
     parameters: readonly Cell[],
   ): Promise<StatementAnswer> {
+    const { plannedFor } = this.#state;
     const [found] = await this.#firstRow(count, parameters);
+    this.#state.plannedFor = plannedFor;
     const answer = await this.#runEngine(plan, parameters);
     this.#state.foundRows = Number(found);
     return answer;
@@ -409,7 +451,9 @@ export class Session {
     if (plan.kind !== 'engine' && plan.warnings !== undefined) this.#state.addWarnings(plan.warnings);
     switch (plan.kind) {
       case 'engine':
-        return this.#runEngine(plan, parameters);
+        return plan.foundRows === undefined
+          ? this.#runEngine(plan, parameters)
+          : this.#runCounted(plan, plan.foundRows, parameters);
       case 'begin':
         await this.#transaction.commitOpen();
         await this.#transaction.begin(plan);
@@ -507,7 +551,7 @@ export class Session {
   }
 
   async #execute(plan: EnginePlan, parameters: readonly Cell[]): Promise<StatementAnswer> {
-    const [request, { schemaVersion }] = [this.#request(plan, parameters), this];
+    const request = this.#request(plan, parameters);
     const admitted = request.weak ? undefined : this.owner.tenant.admit();
     if (admitted !== undefined) await admitted;
     if (takesWriter(plan)) this.#transaction.admitWrite();
@@ -515,15 +559,17 @@ export class Session {
       const running = engine.execute(request);
       return takesWriter(plan) ? running : this.#transaction.reading.answer(running);
     });
-    if (this.#transaction.isOptimistic && mayWrite(plan))
-      await this.#transaction.mustKeepSchema(schemaVersion);
     return this.#executed(plan, result, parameters);
   }
 
   #request(plan: EnginePlan, parameters: ClientParameters) {
     const keepsReal = (position: number): boolean =>
       this.settings.dialect === 'sqlite' || unconvertedPositions(plan, this.#state).has(position);
+    // Only the first request of a statement is checked. After that the statement has had an effect, and holds the writer if it writes.
+    const { plannedFor } = this.#state;
+    this.#state.plannedFor = undefined;
     return {
+      plannedFor,
       sql: plan.class === 'ddl' ? this.#storable(plan.sql) : plan.sql,
       parameters: bindTyped(plan, parameters, keepsReal),
       requestId: applyClause(plan, parameters, this.#state, this.#host.clock),
@@ -718,11 +764,11 @@ export class Session {
         const result = await engine.execute({ sql, parameters, rowsMax, timeoutMs });
         return result.kind === 'rows' ? result : { kind: 'rows', columns: [], rows: [] };
       });
-      this.#state.shapes.clear();
       await engine.commit();
       return this.#answer({ kind: 'ok' });
     } finally {
       this.#altering = undefined;
+      this.#state.plannedFor = undefined;
       this.#state.shapes.clear();
       await engine.close();
     }

@@ -4,14 +4,16 @@
  */
 import { ObError } from '../base/errors.ts';
 import { beyondAscii, type CharacterSet } from '../mysql/character-sets.ts';
+import type { PlannedSchema, SchemaRead } from '../tenant/engine.ts';
 import { translateStatement } from './client-statements.ts';
 import { readDatabaseInfo } from './database-statements.ts';
 import { isNestedTooDeeply } from './dialect/print/fragment.ts';
 import { largeTextMin, tableRequestsMax } from './limits.ts';
 import { NativeDialect } from './native/dialect.ts';
 import { type DialectName, dialectVariable, readTenantDialect } from './native/tenant-dialect.ts';
-import type { Dialect, Plan, SchemaQuery, StatementServices } from './plan.ts';
+import type { Dialect, Plan, SchemaQuery, StatementServices, TableShape } from './plan.ts';
 import type { SessionState } from './session-state.ts';
+import { tableKey } from './table-shapes.ts';
 import { decodePlans } from './translation/messages.ts';
 import type { TranslationThreads } from './translation/translation-threads.ts';
 import { withUtf8Bytes } from './utf16-text.ts';
@@ -21,6 +23,8 @@ export interface StatementText {
   readonly text: string;
   readonly textIsBytes: boolean;
 }
+
+type LoadedTables = SessionState['loadedTables'];
 
 export class StatementTranslator {
   readonly #services: StatementServices;
@@ -42,6 +46,11 @@ export class StatementTranslator {
     this.#state = state;
     this.#query = query;
     this.#hasOwnSchema = hasOwnSchema;
+  }
+
+  /** The schema of the statement that was translated last. */
+  get plannedFor(): PlannedSchema | undefined {
+    return this.#state.plannedFor;
   }
 
   split(source: StatementText): readonly string[] | Promise<readonly string[]> {
@@ -66,14 +75,20 @@ export class StatementTranslator {
     );
   }
 
-  /** Plans of one statement, tables it asked for loaded. Nearly always there is nothing to wait for. */
-  translate(sent: StatementText): readonly Plan[] | Promise<readonly Plan[]> {
+  /**
+   * Plans of one statement, with its tables loaded. Nearly always there is nothing to wait for. With `reads` it
+   * bypasses the cache and records its queries of the schema there, so that only a change of its own tables makes it stale.
+   */
+  translate(sent: StatementText, reads?: SchemaRead[]): readonly Plan[] | Promise<readonly Plan[]> {
+    this.#state.plannedFor = reads ?? this.#state.shapes.assumedSchemaVersion;
     const source = decoded(sent, this.#state.settings.clientCharacterSet);
     this.#state.textIsBytes = source.textIsBytes;
     const plans = this.#translateOnce(source);
     if (this.#tenant.isUtf16 && this.#state.settings.dialect === 'mysql')
-      return this.#withTables(source, plans).then(all => all.map(withUtf8Bytes));
-    return plans instanceof Promise || plans[0]?.kind === 'tables' ? this.#withTables(source, plans) : plans;
+      return this.#withTables(source, plans, reads).then(all => all.map(withUtf8Bytes));
+    return plans instanceof Promise || plans[0]?.kind === 'tables'
+      ? this.#withTables(source, plans, reads)
+      : plans;
   }
 
   #translateOnce(source: StatementText): readonly Plan[] | Promise<readonly Plan[]> {
@@ -90,6 +105,7 @@ export class StatementTranslator {
   async #withTables(
     source: StatementText,
     first: readonly Plan[] | Promise<readonly Plan[]>,
+    reads: SchemaRead[] | undefined,
   ): Promise<readonly Plan[]> {
     let plans = await first;
     try {
@@ -110,12 +126,12 @@ export class StatementTranslator {
           this.#state.defaultCollation = collation;
           this.#state.tenantCollation = collation;
           this.#state.loadedDatabaseName = true;
+        } else {
+          const loaded = await (reads === undefined
+            ? this.#loadCached(plan.names)
+            : this.#loadRecorded(plan.names, reads));
+          this.#state.loadedTables = new Map([...this.#state.loadedTables, ...loaded]);
         }
-        const read = (name: string) => this.#services.loadTableShape(this.#query, name);
-        const loaded = await this.#state.shapes.load(plan.names, read, this.#hasOwnSchema(), async () =>
-          Number((await this.#query('PRAGMA schema_version')).rows[0]?.[0]),
-        );
-        this.#state.loadedTables = new Map([...this.#state.loadedTables, ...loaded]);
         plans = await this.#translateOnce(source);
       }
     } finally {
@@ -125,6 +141,30 @@ export class StatementTranslator {
     }
     if (plans[0]?.kind !== 'tables') return plans;
     throw new ObError('OBS_SQL_STATEMENT_UNSETTLED');
+  }
+
+  async #loadCached(names: readonly string[]): Promise<LoadedTables> {
+    const state = this.#state;
+    const { schemaVersion, shapes } = await state.shapes.load(
+      names,
+      name => this.#services.loadTableShape(this.#query, name),
+      this.#hasOwnSchema(),
+      async () => Number((await this.#query('PRAGMA schema_version')).rows[0]?.[0]),
+    );
+    // The oldest version counts, if the schema changes between two loads.
+    if (state.loadedTables.size === 0) state.plannedFor = schemaVersion;
+    return shapes;
+  }
+
+  async #loadRecorded(names: readonly string[], reads: SchemaRead[]): Promise<LoadedTables> {
+    const query: SchemaQuery = async (sql, parameters = []) => {
+      const result = await this.#query(sql, parameters);
+      reads.push({ sql, parameters, rows: result.rows });
+      return result;
+    };
+    const shapes = new Map<string, TableShape | null>();
+    for (const name of names) shapes.set(tableKey(name), await this.#services.loadTableShape(query, name));
+    return shapes;
   }
 
   /** Call at login. The dialect is a session variable from then on, so it moves with the session. */

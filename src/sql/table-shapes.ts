@@ -1,11 +1,12 @@
 /**
- * Caches a tenant's table metadata for the dialect (DEFAULT inside VALUES, 0 for an AUTO_INCREMENT column). On the primary's
- * leader every DDL statement passes through this process and clears the cache before and after it runs. Other replicas
- * change by replay, so their shapes are kept under SQLite's schema version, which each load reads again. Nothing is kept
- * across leader terms.
+ * Caches a tenant's table metadata for the dialect, under SQLite's schema version. On the primary's leader every DDL statement
+ * passes through this process and clears the cache, so a translation can use it without asking. Other replicas change by replay,
+ * so each translation reads the version first. Nothing is kept across leader terms.
+ *
+ * The schema can change before a translated statement runs. The engine detects that (`StatementRequest.plannedFor`).
  */
 import { hash } from 'node:crypto';
-import type { TenantEngine } from '../tenant/engine.ts';
+import type { PlannedSchema, TenantEngine } from '../tenant/engine.ts';
 import { tableShapesMax } from './limits.ts';
 import type { TableShape } from './plan.ts';
 
@@ -33,25 +34,36 @@ function shared(shape: TableShape | null): TableShape | null {
   return shape;
 }
 
+interface LoadedShapes {
+  /** No shape is older than this schema version. */
+  readonly schemaVersion: number;
+  readonly shapes: ReadonlyMap<string, TableShape | null>;
+}
+
 export class TableShapes {
   readonly #engine: TenantEngine;
   readonly #shapes = new Map<string, TableShape | null>();
+  /** SQLite's, of `#shapes` */
+  #schemaVersion: number | undefined;
+  #leads = false;
   /** of the engine, when these shapes were read */
   #modeChanges = 0;
   #version = 0;
-  /** DDL statements that have not been answered yet */
-  #changes = 0;
-  /** of a replica that does not lead */
-  #replayed = { schemaVersion: -1, shapes: new Map<string, TableShape | null>() };
 
   constructor(engine: TenantEngine) {
     this.#engine = engine;
   }
 
-  /** undefined: not known. */
-  get(name: string): TableShape | null | undefined {
+  /** The schema version that a translation may assume without reading it. */
+  get assumedSchemaVersion(): number | undefined {
     this.#heedMode();
-    return this.#shapes.get(tableKey(name));
+    return this.#leads ? this.#schemaVersion : undefined;
+  }
+
+  /** undefined: not known for this schema. */
+  get(name: string, schema: PlannedSchema | undefined): TableShape | null | undefined {
+    this.#heedMode();
+    return schema === this.#schemaVersion ? this.#shapes.get(tableKey(name)) : undefined;
   }
 
   /** Changes with every DDL statement on a leader, and with the replica's mode. */
@@ -60,19 +72,11 @@ export class TableShapes {
     return this.#version;
   }
 
-  /** A plan that was made at `version` fits the schema that a write gets now. */
-  isCurrent(version: number): boolean {
-    return this.#changes === 0 && this.version === version;
-  }
-
-  /** Runs a DDL statement. It takes effect some time before it is answered. */
+  /** Runs a DDL statement. */
   async change<Result>(run: () => Promise<Result>): Promise<Result> {
-    this.#changes++;
-    this.clear();
     try {
       return await run();
     } finally {
-      this.#changes--;
       this.clear();
     }
   }
@@ -80,47 +84,33 @@ export class TableShapes {
   clear(): void {
     this.#version++;
     this.#shapes.clear();
-    this.#replayed = { schemaVersion: -1, shapes: new Map() };
+    this.#schemaVersion = undefined;
   }
 
-  /**
-   * Loads the named tables that are not known. What a DDL statement overtook, and what an old `snapshot` shows, is used once
-   * and not kept.
-   */
+  /** Loads the named tables. What a DDL statement overtook, and what a leader's `snapshot` shows, is used once and not kept. */
   async load(
     names: readonly string[],
     read: (name: string) => Promise<TableShape | null>,
     snapshot: boolean,
-    schemaVersion: () => Promise<number>,
-  ): Promise<ReadonlyMap<string, TableShape | null>> {
-    this.#heedMode();
-    if (names.length > 0 && this.#engine.state().mode === 'follower')
-      return this.#loadReplayed(names, read, await schemaVersion());
-    const version = this.#version;
-    const loaded = new Map<string, TableShape | null>();
+    readSchemaVersion: () => Promise<number>,
+  ): Promise<LoadedShapes> {
+    const { version } = this;
+    const schemaVersion = await readSchemaVersion();
+    const shapes = new Map<string, TableShape | null>();
+    let hasRead = false;
     for (const name of names) {
-      const known = this.get(name);
-      const shape = known === undefined ? shared(await read(name)) : known;
-      loaded.set(tableKey(name), shape);
-      this.#heedMode();
-      if (snapshot || version !== this.#version || this.#shapes.size >= tableShapesMax) continue;
-      if (this.#engine.state().mode === 'leader') this.#shapes.set(tableKey(name), shape);
+      const known = this.get(name, schemaVersion);
+      hasRead ||= known === undefined;
+      shapes.set(tableKey(name), known === undefined ? shared(await read(name)) : known);
     }
-    return loaded;
-  }
-
-  /** A shape that is newer than `schemaVersion` is harmless: the next load reads a newer version and drops it. */
-  async #loadReplayed(
-    names: readonly string[],
-    read: (name: string) => Promise<TableShape | null>,
-    schemaVersion: number,
-  ): Promise<ReadonlyMap<string, TableShape | null>> {
-    if (this.#replayed.schemaVersion !== schemaVersion || this.#replayed.shapes.size >= tableShapesMax)
-      this.#replayed = { schemaVersion, shapes: new Map() };
-    const { shapes } = this.#replayed;
-    for (const name of names)
-      if (!shapes.has(tableKey(name))) shapes.set(tableKey(name), shared(await read(name)));
-    return new Map(names.map(name => [tableKey(name), shapes.get(tableKey(name)) ?? null]));
+    const leads = this.#engine.state().mode === 'leader';
+    const isKept = hasRead && !(leads && snapshot) && (await readSchemaVersion()) === schemaVersion;
+    if (isKept && version === this.version) {
+      if (schemaVersion !== this.#schemaVersion || this.#shapes.size >= tableShapesMax) this.#shapes.clear();
+      [this.#schemaVersion, this.#leads] = [schemaVersion, leads];
+      for (const [key, shape] of shapes) this.#shapes.set(key, shape);
+    }
+    return { schemaVersion, shapes };
   }
 
   /** Another node may have led meanwhile, and changed any table. */

@@ -4,6 +4,7 @@
  */
 import { setImmediate } from 'node:timers/promises';
 import type { Cell } from '../base/cell.ts';
+import type { PlannedSchema } from '../tenant/engine.ts';
 import { largeTextMin, statementsPerTurn } from './limits.ts';
 import type { EnginePlan, Plan } from './plan.ts';
 import { mayWrite } from './plan-writes.ts';
@@ -13,6 +14,11 @@ export interface ClientStatement extends StatementText {
   readonly parameters: readonly Cell[];
 }
 
+export interface WholeStep {
+  readonly plan: EnginePlan;
+  readonly plannedFor: PlannedSchema | undefined;
+}
+
 /** The session's counters, in either dialect. */
 const mayReadSession = /last_insert_|row_count|found_rows|changes|@@/i;
 
@@ -20,24 +26,22 @@ const mayReadSession = /last_insert_|row_count|found_rows|changes|@@/i;
 export async function wholePlans(
   translator: StatementTranslator,
   statements: readonly ClientStatement[],
-): Promise<EnginePlan[] | undefined> {
+): Promise<WholeStep[] | undefined> {
   if (statements.some(({ text }) => text.length >= largeTextMin || mayReadSession.test(text)))
     return undefined;
-  const plans: EnginePlan[] = [];
+  const steps: WholeStep[] = [];
   for (const [index, statement] of statements.entries()) {
     if ((index + 1) % statementsPerTurn === 0) await setImmediate();
     const translated = translator.translate(statement);
-    // Tables that are loaded without the writer may be older than a schema change that is about to commit.
-    if (translated instanceof Promise) return translated.then(() => undefined);
-    const [plan, other] = translated;
+    const [plan, other] = translated instanceof Promise ? await translated : translated;
     if (plan === undefined || other !== undefined) return undefined;
     if (index > 0 && index < statements.length - 1) {
       if (!isPlainData(plan)) return undefined;
-      plans.push(plan);
+      steps.push({ plan, plannedFor: translator.plannedFor });
     } else if (plan.warnings !== undefined || !(index === 0 ? isPlainBegin(plan) : isPlainCommit(plan)))
       return undefined;
   }
-  return plans.some(mayWrite) ? plans : undefined;
+  return steps.some(({ plan }) => mayWrite(plan)) ? steps : undefined;
 }
 
 const isPlainBegin = (plan: Plan): boolean => plan.kind === 'begin' && !plan.readOnly && !plan.snapshot;

@@ -29,12 +29,27 @@ export type Parameter = Cell | { readonly real: number };
 /** A statement that starts with this comment returns SQLite's own types (`Column.isExact`), and `written` with its rows. */
 export const exactMark = '/*exact*/';
 
+/** A query of the schema, with the rows that it returned. */
+export interface SchemaRead {
+  readonly sql: string;
+  readonly parameters: readonly Cell[];
+  readonly rows: readonly (readonly Cell[])[];
+}
+
+/**
+ * The schema that a statement was translated for. SQLite's schema version costs nothing to compare, but changes with any table.
+ * The reads have to be repeated, but change only with the statement's own tables.
+ */
+export type PlannedSchema = number | readonly SchemaRead[];
+
 export interface StatementRequest {
   /** One statement in SQLite's dialect. */
   readonly sql: string;
   readonly parameters: readonly Parameter[];
   /** A larger result fails with OBS_SQL_RESULT_TOO_LARGE; it is never truncated. */
   readonly rowsMax: number;
+  /** On any other schema it fails with OBS_TENANT_SCHEMA_CHANGED, and has no effect. */
+  readonly plannedFor?: PlannedSchema | undefined;
   /** A weak read may be stale and needs no lease. Defaults to the session's setting. */
   readonly weak?: boolean;
   /** If set, a potentially unbounded read outside a transaction runs in a separate process with this timeout. */
@@ -62,8 +77,6 @@ export interface WholeTransaction {
   readonly bytesMax: number;
   /** How long it waits for the writer. */
   readonly waitMs: number;
-  /** Asked when the writer is free. False: the statements must be translated again. */
-  isCurrent(): boolean;
 }
 
 export interface RowBatch {

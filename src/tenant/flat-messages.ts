@@ -91,7 +91,7 @@ const ownsItsMemory = (part: Uint8Array): boolean => part.length === part.buffer
 
 function pushWrites(flat: unknown[], run: WriteRun): void {
   flat.push(mark.writes, run.tenant, run.bytes, run.sql);
-  flat.push(run.rowsMax, run.internal, run.foreignKeys, run.pragmas, run.requestIds);
+  flat.push(run.rowsMax, run.internal, run.foreignKeys, run.pragmas, run.plannedFor, run.requestIds);
   pushList(flat, run.ids);
   pushList(flat, run.parameters);
 }
@@ -105,6 +105,7 @@ const readWrites = (values: Values): WriteRun => ({
   internal: values.next() as boolean,
   foreignKeys: values.next() as boolean,
   pragmas: values.next() as WriteRun['pragmas'],
+  plannedFor: values.next() as WriteRun['plannedFor'],
   requestIds: values.next() as WriteRun['requestIds'],
   ids: values.list() as number[],
   parameters: values.list() as Cell[],
@@ -112,7 +113,7 @@ const readWrites = (values: Values): WriteRun => ({
 
 function pushStatement(flat: unknown[], statement: Statement): void {
   flat.push(statement.sql, statement.rowsMax, statement.internal, statement.bytesMax, statement.requestId);
-  flat.push(statement.pragmas);
+  flat.push(statement.pragmas, statement.plannedFor);
   pushList(flat, statement.parameters);
 }
 
@@ -123,6 +124,7 @@ const readStatement = (values: Values): Whole<Statement> => ({
   bytesMax: values.next() as Statement['bytesMax'],
   requestId: values.next() as Statement['requestId'],
   pragmas: values.next() as Statement['pragmas'],
+  plannedFor: values.next() as Statement['plannedFor'],
   parameters: values.list() as Cell[],
 });
 

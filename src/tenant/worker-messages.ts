@@ -13,6 +13,7 @@ import type { LogChunk, LogPosition } from '../base/log-access.ts';
 import type { Lsn, Scn } from '../base/scalars.ts';
 import type {
   Parameter,
+  PlannedSchema,
   RequestId,
   RowBatch,
   RowStream,
@@ -36,6 +37,7 @@ export interface Statement {
   readonly requestId?: RequestId | undefined;
   /** bits of `write-pragmas.ts` */
   readonly pragmas?: number | undefined;
+  readonly plannedFor?: PlannedSchema | undefined;
 }
 
 /** The state from which recovery starts. */
@@ -257,6 +259,7 @@ export interface WriteRun {
   readonly internal: boolean;
   readonly foreignKeys: boolean;
   readonly pragmas?: number | undefined;
+  readonly plannedFor?: PlannedSchema | undefined;
   /** The request ids, in order. */
   readonly ids: number[];
   /** The parameters of all requests, concatenated. Each request has the same number. */

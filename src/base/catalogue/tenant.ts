@@ -108,6 +108,12 @@ export const tenantErrors = {
     hint: 'Retry the transaction. Read with FOR UPDATE what it will change, and start long reports with READ ONLY.',
     mysql: { number: 1213, sqlState: '40001' },
   },
+  OBS_TENANT_SCHEMA_CHANGED: {
+    kind: 'unavailable',
+    message: 'Table definition has changed, please retry transaction',
+    hint: 'Other sessions kept changing a table of this statement, which had no effect. Run it again.',
+    mysql: { number: 1412, sqlState: 'HY000' },
+  },
   OBS_TENANT_TRANSACTION_STATE: {
     message: 'this operation requires {wanted}',
     hint: 'Check the order of BEGIN, COMMIT and ROLLBACK.',

@@ -84,11 +84,21 @@ export class TenantSession implements EngineSession {
   }
 
   execute(request: StatementRequest): Promise<StatementResult> {
-    const { sql, parameters, rowsMax, limitMs, streamedRowsMax, requestId, weak = this.#weak } = request;
+    const { sql, parameters, rowsMax, limitMs, streamedRowsMax, requestId, plannedFor } = request;
+    const { weak = this.#weak } = request;
     const bytesMax = streamedRowsMax === undefined ? undefined : streamFromBytes;
     const internal = this.#internal;
     const pragmas = this.#pragmas?.();
-    const statement: Statement = { sql, parameters, rowsMax, internal, bytesMax, requestId, pragmas };
+    const statement: Statement = {
+      sql,
+      parameters,
+      rowsMax,
+      internal,
+      bytesMax,
+      requestId,
+      pragmas,
+      plannedFor,
+    };
     const readOnly = request.readOnly === true;
     this.#lockWaitMs = request.lockWaitMs;
     const isLarge = sql.length >= textBytesPerMs * sharedWorkerMsMax(this.inTransaction);
@@ -147,7 +157,14 @@ export class TenantSession implements EngineSession {
   executeWhole(transaction: WholeTransaction): Promise<readonly StatementResult[] | undefined> {
     const [internal, pragmas] = [this.#internal, this.#pragmas?.()];
     const statements = transaction.statements.map(
-      ({ sql, parameters, rowsMax }): Statement => ({ sql, parameters, rowsMax, internal, pragmas }),
+      ({ sql, parameters, rowsMax, plannedFor }): Statement => ({
+        sql,
+        parameters,
+        rowsMax,
+        internal,
+        pragmas,
+        plannedFor,
+      }),
     );
     return this.#inOrder(() => this.#transaction.runWhole(statements, transaction, this.#foreignKeys));
   }

@@ -293,7 +293,6 @@ export class EngineTransaction {
     let mayHaveCommitted = false;
     try {
       return await this.#inSharedTurn(transaction.waitMs, async () => {
-        if (!transaction.isCurrent()) return undefined;
         const whole = { statements, bytesMax: transaction.bytesMax };
         return this.#sendBatched({ session: this.#session, foreignKeys, whole }, () => {
           mayHaveCommitted = true;

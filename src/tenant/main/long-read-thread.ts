@@ -13,11 +13,13 @@ const port = must(parentPort, 'this file runs in a thread');
 
 port.on('message', (order: LongReadOrder) => port.postMessage(answerTo(order)));
 
-function answerTo({ path, sql, parameters, rowsMax }: LongReadOrder): LongReadAnswer {
+function answerTo({ path, sql, parameters, rowsMax, plannedFor }: LongReadOrder): LongReadAnswer {
   let connection: SqlConnection | undefined;
   try {
     connection = SqlConnection.openReader(path);
-    const statement = connection.statement(sql, guardStatement(sql, { internal: false }));
+    // The schema is checked in the snapshot that the statement reads.
+    connection.beginRead();
+    const statement = connection.statement(sql, guardStatement(sql, { internal: false }), plannedFor);
     return { kind: 'answer', result: statement.run(bindable(parameters), rowsMax) };
   } catch (error) {
     const known = statementError(error, sql);

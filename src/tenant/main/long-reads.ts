@@ -10,7 +10,7 @@ import type { ChildProcess } from 'node:child_process';
 import { ObError, reviveError } from '../../base/errors.ts';
 import { type Clock, nodeClock, type Timer } from '../../platform/clock.ts';
 import { startProcess } from '../../platform/process.ts';
-import type { Parameter, StatementResult } from '../engine.ts';
+import type { Parameter, PlannedSchema, StatementResult } from '../engine.ts';
 import {
   longReadProcessesMax,
   longReadProcessesPerTenantMax,
@@ -24,6 +24,7 @@ export interface LongReadOrder {
   readonly sql: string;
   readonly parameters: readonly Parameter[];
   readonly rowsMax: number;
+  readonly plannedFor?: PlannedSchema | undefined;
 }
 
 export type LongReadAnswer =

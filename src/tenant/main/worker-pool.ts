@@ -403,7 +403,7 @@ type WriteRequest = WorkerOperations['write']['request'];
 /** Adds a write to the run before it, if it differs in its parameters alone. */
 function addWrite(outgoing: WorkerRequest[], tenant: TenantHandle, id: number, request: WriteRequest): void {
   const { statement, foreignKeys } = request;
-  const { sql, parameters, rowsMax, internal, requestId, pragmas } = statement;
+  const { sql, parameters, rowsMax, internal, requestId, pragmas, plannedFor } = statement;
   let bytes = sql.length;
   for (const value of parameters) {
     if (typeof value === 'string' || value instanceof Uint8Array) bytes += value.length;
@@ -417,7 +417,7 @@ function addWrite(outgoing: WorkerRequest[], tenant: TenantHandle, id: number, r
     return;
   }
   const run = { bytes, sql, rowsMax, internal, foreignKeys, pragmas, ids: [id], parameters: [...parameters] };
-  outgoing.push({ kind: 'writes', tenant, ...run, requestIds: requestId && [requestId] });
+  outgoing.push({ kind: 'writes', tenant, ...run, plannedFor, requestIds: requestId && [requestId] });
 }
 
 /** A run must fit in one batch. */
@@ -427,6 +427,7 @@ const continues = (run: WriteRun, { statement, foreignKeys }: WriteRequest, byte
   run.internal === statement.internal &&
   run.foreignKeys === foreignKeys &&
   run.pragmas === statement.pragmas &&
+  run.plannedFor === statement.plannedFor &&
   (run.requestIds === undefined) === (statement.requestId === undefined) &&
   run.parameters.length === run.ids.length * statement.parameters.length &&
   run.ids.length < batchStatementsMax &&

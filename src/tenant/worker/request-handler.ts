@@ -163,7 +163,7 @@ export class TenantRequestHandler {
 
   /** Adds the statements of a run to a batch, with the requests they belong to; those the guard refuses are answered. */
   #guard(run: WriteRun, batch: BatchMember[], owners: number[]): void {
-    const { sql, rowsMax, internal, pragmas, ids, parameters } = run;
+    const { sql, rowsMax, internal, pragmas, plannedFor, ids, parameters } = run;
     const core = must(this.#core, 'an open tenant');
     try {
       core.refuseIfDamaged();
@@ -173,7 +173,7 @@ export class TenantRequestHandler {
         const own = parameters.slice(index * count, (index + 1) * count);
         const requestId = run.requestIds?.[index];
         const id = must(ids[index], 'a request');
-        const statement = { sql, parameters: own, rowsMax, internal, requestId, pragmas };
+        const statement = { sql, parameters: own, rowsMax, internal, requestId, pragmas, plannedFor };
         batch.push({ statement, kind, id: internal ? undefined : id });
         owners.push(id);
       }

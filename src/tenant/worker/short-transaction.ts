@@ -60,7 +60,7 @@ export class ShortTransaction {
     const statement = { ...given, bytesMax: room };
     const before = process.threadCpuUsage();
     const step = unlessFailing(shortTransactionMsMax, () => {
-      const prepared = this.#writer.statement(statement.sql, kind);
+      const prepared = this.#writer.statement(statement.sql, kind, statement.plannedFor);
       if (prepared.mayRunLong(bindable(statement.parameters))) return undefined;
       return { statement, prepared, result: this.#run(prepared, statement), hidesRowid };
     });

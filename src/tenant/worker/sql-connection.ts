@@ -3,11 +3,15 @@
  * and apply rely on: no automatic checkpoint, no fsync (the clog provides durability), and no waiting for locks (the thread
  * that would wait is the one that holds them).
  */
+import { isDeepStrictEqual } from 'node:util';
 import Database from 'better-sqlite3';
 import { assert } from '../../base/assert.ts';
+import { ObError } from '../../base/errors.ts';
+import type { PlannedSchema } from '../engine.ts';
 import { CheckedTriggers } from '../isolation/checked-triggers.ts';
 import { readerCacheKibibytes, writerCacheKibibytesMin } from '../limits.ts';
 import type { Connection } from '../pages/connection.ts';
+import { bindable } from './cells.ts';
 import { RowCursor } from './row-cursor.ts';
 import { type PreparedStatement, StatementCache } from './statement-cache.ts';
 import type { StatementKind } from '../statement-guard.ts';
@@ -80,10 +84,24 @@ export class SqlConnection {
     return this.#schema;
   }
 
-  statement(sql: string, kind: StatementKind): PreparedStatement {
+  /** Throws OBS_TENANT_SCHEMA_CHANGED unless the connection sees the schema `plannedFor`. */
+  statement(sql: string, kind: StatementKind, plannedFor?: PlannedSchema): PreparedStatement {
     if (kind === 'schema' || kind === 'alone') this.#triggers.remove();
     this.#followSchema();
+    if (plannedFor !== undefined && plannedFor !== this.#schema && !this.#hasSchema(plannedFor))
+      throw new ObError('OBS_TENANT_SCHEMA_CHANGED');
     return this.#statements.get(sql, kind);
+  }
+
+  #hasSchema(planned: PlannedSchema): boolean {
+    // A write may have created an internal table since the version was read.
+    this.schemaMayHaveChanged();
+    const version = this.schemaVersion;
+    if (typeof planned === 'number') return planned === version;
+    return planned.every(({ sql, parameters, rows }) => {
+      const now = this.#statements.get(sql, 'read').run(bindable(parameters), Number.MAX_SAFE_INTEGER);
+      return now.kind === 'rows' && isDeepStrictEqual(now.rows, rows);
+    });
   }
 
   /** Makes the writer's triggers interruptible until the schema changes. Call outside transactions. */

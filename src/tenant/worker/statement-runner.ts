@@ -110,7 +110,7 @@ export class StatementRunner {
     return this.#outside(
       connection =>
         translated(statement.sql, () => {
-          const prepared = connection.statement(statement.sql, kind);
+          const prepared = connection.statement(statement.sql, kind, statement.plannedFor);
           if (kind === 'unknown') throw unknownStatement();
           if (!prepared.readOnly) return { kind: 'needs-writer' };
           const bound = bindable(statement.parameters);
@@ -336,7 +336,7 @@ export class StatementRunner {
       const writer = this.#writerOf(session);
       try {
         writer.usePragmas(statement.pragmas);
-        const prepared = writer.statement(statement.sql, kind);
+        const prepared = writer.statement(statement.sql, kind, statement.plannedFor);
         if (kind === 'unknown') throw unknownStatement();
         return runUndoable(writer, prepared, statement);
       } catch (error) {
@@ -356,14 +356,14 @@ export class StatementRunner {
   /** Starts a query in the session's transaction, and returns its first batch. */
   openCursor(
     session: SessionHandle,
-    { sql, parameters, rowsMax, internal }: Statement,
+    { sql, parameters, rowsMax, internal, plannedFor }: Statement,
     ownsTransaction: boolean,
   ): WorkerOperations['openCursor']['answer'] {
     const connection = this.#reads.get(session)?.reader ?? this.#writerOf(session);
     this.#reads.get(session)?.readSet?.giveUp();
     try {
       return translated(sql, () => {
-        const columns = connection.statement(sql, this.#guard.kind(sql, internal)).columns();
+        const columns = connection.statement(sql, this.#guard.kind(sql, internal), plannedFor).columns();
         const bound = bindable(parameters);
         const cursor = connection.openCursor(sql, bound, rowsMax);
         this.#cursors.set(session, { connection, cursor, ownsTransaction });
@@ -489,7 +489,7 @@ export class StatementRunner {
     statement: Statement,
   ): StatementResult {
     try {
-      const prepared = reader.statement(statement.sql, kind);
+      const prepared = reader.statement(statement.sql, kind, statement.plannedFor);
       if (kind === 'unknown') throw unknownStatement();
       // A savepoint changes nothing. Dumps set one for each table, and frameworks for a nested transaction.
       if (!prepared.readOnly && kind !== 'savepoint') throw new ObError('OBS_TENANT_READ_TRANSACTION');

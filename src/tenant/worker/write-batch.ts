@@ -121,7 +121,7 @@ function runStatement(writer: SqlConnection, one: BatchMember, place: 'shared' |
   try {
     // A deferred check would run at the COMMIT that the whole batch shares.
     writer.usePragmas((statement.pragmas ?? 0) & ~deferForeignKeysBit);
-    const prepared = writer.statement(statement.sql, kind);
+    const prepared = writer.statement(statement.sql, kind, statement.plannedFor);
     const result =
       place === 'alone'
         ? runInOwnTransaction(writer, prepared, statement)

@@ -206,19 +206,6 @@ test('a savepoint outlasts a lock wait of the first write', async () => {
   expect(await balances()).toEqual([100, 101]);
 });
 
-test('a first write that waited for a schema change is a conflict', async () => {
-  const [client, changing] = [await at('SERIALIZABLE', 'BEGIN'), await connect()];
-  await other.query('BEGIN');
-  const changed = changing.query('CREATE TABLE child (id INT AUTO_INCREMENT PRIMARY KEY)');
-  await expect.poll(() => site().engine.writers.length).toBe(1);
-  const outcome = client.query('INSERT INTO child VALUES (0)').catch(error => error);
-  await expect.poll(() => site().engine.writers.length).toBe(2);
-  await Promise.all([other.query('ROLLBACK'), changed]);
-  expect(await outcome).toMatchObject(conflict);
-  await client.query('COMMIT; BEGIN; INSERT INTO child VALUES (0); COMMIT');
-  expect(await rowsOf(other, 'SELECT id FROM child')).toEqual([[1]]);
-});
-
 test('a drain does not wait for it, and ends it at its next statement', async () => {
   const clients = [await at('SERIALIZABLE', 'BEGIN', add(1)), await at('SERIALIZABLE', 'BEGIN', add(1))];
   await site().engine.drainWrites('a switchover', 600_000);

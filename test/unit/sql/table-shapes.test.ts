@@ -5,12 +5,13 @@ import { TableShapes } from '../../../src/sql/table-shapes.ts';
 test('a follower reads a table again only when the schema version has changed', async () => {
   const shapes = new TableShapes({ modeChanges: 0, state: () => ({ mode: 'follower' }) });
   const read = vi.fn(async name => ({ name, sql: `version ${read.mock.calls.length}` }));
-  const loadAt = async version => (await shapes.load(['t'], read, false, async () => version)).get('t');
+  const loadAt = async version =>
+    (await shapes.load(['t'], read, false, async () => version)).shapes.get('t');
   const first = await loadAt(1);
   expect(await loadAt(1)).toBe(first);
   expect(await loadAt(2)).not.toBe(first);
   expect(read).toHaveBeenCalledTimes(2);
-  expect(shapes.get('t')).toBeUndefined();
+  expect(shapes.assumedSchemaVersion).toBeUndefined();
 });
 
 test('tenants share the shape of equal tables, and so its translations', async () => {
@@ -22,7 +23,7 @@ test('tenants share the shape of equal tables, and so its translations', async (
       false,
       async () => 1,
     );
-    return shapes.get('t');
+    return shapes.get('t', shapes.assumedSchemaVersion);
   };
   const first = await loadIn('CREATE TABLE t (a INT)');
   expect(await loadIn('CREATE TABLE t (a INT)')).toBe(first);

@@ -19,6 +19,7 @@ const statement = fc.record({
   rowsMax: count,
   internal: fc.boolean(),
   pragmas: count,
+  plannedFor: count,
   bytesMax: fc.option(count, { nil: undefined }),
   requestId: fc.option(fc.record({ slot: count, nonce: count, sequence: count }), { nil: undefined }),
 });
@@ -48,6 +49,7 @@ const request: fc.Arbitrary<WorkerRequest> = fc.oneof(
     internal: fc.boolean(),
     foreignKeys: fc.boolean(),
     pragmas: count,
+    plannedFor: count,
     ids: fc.array(count),
     parameters: fc.array(cell),
   }),
