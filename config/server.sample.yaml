@@ -140,6 +140,13 @@ tenant:
   # Default collation of tenants that are created empty and name none, such as utf8mb4_0900_ai_ci. Unset: text compares as bytes. (utf8mb4_bin | utf8mb4_general_ci | utf8mb4_unicode_ci | utf8mb4_unicode_520_ci | utf8mb4_0900_ai_ci | utf8mb4_0900_as_ci)
   collation: null
 
+# Columnstore (C) replicas on this server.
+columnstore:
+  # DuckDB's memory limit for each columnstore replica. (67108864 … 1099511627776)
+  memoryBytes: 1073741824
+  # Threads with which each columnstore replica runs its queries. (1 … 1024)
+  threads: 4
+
 # Log archiving.
 archive:
   # Every primary without a destination archives here and gets a first base backup: a directory or s3://bucket/prefix. Use the same value on all servers. obstandby archive default overrides it.

@@ -2,6 +2,7 @@
 import type { AccessMode } from '../base/log-access.ts';
 import type { Lsn, NodeId, Scn, TenantId, WallMicros } from '../base/scalars.ts';
 import type { DegradationPolicy } from '../palf/inputs.ts';
+import type { ColumnstoreInfo } from './columnstore-types.ts';
 import type { ArbitrationState } from './parameters.ts';
 import type { ReplicaFailure, TenantInfo } from './tenant-types.ts';
 
@@ -50,6 +51,8 @@ export interface ReplicaInfo {
   readonly failure: TenantInfo['failure'];
   /** present while one of its pages fails its checksum */
   readonly damage?: ReplicaFailure;
+  /** present for a C replica, whose `type` is READONLY */
+  readonly columnstore?: ColumnstoreInfo;
   readonly baseLsn: Lsn;
   readonly beginLsn: Lsn;
   readonly endLsn: Lsn;
@@ -67,7 +70,11 @@ export interface PlacedTenant {
   readonly previousLocality: string | null;
   readonly primaryZone: string;
   readonly arbitration: ArbitrationState;
-  readonly replicas: readonly { readonly nodeId: NodeId; readonly type: 'FULL' | 'READONLY' }[];
+  readonly replicas: readonly {
+    readonly nodeId: NodeId;
+    readonly type: 'FULL' | 'READONLY';
+    readonly columnstore?: true;
+  }[];
 }
 
 export interface TenantJob {

@@ -151,6 +151,7 @@ export interface TenantDetail {
     readonly state: 'leader' | 'follower' | 'degraded' | 'rebuilding' | 'dormant' | 'failed' | 'unreachable';
     /** null if this replica or the leader is unreachable */
     readonly bytesBehind: number | null;
+    readonly columnstore?: ReplicaInfo['columnstore'];
   }[];
   readonly lags: Lags;
   readonly lag: LagChart;

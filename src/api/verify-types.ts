@@ -1,5 +1,6 @@
 /** The result of `verify`. */
 import type { Lsn } from '../base/scalars.ts';
+import type { ColumnstoreComparison } from './columnstore-types.ts';
 
 /** One replica, or a whole site if that site took no part: then `role` and `node` are null. */
 export interface CopyIdentity {
@@ -53,4 +54,6 @@ export interface Verification {
   readonly pages: number;
   readonly pageBytes: number;
   readonly copies: readonly CopyResult[];
+  /** the columnstores at that site; absent if there are none */
+  readonly columnstores?: readonly ColumnstoreComparison[];
 }

@@ -8,6 +8,7 @@ import { archiveErrors } from './catalogue/archive.ts';
 import { cliErrors } from './catalogue/cli.ts';
 import { clientErrors } from './catalogue/client.ts';
 import { clusterErrors } from './catalogue/cluster.ts';
+import { columnstoreErrors } from './catalogue/columnstore.ts';
 import { configErrors } from './catalogue/config.ts';
 import { fleetErrors } from './catalogue/fleet.ts';
 import { generalErrors } from './catalogue/general.ts';
@@ -46,6 +47,7 @@ const rows = {
   ...standbyErrors,
   ...verifyErrors,
   ...transferErrors,
+  ...columnstoreErrors,
   ...roleErrors,
   ...protectionErrors,
   ...failoverErrors,

@@ -2,6 +2,8 @@
 import { addressOf, failureOf } from '../api/cluster-lookup.ts';
 import type { ClusterInfo, ReplicaInfo, ServerInfo } from '../api/cluster-types.ts';
 import { bytesText } from '../base/quantities.ts';
+import type { TenantId } from '../base/scalars.ts';
+import { columnstoreText } from '../client/columnstore-text.ts';
 import { nextSteps } from '../server/entry.ts';
 import { table } from './output.ts';
 
@@ -43,6 +45,14 @@ export function clusterText(cluster: ClusterInfo): string {
   ].join('\n');
 }
 
+/** One line for each columnstore of a tenant whose server responds. */
+export const columnstoreLines = (cluster: ClusterInfo, tenant: TenantId): string[] =>
+  cluster.replicas.flatMap(({ tenantId, nodeId, columnstore }) =>
+    tenantId === tenant && columnstore !== undefined
+      ? `${columnstoreText(columnstore)} on ${addressOf(cluster, nodeId)}`
+      : [],
+  );
+
 const placesOn = ({ tenants }: ClusterInfo, { nodeId }: ServerInfo): number =>
   tenants.filter(({ replicas }) => replicas.some(replica => replica.nodeId === nodeId)).length;
 
@@ -56,11 +66,12 @@ function replicasText(
   present: readonly ReplicaInfo[],
 ): string {
   const others = places.filter(({ nodeId }) => nodeId !== leader?.nodeId);
-  const texts = others.map(({ nodeId, type }) => {
+  const texts = others.map(({ nodeId, type, columnstore }) => {
     const replica = present.find(each => each.nodeId === nodeId);
-    const kind = type === 'READONLY' ? ' (R)' : '';
+    const kind = columnstore ? ' (C)' : type === 'READONLY' ? ' (R)' : '';
+    const store = replica?.columnstore === undefined ? '' : ` with ${columnstoreText(replica.columnstore)}`;
     const isLost = replica === undefined && !cluster.silent.includes(nodeId);
-    return `${addressOf(cluster, nodeId)}${kind} ${isLost ? 'is missing' : lagText(replica, leader)}`;
+    return `${addressOf(cluster, nodeId)}${kind} ${isLost ? 'is missing' : lagText(replica, leader)}${store}`;
   });
   return texts.length === 0 ? '-' : texts.join(', ');
 }

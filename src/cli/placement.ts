@@ -6,7 +6,7 @@ export const withPlacement = (command: ServerCommand): ServerCommand =>
   command
     .option(
       '--locality <text>',
-      'replica placement, e.g. F@zone1,F@zone2,R@zone3 (default: F in every zone, at most 3)',
+      'replica placement, e.g. F@zone1,F@zone2,R@zone3,C@zone4 (default: F in every zone, at most 3)',
     )
     .option('--primary-zone <text>', 'preferred leader zones, e.g. zone1;zone2,zone3');
 

@@ -1,5 +1,6 @@
 /** The text output of `verify`: the table of copies, and the next step for each copy that is not equal. */
 import type { ClusterInfo } from '../api/cluster-types.ts';
+import type { ColumnstoreComparison } from '../api/columnstore-types.ts';
 import type { CopyResult, NotComparedReason, Verification } from '../api/verify-types.ts';
 import { bytesText } from '../base/quantities.ts';
 import { rebuildStep } from '../server/entry.ts';
@@ -8,7 +9,7 @@ import { table } from './output.ts';
 type DifferentCopy = Extract<CopyResult, { state: 'different' }>;
 
 export function verificationText(
-  { tenant, lsn, pages, pageBytes, copies }: Verification,
+  { tenant, lsn, pages, pageBytes, copies, columnstores = [] }: Verification,
   nextSteps: readonly string[],
 ): string {
   const read = `${pages} pages (${bytesText(pages * pageBytes)}) at LSN ${lsn}`;
@@ -21,8 +22,15 @@ export function verificationText(
     table(['SITE', 'ROLE', 'SERVER', 'RESULT'], rows),
     '',
     `${tenant}: ${summary}`,
+    ...columnstores.map(store => `columnstore on ${store.server}: ${comparisonText(store)}`),
     ...nextSteps.map(step => `  → ${step}`),
   ].join('\n');
+}
+
+function comparisonText(store: ColumnstoreComparison): string {
+  if (store.state === 'equal') return `equal to the rows; tables compared: ${store.tables}`;
+  if (store.state === 'not-compared') return `not compared: ${store.detail}`;
+  return `DIFFERENT in ${store.different.map(name => JSON.stringify(name)).join(', ')}, now loaded again`;
 }
 
 const causes = { minority: 'in the minority', tie: 'no majority', checksum: 'failed its checksum' } as const;

@@ -59,6 +59,8 @@ export interface ClusterNodeOptions {
     sysNodes: readonly NodeId[],
     arbitration: ArbitrationSettings,
   ) => Promise<void>;
+  /** Called after every heartbeat that the root service has answered. */
+  readonly onTopology?: ((topology: Topology) => void) | undefined;
   readonly onFatal: (error: unknown) => void;
 }
 
@@ -287,6 +289,7 @@ export class ClusterNode {
       this.#watch.forgetEvents(beat.events);
       this.#take(this.#sender.topology.current);
       this.#place();
+      if (this.topology !== null) this.#options.onTopology?.(this.topology);
       await this.#remember();
     } catch (error) {
       if (!isSurvivable(error)) throw error;

@@ -1,15 +1,16 @@
 /**
  * Parses and formats LOCALITY (which replicas a tenant has in each zone) and PRIMARY_ZONE (where its leader should be). Pure.
  *
- * LOCALITY is `replica[{count}]@zone [, …]`, where replica is F or FULL (votes, can lead), or R or READONLY (a learner that
- * serves weak reads). Several types can share a zone name (`F,R@zone1`). In PRIMARY_ZONE, `;` separates descending priorities
- * and `,` equal priorities; RANDOM sets no preference.
+ * LOCALITY is `replica[{count}]@zone [, …]`, where replica is F or FULL (votes, can lead), R or READONLY (a learner that
+ * serves weak reads), or C or COLUMNSTORE (an R with a columnstore). Several types can share a zone name (`F,R@zone1`). In
+ * PRIMARY_ZONE, `;` separates descending priorities and `,` equal priorities; RANDOM sets no preference.
  */
 import { ObError } from '../base/errors.ts';
 import { localityLengthMax } from '../base/limits.ts';
 import { fullReplicasMax, readonlyReplicasMax } from './limits.ts';
 
-export type ReplicaType = 'F' | 'R';
+const replicaTypes = ['F', 'R', 'C'] as const;
+export type ReplicaType = (typeof replicaTypes)[number];
 
 export interface LocalityItem {
   readonly type: ReplicaType;
@@ -17,15 +18,21 @@ export interface LocalityItem {
   readonly zone: string;
 }
 
-/** At most one item per zone and type, by zone, F before R: equal localities are equal texts. */
+/** At most one item per zone and type, by zone and then as F, R, C: equal localities are equal texts. */
 export type Locality = readonly LocalityItem[];
 
 /** Groups of zones, most preferred first. Empty if no zone is preferred. */
 export type PrimaryZone = readonly (readonly string[])[];
 
-const typeNames: Readonly<Record<string, ReplicaType>> = { F: 'F', FULL: 'F', R: 'R', READONLY: 'R' };
-const typeTexts: Readonly<Record<ReplicaType, string>> = { F: 'FULL', R: 'READONLY' };
-const replicasMax: Readonly<Record<ReplicaType, number>> = { F: fullReplicasMax, R: readonlyReplicasMax };
+const typeNames: Readonly<Record<string, ReplicaType>> = {
+  F: 'F',
+  FULL: 'F',
+  R: 'R',
+  READONLY: 'R',
+  C: 'C',
+  COLUMNSTORE: 'C',
+};
+const typeTexts: Readonly<Record<ReplicaType, string>> = { F: 'FULL', R: 'READONLY', C: 'COLUMNSTORE' };
 const zonePattern = /^[A-Za-z0-9_.-]{1,64}$/;
 
 const isZoneName = (text: string): boolean => zonePattern.test(text);
@@ -49,7 +56,7 @@ export function parseLocality(text: string): Locality {
   return items.sort((one, other) => (keyOf(one) < keyOf(other) ? -1 : 1));
 }
 
-const keyOf = ({ zone, type }: LocalityItem): string => `${zone} ${type}`;
+const keyOf = ({ zone, type }: LocalityItem): string => `${zone} ${replicaTypes.indexOf(type)}`;
 
 function replicaOf(text: string): Omit<LocalityItem, 'zone'> {
   const match = /^([A-Za-z_]+)\s*(?:\{\s*(\d{1,4})\s*\})?$/.exec(text);
@@ -69,11 +76,14 @@ function addItem(items: LocalityItem[], item: LocalityItem): void {
 }
 
 function checkSize(locality: Locality): void {
-  if (countOf(locality, 'F') === 0) throw new ObError('OBS_LOCALITY_NO_FULL');
-  for (const type of ['F', 'R'] as const) {
-    const [count, max] = [countOf(locality, type), replicasMax[type]];
-    if (count > max) throw new ObError('OBS_LOCALITY_TOO_LARGE', { count, type: typeTexts[type], max });
-  }
+  const [full, columnstores] = [countOf(locality, 'F'), countOf(locality, 'C')];
+  if (full === 0) throw new ObError('OBS_LOCALITY_NO_FULL');
+  const learners = columnstores === 0 ? typeTexts.R : `${typeTexts.R} and ${typeTexts.C}`;
+  for (const [count, max, type] of [
+    [full, fullReplicasMax, typeTexts.F],
+    [countOf(locality, 'R') + columnstores, readonlyReplicasMax, learners],
+  ] as const)
+    if (count > max) throw new ObError('OBS_LOCALITY_TOO_LARGE', { count, type, max });
 }
 
 /** `FULL{1}@zone1, READONLY{1}@zone4`: what the views show, and `parseLocality` reads. */

@@ -31,9 +31,14 @@ const serverEntrySchema = clusterServerSchema.extend({
 });
 export type ServerEntry = Readonly<z.output<typeof serverEntrySchema>>;
 
+/** Releases up to 0.2.0 lack the functions of collations, and columnstore replicas. */
+export const runsOlderRelease = ({ version }: ServerEntry): boolean => /^0\.[12]\./.test(version);
+
 const replicaPlaceSchema = z.object({
   node: nodeShape,
   type: z.enum(['F', 'R']),
+  /** Marks a C replica. Releases up to 0.2.0 would reject a third type, but ignore a field. */
+  columnstore: z.literal(true).optional(),
   replicaId: z.int(),
 });
 

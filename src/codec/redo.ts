@@ -100,6 +100,13 @@ export function visitRedoPages(redo: DecodedRedo, visitor: RedoVisitor): void {
   assert(at === redo.body.length, 'a decoded redo body does not change');
 }
 
+export function redoPageNumbers(records: readonly DecodedRedo[]): Set<number> {
+  const pages = new Set<number>();
+  const add = (pgno: number): void => void pages.add(pgno);
+  for (const record of records) visitRedoPages(record, { wholePage: add, beginPage: add, range() {} });
+  return pages;
+}
+
 /** Visits the page that starts at offset `at` of the body, and returns the offset of the next one. */
 export function visitRedoPage({ body, pageBytes }: DecodedRedo, at: number, visitor: RedoVisitor): number {
   const cursor: Cursor = { bytes: body, offset: at, end: body.length };

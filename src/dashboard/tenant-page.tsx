@@ -11,6 +11,7 @@ import {
 import type { TenantInfo } from '../api/tenant-types.ts';
 import { isObError } from '../base/errors.ts';
 import { bytesText } from '../base/quantities.ts';
+import { columnstoreText } from '../client/columnstore-text.ts';
 import { protectionText } from '../client/protection-text.ts';
 import { momentText } from '../client/survival-text.ts';
 import { TenantAnswers } from './answers.tsx';
@@ -158,7 +159,7 @@ const Replicas = ({
   <section class="card">
     <h2>Replicas at this site</h2>
     <ul class="servers">
-      {replicas.map(({ address, sqlAddress, zone, type, state, bytesBehind }) => (
+      {replicas.map(({ address, sqlAddress, zone, type, state, bytesBehind, columnstore }) => (
         <li key={address}>
           <span class={`status ${state === 'leader' || state === 'follower' ? 'ok' : 'critical'}`}>
             {sqlAddress ?? address}
@@ -170,6 +171,7 @@ const Replicas = ({
               bytesBehind !== null &&
               bytesBehind > 0 &&
               `, ${bytesText(bytesBehind)} behind`}
+            {columnstore !== undefined && `, ${columnstoreText(columnstore)}`}
           </span>
         </li>
       ))}

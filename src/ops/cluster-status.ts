@@ -4,6 +4,7 @@
  */
 import { z } from 'zod';
 import type { ClusterInfo, PlacedTenant, ReplicaInfo } from '../api/cluster-types.ts';
+import type { ColumnstoreInfo } from '../api/columnstore-types.ts';
 import { lagsOf } from '../api/lags.ts';
 import type { Lags } from '../api/overview-types.ts';
 import type { TenantInfo } from '../api/tenant-types.ts';
@@ -52,6 +53,7 @@ const unknownLags: Lags = { atRisk: null, transport: null, flush: null, apply: n
 export interface LocalTenants {
   /** Undefined if the tenant has no replica on this server, or if that is a follower and those are not wanted. */
   tenantInfo(id: TenantId, withFollowers: boolean): TenantInfo | undefined;
+  columnstoreInfo?(id: TenantId): ColumnstoreInfo | undefined;
 }
 
 export interface ClusterStatusOptions {
@@ -256,10 +258,10 @@ export class ClusterStatus {
   }
 
   #serveReplicas(request: PageRequest): Page<ReplicaInfo> {
-    const { replicas, self } = this.#options;
+    const { replicas, self, local } = this.#options;
     return pageOf(replicas.ids(), request, id => {
-      const replica = replicas.find(id);
-      return replica === undefined ? undefined : replicaInfo(replica, self);
+      const [replica, columnstore] = [replicas.find(id), local.columnstoreInfo?.(id)];
+      return replica && { ...replicaInfo(replica, self), ...(columnstore && { columnstore }) };
     });
   }
 }
@@ -355,5 +357,9 @@ const placedTenant = ({
   previousLocality,
   primaryZone,
   arbitration,
-  replicas: replicas.map(({ node, type }) => ({ nodeId: node, type: type === 'F' ? 'FULL' : 'READONLY' })),
+  replicas: replicas.map(({ node, type, columnstore }) => ({
+    nodeId: node,
+    type: type === 'F' ? 'FULL' : 'READONLY',
+    ...(columnstore && { columnstore }),
+  })),
 });

@@ -44,7 +44,7 @@ export function nextSteps(cluster: ClusterInfo): string[] {
       steps.push(
         `${name} is running without ${degraded.map(nodeId => addressOf(cluster, nodeId)).join(', ')} (degraded). Bring the server back and its replica is upgraded automatically. Until then, new commits are stored only on the remaining replicas.`,
       );
-    steps.push(...lostSteps(cluster, tenant, present));
+    steps.push(...lostSteps(cluster, tenant, present), ...columnstoreSteps(cluster, name, present));
     if (present.some(({ role }) => role === 'LEADER')) continue;
     const full = replicas.filter(({ type }) => type === 'FULL').map(({ nodeId }) => nodeId);
     const open = new Set(present.filter(replica => failureOf(replica) === null).map(({ nodeId }) => nodeId));
@@ -58,6 +58,18 @@ export function nextSteps(cluster: ClusterInfo): string[] {
       steps.push(`${name} has no leader: an election is in progress`);
   }
   return steps;
+}
+
+function columnstoreSteps(cluster: ClusterInfo, name: string, present: readonly ReplicaInfo[]): string[] {
+  return present.flatMap(({ nodeId, columnstore }) => {
+    if (columnstore === undefined) return [];
+    const store = `the columnstore on ${addressOf(cluster, nodeId)}`;
+    if (columnstore.problem !== null) return [`${name} cannot use ${store}: ${columnstore.problem}`];
+    return columnstore.unavailable.map(
+      ({ table, why }) =>
+        `${name}: table ${JSON.stringify(table)} is unavailable in ${store}: ${why}. Correct that on the primary.`,
+    );
+  });
 }
 
 /** Replicas that stay down until an operator acts. They reduce fault tolerance even while the tenant has a leader. */
@@ -98,13 +110,17 @@ function lostSteps(
 export function rebuildStep(
   cluster: ClusterInfo,
   { name, locality, arbitration }: ClusterInfo['tenants'][number],
-  { nodeId, type }: ClusterInfo['tenants'][number]['replicas'][number],
+  { nodeId, type, columnstore }: ClusterInfo['tenants'][number]['replicas'][number],
 ): string {
   // With arbitration, full replicas cannot be removed, or changed while one of them is degraded.
   if (arbitration !== 'DISABLED')
     return 'start that server with an empty data directory, if no tenant has its only replica there';
   const zone = serverOf(cluster, nodeId)?.zone ?? '';
-  const without = localityWithout(parseLocality(locality), type === 'FULL' ? 'F' : 'R', zone);
+  const without = localityWithout(
+    parseLocality(locality),
+    type === 'FULL' ? 'F' : columnstore ? 'C' : 'R',
+    zone,
+  );
   return [localityText(without), locality]
     .map(text => `obstandby tenant alter ${name} --locality '${text}'`)
     .join('; then ');

@@ -17,6 +17,7 @@ import type {
   TenantInfo,
 } from '../api/tenant-types.ts';
 import type { TenantTokenInfo } from '../api/token-types.ts';
+import type { ColumnstoreComparison, ColumnstoreInfo } from '../api/columnstore-types.ts';
 import type { Verification } from '../api/verify-types.ts';
 import { mustHaveKey } from '../archive/archive-format.ts';
 import type { PurgeOutcome } from '../archive/purge.ts';
@@ -65,7 +66,13 @@ interface TenantTokenStore {
   revoke(tenant: TokenTenant, name: string): Promise<void>;
 }
 
+interface ColumnstorePort {
+  info(tenant: TenantId): ColumnstoreInfo | undefined;
+  verify(tenant: string): Promise<readonly ColumnstoreComparison[]>;
+}
+
 export interface TenantHandlersOptions {
+  readonly columnstores?: ColumnstorePort | null;
   readonly tokens?: TenantTokenStore;
   readonly host: TenantHost;
   readonly registry: TenantRegistry;
@@ -80,12 +87,14 @@ export class TenantHandlers implements LocalOperations {
   readonly #host: TenantHost;
   readonly #registry: TenantRegistry;
   readonly #tokens: TenantTokenStore | undefined;
+  readonly #columnstores: ColumnstorePort | null;
 
   constructor(options: TenantHandlersOptions) {
     this.verifier = new Verifier(options.host);
     this.#host = options.host;
     this.#registry = options.registry;
     this.#tokens = options.tokens;
+    this.#columnstores = options.columnstores ?? null;
     this.restoreTests = new RestoreTests(options.host);
     this.drills = new Drills(options.host);
   }
@@ -103,6 +112,10 @@ export class TenantHandlers implements LocalOperations {
       return withFollowers || userTenant.leadership !== null ? tenantInfo(this.#host, userTenant) : undefined;
     const closed = this.#registry.closedReplica(id);
     return closed === undefined ? undefined : closedTenantInfo(closed);
+  }
+
+  columnstoreInfo(id: TenantId): ColumnstoreInfo | undefined {
+    return this.#columnstores?.info(id);
   }
 
   isClosed(name: string): boolean {
@@ -450,7 +463,9 @@ export class TenantHandlers implements LocalOperations {
     options: { bytesPerSecond: number },
     progress: Progress = silent,
   ): Promise<Verification> {
-    return this.verifier.verify(this.#registry.get(name), options, progress);
+    const pages = await this.verifier.verify(this.#registry.get(name), options, progress);
+    const columnstores = (await this.#columnstores?.verify(name)) ?? [];
+    return columnstores.length === 0 ? pages : { ...pages, columnstores };
   }
 }
 

@@ -103,3 +103,8 @@ export const siteLeaseRetryMs = 100;
 export const siteLeaseCallMs = 2_000;
 /** The time limit for having a waiver stored by the observer or the other site. */
 export const waiverCallMs = 10_000;
+
+/** Replay waits at most this long for a columnstore to take its snapshot. */
+export const replayPauseMsMax = 250;
+/** Changed pages that are remembered for a columnstore. Beyond this it compares all pages. */
+export const watchedPagesMax = 1_048_576;

@@ -10,6 +10,7 @@ import { FollowerApply } from '../standby/follower-apply.ts';
 import type { TenantEngine } from '../tenant/engine.ts';
 import { openTenantEngine } from '../tenant/main/sqlite-engine.ts';
 import type { LeaderTerm } from './leader-term.ts';
+import { ReplayTap } from './replay-tap.ts';
 import { tenantPaths } from './tenant-paths.ts';
 import type { ReplicaOptions, TenantReplica } from './tenant-replica.ts';
 
@@ -23,6 +24,7 @@ interface EngineListener {
 
 export class ReplicaEngine {
   readonly apply: FollowerApply;
+  readonly tap: ReplayTap;
   current: TenantEngine | null = null;
   /** The last failure to apply log or to lead. Closing or promoting the engine clears it. */
   failure: EngineFailure | null = null;
@@ -37,6 +39,7 @@ export class ReplicaEngine {
     this.#replica = replica;
     this.#host = host;
     this.#listener = listener;
+    this.tap = new ReplayTap(replica, host.clock);
     this.apply = new FollowerApply({
       log: {
         state: () => replica.log.state(),
@@ -47,7 +50,7 @@ export class ReplicaEngine {
         closedScn: () => replica.log.closedScn(),
         hold: (name, from) => replica.log.hold(name, from),
       },
-      apply: async chunk => replica.engine.apply(chunk),
+      apply: chunk => this.tap.apply(chunk),
       applied: () => {
         const { appliedLsn, readableScn } = replica.engine.state();
         return { lsn: appliedLsn, scn: readableScn };
@@ -93,13 +96,16 @@ export class ReplicaEngine {
   }
 
   startApply(): void {
-    if (!this.isTruncated) this.apply.start();
+    if (this.isTruncated) return;
+    this.apply.start();
+    this.tap.isOpen = true;
   }
 
   async promote(term: LeaderTerm): Promise<void> {
     term.mustLast();
     const { engine } = this.#replica;
     await this.apply.stop();
+    await this.tap.end();
     try {
       term.mustLast();
       this.#refuseTruncated();
@@ -170,11 +176,12 @@ export class ReplicaEngine {
       throw new ObError('OBS_TENANT_LOG_SHORT', { tenant: tenant.name, end, checkpoint });
     }
     this.#truncatedAt = null;
-    this.apply.start();
+    this.startApply();
   }
 
   async close(): Promise<void> {
     await this.apply.stop();
+    await this.tap.end();
     await this.current?.close();
     this.current = null;
     this.#host.engineClosed(this.#replica.tenant.name);

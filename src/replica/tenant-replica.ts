@@ -29,6 +29,7 @@ import {
 } from './leader-poll.ts';
 import { type Leadership, LeaderTerm, type Led } from './leader-term.ts';
 import { heardLeaderMs, wantedMs } from './limits.ts';
+import type { ReplayTap } from './replay-tap.ts';
 import { ReplicaEngine } from './replica-engine.ts';
 import { ReplicaRecovery } from './replica-recovery.ts';
 import { ReplicaScns } from './replica-scns.ts';
@@ -52,6 +53,7 @@ export interface ReplicaOptions {
 export class TenantReplica {
   readonly tenant: ReplicaIdentity;
   readonly apply: FollowerApply;
+  readonly tap: ReplayTap;
   readonly scns: ReplicaScns;
   /** Each leadership sets this before it promotes the engine. It stays in place for the commits that outlive the term. */
   replyHold: ReplyHold | null = null;
@@ -87,6 +89,7 @@ export class TenantReplica {
       },
     });
     this.apply = this.#engine.apply;
+    this.tap = this.#engine.tap;
     this.#recovery = new ReplicaRecovery(this, this.#engine, options);
     const readIndex =
       host.cluster === null

@@ -11,6 +11,7 @@ import type { Caller } from '../api/event-types.ts';
 import type { ServerOperations } from '../api/operations.ts';
 import { addressText, parseAddress } from '../base/address.ts';
 import { must } from '../base/assert.ts';
+import { runsOlderRelease } from '../cluster/topology.ts';
 import { audited } from '../ops/events/audit.ts';
 import { HttpApi, type HttpApiBackend } from '../ops/http-api.ts';
 import { createMetrics } from '../ops/metrics.ts';
@@ -423,8 +424,7 @@ async function listenForSql(
     operations,
     operationsFor,
     services,
-    hasOlderServer: () =>
-      parts.control.node.topology?.servers.some(server => /^0\.[12]\./.test(server.version)) === true,
+    hasOlderServer: () => parts.control.node.topology?.servers.some(runsOlderRelease) === true,
     limits: frontEndLimitsOf(config),
     observer: instruments,
     logger,

@@ -26,10 +26,13 @@ import type { PeerDirectory } from '../standby/network/peer-tenant.ts';
 import { remoteSysEngine } from '../sys/remote-engine.ts';
 import type { TenantComponents } from './wiring/tenants.ts';
 
-type Parts = Pick<TenantComponents, 'host' | 'registry' | 'replicas' | 'control' | 'box' | 'local'>;
+type Parts = Pick<
+  TenantComponents,
+  'host' | 'registry' | 'replicas' | 'control' | 'box' | 'local' | 'columnstores'
+>;
 
 export function sqlDirectory(parts: Parts): TenantDirectory {
-  const { host, registry, replicas } = parts;
+  const { host, registry, replicas, columnstores } = parts;
   const accesses = new WeakMap<object, TenantAccess>();
   const accessOf = (
     key: object,
@@ -50,6 +53,7 @@ export function sqlDirectory(parts: Parts): TenantDirectory {
       lacksLease: () => lacksLease(host, replica),
       status: () => replicaStatus(host, replica, more.writable(), epoch()),
       entryScn: () => (replica.hasEngine ? replica.engine.state().readableScn : 0),
+      ...(columnstores && { queryColumnstore: columnstores.query.bind(columnstores, replica.tenant.name) }),
       ...more,
     };
     accesses.set(key, access);

@@ -367,8 +367,9 @@ export class ConnectionCommands {
       this.#prepared.dropLongData(statement);
     }
     const answer =
-      // A kept plan was made for UTC, and for the column types of its table.
+      // A kept plan was made for the rows, for UTC, and for the column types of its table.
       statement.plan === null ||
+      this.#session.settings.dialect === 'duckdb' ||
       statement.schemaVersion !== this.#session.schemaVersion ||
       this.#session.settings.timeZone !== undefined
         ? await this.#session.run(statement.source, parameters)

@@ -3,9 +3,11 @@
  * dropped is not found. A tenant that is still opening is found, and its engine reports why it cannot serve yet.
  */
 import type { TenantInfo } from '../api/tenant-types.ts';
+import type { Cell } from '../base/cell.ts';
 import type { TenantId } from '../base/scalars.ts';
 import type { ReplicaReport } from '../mysql/proxy-frames.ts';
 import type { TenantEngine } from '../tenant/engine.ts';
+import type { RowsAnswer } from './plan.ts';
 
 export interface TenantAccess {
   readonly id: TenantId;
@@ -25,6 +27,11 @@ export interface TenantAccess {
    * who leads.
    */
   admit(): Promise<void> | undefined;
+  /** Runs a query on a columnstore replica at this site. Absent where the tenant can have none. */
+  queryColumnstore?(
+    query: { readonly sql: string; readonly parameters: readonly Cell[]; readonly rowsMax: number },
+    options: { readonly timeoutMs: number; readonly signal: AbortSignal },
+  ): Promise<Pick<RowsAnswer, 'columns' | 'rows'> & { readonly scn: number }>;
 }
 
 /** The SCN for read-your-writes. Any replica that has the entry qualifies at once, which it would not for a closed SCN. */

@@ -26,6 +26,7 @@ export function mayWrite(plan: Plan): boolean {
 
 const harmlessKinds: ReadonlySet<Plan['kind']> = new Set([
   'begin',
+  'columnstore',
   'commit',
   'error',
   'kill',

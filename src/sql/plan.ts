@@ -209,6 +209,12 @@ export interface AlterPlan {
   apply(query: SchemaQuery): Promise<void>;
 }
 
+/** A query in DuckDB's dialect. */
+export interface ColumnstorePlan {
+  readonly kind: 'columnstore';
+  readonly sql: string;
+}
+
 export type Plan = Action & Warned;
 
 type Action =
@@ -224,6 +230,7 @@ type Action =
   | DatabasePlan
   | LockPlan
   | AlterPlan
+  | ColumnstorePlan
   | RowsAnswer
   | OkAnswer
   /** a SELECT over virtual views (oceanbase.*, information_schema.*): `runView` answers it */

@@ -16,7 +16,7 @@ import {
   type TransactionDefaults,
 } from './isolation.ts';
 import { lockWaitSecondsMax, sessionVariableBytesMax, sessionVariablesMax } from './limits.ts';
-import { type DialectName, dialectVariable, parseDialect } from './native/tenant-dialect.ts';
+import { dialectVariable, parseSessionDialect, type SessionDialect } from './native/tenant-dialect.ts';
 import type { Assignment } from './plan.ts';
 
 /** What the session must do because of an assignment. */
@@ -54,7 +54,7 @@ export class SessionSettings {
   /** undefined: UTC */
   timeZone: string | undefined;
   autocommit = true;
-  dialect: DialectName = 'mysql';
+  dialect: SessionDialect = 'mysql';
   #readOnlyTransactions = false;
   /** of `PRAGMA query_only`, which also applies inside an open transaction */
   queryOnly = false;
@@ -248,7 +248,7 @@ export class SessionSettings {
         return { kind: 'autocommit', on };
       }
       case dialectVariable:
-        this.dialect = parseDialect(value);
+        this.dialect = parseSessionDialect(value);
         return { kind: 'none' };
       case 'foreign_key_checks':
         return { kind: 'foreign-keys', on: switchValue(name, value) };

@@ -104,7 +104,7 @@ export class SessionState implements DialectContext {
     return this.owner.connectionId;
   }
   get noBackslashEscapes(): boolean {
-    return this.settings.noBackslashEscapes || this.settings.dialect === 'sqlite';
+    return this.settings.noBackslashEscapes || this.settings.dialect !== 'mysql';
   }
   get clientName(): string | undefined {
     const { clientName } = this.owner;

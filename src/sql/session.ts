@@ -12,6 +12,7 @@ import { isObError, ObError, reviveError } from '../base/errors.ts';
 import { status } from '../mysql/wire-constants.ts';
 import type { DoneResult, EngineSession, StatementResult } from '../tenant/engine.ts';
 import { applyClause, runProcedure } from './client-statements.ts';
+import { ColumnstoreQueries } from './columnstore-queries.ts';
 import { executeDatabaseStatement, readDatabaseInfo } from './database-statements.ts';
 import { withInternalSession } from './internal-session.ts';
 import {
@@ -71,6 +72,7 @@ export class Session {
   readonly #state: SessionState;
   readonly translator: StatementTranslator;
   readonly #locks: NamedLocks;
+  readonly #columnstore = new ColumnstoreQueries();
   #transaction: SessionTransaction;
   readonly parts: SessionParts;
   /** of the running `AlterPlan` */
@@ -390,12 +392,13 @@ export class Session {
   interrupt(): boolean {
     const wasReading = this.#transaction.reading.interrupt();
     (this.#altering ?? this.#transaction.engine).interrupt(new ObError('OBS_SQL_INTERRUPTED'));
-    return this.#locks.interrupt() || wasReading;
+    return this.#locks.interrupt() || this.#columnstore.interrupt() || wasReading;
   }
 
   /** Rolls back what is open. Never rejects. */
   close(): Promise<void> {
     this.#locks.close();
+    this.#columnstore.interrupt();
     this.#altering?.interrupt(new ObError('OBS_SQL_INTERRUPTED'));
     return this.#transaction.engine.close();
   }
@@ -492,6 +495,8 @@ export class Session {
         return this.#answer(plan);
       case 'view':
         return this.#answer(await this.#runView(plan.sql, bind(plan.parameters, parameters)));
+      case 'columnstore':
+        return this.#answer(await this.#columnstore.run(plan, parameters, this.#state, this.#host));
       case 'admin':
         this.#mustHold('SUPER');
         await this.#transaction.commitOpen();

@@ -6,6 +6,7 @@ import { ObError } from '../base/errors.ts';
 import { beyondAscii, type CharacterSet } from '../mysql/character-sets.ts';
 import type { PlannedSchema, SchemaRead } from '../tenant/engine.ts';
 import { translateStatement } from './client-statements.ts';
+import { ColumnstoreDialect } from './columnstore-dialect.ts';
 import { readDatabaseInfo } from './database-statements.ts';
 import { isNestedTooDeeply } from './dialect/print/fragment.ts';
 import { largeTextMin, tableRequestsMax } from './limits.ts';
@@ -193,6 +194,7 @@ export class StatementTranslator {
 
   get #dialect(): Dialect {
     const { dialect } = this.#services;
+    if (this.#state.settings.dialect === 'duckdb') return new ColumnstoreDialect(dialect);
     return this.#state.settings.dialect === 'sqlite' ? new NativeDialect(dialect) : dialect;
   }
 }

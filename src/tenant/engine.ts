@@ -240,6 +240,13 @@ export interface EngineSnapshot {
   close(): Promise<void>;
 }
 
+export interface AppliedLog {
+  readonly appliedLsn: Lsn;
+  readonly readableScn: Scn;
+  /** The pages that have changed, if the caller asked for them. */
+  readonly pages?: ReadonlySet<number>;
+}
+
 export interface PageCheckOptions {
   readonly bytesPerSecond: number;
   readonly signal?: AbortSignal;
@@ -258,7 +265,7 @@ export interface TenantEngine {
    * Follower: applies committed groups that start where the last ones ended; resolves when readers see them.
    * Several calls may be pipelined; they apply in order.
    */
-  apply(chunk: LogChunk): Promise<{ readonly appliedLsn: Lsn; readonly readableScn: Scn }>;
+  apply(chunk: LogChunk, listsPages?: boolean): Promise<AppliedLog>;
   /** Follower to leader, after the last apply: takes writes from here on. */
   promote(): Promise<void>;
   /**

@@ -10,8 +10,9 @@ import type { ErrorCode } from '../base/catalogue.ts';
 import type { Column } from '../base/cell.ts';
 import type { ErrorDetails, ObError } from '../base/errors.ts';
 import type { LogChunk, LogPosition } from '../base/log-access.ts';
-import type { Lsn, Scn } from '../base/scalars.ts';
+import type { Lsn } from '../base/scalars.ts';
 import type {
+  AppliedLog,
   Parameter,
   PlannedSchema,
   RequestId,
@@ -64,6 +65,7 @@ export interface AppliedState {
   /** Reading restarts here after a stop, before any incomplete body. */
   readonly resume: LogPosition;
   readonly storage: StorageState;
+  readonly pages?: ReadonlySet<number>;
 }
 
 /** Where a leader's log is when nothing is in flight. */
@@ -178,7 +180,7 @@ export interface WorkerOperations {
   commit: { request: { session: SessionHandle; isFinal: boolean }; answer: null };
   rollback: { request: { session: SessionHandle }; answer: null };
   /** Follower: shows committed groups to readers. */
-  apply: { request: { chunk: LogChunk }; answer: AppliedState };
+  apply: { request: { chunk: LogChunk; listsPages?: boolean }; answer: AppliedState };
   promote: { request: Record<never, never>; answer: StorageState };
   /**
    * Demotes a leader, after `undo`. Entries that end at or before `appliedLsn` are already in the database. Null means
@@ -355,8 +357,8 @@ export const errorMessage = (error: ObError): ErrorMessage => ({
   details: error.details,
 });
 
-/** Readable SCN and applied LSN of an applied position. */
-export const appliedEnd = (state: AppliedState): { appliedLsn: Lsn; readableScn: Scn } => ({
-  appliedLsn: state.position.lsn,
-  readableScn: state.position.scn,
+export const appliedEnd = ({ position, pages }: AppliedState): AppliedLog => ({
+  appliedLsn: position.lsn,
+  readableScn: position.scn,
+  ...(pages && { pages }),
 });

@@ -22,6 +22,7 @@ const serverSide = [
   'sys',
   'replica',
   'cluster',
+  'columnstore',
   'sql',
   'ops',
 ];
@@ -47,6 +48,7 @@ export const layers: Readonly<Record<string, Layer>> = {
     types: ['api', 'palf'],
   },
   cluster: { imports: [...core, 'palf', 'rpc', 'role', 'api', 'replica'], types: ['sys'] },
+  columnstore: { imports: [...core, 'rpc', 'builtins', 'tenant', 'replica'], types: ['api', 'cluster'] },
   sql: { imports: [...core, 'mysql', 'builtins', 'tenant', 'api'] },
   ops: { imports: [...core, 'rpc', 'archive', 'role', 'api', 'sys', 'replica', 'cluster'] },
   client: { imports: [...core, 'mysql', 'api'] },

@@ -166,6 +166,7 @@ export class FakeServer implements LocalReplicas {
   readonly address: string;
   readonly zone: string;
   readonly handlers = new Map<string, RequestHandler>();
+  version = '1';
   readonly replicas = new Map<TenantId, FakeReplica>();
   node: NodeId;
   isUp = true;
@@ -227,7 +228,7 @@ export class FakeServer implements LocalReplicas {
       zone,
       region: 'r',
       clusterName: 'c',
-      version: '1',
+      version: this.version,
       leaseMs: this.leaseMs,
       clusterId: isMember ? clusterId : null,
       contents: null,

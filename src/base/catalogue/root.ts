@@ -143,7 +143,7 @@ export const rootErrors = {
   },
   OBS_LOCALITY_REPLICA_TYPE: {
     message: "unknown replica type '{type}'",
-    hint: 'Use F or FULL (votes and can become leader), or R or READONLY (serves weak reads).',
+    hint: 'Use F or FULL (votes and can become leader), R or READONLY (serves weak reads), or C or COLUMNSTORE (also serves analytics).',
     mysql: { number: 1210, sqlState: 'HY000' },
   },
   OBS_LOCALITY_ZONE: {

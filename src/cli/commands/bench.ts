@@ -28,12 +28,12 @@ export function addBench(program: CliCommand): void {
     .option('--long', 'take more and longer samples (without it, a benchmark takes a few minutes)')
     .option(
       '--rounds <n>',
-      `rounds per figure, at least ${roundsMin} (default: ${roundsMin}; 2 for lag and 3 for observe and oltp without --long)`,
+      `rounds per figure, at least ${roundsMin} (default: ${roundsMin}; 2 for lag and 3 for observe, oltp and columnstore without --long)`,
     )
     .option('--directory <dir>', 'directory on the disk to measure (default: the temporary directory)')
     .option(
       '--small',
-      'commit: use one server instead of three; arbitration --long: use fewer kills; observe: use 10 tenants; fleet, proxy, archive, restore: only check that it runs',
+      'commit: use one server instead of three; arbitration --long: use fewer kills; observe: use 10 tenants; fleet, proxy, archive, restore, columnstore: only check that it runs',
     )
     .option(
       '--minutes <n>',
@@ -42,7 +42,7 @@ export function addBench(program: CliCommand): void {
     .option('--tenants <n>', 'fleet: number of tenants (default: 50; 5000 with --long)')
     .option('--json', 'print only JSON on standard output')
     .description(
-      'run a benchmark on this machine: capture, commit, oltp, protection, apply, lag, switchover, site, auto-failover, memory, fleet, neighbours, flush, rto, streams, arbitration, observe, proxy, client, adopt, archive, restore, reinstate',
+      'run a benchmark on this machine: capture, commit, oltp, protection, apply, lag, switchover, site, auto-failover, memory, fleet, neighbours, flush, rto, streams, arbitration, observe, proxy, client, adopt, archive, restore, reinstate, columnstore',
     )
     .examples('bench commit --json', 'bench commit --small', 'bench rto --long')
     .run(async (output, name: string | undefined, options: BenchOptions) => {

@@ -18,7 +18,7 @@ import { timeText } from '../../client/time-text.ts';
 import { nextSteps } from '../../server/entry.ts';
 import { autoFailoverAlarm, autoFailoverLines } from '../auto-failover-lines.ts';
 import type { CliCommand } from '../cli-command.ts';
-import { serversText } from '../cluster-text.ts';
+import { columnstoreLines, serversText } from '../cluster-text.ts';
 import { type CommonOptions, nullOnObError, withTarget } from '../command.ts';
 import { exitCodes, usageError } from '../exit-codes.ts';
 import { lagText, stageText } from '../lag-text.ts';
@@ -64,7 +64,7 @@ export function addStatus(program: CliCommand): void {
           const [cluster, jobs] = await Promise.all([api.call('cluster-status', {}), jobReport(api, tenant)]);
           const shown = { ...info, survival: survivalIn(cluster, jobs)(info) };
           const steps = jobs === null ? [] : jobSteps(jobs);
-          output.result({ ...shown, nextSteps: steps }, [detailText(shown), ...steps].join('\n'));
+          output.result({ ...shown, nextSteps: steps }, [detailText(shown, cluster), ...steps].join('\n'));
           return attention(info) === '' && steps.length === 0 ? exitCodes.done : exitCodes.incomplete;
         }
         const infos = await settledTenants(() => api.call('tenant-list', {}), waitMs);
@@ -161,6 +161,9 @@ function overviewText(
     `${server.clusterName}: SQL on ${server.sqlAddress}, pid ${server.pid}`,
     ...(isShared ? [serversText(cluster), ''] : []),
     table(columns, rows),
+    ...tenants.flatMap(({ tenantId, name }) =>
+      columnstoreLines(cluster, tenantId).map(line => `${name}: ${line}`),
+    ),
     ...survivalLines(survival),
     ...steps,
     ...(tenants.length === 0
@@ -179,7 +182,7 @@ const waitingStep =
 const waitingText = ({ clusterName, pid }: { clusterName: string; pid: number }): string =>
   `${clusterName}: waiting to join a cluster, pid ${pid}\n${waitingStep}`;
 
-function detailText(info: JudgedTenant): string {
+function detailText(info: JudgedTenant, cluster: ClusterInfo): string {
   const lines: [string, string][] = [
     ['tenant', `${info.name} (id ${info.tenantId}, incarnation ${info.incarnation})`],
     ['role', `${info.role}, ${info.switchoverStatus}, epoch ${info.roleEpoch}`],
@@ -196,6 +199,7 @@ function detailText(info: JudgedTenant): string {
     const from = previousLocality === null ? '' : `, changing from ${previousLocality}`;
     lines.push(['replicas', `${locality}${from}; leader ${leader ?? 'none'}, primary zone ${primaryZone}`]);
   }
+  for (const line of columnstoreLines(cluster, info.tenantId)) lines.push(['analytics', line]);
   if (info.standby !== null) {
     const { source, transport, syncStatus, comment, lag } = info.standby;
     lines.push([

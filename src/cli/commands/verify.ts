@@ -23,8 +23,8 @@ export function addVerify(program: CliCommand): void {
     .runOnServer(async ({ api, output }, name: string, options: { rate: string }) => {
       const input = { name, bytesPerSecond: bytesPerSecond(options.rate) };
       const verification = await api.call('verify', input, output.progress);
-      const { copies } = verification;
-      const ok = copies.every(({ state }) => state === 'equal');
+      const { copies, columnstores = [] } = verification;
+      const ok = [...copies, ...columnstores].every(({ state }) => state === 'equal');
       // The result is printed even if the cluster's placement cannot be read.
       const cluster = copies.some(({ state }) => state === 'different')
         ? await api.call('cluster-status', {}).catch(() => null)

@@ -185,9 +185,10 @@ function chooseServers(
   };
   if (replicas?.every(isUsable) === true) return null;
   const chosenBefore = new Map((replicas ?? []).filter(isUsable).map(({ node, type }) => [node, type]));
+  const learnerType = (node: NodeId) => (usableRow(node, rows)?.type === 'C' ? 'C' : 'R');
   const current: Assignment[] = [...inConfig].map(node => ({
     node,
-    type: chosenBefore.get(node) ?? (full.includes(node) ? 'F' : 'R'),
+    type: chosenBefore.get(node) ?? (full.includes(node) ? 'F' : learnerType(node)),
   }));
   for (const [node, type] of chosenBefore) if (!inConfig.has(node)) current.push({ node, type });
   // If fewer replicas remain, working ones are kept in preference to dead, damaged or lagging ones.
@@ -310,7 +311,7 @@ function removeLearners(
   replicas: readonly TaskReplica[],
   { learners, version }: StreamSight,
 ): LocalityDecision | null {
-  const waited = replicas.find(({ node, type }) => type === 'R' && !learners.includes(node));
+  const waited = replicas.find(({ node, type }) => type !== 'F' && !learners.includes(node));
   if (waited !== undefined) return { kind: 'wait', why: `node ${waited.node} is unreachable` };
   const extra = learners.find(node => replicas.every(replica => replica.node !== node));
   return extra === undefined ? null : { kind: 'change', change: { kind: 'remove', node: extra }, version };

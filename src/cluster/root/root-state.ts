@@ -380,7 +380,9 @@ export class RootState {
       previousLocality: stream?.previousLocality ?? null,
       primaryZone: stream?.primaryZone ?? 'RANDOM',
       arbitration: stream?.arbitration ?? 'DISABLED',
-      replicas: this.replicasOf(id).map(({ node, type, replicaId }) => ({ node, type, replicaId })),
+      replicas: this.replicasOf(id).map(({ node, type, replicaId }) =>
+        type === 'C' ? { node, type: 'R', columnstore: true, replicaId } : { node, type, replicaId },
+      ),
     };
   }
 }

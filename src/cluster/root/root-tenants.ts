@@ -30,6 +30,7 @@ import {
   parsePrimaryZone,
   primaryZoneText,
 } from '../locality.ts';
+import { runsOlderRelease } from '../topology.ts';
 import { transferLeader } from './leader-transfer.ts';
 import type { TaskReplica } from './locality-core.ts';
 import { creationWaves, type PlacementServer, placeReplicas } from './placement.ts';
@@ -254,7 +255,7 @@ export class RootTenants {
     const locality =
       place.locality === null
         ? localityText(defaultLocality(zones, defaultReplicasMax))
-        : this.#checkedLocality(place.locality);
+        : await this.#checkedLocality(tenant.name, place.locality);
     const primaryZone = primaryZoneText(parsePrimaryZone(place.primaryZone ?? 'RANDOM', rootState.zones()));
     const record = await options.tenants.addTenant(tenant);
     this.#busy.add(record.id);
@@ -284,7 +285,7 @@ export class RootTenants {
     const { voters, waves } = creationWaves(replicas, priorityOf);
     const birth = {
       members: voters.map(({ node }) => node),
-      learners: replicas.filter(({ type }) => type === 'R').map(({ node }) => node),
+      learners: replicas.filter(({ type }) => type !== 'F').map(({ node }) => node),
     };
     const create = async ({ node, replicaId }: TaskReplica): Promise<void> => {
       const { blockBytes } = options;
@@ -387,10 +388,10 @@ export class RootTenants {
    */
   async alterTenant(name: string, place: TenantPlace, progress: Progress): Promise<void> {
     const { rootState, options, tasks } = this.#context;
+    const target = place.locality === null ? null : await this.#checkedLocality(name, place.locality);
     const tenant = rootState.tenant(name);
     if (tenant.status !== 'NORMAL' || this.#busy.has(tenant.id))
       throw new ObError('OBS_SERVER_TENANT_BUSY', { tenant: name });
-    const target = place.locality === null ? null : this.#checkedLocality(place.locality);
     if (target !== null && place.arbitration !== false) this.#arbitration.mustSuit(tenant, target);
     if (target !== null && place.arbitration === true)
       await this.#arbitration.mustBeAble(name, fullReplicas(target));
@@ -439,11 +440,28 @@ export class RootTenants {
       throw new ObError('OBS_LOCALITY_PENDING', { tenant: name, target, previous, why: told });
   }
 
-  /** Throws OBS_LOCALITY_*; returns the canonical text. */
-  #checkedLocality(text: string): string {
+  /** Throws OBS_LOCALITY_* and OBS_COLUMNSTORE_*; returns the canonical text. */
+  async #checkedLocality(tenant: string, text: string): Promise<string> {
     const locality = parseLocality(text);
     checkZones(locality, this.#context.rootState.serversOfZones());
+    const zones = locality.filter(({ type }) => type === 'C').map(({ zone }) => zone);
+    if (zones.length > 0) await this.#mustAllowColumnstores(tenant, zones);
     return localityText(locality);
+  }
+
+  /** Any server may lead the root service next, and any server of those zones may get the replica. */
+  async #mustAllowColumnstores(tenant: string, zones: readonly string[]): Promise<void> {
+    const { rootState, options } = this.#context;
+    if (tenant === sysTenant.name)
+      throw new ObError('OBS_LOCALITY_SYNTAX', { why: 'the sys tenant cannot have a columnstore replica' });
+    await this.#context.untilHeard();
+    const old = rootState.servers.find(runsOlderRelease);
+    if (old !== undefined)
+      throw new ObError('OBS_COLUMNSTORE_OLD_SERVER', { server: old.address, version: old.version });
+    // A server that is down reports a missing DuckDB in its status when it returns.
+    for (const { node, zone, alive, keeps } of rootState.seenServers(null))
+      if (alive && keeps && zones.includes(zone))
+        await options.calls.request(node, 'columnstore.check', {}, { timeoutMs: rootCallMs });
   }
 }
 

@@ -7,6 +7,7 @@ import { autoFailoverBench } from './auto-failover.ts';
 import type { Bench } from './bench.ts';
 import { captureBench } from './capture.ts';
 import { clientBench } from './client.ts';
+import { columnstoreBench } from './columnstore.ts';
 import { commitBench } from './commit.ts';
 import { fleetBench } from './fleet.ts';
 import { flushBench } from './flush.ts';
@@ -48,4 +49,5 @@ export const benches: readonly Bench[] = [
   archiveBench,
   restoreBench,
   reinstateBench,
+  columnstoreBench,
 ];

@@ -302,6 +302,7 @@ export function replicasOf(cluster: ClusterInfo, { tenantId }: TenantInfo): Tena
       state: replicaState(replica, leader),
       bytesBehind:
         replica === undefined || leader === undefined ? null : Math.max(0, leader.endLsn - replica.endLsn),
+      ...(replica?.columnstore && { columnstore: replica.columnstore }),
     };
   });
 }

@@ -82,12 +82,18 @@ const jobs: Readonly<Record<JobKind, Job>> = {
 
   async verify(operations, { name, standby }) {
     if (standby?.transport === 'network') return skipped("the primary site's job covers this standby");
-    const { copies, pages } = await operations.verify(name, { bytesPerSecond: verifyRateDefault });
-    const different = copies.filter(({ state }) => state === 'different');
-    if (different.length > 0) {
-      const names = different.map(({ siteName, server }) => `${siteName} (${server ?? 'whole site'})`);
+    const {
+      copies,
+      pages,
+      columnstores = [],
+    } = await operations.verify(name, { bytesPerSecond: verifyRateDefault });
+    const differs = ({ state }: { readonly state: string }): boolean => state === 'different';
+    const names = [
+      ...copies.filter(differs).map(({ siteName, server }) => `${siteName} (${server ?? 'whole site'})`),
+      ...columnstores.filter(differs).map(({ server }) => `the columnstore on ${server}`),
+    ];
+    if (names.length > 0)
       throw new ObError('OBS_JOB_COPIES_DIFFER', { tenant: name, copies: names.join(', ') });
-    }
     const reasons = copies.flatMap(copy => (copy.state === 'not-compared' ? [copy.reason] : []));
     const rest = `${reasons.length} not compared: ${[...new Set(reasons)].join(', ')}`;
     if (reasons.length === copies.length) return skipped(rest);

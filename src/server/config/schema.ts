@@ -236,6 +236,19 @@ export const configSchema = z.strictObject({
     'The SQLite engine.',
   ),
 
+  columnstore: section(
+    {
+      memoryBytes: whole(
+        67_108_864,
+        1_099_511_627_776,
+        1_073_741_824,
+        "DuckDB's memory limit for each columnstore replica.",
+      ),
+      threads: whole(1, 1024, 4, 'Threads with which each columnstore replica runs its queries.'),
+    },
+    'Columnstore (C) replicas on this server.',
+  ),
+
   archive: section(
     {
       location: filePath(

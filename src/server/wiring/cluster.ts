@@ -76,6 +76,7 @@ export interface ClusterComponentsOptions {
     readonly arbitration: ArbitrationSettings | null;
   };
   readonly onServers: ClusterNodeOptions['onServers'];
+  readonly onTopology?: ClusterNodeOptions['onTopology'];
   readonly version: string;
   readonly leaseMs: number;
   /** of new tenants */

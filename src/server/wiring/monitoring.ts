@@ -2,6 +2,7 @@
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import type { Registry } from 'prom-client';
+import { addColumnstoreMetrics } from '../../ops/columnstore-metrics.ts';
 import { readHistory, writeHistory } from '../../ops/dashboard/history-file.ts';
 import { LoadMeter } from '../../ops/dashboard/load.ts';
 import { Monitor } from '../../ops/dashboard/monitor.ts';
@@ -30,6 +31,7 @@ export async function startMonitoring(options: MonitoringOptions): Promise<Monit
   const { operations, node, jobs } = parts.control;
   const freeBytes = boundedFreeBytes(() => nodeDisk.freeBytes(dataDirectory), clock);
   addJobMetrics(metrics, jobs);
+  addColumnstoreMetrics(metrics, () => parts.columnstores?.infos() ?? []);
   addFailoverMetrics(metrics, {
     info: () => parts.failover.recentInfo(),
     holdsLease: () => siteLease?.isHeld !== false,

@@ -13,6 +13,7 @@ import { TaskLimiter } from '../../base/task-limiter.ts';
 import { type ArbitrationSettings, noArbitration } from '../../cluster/arbitration.ts';
 import type { ClusterServer } from '../../cluster/cluster-file.ts';
 import type { ServerDescription } from '../../cluster/topology.ts';
+import { Columnstores } from '../../columnstore/columnstores.ts';
 import { proxyKeyOf } from '../../mysql/proxy-login.ts';
 import { ApiTokens } from '../../ops/api-tokens.ts';
 import { auditedCall } from '../../ops/events/audit.ts';
@@ -90,6 +91,8 @@ export class TenantComponents {
   readonly failover: FailoverComponents;
   /** what this server's own replicas do and tell */
   readonly local: TenantHandlers;
+  /** null on a standalone server */
+  readonly columnstores: Columnstores | null;
   readonly transfers: Transfers;
   readonly tokens: ApiTokens;
   readonly events: EventLog;
@@ -173,8 +176,20 @@ export class TenantComponents {
           work: parts => this.#leadRoot(parts),
         }),
     });
-    this.local = new TenantHandlers({ host: this.host, registry: this.registry, tokens: tenantTokens });
     const address = cluster?.identity.address ?? addressText(config.cluster);
+    const { host, registry } = this;
+    const columnstores =
+      cluster &&
+      new Columnstores({
+        host,
+        registry,
+        links: cluster.links,
+        node: () => this.control.node,
+        address,
+        settings: config.columnstore,
+      });
+    this.columnstores = columnstores;
+    this.local = new TenantHandlers({ host, registry, tokens: tenantTokens, columnstores });
     this.events = new EventLog({ ...this.host, address, topology: () => this.control.node.topology });
     this.tokens = new ApiTokens({
       ...this.host,
@@ -315,6 +330,7 @@ export class TenantComponents {
       this.control.jobs.stop(),
       this.local.restoreTests.scratch.close(),
       this.#rejoin.close(),
+      this.columnstores?.close(),
     ]);
     for (const stop of this.#stops) stop();
     await this.replicas.close();
@@ -370,6 +386,7 @@ export class TenantComponents {
         cluster.links.setNodes(nodesOf(servers, arbitration));
         await directory.remember(servers, sysNodes, arbitration);
       },
+      onTopology: topology => this.columnstores?.follow(topology),
       version,
       leaseMs: config.palf.leaseMs,
       blockBytes: config.log.blockBytes,

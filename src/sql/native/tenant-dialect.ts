@@ -6,6 +6,9 @@ import { firstRow, withInternalSession, writeInternally } from '../internal-sess
 
 export type DialectName = 'mysql' | 'sqlite';
 
+/** Only a session can choose `duckdb`, which sends its queries to the columnstore. */
+export type SessionDialect = DialectName | 'duckdb';
+
 export const dialectVariable = 'ob_sql_dialect';
 
 /** Throws OBS_SQL_VARIABLE. */
@@ -14,6 +17,9 @@ export function parseDialect(value: Cell): DialectName {
   if (name === 'mysql' || name === 'sqlite') return name;
   throw new ObError('OBS_SQL_VARIABLE', { name: dialectVariable, value: name.slice(0, 64) });
 }
+
+export const parseSessionDialect = (value: Cell): SessionDialect =>
+  String(value).toLowerCase() === 'duckdb' ? 'duckdb' : parseDialect(value);
 
 export const storeDialectSql = (dialect: DialectName): readonly string[] => [
   'CREATE TABLE IF NOT EXISTS __obs_dialect (name TEXT NOT NULL)',

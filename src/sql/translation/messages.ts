@@ -2,7 +2,7 @@
 import type { MessagePort } from 'node:worker_threads';
 import { ObError, reviveError } from '../../base/errors.ts';
 import { type ErrorMessage, errorMessage } from '../../tenant/worker-messages.ts';
-import type { DialectName } from '../native/tenant-dialect.ts';
+import type { SessionDialect } from '../native/tenant-dialect.ts';
 import type { DialectContext, Plan } from '../plan.ts';
 
 export interface TranslationResults {
@@ -17,7 +17,7 @@ export type Lookups = Pick<DialectContext, 'variable' | 'userVariable' | 'table'
 
 export interface TranslationOrder {
   readonly job: keyof TranslationResults;
-  readonly dialect: DialectName;
+  readonly dialect: SessionDialect;
   readonly text: string;
   readonly session: Omit<DialectContext, keyof Lookups>;
 }

@@ -3,6 +3,7 @@ import { getPriority, setPriority } from 'node:os';
 import { parentPort, receiveMessageOnPort, workerData } from 'node:worker_threads';
 import { must } from '../../base/assert.ts';
 import { translateStatement } from '../client-statements.ts';
+import { ColumnstoreDialect } from '../columnstore-dialect.ts';
 import { MysqlDialect } from '../dialect/translate.ts';
 import { translationNiceness } from '../limits.ts';
 import { NativeDialect } from '../native/dialect.ts';
@@ -20,7 +21,7 @@ import {
 const port = must(parentPort, 'this file runs in a thread');
 const { lookups, signal } = workerData as ThreadData;
 const mysql = new MysqlDialect();
-const dialects = { mysql, sqlite: new NativeDialect(mysql) };
+const dialects = { mysql, sqlite: new NativeDialect(mysql), duckdb: new ColumnstoreDialect(mysql) };
 
 const send = (message: ThreadMessage): void => port.postMessage(message);
 

@@ -9,7 +9,7 @@ import { ObError, reviveError } from '../../base/errors.ts';
 import type { Clock, Timer } from '../../platform/clock.ts';
 import { startThread } from '../../platform/thread.ts';
 import { translationIdleMs, translationsWaitingMax, translationThreadsMax } from '../limits.ts';
-import type { DialectName } from '../native/tenant-dialect.ts';
+import type { SessionDialect } from '../native/tenant-dialect.ts';
 import type { DialectContext } from '../plan.ts';
 import {
   sessionOf,
@@ -47,7 +47,7 @@ export class TranslationThreads {
   /** Rejects with what the dialect throws, and with OBS_TENANT_OVERLOADED. */
   run<Name extends keyof TranslationResults>(
     job: Name,
-    dialect: DialectName,
+    dialect: SessionDialect,
     text: string,
     context: DialectContext,
   ): Promise<TranslationResults[Name]> {

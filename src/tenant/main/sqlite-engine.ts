@@ -6,13 +6,14 @@
  */
 import { isObError, ObError } from '../../base/errors.ts';
 import type { LogAppender, LogChunk, LogPosition, LogReader } from '../../base/log-access.ts';
-import { type Lsn, lsn, type Scn } from '../../base/scalars.ts';
+import { type Lsn, lsn } from '../../base/scalars.ts';
 import type { Clock } from '../../platform/clock.ts';
 import { ApplyGate } from './apply-gate.ts';
 import { CheckpointSchedule, type Quiet } from './checkpoint-schedule.ts';
 import { CommitPipeline, type ReplyHold } from './commit-pipeline.ts';
 import { databasePath } from '../database-path.ts';
 import type {
+  AppliedLog,
   EngineMode,
   EngineSession,
   EngineSnapshot,
@@ -224,10 +225,10 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
     return session;
   }
 
-  async apply(chunk: LogChunk): Promise<{ readonly appliedLsn: Lsn; readonly readableScn: Scn }> {
+  async apply(chunk: LogChunk, listsPages = false): Promise<AppliedLog> {
     this.#mustBe('follower');
     try {
-      return appliedEnd(await this.#gate.pass(chunk, () => this.#applyNext(chunk)));
+      return appliedEnd(await this.#gate.pass(chunk, () => this.#applyNext(chunk, listsPages)));
     } catch (error) {
       // The database contains none of this chunk, so a failover may still truncate it.
       this.#gate.begin(this.#applied.lsn);
@@ -427,8 +428,8 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
     this.#mode = mode;
   }
 
-  async #applyNext(chunk: LogChunk): Promise<AppliedState> {
-    const applied = await this.channel.ask('apply', { chunk });
+  async #applyNext(chunk: LogChunk, listsPages = false): Promise<AppliedState> {
+    const applied = await this.channel.ask('apply', { chunk, listsPages });
     const { walBytes } = this.#storage;
     this.#follow(applied);
     // Log without redo, such as an idle leader's, leaves nothing to copy.

@@ -262,7 +262,7 @@ export class TenantRequestHandler {
         core.runner.rollback(request.session);
         return null;
       case 'apply':
-        return core.apply(request.chunk);
+        return core.apply(request.chunk, request.listsPages);
       case 'promote':
         return core.promote();
       case 'demote':

@@ -14,6 +14,7 @@ import { assert, must } from '../../base/assert.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import type { LogChunk, LogPosition } from '../../base/log-access.ts';
 import { type Lsn, lsn, scn } from '../../base/scalars.ts';
+import { redoPageNumbers } from '../../codec/redo.ts';
 import { mayHaveFamilyTable } from '../column-families.ts';
 import { checksumsPath, databasePath } from '../database-path.ts';
 import type { EngineMode } from '../engine.ts';
@@ -346,7 +347,7 @@ export class TenantCore {
     return captured;
   }
 
-  apply(chunk: LogChunk): AppliedState {
+  apply(chunk: LogChunk, listsPages = false): AppliedState {
     const { injector, redo, runner } = this.#served();
     if (injector === undefined || redo === undefined) {
       throw new ObError('OBS_TENANT_NOT_OPEN', {
@@ -354,13 +355,15 @@ export class TenantCore {
         state: 'the leader and does not apply log',
       });
     }
+    let pages: ReadonlySet<number> | undefined;
     redo.take(chunk, records => {
       if (records.length === 0) return;
       this.#newest = 'in-wal';
       injector.apply(records);
       runner.applied();
+      if (listsPages) pages = redoPageNumbers(records);
     });
-    return this.#applied(redo);
+    return { ...this.#applied(redo), ...(pages && { pages }) };
   }
 
   promote(): StorageState {

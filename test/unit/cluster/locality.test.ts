@@ -28,7 +28,7 @@ test('a locality is read in all its spellings and shown in one', () => {
 
 test('what is shown is read back as what it was', () => {
   const item = fc.record({
-    type: fc.constantFrom('F' as const, 'R' as const),
+    type: fc.constantFrom('F' as const, 'R' as const, 'C' as const),
     count: fc.integer({ min: 1, max: 2 }),
     zone: fc.constantFrom('zone1', 'zone2', 'z-3'),
   });
@@ -56,7 +56,7 @@ test.each([
   ['F{x}@zone1', 'OBS_LOCALITY_SYNTAX', 'is not a valid replica specification'],
   ['F@zone1, FULL@zone1', 'OBS_LOCALITY_SYNTAX', 'two entries for FULL'],
   ['L@zone1', 'OBS_LOCALITY_REPLICA_TYPE', "type 'L'"],
-  ['F@zone1, COLUMNSTORE@zone2', 'OBS_LOCALITY_REPLICA_TYPE', "type 'COLUMNSTORE'"],
+  ['F@zone1, R{7}@zone2, C{6}@zone2', 'OBS_LOCALITY_TOO_LARGE', '13 READONLY and COLUMNSTORE replicas'],
   ['R@zone1', 'OBS_LOCALITY_NO_FULL', 'without a full replica'],
   ['F{8}@zone1', 'OBS_LOCALITY_TOO_LARGE', '8 FULL replicas'],
   ['F@zone1, R{13}@zone2', 'OBS_LOCALITY_TOO_LARGE', '13 READONLY replicas'],

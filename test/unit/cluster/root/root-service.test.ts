@@ -54,6 +54,29 @@ test('a tenant is made while a server is down, and gets that replica when it is 
   });
 });
 
+test('a C replica needs DuckDB in its zone and no older server, and is published as a marked R', async () => {
+  await start(['z1', 'z2', 'z2'], 1);
+  const id = await createTenant(cluster, 'shop', 'F@z1');
+  const refusal = async () => (await failureOf(cluster, alter(cluster, 'shop', 'F@z1, C@z2'))).code;
+  const missing = new ObError('OBS_COLUMNSTORE_NOT_INSTALLED');
+  cluster.at(1).handlers.set('columnstore.check', () => Promise.resolve());
+  cluster.at(2).handlers.set('columnstore.check', () => Promise.reject(missing));
+  expect(await refusal()).toBe(missing.code);
+  cluster.at(2).handlers.set('columnstore.check', () => Promise.resolve());
+  cluster.at(2).version = '0.1.0';
+  await cluster.pass(2_000);
+  expect(await refusal()).toBe('OBS_COLUMNSTORE_OLD_SERVER');
+  cluster.at(2).version = '1';
+  await cluster.pass(2_000);
+
+  await cluster.run(alter(cluster, 'shop', 'F@z1, C@z2'));
+  await cluster.run(alter(cluster, 'shop', 'F@z1, R,C@z2'));
+  expect(cluster.placed(id)).toBe('node-1:F node-2:R node-3:R');
+  expect(cluster.streams.get(id)).toMatchObject({ members: ['node-1'], learners: ['node-2', 'node-3'] });
+  const published = cluster.rootService.rootState.topology.tenants.at(-1)?.replicas[1];
+  expect(published).toMatchObject({ node: 'node-2', type: 'R', columnstore: true });
+});
+
 test('what a locality cannot be is said before anything is made', async () => {
   await start(['z1', 'z2', 'z3']);
   const cases: [locality: string, code: string][] = [

@@ -1,0 +1,34 @@
+/** Finds out whether DuckDB is installed, and how to add it. It is large, so it is no dependency of the package. */
+import { existsSync } from 'node:fs';
+import { basename, dirname, join, resolve } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { ObError } from '../base/errors.ts';
+
+export const duckdbPackage = '@duckdb/node-api';
+export const duckdbVersion = '2.0.0-r.1';
+
+const ownRoot = resolve(fileURLToPath(new URL('../..', import.meta.url)));
+
+/** Throws OBS_COLUMNSTORE_NOT_INSTALLED. It looks where `import` will, but without a cache, so an install needs no restart. */
+export function requireDuckdb(server: string, packageRoot = ownRoot): void {
+  for (let directory = packageRoot; ; directory = dirname(directory)) {
+    if (existsSync(join(directory, 'node_modules', duckdbPackage, 'package.json'))) return;
+    if (directory === dirname(directory))
+      throw new ObError('OBS_COLUMNSTORE_NOT_INSTALLED', { server, command: installCommand(packageRoot) });
+  }
+}
+
+/** Installs DuckDB beside the package, where an upgrade of the package leaves it in place. */
+function installCommand(packageRoot: string): string {
+  if (existsSync(join(packageRoot, 'src'))) return `npm ci --include=dev --prefix ${shellWord(packageRoot)}`;
+  const parent = dirname(packageRoot);
+  const project = basename(parent) === 'node_modules' ? dirname(parent) : parent;
+  const isGlobal = basename(project) === 'lib' && !existsSync(join(project, 'package.json'));
+  const where = isGlobal
+    ? `--global --prefix ${shellWord(dirname(project))}`
+    : `--save-exact --prefix ${shellWord(project)}`;
+  return `npm install ${where} ${duckdbPackage}@${duckdbVersion}`;
+}
+
+const shellWord = (path: string): string =>
+  /^[\w@./-]+$/.test(path) ? path : `'${path.replaceAll("'", "'\\''")}'`;

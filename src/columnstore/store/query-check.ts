@@ -1,0 +1,54 @@
+/**
+ * Decides which texts may run in a columnstore, by the syntax tree of DuckDB's own parser: one SELECT, and nothing in it that acts.
+ * The read-only transaction and the locked configuration stand behind this check.
+ */
+import type { DuckDBConnection } from '@duckdb/node-api';
+import { ObError } from '../../base/errors.ts';
+
+/** Others read files, run further SQL, or change the state of the whole store, such as `enable_logging` and `checkpoint`. */
+const tableFunctions: ReadonlySet<unknown> = new Set([
+  'generate_series',
+  'json_each',
+  'json_tree',
+  'range',
+  'unnest',
+]);
+const queryNodes: ReadonlySet<unknown> = new Set([
+  'SELECT_NODE',
+  'SET_OPERATION_NODE',
+  'RECURSIVE_CTE_NODE',
+  'CTE_NODE',
+]);
+
+interface SyntaxNode {
+  readonly type?: unknown;
+  readonly function?: { readonly function_name?: string };
+}
+
+interface Parsed {
+  readonly error_type?: string;
+  readonly error_message?: string;
+  readonly statements?: readonly unknown[];
+}
+
+const refused = (what: string): ObError => new ObError('OBS_COLUMNSTORE_REFUSED', { what });
+
+/** Throws OBS_COLUMNSTORE_REFUSED, or OBS_COLUMNSTORE_QUERY for a syntax error. */
+export async function checkQuery(connection: DuckDBConnection, sql: string): Promise<void> {
+  // The parser that prepares the statement would stop there.
+  if (sql.includes('\0')) throw refused('a zero byte in the text of a query');
+  const tree = await connection.runAndReadAll('SELECT json_serialize_sql(?::VARCHAR, skip_null := true)', [
+    sql,
+  ]);
+  const parsed = JSON.parse(tree.value(0, 0) as string, (_key, value: SyntaxNode | null) => {
+    if (typeof value?.type !== 'string') return value;
+    if (value.type.endsWith('_NODE') && !queryNodes.has(value.type)) throw refused('a write inside a query');
+    const name = value.function?.function_name?.toLowerCase();
+    if (value.type === 'TABLE_FUNCTION' && !tableFunctions.has(name))
+      throw refused(`the table function ${name}`);
+    return value;
+  }) as Parsed;
+  if (parsed.error_type === 'parser')
+    throw new ObError('OBS_COLUMNSTORE_QUERY', { message: parsed.error_message });
+  if (parsed.statements?.length !== 1) throw refused('anything but one SELECT');
+}

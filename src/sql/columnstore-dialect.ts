@@ -1,0 +1,61 @@
+/**
+ * The dialect of a session that has asked for the columnstore. Statements about the session are left to the MySQL dialect. All
+ * others go to DuckDB untranslated, whose parser decides what may run; nothing falls back to the rows.
+ */
+import { ObError } from '../base/errors.ts';
+import { dialectStatementsMax } from './limits.ts';
+import { misreadValue } from './native/client-escapes.ts';
+import type { Dialect, DialectContext, LexicalMode, Plan } from './plan.ts';
+
+const sessionVerbs = new Set(['set', 'use', 'show', 'kill', 'begin', 'start', 'commit', 'rollback']);
+/** MySQL clients ask for these by themselves. */
+const sessionValues = new Set(['@@', 'database', 'connection_id']);
+
+/** DuckDB's comments, strings and quoted names, then words and single characters. One that is not closed reaches to the end. */
+const tokenPattern =
+  /--[^\n]*|\/\*[^]*?(?:\*\/|$)|e'(?:[^'\\]+|\\[^]|'')*'?|'[^']*'?|"[^"]*"?|(\$(?:[a-z_]\w*)?\$)[^]*?(?:\1|$)|[\w$]+|@@|\S/gi;
+
+function* tokensOf(text: string): Generator<RegExpExecArray> {
+  for (const token of text.matchAll(tokenPattern)) if (!/^(--|\/\*)/.test(token[0])) yield token;
+}
+
+export class ColumnstoreDialect implements Dialect {
+  readonly #mysql: Dialect;
+
+  constructor(mysql: Dialect) {
+    this.#mysql = mysql;
+  }
+
+  splitStatements(text: string, mode: LexicalMode): readonly string[] {
+    // `translate` refuses it, before any part of it runs.
+    if (misreadValue(text, mode.clientName) !== undefined) return [text];
+    const statements: string[] = [];
+    let [start, isEmpty] = [0, true];
+    for (const { 0: token, index } of tokensOf(text)) {
+      if (token === ';' && !isEmpty) statements.push(text.slice(start, index));
+      isEmpty = token === ';';
+      if (isEmpty) start = index + 1;
+      if (statements.length > dialectStatementsMax)
+        throw new ObError('OBS_SQL_TOO_MANY_STATEMENTS', { max: dialectStatementsMax });
+    }
+    return isEmpty && statements.length > 0 ? statements : [...statements, text.slice(start)];
+  }
+
+  countParameters(text: string): number {
+    return [...tokensOf(text)].filter(([token]) => token === '?').length;
+  }
+
+  translate(text: string, context: DialectContext): readonly Plan[] {
+    const words = Array.from(tokensOf(text), ([token]) => token.toLowerCase());
+    const [verb, first = ''] = words;
+    const readsSession = verb === 'select' && sessionValues.has(first) && !words.includes('from');
+    if (verb === undefined || sessionVerbs.has(verb) || readsSession)
+      return this.#mysql.translate(text, context);
+    const what = context.textIsBytes
+      ? 'text that is not UTF-8'
+      : misreadValue(text, context.clientName) &&
+        'a value that the driver may have escaped as for MySQL; bind it in a prepared statement';
+    if (what === undefined) return [{ kind: 'columnstore', sql: text }];
+    return [{ kind: 'error', error: new ObError('OBS_COLUMNSTORE_REFUSED', { what }) }];
+  }
+}
