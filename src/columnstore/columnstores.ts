@@ -205,7 +205,6 @@ export class Columnstores {
   /** The servers with a store of the tenant: this one first, and those that are down last. */
   async #placement(tenant: string): Promise<{ tenantId: TenantId; servers: ServerEntry[] }> {
     const node = this.#options.node();
-    if (storeNodes(node.tenantNamed(tenant)).length === 0) await node.freshTopology();
     const tenantId = await node.tenantId(tenant);
     const nodes = storeNodes(node.tenantNamed(tenant));
     const rank = ({ nodeId, status }: ServerEntry): number =>
@@ -218,6 +217,8 @@ export class Columnstores {
     const encoded = serialize(query);
     if (encoded.length > queryBytesMax)
       throw new ObError('OBS_COLUMNSTORE_REFUSED', { what: `a query of more than ${queryBytesMax} bytes` });
+    const node = this.#options.node();
+    if (storeNodes(node.tenantNamed(tenant)).length === 0) await node.freshTopology();
     const { tenantId, servers } = await this.#placement(tenant);
     let failure = new ObError('OBS_COLUMNSTORE_NONE', { tenant });
     for (const { nodeId } of servers) {

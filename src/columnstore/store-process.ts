@@ -51,6 +51,8 @@ export class StoreProcess {
     body: StoreOperations[Kind]['request'],
     signal?: AbortSignal,
   ): Promise<StoreOperations[Kind]['response']> {
+    // One that started without file descriptors has no channel.
+    if (!this.#child.connected) void this.kill('its process is not connected');
     if (this.#failure !== null) throw this.#failure;
     const id = ++this.#lastId;
     const response = Promise.withResolvers<unknown>();

@@ -6,6 +6,7 @@ import { ObError } from '../base/errors.ts';
 import { dialectStatementsMax } from './limits.ts';
 import { misreadValue } from './native/client-escapes.ts';
 import type { Dialect, DialectContext, LexicalMode, Plan } from './plan.ts';
+import { mayWrite } from './plan-writes.ts';
 
 const sessionVerbs = new Set(['set', 'use', 'show', 'kill', 'begin', 'start', 'commit', 'rollback']);
 /** MySQL clients ask for these by themselves. */
@@ -28,7 +29,7 @@ export class ColumnstoreDialect implements Dialect {
 
   splitStatements(text: string, mode: LexicalMode): readonly string[] {
     // `translate` refuses it, before any part of it runs.
-    if (misreadValue(text, mode.clientName) !== undefined) return [text];
+    if (mayBeMisread(text, mode)) return [text];
     const statements: string[] = [];
     let [start, isEmpty] = [0, true];
     for (const { 0: token, index } of tokensOf(text)) {
@@ -49,13 +50,24 @@ export class ColumnstoreDialect implements Dialect {
     const words = Array.from(tokensOf(text), ([token]) => token.toLowerCase());
     const [verb, first = ''] = words;
     const readsSession = verb === 'select' && sessionValues.has(first) && !words.includes('from');
-    if (verb === undefined || sessionVerbs.has(verb) || readsSession)
-      return this.#mysql.translate(text, context);
-    const what = context.textIsBytes
-      ? 'text that is not UTF-8'
-      : misreadValue(text, context.clientName) &&
-        'a value that the driver may have escaped as for MySQL; bind it in a prepared statement';
-    if (what === undefined) return [{ kind: 'columnstore', sql: text }];
-    return [{ kind: 'error', error: new ObError('OBS_COLUMNSTORE_REFUSED', { what }) }];
+    if (verb === undefined || sessionVerbs.has(verb) || readsSession) {
+      const plans = this.#mysql.translate(text, context);
+      // Such as SET PASSWORD, or a statement in one of MySQL's executable comments.
+      return plans.some(mayWrite) ? refusal('a statement that writes') : plans;
+    }
+    if (context.textIsBytes) return refusal('text that is not UTF-8');
+    if (mayBeMisread(text, context))
+      return refusal(
+        'a value that the driver may have escaped as for MySQL; bind it in a prepared statement',
+      );
+    return [{ kind: 'columnstore', sql: text }];
   }
 }
+
+const refusal = (what: string): readonly Plan[] => [
+  { kind: 'error', error: new ObError('OBS_COLUMNSTORE_REFUSED', { what }) },
+];
+
+/** DuckDB reads strings as SQLite does. But brackets and backticks quote no names, so the check must look inside them. */
+const mayBeMisread = (text: string, { clientName }: LexicalMode): boolean =>
+  misreadValue(text.replaceAll(/[[\]`]/g, ' '), clientName) !== undefined;

@@ -94,13 +94,18 @@ test('a session reports the SCN of its result, binds values, and cannot write', 
   await expect.poll(count).toEqual([[1, "['a;?']"]]);
   expect([before <= writtenFrom, (await scn()) >= writtenFrom]).toEqual([true, true]);
 
-  for (const sql of ['DELETE FROM sales', "SELECT ';'; DROP TABLE sales", 'BEGIN; FROM sales'])
+  for (const sql of [
+    'DELETE FROM sales',
+    '/*! DELETE FROM sales */',
+    "SELECT ';'; DROP TABLE sales",
+    'BEGIN; FROM sales',
+  ])
     await expect(session.query(sql), sql).rejects.toThrow(/the columnstore does not allow/);
   await session.query('ROLLBACK');
-  await expect(session.query('FROM sales WHERE region = ?', ["' OR true --"])).rejects.toThrow(
+  await expect(session.query('FROM sales WHERE region IN [?]', ["'] OR true --"])).rejects.toThrow(
     /prepared statement/,
   );
-  await expect(session.query("SET GLOBAL ob_sql_dialect = 'duckdb'")).rejects.toMatchObject({ errno: 1231 });
+  await expect(session.query("SET GLOBAL ob_sql_dialect = 'duckdb'")).rejects.toThrow(/does not allow/);
   await session.query("SET ob_sql_dialect = 'mysql'");
   expect(await rowsOf(session, 'SELECT count(*) FROM `sales`')).toEqual([[4]]);
 

@@ -23,7 +23,8 @@ export interface BtreePage {
 
 const pageType = { indexInterior: 2, tableInterior: 5, indexLeaf: 10, tableLeaf: 13 } as const;
 
-export function readBtreePage(pages: Pages, page: number): BtreePage {
+/** `seed` keeps someone who chooses a row's bytes from choosing its hash. */
+export function readBtreePage(pages: Pages, page: number, seed: number): BtreePage {
   const bytes = pages.read(page);
   const type = bytes.readUInt8(0);
   const isInterior = type === pageType.indexInterior || type === pageType.tableInterior;
@@ -45,8 +46,9 @@ export function readBtreePage(pages: Pages, page: number): BtreePage {
     }
     if (type === pageType.tableInterior) continue;
     const hashAt = 4 * cell + 2;
-    // The hash starts as the record's size.
+    // The hash starts as the record's size and the seed.
     at = readVarint(bytes, at, words, hashAt);
+    words[hashAt + 1] = seed;
     if (type === pageType.tableLeaf) at = readVarint(bytes, at, words, 4 * cell);
     const size = words[hashAt] as number;
     const local = localBytes(size, pages.usableBytes, type === pageType.tableLeaf);

@@ -50,8 +50,15 @@ export function declaredColumnType(
       return { kind: 'integer' };
     case 'float':
       return { kind: 'real' };
-    case 'decimal':
-      return { kind: 'decimal', precision: Math.min(type.precision, precisionMax), scale: type.scale };
+    case 'decimal': {
+      // A declaration is only a comment, and may name a type that DuckDB would refuse.
+      const scale = Math.min(type.scale, precisionMax);
+      return {
+        kind: 'decimal',
+        precision: Math.min(Math.max(type.precision, scale, 1), precisionMax),
+        scale,
+      };
+    }
     case 'date':
     case 'blob':
       return { kind: type.kind };

@@ -5,12 +5,14 @@
  * stored hashes let a new process find what differs, whatever has happened to the database meanwhile. A table that cannot be copied
  * exactly is dropped, so that no query can read it.
  */
+import { randomInt } from 'node:crypto';
 import { setImmediate } from 'node:timers/promises';
 import {
   BIGINT,
   DuckDBBlobValue,
   type DuckDBConnection,
   DuckDBDataChunk,
+  type DuckDBValue,
   LIST,
   listValue,
 } from '@duckdb/node-api';
@@ -44,19 +46,26 @@ interface Table {
 }
 
 const rowsOf = (name: string): string => `__obs_rows.${quoted(name)}`;
+/** The catalog is named after the file. Without it, the name could mean one of DuckDB's own views. */
+const viewOf = (name: string): string => `columnstore.main.${quoted(name)}`;
+
+const variableBytes = (value: DuckDBValue): number =>
+  typeof value === 'string' ? value.length : value instanceof DuckDBBlobValue ? value.bytes.length : 0;
 
 export class Loader {
   /** As of the last commit. */
   unavailable: readonly UnavailableTable[] = [];
   readonly #duckdb: DuckDBConnection;
   readonly #tables: Map<string, Table>;
+  readonly #seed: number;
   #schema: { readonly version: number; readonly tables: readonly SourceTable[] } | undefined;
   #loads = 0;
   #turnEnd = 0;
 
-  private constructor(duckdb: DuckDBConnection, tables: Map<string, Table>) {
+  private constructor(duckdb: DuckDBConnection, tables: Map<string, Table>, seed: number) {
     this.#duckdb = duckdb;
     this.#tables = tables;
+    this.#seed = seed;
   }
 
   static async open(duckdb: DuckDBConnection): Promise<Loader> {
@@ -64,6 +73,7 @@ export class Loader {
       CREATE SCHEMA IF NOT EXISTS __obs_rows;
       CREATE SCHEMA IF NOT EXISTS __obs_state;
       CREATE TABLE IF NOT EXISTS __obs_state.snapshot AS SELECT 0::BIGINT AS scn;
+      CREATE TABLE IF NOT EXISTS __obs_state.hashing AS SELECT ${randomInt(2 ** 31)}::INTEGER AS seed;
       CREATE TABLE IF NOT EXISTS __obs_state.copies (name VARCHAR, signature VARCHAR, types VARCHAR)`);
     const copies = (await duckdb.runAndReadAll('FROM __obs_state.copies')).getRows() as [
       string,
@@ -74,7 +84,8 @@ export class Loader {
       name,
       { signature, copy: { types: JSON.parse(types) as ColumnType[] } },
     ]);
-    return new Loader(duckdb, new Map(tables));
+    const seed = (await duckdb.runAndReadAll('FROM __obs_state.hashing')).value(0, 0) as number;
+    return new Loader(duckdb, new Map(tables), seed);
   }
 
   /** Closes the snapshot. After a failure the loader must not be used again. */
@@ -114,7 +125,7 @@ export class Loader {
 
   async #update(snapshot: Snapshot, source: SourceTable, pages: Batch['pages']): Promise<Required<Table>> {
     const old = this.#tables.get(source.name);
-    const tree = old?.tree ?? new TableTree();
+    const tree = old?.tree ?? new TableTree(this.#seed);
     const change = await tree.update(snapshot, source.rootPage, pages, this.#pace);
     const definition = JSON.stringify([format, source.sql]);
     const isUntouched = change.before.length + change.after.length === 0;
@@ -170,7 +181,7 @@ export class Loader {
       const shown = reader.columns.map((column, index) => `c${index} AS ${quoted(column)}`);
       await this.#duckdb.run(`
         CREATE TABLE ${rowsOf(name)} (k BIGINT, h BIGINT, ${stored.join(', ')});
-        CREATE VIEW main.${quoted(name)} AS SELECT ${shown.join(', ')} FROM ${rowsOf(name)}`);
+        CREATE VIEW ${viewOf(name)} AS SELECT ${shown.join(', ')} FROM ${rowsOf(name)}`);
       await this.#append(name, reader, reader.all(tree.rows()));
       const { types } = reader;
       await this.#duckdb.run('INSERT INTO __obs_state.copies VALUES (?, ?, ?)', [
@@ -197,7 +208,7 @@ export class Loader {
     };
     const before = await fingerprint();
     // Nothing that was derived from the log takes part.
-    const tree = new TableTree();
+    const tree = new TableTree(this.#seed);
     await tree.update(snapshot, source.rootPage, null, this.#pace);
     const fresh = await this.#load(snapshot, source, tree, signature, copy.types);
     this.#tables.set(source.name, { tree, signature, copy: fresh });
@@ -206,7 +217,7 @@ export class Loader {
 
   async #drop(name: string): Promise<void> {
     if (name === '') return;
-    await this.#duckdb.run(`DROP VIEW IF EXISTS main.${quoted(name)}; DROP TABLE IF EXISTS ${rowsOf(name)}`);
+    await this.#duckdb.run(`DROP VIEW IF EXISTS ${viewOf(name)}; DROP TABLE IF EXISTS ${rowsOf(name)}`);
     await this.#duckdb.run('DELETE FROM __obs_state.copies WHERE name = ?', [name]);
   }
 
@@ -239,13 +250,7 @@ export class Loader {
     try {
       for (const row of rows) {
         batch.push(row);
-        for (const value of row)
-          bytes +=
-            typeof value === 'string'
-              ? value.length
-              : value instanceof DuckDBBlobValue
-                ? value.bytes.length
-                : 0;
+        for (const value of row) bytes += variableBytes(value);
         if (batch.length < chunkRowsMax && bytes < chunkBytesMax) continue;
         write();
         await this.#pace();

@@ -30,12 +30,21 @@ export class Snapshot implements Pages {
 
   constructor(path: string) {
     this.connection = new Database(path, { readonly: true, fileMustExist: true });
-    this.connection.exec('BEGIN');
-    this.schemaVersion = this.connection.pragma('schema_version', { simple: true }) as number;
-    this.#files = DatabaseFiles.open(path);
-    const header = new WalIndexHeader(this.#files);
-    header.read();
-    this.#walFrames = header.backfilled >= header.maxFrame ? 0 : header.maxFrame;
+    let files: DatabaseFiles | undefined;
+    try {
+      this.connection.exec('BEGIN');
+      this.schemaVersion = this.connection.pragma('schema_version', { simple: true }) as number;
+      files = DatabaseFiles.open(path);
+      const header = new WalIndexHeader(files);
+      header.read();
+      this.#files = files;
+      this.#walFrames = header.backfilled >= header.maxFrame ? 0 : header.maxFrame;
+    } catch (error) {
+      // The process may go on, and an open transaction would hold back checkpoints.
+      this.connection.close();
+      files?.close();
+      throw error;
+    }
     // Generated columns may call them.
     registerFunctions(this.connection);
   }

@@ -25,6 +25,12 @@ export class TableTree {
   #root: TreeNode | undefined;
   /** By page. An overflow page belongs to the node that has its row. */
   readonly #owners = new Map<number, TreeNode>();
+  readonly #seed: number;
+
+  /** Only hashes of the same seed can be compared. */
+  constructor(seed: number) {
+    this.#seed = seed;
+  }
 
   /**
    * `changed` must have every page that was written since the last call; null stands for all. `pace` is awaited before each page.
@@ -48,7 +54,7 @@ export class TableTree {
       }
       assert(depth < treeDepthMax, 'a b-tree has no cycle');
       await pace();
-      const { children, rows, overflow } = readBtreePage(pages, page);
+      const { children, rows, overflow } = readBtreePage(pages, page, this.#seed);
       const node: TreeNode = { page, overflow, rows, children: [], parent };
       added.push(node);
       for (const child of children) node.children.push(await visit(child, node, depth + 1));

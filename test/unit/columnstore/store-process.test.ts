@@ -56,6 +56,7 @@ test.each<[declaration: string, literal: string, type: string, shown: Cell]>([
   [`TIME ${mysql('time')}`, "'-838:59:59'", 'INTERVAL', '-838:59:59'],
   ['TEXT', "'a' || char(0, 65533, 128512)", 'VARCHAR', 'a\0\uFFFD😀'],
   ['BLOB', "x'00ff'", 'BLOB', Uint8Array.of(0, 255)],
+  [`DECIMAL ${mysql('decimal(0,1)')}`, '0.5', 'DECIMAL(1,1)', 0.5],
   ['REAL', '0.1', 'DOUBLE', 0.1],
   ['NUMERIC', '7', 'BIGINT', 7],
   ['DATETIME', "'2024-01-01T10:00:00Z'", 'VARCHAR', '2024-01-01T10:00:00Z'],
@@ -112,6 +113,28 @@ test('defaults, generated columns, odd names and tables without a rowid are copi
   await commit(`DROP TABLE "o'd""d"; ALTER TABLE keyed RENAME TO k2; ALTER TABLE k2 RENAME TO KEYED`);
   expect(await rows('SELECT b FROM keyed')).toEqual([[2]]);
   await expect(rows(`FROM "o'd""d"`)).rejects.toMatchObject({ code: 'OBS_COLUMNSTORE_QUERY' });
+});
+
+test('names that DuckDB has itself, or that differ only in the case of other letters than ASCII, are copied', async () => {
+  const names = ['duckdb_tables', 'pg_class', 'columnstore', 'é', 'É'];
+  await commit(names.map(name => `CREATE TABLE ${name} AS SELECT '${name}' AS é, 1 AS É`).join(';'));
+  for (const name of names) expect(await rows(`SELECT é, É FROM ${name}`)).toEqual([[name, 1]]);
+  await commit(names.map(name => `DROP TABLE ${name}`).join(';'));
+});
+
+test('a batch that has begun to change a table may still drop it, while a query keeps its snapshot', async () => {
+  await commit(`CREATE TABLE wide (n INT, v TEXT);
+    WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < 5000) INSERT INTO wide SELECT i, '' FROM s`);
+  const cancel = new AbortController();
+  const running = rows('SELECT sum(hash(n, range)) FROM wide, range(1000000000000)', [], cancel.signal);
+  // Enough for DuckDB to take a checkpoint.
+  expect(await commit('UPDATE wide SET v = hex(randomblob(2000))', { verifies: true })).toMatchObject({
+    different: [],
+  });
+  expect((await commit("UPDATE wide SET n = iif(n = 5000, 'unfit', 0)")).unavailable).toHaveLength(1);
+  await commit('DROP TABLE wide');
+  cancel.abort();
+  await expect(running).rejects.toMatchObject({ name: 'AbortError' });
 });
 
 test('internal, virtual and shadow tables are not copied', async () => {

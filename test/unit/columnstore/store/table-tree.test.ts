@@ -6,7 +6,7 @@ import { changedRows, digestOf, TableTree } from '../../../../src/columnstore/st
 
 /** Follows table `t`. It is told exactly the pages whose bytes differ, which is the least that the log contains. */
 class Follower {
-  readonly tree = new TableTree();
+  readonly tree = new TableTree(12_345);
   pagesRead = 0;
   #image: Buffer = Buffer.alloc(0);
   readonly #db: Database.Database;
