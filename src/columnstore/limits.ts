@@ -1,8 +1,8 @@
 /** Fixed limits of the columnstore. */
 
 // --- following a replica ---
-/** The pause between two batches of changes. A batch of one row costs nearly as much as one of a thousand. */
-export const batchIntervalMs = 250;
+/** The pause between two batches of changes. Each batch has a fixed cost, and reads a page once however often it has changed. */
+export const batchIntervalMs = 500;
 /** Bounds of the backoff for restarting a store's process. */
 export const restartMsMin = 250;
 export const restartMsMax = 60_000;

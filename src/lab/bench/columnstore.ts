@@ -207,7 +207,7 @@ async function measureCommits(context: BenchContext, servers: Servers): Promise<
     );
     const cpuMicros = ((cpuTicks(primary.pid ?? 0) - ticks) * 10_000) / commits;
     // The store's last batch must not run into the other tenant's turn.
-    await sleep(500);
+    await sleep(1_000);
     return { perSecond, cpuMicros };
   };
   for (const tenant of ['with-r', 'with-c']) await measure(tenant);

@@ -126,7 +126,7 @@ test('a batch that has begun to change a table may still drop it, while a query 
   await commit(`CREATE TABLE wide (n INT, v TEXT);
     WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < 5000) INSERT INTO wide SELECT i, '' FROM s`);
   const cancel = new AbortController();
-  const running = rows('SELECT sum(hash(n, range)) FROM wide, range(1000000000000)', [], cancel.signal);
+  const running = rows('SELECT count(sleep_ms(n * 1000)) FROM wide', [], cancel.signal);
   // Enough for DuckDB to take a checkpoint.
   expect(await commit('UPDATE wide SET v = hex(randomblob(2000))', { verifies: true })).toMatchObject({
     different: [],
