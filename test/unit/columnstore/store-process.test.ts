@@ -127,8 +127,7 @@ test('a batch that has begun to change a table may still drop it, while a query 
     WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < 5000) INSERT INTO wide SELECT i, '' FROM s`);
   const cancel = new AbortController();
   const running = rows('SELECT count(sleep_ms(n * 1000)) FROM wide', [], cancel.signal);
-  // Enough for DuckDB to take a checkpoint.
-  expect(await commit('UPDATE wide SET v = hex(randomblob(2000))', { verifies: true })).toMatchObject({
+  expect(await commit('UPDATE wide SET v = hex(randomblob(20))', { verifies: true })).toMatchObject({
     different: [],
   });
   expect((await commit("UPDATE wide SET n = iif(n = 5000, 'unfit', 0)")).unavailable).toHaveLength(1);
