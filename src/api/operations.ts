@@ -12,16 +12,18 @@ import { tenantCollations } from '../base/collations.ts';
 import { historyPerModuleMax, localityLengthMax, verifyRateDefault, verifyRateMin } from '../base/limits.ts';
 import { scn } from '../base/scalars.ts';
 import { tenantTokenName } from '../base/tenant-token.ts';
+import type { CommandResult, RoleCommand } from '../role/commands.ts';
 import type { ArbitrationRecords, ServerEventInfo } from './cluster-types.ts';
 import { eventModules } from './event-types.ts';
 import { fleetOperations } from './fleet-operations.ts';
 import { autoFailoverOperations } from './auto-failover-types.ts';
+import { groupOperations } from './group-types.ts';
 import { invitationOperations } from './invitation-operations.ts';
 import { type JobFilter, type JobPage, jobInputs } from './job-types.ts';
 import { parameterNames } from './parameters.ts';
 import { protectionModes, protectionTimeoutMs } from './protection-types.ts';
 import { failoverOverrides, siteInputs } from './site-types.ts';
-import type { Progress } from './tenant-types.ts';
+import type { Progress, SilentSite } from './tenant-types.ts';
 import { type TenantTokenInfo, tokenScopes } from './token-types.ts';
 import { type ForwardedRoute, operation } from './operation-row.ts';
 import type { ServerOperations } from './server-operations.ts';
@@ -645,6 +647,7 @@ export const operations = {
   ...invitationOperations,
   ...autoFailoverOperations,
   ...fleetOperations,
+  ...groupOperations,
 };
 
 /** Calls that only servers make, as part of an operation that runs `here`. */
@@ -657,6 +660,15 @@ export interface InternalCalls {
   openTenant(name: string): Promise<void>;
   /** The secret travels in the call, which is encrypted, and not in a response. */
   storeTenantToken(tenant: string, token: TenantTokenInfo, secret: string): Promise<void>;
+  /** Runs one command of a group at a member. */
+  memberCommand(
+    tenant: string,
+    command: RoleCommand,
+    silent: SilentSite | null,
+    progress?: Progress,
+  ): Promise<CommandResult>;
+  /** Why some standby of the tenant cannot join a group or, with `joined`, has not stored that one. Null if none. */
+  memberStandbys(tenant: string, joined: string | null): Promise<string | null>;
 }
 
 export const internalRoutes = {
@@ -665,6 +677,8 @@ export const internalRoutes = {
   serverEvents: { runsAt: 'root', arity: 1, repeatable: true },
   openTenant: { runsAt: 'tenant-leader', arity: 1, repeatable: false },
   storeTenantToken: { runsAt: 'tenant-leader', arity: 3, repeatable: false },
+  memberCommand: { runsAt: 'tenant-leader', arity: 3, repeatable: false },
+  memberStandbys: { runsAt: 'tenant-leader', arity: 2, repeatable: true },
 } as const satisfies { [M in keyof InternalCalls]: ForwardedRoute<Parameters<InternalCalls[M]>['length']> };
 
 type Rows = typeof operations;
@@ -683,7 +697,7 @@ export type OperationsAt<Place> = Pick<
 export type RootOperations = OperationsAt<'root'> &
   Pick<InternalCalls, 'jobPage' | 'arbitrationFacts' | 'serverEvents'>;
 export type LeaderOperations = OperationsAt<'tenant-leader'> &
-  Pick<InternalCalls, 'openTenant' | 'storeTenantToken'>;
+  Pick<InternalCalls, 'openTenant' | 'storeTenantToken' | 'memberCommand' | 'memberStandbys'>;
 
 export const isOperationName = (text: string): text is OperationName => Object.hasOwn(operations, text);
 

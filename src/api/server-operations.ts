@@ -16,6 +16,7 @@ import type {
 } from './cluster-types.ts';
 import type { ClusterEvent, EventFilter } from './event-types.ts';
 import type { FleetOperations } from './fleet-operations.ts';
+import type { GroupOperations } from './group-types.ts';
 import type {
   ArchiveListing,
   BackupOutcome,
@@ -54,7 +55,11 @@ import type {
 } from './token-types.ts';
 import type { Verification } from './verify-types.ts';
 
-export interface ServerOperations extends SiteOperations, FleetOperations, AutoFailoverOperations {
+export interface ServerOperations
+  extends SiteOperations,
+    FleetOperations,
+    AutoFailoverOperations,
+    GroupOperations {
   tenants(): Promise<readonly TenantInfo[]>;
   tenant(name: string): Promise<TenantInfo>;
   createTenant(

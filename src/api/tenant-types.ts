@@ -43,6 +43,8 @@ export interface TenantInfo {
   readonly readableScn: Scn;
   readonly recoveryUntilScn: Scn;
   readonly logMode: 'ARCHIVELOG' | 'NOARCHIVELOG';
+  /** present if the tenant belongs to a group, and its leader reports it */
+  readonly group?: { readonly name: string; readonly members: readonly string[] };
   /** absent unless a leader of this release reports it */
   readonly protection?: ProtectionInfo;
   /** why the tenant failed to open, or null; if set, the role is the last known one and all positions are 0 */

@@ -12,6 +12,7 @@ import { columnstoreErrors } from './catalogue/columnstore.ts';
 import { configErrors } from './catalogue/config.ts';
 import { fleetErrors } from './catalogue/fleet.ts';
 import { generalErrors } from './catalogue/general.ts';
+import { groupErrors } from './catalogue/group.ts';
 import { invitationErrors } from './catalogue/invitation.ts';
 import { jobErrors } from './catalogue/jobs.ts';
 import { libsqlErrors } from './catalogue/libsql.ts';
@@ -51,6 +52,7 @@ const rows = {
   ...roleErrors,
   ...protectionErrors,
   ...failoverErrors,
+  ...groupErrors,
   ...rejoinErrors,
   ...siteErrors,
   ...invitationErrors,

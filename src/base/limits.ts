@@ -149,3 +149,5 @@ export const arbiterClustersMax = 256;
 export const arbiterStreamsMax = 100_000;
 /** A leader's closed SCN trails its wall clock by this much: the wall clock of a later leader may be so far behind. */
 export const closedScnMarginMs = 250;
+/** Tenants in one group. */
+export const groupMembersMax = 32;

@@ -24,6 +24,8 @@ export interface SelectionOptions {
 export interface ManyTenants {
   readonly kind: 'many';
   readonly pattern: string;
+  /** Only these of the tenants that match. */
+  readonly names?: readonly string[];
   readonly parallel: number;
 }
 
@@ -54,10 +56,11 @@ export function parallelOf({ parallel: text = String(batchParallelDefault) }: Se
 
 export async function forEachTenant(
   { api, output }: CommandContext,
-  { pattern, parallel }: ManyTenants,
+  { pattern, names, parallel }: ManyTenants,
   action: (tenant: TenantInfo) => Promise<ActionResult>,
 ): Promise<number> {
-  const tenants = selectTenants(await api.call('tenant-list', {}), pattern);
+  const matching = selectTenants(await api.call('tenant-list', {}), pattern);
+  const tenants = matching.filter(({ name }) => names?.includes(name) ?? true);
   const whenAwake = async (tenant: TenantInfo): Promise<ActionResult> =>
     action(await awakeTenant(api, tenant.name, tenant));
   const outcomes = await runBatch(tenants, whenAwake, {

@@ -14,6 +14,7 @@ import { addDemo } from './commands/demo.ts';
 import { addDoctor } from './commands/doctor.ts';
 import { addDump } from './commands/dump.ts';
 import { addEvents } from './commands/events.ts';
+import { addGroup } from './commands/group.ts';
 import { addInit } from './commands/init.ts';
 import { addInvite } from './commands/invite.ts';
 import { addJobs } from './commands/jobs.ts';
@@ -52,6 +53,7 @@ export function addEveryCommand(program: CliCommand): void {
   addStandby(program);
   addSiteCommands(program);
   addRoleChanges(program);
+  addGroup(program);
   addProtection(program);
   addAutoFailover(program);
   addObserver(program);

@@ -5,7 +5,16 @@ const groups: Readonly<Record<string, readonly string[]>> = {
   'First steps:': ['init', 'server', 'adopt', 'status', 'dashboard', 'doctor', 'demo'],
   'Use tenants:': ['tenant', 'sql', 'token', 'proxy'],
   'Add sites and servers:': ['invite', 'join', 'standby', 'protection', 'cluster', 'arbiter', 'observer'],
-  'Change roles:': ['switchover', 'failover', 'auto-failover', 'resume', 'rollback', 'reinstate', 'drill'],
+  'Change roles:': [
+    'switchover',
+    'failover',
+    'auto-failover',
+    'resume',
+    'rollback',
+    'reinstate',
+    'drill',
+    'group',
+  ],
   'Back up and restore:': ['archive', 'backup', 'restore', 'jobs', 'verify'],
   'Investigate:': ['events', 'history', 'dump', 'bench'],
 };

@@ -8,6 +8,7 @@ import { z } from 'zod';
 import { assert } from '../base/assert.ts';
 import {
   controlTextLengthMax,
+  groupMembersMax,
   peerControlBytesMax,
   peerCreditBytesMax,
   siteAddressLengthMax,
@@ -63,6 +64,14 @@ const logDescription = z.object({
   proposalHistory: eras,
 });
 
+export const groupDefinition = z.object({
+  name,
+  members: z
+    .array(z.object({ name, incarnation: name }))
+    .max(groupMembersMax)
+    .readonly(),
+});
+
 /** What a server tells a peer that has logged in. `log` is null while the tenant is not open. */
 const description = z.object({
   cluster: name,
@@ -102,6 +111,8 @@ const description = z.object({
     .nullable(),
   /** where the primary archives to, or the last one that did, for people; versions before this was told have none */
   archive: z.string().max(controlTextLengthMax).nullish(),
+  /** the tenant's group, if it has one */
+  group: groupDefinition.optional(),
 });
 export type PeerDescription = z.output<typeof description>;
 
@@ -123,6 +134,8 @@ const hello = z.object({
   nonce: base64,
   /** nothing waits for this login, so it wakes no dormant tenant; release 0.2.0 ignores this */
   mayWait: z.boolean().optional(),
+  /** absent from a release that could promote a member of a group alone */
+  hasGroups: z.boolean().optional(),
 });
 export type Hello = z.output<typeof hello>;
 

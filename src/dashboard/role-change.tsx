@@ -1,8 +1,9 @@
 /** Role changes from the page: the plan, confirmation by typing the tenant's name, the steps as they run, and the result. */
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
+import type { GroupOutcome } from '../api/group-types.ts';
 import type { Progress, StepReport, TenantInfo } from '../api/tenant-types.ts';
-import { certificateText } from '../client/certificate-text.ts';
+import { certificateText, groupCertificateText, groupCutText } from '../client/certificate-text.ts';
 import { failedSteps } from '../client/failed-steps.ts';
 import { Confirmation, Modal } from './dialog.tsx';
 import { FailoverGuards, type Guards, guardsOf, noGuards } from './failover-guards.tsx';
@@ -19,6 +20,7 @@ interface Outcome {
 }
 
 interface RoleChange {
+  readonly kind: 'switchover' | 'failover' | 'resume' | 'rollback';
   readonly label: string;
   readonly effect: (tenant: string, site: string) => string;
   /** runs the checks without changing anything */
@@ -27,6 +29,7 @@ interface RoleChange {
 }
 
 const switchover: RoleChange = {
+  kind: 'switchover',
   label: 'Switchover',
   effect: (tenant, site) =>
     `${site} becomes the primary of ${tenant}, and the current primary follows it. No data is lost.`,
@@ -35,6 +38,7 @@ const switchover: RoleChange = {
 };
 
 const failover: RoleChange = {
+  kind: 'failover',
   label: 'Failover',
   effect: (tenant, site) =>
     `${site} becomes the primary of ${tenant} without the old primary. Commits that have not arrived here are lost.`,
@@ -49,20 +53,59 @@ const failover: RoleChange = {
 };
 
 const resume: RoleChange = {
+  kind: 'resume',
   label: 'Resume',
   effect: tenant => `Finishes the interrupted role change of ${tenant}.`,
   run: async ({ name }, progress) => ({ steps: await api.call('resume', { name }, progress) }),
 };
 
 const rollback: RoleChange = {
+  kind: 'rollback',
   label: 'Rollback',
   effect: tenant =>
     `Undoes the interrupted role change of ${tenant}, unless the new primary has already opened.`,
   run: async ({ name }, progress) => ({ steps: await api.call('rollback', { name }, progress) }),
 };
 
+/** The same role change for all members of a group. */
+function ofGroup({ kind, label, effect, plan }: RoleChange, members: readonly string[]): RoleChange {
+  const call = async (request: Request, planOnly: boolean, progress?: Progress): Promise<Outcome> =>
+    groupOutcome(await api.call('group-role-change', { ...request, kind, planOnly }, progress));
+  return {
+    kind,
+    label,
+    effect: (group, site) => effect(`group ${group} (${members.join(', ')})`, site),
+    ...(plan && { plan: request => call(request, true) }),
+    run: (request, progress) => call(request, false, progress),
+  };
+}
+
+function groupOutcome({ members, cut, certificate }: GroupOutcome): Outcome {
+  const line = (step: string, state: StepReport['state'], detail: string): StepReport => ({
+    step,
+    site: '',
+    state,
+    detail,
+    ms: 0,
+  });
+  const steps = members.flatMap(({ tenant, steps: own, error }) =>
+    error === undefined
+      ? own
+          .filter(({ state }) => state !== 'planned')
+          .map(each => ({ ...each, step: `${tenant} ${each.step}` }))
+      : line(tenant, 'failed', `${error.message}. ${error.hint}`),
+  );
+  if (cut !== undefined) steps.push(line('Keeps', 'planned', groupCutText(cut)));
+  const errors = members.flatMap(({ error }) =>
+    error === undefined ? [] : `${error.message}. ${error.hint}`,
+  );
+  const details = [...(certificate === undefined ? [] : [groupCertificateText(certificate)]), ...errors];
+  return { steps, ...(details.length > 0 && { detail: details.join('\n') }) };
+}
+
 export function RoleChanges({ info, site }: { info: TenantInfo; site: string }): JSX.Element {
   const [chosen, choose] = useState<RoleChange | null>(null);
+  const { group } = info;
   const isUnfinished = info.switchoverStatus !== 'NORMAL';
   const offered = isUnfinished ? [resume, rollback] : info.standby !== null ? [switchover, failover] : [];
   return (
@@ -72,16 +115,16 @@ export function RoleChanges({ info, site }: { info: TenantInfo; site: string }):
           type="button"
           key={change.label}
           class={change === failover ? 'danger' : ''}
-          onClick={() => choose(change)}
+          onClick={() => choose(group === undefined ? change : ofGroup(change, group.members))}
         >
-          {change.label}…
+          {group === undefined ? change.label : `${change.label} of group ${group.name}`}…
         </button>
       ))}
       {offered.length === 0 && info.followers.length > 0 && (
         <span class="muted">Start a role change at the standby's site.</span>
       )}
       {chosen !== null && (
-        <Dialog change={chosen} name={info.name} site={site} onClose={() => choose(null)} />
+        <Dialog change={chosen} name={group?.name ?? info.name} site={site} onClose={() => choose(null)} />
       )}
     </div>
   );
@@ -122,7 +165,7 @@ function Dialog(props: { change: RoleChange; name: string; site: string; onClose
       closeLabel={run.state === 'not started' ? 'Cancel' : 'Close'}
       submitLabel={run.state === 'not started' && `Start ${change.label.toLowerCase()}`}
       canSubmit={canStart}
-      isDangerous={change === failover}
+      isDangerous={change.kind === 'failover'}
       onSubmit={start}
       onClose={onClose}
     >
@@ -134,7 +177,7 @@ function Dialog(props: { change: RoleChange; name: string; site: string; onClose
           ) : (
             <Steps steps={planned.steps} />
           )}
-          {change === failover && <FailoverGuards form={form} onChange={setForm} />}
+          {change.kind === 'failover' && <FailoverGuards form={form} onChange={setForm} />}
           <Confirmation word={name} autofocus onInput={setTyped} />
         </>
       ) : (

@@ -109,11 +109,20 @@ export function TenantPage({ name, overview, isStale }: PageProps & { name: stri
   );
 }
 
-function Replication({ roleEpoch, log, standby, followers, archive, protection }: TenantInfo): JSX.Element {
+function Replication({
+  roleEpoch,
+  log,
+  standby,
+  followers,
+  archive,
+  protection,
+  group,
+}: TenantInfo): JSX.Element {
   const rows: [string, string][] = [
     ['Role epoch', String(roleEpoch)],
     ['Log end', `LSN ${log.endLsn}, ${momentText(log.endScn)}`],
   ];
+  if (group !== undefined) rows.push(['Group', `${group.name}: ${group.members.join(', ')}`]);
   if (protection !== undefined) rows.push(['Protection mode', protectionText(protection)]);
   const degraded = protection?.degraded.at(-1);
   if (degraded !== undefined)

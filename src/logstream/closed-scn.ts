@@ -27,8 +27,8 @@ export class ClosedScn {
     return scn(Math.max(this.#closed, committed.scn));
   }
 
-  /** The lowest SCN that an entry appended now may get. */
-  floor(wall: WallMicros): Scn {
-    return scn(Math.max(wall, this.#closed + 1));
+  /** The lowest SCN that an entry appended now may get, if it must also be `above` some SCN. */
+  floor(wall: WallMicros, above = 0): Scn {
+    return scn(Math.max(wall, this.#closed + 1, above + 1));
   }
 }

@@ -64,6 +64,8 @@ export class LogStream implements LogAccess, ReplicatedLog {
   readonly #leaveNet: () => void;
   readonly #waiters = new CommitWaiters();
   readonly #closed = new ClosedScn();
+  /** Entries get SCNs above this one. The leader of a member of a tenant group sets it. */
+  scnFloor: (() => Scn) | null = null;
   readonly #room: LogRoom;
   readonly #listeners = new Set<(end: LogPosition) => void>();
   readonly #calls = new CoreCalls();
@@ -311,7 +313,7 @@ export class LogStream implements LogAccess, ReplicatedLog {
     // A role change must be able to end the load that filled the disk.
     if (entry.kind !== 'role')
       this.#room.mustHave(bytes, Math.max(this.#ordered, this.#driver.committed.lsn));
-    const wall = this.#closed.floor(this.#options.clock.wall());
+    const wall = this.#closed.floor(this.#options.clock.wall(), this.scnFloor?.());
     this.#syncOutcome = undefined;
     this.#driver.step({ kind: 'propose', entry, wall, token: syncToken });
     const outcome = must<PalfOutcome>(this.#syncOutcome, 'answer of a proposal');

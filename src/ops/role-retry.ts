@@ -2,17 +2,19 @@
  * Continues a role change at the tenant's next leader. This is safe because the role row survives a leader change, and a
  * repeated command continues the recorded operation or returns its result (W7).
  */
-import type { LeaderOperations } from '../api/operations.ts';
+import type { LeaderOperations, RootOperations } from '../api/operations.ts';
 import { isObError, type ObError } from '../base/errors.ts';
 import { roleLeaderChangesMax } from './limits.ts';
 
-export const roleChanges: ReadonlySet<string> = new Set<keyof LeaderOperations>([
+export const roleChanges: ReadonlySet<string> = new Set<keyof LeaderOperations | keyof RootOperations>([
   'switchover',
   'switchoverToStandby',
   'switchoverToPrimary',
   'activateStandby',
   'resume',
   'rollback',
+  'memberCommand',
+  'changeGroupRole',
 ]);
 
 /** The errors with which a command ends when its leader stops or steps down. */

@@ -1,6 +1,7 @@
 /** Operations that run on the leader of the root service. Validates their arguments and passes them to the root service. */
 import type { ArbiterOutcome, ArbitrationRecords, TenantJob, TenantPlacement } from '../api/cluster-types.ts';
 import type { FleetOperations } from '../api/fleet-operations.ts';
+import type { GroupOperations } from '../api/group-types.ts';
 import type {
   JobFilter,
   JobHistoryFilter,
@@ -47,7 +48,7 @@ const placeOf = ({ locality, primaryZone, arbitration }: TenantPlacement): Tenan
   arbitration: arbitration ?? null,
 });
 
-export class RootHandlers implements Omit<RootOperations, keyof FleetOperations> {
+export class RootHandlers implements Omit<RootOperations, keyof FleetOperations | keyof GroupOperations> {
   readonly #root: RootService;
   readonly #options: RootHandlersOptions;
 
@@ -165,6 +166,7 @@ export class RootHandlers implements Omit<RootOperations, keyof FleetOperations>
     const { rootState } = this.#root;
     if (ifExists && !this.#exists(name)) return;
     const tenant = rootState.tenant(name);
+    await this.#root.tenants.refuseMember(tenant, force);
     if (!force) {
       const info = await this.#root.tenants.leaderInfo(tenant).catch((error: unknown) => {
         if (!isObError(error, 'OBS_CLUSTER_NO_LEADER')) throw error;

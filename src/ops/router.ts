@@ -295,6 +295,9 @@ export class Router extends Forwarder implements ServerOperations {
     return this.#call('openTenant', name);
   }
 
+  readonly memberCommand: InternalCalls['memberCommand'] = (...all) => this.#call('memberCommand', ...all);
+  readonly memberStandbys: InternalCalls['memberStandbys'] = (...all) => this.#call('memberStandbys', ...all);
+
   #call<M extends keyof InternalCalls>(
     method: M,
     ...parameters: Parameters<InternalCalls[M]>

@@ -12,6 +12,7 @@ import type {
   FailoverOutcome,
   LossCertificate,
   Progress,
+  SilentSite,
   StepReport,
   SwitchoverOutcome,
   TenantInfo,
@@ -46,7 +47,7 @@ import {
 import type { TenantRegistry } from '../replica/tenant-registry.ts';
 import { type UserTenant, untilWritable } from '../replica/user-tenant.ts';
 import { Verifier } from '../replica/verify/verifier.ts';
-import type { CommandResult } from '../role/commands.ts';
+import type { CommandResult, RoleCommand } from '../role/commands.ts';
 import { type RoleChange, roleChangesOf } from '../role/history.ts';
 import { isUnfinished, type RoleRow } from '../role/row.ts';
 import { refuseUnfinished } from '../role/transition.ts';
@@ -420,6 +421,47 @@ export class TenantHandlers implements LocalOperations {
 
   async rollback(name: string, progress?: Progress): Promise<StepReport[]> {
     return steps(await this.#registry.get(name).role.command({ kind: 'rollback' }, progress));
+  }
+
+  async memberCommand(
+    name: string,
+    command: RoleCommand,
+    silentSite: SilentSite | null,
+    progress?: Progress,
+  ): Promise<CommandResult> {
+    const tenant = this.#registry.get(name);
+    const { role, archive, sharedProbe } = tenant.lead();
+    const { kind } = command;
+    if (kind === 'switchover-to-standby') await this.#mustHaveSuccessor(tenant);
+    if (
+      kind === 'switchover' ||
+      kind === 'switchover-to-primary' ||
+      (kind === 'activate' && command.automatic === undefined)
+    )
+      this.#mustHaveLease(role.view().row);
+    if (kind === 'switchover' && command.catchesUp === true) await archive.prepareSwitchover();
+    return sharedProbe.during(silentSite ?? undefined, () => role.command(command, progress));
+  }
+
+  async memberStandbys(name: string, joined: string | null): Promise<string | null> {
+    const tenant = this.#registry.get(name);
+    const known = await this.#host.store.followers(tenant.record.id);
+    const { protection } = tenant.lead();
+    const names = this.#host.siteNames.all();
+    const about = (site: string): string => `the standby of ${name} at site ${names[site] ?? site}`;
+    for (const poll of protection.polls) {
+      const { standby, request } = poll;
+      if (request.hasGroups !== true) {
+        // The poll may be older than the last upgrade there.
+        poll.answer();
+        return `${about(standby.site)} runs a release without groups`;
+      }
+      if (standby.tenant !== name) return `${about(standby.site)} has another name, ${standby.tenant}`;
+      if (joined !== null && !protection.isUpToDate(poll))
+        return `${about(standby.site)} has not stored ${joined}`;
+    }
+    const absent = known.find(({ site }) => !protection.polls.some(({ standby }) => standby.site === site));
+    return absent === undefined ? null : `${about(absent.site)} is not connected, or is still being created`;
   }
 
   async drill(name: string, { checks }: { checks: readonly string[] }): Promise<DrillOutcome> {

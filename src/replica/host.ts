@@ -22,6 +22,8 @@ import type { SysStore } from '../sys/sys-store.ts';
 import type { TenantEngine } from '../tenant/engine.ts';
 import type { EngineLimits } from '../tenant/engine-limits.ts';
 import type { WorkerPool } from '../tenant/main/worker-pool.ts';
+import type { GroupClock } from './group/group-clock.ts';
+import type { MemberProgress } from './group/member-progress.ts';
 import type { RetryQueue } from './leader/retry-queue.ts';
 import type { ClosedEndRequests } from './follower-scns.ts';
 import type { PollScheduler } from './poll-scheduler.ts';
@@ -75,6 +77,14 @@ export interface ReplicaObserver {
   store(opening: Promise<ObjectStore>): Promise<ObjectStore>;
 }
 
+/** What the members of tenant groups need from their server. */
+export interface GroupServices {
+  readonly clock: GroupClock;
+  readonly progress: MemberProgress;
+  /** A server of this site whose release has no groups, or null. */
+  olderServer(): string | null;
+}
+
 /** The dependencies of any replica, including the sys tenant's. */
 export interface ReplicaHost {
   /** This node's id. */
@@ -92,6 +102,7 @@ export interface ReplicaHost {
   readonly load?: LoadShedder;
   readonly checkLogins?: LoginLimiter;
   readonly roleRetries?: RetryQueue;
+  readonly groups?: () => GroupServices;
   readonly settings: TenantSettings;
   /** Null on a standalone server. */
   readonly cluster: ClusterPorts | null;

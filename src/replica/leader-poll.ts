@@ -11,7 +11,7 @@
  */
 import { z } from 'zod';
 import { isSurvivable, ObError } from '../base/errors.ts';
-import { followerHoldMs, recycleAtShare, refuseAtShare } from '../base/limits.ts';
+import { followerHoldMs, groupMembersMax, recycleAtShare, refuseAtShare } from '../base/limits.ts';
 import type { LogHold } from '../base/log-access.ts';
 import {
   type Lsn,
@@ -25,6 +25,7 @@ import {
 } from '../base/scalars.ts';
 import type { LogStream } from '../logstream/log-stream.ts';
 import { type Clock, sleep, type Timer } from '../platform/clock.ts';
+import type { ApplyBound } from '../role/group/membership.ts';
 import { elapsedMs, type Instant } from '../role/observer/protocol.ts';
 import type { ClosedEnd } from '../standby/closed-scn.ts';
 import type { ClusterPorts, ReplicaHost, TenantSettings } from './host.ts';
@@ -44,6 +45,12 @@ const request = z.object({
 const reply = z.object({
   keptFrom: z.int().min(0).transform(lsn),
   delayMs: z.number().min(0),
+  applyBound: z
+    .object({
+      scn: z.int().min(0).transform(scn),
+      members: z.array(z.object({ name: z.string(), incarnation: z.string() })).max(groupMembersMax),
+    })
+    .optional(),
   serves: z.boolean().default(false),
   owes: z.boolean().optional(),
   readIndex: z.int().min(0).transform(lsn).nullable().optional(),
@@ -57,6 +64,8 @@ const keptShareMax = (recycleAtShare + refuseAtShare) / 2;
 export interface Guidance {
   readonly keptFrom: Lsn;
   readonly delayMs: number;
+  /** Present for a member of a group. */
+  readonly applyBound?: ApplyBound | undefined;
   /** The tenant accepts writes at the leader. */
   readonly serves: boolean;
   /** See `Leadership.owes`. A leader of an earlier release omits it. */
@@ -68,7 +77,7 @@ export interface Guidance {
 }
 
 /** The part of the guidance that a follower keeps between polls. */
-export type LeaderPolicy = Pick<Guidance, 'keptFrom' | 'delayMs' | 'serves' | 'owes'>;
+export type LeaderPolicy = Pick<Guidance, 'keptFrom' | 'delayMs' | 'applyBound' | 'serves' | 'owes'>;
 
 /** A time on both clocks of this node. The monotonic one stops during a suspend, and the wall clock can be set. */
 export type Moment = Instant;
@@ -295,7 +304,10 @@ export class LeaderPoll {
       return this.touch();
     }
     const last = this.#policy;
-    const isSame = now?.keptFrom === last?.keptFrom && now?.delayMs === last?.delayMs;
+    const isSame =
+      now?.keptFrom === last?.keptFrom &&
+      now?.delayMs === last?.delayMs &&
+      now?.applyBound === last?.applyBound;
     if (isSame && now?.serves === last?.serves && now?.owes === last?.owes && !this.#isPolicyUnsure) return;
     this.#isPolicyUnsure = false;
     this.#policy = now;

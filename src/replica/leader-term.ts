@@ -4,6 +4,7 @@
  */
 import { ObError } from '../base/errors.ts';
 import type { Scn } from '../base/scalars.ts';
+import type { ApplyBound } from '../role/group/membership.ts';
 
 /** The services that exist while a replica leads. */
 export interface Leadership {
@@ -11,6 +12,8 @@ export interface Leadership {
   readonly isOpening: boolean;
   /** The minimum age of log before a follower applies it. */
   readonly delayMs: number;
+  /** Present for a member of a group. It is the same object until it changes. */
+  readonly applyBound?: ApplyBound | undefined;
   /** The tenant takes writes here. */
   readonly serves: boolean;
   /** The tenant has synchronous protection or unshipped log, so its next election must not wait behind idle tenants. */

@@ -82,9 +82,9 @@ export class LocalProvisioner implements Provisioner {
       );
       ends = { copiedEnd: files.log.state().end.lsn, sourceEnd: files.sourceEnd ?? lsn(0) };
       await files.log.close();
-      const { incarnation, pageBytes, epoch, openings } = files;
+      const { incarnation, pageBytes, epoch, openings, group } = files;
       const row = newStandbyRow({ tenant: record.name, incarnation, site: siteId }, epoch, openings);
-      await store.insertRole(record.id, row);
+      await store.insertRole(record.id, { ...row, ...(group && { group }) });
       await store.setRestoreSource(record.id, plan.source);
       await this.#mustBeWanted(record);
       return { incarnation, pageBytes };

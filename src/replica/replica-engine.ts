@@ -5,7 +5,7 @@
  * Must never apply, promote or checkpoint an engine that holds log which a flashback has removed.
  */
 import { isObError, isSurvivable, ObError } from '../base/errors.ts';
-import { type Lsn, lsn } from '../base/scalars.ts';
+import { type Lsn, lsn, scn } from '../base/scalars.ts';
 import { FollowerApply } from '../standby/follower-apply.ts';
 import type { TenantEngine } from '../tenant/engine.ts';
 import { openTenantEngine } from '../tenant/main/sqlite-engine.ts';
@@ -56,6 +56,7 @@ export class ReplicaEngine {
         return { lsn: appliedLsn, scn: readableScn };
       },
       delayMs: delayMs ?? (host.cluster === null ? 0 : Number.POSITIVE_INFINITY),
+      completeScn: async members => (await host.groups?.().progress.completeScn(members)) ?? scn(0),
       clock: host.clock,
       logger: host.logger.child({ tenant: tenant.name }),
       onFailed: error => this.fail(error),
@@ -77,6 +78,9 @@ export class ReplicaEngine {
 
   /** Returns whether the engine had applied any of the removed log. */
   noteTruncation(to: Lsn): boolean {
+    this.apply.limit.forget();
+    // The loop must ask again for the log that it still holds back.
+    if (this.apply.isLimited) queueMicrotask(() => this.apply.hurry());
     if (this.current === null || this.apply.reached <= to) return false;
     this.#truncatedAt = lsn(Math.min(to, this.#truncatedAt ?? to));
     void this.apply.stop();

@@ -18,6 +18,7 @@ import { sleep } from '../platform/clock.ts';
 import { isNoRoom } from '../platform/disk.ts';
 import type { ObjectStore } from '../platform/object-store.ts';
 import { decodeControlReply } from '../role/control-ops.ts';
+import { type Membership, membershipOf } from '../role/group/membership.ts';
 import type { EpochStart } from '../role/row.ts';
 import { StandbyArchiveSource } from '../standby/archive-source.ts';
 import { type CopiedCheckpoint, createStandby } from '../standby/create-standby.ts';
@@ -44,6 +45,8 @@ export interface CreatedFiles {
   readonly log: LogStream;
   /** For a standby of an archive, the archive's end. Its base backup may be much older. */
   readonly sourceEnd?: Lsn;
+  /** The group that the source reported. */
+  readonly group?: Membership;
 }
 
 /** The progress reporting and cancellation of a copy. */
@@ -72,6 +75,8 @@ export async function createFromNetwork(
   const connection = await link.connect(route, roleEpoch(0));
   try {
     const { peer } = connection;
+    const { group } = peer;
+    if (group !== undefined) mustFitGroup(host, tenant.name, peer.tenant, group.name);
     const told = decodeControlReply(await connection.control('describe', {}));
     const started = host.clock.now();
     let log: LogStream | null = null;
@@ -117,11 +122,25 @@ export async function createFromNetwork(
       epoch: peer.roleEpoch,
       openings: told.kind === 'description' ? told.description.openings : [],
       log: must<LogStream>(log, 'log of the new standby'),
+      ...(group && { group: membershipOf(group, created.log.state().end.scn) }),
       transferredBytes: created.transferredBytes,
     };
   } finally {
     connection.close();
   }
+}
+
+function mustFitGroup(host: TenantHost, name: string, tenant: string, group: string): void {
+  if (host.groups?.().olderServer() !== null)
+    throw new ObError('OBS_GROUP_RELEASE_OLDER', { tenant, group, site: host.clusterName });
+  if (name === tenant) return;
+  const why = 'a member has the same name at every site';
+  throw new ObError('OBS_GROUP_REFUSED', {
+    what: `add ${name} to`,
+    group,
+    why,
+    next: `name the standby ${tenant}`,
+  });
 }
 
 /** How far a copy from an archive goes before it is opened. */

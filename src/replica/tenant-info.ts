@@ -3,6 +3,7 @@ import type { TenantInfo } from '../api/tenant-types.ts';
 import { locationToRepeat } from '../archive/store/location.ts';
 import type { LogState } from '../base/log-access.ts';
 import { lsn, roleEpoch, type Scn, scn, scnUnlimited, wallMicros } from '../base/scalars.ts';
+import { forGroup } from '../role/group/membership.ts';
 import { archiveToFence } from '../role/late-fence.ts';
 import { isUnfinished, type RoleRow } from '../role/row.ts';
 import { restoreSourceText } from '../standby/restore-source.ts';
@@ -61,6 +62,15 @@ function leaderInfo(host: TenantHost, userTenant: UserTenant, leadership: Tenant
     scn(Math.max(last, Math.min(closed, row.recoveryUntilScn)));
   const shownScn = bounded(replica.scns.readable, readableScn);
   const syncScn = bounded(replica.scns.end.scn, state.end.scn);
+  const step =
+    nextStep({
+      name: record.name,
+      view: role.view(),
+      source: pull.source === null ? null : sourceSituation(host, leadership),
+      hasHeard: pull.contact().time !== null || row.primary !== null,
+      unarchived: unarchivedHere(leadership),
+      followers,
+    }) ?? (archive.fault === null ? null : archiveStep(record.name, archive.fault));
   return {
     tenantId: record.id,
     name: record.name,
@@ -81,15 +91,8 @@ function leaderInfo(host: TenantHost, userTenant: UserTenant, leadership: Tenant
         ? null
         : refusalText(leadership, writesRefused?.message ?? stuckText(state)),
     ...(row.fenced === null ? {} : { fenced: true }),
-    nextStep:
-      nextStep({
-        name: record.name,
-        view: role.view(),
-        source: pull.source === null ? null : sourceSituation(host, leadership),
-        hasHeard: pull.contact().time !== null || row.primary !== null,
-        unarchived: unarchivedHere(leadership),
-        followers,
-      }) ?? (archive.fault === null ? null : archiveStep(record.name, archive.fault)),
+    ...(row.group && { group: { name: row.group.name, members: row.group.members.map(({ name }) => name) } }),
+    nextStep: step === null ? null : forGroup(step, row),
     ...unfencedArchiveInfo(row),
     settling: row.role === 'PRIMARY' && !isUnfinished(row) && isSettling(leadership),
     log: logInfo(state),

@@ -279,6 +279,7 @@ export class TenantReplica {
     return {
       keptFrom: log.kept().from,
       delayMs: leadership.delayMs,
+      ...(leadership.applyBound && { applyBound: leadership.applyBound }),
       serves: leadership.serves && log.holdsLease(),
       owes: leadership.owes === true,
     };
@@ -381,12 +382,13 @@ export class TenantReplica {
     this.#setTakingOver(false);
   }
 
-  #onGuidance({ delayMs, serves, owes = false, closed }: Guidance, asked: Moment): void {
+  #onGuidance({ delayMs, applyBound, serves, owes = false, closed }: Guidance, asked: Moment): void {
     this.scns.told(closed);
     if (serves) this.#noteServed(asked);
     // A leader has its own, newer settings.
     if (this.#term !== null) return;
     this.log.setOwing(owes);
+    this.apply.limit.set(applyBound ?? null);
     this.apply.setDelay(delayMs);
     this.#releaseLog();
   }

@@ -140,7 +140,8 @@ export class UserTenant {
       end ??= state.leader === null || log.isDormant ? null : state.end.lsn;
       if (end !== null && replica.hasEngine) {
         const { applied, delayMs } = replica.apply;
-        if (applied.lsn >= end || (delayMs > 0 && Number.isFinite(delayMs))) return;
+        if (applied.lsn >= end || replica.apply.isLimited || (delayMs > 0 && Number.isFinite(delayMs)))
+          return;
         replica.apply.hurry();
       }
       await sleep(clock, admitPollMs);
@@ -184,8 +185,11 @@ export class UserTenant {
 }
 
 async function delayOf(host: TenantHost, record: StoredTenant): Promise<number> {
-  const { role } = await host.store.role(record.id);
-  return role === 'PRIMARY' ? 0 : ((await host.store.startState(record.id)).restoreSource?.delayMs ?? 0);
+  const { role, group } = await host.store.role(record.id);
+  if (role === 'PRIMARY') return 0;
+  // A member of a group applies nothing until its leadership has set the limit.
+  if (group !== undefined) return Number.POSITIVE_INFINITY;
+  return (await host.store.startState(record.id)).restoreSource?.delayMs ?? 0;
 }
 
 /** Throws why it does not open, and OBS_TENANT_NOT_LEADER when it is led elsewhere. */

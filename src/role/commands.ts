@@ -7,7 +7,9 @@ import { ObError } from '../base/errors.ts';
 import { roleEpoch, type Scn, scnUnlimited } from '../base/scalars.ts';
 import { blocksSwitchover, isArchiveFailure } from './archive-failure.ts';
 import { beginActivate, forceActivate, refuseReturnedPrimary, verifyActivation } from './failover.ts';
-import type { AutomaticOrder } from './observer/eligibility.ts';
+import type { Reach } from './group/cut.ts';
+import { type GroupDefinition, GroupWait, joinGroup, refuseAlone } from './group/membership.ts';
+import { type AutomaticOrder, isUnconfirmed } from './observer/eligibility.ts';
 import { runOperation } from './operation.ts';
 import { skips } from './overrides.ts';
 import { call, type Procedure, type RoleContext } from './procedure.ts';
@@ -15,15 +17,30 @@ import { changeProtection, type ProtectionChange } from './protection/record.ts'
 import { beginRollback, stillSealed } from './rollback.ts';
 import { type FailoverOverride, isUnfinished, type RoleRow } from './row.ts';
 import { type OperationKind, plannedSteps, roleSteps, type StepReport, stepReport } from './steps.ts';
-import { beginSwitchover, beginToPrimary, checkOpenable, checkSwitchover } from './switchover-to-primary.ts';
+import {
+  beginSwitchover,
+  beginToPrimary,
+  catchUpBefore,
+  checkOpenable,
+  checkSwitchover,
+} from './switchover-to-primary.ts';
 import { beginSeal, checkSealable } from './switchover-to-standby.ts';
-import { change, load, refuseFenced, refuseUnfinished, rowChanged } from './transition.ts';
+import { change, load, refuseFenced, refuseUnfinished, type RowChange, rowChanged } from './transition.ts';
+
+/** `group` names the group on whose behalf the command is given. */
+export type RoleCommand = Command & { readonly group?: string };
 
 /** `operationId` is a fresh id, used if the command begins an operation of its own. */
-export type RoleCommand =
+type Command =
   | { readonly kind: 'switchover-to-standby'; readonly operationId: string; readonly verify: boolean }
   | { readonly kind: 'switchover-to-primary'; readonly verify: boolean }
-  | { readonly kind: 'switchover'; readonly operationId: string; readonly planOnly: boolean }
+  | {
+      readonly kind: 'switchover';
+      readonly operationId: string;
+      readonly planOnly: boolean;
+      /** The plan also waits for the standby to catch up, so that no member of a group is sealed long before the others. */
+      readonly catchesUp?: boolean;
+    }
   | {
       readonly kind: 'activate';
       readonly operationId: string;
@@ -34,11 +51,27 @@ export type RoleCommand =
       readonly verify: boolean;
     }
   | { readonly kind: 'resume' }
+  /** Finishes a promotion that the tenant's group has decided, and nothing else. */
+  | { readonly kind: 'complete' }
   | { readonly kind: 'rollback' }
   | { readonly kind: 'set-recovery-until'; readonly until: Scn | 'cancel' }
-  /** This is not a role change, so it may run during one. */
   | { readonly kind: 'protection'; readonly change: ProtectionChange }
+  /** Stores the group that a standby was told of. Without `told`, only reads the row, which the root service has changed. */
+  | { readonly kind: 'membership'; readonly told?: GroupDefinition | null; readonly restoredScn?: Scn }
   | { readonly kind: 'leave-restore' };
+
+/** These are not role changes, so they may run during one. */
+export const isSetting = ({ kind }: RoleCommand): boolean => kind === 'protection' || kind === 'membership';
+
+/** The command of a group that replaces each role change of a member. */
+const groupCommands: Partial<Record<Command['kind'], string>> = {
+  'switchover-to-standby': 'switchover',
+  'switchover-to-primary': 'switchover',
+  switchover: 'switchover',
+  activate: 'failover',
+  resume: 'resume',
+  rollback: 'rollback',
+};
 
 /** Returns a name that is equal for equivalent commands. It omits the fresh operation id. */
 export function commandName(command: RoleCommand): string {
@@ -52,6 +85,9 @@ export interface CommandResult {
   readonly operationId: string | null;
   /** This site's steps in the order they ran, or the planned steps of a dry run. */
   readonly steps: readonly StepReport[];
+  /** From a member of a group: what its planned failover has found, or the change that would decide its promotion. */
+  readonly reach?: Reach;
+  readonly proposal?: RowChange;
 }
 
 /**
@@ -63,7 +99,8 @@ export function* runCommand(context: RoleContext, command: RoleCommand): Procedu
     return yield* carryOut(context, command);
   } catch (error) {
     const isDryRun = ('verify' in command && command.verify) || ('planOnly' in command && command.planOnly);
-    if (isDryRun || command.kind === 'protection' || !(error instanceof ObError)) throw error;
+    if (isDryRun || isSetting(command) || !(error instanceof ObError) || error.code === 'OBS_GROUP_MEMBER')
+      throw error;
     const { step, sealed, operation, tenant } = context.row();
     const stoppedAt = step ?? (sealed === null ? null : 'S6');
     // At O8 this site is primary already.
@@ -77,6 +114,11 @@ export function* runCommand(context: RoleContext, command: RoleCommand): Procedu
 
 function* carryOut(context: RoleContext, command: RoleCommand): Procedure<CommandResult> {
   const row = yield* load(context);
+  const groupCommand = groupCommands[command.kind];
+  // A member finishes by itself what is decided, and the check of an automatic order.
+  const isOwn =
+    command.kind === 'resume' && (row.switchoverStatus === 'SWITCHING TO PRIMARY' || isUnconfirmed(row));
+  if (groupCommand !== undefined && !isOwn) refuseAlone(row, command.group, groupCommand);
   switch (command.kind) {
     case 'switchover-to-standby':
       return yield* toStandby(context, row, command);
@@ -91,6 +133,23 @@ function* carryOut(context: RoleContext, command: RoleCommand): Procedure<Comman
       refuseFenced(context, row);
       yield* refuseReturnedPrimary(context);
       return yield* run(context, row);
+    case 'complete':
+      if (row.switchoverStatus === 'SWITCHING TO PRIMARY') return yield* run(context, row);
+      return (
+        (yield* openedBy(context, row, ['to-primary', 'switchover', 'activate'])) ?? {
+          row,
+          operationId: null,
+          steps: [],
+        }
+      );
+    case 'membership': {
+      const { told, restoredScn } = command;
+      return {
+        row: told === undefined ? row : yield* joinGroup(context, told, restoredScn),
+        operationId: null,
+        steps: [],
+      };
+    }
     case 'rollback':
       return yield* rollback(context, row);
     case 'set-recovery-until':
@@ -116,8 +175,8 @@ function* toStandby(
   if (row.role === 'STANDBY' && !isUnfinished(row) && lastOperation?.kind === 'to-standby') {
     return yield* repeated(context, row, lastOperation.id);
   }
-  const { operationId } = command;
-  return yield* run(context, yield* beginSeal(context, { operationId, target: null }));
+  const { operationId, group } = command;
+  return yield* run(context, yield* beginSeal(context, { operationId, target: null, group }));
 }
 
 function* toPrimary(context: RoleContext, row: RoleRow, verify: boolean): Procedure<CommandResult> {
@@ -136,8 +195,13 @@ function* switchover(
   command: Extract<RoleCommand, { kind: 'switchover' }>,
 ): Procedure<CommandResult> {
   if (command.planOnly) {
-    const { finding } = yield* checkSwitchover(context);
-    return planned(row, 'switchover', 'O1', finding);
+    const plan = yield* checkSwitchover(context);
+    if (command.catchesUp === true) {
+      yield* catchUpBefore(context, plan);
+      // This restores an apply delay, in case another member refuses.
+      yield* call('local', 'startPulling');
+    }
+    return planned(row, 'switchover', 'O1', plan.finding);
   }
   if (underWay(row, ['to-primary', 'switchover'])) return yield* run(context, row);
   const again = yield* openedBy(context, row, ['to-primary', 'switchover']);
@@ -150,8 +214,8 @@ function* activate(
   command: Extract<RoleCommand, { kind: 'activate' }>,
 ): Procedure<CommandResult> {
   if (command.verify) {
-    const { detail } = yield* verifyActivation(context, command);
-    return planned(row, 'activate', 'F1', detail);
+    const { detail, reach } = yield* verifyActivation(context, command);
+    return { ...planned(row, 'activate', 'F1', detail), ...(reach && { reach }) };
   }
   if (underWay(row, ['activate'])) {
     // An automatic order must not lend its overrides to an operator's failover.
@@ -255,6 +319,13 @@ function* run(context: RoleContext, begun: RoleRow): Procedure<CommandResult> {
   try {
     row = yield* runOperation(context, begun);
   } catch (error) {
+    if (error instanceof GroupWait)
+      return {
+        row: context.row(),
+        operationId,
+        steps: [],
+        ...(error.proposal && { proposal: error.proposal }),
+      };
     // The switchover is complete even if the old primary does not follow yet. Its step reports that.
     if (!(error instanceof ObError) || error.code !== 'OBS_ROLE_INCOMPLETE') throw error;
     row = context.row();

@@ -12,6 +12,7 @@ import type { ControlReply, ControlRequest } from './control-ops.ts';
 import { describe } from './description.ts';
 import { heedEpoch, heedReport, releaseSeal, staleEpoch } from './fence.ts';
 import { answerNotice } from './fence-notice.ts';
+import { refuseAlone } from './group/membership.ts';
 import { heedHeir } from './heir-notice.ts';
 import { runOperation } from './operation.ts';
 import { call, type EpochSign, type Procedure, type RoleContext } from './procedure.ts';
@@ -64,7 +65,8 @@ export function* handleControl(context: RoleContext, request: ControlRequest): P
 
 function* seal(context: RoleContext, request: Request<'seal'>): Procedure<ControlReply> {
   let row = yield* load(context);
-  const { operationId, target } = request;
+  const { operationId, target, group } = request;
+  refuseAlone(row, group, 'switchover');
   if (row.cancelled.includes(operationId)) throw cancelledHere(row, operationId);
   if (request.epoch > row.epoch) {
     throw staleEpoch(row, { epoch: request.epoch, site: target.site });
@@ -72,7 +74,7 @@ function* seal(context: RoleContext, request: Request<'seal'>): Procedure<Contro
   if (row.operation?.id === operationId && row.operation.kind === 'to-standby') {
     row = yield* runOperation(context, row);
   } else if (row.sealed?.operationId !== operationId) {
-    row = yield* beginSeal(context, { operationId, target });
+    row = yield* beginSeal(context, { operationId, target, group });
     row = yield* runOperation(context, row);
   }
   const sealed = row.sealed;
@@ -91,6 +93,7 @@ function* seal(context: RoleContext, request: Request<'seal'>): Procedure<Contro
 
 function* grant(context: RoleContext, request: Request<'grant'>): Procedure<ControlReply> {
   const sealed = yield* standingSeal(context, request.operationId, request.target.site);
+  refuseAlone(context.row(), request.group, 'switchover');
   return { kind: 'sealed', seal: yield* grantTo(context, sealed, request.target) };
 }
 

@@ -35,9 +35,16 @@ export type ControlRequest =
       readonly epoch: RoleEpoch;
       readonly target: SiteAddress;
       readonly archiveName: string | null;
+      /** Present if the caller switches over with its group. */
+      readonly group?: string;
     }
   /** Requests the exclusive right to open on this seal. */
-  | { readonly op: 'grant'; readonly operationId: string; readonly target: SiteAddress }
+  | {
+      readonly op: 'grant';
+      readonly operationId: string;
+      readonly target: SiteAddress;
+      readonly group?: string;
+    }
   /** Checks that this seal is still valid. The caller needs no grant, because the archive decides. */
   | { readonly op: 'confirm'; readonly operationId: string }
   /** The sealed site, before it reopens, asks the recipient never to open on this seal. */
@@ -215,9 +222,15 @@ function readRequest(op: ControlOp, fields: JsonFields): ControlRequest {
         epoch: readEpoch(fields),
         target: fields.object('target', readSite),
         archiveName: fields.textOrNull('archiveName'),
+        ...readGroup(fields),
       };
     case 'grant':
-      return { op, operationId: fields.text('operationId'), target: fields.object('target', readSite) };
+      return {
+        op,
+        operationId: fields.text('operationId'),
+        target: fields.object('target', readSite),
+        ...readGroup(fields),
+      };
     case 'confirm':
       return { op, operationId: fields.text('operationId') };
     case 'cancel':
@@ -292,6 +305,9 @@ function readReply(kind: ControlReply['kind'], fields: JsonFields): ControlReply
 }
 
 const readEpoch = (fields: JsonFields): RoleEpoch => roleEpoch(fields.whole('epoch'));
+
+const readGroup = (fields: JsonFields): { group?: string } =>
+  fields.has('group') ? { group: fields.text('group') } : {};
 
 const readSite = (fields: JsonFields): SiteAddress => ({
   site: fields.text('site'),

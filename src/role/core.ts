@@ -8,7 +8,7 @@
 import { assert, must, unreachable } from '../base/assert.ts';
 import { ObError } from '../base/errors.ts';
 import type { RoleEpoch, WallMicros } from '../base/scalars.ts';
-import { type CommandResult, commandName, type RoleCommand, runCommand } from './commands.ts';
+import { type CommandResult, commandName, isSetting, type RoleCommand, runCommand } from './commands.ts';
 import { handleControl, needsLane } from './control-handlers.ts';
 import type { ControlReply, ControlRequest } from './control-ops.ts';
 import { completeFence, heedEpoch, mustStop, staleEpoch, wroteHistory } from './fence.ts';
@@ -230,7 +230,7 @@ export class RoleCore {
 
   /** A command that repeats an interrupted failover waits for the next round of the restart check, which it relaxes. */
   #command(token: number, command: RoleCommand): void {
-    if (command.kind === 'protection') {
+    if (isSetting(command)) {
       this.#start(command.kind, runCommand(this.#context, command), token);
       return;
     }

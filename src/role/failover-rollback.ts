@@ -1,7 +1,8 @@
 /**
  * Rolls back a failover that has not reached its decision: the standby resumes pulling log from its source.
  *
- * Must never abandon an epoch that is claimed in the archive. The claim fences the old primary, so no primary would remain.
+ * Must never abandon an epoch that is claimed in the archive, except for a member of a group. The claim fences the old primary,
+ * so no primary would remain.
  */
 import { ObError } from '../base/errors.ts';
 import { isArchiveFailure } from './archive-failure.ts';
@@ -35,6 +36,9 @@ function* refuseClaimed(context: RoleContext, operation: RoleOperation): Procedu
   try {
     const head = yield* call('archives', 'inspect', archive);
     if (head.operationId !== operation.id) return null;
+    // The group may be unable to finish, because another member is lost.
+    if (context.row().group !== undefined)
+      return `cancelled; epoch ${head.epoch} stays claimed in ${archive}, which stops the old primary: run the failover again`;
     throw new ObError('OBS_ROLE_ROLLBACK_REFUSED', {
       operation: operation.id,
       why: `epoch ${head.epoch} is claimed in the archive, which fences the old primary`,

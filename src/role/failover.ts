@@ -15,6 +15,8 @@ import { isLeaderless } from '../base/silence.ts';
 import { blocksFailover, isArchiveFailure } from './archive-failure.ts';
 import { inspectArchive, surveyArchives, takeArchivedLog } from './archived-log.ts';
 import { giveUpFailover } from './failover-rollback.ts';
+import { afterGroupCut, asIfApplied, type Reach, reachOf } from './group/cut.ts';
+import { GroupWait, refuseAlone } from './group/membership.ts';
 import { automaticNote } from './history.ts';
 import { type AutomaticOrder, revocationOf } from './observer/eligibility.ts';
 import { judgeAutomatic, notEligible } from './observer/promotion.ts';
@@ -48,6 +50,7 @@ export interface ActivateOrder {
   readonly overrides?: readonly FailoverOverride[];
   /** The primary's lease is revoked, so it is not probed. Comes with the overrides `primary` and `archive`. */
   readonly automatic?: AutomaticOrder;
+  readonly group?: string;
 }
 
 interface ActivateFinding {
@@ -58,6 +61,8 @@ interface ActivateFinding {
   readonly detail: string;
   /** The epoch of the local log at the time of the checks. */
   readonly epoch: RoleEpoch;
+  /** Present for a member of a group. */
+  readonly reach?: Reach;
 }
 
 /**
@@ -143,10 +148,15 @@ function* checkActivation(context: RoleContext, order: ActivateOrder): Procedure
   if (!skips(order, 'primary')) yield* refuseUnknownPrimary(context, survey.readable);
   const observed = yield* call('local', 'observe');
   const local = { ...observed, contact: withArchived(context, observed.contact, archived.end) };
+  const { group } = row;
+  const judged = group === undefined ? local : asIfApplied(local);
   const { loss, protection } =
     order.automatic === undefined
-      ? judgeLoss(context, order, local, successor)
-      : judgeAutomatic(context.row(), order.automatic, local, context.now());
+      ? judgeLoss(context, order, judged, successor)
+      : judgeAutomatic(context.row(), order.automatic, judged, context.now());
+  const isFinal =
+    (order.automatic !== undefined && protection !== undefined) || isSealedHere(context.row(), order, local);
+  const reach = group && reachOf(group, row.epoch, { local, protection, isFinal, now: context.now() });
   const origin = order.automatic === undefined ? [] : [automaticNote];
   const detail = [...origin, loss, ...archived.notes, ...survey.notes].join('; ');
   const address = found?.address ?? addresses[0] ?? null;
@@ -160,7 +170,15 @@ function* checkActivation(context: RoleContext, order: ActivateOrder): Procedure
     protection,
     detail,
     epoch,
+    ...(reach && { reach }),
   };
+}
+
+/** The log ends at the seal of this site's stuck switchover, and the primary cannot have reopened unnoticed. */
+function isSealedHere({ operation }: RoleRow, order: ActivateOrder, { end }: LocalObservation): boolean {
+  const seal = operation?.kind === 'switchover' || operation?.kind === 'to-primary' ? operation.seal : null;
+  if (seal === null || seal.position.lsn !== end.lsn) return false;
+  return seal.arbiter === 'network' ? seal.target !== null : !skips(order, 'archive');
 }
 
 function* probe(
@@ -277,6 +295,7 @@ function* checkAndRecord(context: RoleContext, before: RoleRow, order: ActivateO
     peer: source,
     seal: before.sealed,
     ...(finding.protection === undefined ? {} : { protection: finding.protection }),
+    ...(finding.reach === undefined ? {} : { reach: finding.reach }),
     contact: { ...local.contact, end: laterOf(local.contact.end, local.end) },
     forced: order.force,
     ...(order.overrides?.length ? { overrides: order.overrides } : {}),
@@ -291,6 +310,7 @@ function* checkAndRecord(context: RoleContext, before: RoleRow, order: ActivateO
     next: 'F2',
     guard: row => {
       refuseNoActivation(context, row, order.force);
+      refuseAlone(row, finding.reach && order.group, 'failover');
       // A fence that arrived during the checks is not the one that the operator has overridden.
       if (row.fenced?.by.epoch !== before.fenced?.by.epoch) throw rowChanged(row);
       if (row.epoch !== finding.epoch || row.sealed?.target?.site !== before.sealed?.target?.site)
@@ -403,6 +423,12 @@ export function* stopTakingLog(context: RoleContext, row: RoleRow): Procedure<Ro
 /** F3: truncates the log after the last whole transaction, where the new history starts. */
 export function* cutLog(context: RoleContext, row: RoleRow): Procedure<RoleRow> {
   const { operation } = current(row);
+  const { reach, groupCut } = operation;
+  if (reach !== undefined) {
+    if (groupCut === undefined && row.group !== undefined) throw new GroupWait(null);
+    // Without a cut, the group has been dropped.
+    yield* call('local', 'applyUntil', groupCut?.scn ?? reach.completeScn);
+  }
   // A new leader that resumes this failover must apply the received log before it truncates.
   yield* call('local', 'stopPulling');
   const before = yield* call('local', 'observe');
@@ -415,7 +441,7 @@ export function* cutLog(context: RoleContext, row: RoleRow): Procedure<RoleRow> 
     context,
     row,
     'F4',
-    each => ({ ...each, operation: { ...operation, cut } }),
+    each => ({ ...each, operation: { ...operation, ...afterGroupCut(row, before, cut.scn), cut } }),
     `truncated at LSN ${cut.lsn}, SCN ${cut.scn}`,
   );
 }
@@ -454,6 +480,7 @@ export function* claimAndActivate(context: RoleContext, row: RoleRow): Procedure
     ...(operation.automatic === undefined
       ? { forced: isOverridden(operation) }
       : { forced: operation.forced, automatic: true }),
+    ...(operation.groupCut && { groupCut: operation.groupCut }),
   };
   return yield* decide(context, row, {
     event: 'opened',

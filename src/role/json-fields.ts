@@ -30,6 +30,10 @@ export class JsonFields {
     return this.#isNull(name) ? null : this.text(name);
   }
 
+  has(name: string): boolean {
+    return Object.hasOwn(this.#values, name);
+  }
+
   whole(name: string): number {
     const value = this.#take(name);
     if (typeof value !== 'number' || !Number.isSafeInteger(value) || value < 0) {

@@ -37,3 +37,5 @@ export const siteLeaseShare = 0.9;
 /** Waivers in one renewal of a site's lease, and at one grantor. */
 export const waiversPerRenewalMax = 500;
 export const waiversMax = 200_000;
+/** Rounds in which a group's members are asked for their proposals. A failover needs two, and a changed row costs one. */
+export const groupRoundsMax = 8;

@@ -9,11 +9,12 @@ import { assert, must } from '../base/assert.ts';
 import { ObError } from '../base/errors.ts';
 import type { LogPosition } from '../base/log-access.ts';
 import { type RoleEpoch, scnUnlimited } from '../base/scalars.ts';
+import { GroupWait } from './group/membership.ts';
 import { call, type Procedure, type RoleContext } from './procedure.ts';
 import { protectionOf, withoutPromise } from './protection/record.ts';
 import { type OpeningRecord, ownOpenings, type RoleRow, withCancelled, withOpening } from './row.ts';
 import type { StepId } from './steps.ts';
-import { advance, current, finish, refuseFenced, rowChanged } from './transition.ts';
+import { advance, current, finish, propose, refuseFenced, rowChanged } from './transition.ts';
 
 /**
  * Returns the log's end, or throws if it is before `had`. The log is stored apart from the row and may have been
@@ -27,7 +28,7 @@ export function* refuseShorterLog(context: RoleContext, had: LogPosition): Proce
   throw new ObError('OBS_ROLE_LOG_SHORTER', { tenant, site, had: had.lsn, end: end.lsn });
 }
 
-/** Stores the decision to open. From here on the operation cannot be rolled back. */
+/** Stores the decision to open. From here on the operation cannot be rolled back. A member of a group only proposes it. */
 export function* decide(
   context: RoleContext,
   row: RoleRow,
@@ -52,31 +53,29 @@ export function* decide(
     time: context.now(),
     archiveBefore: operation.kind === 'activate' ? null : (operation.seal?.archiveName ?? null),
   };
-  return yield* advance(
-    context,
-    row,
-    decision.next,
-    each => {
-      if (each.epoch >= decision.epoch) throw rowChanged(each);
-      return {
-        ...each,
-        switchoverStatus: 'SWITCHING TO PRIMARY',
-        epoch: decision.epoch,
-        opening,
-        openings: withOpening(
-          // An epoch that began after the fork point is known, but is not part of this history.
-          ownOpenings(each).filter(({ cut }) => cut.lsn <= opening.cut.lsn),
-          { ...opening, site: each.site },
-        ),
-        sealed: null,
-        // The mode in force depends on the opening that this one replaces.
-        ...(each.protection === undefined ? {} : { protection: withoutPromise(protectionOf(each)) }),
-        ...decision.also?.(each),
-      };
-    },
-    decision.detail,
-    decision.decided,
-  );
+  const build = (each: RoleRow): RoleRow => {
+    if (each.epoch >= decision.epoch) throw rowChanged(each);
+    return {
+      ...each,
+      switchoverStatus: 'SWITCHING TO PRIMARY',
+      epoch: decision.epoch,
+      opening,
+      openings: withOpening(
+        // An epoch that began after the fork point is known, but is not part of this history.
+        ownOpenings(each).filter(({ cut }) => cut.lsn <= opening.cut.lsn),
+        { ...opening, site: each.site },
+      ),
+      sealed: null,
+      // The mode in force depends on the opening that this one replaces.
+      ...(each.protection === undefined ? {} : { protection: withoutPromise(protectionOf(each)) }),
+      ...decision.also?.(each),
+    };
+  };
+  const { event, next, detail, decided } = decision;
+  // A member may reopen by itself: from then on, no other site can have the proposals of all.
+  if (event === 'opened' && context.row().group !== undefined)
+    throw new GroupWait(propose(context, row, next, build, detail, decided));
+  return yield* advance(context, row, next, build, detail, decided);
 }
 
 /** Enters APPEND and writes the role entry. Can be run again from any point inside. */

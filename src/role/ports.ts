@@ -42,6 +42,8 @@ export interface LocalObservation {
   readonly replayableScn: Scn;
   /** The closed SCN of the applied log. No commit up to it is missing. */
   readonly currentScn?: Scn;
+  /** The closed SCN of the received log. */
+  readonly closedScn?: Scn;
   /** Why received log cannot be applied, or null if it can. */
   readonly applyProblem: string | null;
   /** Why this standby gets no log from its source, or null if it does. */
@@ -77,7 +79,12 @@ export interface LocalTenant {
   startPulling(): Promise<void>;
   /** Makes that site the restore source (durably), with the credential of its last handshake, and starts pulling. */
   follow(address: string): Promise<void>;
-  /** Resolves when log up to `end` is here and applied, rejects with OBS_ROLE_NOT_SYNCED after `waitMs`. */
+  /** Applies the received log up to `scn`, whatever the apply delay or the other members of its group hold back. */
+  applyUntil(scn: Scn): Promise<void>;
+  /**
+   * Resolves when log up to `end` is here, and applied as far as the tenant's group allows. Rejects with OBS_ROLE_NOT_SYNCED
+   * after `waitMs`.
+   */
   caughtUpTo(end: Lsn, waitMs: number): Promise<void>;
   /** True if the log passes through the position, checksum included. False if that part is no longer readable. */
   holds(position: LogPosition): Promise<boolean>;

@@ -8,6 +8,8 @@
 
 import type { LogPosition } from '../base/log-access.ts';
 import { type RoleEpoch, roleEpoch, type Scn, scnUnlimited, type WallMicros } from '../base/scalars.ts';
+import type { GroupCut, Reach } from './group/cut.ts';
+import type { Membership } from './group/membership.ts';
 import { roleCancelledMax, roleOpeningsMax } from './limits.ts';
 import type { Revocation } from './observer/site-core.ts';
 import type { ProtectionRecord } from './protection/record.ts';
@@ -189,6 +191,8 @@ export interface LossCertificate {
   readonly protection?: ProtectionVerdict;
   readonly forced: boolean;
   readonly automatic?: true;
+  /** Present if the tenant failed over with its group. */
+  readonly groupCut?: GroupCut;
 }
 
 /** The site that a failover has to notify. */
@@ -230,6 +234,9 @@ export interface RoleOperation {
   readonly contact: SourceContact | null;
   /** What a failover's checks could prove in a synchronous mode. */
   readonly protection?: ProtectionVerdict;
+  /** In the failover of a group: what this member had received, and where the group cuts once that is stored. */
+  readonly reach?: Reach;
+  readonly groupCut?: GroupCut;
   readonly forced: boolean;
   /** The guards that an unforced failover skips. */
   readonly overrides?: readonly FailoverOverride[];
@@ -294,6 +301,8 @@ export interface RoleRow {
   readonly heirs?: readonly Heir[];
   /** Absent until a protection mode is set. */
   readonly protection?: ProtectionRecord;
+  /** Present while the tenant belongs to a group. */
+  readonly group?: Membership;
 }
 
 interface TenantIdentity {

@@ -7,6 +7,7 @@
 import { isObError, ObError } from '../base/errors.ts';
 import { isLeaderless, isSilence } from '../base/silence.ts';
 import type { ControlReply } from './control-ops.ts';
+import { onBehalfOf } from './group/membership.ts';
 import { call, type Procedure, type RoleContext } from './procedure.ts';
 import type { RoleRow, SealRecord, SiteAddress } from './row.ts';
 import { unexpected } from './seal-search.ts';
@@ -54,7 +55,12 @@ export function* obtainGrant(
   const target = { site: row.site, address: context.settings.address };
   let reply: ControlReply;
   try {
-    reply = yield* askLeader(context, address, { op: 'grant', operationId: seal.operationId, target });
+    reply = yield* askLeader(context, address, {
+      op: 'grant',
+      operationId: seal.operationId,
+      target,
+      ...onBehalfOf(row),
+    });
   } catch (error) {
     if (!isObError(error) || !isSilence(error)) throw error;
     throw new ObError('OBS_ROLE_GRANT_UNCONFIRMED', { site: seal.site, why: error.message }, error);

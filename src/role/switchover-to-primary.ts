@@ -10,6 +10,7 @@ import { must } from '../base/assert.ts';
 import { ObError } from '../base/errors.ts';
 import type { LogPosition } from '../base/log-access.ts';
 import { roleEpoch, scnUnlimited } from '../base/scalars.ts';
+import { onBehalfOf } from './group/membership.ts';
 import { announceHeir } from './heir-notice.ts';
 import { decide, refuseShorterLog } from './opening.ts';
 import { call, type Procedure, type RoleContext } from './procedure.ts';
@@ -157,7 +158,7 @@ function* refuseForked(context: RoleContext, source: string, end: LogPosition): 
 }
 
 /** Catches up while the primary still serves, so that little is left for O3. */
-function* catchUpBefore(context: RoleContext, { peer, end }: SwitchoverPlan): Procedure<void> {
+export function* catchUpBefore(context: RoleContext, { peer, end }: SwitchoverPlan): Procedure<void> {
   try {
     yield* call('local', 'startPulling');
     yield* call('local', 'caughtUpTo', end.lsn, context.settings.catchUpMs);
@@ -200,6 +201,7 @@ export function* sealPrimary(context: RoleContext, row: RoleRow): Procedure<Role
     epoch: row.epoch,
     target: { site: row.site, address: context.settings.address },
     archiveName: yield* call('archive', 'configured'),
+    ...onBehalfOf(row),
   });
   if (reply.kind !== 'sealed') throw unexpected(address, reply.kind, 'sealed');
   const { seal } = reply;
@@ -213,7 +215,10 @@ export function* sealPrimary(context: RoleContext, row: RoleRow): Procedure<Role
   );
 }
 
-/** O3: this log ends where the primary's ended, byte for byte, and all of it is applied. */
+/**
+ * O3: this log ends where the primary's ended, byte for byte, and all of it is applied. A member of a group applies the last of
+ * it when it opens, because until the decision the other members may never get as far.
+ */
 export function* catchUp(context: RoleContext, row: RoleRow): Procedure<RoleRow> {
   const seal = must(current(row).operation.seal, 'seal to catch up with');
   const end = seal.position;
@@ -224,7 +229,7 @@ export function* catchUp(context: RoleContext, row: RoleRow): Procedure<RoleRow>
   if (local.end.lsn !== end.lsn || local.end.checksum !== end.checksum) {
     throw new ObError('OBS_ROLE_SEAL_MISMATCH', { at: local.end.lsn, end: end.lsn });
   }
-  if (local.appliedLsn < end.lsn) {
+  if (local.appliedLsn < end.lsn && (row.group === undefined || local.applyProblem !== null)) {
     throw new ObError('OBS_ROLE_NOT_SYNCED', { at: local.appliedLsn, end: end.lsn });
   }
   return yield* advance(context, row, 'O4', each => each, `at LSN ${end.lsn}`);

@@ -7,6 +7,7 @@
 
 import { assert, must } from '../base/assert.ts';
 import { isObError, ObError } from '../base/errors.ts';
+import { refuseAlone } from './group/membership.ts';
 import { call, type Procedure, type RoleContext } from './procedure.ts';
 import { awaitLeaseEnd } from './protection/record.ts';
 import { confirmSeal } from './restart-check.ts';
@@ -26,6 +27,7 @@ export interface SealOrder {
   readonly operationId: string;
   /** The requesting site, or null if an operator runs this half by hand. */
   readonly target: SiteAddress | null;
+  readonly group?: string | undefined;
 }
 
 /** Checks whether this site can be sealed; leaves no trace. */
@@ -84,6 +86,7 @@ export function* beginSeal(context: RoleContext, order: SealOrder): Procedure<Ro
     guard: row => {
       refuseFenced(context, row);
       refuseUnfinished(row);
+      refuseAlone(row, order.group, 'switchover');
       if (row.cancelled.includes(order.operationId)) {
         throw new ObError('OBS_ROLE_OPERATION_CANCELLED', { operation: order.operationId, site: row.site });
       }

@@ -15,6 +15,13 @@ import { type JournalEntry, type OperationKind, type StepId, type StepState, ste
 type Change = (row: RoleRow) => RoleRow;
 type Guard = (row: RoleRow) => void;
 
+/** The arguments of one compare-and-set. */
+export interface RowChange {
+  readonly expected: RoleRow;
+  readonly next: RoleRow;
+  readonly journal: readonly JournalEntry[];
+}
+
 export function* load(context: RoleContext): Procedure<RoleRow> {
   const row = yield* call('store', 'load');
   context.learn(row);
@@ -65,17 +72,50 @@ export function* advance(
   end: 'done' | 'failed' = 'done',
 ): Procedure<RoleRow> {
   const { operation, step } = current(row);
-  const ended = journalEntry(context, operation, row.site, step, end, detail);
-  const between = passed === null ? [] : [journalEntry(context, operation, row.site, passed, 'done', '')];
-  const begun = journalEntry(context, operation, row.site, next, 'running', '');
+  const journal = stepEntries(context, row, next, detail, passed, end);
   const after = yield* change(
     context,
     stillAt(context, operation.id, step),
     each => ({ ...build(each), step: next }),
-    [ended, ...between, begun],
+    journal,
   );
-  for (const entry of [ended, ...between, begun]) context.progress(stepReport(entry));
+  for (const entry of journal) context.progress(stepReport(entry));
   return after;
+}
+
+/** Returns the change that `advance` would store. */
+export function propose(
+  context: RoleContext,
+  row: RoleRow,
+  next: StepId,
+  build: Change,
+  detail: string,
+  passed: StepId,
+): RowChange {
+  const { operation, step } = current(row);
+  const expected = context.row();
+  stillAt(context, operation.id, step)(expected);
+  return {
+    expected,
+    next: { ...build(expected), step: next, revision: expected.revision + 1 },
+    journal: stepEntries(context, row, next, detail, passed, 'done'),
+  };
+}
+
+function stepEntries(
+  context: RoleContext,
+  row: RoleRow,
+  next: StepId,
+  detail: string,
+  passed: StepId | null,
+  end: 'done' | 'failed',
+): JournalEntry[] {
+  const { operation, step } = current(row);
+  return [
+    journalEntry(context, operation, row.site, step, end, detail),
+    ...(passed === null ? [] : [journalEntry(context, operation, row.site, passed, 'done', '')]),
+    journalEntry(context, operation, row.site, next, 'running', ''),
+  ];
 }
 
 /** Ends the last step of the operation, and with it the operation. */

@@ -6,17 +6,19 @@
  * until the batch is large. A Paxos follower batches for longer, which leaves the CPU to its acks, on which commits wait.
  *
  * The loop reads locally durable log, whatever wrote it, so it is independent of pulling. An apply delay holds groups back
- * until they are old enough; it does not delay receiving them. Must never skip a group: an error stops the loop (D2, D3).
+ * until they are old enough, and the limit of a tenant group until its other members are as far; neither delays receiving them.
+ * Must never skip a group: an error stops the loop (D2, D3).
  */
 import { must } from '../base/assert.ts';
 import { ObError } from '../base/errors.ts';
 import type { LogChunk, LogReader, LogTailReader } from '../base/log-access.ts';
 import { type Lsn, monoMs, type Scn, scn, type WallMicros } from '../base/scalars.ts';
-import { decodeChunk, isProblem } from '../codec/clog.ts';
+import { decodeChunk, type Group, isProblem } from '../codec/clog.ts';
 import type { Clock, Timer } from '../platform/clock.ts';
 import { nextFollowerApply } from './apply-pace.ts';
 import { cutAt } from './chunk-cut.ts';
 import { closedBefore, laterScn } from './closed-scn.ts';
+import type { GroupLimit } from './group-limit.ts';
 import { appliesMax, applyBytes, applyGatherMs } from './limits.ts';
 
 export type ApplyChunk = (
@@ -35,6 +37,7 @@ export interface ApplyLoopOptions {
   /** The group boundary that the engine has already reached. */
   readonly applied: AppliedPosition;
   readonly delayMs: number;
+  readonly limit?: Pick<GroupLimit, 'scn' | 'raise' | 'isAsOf'> | undefined;
   readonly clock: Clock;
   readonly onApplied: (position: AppliedPosition) => void;
   /** Called when no apply or read is in progress. */
@@ -62,6 +65,8 @@ export class ApplyLoop {
   #isKeptBack = false;
   /** The start and the SCN of the last group that the delay held back. */
   #heldBack: AppliedPosition | null = null;
+  /** The SCN of the next group, if that was beyond the limit. */
+  #limitedScn: Scn | null = null;
   #reading = false;
   #closed = false;
   /** The error that stopped the loop, until it is reported. */
@@ -91,12 +96,18 @@ export class ApplyLoop {
   /** True if all log that may be applied now has been applied. */
   get isAtRest(): boolean {
     if (this.#running > 0 || this.#reading) return false;
-    return this.#isKeptBack || this.#options.log.state().end.lsn <= this.#handed;
+    return this.#isKeptBack || this.isLimited || this.#options.log.state().end.lsn <= this.#handed;
   }
 
-  /** Whether the log up to `end` is applied, except for groups that were younger than the delay at `asOf`. */
+  /** True while the next log waits for the other members of the tenant's group. */
+  get isLimited(): boolean {
+    return this.#limitedScn !== null && this.#limitedScn > (this.#options.limit?.scn ?? this.#limitedScn);
+  }
+
+  /** Whether the log up to `end` is applied, except for what the delay or the limit held back at `asOf`. */
   shows(end: Lsn, asOf: WallMicros): boolean {
     if (this.#applied.lsn >= end) return true;
+    if (this.isLimited && this.#running === 0 && this.#options.limit?.isAsOf(asOf) === true) return true;
     const held = this.#heldBack;
     if (held === null || !Number.isFinite(this.#delayMs) || this.#delayMs === 0) return false;
     return this.#applied.lsn >= held.lsn && held.scn > asOf - this.#delayMs * 1_000;
@@ -143,6 +154,7 @@ export class ApplyLoop {
     const { log } = this.#options;
     while (!this.#closed && !this.#reading && this.#running < appliesMax) {
       const left = log.state().end.lsn - this.#handed;
+      if (left > 0 && this.isLimited) return this.#options.limit?.raise();
       if (left <= 0 || (left < applyBytes && this.#isGathering())) return;
       const chunk = log.readRecent(this.#handed, applyBytes);
       if (chunk === undefined) {
@@ -184,9 +196,11 @@ export class ApplyLoop {
   #hand(read: LogChunk): boolean {
     if (this.#applied.lsn === read.start.lsn)
       this.#applied = { lsn: read.start.lsn, scn: laterScn(this.#applied.scn, closedBefore(read)) };
-    const chunk = this.#delayMs > 0 ? this.#oldEnough(read) : read;
-    this.#isKeptBack = chunk.bytes.length === 0;
+    const due = this.#delayMs > 0 ? this.#oldEnough(read) : read;
+    this.#isKeptBack = due.bytes.length === 0;
     if (this.#isKeptBack) return false;
+    const chunk = this.#withinLimit(due);
+    if (chunk.bytes.length === 0) return false;
     this.#handed = chunk.end.lsn;
     const { log, clock } = this.#options;
     this.#gatheredAt =
@@ -210,14 +224,29 @@ export class ApplyLoop {
     return true;
   }
 
+  #withinLimit(chunk: LogChunk): LogChunk {
+    const { limit } = this.#options;
+    this.#limitedScn = null;
+    if (limit === undefined || chunk.end.scn <= limit.scn) return chunk;
+    const { scn: until } = limit;
+    const groups = this.#groupsOf(chunk);
+    this.#limitedScn = groups.find(group => group.end.scn > until)?.end.scn ?? chunk.end.scn;
+    limit.raise();
+    queueMicrotask(() => this.#settled());
+    return cutAt(chunk, groups, until);
+  }
+
+  #groupsOf(chunk: LogChunk): readonly Group[] {
+    const groups = decodeChunk(chunk);
+    if (!isProblem(groups)) return groups;
+    const { stream } = this.#options.log.state();
+    throw new ObError('OBS_LOG_CORRUPT', { stream, what: groups.what, lsn: groups.lsn });
+  }
+
   #oldEnough(chunk: LogChunk): LogChunk {
     const limit = scn(Math.max(0, this.#options.clock.wall() - this.#delayMs * 1_000));
     if (chunk.end.scn <= limit) return chunk;
-    const groups = decodeChunk(chunk);
-    if (isProblem(groups)) {
-      const { stream } = this.#options.log.state();
-      throw new ObError('OBS_LOG_CORRUPT', { stream, what: groups.what, lsn: groups.lsn });
-    }
+    const groups = this.#groupsOf(chunk);
     const young = groups.find(group => group.end.scn > limit);
     const dueMs = Math.ceil(((young?.end.scn ?? limit) - limit) / 1_000);
     this.#timer?.cancel();

@@ -9,6 +9,7 @@ import { type Lsn, lsn, scn, type WallMicros } from '../base/scalars.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { Logger } from '../platform/logger.ts';
 import { type AppliedPosition, type ApplyChunk, ApplyLoop } from './apply-loop.ts';
+import { GroupLimit, type GroupLimitOptions } from './group-limit.ts';
 
 /** The part of the apply state that the puller uses. */
 export interface LocalApply {
@@ -16,6 +17,8 @@ export interface LocalApply {
   readonly applied: AppliedPosition;
   /** The error that stopped applying, or null. */
   readonly problem: unknown;
+  /** The next log waits for the other members of the tenant's group. Listeners are also called when that begins. */
+  readonly isLimited?: boolean;
   /** Sets the minimum age of log to apply. 0 releases the log that was held back. */
   setDelay(delayMs: number): void;
   /** Returns the unsubscribe function. */
@@ -29,6 +32,8 @@ export interface FollowerApplyOptions {
   readonly applied: () => AppliedPosition;
   /** Defaults to 0. An infinite delay applies nothing until `setDelay` is called. */
   readonly delayMs?: number;
+  /** Without this, a member of a group gets no further than the SCN of its rule. */
+  readonly completeScn?: GroupLimitOptions['completeScn'];
   readonly clock: Clock;
   readonly logger: Logger;
   /** Called when a non-fatal error stops applying. */
@@ -37,6 +42,7 @@ export interface FollowerApplyOptions {
 }
 
 export class FollowerApply implements LocalApply {
+  readonly limit: GroupLimit;
   readonly #options: FollowerApplyOptions;
   readonly #listeners = new Set<() => void>();
   /** The callers of `idle` that wait for a change. */
@@ -51,6 +57,12 @@ export class FollowerApply implements LocalApply {
   constructor(options: FollowerApplyOptions) {
     this.#options = options;
     this.#delayMs = options.delayMs ?? 0;
+    this.limit = new GroupLimit({
+      clock: options.clock,
+      completeScn: options.completeScn ?? (() => Promise.resolve(scn(0))),
+      isOwnLog: () => options.log.state().accessMode === 'APPEND',
+      onChange: () => this.hurry(),
+    });
   }
 
   /** Returns the last known position while the engine reopens, because status reporting must not fail. */
@@ -75,6 +87,10 @@ export class FollowerApply implements LocalApply {
 
   get problem(): unknown {
     return this.#problem;
+  }
+
+  get isLimited(): boolean {
+    return this.#loop?.isLimited === true;
   }
 
   setDelay(delayMs: number): void {
@@ -115,12 +131,10 @@ export class FollowerApply implements LocalApply {
       apply,
       applied: applied(),
       delayMs: this.#delayMs,
+      limit: this.limit,
       clock,
-      onApplied: () => {
-        for (const listener of this.#listeners) listener();
-        this.#wake();
-      },
-      onRest: () => this.#wake(),
+      onApplied: () => this.#notify(),
+      onRest: () => (this.isLimited ? this.#notify() : this.#wake()),
       onFailed: error => this.#failed(error),
     });
   }
@@ -138,7 +152,13 @@ export class FollowerApply implements LocalApply {
     const loop = this.#loop;
     this.#loop = null;
     this.#isFrozen = false;
+    this.limit.forget();
     await loop?.close();
+    this.#wake();
+  }
+
+  #notify(): void {
+    for (const listener of this.#listeners) listener();
     this.#wake();
   }
 

@@ -110,3 +110,6 @@ export const followerApplyGatherMsMax = 250;
 export const followerApplySlotMs = 50;
 /** Callers waiting for a standby to catch up. */
 export const catchUpWaitersMax = 64;
+/** A member of a group that holds log back asks the other members this often, and up to the maximum while they stand still. */
+export const groupPollMs = 25;
+export const groupPollMsMax = 500;

@@ -519,7 +519,8 @@ export class StandbyPuller {
 
   #isHere(lsn: Lsn): boolean {
     const flushed = this.#options.log.state().end.lsn;
-    return flushed >= lsn && (this.#options.apply?.applied.lsn ?? flushed) >= lsn;
+    const { apply } = this.#options;
+    return flushed >= lsn && ((apply?.applied.lsn ?? flushed) >= lsn || apply?.isLimited === true);
   }
 
   #settleWaiters(): void {

@@ -109,7 +109,7 @@ export class SysClient implements SysStore {
   }
 
   startState(id: TenantId): Promise<TenantStartState> {
-    return this.#ask('unitState', [id, true]);
+    return this.#ask('unitState', [id, true, true]);
   }
 
   setRestoreSource(id: TenantId, source: StoredRestoreSource | null): Promise<void> {

@@ -69,6 +69,8 @@ export const sysMigrations: readonly (readonly string[])[] = [
  * newer schema, and refuse to lead the sys tenant.
  */
 export const enrolledVersion = 1_000;
+/** The same while a tenant of the site belongs to a group, whose members those releases would promote one by one. */
+export const groupsVersion = 1_001;
 
 /**
  * Tables that earlier releases can ignore. They do not raise the version, so a server that is not upgraded yet can still lead

@@ -80,12 +80,14 @@ export interface TenantStartState {
   readonly archiveDest: StoredArchiveDest | null;
   /** The site is enrolled for automatic failover, so the leader answers only within the site's lease. */
   readonly needsLease?: true;
+  /** The tenant belongs to a group. */
+  readonly isMember?: true;
 }
 
 /** What a server needs to know of a tenant whose replica it has not opened. */
 export interface RoleSummary extends Pick<RoleRow, 'role' | 'switchoverStatus'> {
   readonly id: TenantId;
-  /** Its commits wait for a standby, or its primary's for it. */
+  /** Its commits wait for a standby, or its primary's or the other members of its group wait for it. */
   readonly isProtected: boolean;
 }
 

@@ -21,8 +21,8 @@ import {
   type StoredHistoryEvent,
 } from './history-table.ts';
 import { followerRoutes, isSameLogin, routeFromJson, routeToJson } from './peer-route.ts';
-import { SysRoleStore } from './role-store.ts';
-import { enrolledVersion, sysAdditions, sysMigrations, tenantTables } from './sys-schema.ts';
+import { markGroups, SysRoleStore, unmarkGroups } from './role-store.ts';
+import { enrolledVersion, groupsVersion, sysAdditions, sysMigrations, tenantTables } from './sys-schema.ts';
 import { type SysRow, SysSession } from './sys-session.ts';
 import type {
   KnownFollower,
@@ -75,8 +75,9 @@ export class SysTables implements SysStore {
     const session = new SysSession(engine);
     await session.run('CREATE TABLE IF NOT EXISTS __obs_version (version INTEGER NOT NULL)');
     const [row] = await session.query(
-      'SELECT max(version) AS version FROM __obs_version WHERE version <> ?',
+      'SELECT max(version) AS version FROM __obs_version WHERE version NOT IN (?, ?)',
       enrolledVersion,
+      groupsVersion,
     );
     const version = Number(row?.['version'] ?? 0);
     if (version > sysMigrations.length) {
@@ -142,26 +143,33 @@ export class SysTables implements SysStore {
   }
 
   async removeTenant(id: TenantId): Promise<void> {
-    await this.#session.transaction(async ({ run }) => {
+    await this.#session.transaction(async statements => {
       for (const table of tenantTables) {
-        await run(`DELETE FROM ${table} WHERE ${table === '__obs_tenant' ? 'id' : 'tenant_id'} = ?`, id);
+        await statements.run(
+          `DELETE FROM ${table} WHERE ${table === '__obs_tenant' ? 'id' : 'tenant_id'} = ?`,
+          id,
+        );
       }
+      await unmarkGroups(statements);
     });
   }
 
   // --- roles ---
 
   async insertRole(id: TenantId, row: RoleRow): Promise<void> {
-    await this.#session.run(
-      'INSERT OR REPLACE INTO __obs_role (tenant_id, revision, role, switchover_status, epoch, step, row) VALUES (?, ?, ?, ?, ?, ?, ?)',
-      id,
-      row.revision,
-      row.role,
-      row.switchoverStatus,
-      row.epoch,
-      row.step,
-      JSON.stringify(row),
-    );
+    await this.#session.transaction(async statements => {
+      await statements.run(
+        'INSERT OR REPLACE INTO __obs_role (tenant_id, revision, role, switchover_status, epoch, step, row) VALUES (?, ?, ?, ?, ?, ?, ?)',
+        id,
+        row.revision,
+        row.role,
+        row.switchoverStatus,
+        row.epoch,
+        row.step,
+        JSON.stringify(row),
+      );
+      if (row.group !== undefined) await markGroups(statements);
+    });
   }
 
   role(id: TenantId): Promise<RoleRow> {
@@ -170,8 +178,8 @@ export class SysTables implements SysStore {
 
   async roleSummaries(after: TenantId): Promise<readonly RoleSummary[]> {
     const rows = await this.#session.query(
-      `SELECT tenant_id, role, switchover_status, row ->> '$.protection.mode' AS mode FROM __obs_role
-       WHERE tenant_id > ? ORDER BY tenant_id LIMIT ?`,
+      `SELECT tenant_id, role, switchover_status, row ->> '$.protection.mode' AS mode, row ->> '$.group.name' AS grp
+       FROM __obs_role WHERE tenant_id > ? ORDER BY tenant_id LIMIT ?`,
       after,
       roleSummariesMax,
     );
@@ -179,7 +187,7 @@ export class SysTables implements SysStore {
       id: tenantId(Number(row['tenant_id'])),
       role: row['role'] as RoleRow['role'],
       switchoverStatus: row['switchover_status'] as RoleRow['switchoverStatus'],
-      isProtected: (row['mode'] ?? 'maximum-performance') !== 'maximum-performance',
+      isProtected: (row['mode'] ?? 'maximum-performance') !== 'maximum-performance' || row['grp'] !== null,
     }));
   }
 
@@ -201,6 +209,7 @@ export class SysTables implements SysStore {
     ]);
     return {
       ...(isEnrolled ? { needsLease: true } : {}),
+      ...(row.group === undefined ? {} : { isMember: true }),
       epoch: row.epoch,
       recoveryUntilScn: row.recoveryUntilScn,
       restoreSource: source === undefined ? null : this.#openSource(id, source),

@@ -13,6 +13,7 @@ import { overloadMutants } from './overload/mutants.ts';
 import { quietMutants } from './quiet/mutants.ts';
 import type { SwarmName } from './simulators.ts';
 import { logMutants } from './sites/mutants.ts';
+import { tenantGroupMutants } from './tenant-groups/mutants.ts';
 
 const inSwarm = (swarm: SwarmName, ...lists: (readonly Mutant[])[]) =>
   lists.flat().map(mutant => ({ ...mutant, swarm }));
@@ -25,6 +26,7 @@ export const allMutants = [
   ...inSwarm('sites', logMutants),
   ...inSwarm('quiet', quietMutants),
   ...inSwarm('observer', observerMutants),
+  ...inSwarm('tenant-groups', tenantGroupMutants),
   ...inSwarm('idle-archives', idleArchiveMutants),
   // Last, because these simulators leave the process changed.
   ...inSwarm('clusters', clusterMutants),

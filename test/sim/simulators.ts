@@ -47,6 +47,7 @@ export const simulators = {
   protection: async (seed, { trace } = {}) =>
     (await import('./role/protection-run.ts')).runProtection({ seed, trace }),
   observer: async (seed, { trace } = {}) => (await import('./observer/random-run.ts')).runRandom(seed, trace),
+  'tenant-groups': async seed => (await import('./tenant-groups/runs.ts')).runRandom(seed),
   overload: async (seed, { trace } = {}) =>
     new (await import('./overload/world.ts')).OverloadWorld(seed, trace).run(),
   quiet: async (seed, { trace } = {}) => new (await import('./quiet/world.ts')).QuietWorld(seed, trace).run(),

@@ -2,9 +2,15 @@
 import type { DrillOutcome, ReinstateOutcome } from '../../api/rejoin-types.ts';
 import { whyNotFollowing } from '../../api/tenant-batch.ts';
 import { bytesText } from '../../base/quantities.ts';
-import { forEachTenant, type SelectionOptions, selectionOf, withSelection } from '../batch.ts';
+import {
+  forEachTenant,
+  type ManyTenants,
+  type SelectionOptions,
+  selectionOf,
+  withSelection,
+} from '../batch.ts';
 import type { CliCommand } from '../cli-command.ts';
-import { type CommonOptions, withTarget } from '../command.ts';
+import { type CommandContext, type CommonOptions, withTarget } from '../command.ts';
 import { exitCodes, usageError } from '../exit-codes.ts';
 import { type SourceGiven, sourceText } from '../source-text.ts';
 
@@ -35,17 +41,7 @@ export function addRejoin(program: CliCommand): void {
           return exitCodes.done;
         }
         if (isGiven) throw usageError('--from names the primary of one tenant only');
-        return forEachTenant({ api, output }, selection, async info => {
-          const { name, role, writesRefused, settling } = info;
-          // An old primary that has just restarted does not know yet that it was replaced.
-          if (role === 'PRIMARY' && writesRefused === null && !settling)
-            return { state: 'skipped', detail: 'it is the primary' };
-          const reason = whyNotFollowing(info);
-          if (reason !== null) return { state: 'skipped', detail: reason };
-          const outcome = await api.call('reinstate', { name, ...input });
-          const state = outcome.action === 'none' ? 'skipped' : input.planOnly ? 'planned' : 'done';
-          return { state, detail: reinstateLines(outcome, input.planOnly).join('; '), ...outcome };
-        });
+        return reinstateMany({ api, output }, selection, input.planOnly);
       },
     );
 
@@ -68,15 +64,41 @@ export function addRejoin(program: CliCommand): void {
           output.result({ ok, tenant: name, ...outcome }, lines.join('\n  '));
           return ok ? exitCodes.done : exitCodes.incomplete;
         }
-        return forEachTenant({ api, output }, selection, async ({ name, role }) => {
-          if (role === 'PRIMARY') return { state: 'skipped', detail: 'it is the primary' };
-          const outcome = await api.call('drill', { name, checks });
-          const failures = outcome.checks.filter(({ passed }) => !passed).map(checkText);
-          const detail = [drillText(outcome), ...failures].join('; ');
-          return { state: hasPassed(outcome) ? 'done' : 'incomplete', detail, ...outcome };
-        });
+        return drillMany({ api, output }, selection, checks);
       },
     );
+}
+
+export function reinstateMany(
+  { api, output }: CommandContext,
+  selection: ManyTenants,
+  planOnly: boolean,
+): Promise<number> {
+  return forEachTenant({ api, output }, selection, async info => {
+    const { name, role, writesRefused, settling } = info;
+    // An old primary that has just restarted does not know yet that it was replaced.
+    if (role === 'PRIMARY' && writesRefused === null && !settling)
+      return { state: 'skipped', detail: 'it is the primary' };
+    const reason = whyNotFollowing(info);
+    if (reason !== null) return { state: 'skipped', detail: reason };
+    const outcome = await api.call('reinstate', { name, planOnly });
+    const state = outcome.action === 'none' ? 'skipped' : planOnly ? 'planned' : 'done';
+    return { state, detail: reinstateLines(outcome, planOnly).join('; '), ...outcome };
+  });
+}
+
+export function drillMany(
+  { api, output }: CommandContext,
+  selection: ManyTenants,
+  checks: string[],
+): Promise<number> {
+  return forEachTenant({ api, output }, selection, async ({ name, role }) => {
+    if (role === 'PRIMARY') return { state: 'skipped', detail: 'it is the primary' };
+    const outcome = await api.call('drill', { name, checks });
+    const failures = outcome.checks.filter(({ passed }) => !passed).map(checkText);
+    const detail = [drillText(outcome), ...failures].join('; ');
+    return { state: hasPassed(outcome) ? 'done' : 'incomplete', detail, ...outcome };
+  });
 }
 
 function reinstateLines(outcome: ReinstateOutcome, isPlan: boolean): string[] {

@@ -2,10 +2,12 @@
  * `obstandby switchover|failover|resume|rollback`: role changes. Each step is shown as it runs, and an interrupted
  * change can be resumed.
  */
+import type { GroupOutcome } from '../../api/group-types.ts';
 import type { OperationInput, OperationName, OperationResult } from '../../api/operations.ts';
 import type { BatchReport } from '../../api/site-types.ts';
+import { matchesGlob } from '../../api/tenant-batch.ts';
 import type { StepReport } from '../../api/tenant-types.ts';
-import { isObError, ObError } from '../../base/errors.ts';
+import { isObError, ObError, reviveError } from '../../base/errors.ts';
 import type { ApiClient } from '../../client/api-client.ts';
 import { certificateText } from '../../client/certificate-text.ts';
 import { failedSteps } from '../../client/failed-steps.ts';
@@ -20,7 +22,13 @@ import {
   withSelection,
 } from '../batch.ts';
 import type { CliCommand } from '../cli-command.ts';
-import { type CommandContext, type CommonOptions, nullOnObError, withTarget } from '../command.ts';
+import {
+  type CommandContext,
+  type CommonOptions,
+  nullOnObError,
+  type ServerCommand,
+  withTarget,
+} from '../command.ts';
 import { exitCodes, usageError } from '../exit-codes.ts';
 import { stepText } from '../output.ts';
 import { durationMs } from '../times.ts';
@@ -71,7 +79,7 @@ async function changeRoles(
 
 type RoleOptions = CommonOptions & SelectionOptions & { readonly plan?: boolean };
 
-interface FailoverFlags extends RoleOptions {
+export interface FailoverFlags extends RoleOptions {
   readonly maxLag?: string;
   readonly force?: boolean;
   readonly primaryDown?: boolean;
@@ -80,7 +88,20 @@ interface FailoverFlags extends RoleOptions {
   readonly certificate?: boolean;
 }
 
-const guardsOf = (flags: FailoverFlags) => ({
+export const withFailoverOptions = (command: ServerCommand): ServerCommand =>
+  command
+    .option('--max-lag <time>', 'refuse if more than this much data could be lost, e.g. 2s')
+    .option(
+      '--primary-down',
+      'assert that the primary is dead: proceed even if something responds at its address',
+    )
+    .option('--skip-archive', 'proceed even if the archive cannot be read or fenced')
+    .option('--discard-unapplied', 'proceed even if received log could not be applied, and lose that log')
+    .option('--force', 'skip every check: the three above, --max-lag, and those of a sealed or fenced site')
+    .option('--plan', 'run the checks, list the steps and show the possible loss without changing anything')
+    .option('--certificate', 'print the loss certificate of the last failover');
+
+export const guardsOf = (flags: FailoverFlags) => ({
   maxLagMs: flags.maxLag === undefined ? null : durationMs(flags.maxLag),
   force: flags.force === true,
   // Left out when empty, because a server of an earlier release refuses the field.
@@ -119,16 +140,32 @@ export function addRoleChanges(program: CliCommand): void {
             options.toStandby === true
               ? (['switchover-to-standby', 'PRIMARY'] as const)
               : (['switchover-to-primary', 'STANDBY'] as const);
-          return forEachTenant({ api, output }, selection, async ({ name, role, switchoverStatus }) => {
-            if (role !== from && switchoverStatus === 'NORMAL')
-              return { state: 'skipped', detail: `already ${role}` };
-            const steps = await changeRole(api, operation, { name, verify: planOnly }, () => {});
-            const failed = failedSteps(steps).map(stepText);
-            return {
-              state: planOnly ? 'planned' : failed.length > 0 ? 'incomplete' : 'done',
-              detail: failed.join('; '),
-            };
-          });
+          const groups = new Map<string, Promise<GroupOutcome>>();
+          const withGroup = async (group: string, name: string): Promise<readonly StepReport[]> => {
+            const kind = from === 'PRIMARY' ? 'to-standby' : 'to-primary';
+            const run = groups.get(group) ?? api.call('group-role-change', { name: group, kind, planOnly });
+            groups.set(group, run);
+            const own = (await run).members.find(member => member.tenant === name);
+            if (own?.error !== undefined) throw reviveError(own.error);
+            return own?.steps ?? [];
+          };
+          return forEachTenant(
+            { api, output },
+            selection,
+            async ({ name, role, switchoverStatus, group }) => {
+              if (role !== from && switchoverStatus === 'NORMAL')
+                return { state: 'skipped', detail: `already ${role}` };
+              const steps =
+                group?.members.every(member => matchesGlob(selection.pattern, member)) === true
+                  ? await withGroup(group.name, name)
+                  : await changeRole(api, operation, { name, verify: planOnly }, () => {});
+              const failed = failedSteps(steps).map(stepText);
+              return {
+                state: planOnly ? 'planned' : failed.length > 0 ? 'incomplete' : 'done',
+                detail: failed.join('; '),
+              };
+            },
+          );
         }
         const { name } = selection;
         if (options.toStandby === true || options.toPrimary === true) {
@@ -156,17 +193,7 @@ export function addRoleChanges(program: CliCommand): void {
       },
     );
 
-  withSelection(withTarget(program.command('failover')))
-    .option('--max-lag <time>', 'refuse if more than this much data could be lost, e.g. 2s')
-    .option(
-      '--primary-down',
-      'assert that the primary is dead: proceed even if something responds at its address',
-    )
-    .option('--skip-archive', 'proceed even if the archive cannot be read or fenced')
-    .option('--discard-unapplied', 'proceed even if received log could not be applied, and lose that log')
-    .option('--force', 'skip every check: the three above, --max-lag, and those of a sealed or fenced site')
-    .option('--plan', 'run the checks, list the steps and show the possible loss without changing anything')
-    .option('--certificate', 'print the loss certificate of the last failover')
+  withFailoverOptions(withSelection(withTarget(program.command('failover'))))
     .description('Promote this standby after the primary has failed, and report what was lost')
     .examples(
       'failover orders --max-lag 2s --config site-b.yaml',

@@ -193,6 +193,7 @@ function detailText(info: JudgedTenant, cluster: ClusterInfo): string {
     ['database', `applied to LSN ${info.applied.lsn}, durable to LSN ${info.applied.checkpointLsn}`],
     ['SCN', `sync ${info.syncScn}, replayable ${info.replayableScn}, readable ${info.readableScn}`],
   ];
+  if (info.group !== undefined) lines.push(['group', `${info.group.name}: ${info.group.members.join(', ')}`]);
   if (info.protection !== undefined) lines.push(['protection', protectionText(info.protection)]);
   if (info.placement !== null) {
     const { locality, previousLocality, primaryZone, leader } = info.placement;

@@ -14,7 +14,7 @@ import type { NodeId, TenantId } from '../../base/scalars.ts';
 import type { ReplicaSpec } from '../../replica/local-replicas.ts';
 import { type CopyRequest, copyResultSchema, type TenantPlace } from '../../replica/provisioner.ts';
 import type { ReinstateResponse, RewindResponse } from '../../replica/rejoin/reinstater.ts';
-import { newPrimaryRow, type TenantRole } from '../../role/row.ts';
+import { holdsWrites, newPrimaryRow, type TenantRole } from '../../role/row.ts';
 import { isOtherServer } from '../../rpc/leader-calls.ts';
 import { parseBody } from '../../rpc/node-body.ts';
 import type { StoredTenant } from '../../sys/sys-store.ts';
@@ -323,6 +323,24 @@ export class RootTenants {
       return info.role === 'PRIMARY' ? info.followers.some(({ connected }) => connected) : !info.settling;
     });
     return info;
+  }
+
+  /** A standby that is lost may be dropped by force, and created again. Throws OBS_GROUP_REFUSED. */
+  async refuseMember({ id, name, status }: StoredTenant, force: boolean): Promise<void> {
+    if (status !== 'NORMAL' || id === sysTenant.id) return;
+    const row = await this.#context.options.tenants.role(id).catch((error: unknown) => {
+      if (isObError(error, 'OBS_SERVER_TENANT_NO_ROLE')) return null;
+      throw error;
+    });
+    if (row?.group === undefined || (force && !holdsWrites(row))) return;
+    const group = row.group.name;
+    const next = `run obstandby group drop ${group} at the primary site${holdsWrites(row) ? '' : ', or add --force'}`;
+    throw new ObError('OBS_GROUP_REFUSED', {
+      what: `drop ${name} from`,
+      group,
+      why: 'the other members depend on it',
+      next,
+    });
   }
 
   async dropTenant(tenant: StoredTenant): Promise<void> {

@@ -4,6 +4,7 @@ import type { Clock } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/logger.ts';
 import type { Random } from '../../platform/random.ts';
 import type { NewEvent } from '../events/event-log.ts';
+import type { GroupControl } from '../group/group-control.ts';
 import type { Pairing } from '../site/site-store.ts';
 import type { FailoverStore } from './failover-store.ts';
 import type { ObserverLink, ObserverRoute } from './observer-link.ts';
@@ -18,6 +19,7 @@ export interface FailoverPorts {
   readonly site: { readonly id: string; readonly name: string };
   readonly store: FailoverStore;
   readonly operations: ServerOperations;
+  readonly changeGroup: GroupControl['change'];
   /** Whether this leadership of the sys tenant is inside its lease. */
   readonly leads: () => boolean;
   readonly pairings: () => readonly Pairing[];

@@ -1,5 +1,7 @@
 /** The work on tenants that follows a revocation: promoting them here, and reinstating them at the site that was replaced. */
+import type { GroupOutcome } from '../../api/group-types.ts';
 import { outcomeSummary, runBatch, type TenantOutcome } from '../../api/tenant-batch.ts';
+import { reviveError } from '../../base/errors.ts';
 import {
   type AutomaticOrder,
   blocksReturn,
@@ -7,8 +9,9 @@ import {
   isMidFailover,
   planFailover,
 } from '../../role/observer/eligibility.ts';
+import { isMember } from '../../role/group/membership.ts';
 import type { SiteCore } from '../../role/observer/site-core.ts';
-import type { RoleRow } from '../../role/row.ts';
+import { holdsWrites, type RoleRow } from '../../role/row.ts';
 import { promotionsParallel, reinstatementsParallel } from './limits.ts';
 import type { FailoverPorts } from './ports.ts';
 
@@ -58,11 +61,37 @@ export async function promoteTenants(
       )
     : [];
   const due = [...rows.filter(isMidFailover), ...starting];
-  return forEach(ports, due, promotionsParallel, ({ tenant, incarnation, operation }) => {
-    if (operation?.kind === 'undo-activate') return operations.resume(tenant);
-    const automatic: AutomaticOrder = { ...terms, generation, waiver: core.waivers.of(incarnation) };
-    const guards = { maxLagMs: null, force: false, overrides: ['primary', 'archive'] } as const;
-    return operations.activateStandby(tenant, { ...guards, verify: false, automatic });
+  const guards = { maxLagMs: null, force: false, overrides: ['primary', 'archive'] } as const;
+  const orderFor = ({ incarnation }: RoleRow): AutomaticOrder => ({
+    ...terms,
+    generation,
+    waiver: core.waivers.of(incarnation),
+  });
+  const groups = new Map<string, Promise<GroupOutcome>>();
+  const promoteGroup = (name: string): Promise<GroupOutcome> => {
+    const members = rows.filter(row => row.group?.name === name && isMember(row));
+    // The members that have begun would keep the other site from its lease, so they give up if the rest may not follow.
+    const mayFinish = members.every(
+      row => holdsWrites(row) || (due.includes(row) && row.operation?.kind !== 'undo-activate'),
+    );
+    const automatic = Object.fromEntries(members.map(row => [row.incarnation, orderFor(row)]));
+    return ports.changeGroup({
+      ...guards,
+      name,
+      kind: mayFinish ? 'failover' : 'rollback',
+      planOnly: false,
+      automatic,
+    });
+  };
+  return forEach(ports, due, promotionsParallel, async row => {
+    const { tenant, operation, group } = row;
+    if (group !== undefined) {
+      const outcome = groups.get(group.name) ?? promoteGroup(group.name);
+      groups.set(group.name, outcome);
+      const error = (await outcome).members.find(member => member.tenant === tenant)?.error;
+      if (error !== undefined) throw reviveError(error);
+    } else if (operation?.kind === 'undo-activate') await operations.resume(tenant);
+    else await operations.activateStandby(tenant, { ...guards, verify: false, automatic: orderFor(row) });
   });
 }
 

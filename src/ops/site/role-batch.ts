@@ -11,6 +11,7 @@ import type { Progress, SilentSite, StepReport, TenantInfo } from '../../api/ten
 import { isObError, ObError } from '../../base/errors.ts';
 import type { Clock } from '../../platform/clock.ts';
 import { awakeStatus } from '../awake-status.ts';
+import { type ChangeGroup, type RoleOperations, withGroups } from '../group/batch-operations.ts';
 import { overridesValidMs, probeValidMs } from './limits.ts';
 import type { BatchJournal, SiteStore } from './site-store.ts';
 
@@ -19,6 +20,7 @@ export interface RoleBatchOptions {
   readonly operations: ServerOperations;
   /** Whether nothing responds at the addresses of the tenant's source. */
   readonly isSourceSilent: (tenant: TenantInfo) => Promise<boolean>;
+  readonly changeGroup: ChangeGroup;
   readonly clock: Clock;
 }
 
@@ -34,9 +36,12 @@ export class RoleBatch {
     { readonly startedAt: number; readonly silent: Promise<SilentSite | null> }
   >();
   #running: SiteRoleChange['kind'] | null = null;
+  /** The role changes of the running command, in which a group is one unit. */
+  #roles: RoleOperations;
 
   constructor(options: RoleBatchOptions) {
     this.#options = options;
+    this.#roles = options.operations;
   }
 
   get isRunning(): boolean {
@@ -60,9 +65,12 @@ export class RoleBatch {
   async #run(request: SiteRoleChange, progress: Progress): Promise<RoleChangeOutcome[]> {
     const { store, operations, clock } = this.#options;
     const { kind, pattern, parallel, planOnly } = request;
-    const tenants = selectTenants(await operations.tenants(), pattern);
+    const all = await operations.tenants();
+    const tenants = selectTenants(all, pattern);
+    const stored = await store.roles();
+    const groupOf = ({ tenantId }: TenantInfo): string | null => stored.get(tenantId)?.groupName ?? null;
+    this.#roles = withGroups(operations, this.#options.changeGroup, Map.groupBy(all, groupOf), tenants);
     if (!planOnly && (kind === 'switchover' || kind === 'failover')) {
-      const stored = await store.roles();
       const entries = tenants
         .map(info => (info.roleEpoch === 0 ? { ...info, ...stored.get(info.tenantId) } : info))
         .filter(info => whyNotPromoted(info) === null)
@@ -121,7 +129,7 @@ export class RoleBatch {
       return { state: 'planned', detail: `${kind === 'resume' ? 'start' : 'cancel'} the ${owed.kind}` };
     }
     if (kind === 'rollback') return this.#rollBack(info, owed !== null);
-    const steps = await operations.resume(info.name);
+    const steps = await this.#roles.resume(info.name);
     if (steps.length > 0) return resultFor(info, steps, 'role change completed');
     // Without the epoch that the operator saw, it is unknown whether the command still applies.
     if (journal !== null && entry?.epoch === 0 && whyNotPromoted(info) === null) {
@@ -145,7 +153,7 @@ export class RoleBatch {
   }
 
   async #promote(info: TenantInfo, request: SiteRoleChange): Promise<Result> {
-    const { operations } = this.#options;
+    const operations = this.#roles;
     const { kind, planOnly, maxLagMs, force, overrides } = request;
     const why = whyNotPromoted(info);
     if (why !== null) return skipped(why);
@@ -174,7 +182,7 @@ export class RoleBatch {
 
   async #rollBack({ name, role }: TenantInfo, wasOwed: boolean): Promise<Result> {
     try {
-      return resultOf(await this.#options.operations.rollback(name), 'rolled back');
+      return resultOf(await this.#roles.rollback(name), 'rolled back');
     } catch (error) {
       if (!isObError(error, 'OBS_ROLE_NOTHING_TO_DO')) throw error;
       if (wasOwed) return { state: 'done', detail: 'cancelled before it started' };

@@ -25,7 +25,7 @@ import { type InvitationPorts, Invitations } from './invitations.ts';
 import { listingMax, listingPageMax, standbyPollMs } from './limits.ts';
 import type { RemoteTenant } from './reconcile-core.ts';
 import { Reconciler } from './reconciler.ts';
-import { RoleBatch } from './role-batch.ts';
+import { RoleBatch, type RoleBatchOptions } from './role-batch.ts';
 import { issuedPairing, type Pairing, type SiteStore, withPairing } from './site-store.ts';
 
 /** Dependencies outside this site's root service. */
@@ -38,6 +38,7 @@ export interface SitePorts extends InvitationPorts {
   /** Throws unless an archive can be started there. */
   readonly checkArchive: (location: string) => Promise<void>;
   readonly isSourceSilent: (tenant: TenantInfo) => Promise<boolean>;
+  readonly changeGroup: RoleBatchOptions['changeGroup'];
   /** Ends the replication connections of this user on every server that responds. */
   readonly disconnect: (user: string) => Promise<void>;
   readonly autoFailover?: () => {
@@ -88,7 +89,8 @@ export class SiteControl extends Invitations implements SiteOperations {
   constructor(options: SiteControlOptions) {
     super(options);
     this.#options = options;
-    this.#batch = new RoleBatch({ ...options, isSourceSilent: options.ports.isSourceSilent });
+    const { isSourceSilent, changeGroup } = options.ports;
+    this.#batch = new RoleBatch({ ...options, isSourceSilent, changeGroup });
     this.#reconciler = new Reconciler({ ...options, list: pairing => this.#observe(pairing) });
     this.#reconciler.restart();
   }

@@ -79,6 +79,7 @@ export interface SiteState {
 
 type StoredRole = Pick<TenantInfo, 'role' | 'switchoverStatus' | 'roleEpoch'> & {
   readonly isProtected: boolean;
+  readonly groupName?: string;
 };
 
 const empty: SiteState = {
@@ -117,7 +118,7 @@ export class SiteStore {
   /** By tenant id. Unlike a tenant's status, these are known while it is dormant or has no leader. */
   async roles(): Promise<ReadonlyMap<number, StoredRole>> {
     const rows = await this.#session.query(
-      "SELECT tenant_id, role, switchover_status, epoch, row ->> '$.protection.mode' AS mode FROM __obs_role",
+      "SELECT tenant_id, role, switchover_status, epoch, row ->> '$.protection.mode' AS mode, row ->> '$.group.name' AS grp FROM __obs_role",
     );
     return new Map(
       rows.map(row => [
@@ -127,6 +128,7 @@ export class SiteStore {
           switchoverStatus: row['switchover_status'] as StoredRole['switchoverStatus'],
           roleEpoch: roleEpoch(Number(row['epoch'])),
           isProtected: (row['mode'] ?? 'maximum-performance') !== 'maximum-performance',
+          ...(row['grp'] === null ? {} : { groupName: String(row['grp']) }),
         },
       ]),
     );

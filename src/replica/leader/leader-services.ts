@@ -1,6 +1,6 @@
 /** Creates the leader-only services of a user tenant for one term, and connects them to each other and to the sys tenant. */
 import { must } from '../../base/assert.ts';
-import type { RoleEpoch } from '../../base/scalars.ts';
+import { type RoleEpoch, scn } from '../../base/scalars.ts';
 import type { RoleView } from '../../role/core.ts';
 import { RoleDriver } from '../../role/driver.ts';
 import { wholeEpoch } from '../../role/observer/waivers.ts';
@@ -58,6 +58,8 @@ export class LeaderServices {
     const { name, incarnation } = record;
     this.#options = options;
     this.#stored = stored;
+    // A member applies nothing until its row has been read.
+    replica.apply.limit.set(stored.isMember === true ? { scn: scn(0), members: [] } : null);
     this.#link = new PeerLink({ host, localTenant: name, incarnation });
     this.#peers = this.#createPeers();
     const present = () => host.followers(incarnation);
@@ -69,6 +71,7 @@ export class LeaderServices {
       releases: this.releases,
       role: () => this.#started.promise,
       delayMs: () => this.pull.delayMs,
+      hasGroups: () => host.groups?.().olderServer() === null,
     });
     const pull = this.#createPull();
     this.pull = pull;
@@ -163,7 +166,9 @@ export class LeaderServices {
       routesTo: address => this.#routesTo(address),
       onStatus: () => host.routeChanged?.(record.id),
       onEpoch: epoch => void this.#reportEpoch(epoch),
-      isProtecting: () => this.#row !== null && protectionOf(this.#row).mode !== 'maximum-performance',
+      isProtecting: () =>
+        this.#row !== null &&
+        (protectionOf(this.#row).mode !== 'maximum-performance' || this.#row.group !== undefined),
       onSourceAwake: () => queueMicrotask(() => this.#role?.sourceAwake()),
       onConnected: connection => this.standbyProtection.follow(connection),
     });

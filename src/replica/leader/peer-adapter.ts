@@ -3,6 +3,7 @@ import { publicLocation } from '../../archive/store/location.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import { controlTextLengthMax } from '../../base/limits.ts';
 import { wroteHistory } from '../../role/fence.ts';
+import { definitionOf } from '../../role/group/membership.ts';
 import type { PeerIdentity, PeerTenant } from '../../standby/network/peer-tenant.ts';
 import type { PeerRoute } from '../../sys/peer-route.ts';
 import { forkPagesOp } from '../rejoin/fork-state.ts';
@@ -46,17 +47,24 @@ export function peerAdapter(leader: TenantLeader, options: TenantLeaderOptions):
           row.sealed === null
             ? null
             : { ...row.sealed.position, epoch: row.sealed.epoch, operationId: row.sealed.operationId },
-        // This field is lazy because only a login or a description reads it. Every chunk reads the others.
+        // These fields are lazy because only a login or a description reads them. Every chunk reads the others.
+        get group() {
+          return row.group && definitionOf(row.group);
+        },
         get archive() {
           return archivedTo(leader)?.slice(0, controlTextLengthMax) ?? null;
         },
       };
     },
-    // A peer that logged in before this leadership ended must look for the next leader.
-    refusal: () =>
-      leader.isClosed
-        ? new ObError('OBS_PEER_NOT_READY', { tenant: record.name, why: 'its leader is changing' })
-        : role.view().logRefused,
+    refusal: ({ lacksGroups, cluster: site }) => {
+      const tenant = record.name;
+      // A peer that logged in before this leadership ended must look for the next leader.
+      if (leader.isClosed)
+        return new ObError('OBS_PEER_NOT_READY', { tenant, why: 'its leader is changing' });
+      const { row, logRefused } = role.view();
+      if (lacksGroups !== true || row.group === undefined) return logRefused;
+      return new ObError('OBS_GROUP_RELEASE_OLDER', { tenant, group: row.group.name, site });
+    },
     quiet: {
       revision: () => leader.quietRevision(),
       closedScn: () => leader.closedScn(),

@@ -9,6 +9,7 @@ import type { LogAccess } from '../../base/log-access.ts';
 import type { Lsn, MonoMs } from '../../base/scalars.ts';
 import type { Timer } from '../../platform/clock.ts';
 import type { RoleDriver } from '../../role/driver.ts';
+import { definitionOf, isSameGroup } from '../../role/group/membership.ts';
 import { standbyWaitSlackMs } from '../../role/limits.ts';
 import { type Position, PrimaryCore } from '../../role/protection/primary-core.ts';
 import {
@@ -55,6 +56,7 @@ export class PrimaryProtection implements ReplyHold {
   #held: Held[] = [];
   #tick: (Timer & { readonly ms: number }) | null = null;
   #slowdown: Timer | null = null;
+  #groupChanges = 0;
   #isStoring = false;
   #isWaiving = false;
   #closed = false;
@@ -96,6 +98,7 @@ export class PrimaryProtection implements ReplyHold {
   observe(row: RoleRow): void {
     const { host, log } = this.#options;
     const isNewEpoch = row.opening?.epoch !== this.#row.opening?.epoch;
+    if (!isSameGroup(row.group, this.#row.group)) this.#groupChanges += 1;
     this.#row = row;
     if (isNewEpoch || row.fenced !== null) this.#refuseAll();
     if (isNewEpoch) {
@@ -284,12 +287,13 @@ export class PrimaryProtection implements ReplyHold {
       maxLagMs,
       timeoutMs,
       epoch: this.#row.epoch,
+      ...(this.#row.group && { group: definitionOf(this.#row.group) }),
       isChosen: holdsWrites(this.#row) && mode !== 'maximum-performance' && isSameStandby(standby, chosen),
     };
   }
 
   #stateFor(standby: StandbyId): string {
-    return `${this.#leader} ${this.#core.record.version} ${this.level} ${this.#core.grantsTo(standby)}`;
+    return `${this.#leader} ${this.#core.record.version} ${this.level} ${this.#core.grantsTo(standby)} ${this.#groupChanges}`;
   }
 
   #refuseAll(): void {

@@ -5,6 +5,7 @@
 import { z } from 'zod';
 import { controlTextLengthMax } from '../../base/limits.ts';
 import { roleEpoch } from '../../base/scalars.ts';
+import { groupDefinition } from '../../codec/peer-message.ts';
 
 export const protectionOp = 'protection';
 
@@ -18,6 +19,8 @@ export const protectionRequest = z.object({
   taken: stamp.extend({ state: z.string().max(256) }).nullable(),
   /** Why commits cannot wait for this standby, or null. */
   obstacle: z.string().max(controlTextLengthMax).nullable(),
+  /** Every server of the standby's site runs a release with tenant groups. */
+  hasGroups: z.boolean().optional(),
 });
 export type ProtectionRequest = z.output<typeof protectionRequest>;
 
@@ -32,6 +35,8 @@ export const protectionReply = stamp.extend({
   /** Commits wait for this standby rather than another. */
   isChosen: z.boolean(),
   lease: z.object({ ms: whole, floorLsn: whole }).nullable(),
+  /** The tenant's group, which the standby stores like the setting. */
+  group: groupDefinition.optional(),
   /** Only with automatic failover. */
   promise: z
     .object({

@@ -81,6 +81,7 @@ export class RoleTarget implements LocalTenant {
       appliedLsn,
       replayableScn: readableScn,
       currentScn: this.#pull.closed(this.#replica.apply.applied).scn,
+      closedScn: this.#pull.closed(end).scn,
       applyProblem: this.#applyProblem(),
       pullProblem: this.#replica.damage?.message ?? this.#pull.problem(),
       writable: this.writable,
@@ -151,9 +152,17 @@ export class RoleTarget implements LocalTenant {
     // Apply all received log that no delay holds back, because a failover truncates after the applied log.
     const { apply } = this.#replica;
     await this.#term.race(apply.idle());
-    // Delayed log stays unapplied, however old it becomes meanwhile.
-    if (apply.delayMs > 0) await apply.freeze();
+    // Log that is held back stays unapplied, however old it becomes meanwhile and however far its group gets.
+    if (apply.delayMs > 0 || apply.limit.isSet) await apply.freeze();
     this.#isBeforeCreation = apply.delayMs > 0 && (await this.#lacksUsers());
+  }
+
+  async applyUntil(until: Scn): Promise<void> {
+    const { apply } = this.#replica;
+    apply.limit.set({ scn: until, members: [] });
+    apply.setDelay(0);
+    apply.start();
+    await this.#term.race(apply.idle());
   }
 
   /** The first commit of every tenant creates its users. */

@@ -1,6 +1,6 @@
 /**
- * The standby's side of the protection modes: polls the source on the pull's connection, copies the setting into the role
- * row and keeps the lease by which a failover certifies zero loss.
+ * The standby's side of the protection modes: polls the source on the pull's connection, copies the setting and the tenant's
+ * group into the role row, and keeps the lease by which a failover certifies zero loss.
  *
  * Must never confirm a reply before it has replaced the lease and stored the setting.
  */
@@ -9,6 +9,7 @@ import type { LogAccess } from '../../base/log-access.ts';
 import { scnUnlimited } from '../../base/scalars.ts';
 import { sleep, type Timer } from '../../platform/clock.ts';
 import type { RoleDriver } from '../../role/driver.ts';
+import { isSameGroup } from '../../role/group/membership.ts';
 import { copyOfReply, type ProtectionLevel, protectionOf } from '../../role/protection/record.ts';
 import type { HeldLease } from '../../role/protection/verdict.ts';
 import type { PeerConnection } from '../../standby/network/peer-connection.ts';
@@ -29,6 +30,7 @@ export interface StandbyProtectionOptions {
   readonly releases: MemberReleases;
   readonly role: () => Promise<RoleDriver>;
   readonly delayMs: () => number;
+  readonly hasGroups?: () => boolean;
 }
 
 /** What a source of an earlier release answers the poll with. */
@@ -86,7 +88,8 @@ export class StandbyProtection {
       try {
         releases.check().catch(host.onFatal);
         const asked = momentOf(host.clock);
-        const request: ProtectionRequest = { taken, obstacle: this.#obstacle(role) };
+        const hasGroups = this.#options.hasGroups?.();
+        const request: ProtectionRequest = { taken, obstacle: this.#obstacle(role), hasGroups };
         // The source holds the poll until it has news. The subscription notices if the source is gone.
         const parsed = protectionReply.safeParse(
           await connection.control(protectionOp, request, Number.POSITIVE_INFINITY),
@@ -139,6 +142,8 @@ export class StandbyProtection {
     const { end } = this.#options.log.state();
     const change = copyOfReply(role.view().row, setting, this.#lease, end.lsn, reply.promise);
     if (change !== null) await role.command({ kind: 'protection', change });
+    const { group: told = null } = reply;
+    if (!isSameGroup(role.view().row.group, told)) await role.command({ kind: 'membership', told });
   }
 
   #obstacle(role: RoleDriver): string | null {

@@ -59,7 +59,7 @@ export interface StandbyPullOptions {
   /** Returns the routes to a site of this tenant, the likeliest first. Empty if no credential is known. */
   readonly routesTo: (address: string) => Promise<readonly PeerRoute[]>;
   readonly onEpoch: (epoch: RoleEpoch) => void;
-  /** True if the primary's commits wait for this standby. */
+  /** True if the primary's commits, or the other members of a group, wait for this standby. */
   readonly isProtecting?: () => boolean;
   /** Called when the sync status changes. */
   readonly onStatus?: () => void;

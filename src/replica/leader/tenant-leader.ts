@@ -12,12 +12,15 @@ import { must } from '../../base/assert.ts';
 import { ObError } from '../../base/errors.ts';
 import { type Scn, scn } from '../../base/scalars.ts';
 import type { RoleView } from '../../role/core.ts';
+import { type ApplyBound, applyBoundOf, type Membership } from '../../role/group/membership.ts';
 import { isSynchronous } from '../../role/protection/record.ts';
-import { holdsWrites } from '../../role/row.ts';
+import { holdsWrites, type RoleRow } from '../../role/row.ts';
+import { laterScn } from '../../standby/closed-scn.ts';
 import type { PeerTenant } from '../../standby/network/peer-tenant.ts';
 import { joinAddresses, parseSiteAddress } from '../../standby/site-address.ts';
 import type { PeerRoute } from '../../sys/peer-route.ts';
 import type { TenantStartState } from '../../sys/sys-store.ts';
+import type { ReplyHold } from '../../tenant/main/commit-pipeline.ts';
 import type { Leadership } from '../leader-term.ts';
 import { KeepAwake } from './keep-awake.ts';
 import { LeaderServices, type TenantLeaderOptions } from './leader-services.ts';
@@ -33,6 +36,10 @@ const olderCopyCodes: ReadonlySet<string> = new Set(['OBS_ROLE_DATA_OLDER', 'OBS
 export class TenantLeader extends LeaderServices implements Leadership {
   readonly keepAwake: KeepAwake;
   isClosed = false;
+  applyBound: ApplyBound | undefined;
+  /** What a reply waits for, apart from the order of a group. */
+  #hold: ReplyHold | null = null;
+  #group: Membership | undefined;
   readonly #options: TenantLeaderOptions;
   #protection: PrimaryProtection | null = null;
   #shipping: ShippingWatch | null = null;
@@ -69,7 +76,7 @@ export class TenantLeader extends LeaderServices implements Leadership {
     // The role manager reads its row again before it promotes the engine, so no commit can miss this hold.
     const protection = new PrimaryProtection({ host, log, releases, role });
     leader.#protection = protection;
-    replica.replyHold =
+    leader.#hold =
       siteLease === undefined
         ? protection
         : new LeaseHold({
@@ -110,7 +117,7 @@ export class TenantLeader extends LeaderServices implements Leadership {
   }
 
   get owes(): boolean {
-    return this.#isSynchronous || this.#shipping?.isBehind === true;
+    return this.#isSynchronous || this.#group !== undefined || this.#shipping?.isBehind === true;
   }
 
   get closedBy(): ObError | null {
@@ -191,6 +198,7 @@ export class TenantLeader extends LeaderServices implements Leadership {
     else this.#stance = writesRefused === null ? 'serving' : 'closed';
     this.#revision += 1;
     this.#isSynchronous = row.protection !== undefined && isSynchronous(row.protection.mode);
+    this.#followGroup(row);
     this.#options.replica.policyMayChange();
     this.keepAwake.refresh();
     this.protection.observe(row);
@@ -217,6 +225,29 @@ export class TenantLeader extends LeaderServices implements Leadership {
         }
       : null;
     this.archive.serve(archived).catch(this.#options.host.onFatal);
+  }
+
+  /** A member orders its commits with those of the others, and applies no log beyond theirs. */
+  #followGroup(row: RoleRow): void {
+    const { host, replica } = this.#options;
+    const { log } = replica;
+    const { group } = row;
+    this.#group = group;
+    const bound = applyBoundOf(row, log.state().end.scn) ?? undefined;
+    if (JSON.stringify(bound) !== JSON.stringify(this.applyBound)) this.applyBound = bound;
+    replica.apply.limit.set(bound ?? null);
+    const hold = must(this.#hold, 'the hold of a leader that has started');
+    if (group === undefined) {
+      log.scnFloor = null;
+      replica.replyHold = hold;
+      return;
+    }
+    const { clock } = must(host.groups, 'the services of groups')();
+    log.scnFloor = () => laterScn(clock.floor, group.floorScn);
+    replica.replyHold = clock.before(hold, () => {
+      const { accessMode, end } = log.state();
+      return accessMode === 'APPEND' ? end.scn : scn(0);
+    });
   }
 
   /** Logs each cause once, because the restart check repeats every second. */

@@ -62,7 +62,9 @@ async function drill(
     const why = `it needs ${neededBytes} bytes of disk space, and ${freeBytes} are free`;
     throw new ObError('OBS_DRILL_FAILED', { tenant: name, why });
   }
-  const { bytes = null, seconds = null } = tenant.pull.status()?.lag.flush ?? {};
+  // The failover of a group may discard the log that waits for its other members.
+  const kept = tenant.role.view().row.group === undefined ? 'flush' : 'apply';
+  const { bytes = null, seconds = null } = tenant.pull.status()?.lag[kept] ?? {};
   const atRisk = bytes === null || seconds === null ? null : { bytes, ms: Math.round(seconds * 1_000) };
   const closedScn = tenant.replica.scns.readable;
   const started = clock.now();

@@ -131,6 +131,7 @@ export class Reinstater {
       const identity = { tenant: record.name, incarnation: record.incarnation, site: host.siteId };
       await store.insertRole(record.id, {
         ...newStandbyRow(identity, files.epoch, files.openings),
+        ...(files.group && { group: files.group }),
         // Promises that this site has made to others outlast its log.
         ceded: row.ceded,
         cancelled: row.cancelled,

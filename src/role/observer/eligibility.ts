@@ -4,6 +4,7 @@
  * Must never rely on a promise that is waived, or that was made in another epoch or enrolment (X2).
  */
 import { scnUnlimited } from '../../base/scalars.ts';
+import { isMember, missingMembers } from '../group/membership.ts';
 import { possibleHeirs } from '../heir-notice.ts';
 import { protectionOf } from '../protection/record.ts';
 import { holdsWrites, type RoleRow } from '../row.ts';
@@ -92,8 +93,40 @@ export function planFailover(
       stay.push({ row, why: 'this site has several copies of it' });
     else promote.push({ row, maxLossMs: found.maxLossMs });
   }
+  const whole = wholeGroups(rows, promote, terms);
+  stay.push(...whole.stay);
   const isBlocked = terms.enrolment.others === 'block' && stay.length > 0;
-  return { promote, stay, isPossible: promote.length > 0 && !isBlocked };
+  return { promote: whole.promote, stay, isPossible: whole.promote.length > 0 && !isBlocked };
+}
+
+/** A group is promoted only as a whole. Its cut keeps a member's promise only if all members are synchronous. */
+function wholeGroups(
+  rows: readonly RoleRow[],
+  eligible: FailoverPlan['promote'],
+  { enrolment }: FailoverTerms,
+): Pick<FailoverPlan, 'promote' | 'stay'> {
+  const losses = new Map(eligible.map(({ row, maxLossMs }) => [row, maxLossMs]));
+  const groups = Map.groupBy(rows.filter(isMember), ({ group }) => group?.name);
+  const promote: FailoverPlan['promote'][number][] = [];
+  const stay: FailoverPlan['stay'][number][] = [];
+  for (const each of eligible) {
+    const { row } = each;
+    if (row.group === undefined) {
+      promote.push(each);
+      continue;
+    }
+    const { name } = row.group;
+    const members = groups.get(name) ?? [];
+    const ready = members.filter(member => losses.has(member) || isMidFailover(member));
+    const [absent] = isMember(row) ? missingMembers(row.group, ready) : [row.tenant];
+    const isSynchronous = members.every(member => !losses.has(member) || losses.get(member) === 0);
+    if (absent !== undefined)
+      stay.push({ row, why: `member ${absent} of its group ${name} cannot be promoted` });
+    else if (isSynchronous) promote.push(each);
+    else if (enrolment.others === 'promote') promote.push({ row, maxLossMs: null });
+    else stay.push({ row, why: `not all members of its group ${name} are synchronous` });
+  }
+  return { promote, stay };
 }
 
 /**

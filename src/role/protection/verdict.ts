@@ -28,7 +28,7 @@ export interface ProtectionVerdict {
 }
 
 /** The holder counts only this share of a lease, in case its clock is slower than the primary's. */
-const leaseShare = 0.9;
+export const leaseShare = 0.9;
 const discarded = 'the failover discards log that was received but not applied';
 const whileAway =
   "an operator changed the protection or switched over at the primary while this standby was away, or put an older copy of this site's data back";

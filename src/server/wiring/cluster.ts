@@ -4,6 +4,7 @@
  */
 import { z } from 'zod';
 import type { AutoFailoverOperations } from '../../api/auto-failover-types.ts';
+import type { GroupOperations } from '../../api/group-types.ts';
 import type { SiteOperations } from '../../api/site-types.ts';
 import { ObError } from '../../base/errors.ts';
 import type { NodeId, TenantId } from '../../base/scalars.ts';
@@ -53,6 +54,7 @@ export interface ClusterComponentsOptions {
   readonly jobs: JobSettings;
   readonly site: () => SiteOperations;
   readonly autoFailover: () => AutoFailoverOperations;
+  readonly groups: () => GroupOperations;
   readonly tokens: ApiTokens;
   readonly events: EventLog;
   readonly sysIncarnation: string;
@@ -112,6 +114,7 @@ export class ClusterComponents {
         Object.assign(
           new RootHandlers(this.node.root(), { ...options, scheduler: () => this.jobs.scheduler() }),
           this.fleets.operations,
+          options.groups(),
         ),
       tokens: options.tokens,
       events: options.events,

@@ -9,7 +9,7 @@ import type { NewEvent } from '../../ops/events/event-log.ts';
 import { cannotEnable, FailoverControl } from '../../ops/failover/failover-control.ts';
 import { FailoverStore } from '../../ops/failover/failover-store.ts';
 import { controlCallMs } from '../../ops/failover/limits.ts';
-import type { PeerLink } from '../../ops/failover/ports.ts';
+import type { FailoverPorts, PeerLink } from '../../ops/failover/ports.ts';
 import type { SiteControl } from '../../ops/site/site-control.ts';
 import type { TenantHost } from '../../replica/host.ts';
 import { type SiteLease, siteLeaseOps } from '../../replica/site-lease.ts';
@@ -32,6 +32,7 @@ export interface FailoverComponentsOptions {
   readonly calls: NodeCalls;
   readonly box: SecretBox;
   readonly site: () => SiteControl;
+  readonly changeGroup: FailoverPorts['changeGroup'];
   readonly record: (event: NewEvent) => void;
 }
 
@@ -72,6 +73,7 @@ export class FailoverComponents {
       site: { id: host.siteId, name: host.clusterName },
       store,
       operations,
+      changeGroup: this.#options.changeGroup,
       leads,
       record,
       pairings: () => site().pairings,

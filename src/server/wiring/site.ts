@@ -53,6 +53,7 @@ export interface SiteComponentsOptions {
   readonly clusterSecret: string | null;
   readonly record: (event: NewEvent) => void;
   readonly autoFailover: NonNullable<SitePorts['autoFailover']>;
+  readonly changeGroup: SitePorts['changeGroup'];
 }
 
 const listOp = 'list-tenants';
@@ -246,6 +247,7 @@ export class SiteComponents {
       pin,
       record,
       autoFailover: this.#options.autoFailover,
+      changeGroup: this.#options.changeGroup,
       httpUrls: () =>
         node.topology === null
           ? []

@@ -4,6 +4,7 @@
  */
 
 import { join } from 'node:path';
+import type { GroupOutcome } from '../../api/group-types.ts';
 import { addressText, parseAddress } from '../../base/address.ts';
 import { must } from '../../base/assert.ts';
 import { isObError, ObError } from '../../base/errors.ts';
@@ -20,6 +21,7 @@ import { auditedCall } from '../../ops/events/audit.ts';
 import { EventLog } from '../../ops/events/event-log.ts';
 import { watchLeaderChanges } from '../../ops/events/leader-changes.ts';
 import { roleEvents } from '../../ops/events/role-events.ts';
+import type { GroupRequest } from '../../ops/group/group-control.ts';
 import { TenantHandlers } from '../../ops/tenant-handlers.ts';
 import type { Transfers } from '../../ops/transfer-routes.ts';
 import { sleep } from '../../platform/clock.ts';
@@ -57,6 +59,7 @@ import type { TenantEngine } from '../../tenant/engine.ts';
 import type { ClusterIdentity } from '../cluster-identity.ts';
 import { ClusterComponents } from './cluster.ts';
 import { FailoverComponents } from './failover.ts';
+import { GroupComponents } from './groups.ts';
 import { SiteComponents } from './site.ts';
 import { composeRejoin } from './rejoin.ts';
 import type { ServerConfig } from '../config/schema.ts';
@@ -89,6 +92,7 @@ export class TenantComponents {
   readonly control: ClusterComponents;
   readonly site: SiteComponents;
   readonly failover: FailoverComponents;
+  readonly groups: GroupComponents;
   /** what this server's own replicas do and tell */
   readonly local: TenantHandlers;
   /** null on a standalone server */
@@ -125,6 +129,7 @@ export class TenantComponents {
     this.host = {
       ...options.host,
       siteLease: this.#lease,
+      groups: () => this.groups,
       dataDirectory: config.dataDirectory,
       takeovers: new TaskLimiter(takeoversAtOnceMax),
       returns: new TaskLimiter(returnsAtOnceMax),
@@ -203,7 +208,17 @@ export class TenantComponents {
     });
     this.control = this.#makeControl(calls, address);
     const { node, operations } = this.control;
+    this.groups = new GroupComponents({
+      host: this.host,
+      registry: this.registry,
+      cluster: this.control,
+      calls,
+      servers: () => directory.cluster?.servers ?? [],
+    });
+    const changeGroup = (request: GroupRequest): Promise<GroupOutcome> =>
+      this.groups.control().change(request);
     this.site = new SiteComponents({
+      changeGroup,
       host: this.host,
       registry: this.registry,
       node,
@@ -217,6 +232,7 @@ export class TenantComponents {
       autoFailover: () => this.failover.control(),
     });
     this.failover = new FailoverComponents({
+      changeGroup,
       host: this.host,
       lease: this.#lease,
       node,
@@ -279,6 +295,7 @@ export class TenantComponents {
       return log?.state().proposalId === parts.epoch && log.holdsLease();
     };
     try {
+      stops.push(this.groups.lead(parts.engine));
       // The site's lease must not lapse while this server opens its replicas.
       stops.push(await this.failover.lead(parts.engine, leads));
       await parts.replicasOpened();
@@ -356,6 +373,7 @@ export class TenantComponents {
       jobs: config.jobs,
       site: () => this.site.control(),
       autoFailover: () => this.failover.control(),
+      groups: () => this.groups.control().operations,
       tokens: this.tokens,
       events: this.events,
       sysIncarnation: `sys-${directory.siteId}`,

@@ -2,7 +2,7 @@
 import { protectionName } from '../../api/protection-types.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import type { Cell } from '../../base/cell.ts';
-import type { Scn } from '../../base/scalars.ts';
+import { type Scn, scn } from '../../base/scalars.ts';
 import { scnCell, timeCell } from './scn-cells.ts';
 import { rowPer, yesNo } from './view-columns.ts';
 import type { ViewDefinition, ViewInput } from './view-types.ts';
@@ -32,6 +32,17 @@ const processes = rowPer(input => input.sessions, {
 });
 
 const tenants = (input: ViewInput): readonly TenantInfo[] => input.tenants;
+
+const groupMembers = (input: ViewInput): readonly TenantInfo[] =>
+  input.tenants.filter(({ group }) => group !== undefined);
+
+/** The SCN up to which all members of the tenant's group have come. Unknown while one of them is not reported. */
+const groupScn =
+  (of: (member: TenantInfo) => Scn) =>
+  ({ group }: TenantInfo, input: ViewInput): Cell => {
+    const members = input.tenants.filter(each => each.group?.name === group?.name);
+    return members.length === group?.members.length ? scnCell(scn(Math.min(...members.map(of)))) : null;
+  };
 
 export const tenantViews: readonly ViewDefinition[] = [
   {
@@ -63,6 +74,20 @@ export const tenantViews: readonly ViewDefinition[] = [
       'MAX_LS_ID BIGINT': streamOf,
       'PROTECTION_MODE VARCHAR(64)': tenant => protectionName(tenant.protection?.mode),
       'PROTECTION_LEVEL VARCHAR(64)': tenant => protectionName(tenant.protection?.level),
+    }),
+  },
+  {
+    name: 'DBA_OB_TENANT_GROUPS',
+    sysOnly: true,
+    ...rowPer(groupMembers, {
+      'GROUP_NAME VARCHAR(128)': tenant => tenant.group?.name,
+      'TENANT_ID BIGINT': tenant => tenant.tenantId,
+      'TENANT_NAME VARCHAR(128)': tenant => tenant.name,
+      'TENANT_ROLE VARCHAR(64)': tenant => tenant.role,
+      'SWITCHOVER_STATUS VARCHAR(64)': tenant => tenant.switchoverStatus,
+      'SYNC_SCN BIGINT': tenant => scnCell(tenant.syncScn),
+      'GROUP_SYNC_SCN BIGINT': groupScn(member => member.syncScn),
+      'GROUP_READABLE_SCN BIGINT': groupScn(member => member.readableScn),
     }),
   },
   {

@@ -178,6 +178,7 @@ async function login(
     incarnation: options.incarnation,
     knownEpoch: options.knownEpoch,
     nonce: drawNonce(options.random),
+    hasGroups: true,
     ...(options.mayWait?.() === true ? { mayWait: true } : {}),
   };
   const protocolProblem = (what: string): ObError =>

@@ -350,6 +350,7 @@ export class LogServer {
       user: hello.user,
       knownEpoch: hello.knownEpoch,
       remoteAddress: channel.remoteAddress,
+      ...(hello.hasGroups === true ? {} : { lacksGroups: true }),
     };
     if (hello.incarnation !== null && hello.incarnation !== tenant.incarnation) {
       throw new ObError('OBS_PEER_INCARNATION', {

@@ -22,6 +22,8 @@ export interface PeerIdentity {
   readonly user: string;
   readonly knownEpoch: RoleEpoch;
   readonly remoteAddress: string;
+  /** It runs a release without tenant groups. */
+  readonly lacksGroups?: true;
 }
 
 /** A hot copy of the database file; the tenant engine's snapshot has this shape. */
@@ -46,6 +48,7 @@ export type PeerTenantState = Pick<
   | 'blockBytes'
   | 'sealed'
   | 'archive'
+  | 'group'
 >;
 
 export interface PeerTenant {
@@ -56,9 +59,10 @@ export interface PeerTenant {
   readonly log: (LogReader & LogTailReader) | null;
   state(): PeerTenantState;
   /**
-   * Returns an error if the log and database may not be copied: a newer primary may lack part, or the leader changed.
+   * Returns an error if the log and database may not be copied: a newer primary may lack part, the leader changed, or that
+   * site could split the tenant's group.
    */
-  refusal(): ObError | null;
+  refusal(peer: PeerIdentity): ObError | null;
   /** Without this, subscriptions never go quiet. */
   readonly quiet?: QuietSource;
   /** A standby needs keep-alive entries until the returned function is called. */

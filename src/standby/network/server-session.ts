@@ -200,7 +200,7 @@ export class ServerSession implements FollowerSession {
       }
       await assertContinues(log, message.from, message.proposalHistory, source);
       if (this.#refusal !== null) throw this.#refusal.error;
-      const refusal = tenant.refusal();
+      const refusal = tenant.refusal(peer);
       if (refusal !== null) throw refusal;
     } finally {
       this.#starting = false;
@@ -225,7 +225,7 @@ export class ServerSession implements FollowerSession {
       from: message.from,
       creditBytes: message.creditBytes,
       state: () => tenant.state(),
-      refusal: () => tenant.refusal(),
+      refusal: () => tenant.refusal(peer),
       quiet: tenant.quiet && { source: tenant.quiet, describe: this.#options.describe },
       onClosed: (end, heard) => {
         followers.closedAt(peer, this, end, heard);
@@ -290,7 +290,7 @@ export class ServerSession implements FollowerSession {
         why: 'it is being created or recovered',
       });
     }
-    const refusal = tenant.refusal();
+    const refusal = tenant.refusal(this.#options.peer);
     if (refusal !== null) throw refusal;
     this.#starting = true;
     return tenant.log;

@@ -36,6 +36,8 @@ export const freshCommand = (world: World, kind: RoleCommand['kind'], force = fa
     case 'set-recovery-until':
       return { kind, until: 'cancel' };
     case 'resume':
+    case 'complete':
+    case 'membership':
     case 'rollback':
     case 'leave-restore':
       return { kind };

@@ -182,6 +182,11 @@ export class ModelSite {
     this.modeVersion += 1;
   }
 
+  applyUntil(until: Scn): void {
+    while (this.unapplied > 0 && must(this.log.at(-this.unapplied), 'entry').scn <= until)
+      this.unapplied -= 1;
+  }
+
   flashback(to: Scn): LogPosition {
     if (this.mode !== 'FLASHBACK') throw new ObError('OBS_LOG_NOT_APPENDABLE', { mode: this.mode });
     let length = this.log.length;

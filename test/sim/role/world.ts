@@ -398,6 +398,8 @@ export class World {
         site.restoreSource = effect.parameters[0];
         site.pulling = true;
         return undefined;
+      case 'local.applyUntil':
+        return site.applyUntil(effect.parameters[0]);
       case 'local.caughtUpTo': {
         const [end] = effect.parameters;
         if (site.log.length >= end) return undefined;

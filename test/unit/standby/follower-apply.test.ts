@@ -4,7 +4,12 @@ import type { LogChunk } from '../../../src/base/log-access.ts';
 import { type Lsn, lsn, scn } from '../../../src/base/scalars.ts';
 import { silentLogger } from '../../../src/platform/logger.ts';
 import { FollowerApply } from '../../../src/standby/follower-apply.ts';
-import { applyBytes, applyGatherMs, followerApplyGatherMs } from '../../../src/standby/limits.ts';
+import {
+  applyBytes,
+  applyGatherMs,
+  followerApplyGatherMs,
+  groupPollMsMax,
+} from '../../../src/standby/limits.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import { MemoryClog } from '../../support/memory-clog.ts';
 
@@ -41,6 +46,7 @@ class Rig {
         return { lsn: this.#engine, scn: scn(0) };
       },
       delayMs,
+      completeScn: async () => this.completeScn,
       clock: this.clock,
       logger: silentLogger,
       onFailed: error => this.failures.push(error),
@@ -51,6 +57,7 @@ class Rig {
   }
 
   isEngineClosed = false;
+  completeScn = 0;
 
   recent: () => LogChunk | undefined = () => undefined;
 
@@ -189,3 +196,37 @@ function bound(rig: Rig) {
   const { apply, clock, handed, failures, log } = rig;
   return { apply, clock, handed, failures, log, append: () => rig.append() };
 }
+
+test('a member of a group applies only as far as the others are complete, and asks only while it holds log', async () => {
+  const rig = new Rig();
+  const { apply, handed, log, clock } = rig;
+  const { state } = Object.getPrototypeOf(log);
+  log.state = () => ({ ...state.call(log), accessMode: 'RAW_WRITE' });
+  const pass = async (): Promise<void> => {
+    for (let round = 0; round < 3; round += 1) {
+      clock.advance(groupPollMsMax);
+      await turn();
+      for (const { answer } of handed) answer();
+      await turn();
+    }
+  };
+  const ends = [1, 2].map(() => {
+    clock.advance(1);
+    rig.append();
+    return log.state().end;
+  });
+  apply.limit.set({ scn: scn(0), members: [{ name: 'other', incarnation: 'i' }] });
+  apply.start();
+  await pass();
+  await apply.idle();
+  expect([handed.length, apply.isLimited]).toEqual([0, true]);
+  // A strong read waits for one more answer of the other members.
+  const asOf = clock.wall() + 1;
+  expect(apply.shows(ends[1].lsn, asOf)).toBe(false);
+  rig.completeScn = ends[1].scn - 1;
+  await pass();
+  expect([apply.applied.lsn, apply.shows(ends[1].lsn, asOf)]).toEqual([ends[0].lsn, true]);
+  rig.completeScn = ends[1].scn;
+  await pass();
+  expect([apply.applied.lsn, clock.dueWithin(Number.POSITIVE_INFINITY)]).toEqual([ends[1].lsn, 0]);
+});

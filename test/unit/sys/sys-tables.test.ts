@@ -7,6 +7,8 @@ import { nodeRandom } from '../../../src/platform/random.ts';
 import { newPrimaryRow, type RoleRow } from '../../../src/role/row.ts';
 import type { JournalEntry } from '../../../src/role/steps.ts';
 import { SecretBox } from '../../../src/rpc/secret-box.ts';
+import { GroupTable } from '../../../src/sys/group-table.ts';
+import { runSysCall } from '../../../src/sys/sys-calls.ts';
 import { sysMigrations } from '../../../src/sys/sys-schema.ts';
 import { SysSession } from '../../../src/sys/sys-session.ts';
 import type { SysStore } from '../../../src/sys/sys-store.ts';
@@ -230,4 +232,44 @@ test('the last contacts of many standbys are stored by one statement, and the la
   expect((await store.startState(id)).sourceEnd).toEqual(endAt(8));
   const rows = await new SysSession(engine.engine).query('SELECT tenant_id FROM __obs_source_end');
   expect(rows).toHaveLength(301);
+});
+
+test('the rows of a group change together, and keep earlier releases out until the last has gone', async () => {
+  const { store, engine } = await openStore();
+  const session = new SysSession(engine.engine);
+  const table = new GroupTable(session);
+  const [ids, rows] = [[], []];
+  for (const name of ['orders', 'payments']) {
+    const identity = { incarnation: `i-${name}`, pageBytes: 4096 };
+    const { id } = await store.addTenant({ ...identity, name, createTime: wallMicros(5) });
+    await store.updateTenant(id, { ...identity, status: 'NORMAL' });
+    await store.insertRole(id, newPrimaryRow({ ...identity, tenant: name, site: 'A' }, wallMicros(5)));
+    ids.push(id);
+    rows.push(await store.role(id));
+  }
+  // Release 0.2.0 compares the highest version with its own, and asks for a tenant's state by its id alone.
+  const isRefused = async () =>
+    (await session.query('SELECT max(version) AS top FROM __obs_version'))[0].top > sysMigrations.length;
+  const joining = rows.map(row => ({
+    expected: row,
+    next: { ...row, revision: 2, group: { name: 'shop' } },
+    journal: [],
+  }));
+
+  expect(await table.store([joining[0], { ...joining[1], expected: { ...rows[1], revision: 9 } }])).toBe(
+    false,
+  );
+  expect([await table.rows(null), await isRefused()]).toEqual([[], false]);
+
+  expect(await table.store(joining)).toBe(true);
+  expect([await table.rows('shop'), await isRefused()]).toEqual([joining.map(({ next }) => next), true]);
+  await expect(runSysCall(store, 'unitState', [ids[0]])).rejects.toThrow('belongs to a group');
+  expect(await runSysCall(store, 'unitState', [ids[0], true, true])).toMatchObject({ isMember: true });
+  await (await SysTables.open(engine.engine, new SecretBox(key, nodeRandom))).close();
+
+  await table.store([{ expected: joining[0].next, next: { ...rows[0], revision: 3 }, journal: [] }]);
+  expect(await isRefused()).toBe(true);
+  await store.removeTenant(ids[1]);
+  expect(await isRefused()).toBe(false);
+  await table.close();
 });

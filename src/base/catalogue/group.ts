@@ -1,0 +1,21 @@
+/** Errors of tenant groups. */
+import type { CatalogueRow } from '../error-kind.ts';
+
+export const groupErrors = {
+  OBS_GROUP_MEMBER: {
+    message: 'tenant {tenant} belongs to group {group}, whose members have one role',
+    hint: 'Run the command for the whole group: obstandby group {command} {group}',
+  },
+  OBS_GROUP_UNKNOWN: {
+    message: "this site has no group named '{group}'",
+    hint: 'List the groups with obstandby group list.',
+  },
+  OBS_GROUP_REFUSED: {
+    message: 'cannot {what} group {group}: {why}',
+    hint: 'Next: {next}',
+  },
+  OBS_GROUP_RELEASE_OLDER: {
+    message: 'tenant {tenant} belongs to group {group}, and site {site} runs a release without groups',
+    hint: 'Upgrade every server of that site, or run obstandby group drop {group} at the primary.',
+  },
+} as const satisfies Record<string, CatalogueRow>;

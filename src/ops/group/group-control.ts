@@ -1,0 +1,330 @@
+/**
+ * The operations on tenant groups, and the driver of `role/group/role-change.ts`. Runs while this server leads the root service,
+ * and first completes the decisions that an earlier leader stored.
+ */
+import type { GroupOperations, GroupOutcome, GroupRoleChange } from '../../api/group-types.ts';
+import type { InternalCalls, ServerOperations } from '../../api/operations.ts';
+import type { Progress, SilentSite } from '../../api/tenant-types.ts';
+import { isSurvivable, ObError } from '../../base/errors.ts';
+import { type Scn, scn, type TenantId } from '../../base/scalars.ts';
+import { SerialQueue } from '../../base/serial-queue.ts';
+import { isTenantName } from '../../base/tenant-name.ts';
+import { type Clock, sleep } from '../../platform/clock.ts';
+import type { Random } from '../../platform/random.ts';
+import type { CommandResult, RoleCommand } from '../../role/commands.ts';
+import type { Outcome } from '../../role/core.ts';
+import { type ArchiveReach, restorableScn } from '../../role/group/cut.ts';
+import {
+  type GroupDefinition,
+  isSameGroup,
+  membershipOf,
+  withoutGroup,
+} from '../../role/group/membership.ts';
+import {
+  changeGroup,
+  completeDecision,
+  type GroupEffect,
+  type GroupOrder,
+  type GroupProcedure,
+  isDecided,
+} from '../../role/group/role-change.ts';
+import { isPrimaryAtRest } from '../../role/protection/record.ts';
+import type { RoleRow } from '../../role/row.ts';
+import type { GroupTable } from '../../sys/group-table.ts';
+import { Loop } from '../failover/loop.ts';
+import { certificateOf, groupInfo } from './group-info.ts';
+import { recoveryPauseMs, standbyPollMs, standbyWaitMs, storeAttemptsMax } from './limits.ts';
+
+export interface GroupControlOptions {
+  readonly table: Pick<GroupTable, 'rows' | 'tenant' | 'store'>;
+  readonly operations: Pick<ServerOperations, 'tenants' | 'restore' | 'dropTenant'> &
+    Pick<InternalCalls, 'memberCommand' | 'memberStandbys'>;
+  readonly hasNetworkSource: (id: TenantId) => Promise<boolean>;
+  readonly inspectArchive: (location: string) => Promise<ArchiveReach>;
+  /** A server of this site whose release has no groups, or null. */
+  readonly olderServer: () => string | null;
+  readonly reached: (point: string) => void;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly onFatal: (error: unknown) => void;
+}
+
+/** `silent`: see `FailoverOptions`. */
+export type GroupRequest = GroupRoleChange & Pick<GroupOrder, 'automatic'> & { readonly silent?: SilentSite };
+
+const silent: Progress = () => {};
+
+const refused = (what: string, group: string, why: string, next: string): ObError =>
+  new ObError('OBS_GROUP_REFUSED', { what, group, why, next });
+
+export class GroupControl {
+  readonly #options: GroupControlOptions;
+  readonly #recovery: Loop;
+  /** Two creations of one name may have no row in common, so the transaction would not notice the other. */
+  readonly #creations = new SerialQueue();
+
+  readonly operations: GroupOperations = {
+    groups: async name => {
+      const rows = await this.#options.table.rows(name);
+      if (name !== null && rows.length === 0) throw new ObError('OBS_GROUP_UNKNOWN', { group: name });
+      const tenants = rows.length === 0 ? [] : await this.#options.operations.tenants();
+      const byName = new Map(tenants.map(info => [info.name, info]));
+      return [...Map.groupBy(rows, ({ group }) => group?.name).values()].map(each => groupInfo(each, byName));
+    },
+    createGroup: ({ name, members }) => this.#creations.run(() => this.#create(name, members)),
+    dropGroup: ({ name, force }) => this.#drop(name, force),
+    changeGroupRole: (request, progress) => this.change(request, progress),
+    restoreGroup: (request, progress = silent) => this.#restore(request, progress),
+  };
+
+  constructor(options: GroupControlOptions) {
+    this.#options = options;
+    this.#recovery = new Loop(options.clock, () => this.#recover(), options.onFatal);
+    this.#recovery.wake();
+  }
+
+  stop(): void {
+    this.#recovery.stop();
+  }
+
+  async change(request: GroupRequest, progress: Progress = silent): Promise<GroupOutcome> {
+    const { table, random } = this.#options;
+    const { name, kind, planOnly } = request;
+    if (planOnly && (kind === 'resume' || kind === 'rollback'))
+      throw refused(`plan the ${kind} of`, name, 'it has no plan', `see obstandby group show ${name}`);
+    const procedure = changeGroup({ ...request, operationId: random.uuid() });
+    // A decision may be stored although the transaction, or a member, reported an error.
+    const result = await this.#run(name, procedure, progress, request.silent).finally(() =>
+      this.#recovery.wake(),
+    );
+    const rows = !planOnly && (kind === 'failover' || kind === 'resume') ? await table.rows(name) : [];
+    const certificate = certificateOf(rows.filter(({ opening }) => opening?.kind === 'activate'));
+    const members = result.members.map(({ error, ...rest }) => ({
+      ...rest,
+      ...(error && { error: error.toJSON() }),
+    }));
+    return { ...result, members, ...(certificate && { certificate }) };
+  }
+
+  async #recover(): Promise<number | null> {
+    try {
+      const decided = (await this.#options.table.rows(null)).filter(isDecided);
+      const names = new Set(decided.flatMap(({ group }) => group?.name ?? []));
+      await Promise.all([...names].map(name => this.#run(name, completeDecision(name), silent)));
+      return names.size === 0 ? null : recoveryPauseMs;
+    } catch (error) {
+      if (!isSurvivable(error)) throw error;
+      return recoveryPauseMs;
+    }
+  }
+
+  async #run<T>(
+    name: string,
+    procedure: GroupProcedure<T>,
+    progress: Progress,
+    site?: SilentSite,
+  ): Promise<T> {
+    const { table, reached } = this.#options;
+    const perform = async (effect: GroupEffect): Promise<unknown> => {
+      if (effect.kind === 'load') return table.rows(name);
+      if (effect.kind === 'command')
+        return Promise.all(
+          effect.commands.map(({ tenant, command }) => this.#command(tenant, command, progress, site)),
+        );
+      const isStored = await table.store(effect.changes);
+      if (isStored) reached(`group:${effect.what}`);
+      return isStored;
+    };
+    let next = procedure.next();
+    while (next.done !== true) next = procedure.next(await perform(next.value));
+    return next.value;
+  }
+
+  async #command(
+    tenant: string,
+    command: RoleCommand,
+    progress: Progress = silent,
+    site?: SilentSite,
+  ): Promise<Outcome<CommandResult>> {
+    const named: Progress = report => progress({ ...report, step: `${tenant} ${report.step}` });
+    try {
+      return {
+        kind: 'ok',
+        value: await this.#options.operations.memberCommand(tenant, command, site ?? null, named),
+      };
+    } catch (error) {
+      if (!isSurvivable(error)) throw error;
+      return { kind: 'failed', error };
+    }
+  }
+
+  /** Throws the first error, once all members have responded. */
+  async #commandAll(tenants: readonly string[], command: RoleCommand): Promise<void> {
+    for (const outcome of await Promise.all(tenants.map(tenant => this.#command(tenant, command))))
+      if (outcome.kind === 'failed') throw outcome.error;
+  }
+
+  #mustBeValid(what: string, name: string, members: readonly string[]): void {
+    const older = this.#options.olderServer();
+    if (older !== null)
+      throw refused(what, name, `server ${older} runs a release without groups`, 'upgrade that server');
+    if (!isTenantName(name))
+      throw refused(what, name, 'its name is not valid', 'choose a name that a tenant could have');
+    if (new Set(members).size < members.length)
+      throw refused(what, name, 'a member is named twice', 'name each once');
+  }
+
+  async #create(name: string, members: readonly string[], restoredScn?: Scn): Promise<void> {
+    const { table, hasNetworkSource } = this.#options;
+    this.#mustBeValid('create', name, members);
+    const tenants = await Promise.all(members.toSorted().map(member => table.tenant(member)));
+    const rows = tenants.map(({ row }) => row);
+    const told = { name, members: rows.map(({ tenant, incarnation }) => ({ name: tenant, incarnation })) };
+    for (const { tenant, group } of [...rows, ...(await table.rows(name))])
+      if (group !== undefined && !isSameGroup(group, told))
+        throw refused(
+          'create',
+          name,
+          `${tenant} belongs to group ${group.name}`,
+          `run obstandby group drop ${group.name}`,
+        );
+    if (rows.some(({ role }) => role === 'PRIMARY')) return this.#createAtPrimary(told);
+    // A standby of an archive cannot be told by its primary.
+    for (const { id, row } of tenants)
+      if (row.group === undefined && (await hasNetworkSource(id)))
+        throw refused(
+          'create',
+          name,
+          `${row.tenant} is a standby here`,
+          'run the command at the primary site',
+        );
+    await this.#commandAll(members, { kind: 'membership', told, ...(restoredScn && { restoredScn }) });
+  }
+
+  async #createAtPrimary(group: GroupDefinition): Promise<void> {
+    const { name } = group;
+    const members = group.members.map(member => member.name);
+    const { table } = this.#options;
+    const load = async (): Promise<RoleRow[]> => {
+      const rows = await Promise.all(members.map(async member => (await table.tenant(member)).row));
+      const other = rows.find(
+        (row, index) =>
+          !isPrimaryAtRest(row) ||
+          row.incarnation !== group.members[index]?.incarnation ||
+          !isSameGroup(row.group ?? group, group),
+      );
+      if (other === undefined) return rows.filter(row => row.group === undefined);
+      const why = `${other.tenant} is not primary at this site, or is being changed`;
+      throw refused(
+        'create',
+        name,
+        why,
+        `see obstandby status ${other.tenant}; all members must be primary at one site`,
+      );
+    };
+    await load();
+    await this.#awaitStandbys('create', group, null);
+    await this.#update('create', name, load, row => ({ ...row, group: membershipOf(group, scn(0)) }));
+    await this.#commandAll(members, { kind: 'membership' });
+    await this.#awaitStandbys('finish creating', group, name);
+  }
+
+  /** Waits until every standby that a member knows of could join the group or, with `joined`, has. */
+  async #awaitStandbys(
+    what: string,
+    { name, members }: GroupDefinition,
+    joined: string | null,
+  ): Promise<void> {
+    const { operations, clock } = this.#options;
+    const deadline = clock.now() + standbyWaitMs;
+    for (const member of members) {
+      for (;;) {
+        const why = await operations.memberStandbys(member.name, joined);
+        if (why === null) break;
+        const forget = `If that site is gone for good: obstandby standby forget ${member.name} SITE`;
+        if (clock.now() >= deadline)
+          throw refused(what, name, why, `correct that, and repeat the command. ${forget}`);
+        await sleep(clock, standbyPollMs);
+      }
+    }
+  }
+
+  /** Changes the rows in one transaction, and returns them as they were. */
+  async #update(
+    what: string,
+    name: string,
+    load: () => Promise<readonly RoleRow[]>,
+    build: (row: RoleRow) => RoleRow,
+  ): Promise<readonly RoleRow[]> {
+    for (let attempt = 0; attempt < storeAttemptsMax; attempt += 1) {
+      const rows = await load();
+      const changes = rows.map(row => ({
+        expected: row,
+        next: { ...build(row), revision: row.revision + 1 },
+        journal: [],
+      }));
+      if (await this.#options.table.store(changes)) return rows;
+    }
+    throw refused(what, name, 'its members keep changing', 'repeat the command');
+  }
+
+  async #drop(name: string, force: boolean): Promise<void> {
+    const { table, hasNetworkSource } = this.#options;
+    const load = async (): Promise<RoleRow[]> => {
+      const rows = await table.rows(name);
+      if (rows.length === 0) throw new ObError('OBS_GROUP_UNKNOWN', { group: name });
+      for (const { tenant, role, operation, sealed } of force ? [] : rows) {
+        const orForce = 'With --force, its members can end up primary at different sites';
+        if (operation !== null || sealed !== null)
+          throw refused('drop', name, `${tenant} is in a role change`, `finish or undo that. ${orForce}`);
+        if (role !== 'PRIMARY' && (await hasNetworkSource((await table.tenant(tenant)).id)))
+          throw refused(
+            'drop',
+            name,
+            `${tenant} is a standby here`,
+            `run the command at the primary site. ${orForce}`,
+          );
+      }
+      return rows;
+    };
+    const rows = await this.#update('drop', name, load, withoutGroup);
+    // A member that does not respond reads its row with its next leader, or with its next command.
+    await Promise.all(rows.map(({ tenant }) => this.#command(tenant, { kind: 'membership' })));
+  }
+
+  async #restore(
+    { name, members, untilScn: asked }: Parameters<GroupOperations['restoreGroup']>[0],
+    progress: Progress,
+  ): Promise<{ readonly untilScn: Scn }> {
+    const { table, operations, inspectArchive } = this.#options;
+    const names = members.map(member => member.name);
+    this.#mustBeValid('restore', name, names);
+    if ((await table.rows(name)).length > 0)
+      throw refused('restore', name, 'it exists', 'choose another name');
+    const lastScn = restorableScn(await Promise.all(members.map(({ from }) => inspectArchive(from))));
+    const untilScn = scn(asked ?? lastScn);
+    if (untilScn > lastScn)
+      throw refused(
+        'restore',
+        name,
+        `its archives are complete only up to SCN ${lastScn}`,
+        'choose an earlier point',
+      );
+    const restored: string[] = [];
+    try {
+      for (const member of members) {
+        const named: Progress = report => progress({ ...report, step: `${member.name} ${report.step}` });
+        await operations.restore({ ...member, untilScn }, named);
+        restored.push(member.name);
+      }
+      await this.#creations.run(() => this.#create(name, names, untilScn));
+    } catch (error) {
+      // The error of the restore is the one to report. A copy that stays is named by the next attempt.
+      await Promise.allSettled(
+        restored.map(each => operations.dropTenant(each, { force: true, ifExists: true })),
+      );
+      throw error;
+    }
+    return { untilScn };
+  }
+}

@@ -1,0 +1,101 @@
+/** Driver of `role/group/order.ts` for one server: raises the other servers' floors, and holds the replies that wait for that. */
+import { z } from 'zod';
+import { isSurvivable } from '../../base/errors.ts';
+import { type NodeId, type Scn, scn } from '../../base/scalars.ts';
+import type { Clock, Timer } from '../../platform/clock.ts';
+import { clockWaitMs, ScnOrder } from '../../role/group/order.ts';
+import { parseBody } from '../../rpc/node-body.ts';
+import type { NodeCalls } from '../../rpc/node-calls.ts';
+import type { ReplyHold } from '../../tenant/main/commit-pipeline.ts';
+import { memberRequestMs } from '../limits.ts';
+
+const floorOp = 'group.floor';
+const floorBody = z.object({ scn: z.int().min(0).transform(scn) });
+
+export interface GroupClockOptions {
+  readonly clock: Clock;
+  readonly calls: Pick<NodeCalls, 'request' | 'onRequest'>;
+  /** Every other server of the cluster, since any of them may come to lead a member. */
+  readonly others: () => readonly NodeId[];
+  readonly onFatal: (error: unknown) => void;
+}
+
+interface Waiter {
+  readonly scn: Scn;
+  readonly timer: Timer;
+  readonly release: () => void;
+}
+
+export class GroupClock {
+  readonly #options: GroupClockOptions;
+  readonly #order = new ScnOrder();
+  /** Bounded by the sessions, each of which waits for one reply. */
+  readonly #waiters = new Set<Waiter>();
+  /** The servers with a request in flight. The next one covers all replies that came meanwhile. */
+  readonly #asked = new Set<NodeId>();
+
+  constructor(options: GroupClockOptions) {
+    this.#options = options;
+    options.calls.onRequest(floorOp, async body => this.#order.raise(parseBody(floorBody, body).scn));
+  }
+
+  /** Members append only above this SCN. */
+  get floor(): Scn {
+    return this.#order.floor;
+  }
+
+  /** Holds a member's replies until any later commit gets a higher SCN than `shown`, and then passes them to `next`. */
+  before(next: ReplyHold, shown: () => Scn): ReplyHold {
+    const isPassed = (): boolean => this.#order.isPassed(shown(), this.#options.others());
+    return {
+      get isOpen() {
+        return isPassed() && next.isOpen;
+      },
+      hold: (lsn, waiter) =>
+        this.#pass(shown(), () => (next.isOpen ? waiter.release() : next.hold(lsn, waiter))),
+    };
+  }
+
+  #pass(at: Scn, release: () => void): void {
+    const { clock, others } = this.#options;
+    this.#order.raise(at);
+    const lagging = this.#order.lagging(at, others());
+    if (lagging.length === 0) return release();
+    const timer = clock.after(clockWaitMs, () => {
+      this.#order.outwaited(at);
+      this.#release();
+    });
+    this.#waiters.add({ scn: at, timer, release });
+    for (const server of lagging) this.#ask(server);
+  }
+
+  #ask(server: NodeId): void {
+    if (this.#asked.has(server)) return;
+    this.#asked.add(server);
+    const { calls, onFatal } = this.#options;
+    const { floor } = this;
+    calls.request(server, floorOp, { scn: floor }, { timeoutMs: memberRequestMs }).then(
+      () => {
+        this.#asked.delete(server);
+        this.#order.confirmed(server, floor);
+        this.#release();
+        if ([...this.#waiters].some(waiter => waiter.scn > floor)) this.#ask(server);
+      },
+      (error: unknown) => {
+        // The replies wait for the clocks instead.
+        this.#asked.delete(server);
+        if (!isSurvivable(error)) onFatal(error);
+      },
+    );
+  }
+
+  #release(): void {
+    const others = this.#options.others();
+    for (const waiter of this.#waiters) {
+      if (!this.#order.isPassed(waiter.scn, others)) continue;
+      this.#waiters.delete(waiter);
+      waiter.timer.cancel();
+      waiter.release();
+    }
+  }
+}

@@ -1,0 +1,144 @@
+/**
+ * The one SCN at which a failover or a restore cuts every member of a group. Pure.
+ *
+ * A commit that began after another was acknowledged has the higher SCN (`order.ts`). So a cut keeps the first whenever it keeps
+ * the second, provided that every member has all its acknowledged commits up to the cut. Must never call a cut exact otherwise (Y2).
+ */
+import { closedScnMarginMs } from '../../base/limits.ts';
+import { type Scn, scn, scnUnlimited, type WallMicros } from '../../base/scalars.ts';
+import type { LocalObservation } from '../ports.ts';
+import { isSynchronous } from '../protection/record.ts';
+import { leaseShare, type ProtectionVerdict } from '../protection/verdict.ts';
+import type { RoleOperation, RoleRow } from '../row.ts';
+import type { Membership } from './membership.ts';
+
+/** What a member's copy holds when it stops receiving log. */
+export interface Reach {
+  /** Readers may have seen the log up to here, so it cannot be cut earlier. */
+  readonly shownScn: Scn;
+  /** The SCN of the last entry, and the closed SCN there. */
+  readonly endScn: Scn;
+  readonly closedScn: Scn;
+  /** The copy has every acknowledged commit up to here. */
+  readonly completeScn: Scn;
+  /** A lower bound of the primary's clock. */
+  readonly nowScn: Scn;
+  /** The group's limit let the copy apply up to `shownScn`, so every member was complete that far. */
+  readonly isWitness: boolean;
+  /** It cannot apply log beyond `completeScn`. */
+  readonly isStuck: boolean;
+}
+
+export interface GroupCut {
+  readonly group: string;
+  readonly scn: Scn;
+  /** Why a surviving commit may lack an earlier one of another member, or null if none does. */
+  readonly flaw: string | null;
+}
+
+export interface ReachEvidence {
+  readonly local: LocalObservation;
+  readonly protection: ProtectionVerdict | undefined;
+  /** The primary can acknowledge nothing that this copy lacks: it is sealed for this site, or its site has lost its lease. */
+  readonly isFinal: boolean;
+  readonly now: WallMicros;
+}
+
+const isBehind = ({ isDelayed, applyProblem }: LocalObservation): boolean =>
+  isDelayed === true || applyProblem !== null;
+
+/** Log that only waits for the other members counts as applied when the loss of one member is judged. */
+export const asIfApplied = (local: LocalObservation): LocalObservation =>
+  isBehind(local)
+    ? local
+    : {
+        ...local,
+        appliedLsn: local.end.lsn,
+        replayableScn: local.end.scn,
+        currentScn: local.closedScn ?? local.end.scn,
+      };
+
+export function reachOf(group: Membership, epoch: number, evidence: ReachEvidence): Reach {
+  const { local, protection, isFinal, now } = evidence;
+  const { end, contact, lease = null } = local;
+  const shownScn = scn(Math.max(local.replayableScn, group.floorScn));
+  const toldScn = contact.end?.lsn === end.lsn ? contact.end.scn : 0;
+  const closedScn = scn(Math.max(end.scn, local.closedScn ?? 0, toldScn));
+  const sinceContact = contact.time === null ? 0 : Math.max(0, now - contact.time);
+  const nowScn = scn((contact.end?.scn ?? 0) + sinceContact);
+  const completeScn = (): Scn => {
+    if (isBehind(local)) return scn(Math.max(shownScn, local.currentScn ?? 0));
+    const neverDegrades = protection?.mode === 'maximum-protection' && protection.verdict !== 'uncertified';
+    if (isFinal || neverDegrades) return scnUnlimited;
+    if (lease === null || !isSynchronous(lease.mode) || lease.epoch !== epoch || end.lsn < lease.floorLsn)
+      return closedScn;
+    // Until its lease ended, the primary acknowledged only what this copy has.
+    const leftMs = lease.ms * leaseShare - lease.ageMs - closedScnMarginMs;
+    return scn(Math.max(closedScn, Math.floor(nowScn + leftMs * 1_000)));
+  };
+  return {
+    shownScn,
+    endScn: end.scn,
+    closedScn,
+    completeScn: completeScn(),
+    nowScn,
+    isWitness: shownScn > group.copiedScn,
+    isStuck: local.applyProblem !== null,
+  };
+}
+
+export interface MemberReach extends Reach {
+  readonly tenant: string;
+}
+
+/** `stored`: the cut at which some members have already been truncated. */
+export function chooseCut(group: string, members: readonly MemberReach[], stored?: GroupCut): GroupCut {
+  const newest = Math.max(...members.map(({ closedScn }) => closedScn));
+  const complete = Math.min(newest, ...members.map(({ completeScn }) => completeScn));
+  // Closed SCNs are kept in memory, so after a restart what a member has applied may prove more.
+  const proven = Math.max(complete, ...members.flatMap(each => (each.isWitness ? each.shownScn : [])));
+  const cut = stored?.scn ?? scn(Math.max(proven, ...members.map(({ shownScn }) => shownScn)));
+  const ahead = members.find(({ shownScn }) => shownScn > Math.min(cut, proven));
+  const short = members.find(each => each.completeScn < cut && (each.isStuck || cut > proven));
+  const flaws = [
+    ...(ahead === undefined ? [] : [`${ahead.tenant} already shows SCN ${ahead.shownScn}`]),
+    ...(short === undefined ? [] : [`${short.tenant} is complete only up to SCN ${short.completeScn}`]),
+  ];
+  return { group, scn: cut, flaw: stored?.flaw ?? (flaws.length === 0 ? null : flaws.join(', but ')) };
+}
+
+/** Corrects the failover of a member whose log has been truncated at `cutScn`. */
+export function afterGroupCut(row: RoleRow, local: LocalObservation, cutScn: Scn): Partial<RoleOperation> {
+  const { reach, groupCut, protection } = row.operation ?? {};
+  if (reach === undefined) return {};
+  // A new leader may have applied more than the one that reported, if the closed SCNs were forgotten.
+  if (groupCut?.flaw === null && cutScn > groupCut.scn)
+    return { groupCut: { ...groupCut, flaw: `${row.tenant} already showed SCN ${cutScn}` } };
+  if (local.applyProblem !== null) {
+    const flaw = `${row.tenant} could not apply its log beyond SCN ${cutScn}`;
+    return groupCut?.flaw === null && !reach.isStuck ? { groupCut: { ...groupCut, flaw } } : {};
+  }
+  // The verdict names the end of the received log, which may lie inside a transaction that was never acknowledged.
+  const isKept = protection !== undefined && protection.keptScn <= (groupCut?.scn ?? reach.completeScn);
+  return isKept ? { protection: { ...protection, keptScn: scn(Math.min(protection.keptScn, cutScn)) } } : {};
+}
+
+/** The most that the cut loses of the primary's time. Null if it discards no log, so that each member's own lag applies. */
+export function lagOfCut({ scn: cut }: GroupCut, members: readonly Reach[]): number | null {
+  if (members.every(({ endScn }) => endScn <= cut)) return null;
+  return Math.ceil((Math.max(...members.map(each => Math.max(each.nowScn, each.closedScn))) - cut) / 1_000);
+}
+
+export interface ArchiveReach {
+  /** The archive is complete up to here. */
+  readonly completeScn: Scn;
+  /** The site that opened its newest epoch, and where that began. */
+  readonly opener: { readonly site: string; readonly scn: Scn } | null;
+}
+
+/** An archive that missed the group's last promotion may hold an abandoned history after it. */
+export function restorableScn(archives: readonly ArchiveReach[]): Scn {
+  const isOneHistory = new Set(archives.map(({ opener }) => opener?.site)).size === 1;
+  const forkScn = isOneHistory ? scnUnlimited : Math.max(...archives.map(({ opener }) => opener?.scn ?? 0));
+  return scn(Math.min(forkScn, ...archives.map(({ completeScn }) => completeScn)));
+}

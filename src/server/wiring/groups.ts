@@ -1,0 +1,91 @@
+/** Connects tenant groups to the root service, to the other servers and to archives. */
+import { ArchiveReader } from '../../archive/restore-reader.ts';
+import { parseStoreLocation } from '../../archive/store/location.ts';
+import { ObError } from '../../base/errors.ts';
+import type { NodeId } from '../../base/scalars.ts';
+import { GroupControl } from '../../ops/group/group-control.ts';
+import { GroupClock } from '../../replica/group/group-clock.ts';
+import { MemberProgress } from '../../replica/group/member-progress.ts';
+import type { GroupServices, TenantHost } from '../../replica/host.ts';
+import { openHostStore } from '../../replica/host-store.ts';
+import { openingsOf } from '../../replica/leader/tenant-archive.ts';
+import type { TenantRegistry } from '../../replica/tenant-registry.ts';
+import type { ArchiveReach } from '../../role/group/cut.ts';
+import type { NodeCalls } from '../../rpc/node-calls.ts';
+import { GroupTable } from '../../sys/group-table.ts';
+import { SysSession } from '../../sys/sys-session.ts';
+import type { TenantEngine } from '../../tenant/engine.ts';
+import type { ClusterComponents } from './cluster.ts';
+
+export interface GroupComponentsOptions {
+  readonly host: TenantHost;
+  readonly registry: TenantRegistry;
+  readonly cluster: ClusterComponents;
+  readonly calls: NodeCalls;
+  /** The servers that this one can have connections with. */
+  readonly servers: () => readonly { readonly nodeId: NodeId }[];
+}
+
+export class GroupComponents implements GroupServices {
+  readonly clock: GroupClock;
+  readonly progress: MemberProgress;
+  readonly #options: GroupComponentsOptions;
+  #control: GroupControl | null = null;
+
+  constructor(options: GroupComponentsOptions) {
+    const { host, cluster, calls, servers } = options;
+    const { node } = cluster;
+    this.#options = options;
+    const others = (): NodeId[] => servers().flatMap(({ nodeId }) => (nodeId === host.self ? [] : nodeId));
+    this.clock = new GroupClock({ clock: host.clock, calls, others, onFatal: host.onFatal });
+    const idOf = (name: string) => node.tenantNamed(name)?.tenantId;
+    this.progress = new MemberProgress({ ...options, leaders: node.leaders, idOf });
+  }
+
+  olderServer(): string | null {
+    const { topology } = this.#options.cluster.node;
+    return topology?.servers.find(({ version }) => /^0\.[12]\./.test(version))?.address ?? null;
+  }
+
+  /** Runs the operations on groups here until the returned function is called. */
+  lead(engine: TenantEngine): () => Promise<void> {
+    const { host, cluster } = this.#options;
+    const table = new GroupTable(new SysSession(engine));
+    const control = new GroupControl({
+      ...host,
+      table,
+      operations: cluster.operations,
+      olderServer: () => this.olderServer(),
+      hasNetworkSource: async id =>
+        ((await host.store.startState(id)).restoreSource?.service ?? null) !== null,
+      inspectArchive: location => inspectArchive(host, location),
+    });
+    this.#control = control;
+    return () => {
+      this.#control = null;
+      control.stop();
+      return table.close();
+    };
+  }
+
+  /** Throws OBS_CLUSTER_NOT_LEADER unless this server leads the root service. */
+  control(): GroupControl {
+    if (this.#control !== null) return this.#control;
+    const { self } = this.#options.host;
+    throw new ObError('OBS_CLUSTER_NOT_LEADER', { what: 'the root service', self, node: null });
+  }
+}
+
+async function inspectArchive(host: TenantHost, location: string): Promise<ArchiveReach> {
+  const { tenant: name } = parseStoreLocation(location, host.variables);
+  const store = await openHostStore(host, location, 'read');
+  try {
+    const identity = name === null ? {} : { name };
+    const head = await new ArchiveReader({ store, clock: host.clock, identity }).completeHead();
+    const last = openingsOf(head).at(-1);
+    const opener = last === undefined ? null : { site: last.site, scn: last.cut.scn };
+    return { completeScn: head.checkpointScn, opener };
+  } finally {
+    await store.close();
+  }
+}

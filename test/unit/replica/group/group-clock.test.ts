@@ -1,0 +1,63 @@
+import { expect, test } from 'vitest';
+import { ObError } from '../../../../src/base/errors.ts';
+import { GroupClock } from '../../../../src/replica/group/group-clock.ts';
+import { clockWaitMs } from '../../../../src/role/group/order.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
+
+const turn = (): Promise<void> => new Promise(resolve => setImmediate(resolve));
+
+/** The first server leads a member. Its requests wait until the test delivers them. */
+function cluster(...names: string[]) {
+  const clock = new ManualClock();
+  const handlers = new Map();
+  const requests = [];
+  const [own, ...others] = names.map(name => {
+    const calls = {
+      onRequest: (_, handler) => handlers.set(name, handler),
+      request: (to, _, body) =>
+        new Promise((resolve, reject) =>
+          requests.push({ deliver: () => resolve(handlers.get(to)(body)), reject }),
+        ),
+    };
+    return new GroupClock({
+      clock,
+      calls,
+      others: () => names.filter(each => each !== name),
+      onFatal: expect.unreachable,
+    });
+  });
+  const released = [];
+  const reply = (scn: number): void =>
+    own.before({ isOpen: true }, () => scn).hold(0, { release: () => released.push(scn) });
+  return { clock, own, others, requests, released, reply };
+}
+
+test('a single server raises its floor and replies at once', () => {
+  const { own, released, reply } = cluster('a');
+  reply(7);
+  expect([released, own.floor, own.before({ isOpen: true }, () => 7).isOpen]).toEqual([[7], 7, true]);
+});
+
+test('a reply leaves when the other server has raised its floor, and later replies share one request', async () => {
+  const { others, requests, released, reply } = cluster('a', 'b');
+  for (const scn of [7, 8, 9]) reply(scn);
+  expect([requests.length, released]).toEqual([1, []]);
+  requests[0].deliver();
+  await turn();
+  expect([others[0].floor, released]).toEqual([7, [7]]);
+  requests[1].deliver();
+  await turn();
+  expect([others[0].floor, released, requests.length]).toEqual([9, [7, 8, 9], 2]);
+});
+
+test('a reply waits out the clocks if a server is down', async () => {
+  const { clock, requests, released, reply } = cluster('a', 'b', 'c');
+  reply(7);
+  requests[0].deliver();
+  requests[1].reject(new ObError('OBS_CLUSTER_NO_LEADER'));
+  await turn();
+  clock.advance(clockWaitMs - 1);
+  expect(released).toEqual([]);
+  clock.advance(1);
+  expect(released).toEqual([7]);
+});
