@@ -1,5 +1,4 @@
 /** Random runs of a tenant group, runs with a crash at one step, and the operator who ends both. */
-import { isUnfinished } from '../../../src/role/row.ts';
 import { SimRandom } from '../../support/sim/random.ts';
 import { InvariantBroken } from '../role/invariants/all.ts';
 import { freshCommand } from '../role/scenario.ts';
@@ -14,7 +13,9 @@ export function newWorld(seed: number, members: number, transport: Transport): G
 
 const isAtRest = (world: GroupWorld): boolean =>
   world.primary !== undefined &&
-  siteNames.every(site => world.copiesAt(site).every(({ row }) => !isUnfinished(row) && row.sealed === null));
+  siteNames.every(site =>
+    world.copiesAt(site).every(({ row }) => row.operation === null && row.sealed === null),
+  );
 
 /** After faults heal, the group's commands end with one primary site, whose standbys apply everything (Y3). */
 function recover(world: GroupWorld, steps: readonly (readonly [site: string, kind: string])[]): void {

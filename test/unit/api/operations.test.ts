@@ -42,6 +42,7 @@ test('only changes that are safe to make twice are repeatable', () => {
   const repeatable = Object.values(operations).filter(({ changes, route }) => changes && route.repeatable);
   expect(repeatable.map(({ method }) => method).sort()).toEqual([
     'checkpoint',
+    'createGroup',
     'disableAutoFailover',
     'drill',
     'enableAutoFailover',
