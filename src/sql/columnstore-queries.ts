@@ -2,7 +2,7 @@
 import type { Cell } from '../base/cell.ts';
 import { ObError } from '../base/errors.ts';
 import type { ColumnstorePlan, RowsAnswer } from './plan.ts';
-import { holds } from './privileges.ts';
+import { mustHold } from './privileges.ts';
 import type { SessionHost } from './session-host.ts';
 import type { SessionState } from './session-state.ts';
 
@@ -16,7 +16,7 @@ export class ColumnstoreQueries {
     { owner, settings, tenant, inTransaction }: SessionState,
     { limits }: SessionHost,
   ): Promise<RowsAnswer> {
-    if (!holds(owner.privileges, 'SELECT')) throw new ObError('OBS_SQL_PRIVILEGE', { privilege: 'SELECT' });
+    mustHold(owner.privileges, 'SELECT');
     // Each query has its own snapshot, and would not see the transaction's writes.
     if (inTransaction) throw new ObError('OBS_COLUMNSTORE_REFUSED', { what: 'a query in a transaction' });
     if (owner.tenant.queryColumnstore === undefined) throw new ObError('OBS_COLUMNSTORE_NONE', { tenant });

@@ -2,6 +2,7 @@
  * Tenant-wide user privileges. Pure. A user cannot grant, revoke or reset anything beyond their own privileges, so the right
  * to create users does not lead to root access.
  */
+import { ObError } from '../base/errors.ts';
 import type { Privilege, StatementClass } from './plan.ts';
 
 export type PrivilegeSet = ReadonlySet<Privilege>;
@@ -21,6 +22,10 @@ const known: ReadonlySet<string> = new Set<string>(['ALL', ...everyPrivilege]);
 
 export const holds = (held: PrivilegeSet, wanted: Privilege): boolean =>
   held.has('ALL') || (wanted !== 'ALL' && held.has(wanted));
+
+export function mustHold(held: PrivilegeSet, privilege: Privilege): void {
+  if (!holds(held, privilege)) throw new ObError('OBS_SQL_PRIVILEGE', { privilege });
+}
 
 export const covers = (held: PrivilegeSet, wanted: Iterable<Privilege>): boolean => {
   for (const privilege of wanted) if (!holds(held, privilege)) return false;

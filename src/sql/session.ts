@@ -22,10 +22,8 @@ import {
   wholeTransactionWaitShare,
 } from './limits.ts';
 import { NamedLocks } from './named-locks.ts';
-import { dialectVariable, parseDialect, storeTenantDialect } from './native/tenant-dialect.ts';
 import type {
   AlterPlan,
-  Assignment,
   EnginePlan,
   LockPlan,
   Plan,
@@ -38,15 +36,16 @@ import type {
 import { bind, bindTyped, type ClientParameters, unconvertedPositions } from './plan-parameters.ts';
 import { commitsFirst, mayWrite } from './plan-writes.ts';
 import { type PreparedStatement, PreparedStatements } from './prepared-statements.ts';
-import { holds, privilegeOf } from './privileges.ts';
+import { mustHold, privilegeOf } from './privileges.ts';
 import { withTypes } from './result-types.ts';
 import { areSteps, runSteps } from './write-steps.ts';
 import { mayNameTable, mayVary } from '../tenant/statement-guard.ts';
-import { isTransactionDefault, readTransactionDefaults, storeTransactionDefault } from './isolation.ts';
+import { readTransactionDefaults } from './isolation.ts';
 import { takesWriter } from './running-read.ts';
+import { assign } from './session-assignments.ts';
 import type { SessionHost } from './session-host.ts';
 import { resetSession, type SessionParts } from './session-items.ts';
-import { parseTransactionDefault, type SessionSettings } from './session-settings.ts';
+import type { SessionSettings } from './session-settings.ts';
 import { type SessionOwner, SessionState } from './session-state.ts';
 import { type Progress, SessionTransaction } from './session-transaction.ts';
 import { type StatementText, StatementTranslator } from './statement-translator.ts';
@@ -99,7 +98,7 @@ export class Session {
         await this.#transaction.engine.close();
         this.#transaction = new SessionTransaction(host, this.#state);
       },
-      assign: assignment => this.#assign(assignment),
+      assign: assignment => assign(assignment, this.#state, this.#transaction),
     };
   }
 
@@ -473,7 +472,7 @@ export class Session {
       case 'set': {
         const values = plan.values === undefined ? [] : await this.#firstRow(plan.values, parameters);
         for (const { column, ...assignment } of plan.assignments)
-          await this.#assign(
+          await this.parts.assign(
             column === undefined ? assignment : { ...assignment, value: values[column] ?? null },
           );
         return plainOk;
@@ -689,66 +688,6 @@ export class Session {
     });
   }
 
-  async #assign(assignment: Assignment): Promise<void> {
-    if (assignment.name === 'pragma.foreign_keys' && assignment.scope === 'session')
-      return this.#setForeignKeysPragma(assignment);
-    if (
-      assignment.name === 'pragma.ignore_check_constraints' &&
-      assignment.value === 1 &&
-      assignment.scope === 'session'
-    )
-      this.#mustHold('DDL');
-    if (assignment.scope === 'global') this.#mustHold('SUPER');
-    if (assignment.scope === 'global' && assignment.name === dialectVariable) {
-      const dialect = parseDialect(assignment.value);
-      await this.#transaction.commitOpen();
-      await this.owner.tenant.admit();
-      return storeTenantDialect(this.owner.tenant.engine, dialect);
-    }
-    if (assignment.scope === 'global' && isTransactionDefault(assignment.name)) {
-      const chosen = parseTransactionDefault(assignment);
-      await this.#transaction.commitOpen();
-      await this.owner.tenant.admit();
-      await storeTransactionDefault(this.owner.tenant.engine, chosen);
-      this.settings.tenantDefaults = { ...this.settings.tenantDefaults, ...chosen };
-      return;
-    }
-    const change = this.#state.settings.assign(assignment);
-    switch (change.kind) {
-      case 'autocommit':
-        try {
-          if (change.on) await this.#transaction.commitOpen();
-        } catch (error) {
-          // Switched on, it would let later writes join a transaction that nobody commits.
-          this.#state.settings.assign({ ...assignment, value: 0 });
-          throw error;
-        }
-        return;
-      case 'foreign-keys':
-        try {
-          await this.#transaction.wantForeignKeys(change.on);
-        } catch (error) {
-          this.#state.settings.assign({ ...assignment, value: 1 });
-          throw error;
-        }
-        return this.#transaction.settleForeignKeys();
-      case 'none':
-        return;
-      default:
-        return unreachable(change);
-    }
-  }
-
-  /** SQLite ignores this PRAGMA inside a transaction, so it must not fail there. */
-  async #setForeignKeysPragma(assignment: Assignment): Promise<void> {
-    try {
-      await this.#assign({ ...assignment, name: 'foreign_key_checks' });
-    } catch (error) {
-      if (!isObError(error, 'OBS_SQL_FOREIGN_KEYS_IN_TRANSACTION')) throw error;
-      this.#state.addWarnings([error]);
-    }
-  }
-
   /** Runs in an engine session of its own, so that the client's foreign key setting is untouched. */
   async #alter(plan: AlterPlan): Promise<StatementAnswer> {
     for (const privilege of ['DDL' as const, ...(plan.alsoNeeds ?? [])]) this.#mustHold(privilege);
@@ -818,9 +757,7 @@ export class Session {
   }
 
   #mustHold(privilege: Privilege | null): void {
-    if (privilege !== null && !holds(this.owner.privileges, privilege)) {
-      throw new ObError('OBS_SQL_PRIVILEGE', { privilege });
-    }
+    if (privilege !== null) mustHold(this.owner.privileges, privilege);
   }
 
   readonly #query: SchemaQuery = async (sql, parameters = []) => {

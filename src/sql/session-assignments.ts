@@ -1,0 +1,79 @@
+/** Applies one assignment of SET or PRAGMA to a session: its privilege, its effect on the transaction, and the tenant's stored defaults. */
+import { unreachable } from '../base/assert.ts';
+import { isObError } from '../base/errors.ts';
+import { isTransactionDefault, storeTransactionDefault } from './isolation.ts';
+import { dialectVariable, parseDialect, storeTenantDialect } from './native/tenant-dialect.ts';
+import type { Assignment } from './plan.ts';
+import { mustHold } from './privileges.ts';
+import { parseTransactionDefault } from './session-settings.ts';
+import type { SessionState } from './session-state.ts';
+import type { SessionTransaction } from './session-transaction.ts';
+
+export async function assign(
+  assignment: Assignment,
+  state: SessionState,
+  transaction: SessionTransaction,
+): Promise<void> {
+  const { tenant, privileges } = state.owner;
+  if (assignment.name === 'pragma.foreign_keys' && assignment.scope === 'session')
+    return setForeignKeysPragma(assignment, state, transaction);
+  if (
+    assignment.name === 'pragma.ignore_check_constraints' &&
+    assignment.value === 1 &&
+    assignment.scope === 'session'
+  )
+    mustHold(privileges, 'DDL');
+  if (assignment.scope === 'global') mustHold(privileges, 'SUPER');
+  if (assignment.scope === 'global' && assignment.name === dialectVariable) {
+    const dialect = parseDialect(assignment.value);
+    await transaction.commitOpen();
+    await tenant.admit();
+    return storeTenantDialect(tenant.engine, dialect);
+  }
+  if (assignment.scope === 'global' && isTransactionDefault(assignment.name)) {
+    const chosen = parseTransactionDefault(assignment);
+    await transaction.commitOpen();
+    await tenant.admit();
+    await storeTransactionDefault(tenant.engine, chosen);
+    state.settings.tenantDefaults = { ...state.settings.tenantDefaults, ...chosen };
+    return;
+  }
+  const change = state.settings.assign(assignment);
+  switch (change.kind) {
+    case 'autocommit':
+      try {
+        if (change.on) await transaction.commitOpen();
+      } catch (error) {
+        // Switched on, it would let later writes join a transaction that nobody commits.
+        state.settings.assign({ ...assignment, value: 0 });
+        throw error;
+      }
+      return;
+    case 'foreign-keys':
+      try {
+        await transaction.wantForeignKeys(change.on);
+      } catch (error) {
+        state.settings.assign({ ...assignment, value: 1 });
+        throw error;
+      }
+      return transaction.settleForeignKeys();
+    case 'none':
+      return;
+    default:
+      return unreachable(change);
+  }
+}
+
+/** SQLite ignores this PRAGMA inside a transaction, so it must not fail there. */
+async function setForeignKeysPragma(
+  assignment: Assignment,
+  state: SessionState,
+  transaction: SessionTransaction,
+): Promise<void> {
+  try {
+    await assign({ ...assignment, name: 'foreign_key_checks' }, state, transaction);
+  } catch (error) {
+    if (!isObError(error, 'OBS_SQL_FOREIGN_KEYS_IN_TRANSACTION')) throw error;
+    state.addWarnings([error]);
+  }
+}
