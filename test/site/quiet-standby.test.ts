@@ -211,7 +211,7 @@ test('a leadership that has ended serves no log to a peer that logged in before'
   const here = await startSite({ site: 'here' });
   const leader = (await here.writable()).userTenant.lead();
   const source = leader.peerTenant();
-  expect(source.refusal()).toBeNull();
+  expect(source.refusal({})).toBeNull();
   await leader.close();
-  expect(source.refusal()?.code).toBe('OBS_PEER_NOT_READY');
+  expect(source.refusal({})?.code).toBe('OBS_PEER_NOT_READY');
 });

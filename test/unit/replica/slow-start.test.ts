@@ -233,7 +233,7 @@ test('a term of the sys tenant can end while its server is still opening replica
   const replicasOpened = new Promise(() => {});
   await SysTenant.open({ host: { onFatal: expect.unreachable }, createUsers: vi.fn(), replicasOpened, work });
   const replica = {
-    apply: { setDelay: vi.fn() },
+    apply: { setDelay: vi.fn(), limit: { set: vi.fn() } },
     promote: vi.fn(),
     log: { state: () => ({ proposalId: 1 }) },
   };
