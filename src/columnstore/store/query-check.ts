@@ -20,8 +20,13 @@ const queryNodes: ReadonlySet<unknown> = new Set([
   'CTE_NODE',
 ]);
 
+/** DuckDB reads an unknown table as a file, and always allows the store's own files. The store's schemas hold the seed of its hashes. */
+const hiddenTable = /^[^/]*\/.*\.|(^|\.)__obs_/is;
+
 interface SyntaxNode {
   readonly type?: unknown;
+  readonly table_name?: string;
+  readonly qualified_name?: { readonly path: readonly string[] };
   readonly function?: { readonly function_name?: string };
 }
 
@@ -46,6 +51,8 @@ export async function checkQuery(connection: DuckDBConnection, sql: string): Pro
     const name = value.function?.function_name?.toLowerCase();
     if (value.type === 'TABLE_FUNCTION' && !tableFunctions.has(name))
       throw refused(`the table function ${name}`);
+    if (value.table_name !== undefined && hiddenTable.test(value.qualified_name?.path.join('.') ?? ''))
+      throw refused('a file or an internal table');
     return value;
   }) as Parsed;
   if (parsed.error_type === 'parser')

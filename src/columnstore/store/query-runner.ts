@@ -3,7 +3,7 @@
  * cancelled or take too much memory, and ends the process if that does not stop them. The next process resumes from the file.
  */
 import { serialize } from 'node:v8';
-import { blobValue, type DuckDBConnection, type DuckDBInstance } from '@duckdb/node-api';
+import { blobValue, DOUBLE, type DuckDBConnection, type DuckDBInstance } from '@duckdb/node-api';
 import type { UnavailableTable } from '../../api/columnstore-types.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import { TaskLimiter } from '../../base/task-limiter.ts';
@@ -96,7 +96,11 @@ async function execute(
   await connection.run('BEGIN TRANSACTION READ ONLY');
   const scn = Number((await connection.runAndReadAll('FROM __obs_state.snapshot')).value(0, 0));
   const statement = await connection.prepare(sql);
-  statement.bind(parameters.map(value => (value instanceof Uint8Array ? blobValue(value) : value)));
+  for (const [index, value] of parameters.entries()) {
+    // The binding takes every whole number for an integer, however large.
+    const type = typeof value === 'number' && !Number.isSafeInteger(value) ? DOUBLE : undefined;
+    statement.bindValue(index + 1, value instanceof Uint8Array ? blobValue(value) : value, type);
+  }
   const result = await statement.stream();
   try {
     return { bytes: serialize(await readResult(result, rowsMax, checkAborted)), scn };

@@ -2,7 +2,8 @@
 import { mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { parentPort } from 'node:worker_threads';
-import { DuckDBInstance } from '@duckdb/node-api';
+import { DuckDBInstance, DuckDBTimestampTZValue } from '@duckdb/node-api';
+import accessors from '@duckdb/node-api/lib/vectors/dataAccessors.js';
 import { must } from '../../base/assert.ts';
 import { isSurvivable, ObError } from '../../base/errors.ts';
 import { errorMessage } from '../../tenant/worker-messages.ts';
@@ -11,6 +12,10 @@ import type { StoreOperations, StoreRequest, StoreResponse } from '../messages.t
 import { Loader } from './loader.ts';
 import { QueryRunner } from './query-runner.ts';
 import { Snapshot } from './snapshot.ts';
+
+// By default the binding drops U+FEFF from the start of a text, and prints times in the machine's zone.
+Object.assign(accessors, { textDecoder: new TextDecoder('utf-8', { ignoreBOM: true }) });
+DuckDBTimestampTZValue.timezoneOffsetInMinutes = 0;
 
 const port = must(parentPort, 'this file runs in a thread');
 const send = (response: StoreResponse): void => port.postMessage(response);

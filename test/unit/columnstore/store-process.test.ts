@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { deserialize } from 'node:v8';
 import Database from 'better-sqlite3';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import type { Cell } from '../../../src/base/cell.ts';
 import { declarationComment } from '../../../src/base/stored-schema.ts';
 import { StoreProcess } from '../../../src/columnstore/store-process.ts';
@@ -36,6 +36,7 @@ async function rows(sql: string, parameters: Cell[] = [], signal?: AbortSignal):
 const mysql = (type: string): string => declarationComment({ type });
 
 beforeAll(async () => {
+  vi.stubEnv('TZ', 'Asia/Tokyo');
   db.pragma('journal_mode = WAL');
   await start();
   await commit('CREATE TABLE t (id INTEGER PRIMARY KEY, v TEXT); INSERT INTO t VALUES (1, 1), (2, 2)');
@@ -43,6 +44,7 @@ beforeAll(async () => {
 
 afterAll(async () => {
   await store.kill('the test is over');
+  vi.unstubAllEnvs();
   db.close();
   rmSync(directory, { recursive: true, force: true });
 });
@@ -55,6 +57,7 @@ test.each<[declaration: string, literal: string, type: string, shown: Cell]>([
   [`DATETIME(3) ${mysql('datetime(3)')}`, "'1969-12-31 23:59:59.250'", 'TIMESTAMP', '1969-12-31 23:59:59.25'],
   [`TIME ${mysql('time')}`, "'-838:59:59'", 'INTERVAL', '-838:59:59'],
   ['TEXT', "'a' || char(0, 65533, 128512)", 'VARCHAR', 'a\0\uFFFD😀'],
+  ['TEXT', "char(65279) || 'a'", 'VARCHAR', '\uFEFFa'],
   ['BLOB', "x'00ff'", 'BLOB', Uint8Array.of(0, 255)],
   [`DECIMAL ${mysql('decimal(0,1)')}`, '0.5', 'DECIMAL(1,1)', 0.5],
   ['REAL', '0.1', 'DOUBLE', 0.1],
@@ -158,13 +161,18 @@ test('a query can only read the tables', async () => {
     `ATTACH '${written}'`,
     `COPY t TO '${written}'`,
     `FROM read_text('${secret}')`,
+    `FROM '${secret}'`,
+    `FROM '${join(directory, 'store', 'columnstore.duckdb')}'`,
+    `FROM "${join(directory, 'store', 'spill', '*')}".csv`,
+    'SUMMARIZE __obs_state.hashing',
+    'SELECT h FROM columnstore.__OBS_ROWS.t',
     "SELECT (FROM query('SELECT 1'))",
     'FROM enable_logging()',
     'CALL checkpoint()',
     'LOAD json',
   ])
     await expect(rows(sql), sql).rejects.toMatchObject({ code: 'OBS_COLUMNSTORE_REFUSED' });
-  await expect(rows(`FROM '${secret}'`)).rejects.toThrow(/disabled by configuration/);
+  await expect(rows("FROM 'secret.csv'")).rejects.toThrow(/disabled by configuration/);
   await expect(rows('SELEC 1')).rejects.toMatchObject({ code: 'OBS_COLUMNSTORE_QUERY' });
   const settings = [
     'enable_external_access',
@@ -179,6 +187,14 @@ test('a query can only read the tables', async () => {
   expect(await rows('SELECT count(*), ? FROM t, range(3) WHERE v = ?', [Uint8Array.of(1), '2'])).toEqual([
     [3, Uint8Array.of(1)],
   ]);
+});
+
+test('a whole number beyond 64 bits can be bound', async () => {
+  expect(await rows('SELECT ?, round(1.26, ?)', [1e30, 1])).toEqual([[1e30, 1.3]]);
+});
+
+test('times are in UTC, whatever the time zone of the server', async () => {
+  expect(await rows('SELECT to_timestamp(0)')).toEqual([['1970-01-01 00:00:00+00']]);
 });
 
 test('a query that fails, is too large or is cancelled leaves the store as it was', async () => {
