@@ -6,7 +6,7 @@ import type { Clock, Timer } from '../../platform/clock.ts';
 import { clockWaitMs, ScnOrder } from '../../role/group/order.ts';
 import { parseBody } from '../../rpc/node-body.ts';
 import type { NodeCalls } from '../../rpc/node-calls.ts';
-import type { ReplyHold } from '../../tenant/main/commit-pipeline.ts';
+import type { ReplyHold, ReplyWaiter } from '../../tenant/main/commit-pipeline.ts';
 import { memberRequestMs } from '../limits.ts';
 
 const floorOp = 'group.floor';
@@ -44,15 +44,29 @@ export class GroupClock {
     return this.#order.floor;
   }
 
-  /** Holds a member's replies until any later commit gets a higher SCN than `shown`, and then passes them to `next`. */
+  /**
+   * Holds a member's replies until any later commit gets a higher SCN than `shown`. `next` must pass a reply twice: at once,
+   * because it would take a write for a read after the leader has stepped down, and again when the reply leaves (X1).
+   */
   before(next: ReplyHold, shown: () => Scn): ReplyHold {
     const isPassed = (): boolean => this.#order.isPassed(shown(), this.#options.others());
     return {
       get isOpen() {
         return isPassed() && next.isOpen;
       },
-      hold: (lsn, waiter) =>
-        this.#pass(shown(), () => (next.isOpen ? waiter.release() : next.hold(lsn, waiter))),
+      hold: (lsn, waiter) => {
+        const ask = (each: ReplyWaiter): void => (next.isOpen ? each.release() : next.hold(lsn, each));
+        let waits = 2;
+        const passed = (): void => {
+          waits -= 1;
+          if (waits === 0) ask(waiter);
+        };
+        this.#pass(shown(), passed);
+        ask({
+          release: refusal => (refusal === undefined ? passed() : waiter.release(refusal)),
+          undone: error => waiter.undone(error),
+        });
+      },
     };
   }
 

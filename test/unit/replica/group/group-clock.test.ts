@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { ObError } from '../../../../src/base/errors.ts';
 import { GroupClock } from '../../../../src/replica/group/group-clock.ts';
+import { LeaseHold } from '../../../../src/replica/leader/lease-hold.ts';
 import { clockWaitMs } from '../../../../src/role/group/order.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 
@@ -60,4 +61,36 @@ test('a reply waits out the clocks if a server is down', async () => {
   expect(released).toEqual([]);
   clock.advance(1);
   expect(released).toEqual([7]);
+});
+
+test('a write is refused without the lease of its site, although its leader steps down during the wait', () => {
+  const { clock, own } = cluster('a', 'b');
+  const waiting = [];
+  let isDeposed = false;
+  const leaseHold = new LeaseHold({
+    lease: { isRequired: true, isHeld: false, interruptions: 1, wait: each => waiting.push(each) },
+    protection: { isOpen: true, hold: (_, waiter) => waiter.release() },
+    row: () => ({ tenant: 'orders', epoch: 1, role: 'PRIMARY', fenced: null }),
+    isClosed: () => isDeposed,
+    isFollower: () => isDeposed,
+  });
+  const outcomes = [];
+  own
+    .before(leaseHold, () => 7)
+    .hold(0, { release: refusal => outcomes.push(refusal?.code ?? 'acknowledged') });
+  isDeposed = true;
+  clock.advance(clockWaitMs);
+  for (const { retry } of waiting) retry();
+  expect(outcomes).toEqual(['OBS_FAILOVER_LEASE_LOST']);
+});
+
+test('the next hold is asked again when the reply leaves', () => {
+  const { clock, own } = cluster('a', 'b');
+  const held = [];
+  const next = { isOpen: true, hold: (_, waiter) => held.push(waiter) };
+  const waiter = { release: expect.unreachable };
+  own.before(next, () => 7).hold(0, waiter);
+  next.isOpen = false;
+  clock.advance(clockWaitMs);
+  expect(held).toEqual([waiter]);
 });
