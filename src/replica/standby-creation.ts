@@ -122,7 +122,7 @@ export async function createFromNetwork(
       epoch: peer.roleEpoch,
       openings: told.kind === 'description' ? told.description.openings : [],
       log: must<LogStream>(log, 'log of the new standby'),
-      ...(group && { group: membershipOf(group, created.log.state().end.scn) }),
+      ...(group && { group: membershipOf(group, created.log.state().end.scn, host.clock.wall()) }),
       transferredBytes: created.transferredBytes,
     };
   } finally {

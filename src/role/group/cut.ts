@@ -25,6 +25,8 @@ export interface Reach {
   readonly nowScn: Scn;
   /** The group's limit let the copy apply up to `shownScn`, so every member was complete that far. */
   readonly isWitness: boolean;
+  /** See `Membership`. No witness speaks for this copy up to that time. */
+  readonly joinedAt?: WallMicros;
   /** It cannot apply log beyond `completeScn`. */
   readonly isStuck: boolean;
 }
@@ -83,6 +85,7 @@ export function reachOf(group: Membership, epoch: number, evidence: ReachEvidenc
     completeScn: completeScn(),
     nowScn,
     isWitness: shownScn > group.copiedScn,
+    ...(group.joinedAt && { joinedAt: group.joinedAt }),
     isStuck: local.applyProblem !== null,
   };
 }
@@ -99,7 +102,10 @@ export function chooseCut(group: string, members: readonly MemberReach[], stored
   const proven = Math.max(complete, ...members.flatMap(each => (each.isWitness ? each.shownScn : [])));
   const cut = stored?.scn ?? scn(Math.max(proven, ...members.map(({ shownScn }) => shownScn)));
   const ahead = members.find(({ shownScn }) => shownScn > Math.min(cut, proven));
-  const short = members.find(each => each.completeScn < cut && (each.isStuck || cut > proven));
+  const short = members.find(
+    ({ completeScn, isStuck, joinedAt = 0 }) =>
+      completeScn < cut && (isStuck || cut > proven || cut <= joinedAt),
+  );
   const flaws = [
     ...(ahead === undefined ? [] : [`${ahead.tenant} already shows SCN ${ahead.shownScn}`]),
     ...(short === undefined ? [] : [`${short.tenant} is complete only up to SCN ${short.completeScn}`]),

@@ -4,7 +4,7 @@
  * Must never let a member begin a role change that the group did not order, or decide its own promotion (Y1).
  */
 import { ObError } from '../../base/errors.ts';
-import { type Scn, scn } from '../../base/scalars.ts';
+import { type Scn, scn, type WallMicros } from '../../base/scalars.ts';
 import { call, type Procedure, type RoleContext } from '../procedure.ts';
 import { holdsWrites, type RoleRow } from '../row.ts';
 import { change, load, type RowChange, rowChanged } from '../transition.ts';
@@ -25,6 +25,8 @@ export interface Membership extends GroupDefinition {
   readonly floorScn: Scn;
   /** This copy came with the log up to here, which the other members at this site may not have reached. */
   readonly copiedScn: Scn;
+  /** When this standby joined. What the other members had applied by then says nothing about its log. */
+  readonly joinedAt?: WallMicros;
 }
 
 /** A replica applies log up to `scn`, and beyond that as far as the logs of all `members` are complete at its site. */
@@ -55,10 +57,11 @@ export const isSameGroup = (one?: GroupDefinition | null, other?: GroupDefinitio
   keyOf(one) === keyOf(other);
 
 /** The membership of a copy that has the log up to `copiedScn`. */
-export const membershipOf = (group: GroupDefinition, copiedScn: Scn): Membership => ({
+export const membershipOf = (group: GroupDefinition, copiedScn: Scn, joinedAt?: WallMicros): Membership => ({
   ...definitionOf(group),
   floorScn: copiedScn,
   copiedScn,
+  ...(joinedAt && { joinedAt }),
 });
 
 export function withoutGroup(row: RoleRow): RoleRow {
@@ -125,8 +128,8 @@ export function* joinGroup(
     },
     each => {
       if (told === null) return withoutGroup(each);
-      const copy = membershipOf(told, restoredScn ?? end.scn);
-      return { ...each, group: restoredScn === undefined ? copy : { ...copy, copiedScn: scn(0) } };
+      if (restoredScn === undefined) return { ...each, group: membershipOf(told, end.scn, context.now()) };
+      return { ...each, group: { ...membershipOf(told, restoredScn), copiedScn: scn(0) } };
     },
   );
 }

@@ -228,7 +228,7 @@ function* decide(
     const proposals = results.flatMap(({ proposal }) => proposal ?? []);
     if (proposals.length < rows.length) {
       yield { kind: 'store', what: 'cut', changes: cutChanges(order, now) };
-    } else if ((yield { kind: 'store', what: 'decision', changes: withFloor(proposals) }) === true) {
+    } else if ((yield { kind: 'store', what: 'decision', changes: decisionOf(proposals) }) === true) {
       return resultOf(yield* send(name, rows, () => ({ kind: 'complete' })));
     }
   }
@@ -262,13 +262,20 @@ function cutChanges(order: GroupOrder, rows: readonly RoleRow[]): RowChange[] {
   });
 }
 
-/** The new history of every member starts above the old history of all. */
-function withFloor(proposals: readonly RowChange[]): RowChange[] {
+/** The new history of every member starts above the old history of all. A certificate names the members that were left out. */
+function decisionOf(proposals: readonly RowChange[]): RowChange[] {
   const ends = proposals.flatMap(({ next }) => [next.opening?.cut.scn, next.operation?.groupCut?.scn]);
   const floorScn = scn(Math.max(...ends.map(end => end ?? 0)));
+  const rows = proposals.map(({ next }) => next);
   return proposals.map(({ next, ...rest }) => {
     const group = { ...must(next.group, 'the group of a member'), floorScn, copiedScn: scn(0) };
-    return { ...rest, next: { ...next, group } };
+    const absent = missingMembers(group, rows);
+    const cut = next.operation?.groupCut;
+    if (absent.length === 0 || cut === undefined) return { ...rest, next: { ...next, group } };
+    const without = `it was promoted without ${absent.join(', ')}`;
+    const groupCut = { ...cut, flaw: cut.flaw === null ? without : `${cut.flaw}, and ${without}` };
+    const certificate = { ...must(next.certificate, 'the certificate of a failover'), groupCut };
+    return { ...rest, next: { ...next, group, certificate } };
   });
 }
 

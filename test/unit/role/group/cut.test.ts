@@ -45,6 +45,11 @@ describe('the cut of a failover', () => {
       [member('a', 70, 90), member('b', 40, 40, { isStuck: true })],
       'b is complete only up to SCN 40',
     ],
+    [
+      'a member was replaced by an older copy after another had applied that far',
+      [member('a', 70, 90), member('b', 50, 50, { joinedAt: 95 })],
+      'b is complete only up to SCN 50',
+    ],
   ])('is flawed if %s', ([, members, flaw]) => {
     expect(chooseCut('shop', members)).toMatchObject({ scn: 70, flaw });
   });

@@ -88,7 +88,9 @@ describe.for(['network', 'both'])('a member that is lost during a failover over 
     lost.row = withoutGroup(lost.row);
     expect(run(world, 'B', 'failover').error.message).toContain('lacks its member m2');
     expect(run(world, 'B', 'failover', { force: true }).error).toBeUndefined();
-    expect(others.map(({ writable }) => writable)).toEqual([true, true]);
+    expect(others.map(({ writable, row }) => [writable, row.certificate.groupCut.flaw])).toEqual(
+      Array(2).fill([true, 'it was promoted without m2']),
+    );
   });
 
   test('after the decision does not keep the others closed', () => {
