@@ -56,7 +56,7 @@ export class ReplicaEngine {
         return { lsn: appliedLsn, scn: readableScn };
       },
       delayMs: delayMs ?? (host.cluster === null ? 0 : Number.POSITIVE_INFINITY),
-      completeScn: async members => (await host.groups?.().progress.completeScn(members)) ?? scn(0),
+      completeScn: async member => (await host.groups?.().progress.completeScn(member)) ?? scn(0),
       clock: host.clock,
       logger: host.logger.child({ tenant: tenant.name }),
       onFailed: error => this.fail(error),

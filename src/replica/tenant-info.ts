@@ -70,7 +70,9 @@ function leaderInfo(host: TenantHost, userTenant: UserTenant, leadership: Tenant
       hasHeard: pull.contact().time !== null || row.primary !== null,
       unarchived: unarchivedHere(leadership),
       followers,
-    }) ?? (archive.fault === null ? null : archiveStep(record.name, archive.fault));
+    }) ??
+    stallStep(row, replica.apply.stalledMember) ??
+    (archive.fault === null ? null : archiveStep(record.name, archive.fault));
   return {
     tenantId: record.id,
     name: record.name,
@@ -126,6 +128,11 @@ function leaderInfo(host: TenantHost, userTenant: UserTenant, leadership: Tenant
     })),
   };
 }
+
+const stallStep = ({ group }: RoleRow, member: string | null): string | null =>
+  group === undefined || member === null
+    ? null
+    : `Its log is not applied, because member ${member} of group ${group.name} is missing or receives no log. See obstandby group show ${group.name}; obstandby status ${member}`;
 
 export function unfencedArchiveInfo(row: RoleRow): Pick<TenantInfo, 'unfencedArchive'> {
   const owed = archiveToFence(row);

@@ -93,6 +93,11 @@ export class FollowerApply implements LocalApply {
     return this.#loop?.isLimited === true;
   }
 
+  /** The member of the tenant's group for which the next log has waited for a long time, or null. */
+  get stalledMember(): string | null {
+    return this.isLimited ? this.limit.stalledMember : null;
+  }
+
   setDelay(delayMs: number): void {
     this.#delayMs = delayMs;
     this.#loop?.setDelay(delayMs);

@@ -6,7 +6,7 @@
  */
 import { type Scn, scn, scnUnlimited, type WallMicros } from '../base/scalars.ts';
 import type { Clock, Timer } from '../platform/clock.ts';
-import { groupPollMs, groupPollMsMax } from './limits.ts';
+import { groupPollMs, groupPollMsMax, groupStallMs } from './limits.ts';
 
 type Members = readonly { readonly name: string; readonly incarnation: string }[];
 
@@ -18,8 +18,8 @@ export interface LimitRule {
 
 export interface GroupLimitOptions {
   readonly clock: Clock;
-  /** The lowest closed SCN of the members' durable logs at this site, or 0 if one does not respond. Never rejects. */
-  readonly completeScn: (members: Members) => Promise<Scn>;
+  /** The closed SCN of that member's durable log at this site, or 0 if it does not respond. Never rejects. */
+  readonly completeScn: (member: Members[number]) => Promise<Scn>;
   /** The log is a primary's, so all of it may be applied. */
   readonly isOwnLog: () => boolean;
   readonly onChange: () => void;
@@ -31,6 +31,8 @@ export class GroupLimit {
   #completeScn = scn(0);
   #askedAt = 0;
   #pauseMs = 0;
+  /** The slowest member, and since when the answers have not raised the limit. */
+  #stall: { readonly member: string | undefined; readonly since: number } | null = null;
   /** Set from `raise` until the response. A cancelled request is recognised by its identity. */
   #request: Timer | null = null;
 
@@ -45,6 +47,12 @@ export class GroupLimit {
   get scn(): Scn {
     if (this.#rule === null || this.#options.isOwnLog()) return scnUnlimited;
     return scn(Math.max(this.#rule.scn, this.#completeScn));
+  }
+
+  /** The member that has kept the limit from rising for a long time, or null. */
+  get stalledMember(): string | null {
+    const { member = null, since = Number.POSITIVE_INFINITY } = this.#stall ?? {};
+    return this.#options.clock.now() - since >= groupStallMs ? member : null;
   }
 
   /** Whether the limit is at least as new as that time. */
@@ -65,6 +73,7 @@ export class GroupLimit {
     this.#request = null;
     this.#completeScn = scn(0);
     this.#pauseMs = 0;
+    this.#stall = null;
   }
 
   /** Asks the members again. The pause grows while their answer stays the same. */
@@ -74,12 +83,15 @@ export class GroupLimit {
     const { clock, completeScn, onChange } = this.#options;
     const request = clock.after(this.#pauseMs, () => {
       const askedAt = clock.wall();
-      void completeScn(members).then(complete => {
+      void Promise.all(members.map(member => completeScn(member))).then(answers => {
         if (this.#request !== request) return;
         this.#request = null;
         this.#askedAt = askedAt;
+        const complete = scn(Math.min(...answers));
         const hasMoved = complete > this.#completeScn;
         if (hasMoved) this.#completeScn = complete;
+        const member = members[answers.indexOf(complete)]?.name;
+        this.#stall = hasMoved ? null : { member, since: this.#stall?.since ?? clock.now() };
         const longerMs = Math.min(groupPollMsMax, Math.ceil(this.#pauseMs * 1.1));
         this.#pauseMs = hasMoved ? groupPollMs : Math.max(groupPollMs, longerMs);
         onChange();

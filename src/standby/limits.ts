@@ -113,3 +113,5 @@ export const catchUpWaitersMax = 64;
 /** A member of a group that holds log back asks the other members this often, and up to the maximum while they stand still. */
 export const groupPollMs = 25;
 export const groupPollMsMax = 500;
+/** After this long, status names the member that holds the others back. An idle member's archive advances about every 10 s. */
+export const groupStallMs = 30_000;

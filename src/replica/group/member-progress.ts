@@ -32,17 +32,13 @@ export class MemberProgress {
     options.calls.onRequest(progressOp, async body => this.#serve(parseBody(request, body)));
   }
 
-  /** The lowest closed SCN of the members' logs. A member that is missing or does not respond counts as 0. */
-  async completeScn(members: readonly GroupMember[]): Promise<Scn> {
-    const asks = members.map(member => {
-      const { incarnation } = member;
-      const asked =
-        this.#requests.get(incarnation) ??
-        this.#ask(member).finally(() => this.#requests.delete(incarnation));
-      this.#requests.set(incarnation, asked);
-      return asked;
-    });
-    return scn(Math.min(...(await Promise.all(asks))));
+  /** The closed SCN of that member's log, or 0 if it is missing or does not respond. */
+  completeScn(member: GroupMember): Promise<Scn> {
+    const { incarnation } = member;
+    const asked =
+      this.#requests.get(incarnation) ?? this.#ask(member).finally(() => this.#requests.delete(incarnation));
+    this.#requests.set(incarnation, asked);
+    return asked;
   }
 
   async #ask({ name, incarnation }: GroupMember): Promise<Scn> {

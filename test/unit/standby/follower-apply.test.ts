@@ -9,6 +9,7 @@ import {
   applyGatherMs,
   followerApplyGatherMs,
   groupPollMsMax,
+  groupStallMs,
 } from '../../../src/standby/limits.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import { MemoryClog } from '../../support/memory-clog.ts';
@@ -226,7 +227,12 @@ test('a member of a group applies only as far as the others are complete, and as
   rig.completeScn = ends[1].scn - 1;
   await pass();
   expect([apply.applied.lsn, apply.shows(ends[1].lsn, asOf)]).toEqual([ends[0].lsn, true]);
+  expect(apply.stalledMember).toBeNull();
+  clock.advance(groupStallMs);
+  await pass();
+  expect(apply.stalledMember).toBe('other');
   rig.completeScn = ends[1].scn;
   await pass();
+  expect(apply.stalledMember).toBeNull();
   expect([apply.applied.lsn, clock.dueWithin(Number.POSITIVE_INFINITY)]).toEqual([ends[1].lsn, 0]);
 });
