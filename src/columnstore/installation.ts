@@ -1,5 +1,5 @@
 /** Finds out whether DuckDB is installed, and how to add it. It is large, so it is no dependency of the package. */
-import { existsSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { ObError } from '../base/errors.ts';
@@ -9,13 +9,17 @@ export const duckdbVersion = '2.0.0-r.1';
 
 const ownRoot = resolve(fileURLToPath(new URL('../..', import.meta.url)));
 
-/** Throws OBS_COLUMNSTORE_NOT_INSTALLED. It looks where `import` will, but without a cache, so an install needs no restart. */
+/** Throws OBS_COLUMNSTORE_NOT_INSTALLED, also for another version: the check of queries depends on this one's syntax tree. */
 export function requireDuckdb(server: string, packageRoot = ownRoot): void {
-  for (let directory = packageRoot; ; directory = dirname(directory)) {
-    if (existsSync(join(directory, 'node_modules', duckdbPackage, 'package.json'))) return;
-    if (directory === dirname(directory))
-      throw new ObError('OBS_COLUMNSTORE_NOT_INSTALLED', { server, command: installCommand(packageRoot) });
-  }
+  if (installedVersion(packageRoot) !== duckdbVersion)
+    throw new ObError('OBS_COLUMNSTORE_NOT_INSTALLED', { server, command: installCommand(packageRoot) });
+}
+
+/** Looks where `import` will, but without a cache, so an install needs no restart. */
+function installedVersion(directory: string): string | undefined {
+  const manifest = join(directory, 'node_modules', duckdbPackage, 'package.json');
+  if (existsSync(manifest)) return /"version":\s*"([^"]*)"/.exec(readFileSync(manifest, 'utf8'))?.[1];
+  return directory === dirname(directory) ? undefined : installedVersion(dirname(directory));
 }
 
 /** Installs DuckDB beside the package, where an upgrade of the package leaves it in place. */

@@ -3,7 +3,7 @@ import type { CatalogueRow } from '../error-kind.ts';
 
 export const columnstoreErrors = {
   OBS_COLUMNSTORE_NOT_INSTALLED: {
-    message: 'a columnstore replica needs DuckDB, which is not installed on server {server}',
+    message: 'a columnstore replica needs DuckDB, and server {server} does not have the supported version',
     hint: 'Run this on that server, which needs no restart: {command}',
   },
   OBS_COLUMNSTORE_OLD_SERVER: {

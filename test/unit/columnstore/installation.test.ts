@@ -24,6 +24,8 @@ test.each([
   expect(check).toThrow(expect.objectContaining({ details: { server: 'here', command } }));
   const installed = join(top, project, 'node_modules', duckdbPackage);
   mkdirSync(installed, { recursive: true });
-  writeFileSync(join(installed, 'package.json'), '{}');
+  writeFileSync(join(installed, 'package.json'), JSON.stringify({ version: '1.4.0-r.1' }));
+  expect(check).toThrow(expect.objectContaining({ details: { server: 'here', command } }));
+  writeFileSync(join(installed, 'package.json'), JSON.stringify({ version: duckdbVersion }));
   expect(check).not.toThrow();
 });
