@@ -61,10 +61,12 @@ export class SessionState implements DialectContext {
   totalChanges = 0;
   /** the client has received a statement's OK packet; tracked only for drivers that obey late */
   hasSeenOk = false;
-  /** tables loaded for the statement being translated */
+  /** tables loaded for the current statement */
   loadedTables: ReadonlyMap<string, TableShape | null> = new Map();
-  /** the schema of the statement that was translated last, until its first request goes to the engine */
+  /** the schema that the current statement is translated for */
   plannedFor: PlannedSchema | undefined;
+  /** It may have had an effect, so it cannot be translated again. If it writes, it holds the writer. */
+  hasBegun = false;
   /** the database's stored name was read for the statement being translated */
   loadedDatabaseName = false;
   /** read with that name */
@@ -163,6 +165,13 @@ export class SessionState implements DialectContext {
 
   userVariable(name: string): Cell {
     return this.settings.userVariable(name);
+  }
+
+  /** A statement is about to be translated, or to run with a plan that it has kept. */
+  planFor(schema: PlannedSchema | undefined): void {
+    this.plannedFor = schema;
+    this.hasBegun = false;
+    if (this.loadedTables.size > 0) this.loadedTables = new Map();
   }
 
   table(name: string): TableShape | null | undefined {

@@ -187,7 +187,7 @@ export class Session {
     plan: EnginePlan,
     parameters: readonly Cell[],
   ): Promise<StatementAnswer> {
-    this.#state.plannedFor = statement.plannedFor;
+    this.#state.planFor(statement.plannedFor);
     return this.#runSingle(statement.source, plan, parameters);
   }
 
@@ -307,9 +307,8 @@ export class Session {
     count: EnginePlan,
     parameters: readonly Cell[],
   ): Promise<StatementAnswer> {
-    const { plannedFor } = this.#state;
     const [found] = await this.#firstRow(count, parameters);
-    this.#state.plannedFor = plannedFor;
+    this.#state.hasBegun = false;
     const answer = await this.#runEngine(plan, parameters);
     this.#state.foundRows = Number(found);
     return answer;
@@ -569,9 +568,8 @@ export class Session {
   #request(plan: EnginePlan, parameters: ClientParameters) {
     const keepsReal = (position: number): boolean =>
       this.settings.dialect === 'sqlite' || unconvertedPositions(plan, this.#state).has(position);
-    // Only the first request of a statement is checked. After that the statement has had an effect, and holds the writer if it writes.
-    const { plannedFor } = this.#state;
-    this.#state.plannedFor = undefined;
+    const plannedFor = this.#state.hasBegun ? undefined : this.#state.plannedFor;
+    this.#state.hasBegun = true;
     return {
       plannedFor,
       sql: plan.class === 'ddl' ? this.#storable(plan.sql) : plan.sql,
@@ -712,7 +710,7 @@ export class Session {
       return this.#answer({ kind: 'ok' });
     } finally {
       this.#altering = undefined;
-      this.#state.plannedFor = undefined;
+      this.#state.hasBegun = true;
       this.#state.shapes.clear();
       await engine.close();
     }

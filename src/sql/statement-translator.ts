@@ -81,7 +81,7 @@ export class StatementTranslator {
    * bypasses the cache and records its queries of the schema there, so that only a change of its own tables makes it stale.
    */
   translate(sent: StatementText, reads?: SchemaRead[]): readonly Plan[] | Promise<readonly Plan[]> {
-    this.#state.plannedFor = reads ?? this.#state.shapes.assumedSchemaVersion;
+    this.#state.planFor(reads ?? this.#state.shapes.assumedSchemaVersion);
     const source = decoded(sent, this.#state.settings.clientCharacterSet);
     this.#state.textIsBytes = source.textIsBytes;
     const plans = this.#translateOnce(source);
@@ -136,7 +136,6 @@ export class StatementTranslator {
         plans = await this.#translateOnce(source);
       }
     } finally {
-      this.#state.loadedTables = new Map();
       this.#state.loadedDatabaseName = false;
       this.#state.defaultCollation = undefined;
     }

@@ -72,6 +72,14 @@ test.each([sorted, 'SELECT SQL_CALC_FOUND_ROWS text FROM word ORDER BY text LIMI
   },
 );
 
+test('a write that is translated again keeps the types of its parameters', async () => {
+  await other.query("SET ob_sql_dialect = 'sqlite'; CREATE TABLE untyped (v); SET ob_sql_dialect = 'mysql'");
+  const client = await connect();
+  changeBefore(/^INSERT/, () => 'ALTER TABLE untyped ADD n INT');
+  await client.execute('INSERT INTO untyped (v) VALUES (?)', [1]);
+  expect(await rowsOf(other, 'SELECT typeof(v) FROM untyped')).toEqual([['real']]);
+});
+
 test('a snapshot uses its own schema, not the one that other sessions have loaded since', async () => {
   const client = await connect();
   await client.query('START TRANSACTION WITH CONSISTENT SNAPSHOT');
