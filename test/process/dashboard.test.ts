@@ -132,6 +132,8 @@ describe.runIf(isPresent('the dashboard test', ['chromium']))('the dashboard', (
       (await sites.b.api.tenantDetail(tenant, '1h')).lag.series.transport.filter(lag => lag !== null);
     const before = await samples();
     expect(before).not.toEqual([]);
+    // Until the old primary follows, the page says that there is no safe copy, and keeps that when it is stale.
+    await shows(/Data at risk\s*\d/);
     await sites.b.stop();
     await shows('No data from this server');
     await shows(/Data at risk\s*unknown/);
