@@ -3,6 +3,7 @@
  * the leader of the sys tenant; every method resolves when its change is committed. Changes that two servers could make
  * concurrently use compare-and-set.
  */
+import { isDeepStrictEqual } from 'node:util';
 import type { ArbitrationState } from '../../api/parameters.ts';
 import { must } from '../../base/assert.ts';
 import { ObError } from '../../base/errors.ts';
@@ -14,6 +15,8 @@ import {
   type WallMicros,
   wallMicros,
 } from '../../base/scalars.ts';
+import type { RoleRow } from '../../role/row.ts';
+import { roleRow } from '../../sys/role-store.ts';
 import type { Statements, SysRow, SysSession } from '../../sys/sys-session.ts';
 import { rootJobsMax } from '../limits.ts';
 import type { ReplicaType } from '../locality.ts';
@@ -186,16 +189,22 @@ export class RootStore {
 
   /**
    * Gives the name and the parameters of `old` to its replacement, and marks `old` for removal. Throws OBS_REINSTATE_FAILED if
-   * the role row of `old` is no longer at `revision`: it may have been promoted. Without its role row it never can be.
+   * the role of `old` is no longer as `planned`: it may have been promoted. Without its role row it never can be.
    */
   async replaceTenant(
     old: { readonly id: TenantId; readonly name: string },
     replacement: TenantId,
-    revision: number,
+    planned: { readonly revision: number; readonly row?: RoleRow },
   ): Promise<void> {
-    await this.#session.transaction(async ({ run }) => {
+    await this.#session.transaction(async ({ query, run }) => {
+      const roleOf = async (id: TenantId): Promise<RoleRow> =>
+        roleRow(await query('SELECT row FROM __obs_role WHERE tenant_id = ?', id), id);
+      const [row, next] = [await roleOf(old.id), await roleOf(replacement)];
+      // A standby often hears of the new primary during the rewind, which itself contacts that primary.
       const isUnchanged =
-        (await run('DELETE FROM __obs_role WHERE tenant_id = ? AND revision = ?', old.id, revision)) === 1;
+        row.revision === planned.revision ||
+        (planned.row !== undefined && hasOnlyLearned(planned.row, row) && row.epoch <= next.epoch);
+      await run('DELETE FROM __obs_role WHERE tenant_id = ?', old.id);
       await run(
         "UPDATE __obs_tenant SET name = '~replaced-' || id, status = 'DROPPING' WHERE id = ?",
         old.id,
@@ -470,3 +479,10 @@ const insertServer = (run: Statements['run'], server: NewServer, now: WallMicros
     now,
     server.version,
   );
+
+/** True if a standby has only heard of other sites between the two rows, and has neither begun nor promised anything. */
+function hasOnlyLearned(before: RoleRow, after: RoleRow): boolean {
+  const { revision, epoch, openings, fenced, primary, leaving, heirs } = after;
+  const news = { revision, epoch, openings, fenced, primary, leaving, heirs };
+  return isDeepStrictEqual({ ...before, ...news }, { ...after, ...news });
+}

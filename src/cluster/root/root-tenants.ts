@@ -213,7 +213,7 @@ export class RootTenants {
       const body = { tenantId: old.id, record, replicaId: replica?.replicaId ?? 0, sealed };
       const onProgress = (report: unknown): void => progress(report as Parameters<Progress>[0]);
       const call = { timeoutMs: routedVerbMs, onProgress };
-      const { outcome, revision } = (await options.calls.request(
+      const { outcome, ...planned } = (await options.calls.request(
         node,
         'tenant.rewind',
         body,
@@ -221,7 +221,7 @@ export class RootTenants {
       )) as RewindResponse;
       await options.store.alterLocality(record, locality, options.clock.wall());
       if (arbitration === 'ENABLED' || arbitration === 'ENABLING') await this.#arbitration.note(record);
-      await options.store.replaceTenant(old, record.id, revision);
+      await options.store.replaceTenant(old, record.id, planned);
       options.reached('reinstate:swapped');
       // Both at once, so that the name is never without a tenant.
       await Promise.all([

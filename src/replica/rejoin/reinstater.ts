@@ -11,7 +11,7 @@ import type { Progress } from '../../api/tenant-types.ts';
 import { must } from '../../base/assert.ts';
 import { isSurvivable, ObError } from '../../base/errors.ts';
 import type { NodeId } from '../../base/scalars.ts';
-import { newStandbyRow } from '../../role/row.ts';
+import { newStandbyRow, type RoleRow } from '../../role/row.ts';
 import { tenantShape } from '../../rpc/node-body.ts';
 import type { StoredTenant } from '../../sys/sys-store.ts';
 import type { TenantHost } from '../host.ts';
@@ -41,7 +41,8 @@ export interface ReinstateResponse {
 
 export interface RewindResponse {
   readonly outcome: ReinstateOutcome;
-  /** The revision of the old role row. The swap is refused if it has changed. */
+  /** The old role row that the rewind is based on. Release 0.2.0 sends and reads only its revision. */
+  readonly row?: RoleRow;
   readonly revision: number;
 }
 
@@ -89,7 +90,7 @@ export class Reinstater {
         const primary = must(divergence.source, 'the source of a rewind').service;
         const context = { host: this.#host, tenant, primary, scratch, signal };
         const outcome = await this.#replace(context, divergence, order, progress);
-        return { outcome, revision: divergence.row.revision };
+        return { outcome, row: divergence.row, revision: divergence.row.revision };
       });
     } catch (error) {
       // A disk error in a copy must not stop the server.

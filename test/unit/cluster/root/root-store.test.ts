@@ -4,6 +4,7 @@ import { must } from '../../../../src/base/assert.ts';
 import { nodeId, type TenantId, tenantId, wallMicros } from '../../../../src/base/scalars.ts';
 import { RootStore } from '../../../../src/cluster/root/root-store.ts';
 import { nodeRandom } from '../../../../src/platform/random.ts';
+import { newStandbyRow } from '../../../../src/role/row.ts';
 import { SecretBox } from '../../../../src/rpc/secret-box.ts';
 import { SysSession } from '../../../../src/sys/sys-session.ts';
 import { SysTables } from '../../../../src/sys/sys-tables.ts';
@@ -174,4 +175,28 @@ test('a dropped tenant leaves no row behind, and its numbers are not given again
   expect([await store.streams(), await store.replicas(), await store.jobs()]).toEqual([[], [], []]);
   const [next] = await store.addStream({ ...stream, tenantId: tenantId(2000) }, [{ node: a, type: 'F' }]);
   expect(next).toMatchObject({ replicaId: 3 });
+});
+
+test.for([
+  ['did nothing', { revision: 1 }, true],
+  ['heard of the new primary', { epoch: 2, primary: { epoch: 2, site: 'b', address: 'b:1' } }, true],
+  ['heard of a primary after that one', { epoch: 3 }, false],
+  ['began a failover', { switchoverStatus: 'PREPARE FLASHBACK' }, false],
+  ['was promoted', { role: 'PRIMARY', epoch: 2 }, false],
+  ['was promoted and fenced', { epoch: 2, opening: { epoch: 2 }, fenced: { ownEpoch: 2 } }, false],
+  ['ceded an epoch', { ceded: 2 }, false],
+])('the swap of a rewound tenant that meanwhile %s', async ([, change, isSwapped]) => {
+  const add = name => sys.addTenant({ name, incarnation: 'i', createTime: now, pageBytes: 4_096 });
+  const [old, replacement] = [await add('shop'), await add('~reinstate')];
+  const standbyIn = epoch => newStandbyRow({ tenant: 'shop', incarnation: 'i', site: 'c' }, epoch, []);
+  await sys.insertRole(old.id, { ...standbyIn(1), revision: 2, ...change });
+  await sys.insertRole(replacement.id, standbyIn(2));
+  const swap = store.replaceTenant(old, replacement.id, { revision: 1, row: standbyIn(1) });
+  if (isSwapped) {
+    await swap;
+    await expect(sys.role(old.id)).rejects.toMatchObject({ code: 'OBS_SERVER_TENANT_NO_ROLE' });
+  } else {
+    await expect(swap).rejects.toMatchObject({ code: 'OBS_REINSTATE_FAILED' });
+    expect(await sys.role(old.id)).toMatchObject(change);
+  }
 });
