@@ -16,7 +16,8 @@ import { credentials, password, tenant, until } from '../support/two-sites.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'obstandby-columnstore-'));
 const locality = 'F@zone1, C@zone2';
-const proxy = new LocalProxy(directory);
+// Each tenant has one F replica, so the proxy holds statements for as long as its server takes to restart.
+const proxy = new LocalProxy(directory, { holdMs: 120_000 });
 let rome: LocalCluster;
 let oslo: LocalCluster;
 
