@@ -170,12 +170,24 @@ async function measureLag(
   rows: number,
   seconds: number,
 ): Promise<Figures> {
+  const currentScnMs = async (): Promise<number> => {
+    await session.query('SELECT 1');
+    const [row] = await rowsOf(session, 'SELECT @@ob_columnstore_scn');
+    return Number(row?.[0]) / 1_000;
+  };
+  // Until its next batch, a store has the SCN at which its first load began.
+  const loadedMs = Date.now();
+  await waitFor(
+    'the batch after the first load',
+    waitMs,
+    async () => (await currentScnMs()) > loadedMs,
+    sampleMs,
+  );
   const samplesMs: number[] = [];
   const sample = async (endMs: number): Promise<void> => {
     while (performance.now() < endMs) {
-      await session.query('SELECT 1');
-      const [row] = await rowsOf(session, 'SELECT @@ob_columnstore_scn');
-      samplesMs.push(Date.now() - Number(row?.[0]) / 1_000);
+      const scnMs = await currentScnMs();
+      samplesMs.push(Date.now() - scnMs);
       await sleep(sampleMs);
     }
   };
