@@ -8,9 +8,9 @@
 import { assert, unreachable } from '../base/assert.ts';
 import { isObError, ObError } from '../base/errors.ts';
 import type { LogChunk, LogPosition } from '../base/log-access.ts';
-import { type Lsn, lsn, type RoleEpoch, roleEpoch, type Scn } from '../base/scalars.ts';
+import { type Lsn, lsn, type RoleEpoch, roleEpoch, type Scn, scn } from '../base/scalars.ts';
 import { samePosition } from '../codec/clog.ts';
-import type { SegmentRecord } from '../codec/manifest.ts';
+import type { EpochRecord, SegmentRecord } from '../codec/manifest.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { ObjectStore } from '../platform/object-store.ts';
 import { type ArchivedTenant, findTenant, type WantedTenant } from './archive-format.ts';
@@ -78,6 +78,21 @@ export class ArchiveReader {
     const { state } = this.#head;
     const quiet = evidence.filter(({ marker }) => describesChain(marker, state));
     return { ...headOf(tenant, state, quiet), quiet };
+  }
+
+  /** The epochs of the chain, each with the SCN up to which the archive is known to hold that epoch's history. */
+  async archivedEpochs(): Promise<(EpochRecord & { readonly untilScn: Scn })[]> {
+    const { epochs, checkpointScn } = await this.completeHead();
+    const { segments } = this.#head.state;
+    return epochs.map((own, index) => {
+      const later = epochs.slice(index + 1);
+      const ends = [checkpointScn, ...later.flatMap(({ cut }) => cut?.scn ?? [])];
+      const [next] = later;
+      // If the start of the following epoch is unknown, only what this one has archived itself is certain.
+      if (next !== undefined && (next.epoch > own.epoch + 1 || next.cut === null))
+        ends.push((own.sealed ?? segments.findLast(({ epoch }) => epoch <= own.epoch)?.end)?.scn ?? scn(0));
+      return { ...own, untilScn: scn(Math.min(...ends)) };
+    });
   }
 
   /** Frees the cached segments. */

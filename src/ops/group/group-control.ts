@@ -13,7 +13,7 @@ import { type Clock, sleep } from '../../platform/clock.ts';
 import type { Random } from '../../platform/random.ts';
 import type { CommandResult, RoleCommand } from '../../role/commands.ts';
 import type { Outcome } from '../../role/core.ts';
-import { type ArchiveReach, restorableScn } from '../../role/group/cut.ts';
+import { type ArchivedEpoch, restorableScn } from '../../role/group/cut.ts';
 import {
   type GroupDefinition,
   isSameGroup,
@@ -40,7 +40,7 @@ export interface GroupControlOptions {
   readonly operations: Pick<ServerOperations, 'tenants' | 'restore' | 'dropTenant'> &
     Pick<InternalCalls, 'memberCommand' | 'memberStandbys'>;
   readonly hasNetworkSource: (id: TenantId) => Promise<boolean>;
-  readonly inspectArchive: (location: string) => Promise<ArchiveReach>;
+  readonly inspectArchive: (location: string) => Promise<readonly ArchivedEpoch[]>;
   /** A server of this site whose release has no groups, or null. */
   readonly olderServer: () => string | null;
   readonly reached: (point: string) => void;
@@ -302,12 +302,16 @@ export class GroupControl {
     if ((await table.rows(name)).length > 0)
       throw refused('restore', name, 'it exists', 'choose another name');
     const lastScn = restorableScn(await Promise.all(members.map(({ from }) => inspectArchive(from))));
+    if (lastScn === 0) {
+      const next = 'give the archives of their last primary, or restore the members one by one';
+      throw refused('restore', name, 'its archives have no history in common', next);
+    }
     const untilScn = scn(asked ?? lastScn);
     if (untilScn > lastScn)
       throw refused(
         'restore',
         name,
-        `its archives are complete only up to SCN ${lastScn}`,
+        `its archives hold one complete history only up to SCN ${lastScn}`,
         'choose an earlier point',
       );
     const restored: string[] = [];

@@ -5,12 +5,14 @@
  * the second, provided that every member has all its acknowledged commits up to the cut. Must never call a cut exact otherwise (Y2).
  */
 import { closedScnMarginMs } from '../../base/limits.ts';
-import { type Scn, scn, scnUnlimited, type WallMicros } from '../../base/scalars.ts';
+import { type RoleEpoch, type Scn, scn, scnUnlimited, type WallMicros } from '../../base/scalars.ts';
 import type { LocalObservation } from '../ports.ts';
 import { isSynchronous } from '../protection/record.ts';
 import { leaseShare, type ProtectionVerdict } from '../protection/verdict.ts';
 import type { RoleOperation, RoleRow } from '../row.ts';
 import type { Membership } from './membership.ts';
+
+const skewMicros = closedScnMarginMs * 1_000;
 
 /** What a member's copy holds when it stops receiving log. */
 export interface Reach {
@@ -135,16 +137,35 @@ export function lagOfCut({ scn: cut }: GroupCut, members: readonly Reach[]): num
   return Math.ceil((Math.max(...members.map(each => Math.max(each.nowScn, each.closedScn))) - cut) / 1_000);
 }
 
-export interface ArchiveReach {
-  /** The archive is complete up to here. */
-  readonly completeScn: Scn;
-  /** The site that opened its newest epoch, and where that began. */
-  readonly opener: { readonly site: string; readonly scn: Scn } | null;
+/** What one archive holds of one epoch. */
+export interface ArchivedEpoch {
+  readonly epoch: RoleEpoch;
+  readonly siteId: string;
+  readonly operationId: string;
+  /** When the epoch was claimed there. */
+  readonly wall: WallMicros;
+  /** Up to here, the archive is complete and holds the history that this epoch had. */
+  readonly untilScn: Scn;
 }
 
-/** An archive that missed the group's last promotion may hold an abandoned history after it. */
-export function restorableScn(archives: readonly ArchiveReach[]): Scn {
-  const isOneHistory = new Set(archives.map(({ opener }) => opener?.site)).size === 1;
-  const forkScn = isOneHistory ? scnUnlimited : Math.max(...archives.map(({ opener }) => opener?.scn ?? 0));
-  return scn(Math.min(forkScn, ...archives.map(({ completeScn }) => completeScn)));
+/**
+ * Members count their epochs separately, and a site may be primary more than once. So two epochs are of one history only if one role
+ * change opened both, if no role change preceded either, or if they were archived from one site at the same time.
+ */
+function isOneHistory(one: ArchivedEpoch, other: ArchivedEpoch): boolean {
+  if (one.siteId !== other.siteId) return false;
+  if (one.operationId !== '' && one.operationId === other.operationId) return true;
+  if (one.epoch === 1 && other.epoch === 1) return true;
+  return Math.max(one.wall, other.wall) + skewMicros < Math.min(one.untilScn, other.untilScn);
+}
+
+/** The SCN up to which all archives hold one history, or 0. An archive that missed a failover may end on an abandoned one. */
+export function restorableScn(archives: readonly (readonly ArchivedEpoch[])[]): Scn {
+  const sharedScn = (ones: readonly ArchivedEpoch[], others: readonly ArchivedEpoch[]): number => {
+    const ends = ones.flatMap(one =>
+      others.filter(other => isOneHistory(one, other)).map(other => Math.min(one.untilScn, other.untilScn)),
+    );
+    return Math.max(0, ...ends);
+  };
+  return scn(Math.min(...archives.flatMap((one, at) => archives.slice(0, at).map(other => sharedScn(one, other)))));
 }

@@ -8,9 +8,8 @@ import { GroupClock } from '../../replica/group/group-clock.ts';
 import { MemberProgress } from '../../replica/group/member-progress.ts';
 import type { GroupServices, TenantHost } from '../../replica/host.ts';
 import { openHostStore } from '../../replica/host-store.ts';
-import { openingsOf } from '../../replica/leader/tenant-archive.ts';
 import type { TenantRegistry } from '../../replica/tenant-registry.ts';
-import type { ArchiveReach } from '../../role/group/cut.ts';
+import type { ArchivedEpoch } from '../../role/group/cut.ts';
 import type { NodeCalls } from '../../rpc/node-calls.ts';
 import { GroupTable } from '../../sys/group-table.ts';
 import { SysSession } from '../../sys/sys-session.ts';
@@ -76,15 +75,12 @@ export class GroupComponents implements GroupServices {
   }
 }
 
-async function inspectArchive(host: TenantHost, location: string): Promise<ArchiveReach> {
+async function inspectArchive(host: TenantHost, location: string): Promise<ArchivedEpoch[]> {
   const { tenant: name } = parseStoreLocation(location, host.variables);
   const store = await openHostStore(host, location, 'read');
   try {
     const identity = name === null ? {} : { name };
-    const head = await new ArchiveReader({ store, clock: host.clock, identity }).completeHead();
-    const last = openingsOf(head).at(-1);
-    const opener = last === undefined ? null : { site: last.site, scn: last.cut.scn };
-    return { completeScn: head.checkpointScn, opener };
+    return await new ArchiveReader({ store, clock: host.clock, identity }).archivedEpochs();
   } finally {
     await store.close();
   }

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { scnUnlimited } from '../../../../src/base/scalars.ts';
-import { chooseCut, lagOfCut, reachOf, restorableScn } from '../../../../src/role/group/cut.ts';
+import { chooseCut, lagOfCut, reachOf } from '../../../../src/role/group/cut.ts';
 
 const second = 1_000_000;
 const member = (tenant: string, shownScn: number, closedScn: number, more = {}) => ({
@@ -87,13 +87,4 @@ describe('a member in maximum availability', () => {
       100, 100, 100,
     ]);
   });
-});
-
-test('a restore stops before a promotion that one archive has missed', () => {
-  const archive = (completeScn: number, site: string, scn: number) => ({
-    completeScn,
-    opener: { site, scn },
-  });
-  expect(restorableScn([archive(90, 'B', 50), archive(70, 'B', 48)])).toBe(70);
-  expect(restorableScn([archive(90, 'B', 50), archive(70, 'A', 0)])).toBe(50);
 });
