@@ -80,9 +80,18 @@ export const missingMembers = (group: GroupDefinition, rows: readonly RoleRow[])
     .filter(name => !rows.some(row => row.tenant === name && isMember(row) && isSameGroup(row.group, group)));
 
 /** Throws OBS_GROUP_MEMBER unless the tenant has no group, or `ordered` names it. */
-export function refuseAlone({ group, tenant }: RoleRow, ordered: string | undefined, command: string): void {
-  if (group !== undefined && group.name !== ordered)
-    throw new ObError('OBS_GROUP_MEMBER', { tenant, group: group.name, command });
+export function refuseAlone(row: RoleRow, ordered: string | undefined, command: string): void {
+  const { group, tenant } = row;
+  if (group === undefined || group.name === ordered) return;
+  const nextStep =
+    `This copy has another name than the member, so it cannot change its role with the group. To fail over without the group, ` +
+    `dissolve it at this site while the source is down: obstandby group drop ${group.name} --force`;
+  throw new ObError('OBS_GROUP_MEMBER', {
+    tenant,
+    group: group.name,
+    command,
+    ...(!isMember(row) && { nextStep }),
+  });
 }
 
 /** Marks a request to another site as part of the group's role change. Earlier releases refuse the field. */

@@ -17,7 +17,7 @@ import { type FailoverOverride, holdsWrites, ownOpenings, type RoleRow } from '.
 import type { OperationKind, StepReport } from '../steps.ts';
 import type { RowChange } from '../transition.ts';
 import { chooseCut, type GroupCut, lagOfCut, type MemberReach } from './cut.ts';
-import { forGroup, isMember, missingMembers } from './membership.ts';
+import { forGroup, isMember, missingMembers, refuseAlone } from './membership.ts';
 
 export interface GroupOrder {
   readonly name: string;
@@ -98,10 +98,12 @@ export function* completeDecision(name: string): GroupProcedure<GroupResult> {
   return resultOf(yield* send(name, rows.filter(isDecided), () => ({ kind: 'complete' })));
 }
 
-function* loadMembers({ name }: GroupOrder): GroupProcedure<readonly RoleRow[]> {
-  const rows = ((yield { kind: 'load' }) as readonly RoleRow[]).filter(isMember);
-  if (rows.length === 0) throw new ObError('OBS_GROUP_UNKNOWN', { group: name });
-  return rows;
+function* loadMembers({ name, kind }: GroupOrder): GroupProcedure<readonly RoleRow[]> {
+  const rows = (yield { kind: 'load' }) as readonly RoleRow[];
+  if (rows.some(isMember)) return rows.filter(isMember);
+  // The site has at most copies under other names.
+  for (const row of rows) refuseAlone(row, undefined, kind);
+  throw new ObError('OBS_GROUP_UNKNOWN', { group: name });
 }
 
 function* send(

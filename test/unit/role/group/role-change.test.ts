@@ -35,6 +35,21 @@ test('the primary refuses the switchover of one member to a site that has droppe
   expect(world.primary).toBe('A');
 });
 
+test('copies under other names are told to drop the group before they fail over', () => {
+  const world = running();
+  world.crash('A');
+  for (const copy of world.copiesAt('B'))
+    copy.row = { ...copy.row, tenant: `${copy.row.tenant}_copy`, revision: copy.row.revision + 1 };
+  const [member] = world.members;
+  const token = member.command('B', freshCommand(member, 'activate'));
+  member.settle();
+  for (const { error } of [member.replies.get(token), run(world, 'B', 'failover')])
+    expect(error.hint).toContain('obstandby group drop shop --force');
+  dropAt(world, 'B');
+  expect(alone(world, member, 'B', 'activate')).toBeNull();
+  expect(member.site('B').writable).toBe(true);
+});
+
 test('one member that refuses keeps all from beginning', () => {
   const world = running();
   world.crashMember(world.members[0], 'A');
