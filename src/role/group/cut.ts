@@ -105,8 +105,9 @@ export function chooseCut(group: string, members: readonly MemberReach[], stored
   const cut = stored?.scn ?? scn(Math.max(proven, ...members.map(({ shownScn }) => shownScn)));
   const ahead = members.find(({ shownScn }) => shownScn > Math.min(cut, proven));
   const short = members.find(
-    ({ completeScn, isStuck, joinedAt = 0 }) =>
-      completeScn < cut && (isStuck || cut > proven || cut <= joinedAt),
+    ({ completeScn, isStuck, joinedAt }) =>
+      completeScn < cut &&
+      (isStuck || cut > proven || (joinedAt !== undefined && cut <= joinedAt + skewMicros)),
   );
   const flaws = [
     ...(ahead === undefined ? [] : [`${ahead.tenant} already shows SCN ${ahead.shownScn}`]),
@@ -167,5 +168,7 @@ export function restorableScn(archives: readonly (readonly ArchivedEpoch[])[]): 
     );
     return Math.max(0, ...ends);
   };
-  return scn(Math.min(...archives.flatMap((one, at) => archives.slice(0, at).map(other => sharedScn(one, other)))));
+  return scn(
+    Math.min(...archives.flatMap((one, at) => archives.slice(0, at).map(other => sharedScn(one, other)))),
+  );
 }

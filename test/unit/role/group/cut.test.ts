@@ -50,6 +50,11 @@ describe('the cut of a failover', () => {
       [member('a', 70, 90), member('b', 50, 50, { joinedAt: 95 })],
       'b is complete only up to SCN 50',
     ],
+    [
+      "that copy joined by a clock that is behind the primary's",
+      [member('a', 70, 90), member('b', 50, 50, { joinedAt: 60 })],
+      'b is complete only up to SCN 50',
+    ],
   ])('is flawed if %s', ([, members, flaw]) => {
     expect(chooseCut('shop', members)).toMatchObject({ scn: 70, flaw });
   });
