@@ -113,6 +113,36 @@ export const tenantGroupMutants: readonly Mutant[] = [
     seed: 8,
   },
   {
+    mistake: 'what a member has applied counts for another that was replaced since',
+    patches: [
+      wrap(
+        GroupWorld.prototype,
+        it => it.recreate,
+        (real, member, site) => {
+          real(member, site);
+          delete member.site(site).row.group.joinedAt;
+        },
+      ),
+    ],
+    caughtBy: miscut,
+    seed: 9,
+  },
+  {
+    mistake: 'the certificate of a group does not name a missing member',
+    patches: [
+      wrap(
+        GroupWorld.prototype,
+        it => it.write,
+        (real, site, { next, ...change }) => {
+          const certificate = next.certificate && { ...next.certificate, groupCut: next.operation.groupCut };
+          real(site, { ...change, next: { ...next, certificate } });
+        },
+      ),
+    ],
+    caughtBy: miscut,
+    seed: 2,
+  },
+  {
     mistake: 'an idle member holds its group back',
     patches: [
       wrap(

@@ -81,6 +81,24 @@ const recoveries = {
   ],
 } as const;
 
+/** A member's standby is lost or replaced by an older copy, and then the primary site is lost. A forced failover must still open. */
+function loseMember(world: GroupWorld): void {
+  const standby = otherThan(world.primary);
+  const member = world.pick(world.members);
+  world.isWriting = true;
+  world.settle(60);
+  world.drop(member, standby);
+  member.stalled.add(standby);
+  if (world.pick([true, false])) world.recreate(member, standby);
+  world.crash(otherThan(standby));
+  // The model reports a new epoch at every event until it is stored, which can fill a member's queue.
+  for (const each of world.members) each.settle();
+  const run = world.order(standby, 'failover', { force: true });
+  world.settle(60);
+  if (!world.copiesAt(standby).every(copy => copy.writable || world.lost.has(copy)))
+    throw new InvariantBroken(`Y3: a forced failover does not open: ${run.error?.message}`);
+}
+
 export function runRandom(seed: number): Record<string, number> {
   const world = newWorld(seed, 3, seed % 3 === 0 ? 'both' : 'network');
   for (let turn = 0; turn < 14; turn += 1) {
@@ -120,6 +138,7 @@ export function runRandom(seed: number): Record<string, number> {
     for (let event = world.pick([15, 60, 150, 300]); event > 0; event -= 1) world.event();
   }
   recover(world, world.pick(Object.values(recoveries)));
+  loseMember(world);
   return world.counts;
 }
 

@@ -6,7 +6,7 @@ import { ObError } from '../../../src/base/errors.ts';
 import { closedScnMarginMs } from '../../../src/base/limits.ts';
 import { scn, scnUnlimited, wallMicros } from '../../../src/base/scalars.ts';
 import { ClosedScn } from '../../../src/logstream/closed-scn.ts';
-import { applyBoundOf, membershipOf } from '../../../src/role/group/membership.ts';
+import { applyBoundOf, membershipOf, withoutGroup } from '../../../src/role/group/membership.ts';
 import { clockWaitMs, ScnOrder } from '../../../src/role/group/order.ts';
 import { changeGroup, completeDecision, type GroupOrder } from '../../../src/role/group/role-change.ts';
 import { newStandbyRow } from '../../../src/role/row.ts';
@@ -147,11 +147,16 @@ export class GroupWorld {
     }
   }
 
-  /** Replaces the fenced members by copies of their primaries. */
+  /** Replaces the fenced members by copies of their primaries. A former primary whose log has not diverged only follows. */
   reinstate(site: string): void {
     for (const world of this.members) {
       const [copy, primary] = [world.site(site), world.site(otherThan(site))];
-      if (copy.row.fenced === null || !primary.writable) continue;
+      if (!primary.writable) continue;
+      if (copy.row.fenced === null) {
+        const isLeftBehind = copy.up && copy.restoreSource === null && copy.row.epoch === primary.row.epoch;
+        if (isLeftBehind) Object.assign(copy, { restoreSource: primary.address, pulling: true });
+        continue;
+      }
       this.crashMember(world, site);
       copy.truncate(0);
       copy.changeMode('RAW_WRITE');
@@ -163,6 +168,25 @@ export class GroupWorld {
       primary.followers.add(copy.address);
       this.count('reinstated');
     }
+    this.start(site);
+  }
+
+  /** Drops a member's standby by force. */
+  drop(world: World, site: string): void {
+    const copy = world.site(site);
+    this.crashMember(world, site);
+    this.lost.add(copy);
+    copy.truncate(0);
+    copy.row = withoutGroup(copy.row);
+  }
+
+  /** Creates a dropped standby again from a backup, which has the first half of its primary's log. */
+  recreate(world: World, site: string): void {
+    const [copy, { log }] = [world.site(site), world.site(otherThan(site))];
+    for (const entry of log.slice(0, log.length / 2)) copy.append(entry);
+    copy.unapplied = 0;
+    copy.row = { ...copy.row, group: membershipOf(this.#group, copy.end.scn, wallMicros(this.now)) };
+    this.lost.delete(copy);
     this.start(site);
   }
 
@@ -215,7 +239,8 @@ export class GroupWorld {
       result = this.copiesAt(site).flatMap(({ row }) => (row.group === undefined ? [] : row));
     else if (effect.kind === 'store') {
       result = this.store(site, effect.changes);
-      if (result && effect.what === 'decision') this.#decided(site, effect.changes[0].next);
+      if (result && effect.what === 'decision')
+        this.#decided(site, this.copyOf(site, effect.changes[0].next.tenant).row);
     } else if (run.calls === null) {
       run.calls = effect.commands.map(({ tenant, command }) => this.#call(site, tenant, command));
       return;
