@@ -20,6 +20,13 @@ function* tokensOf(text: string): Generator<RegExpExecArray> {
   for (const token of text.matchAll(tokenPattern)) if (!/^(--|\/\*)/.test(token[0])) yield token;
 }
 
+export function isAboutSession(text: string): boolean {
+  const tokens = tokensOf(text).map(([token]) => token.toLowerCase());
+  const verb = tokens.next().value;
+  if (verb !== 'select') return verb === undefined || sessionVerbs.has(verb);
+  return sessionValues.has(tokens.next().value ?? '') && !tokens.some(token => token === 'from');
+}
+
 export class ColumnstoreDialect implements Dialect {
   readonly #mysql: Dialect;
 
@@ -47,10 +54,7 @@ export class ColumnstoreDialect implements Dialect {
   }
 
   translate(text: string, context: DialectContext): readonly Plan[] {
-    const words = Array.from(tokensOf(text), ([token]) => token.toLowerCase());
-    const [verb, first = ''] = words;
-    const readsSession = verb === 'select' && sessionValues.has(first) && !words.includes('from');
-    if (verb === undefined || sessionVerbs.has(verb) || readsSession) {
+    if (isAboutSession(text)) {
       const plans = this.#mysql.translate(text, context);
       // Such as SET PASSWORD, or a statement in one of MySQL's executable comments.
       return plans.some(mayWrite) ? refusal('a statement that writes') : plans;

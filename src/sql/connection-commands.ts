@@ -23,6 +23,7 @@ import { wholeTransactionLength } from '../mysql/whole-transaction.ts';
 import { capability, command, status } from '../mysql/wire-constants.ts';
 import type { RowStream } from '../tenant/engine.ts';
 import { toLocal } from '../builtins/values/time-zones.ts';
+import { isAboutSession } from './columnstore-dialect.ts';
 import type { TokenSession } from './libsql/token-session.ts';
 import { statementsPerTurn } from './limits.ts';
 import type { EnginePlan, Plan, RowsAnswer } from './plan.ts';
@@ -300,10 +301,15 @@ export class ConnectionCommands {
       source,
       await this.#session.translator.countParameters(source),
       keptPlan(plans),
+      this.#goesToColumnstore(source),
     );
     Object.assign(statement, { schemaVersion, plannedFor });
     this.#answerPrepare(statement, columns, sequence);
     await this.#channel.send(this.#writer.take());
+  }
+
+  #goesToColumnstore({ text }: StatementText): boolean {
+    return this.#session.settings.dialect === 'duckdb' && !isAboutSession(text);
   }
 
   /** Takes over a statement that the session prepared on another server. An error in it shows at its execution. */
@@ -357,6 +363,8 @@ export class ConnectionCommands {
     let parameters: readonly Cell[];
     try {
       if (statement.longDataError !== null) throw statement.longDataError;
+      if (this.#prepared.isForColumnstore(statement) !== this.#goesToColumnstore(statement.source))
+        throw new ObError('OBS_COLUMNSTORE_PREPARED', { dialect: this.#session.settings.dialect });
       const decoded = decodeParameters(reader, statement.parameterCount, statement.types, statement.longData);
       statement.types = decoded.types;
       const from = this.#session.settings.clientCharacterSet;

@@ -32,6 +32,9 @@ export interface PreparedStatement {
   longDataError: ObError | null;
 }
 
+/** Added to the id of a statement for the columnstore. A proxy keeps ids unchanged, so the session's next server knows it too. */
+const columnstoreMark = 2 ** 31;
+
 export class PreparedStatements {
   readonly #statements = new Map<number, PreparedStatement>();
   /** continues on the session's next server */
@@ -44,7 +47,12 @@ export class PreparedStatements {
     return this.#statements.size;
   }
 
-  add(source: StatementText, parameterCount: number, plan: EnginePlan | null): PreparedStatement {
+  add(
+    source: StatementText,
+    parameterCount: number,
+    plan: EnginePlan | null,
+    isForColumnstore = false,
+  ): PreparedStatement {
     if (this.#statements.size >= preparedStatementsMax) {
       throw new ObError('OBS_SQL_TOO_MANY_PREPARED', { max: preparedStatementsMax });
     }
@@ -52,7 +60,16 @@ export class PreparedStatements {
     if (this.#bytes > 0 && this.#bytes + bytes > preparedBytesMax) {
       throw new ObError('OBS_SQL_PREPARED_BYTES', { max: preparedBytesMax });
     }
-    return this.define(++this.lastId, source, parameterCount, plan);
+    return this.define(
+      ++this.lastId + (isForColumnstore ? columnstoreMark : 0),
+      source,
+      parameterCount,
+      plan,
+    );
+  }
+
+  isForColumnstore({ id }: PreparedStatement): boolean {
+    return id > columnstoreMark && id > this.lastId;
   }
 
   /** Adds or replaces a statement that was prepared on another server. The proxy has enforced the limits. */
@@ -80,7 +97,10 @@ export class PreparedStatements {
 
   /** Throws OBS_SQL_UNKNOWN_PREPARED. Some drivers say 0xFFFFFFFF for the statement prepared last. */
   get(id: number, command: string): PreparedStatement {
-    const statement = this.#statements.get(id === lastPreparedId ? this.lastId : id);
+    const statement =
+      id === lastPreparedId
+        ? (this.#statements.get(this.lastId) ?? this.#statements.get(this.lastId + columnstoreMark))
+        : this.#statements.get(id);
     if (statement === undefined) {
       throw new ObError('OBS_SQL_UNKNOWN_PREPARED', { statement: id, command });
     }

@@ -33,6 +33,10 @@ export const columnstoreErrors = {
     message: 'the columnstore does not allow {what}',
     hint: "It runs single read-only queries, outside transactions. For other statements, run SET ob_sql_dialect = 'mysql'.",
   },
+  OBS_COLUMNSTORE_PREPARED: {
+    message: "the statement was prepared before the session's dialect became '{dialect}'",
+    hint: 'Set the earlier dialect, or prepare it again. Drivers such as mysql2 keep statements by their text, so use one connection for the columnstore and another for the rows.',
+  },
   OBS_COLUMNSTORE_QUERY: {
     message: 'DuckDB: {message}',
     hint: "Write the query in DuckDB's dialect. The columnstore has tables only, and a new one appears after its lag.",

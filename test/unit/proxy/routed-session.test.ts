@@ -316,3 +316,22 @@ test('an optimistic transaction that has written is lost with its leader', async
   await expect(client.query('COMMIT')).rejects.toMatchObject({ errno: 1213 });
   expect([await runOn(a, count('optimistic')), await runOn(b, count('optimistic'))]).toEqual([[[0]], [[0]]]);
 });
+
+test('a prepared statement never changes between the rows and the columnstore, also after a move', async () => {
+  const proxy = await startProxyFor(a, b, { splitReads: false });
+  const client = await proxy.root({ rowsAsArray: true });
+  const use = (dialect: string) => client.execute('SET ob_sql_dialect = ?', [dialect]);
+  const forRows = await client.prepare('SELECT count(*) FROM server');
+  await use('duckdb');
+  const forColumns = await client.prepare('SELECT count(name) FROM server');
+  for (const move of [() => undefined, () => proxy.changeLeader()]) {
+    await move();
+    await use('mysql');
+    await expect(forColumns.execute([])).rejects.toThrow(/prepared before .* 'mysql'/);
+    await use('duckdb');
+    await expect(forRows.execute([])).rejects.toThrow(/prepared before .* 'duckdb'/);
+    await expect(forColumns.execute([])).rejects.toThrow(/has no columnstore replica/);
+    await use('mysql');
+    expect((await forRows.execute([]))[0]).toEqual([[1]]);
+  }
+});
