@@ -68,6 +68,7 @@ const sessionChanges: ReadonlySet<string> = new Set([
   'resume',
   'rollback',
   'site-role-change',
+  'group-role-change',
   ...Object.keys(fleetOperations),
 ]);
 

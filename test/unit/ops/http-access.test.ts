@@ -7,6 +7,7 @@ import { hashToken } from '../../../src/ops/api-tokens.ts';
 import { HttpApi } from '../../../src/ops/http-api.ts';
 import { httpBodyBytesMax } from '../../../src/ops/limits.ts';
 import { silentLogger } from '../../../src/platform/logger.ts';
+import { filesBelow, readSource } from '../../house/source-tree.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 
 let api, url, tokens, callers;
@@ -93,6 +94,14 @@ test('a session has the scope of its token, and cannot obtain a token or another
   expect(await outcome('/dashboard/logins', operator, {})).toBe('403 OBS_API_FORBIDDEN');
   const renamed = { cookie: reader.cookie.replace('reader', 'operator') };
   expect(await outcome('/api/v1/tenant-list', renamed, {})).toBe('401 OBS_API_UNAUTHORIZED');
+});
+
+test("a session may run every operation that the dashboard's pages call", async () => {
+  const session = await sessionOf('operator');
+  const pages = filesBelow('src/dashboard').map(readSource).join();
+  const called = Array.from(pages.matchAll(/\.call\(\s*'([\w-]+)'/g), ([, name]) => name);
+  expect(called).toContain('switchover');
+  for (const name of called) expect(await outcome(`/api/v1/${name}`, session, {}), name).not.toMatch(/^403/);
 });
 
 test('sessions and login URLs end with their token, even if its name is used again', async () => {
