@@ -40,6 +40,8 @@ test('a setting without effect gives a warning', async () => {
   await client.query('SET auto_increment_increment = 2, sql_safe_updates = 0, autocommit = 1');
   const warning = ['Warning', 1235, "Setting 'auto_increment_increment' has no effect on this server"];
   expect(await rowsOf(client, 'SHOW WARNINGS')).toEqual([warning]);
+  for (const dialect of ['duckdb', 'sqlite'])
+    expect((await client.query(`SET ob_sql_dialect = '${dialect}'`))[0]).toMatchObject({ warningStatus: 0 });
 });
 
 test('innodb_lock_wait_timeout limits the wait for the writer', async () => {

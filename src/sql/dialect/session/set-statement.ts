@@ -35,6 +35,7 @@ export function planSet(
 function isIgnored({ scope, name, value }: Assignment): boolean {
   if (scope === 'user' || isTransactionDefault(name) || (scope !== 'global' && effectiveVariables.has(name)))
     return false;
+  if (name === 'ob_sql_dialect') return false;
   return String(value).toLowerCase() !== String(systemVariables.get(name)).toLowerCase();
 }
 
