@@ -1,6 +1,7 @@
 /** Reads a DuckDB result into the columns and cells of the MySQL front-end, within its limits. Values that MySQL lacks become text. */
 import {
   DuckDBBlobValue,
+  DuckDBDateValue,
   type DuckDBResult,
   type DuckDBType,
   DuckDBTypeId,
@@ -52,6 +53,8 @@ function cellOf(value: DuckDBValue): Cell {
   if (typeof value === 'boolean') return Number(value);
   if (typeof value === 'number') return Number.isFinite(value) ? value : String(value);
   if (typeof value === 'bigint') return Number.isSafeInteger(Number(value)) ? Number(value) : value;
+  // The binding prints these as days of the year 5881580.
+  if (value instanceof DuckDBDateValue && !value.isFinite) return value.days > 0 ? 'infinity' : '-infinity';
   // A view would be serialized with all of its buffer.
   return value instanceof DuckDBBlobValue ? Uint8Array.from(value.bytes) : value.toString();
 }

@@ -193,6 +193,10 @@ test('a whole number beyond 64 bits can be bound', async () => {
   expect(await rows('SELECT ?, round(1.26, ?)', [1e30, 1])).toEqual([[1e30, 1.3]]);
 });
 
+test('an infinite date is not shown as a day', async () => {
+  expect(await rows("SELECT 'infinity'::DATE, '-infinity'::DATE")).toEqual([['infinity', '-infinity']]);
+});
+
 test('times are in UTC, whatever the time zone of the server', async () => {
   expect(await rows('SELECT to_timestamp(0)')).toEqual([['1970-01-01 00:00:00+00']]);
 });
