@@ -10,7 +10,9 @@ import { failoverOverrides } from './site-types.ts';
 import type { LossCertificate, Progress, StepReport } from './tenant-types.ts';
 
 const name = z.string().min(1).max(64);
-const listOf = <Item extends z.ZodType>(item: Item) => z.array(item).min(2).max(groupMembersMax).readonly();
+const sizeRule = `a group has 2 to ${groupMembersMax} tenants`;
+const listOf = <Item extends z.ZodType>(item: Item) =>
+  z.array(item).min(2, sizeRule).max(groupMembersMax, sizeRule).readonly();
 
 const inputs = {
   create: z.strictObject({ name, members: listOf(name) }),
