@@ -21,10 +21,10 @@ function* tokensOf(text: string): Generator<RegExpExecArray> {
 }
 
 export function isAboutSession(text: string): boolean {
-  const tokens = tokensOf(text).map(([token]) => token.toLowerCase());
-  const verb = tokens.next().value;
-  if (verb !== 'select') return verb === undefined || sessionVerbs.has(verb);
-  return sessionValues.has(tokens.next().value ?? '') && !tokens.some(token => token === 'from');
+  const wordOf = (token?: RegExpExecArray): string => token?.[0].toLowerCase() ?? '';
+  const [verb, first] = tokensOf(text);
+  if (wordOf(verb) !== 'select') return verb === undefined || sessionVerbs.has(wordOf(verb));
+  return sessionValues.has(wordOf(first)) && !Array.from(tokensOf(text), wordOf).includes('from');
 }
 
 export class ColumnstoreDialect implements Dialect {
