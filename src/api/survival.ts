@@ -6,7 +6,7 @@ import { sysTenantId, type TenantId } from '../base/scalars.ts';
 import { failureOf, serverOf } from './cluster-lookup.ts';
 import type { ClusterInfo, ReplicaInfo } from './cluster-types.ts';
 import type { JobInfo, JobList } from './job-types.ts';
-import { atRiskWarningSeconds, lagsOf } from './lags.ts';
+import { atRiskWarningSeconds, failoverLag, lagsOf } from './lags.ts';
 import {
   type Answer,
   type Question,
@@ -137,14 +137,15 @@ const lagging = `lags by more than ${atRiskWarningSeconds} s`;
 function siteAnswerAtPrimary(info: TenantInfo): Answer {
   const { name, followers, archive } = info;
   const connected = followers.filter(follower => follower.connected);
-  const { flush, archive: archived } = lagsOf({ ...info, followers: connected });
+  const { archive: archived, ...lags } = lagsOf({ ...info, followers: connected });
+  const lag = failoverLag(info, lags);
   const seeStandby = `See why with obstandby status ${name} at the standby site.`;
-  if (flush !== null)
+  if (lag !== null)
     return {
-      ...(flush.seconds > atRiskWarningSeconds
+      ...(lag.seconds > atRiskWarningSeconds
         ? partly(`The standby ${lagging}.`, seeStandby)
         : yes('A standby at another site is in sync, and ready for a failover.')),
-      lossSeconds: flush.seconds,
+      lossSeconds: lag.seconds,
     };
   if (connected.length > 0) return unknown("The standby's position is not known.", seeStandby);
   const [state, fix] =
@@ -161,7 +162,7 @@ function siteAnswerAtPrimary(info: TenantInfo): Answer {
 
 function siteAnswerAtStandby(info: TenantInfo): Answer {
   const { name, standby, fenced } = info;
-  const { flush } = lagsOf(info);
+  const lag = failoverLag(info, lagsOf(info));
   const see = `See why with obstandby status ${name}.`;
   if (standby === null) return unknown('A role change is unfinished.', see);
   if (fenced === true || standby.source === null) return no('This copy follows no primary.', see);
@@ -170,18 +171,18 @@ function siteAnswerAtStandby(info: TenantInfo): Answer {
       'No log arrives from the primary, so this may be the only copy.',
       `${see} If the primary site is lost, start with obstandby failover --all --plan.`,
     );
-  if (flush === null) return unknown('The lag of this standby is not known.', see);
+  if (lag === null) return unknown('The lag of this standby is not known.', see);
   // A standby that has fallen back on the archive stays NORMAL while its primary is down.
   if (standby.transport === 'archive' && standby.source.startsWith('SERVICE='))
     return {
       ...partly('This standby reads the archive instead of its primary, which may be down.', see),
-      lossSeconds: flush.seconds,
+      lossSeconds: lag.seconds,
     };
   return {
-    ...(flush.seconds > atRiskWarningSeconds
+    ...(lag.seconds > atRiskWarningSeconds
       ? partly(`This standby ${lagging}.`, see)
       : yes('This site is in sync with the primary, and ready for a failover.')),
-    lossSeconds: flush.seconds,
+    lossSeconds: lag.seconds,
   };
 }
 

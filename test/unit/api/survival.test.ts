@@ -125,6 +125,18 @@ test.each([
   ['a standby site without its primary', standby(1, { syncStatus: 'CHECK NETWORK' }), 'no'],
   ['a standby site that does not know its lag', standby(0, { lag: unknownLag }), 'unknown'],
   ['a fenced old primary', { ...standby(0), fenced: true }, 'no'],
+  [
+    "a group's standby that another member holds back",
+    { group: {}, ...standby(0, { lag: { ...standby(0).standby.lag, apply: { seconds: 90, bytes: 1 } } }) },
+    'partly',
+    90,
+  ],
+  [
+    'the primary of such a standby',
+    { group: {}, followers: [follower(0, { appliedLsn: 0, appliedScn: log.endScn - 90e6 })] },
+    'partly',
+    90,
+  ],
 ])('the loss of a site with %s', (_, tenant, verdict, lossSeconds) => {
   const { site } = survival(tenant);
   expect([site.verdict, site.lossSeconds]).toEqual([verdict, lossSeconds]);
