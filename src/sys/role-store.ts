@@ -138,7 +138,7 @@ async function writeEntries(
   );
 }
 
-export function roleRow([row]: readonly SysRow[], id: TenantId): RoleRow {
+function roleRow([row]: readonly SysRow[], id: TenantId): RoleRow {
   if (row === undefined) throw new ObError('OBS_SERVER_TENANT_NO_ROLE', { tenant: id });
   return JSON.parse(String(row['row'])) as RoleRow;
 }

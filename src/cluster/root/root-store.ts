@@ -16,7 +16,6 @@ import {
   wallMicros,
 } from '../../base/scalars.ts';
 import type { RoleRow } from '../../role/row.ts';
-import { roleRow } from '../../sys/role-store.ts';
 import type { Statements, SysRow, SysSession } from '../../sys/sys-session.ts';
 import { rootJobsMax } from '../limits.ts';
 import type { ReplicaType } from '../locality.ts';
@@ -197,8 +196,11 @@ export class RootStore {
     planned: { readonly revision: number; readonly row?: RoleRow },
   ): Promise<void> {
     await this.#session.transaction(async ({ query, run }) => {
-      const roleOf = async (id: TenantId): Promise<RoleRow> =>
-        roleRow(await query('SELECT row FROM __obs_role WHERE tenant_id = ?', id), id);
+      const roleOf = async (id: TenantId): Promise<RoleRow> => {
+        const [stored] = await query('SELECT row FROM __obs_role WHERE tenant_id = ?', id);
+        if (stored === undefined) throw new ObError('OBS_SERVER_TENANT_NO_ROLE', { tenant: id });
+        return JSON.parse(String(stored['row'])) as RoleRow;
+      };
       const [row, next] = [await roleOf(old.id), await roleOf(replacement)];
       // A standby often hears of the new primary during the rewind, which itself contacts that primary.
       const isUnchanged =
