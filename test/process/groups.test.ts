@@ -135,7 +135,11 @@ test('a restore cuts all members at one SCN, and opens as a group', async () => 
   await expect(oslo.call('failover', { name: copies[0] })).rejects.toMatchObject({
     code: 'OBS_GROUP_MEMBER',
   });
-  const { certificate } = await oslo.call('group-role-change', { name: 'copy', kind: 'failover' });
+  const steps = new Map();
+  const { certificate } = await oslo.call('group-role-change', { name: 'copy', kind: 'failover' }, report =>
+    steps.set(report.step, report.state),
+  );
+  expect(new Set(steps.values())).toEqual(new Set(['done']));
   expect(certificate).toMatchObject({ scn: restored.body.untilScn, flaw: null });
   expect(await unordered(leadersAt(oslo), copies)).toEqual([]);
   expect((await idsIn(leadersAt(oslo), copies[1])).length).toBeGreaterThanOrEqual(20);

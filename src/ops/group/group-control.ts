@@ -30,6 +30,7 @@ import {
 } from '../../role/group/role-change.ts';
 import { isPrimaryAtRest } from '../../role/protection/record.ts';
 import type { RoleRow } from '../../role/row.ts';
+import { stepReport } from '../../role/steps.ts';
 import type { GroupTable } from '../../sys/group-table.ts';
 import { Loop } from '../failover/loop.ts';
 import { certificateOf, groupInfo } from './group-info.ts';
@@ -53,6 +54,11 @@ export interface GroupControlOptions {
 export type GroupRequest = GroupRoleChange & Pick<GroupOrder, 'automatic'> & { readonly silent?: SilentSite };
 
 const silent: Progress = () => {};
+
+const ofMember =
+  (tenant: string, progress: Progress): Progress =>
+  report =>
+    progress({ ...report, step: `${tenant} ${report.step}` });
 
 const refused = (what: string, group: string, why: string, next: string): ObError =>
   new ObError('OBS_GROUP_REFUSED', { what, group, why, next });
@@ -131,9 +137,11 @@ export class GroupControl {
         return Promise.all(
           effect.commands.map(({ tenant, command }) => this.#command(tenant, command, progress, site)),
         );
-      const isStored = await table.store(effect.changes);
-      if (isStored) reached(`group:${effect.what}`);
-      return isStored;
+      if (!(await table.store(effect.changes))) return false;
+      reached(`group:${effect.what}`);
+      for (const { next, journal } of effect.changes)
+        for (const entry of journal) ofMember(next.tenant, progress)(stepReport(entry));
+      return true;
     };
     let next = procedure.next();
     while (next.done !== true) next = procedure.next(await perform(next.value));
@@ -146,7 +154,7 @@ export class GroupControl {
     progress: Progress = silent,
     site?: SilentSite,
   ): Promise<Outcome<CommandResult>> {
-    const named: Progress = report => progress({ ...report, step: `${tenant} ${report.step}` });
+    const named = ofMember(tenant, progress);
     try {
       return {
         kind: 'ok',
@@ -241,7 +249,7 @@ export class GroupControl {
       for (;;) {
         const why = await operations.memberStandbys(member.name, joined);
         if (why === null) break;
-        const forget = `If that site is gone for good: obstandby standby forget ${member.name} SITE`;
+        const forget = `If that site is gone for good: obstandby standby forget ${member.name} --site SITE`;
         if (clock.now() >= deadline)
           throw refused(what, name, why, `correct that, and repeat the command. ${forget}`);
         await sleep(clock, standbyPollMs);
@@ -317,8 +325,7 @@ export class GroupControl {
     const restored: string[] = [];
     try {
       for (const member of members) {
-        const named: Progress = report => progress({ ...report, step: `${member.name} ${report.step}` });
-        await operations.restore({ ...member, untilScn }, named);
+        await operations.restore({ ...member, untilScn }, ofMember(member.name, progress));
         restored.push(member.name);
       }
       await this.#creations.run(() => this.#create(name, names, untilScn));
