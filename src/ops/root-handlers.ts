@@ -28,6 +28,7 @@ import { type Clock, sleep } from '../platform/clock.ts';
 import type { LoadShedder } from '../platform/load-shedder.ts';
 import type { Random } from '../platform/random.ts';
 import type { CopyRequest, TenantPlace } from '../replica/provisioner.ts';
+import type { GroupControl } from './group/group-control.ts';
 import type { Scheduler } from './jobs/scheduler.ts';
 import { copyPollMs } from './limits.ts';
 
@@ -40,6 +41,7 @@ export interface RootHandlersOptions {
   readonly scheduler: () => Scheduler;
   readonly site: () => SiteOperations;
   readonly autoFailover: () => AutoFailoverOperations;
+  readonly groups: () => Pick<GroupControl, 'refuseLeftMember'>;
 }
 
 const placeOf = ({ locality, primaryZone, arbitration }: TenantPlacement): TenantPlace => ({
@@ -100,6 +102,7 @@ export class RootHandlers implements Omit<RootOperations, keyof FleetOperations 
       if ((await this.#root.tenants.roleOf(name)) === 'STANDBY') return;
       throw new ObError('OBS_SERVER_TENANT_EXISTS', { tenant: name });
     }
+    await this.#options.groups().refuseLeftMember(name);
     await this.#copy(name, placeOf(options), { kind: 'standby', source }, progress);
   }
 

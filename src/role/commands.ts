@@ -65,8 +65,8 @@ export const isSetting = ({ kind }: RoleCommand): boolean => kind === 'protectio
 
 /** The command of a group that replaces each role change of a member. */
 const groupCommands: Partial<Record<Command['kind'], string>> = {
-  'switchover-to-standby': 'switchover',
-  'switchover-to-primary': 'switchover',
+  'switchover-to-standby': 'switchover --to-standby',
+  'switchover-to-primary': 'switchover --to-primary',
   switchover: 'switchover',
   activate: 'failover',
   resume: 'resume',

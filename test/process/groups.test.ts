@@ -207,3 +207,21 @@ test('switchover --all moves the group as a unit', async () => {
     ids => ids.includes(0),
   );
 });
+
+test('a member that a forced failover left behind stays closed at the old site until the group is dropped', async () => {
+  await oslo.kill();
+  await rome.call('tenant-drop', { name: payments, force: true });
+  await change(rome, 'failover', { force: true });
+  await oslo.start();
+  const source = `SERVICE=${oslo.peerAddresses} USER=root@${payments} PASSWORD=${sitePassword}`;
+  const follow = () => rome.call('standby-create', { name: payments, source, ifNotExists: true });
+  await expect(follow()).rejects.toMatchObject({ hint: expect.stringContaining('group drop shop') });
+  await until(
+    'the restart check',
+    () => oslo.call('tenant-show', { name: payments }),
+    ({ writesRefused }) => /there is no tenant/.test(writesRefused),
+  );
+  await rome.call('group-drop', { name: 'shop' });
+  await until('a standby', follow);
+  await until('a write', () => query(leadersAt(oslo), payments, "REPLACE INTO entry VALUES (0, 'alone')"));
+});

@@ -29,7 +29,7 @@ import {
   isDecided,
 } from '../../role/group/role-change.ts';
 import { isPrimaryAtRest } from '../../role/protection/record.ts';
-import type { RoleRow } from '../../role/row.ts';
+import { holdsWrites, type RoleRow } from '../../role/row.ts';
 import { stepReport } from '../../role/steps.ts';
 import type { GroupTable } from '../../sys/group-table.ts';
 import { Loop } from '../failover/loop.ts';
@@ -110,6 +110,20 @@ export class GroupControl {
       ...(error && { error: error.toJSON() }),
     }));
     return { ...result, members, ...(certificate && { certificate }) };
+  }
+
+  /**
+   * A member that a forced failover left behind must get no standby here. That standby would confirm its old primary, which would
+   * then accept writes beside the promoted members (Y1). Throws OBS_GROUP_REFUSED.
+   */
+  async refuseLeftMember(name: string): Promise<void> {
+    for (const row of await this.#options.table.rows(null)) {
+      const { tenant, group } = row;
+      if (tenant === name || !holdsWrites(row) || !group?.members.some(member => member.name === name))
+        continue;
+      const next = `to use ${name} at the other site by itself, run obstandby group drop ${group.name} at this one`;
+      throw refused(`add a standby of ${name} to`, group.name, `${tenant} is primary at this site`, next);
+    }
   }
 
   async #recover(): Promise<number | null> {

@@ -54,6 +54,8 @@ function nextStep(name: string, rows: readonly RoleRow[], missing: readonly stri
     return `It is sealed for a switchover. Finish that at the standby site; or undo it: obstandby group rollback ${name}`;
   if (rows.some(({ fenced }) => fenced !== null))
     return `Follow the new primary: obstandby group reinstate ${name}`;
+  if (isPrimary && !rows.every(holdsWrites))
+    return `Its members have different roles. If that lasts, dissolve it at both sites: obstandby group drop ${name} --force`;
   if (missing.length === 0) return null;
   return isPrimary
     ? `It lacks ${missing.join(', ')}, so it cannot switch over. Dissolve it: obstandby group drop ${name}`

@@ -4,7 +4,6 @@
  */
 import { z } from 'zod';
 import type { AutoFailoverOperations } from '../../api/auto-failover-types.ts';
-import type { GroupOperations } from '../../api/group-types.ts';
 import type { SiteOperations } from '../../api/site-types.ts';
 import { ObError } from '../../base/errors.ts';
 import type { NodeId, TenantId } from '../../base/scalars.ts';
@@ -20,6 +19,7 @@ import type { ServerDescription } from '../../cluster/topology.ts';
 import type { ApiTokens } from '../../ops/api-tokens.ts';
 import type { EventLog } from '../../ops/events/event-log.ts';
 import type { FleetService } from '../../ops/fleet/fleet-service.ts';
+import type { GroupControl } from '../../ops/group/group-control.ts';
 import { JobService, type JobSettings } from '../../ops/jobs/job-service.ts';
 import { RootHandlers } from '../../ops/root-handlers.ts';
 import { type LocalOperations, Router } from '../../ops/router.ts';
@@ -54,7 +54,7 @@ export interface ClusterComponentsOptions {
   readonly jobs: JobSettings;
   readonly site: () => SiteOperations;
   readonly autoFailover: () => AutoFailoverOperations;
-  readonly groups: () => GroupOperations;
+  readonly groups: () => GroupControl;
   readonly tokens: ApiTokens;
   readonly events: EventLog;
   readonly sysIncarnation: string;
@@ -114,7 +114,7 @@ export class ClusterComponents {
         Object.assign(
           new RootHandlers(this.node.root(), { ...options, scheduler: () => this.jobs.scheduler() }),
           this.fleets.operations,
-          options.groups(),
+          options.groups().operations,
         ),
       tokens: options.tokens,
       events: options.events,

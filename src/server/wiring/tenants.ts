@@ -373,7 +373,7 @@ export class TenantComponents {
       jobs: config.jobs,
       site: () => this.site.control(),
       autoFailover: () => this.failover.control(),
-      groups: () => this.groups.control().operations,
+      groups: () => this.groups.control(),
       tokens: this.tokens,
       events: this.events,
       sysIncarnation: `sys-${directory.siteId}`,
