@@ -165,7 +165,7 @@ function commandOf(order: GroupOrder, row: RoleRow, isCheck: boolean): RoleComma
 function refuseIncomplete(order: GroupOrder, rows: readonly RoleRow[]): void {
   const missing = missingMembers(must(rows[0]?.group, 'the group of a member'), rows);
   if (missing.length === 0 || (order.kind === 'failover' && order.force)) return;
-  const without = `; or promote the others without it: obstandby group failover ${order.name} --force`;
+  const without = `; or keep its clients away from the old site, which may still accept its writes, and promote the others without it: obstandby group failover ${order.name} --force`;
   const next = `create its standby with obstandby standby create${order.kind === 'failover' ? without : ''}`;
   throw refused(order, `this site lacks its member ${missing.join(', ')}`, next);
 }
