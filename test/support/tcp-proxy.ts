@@ -1,5 +1,6 @@
-/** A TCP relay between two ends, which a test can cut, stall, or have alter what passes. */
+/** A TCP relay between two ends, which a test can cut, stall, delay, silence, or have alter what passes. */
 import { connect, createServer, type Server, type Socket } from 'node:net';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { NetAddress } from '../../src/base/address.ts';
 
 export type Alter = (bytes: Buffer, direction: 'to server' | 'to client') => Buffer;
@@ -11,6 +12,10 @@ export class TcpProxy {
   alter: Alter = bytes => bytes;
   /** what a connection carries to the server before it stands still */
   bytesMax = Number.POSITIVE_INFINITY;
+  /** A new connection waits one round trip more, as for TCP's handshake. */
+  roundTripMs = 0;
+  /** While set, old and new connections deliver neither data nor their end. */
+  isSilent = false;
   readonly #to: NetAddress;
   readonly #server: Server;
   readonly #pairs = new Set<{ client: Socket; server: Socket }>();
@@ -20,10 +25,10 @@ export class TcpProxy {
     this.#server = createServer(client => this.#relay(client));
   }
 
-  async start(): Promise<this> {
-    await new Promise<void>(resolve => this.#server.listen(0, '127.0.0.1', resolve));
+  async start({ host, port }: NetAddress = { host: '127.0.0.1', port: 0 }): Promise<this> {
+    await new Promise<void>(resolve => this.#server.listen(port, host, resolve));
     const bound = this.#server.address();
-    if (bound !== null && typeof bound === 'object') this.address = { host: '127.0.0.1', port: bound.port };
+    if (bound !== null && typeof bound === 'object') this.address = { host, port: bound.port };
     return this;
   }
 
@@ -66,16 +71,32 @@ export class TcpProxy {
       client.destroy();
       server.destroy();
     };
+    const [toServer, toClient] = [this.#queue(), this.#queue()];
     let carried = 0;
     client.on('data', bytes => {
-      server.write(this.alter(bytes, 'to server'));
+      toServer(() => server.write(this.alter(bytes, 'to server')));
       carried += bytes.length;
       if (carried > this.bytesMax) client.pause();
     });
-    server.on('data', bytes => client.write(this.alter(bytes, 'to client')));
-    for (const socket of [client, server]) {
-      socket.on('error', () => {});
-      socket.on('close', forget);
-    }
+    server.on('data', bytes => toClient(() => client.write(this.alter(bytes, 'to client'))));
+    client.on('error', () => {}).on('close', () => toServer(forget));
+    server.on('error', () => {}).on('close', () => toClient(forget));
+  }
+
+  /** Returns a function that runs the deliveries of one direction in order, each when the link allows it. */
+  #queue(): (deliver: () => void) => void {
+    const opensAt = performance.now() + this.roundTripMs;
+    let last = Promise.resolve();
+    let waiting = 0;
+    return deliver => {
+      if (waiting === 0 && this.roundTripMs === 0 && !this.isSilent) return deliver();
+      const dueAt = Math.max(opensAt, performance.now()) + this.roundTripMs / 2;
+      waiting += 1;
+      last = last.then(async () => {
+        while (performance.now() < dueAt || (this.isSilent && this.#server.listening)) await sleep(20);
+        waiting -= 1;
+        deliver();
+      });
+    };
   }
 }

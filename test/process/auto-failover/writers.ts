@@ -5,19 +5,21 @@ import { createConnection } from 'mysql2/promise';
 import { sitePassword } from '../../../src/lab/paired-sites.ts';
 import { waitFor } from '../../../src/lab/wait.ts';
 
-const thinkMs = 40;
-const retryMs = 200;
-
 export class Writers {
   readonly acknowledged: { n: number; at: string; sentMs: number; answeredMs: number }[] = [];
   readonly errors: string[] = [];
   readonly #tenant: string;
   readonly #running: Promise<void>[] = [];
   readonly #stop = new AbortController();
+  readonly #thinkMs: number;
+  readonly #addressOf: (place: string) => string;
   #next = 1;
 
-  constructor(tenant: string) {
+  /** With `addressOf`, the methods take the name of a place, whose address may change. */
+  constructor(tenant: string, { thinkMs = 40, addressOf = (place: string) => place } = {}) {
     this.#tenant = tenant;
+    this.#thinkMs = thinkMs;
+    this.#addressOf = addressOf;
   }
 
   async query(address: string, sql: string) {
@@ -72,7 +74,7 @@ export class Writers {
   }
 
   #connect(address: string) {
-    const [host, port] = address.split(':');
+    const [host, port] = this.#addressOf(address).split(':');
     const user = `root@${this.#tenant}`;
     return createConnection({
       host,
@@ -96,12 +98,12 @@ export class Writers {
           stopped,
         ]);
         if (!signal.aborted) this.acknowledged.push({ n, at, sentMs, answeredMs: performance.now() });
-        await sleep(thinkMs);
+        await sleep(this.#thinkMs);
       } catch (error) {
         this.errors.push(`${at} ${error.message}`);
         connection?.destroy();
         connection = undefined;
-        await sleep(retryMs);
+        await sleep(5 * this.#thinkMs);
       }
     }
     connection?.destroy();
