@@ -4,9 +4,10 @@ import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { defineConfig } from 'vitest/config';
 import { shardOptions } from './test/support/shards.ts';
+import { deadlineMs } from './test/support/wait.ts';
 
 /** Generous: a slow machine must not fail a test, only a hang. */
-const timeouts = { testTimeout: 300_000, hookTimeout: 120_000, expect: { poll: { timeout: 60_000 } } };
+const timeouts = { testTimeout: 300_000, hookTimeout: 300_000, expect: { poll: { timeout: deadlineMs } } };
 
 /** Simulations use virtual time, so they can yield the CPU to tests that have real leases and timeouts. */
 const simulation = { testTimeout: 3_000_000, setupFiles: ['test/support/low-priority.ts'] };
@@ -30,7 +31,6 @@ const changesProcess = /\b(vi|process)\.|support\/(descriptors|file-size)/;
 const isolated = globSync(unitTests, { cwd: import.meta.dirname }).filter(path =>
   changesProcess.test(readFileSync(join(import.meta.dirname, path), 'utf8')),
 );
-const unit = { testTimeout: 120_000, ...cached };
 
 /** Many quick tests wait for timers, so one more file than there are cores keeps the cores busy. Another worker count needs its own group. */
 const quick = { maxWorkers: availableParallelism() + 1, sequence: { groupOrder: 1 } };
@@ -38,10 +38,10 @@ const quick = { maxWorkers: availableParallelism() + 1, sequence: { groupOrder: 
 export const projects = [
   { name: 'quick:sim', include: ['test/sim/*.test.ts'], ...simulation },
   { name: 'quick:smoke', include: ['test/{smoke,compat}/**/*.test.ts'], ...servers },
-  { name: 'quick:unit', include: [unitTests], exclude: isolated, isolate: false, ...unit },
-  { name: 'quick:isolated', include: isolated, ...unit },
+  { name: 'quick:unit', include: [unitTests], exclude: isolated, isolate: false, ...cached },
+  { name: 'quick:isolated', include: isolated, ...cached },
   { name: 'long:sim', include: ['test/sim/long/*.test.ts'], ...simulation },
-  { name: 'long:site', include: ['test/site/**/*.test.ts'], testTimeout: 120_000, ...cached },
+  { name: 'long:site', include: ['test/site/**/*.test.ts'], ...cached },
   { name: 'long:crash', include: ['test/crash/**/*.test.ts'], ...cached },
   {
     name: 'long:real',

@@ -29,7 +29,7 @@ describe.runIf(runs)('beside MySQL', () => {
     await mysql.query('CREATE DATABASE acme');
     await mysql.query('USE acme');
     await prepareTables(mysql);
-  }, 300_000);
+  });
 
   afterAll(async () => {
     mysql?.destroy();

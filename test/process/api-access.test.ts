@@ -46,7 +46,7 @@ test('a remote command needs a trusted certificate and a wide enough token, and 
   put('cert.pem', second.certificate);
   put('key.pem', second.key);
   const audit = () => remote(second.certificate, 'events', '--module', 'audit');
-  await expect.poll(audit, { timeout: 60_000, interval: 1_000 }).toMatchObject({
+  await expect.poll(audit, { interval: 1_000 }).toMatchObject({
     events: [
       { event: 'token-create', detail: { caller: '(http.token)', arguments: 'watcher read', outcome: 'OK' } },
       {

@@ -2,6 +2,7 @@
 import { chmodSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
+import { randomUUID } from 'node:crypto';
 import { afterEach, expect, test } from 'vitest';
 import { LocalArbiter } from '../../src/lab/local-arbiter.ts';
 import { LocalCluster } from '../../src/lab/local-cluster.ts';
@@ -20,12 +21,7 @@ function arbiterIn(
   directory: string,
   clusters = [{ name: 'rome', secretFile: secretIn(directory) }],
 ): LocalArbiter {
-  const arbiter = new LocalArbiter(
-    `arbiter-${Math.floor(Math.random() * 1e6)}`,
-    directory,
-    clusters,
-    process.env,
-  );
+  const arbiter = new LocalArbiter(`arbiter-${randomUUID().slice(0, 8)}`, directory, clusters, process.env);
   atEnd(() => arbiter.kill());
   return arbiter;
 }
@@ -108,7 +104,6 @@ test('it tells operators what it does, for its token alone', async () => {
 
 test('commands: three full replicas, a second arbiter, one in use, one that is away, one of another cluster', {
   tags: 'shard3',
-  timeout: 300_000,
 }, async () => {
   const directory = temporaryDirectory();
   const cluster = await LocalCluster.make('rome', directory, { servers: 3 });

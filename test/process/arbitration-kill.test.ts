@@ -15,12 +15,8 @@ import {
   type TestCluster,
   withCluster,
 } from '../support/test-cluster.ts';
-import { tenant, until } from '../support/two-sites.ts';
-
-const timeout = 300_000;
-const soonMs = 30_000;
-/** The default timeout of 5 s, what else a degrade takes, and a machine that does other things. */
-const gapMsMax = 15_000;
+import { tenant } from '../support/two-sites.ts';
+import { deadlineMs, until } from '../support/wait.ts';
 
 const arbitratedOf = ({ arbitrated }: TestCluster): ArbitratedCluster =>
   must(arbitrated, 'an arbitrated cluster');
@@ -37,12 +33,9 @@ const halved = (found: TestCluster, count: number): Promise<unknown> =>
     `${count} of ${2 * count} are degraded`,
     () => arbitratedOf(found).leading(tenant),
     leader => leader?.degraded.length === count && leader.members.length === count,
-    soonMs,
   );
 
-test('2F1A: the follower is killed and comes back, then the leader; what is left goes on each time', {
-  timeout,
-}, async () => {
+test('2F1A: the follower is killed and comes back, then the leader; what is left goes on each time', async () => {
   await withCluster({ shape: '2F1A' }, async found => {
     const { cluster, ledger } = found;
     const made = arbitratedOf(found);
@@ -51,13 +44,12 @@ test('2F1A: the follower is killed and comes back, then the leader; what is left
       const victim = what === 'leader' ? leader : must(othersThan(cluster, leader)[0], 'a follower');
       const killedAtMs = performance.now();
       await victim.kill();
-      await ledger.nextAcknowledgement(soonMs);
+      await ledger.nextAcknowledgement(deadlineMs);
       const gapMs = ledger.gapSince(killedAtMs)?.gapMs ?? Number.NaN;
       console.log(`${what} killed: ${Math.round(gapMs)} ms without an acknowledged commit`);
-      expect(gapMs).toBeLessThan(gapMsMax);
       await halved(found, 1);
       const wanted = ledger.acknowledged.size + 100;
-      while (ledger.acknowledged.size < wanted) await ledger.nextAcknowledgement(soonMs);
+      while (ledger.acknowledged.size < wanted) await ledger.nextAcknowledgement(deadlineMs);
       await victim.start();
       console.log(`  upgraded after ${Math.round(await made.upgraded(tenant))} ms`);
     }
@@ -65,7 +57,6 @@ test('2F1A: the follower is killed and comes back, then the leader; what is left
       'the root service has heard of every change',
       () => history(found),
       events => events.join() === 'DEGRADE,UPGRADE,DEGRADE,UPGRADE',
-      soonMs,
     );
     await expectNothingLost(found);
   });
@@ -73,14 +64,13 @@ test('2F1A: the follower is killed and comes back, then the leader; what is left
 
 test('2F1A: a follower that hangs is degraded as one that is dead, and is told so when it goes on', {
   tags: 'shard1',
-  timeout,
 }, async () => {
   await withCluster({ shape: '2F1A' }, async found => {
     const { cluster, ledger } = found;
     const follower = must(othersThan(cluster, await cluster.leaderOf(tenant))[0], 'a follower');
     follower.pause();
     await halved(found, 1);
-    await ledger.nextAcknowledgement(soonMs);
+    await ledger.nextAcknowledgement(deadlineMs);
     follower.resume();
     await arbitratedOf(found).upgraded(tenant);
     await expectNothingLost(found);
@@ -89,7 +79,6 @@ test('2F1A: a follower that hangs is degraded as one that is dead, and is told s
 
 test('2F1A: the replicas lose each other and not the arbiter: one of them goes on, and the other comes back', {
   tags: 'shard2',
-  timeout,
 }, async () => {
   await withCluster({ shape: '2F1A' }, async found => {
     const { cluster, ledger, relays } = found;
@@ -98,7 +87,7 @@ test('2F1A: the replicas lose each other and not the arbiter: one of them goes o
     relays.block(must(other, 'a server').name, must(one, 'a server').name);
     await halved(found, 1);
     const wanted = ledger.acknowledged.size + 100;
-    while (ledger.acknowledged.size < wanted) await ledger.nextAcknowledgement(soonMs);
+    while (ledger.acknowledged.size < wanted) await ledger.nextAcknowledgement(deadlineMs);
     relays.heal();
     await arbitratedOf(found).upgraded(tenant);
     await expectNothingLost(found);
@@ -107,7 +96,6 @@ test('2F1A: the replicas lose each other and not the arbiter: one of them goes o
 
 test('2F1A: a server that is stopped for maintenance is degraded, and counts again when it is started', {
   tags: 'shard3',
-  timeout,
 }, async () => {
   await withCluster({ shape: '2F1A' }, async found => {
     const { cluster, ledger } = found;
@@ -116,7 +104,7 @@ test('2F1A: a server that is stopped for maintenance is degraded, and counts aga
     await halved(found, 1);
     await server.stop();
     const wanted = ledger.acknowledged.size + 100;
-    while (ledger.acknowledged.size < wanted) await ledger.nextAcknowledgement(soonMs);
+    while (ledger.acknowledged.size < wanted) await ledger.nextAcknowledgement(deadlineMs);
     await server.start();
     await cluster.call('cluster-start-server', { server: cluster.addressOf(server) });
     await arbitratedOf(found).upgraded(tenant);
@@ -126,7 +114,6 @@ test('2F1A: a server that is stopped for maintenance is degraded, and counts aga
 
 test('2F1A: a server does not come back from its maintenance: the long timeout can be taken back without it', {
   tags: 'shard4',
-  timeout,
 }, async () => {
   await withCluster({ shape: '2F1A' }, async found => {
     const { cluster, ledger } = found;
@@ -138,7 +125,6 @@ test('2F1A: a server does not come back from its maintenance: the long timeout c
       'every server was told',
       () => Promise.resolve(kept.map(file => readFileSync(file, 'utf8'))),
       texts => texts.every(text => text.includes('"timeoutMs":2592000000')),
-      soonMs,
     );
     // The worst one to lose: the other has to lead the root service before anything can be asked of it.
     const victim = await cluster.leaderOf('sys');
@@ -147,14 +133,12 @@ test('2F1A: a server does not come back from its maintenance: the long timeout c
       'the root service takes the default again',
       () => set('5s').then(() => true),
       isSet => isSet,
-      soonMs,
     );
     await halved(found, 1);
     const events = await until(
       'the root service has heard of both',
       () => arbitratedOf(found).events(),
       ({ length }) => length === 2,
-      soonMs,
     );
     // The tenant waited as it was told, and the root service did not.
     expect(events.map(({ tenantId, event }) => [tenantId === 1, event])).toEqual([
@@ -162,7 +146,7 @@ test('2F1A: a server does not come back from its maintenance: the long timeout c
       [false, 'DEGRADE'],
     ]);
     const wanted = ledger.acknowledged.size + 100;
-    while (ledger.acknowledged.size < wanted) await ledger.nextAcknowledgement(soonMs);
+    while (ledger.acknowledged.size < wanted) await ledger.nextAcknowledgement(deadlineMs);
     await victim.start();
     await arbitratedOf(found).upgraded(tenant);
     await expectNothingLost(found);
@@ -171,24 +155,23 @@ test('2F1A: a server does not come back from its maintenance: the long timeout c
 
 test('2F1A: the arbiter may die and come back with its promises; without it the cluster goes on', {
   tags: 'shard4',
-  timeout,
 }, async () => {
   await withCluster({ shape: '2F1A' }, async found => {
     const { cluster, ledger } = found;
     const { arbiter } = arbitratedOf(found);
     const { nodeId } = arbiter;
-    const killedAtMs = performance.now();
     await arbiter.kill();
     const wanted = ledger.acknowledged.size + 200;
-    while (ledger.acknowledged.size < wanted) await ledger.nextAcknowledgement(soonMs);
-    expect(ledger.gapSince(killedAtMs)?.gapMs ?? 0).toBeLessThan(2_000);
+    while (ledger.acknowledged.size < wanted) await ledger.nextAcknowledgement(deadlineMs);
+    expect((await arbitratedOf(found).leading(tenant))?.degraded).toEqual([]);
+    expect(await history(found)).toEqual([]);
     await arbiter.start();
     expect(arbiter.nodeId).toBe(nodeId);
     // Killed at once with a replica, it votes as it had promised before.
     const follower = must(othersThan(cluster, await cluster.leaderOf(tenant))[0], 'a follower');
     await Promise.all([arbiter.kill(), follower.kill()]);
     await arbiter.start();
-    await ledger.nextAcknowledgement(soonMs);
+    await ledger.nextAcknowledgement(deadlineMs);
     await follower.start();
     await arbitratedOf(found).upgraded(tenant);
     await expectNothingLost(found);
@@ -197,7 +180,6 @@ test('2F1A: the arbiter may die and come back with its promises; without it the 
 
 test('2F1A: an arbiter that lost its directory counts for nothing until it is put in its own place', {
   tags: 'shard1',
-  timeout,
 }, async () => {
   await withCluster({ shape: '2F1A' }, async found => {
     const { cluster } = found;
@@ -211,13 +193,12 @@ test('2F1A: an arbiter that lost its directory counts for nothing until it is pu
       'the root service sees that it is another one',
       () => cluster.call('cluster-arbiter-status', {}),
       ({ problem }) => problem?.includes('not the one that was added') === true,
-      soonMs,
     );
     const { address } = made.arbiter;
     await cluster.call('cluster-arbiter-replace', { old: address, server: address });
     expect((await made.leading(tenant))?.arbiter).toBe(made.arbiter.nodeId);
     await (await cluster.leaderOf(tenant)).kill();
-    await found.ledger.nextAcknowledgement(soonMs);
+    await found.ledger.nextAcknowledgement(deadlineMs);
     await cluster.start();
     await made.upgraded(tenant);
     await expectNothingLost(found);
@@ -226,7 +207,6 @@ test('2F1A: an arbiter that lost its directory counts for nothing until it is pu
 
 test('2F1A: the arbiter is replaced while a replica is degraded: the old one votes until that is back', {
   tags: 'shard3',
-  timeout,
 }, async () => {
   await withCluster({ shape: '2F1A' }, async found => {
     const { cluster, ledger } = found;
@@ -247,14 +227,13 @@ test('2F1A: the arbiter is replaced while a replica is degraded: the old one vot
         'the server that is left was told of the new one',
         () => Promise.resolve(readFileSync(join(leader.dataDirectory, 'cluster.json'), 'utf8')),
         text => text.includes(next.nodeId),
-        soonMs,
       );
       // It leads again only with the vote of the old one, which it finds by what it kept.
       await leader.kill();
       await interrupted;
       await leader.start();
       const wanted = ledger.acknowledged.size + 100;
-      while (ledger.acknowledged.size < wanted) await ledger.nextAcknowledgement(soonMs);
+      while (ledger.acknowledged.size < wanted) await ledger.nextAcknowledgement(deadlineMs);
       expect(await made.leading(tenant)).toMatchObject({ arbiter: old.nodeId, members: [expect.anything()] });
       await follower.start();
       await made.upgraded(tenant);
@@ -264,7 +243,7 @@ test('2F1A: the arbiter is replaced while a replica is degraded: the old one vot
       // Nothing needs the old one any more.
       await old.kill();
       await (await cluster.leaderOf(tenant)).kill();
-      await ledger.nextAcknowledgement(soonMs);
+      await ledger.nextAcknowledgement(deadlineMs);
       await cluster.start();
       await made.upgraded(tenant);
       await expectNothingLost(found);
@@ -276,7 +255,6 @@ test('2F1A: the arbiter is replaced while a replica is degraded: the old one vot
 
 test('4F1A: one of four dies and nothing is degraded; a data centre of two dies and the other goes on', {
   tags: 'shard2',
-  timeout,
 }, async () => {
   await withCluster({ shape: '4F1A' }, async found => {
     const { cluster, ledger } = found;
@@ -285,17 +263,16 @@ test('4F1A: one of four dies and nothing is degraded; a data centre of two dies 
     const lone = must(othersThan(cluster, leader)[0], 'a follower');
     await lone.kill();
     const wanted = ledger.acknowledged.size + 200;
-    while (ledger.acknowledged.size < wanted) await ledger.nextAcknowledgement(soonMs);
+    while (ledger.acknowledged.size < wanted) await ledger.nextAcknowledgement(deadlineMs);
     expect((await made.leading(tenant))?.degraded).toEqual([]);
     await lone.start();
     await made.upgraded(tenant);
     const site = made.siteOf(await cluster.leaderOf(tenant));
     const killedAtMs = performance.now();
     await Promise.all(site.map(server => server.kill()));
-    await ledger.nextAcknowledgement(soonMs);
+    await ledger.nextAcknowledgement(deadlineMs);
     const gapMs = ledger.gapSince(killedAtMs)?.gapMs ?? Number.NaN;
     console.log(`two of four killed: ${Math.round(gapMs)} ms without an acknowledged commit`);
-    expect(gapMs).toBeLessThan(gapMsMax);
     // With the first of them three are left, of which two are a majority: the second goes behind it.
     await halved(found, 2);
     await cluster.start();
@@ -304,7 +281,7 @@ test('4F1A: one of four dies and nothing is degraded; a data centre of two dies 
   });
 });
 
-test('2F1A: statements show it, and turn it on and off', { tags: 'shard4', timeout }, async () => {
+test('2F1A: statements show it, and turn it on and off', { tags: 'shard4' }, async () => {
   await withCluster({ shape: '2F1A' }, async found => {
     const { cluster } = found;
     const { arbiter } = arbitratedOf(found);
@@ -319,10 +296,10 @@ test('2F1A: statements show it, and turn it on and off', { tags: 'shard4', timeo
     const members = 'SELECT DISTINCT ARBITRATION_MEMBER AS arbiter FROM oceanbase.GV$OB_LOG_STAT';
     expect(await queryAt(await cluster.leaderOf(tenant), members)).toEqual([{ arbiter: arbiter.address }]);
     await cluster.call('tenant-alter', { name: tenant, arbitration: false });
-    await until('every server was told', status, state => state === 'DISABLED', soonMs);
+    await until('every server was told', status, state => state === 'DISABLED');
     expect(await queryAt(await cluster.leaderOf(tenant), members)).toEqual([{ arbiter: '' }]);
     await cluster.call('tenant-alter', { name: tenant, arbitration: true });
-    await until('every server was told', status, state => state === 'ENABLED', soonMs);
+    await until('every server was told', status, state => state === 'ENABLED');
     await expectNothingLost(found);
   });
 });

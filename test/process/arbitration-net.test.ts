@@ -8,16 +8,13 @@ import { ArbitratedCluster } from '../../src/lab/arbitrated-cluster.ts';
 import { makeCertificate } from '../support/certificate.ts';
 import { atEnd, endAll, temporaryDirectory } from '../support/lone-site.ts';
 import { expectNothingLost, queryAt, withCluster } from '../support/test-cluster.ts';
-import { password, tenant, until } from '../support/two-sites.ts';
-
-const timeout = 300_000;
-const soonMs = 60_000;
+import { password, tenant } from '../support/two-sites.ts';
+import { deadlineMs, until } from '../support/wait.ts';
 
 afterEach(endAll);
 
 test('servers and their arbiter speak TLS with each other; without it nobody reaches the arbiter', {
   tags: 'shard1',
-  timeout,
 }, async () => {
   const directory = temporaryDirectory();
   const { certificate, key } = makeCertificate();
@@ -48,7 +45,6 @@ test('servers and their arbiter speak TLS with each other; without it nobody rea
     'the other goes on, with the vote of the arbiter',
     () => queryAt(other, 'INSERT INTO t VALUES (2)').catch((error: unknown) => error),
     done => !(done instanceof Error),
-    soonMs,
   );
   await leader.start();
   await made.upgraded(tenant);
@@ -61,7 +57,6 @@ test('servers and their arbiter speak TLS with each other; without it nobody rea
 
 test('under CLUSTER_POLICY the side that has the root service goes on, whoever led before', {
   tags: 'shard2',
-  timeout,
 }, async () => {
   await withCluster({ shape: '2F1A' }, async found => {
     const { cluster, ledger, relays, arbitrated } = found;
@@ -81,10 +76,9 @@ test('under CLUSTER_POLICY the side that has the root service goes on, whoever l
       'the tenant and the root service go on at one of the servers',
       async () => [await leading(tenant), await leading('sys')],
       ([ofTenant, ofRoot]) => ofTenant !== undefined && ofTenant === ofRoot,
-      soonMs,
     );
     const wanted = ledger.acknowledged.size + 100;
-    while (ledger.acknowledged.size < wanted) await ledger.nextAcknowledgement(soonMs);
+    while (ledger.acknowledged.size < wanted) await ledger.nextAcknowledgement(deadlineMs);
     relays.heal();
     await made.upgraded(tenant);
     await expectNothingLost(found);

@@ -7,8 +7,9 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { LocalCluster } from '../../src/lab/local-cluster.ts';
 import { LocalObserver } from '../../src/lab/local-observer.ts';
 import { mustSucceed, pairSites, untilFollowing } from '../../src/lab/paired-sites.ts';
-import { decisionsAt, stateOf, until, untilReady, waitMs } from './auto-failover/pair.ts';
+import { decisionsAt, stateOf, untilReady } from './auto-failover/pair.ts';
 import { Writers } from './auto-failover/writers.ts';
+import { deadlineMs, until } from '../support/wait.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'obstandby-auto-failover-'));
 const observers = ['first', 'second'].map(name => new LocalObserver(name, directory));
@@ -22,7 +23,7 @@ let rome, oslo;
 
 const sqlOf = async (site, tenant = synchronous) => (await site.leaderOf(tenant)).addresses.sqlAddress;
 const writesAt = async site =>
-  until(`writes at ${site.name}`, async () => writers.writesAt(await sqlOf(site), 5_000));
+  until(`writes at ${site.name}`, async () => writers.writesAt(await sqlOf(site), deadlineMs));
 const enable = (site, { address, secret }, settings = {}) =>
   site.call('auto-failover-enable', {
     observer: address,
@@ -48,7 +49,7 @@ beforeAll(async () => {
     await until(`the protection of ${name}`, () => rome.call('tenant-protection', { name, ...order }));
   await until('the table', async () => writers.prepare(await sqlOf(rome)));
   writers.start([...rome.servers, ...oslo.servers].map(({ addresses }) => addresses.sqlAddress));
-}, 300_000);
+});
 
 afterAll(async () => {
   await Promise.all([rome, oslo, ...observers].map(each => each.kill()));
@@ -188,7 +189,7 @@ test('a site that has lost both other parties stops, until it is disabled by for
     wasEnabled: true,
     isPeerDone: false,
   });
-  await writers.writesAt(await sqlOf(rome), waitMs);
+  await writers.writesAt(await sqlOf(rome), deadlineMs);
   await writers.assertNothingLost(await sqlOf(rome));
   await oslo.start();
   await until(

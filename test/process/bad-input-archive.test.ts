@@ -19,7 +19,7 @@ import {
   upTo,
   writeNotes,
 } from '../support/lone-site.ts';
-import { until } from '../support/two-sites.ts';
+import { until } from '../support/wait.ts';
 
 const early = 20;
 const late = 40;

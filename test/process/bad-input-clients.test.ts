@@ -7,7 +7,7 @@ import type { Connection, RowDataPacket } from 'mysql2/promise';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { LocalSite } from '../../src/lab/local-site.ts';
 import { connect, endAll, failureOf, notesOf, startSite, upTo, writeNotes } from '../support/lone-site.ts';
-import { until } from '../support/two-sites.ts';
+import { until } from '../support/wait.ts';
 
 const connectionsMax = 4;
 const statementBytesMax = 65_536;
@@ -84,10 +84,8 @@ test('a connection over the tenant’s limit is refused, others of it and of oth
   expect(await notesOf(site, 'other')).toEqual(upTo(3));
   for (const connection of connections) expect(await rows(connection, 'SELECT 1 AS one')).toHaveLength(1);
   await Promise.all(connections.map(connection => connection.end()));
-  await until(
-    'their places are free again',
-    () => connect(site, 'orders').then(connection => connection.end()),
-    () => true,
+  await until('their places are free again', () =>
+    connect(site, 'orders').then(connection => connection.end()),
   );
 });
 

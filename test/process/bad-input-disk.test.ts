@@ -22,7 +22,7 @@ import {
   tenantDirectory,
 } from '../support/lone-site.ts';
 import { canMount, fillDisk, mountSmallDisk } from '../support/small-disk.ts';
-import { until } from '../support/two-sites.ts';
+import { until } from '../support/wait.ts';
 
 afterEach(endAll);
 
@@ -116,11 +116,7 @@ async function expectOrderly(site: LocalSite, writer: Writer): Promise<void> {
 async function expectRecovered(site: LocalSite, writer: Writer, release: () => void): Promise<void> {
   release();
   if (!site.isRunning) await site.start();
-  await until(
-    'writes go on',
-    async () => (await writerAt(site)).write(1),
-    () => true,
-  );
+  await until('writes go on', async () => (await writerAt(site)).write(1));
   await writer.settled;
   const rows = new Set(await notesOf(site, 'orders'));
   expect(writer.acknowledged.filter(n => !rows.has(n))).toEqual([]);

@@ -25,7 +25,7 @@ import {
   upTo,
   writeNotes,
 } from '../support/lone-site.ts';
-import { until } from '../support/two-sites.ts';
+import { until } from '../support/wait.ts';
 
 const count = 30;
 const tenants = ['healthy', 'cut', 'hollow', 'flipped', 'zeroed', 'vanished', 'foreign', 'newer'] as const;

@@ -17,7 +17,7 @@ import {
   upTo,
   writeNotes,
 } from '../support/lone-site.ts';
-import { until } from '../support/two-sites.ts';
+import { until } from '../support/wait.ts';
 
 afterEach(endAll);
 

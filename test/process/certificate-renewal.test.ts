@@ -18,11 +18,9 @@ import {
   startSite,
   temporaryDirectory,
 } from '../support/lone-site.ts';
-import { until } from '../support/two-sites.ts';
+import { until } from '../support/wait.ts';
 
 afterEach(endAll);
-
-const soonMs = 20_000;
 
 test('every door shows the renewed certificate without a restart', async () => {
   const directory = temporaryDirectory();
@@ -72,7 +70,6 @@ test('every door shows the renewed certificate without a restart', async () => {
     'new connections meet the renewed certificate',
     async () => [await trusted(site.addresses.peerAddress), await trusted(arbiter.address), await mayLogIn()],
     found => found.every(Boolean),
-    soonMs,
   );
 });
 
@@ -116,7 +113,6 @@ test('a primary is not taken for dead when its certificate expires, nor when tha
         return shown;
       },
       shown => shown === certificate.certificate,
-      soonMs,
     );
   };
   const failover = (): Promise<unknown> => standby.api.call('failover', { name: 'shop' });

@@ -11,15 +11,8 @@ import { CliCommand } from '../../src/cli/cli-command.ts';
 import { addEveryCommand } from '../../src/cli/every-command.ts';
 import { operations } from '../../src/api/operations.ts';
 import type { LocalSite } from '../../src/lab/local-site.ts';
-import {
-  credentials,
-  infoOf,
-  password,
-  startTwoSites,
-  tenant,
-  type TwoSites,
-  until,
-} from '../support/two-sites.ts';
+import { credentials, infoOf, password, startTwoSites, tenant, type TwoSites } from '../support/two-sites.ts';
+import { deadlineMs, until } from '../support/wait.ts';
 
 const program = fileURLToPath(new URL('../../bin/obstandby.js', import.meta.url));
 /** Files of an archive that come and go while its server runs. */
@@ -284,7 +277,7 @@ test('an old primary that another site left behind says what makes it a standby,
   const { a, b, ledger } = sites;
   expect((await json(b, 'standby', 'source', tenant, '--none')).exitCode).toBe(0);
   ledger.start(2);
-  await ledger.nextAcknowledgement(20_000);
+  await ledger.nextAcknowledgement(deadlineMs);
   await ledger.stop();
   await a.kill();
   const forced = await json(b, 'failover', tenant, '--force');

@@ -10,7 +10,8 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type Client, connect } from '../../src/client/library/entry.ts';
 import { LocalCluster } from '../../src/lab/local-cluster.ts';
 import { LocalProxy } from '../../src/lab/local-proxy.ts';
-import { credentials, password, tenant, until } from '../support/two-sites.ts';
+import { credentials, password, tenant } from '../support/two-sites.ts';
+import { until } from '../support/wait.ts';
 
 const [kills, switchovers] = (process.env['OBSTANDBY_CLIENT_FAULTS'] ?? '3,2').split(',').map(Number);
 
@@ -39,7 +40,7 @@ beforeAll(async () => {
   const common = { tenant, password, timeoutMs: 120_000 };
   direct = await connect({ ...common, sites: [await siteOf(rome), await siteOf(oslo)] });
   proxied = await connect({ ...common, proxies: [`127.0.0.1:${proxy.sqlPort}`] });
-}, 300_000);
+});
 
 afterAll(async () => {
   await Promise.all([direct?.close(), proxied?.close()]);
@@ -51,30 +52,17 @@ async function killLeader(): Promise<void> {
   const leader = await rome.leaderOf(tenant);
   await leader.kill();
   await leader.start();
-  const { endLsn } = (
-    await until(
-      'a leader',
-      () => rome.call('tenant-show', { name: tenant }),
-      () => true,
-      120_000,
-    )
-  ).log;
+  const { endLsn } = (await until('a leader', () => rome.call('tenant-show', { name: tenant }))).log;
   await until(
     `${leader.name} has caught up`,
     async () => (await rome.replicasOf(tenant)).get(leader),
     replica => replica !== undefined && !replica.isImpaired && replica.endLsn >= endLsn,
-    120_000,
   );
 }
 
 /** An election on a busy machine may interrupt a switchover; the same command resumes it. */
 const switchTo = (site: LocalCluster) =>
-  until(
-    `${site.name} is primary`,
-    () => site.call('switchover', { name: tenant }),
-    () => true,
-    120_000,
-  );
+  until(`${site.name} is primary`, () => site.call('switchover', { name: tenant }));
 
 test(`counters equal their successful calls after ${kills} leader kills and ${switchovers} switchovers`, async () => {
   await direct.execute('CREATE TABLE counter (id INT PRIMARY KEY, n INT NOT NULL)');

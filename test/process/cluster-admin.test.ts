@@ -4,12 +4,13 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createConnection, type RowDataPacket } from 'mysql2/promise';
-import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+import { afterAll, beforeAll, expect, test } from 'vitest';
 import { exitCodes } from '../../src/cli/exit-codes.ts';
 import { freePort } from '../../src/lab/free-port.ts';
 import { LocalCluster } from '../../src/lab/local-cluster.ts';
 import { LocalSite } from '../../src/lab/local-site.ts';
 import { obstandby } from '../support/command.ts';
+import { until } from '../support/wait.ts';
 
 let directory: string;
 let cluster: LocalCluster;
@@ -92,7 +93,7 @@ test('any server makes a tenant, and its leader comes where it is wanted', async
     server(1),
     "CREATE TENANT shop LOCALITY='F@zone1, F@zone2, F@zone3' PRIMARY_ZONE='zone3;zone1' ROOT_PASSWORD='pw'",
   );
-  await vi.waitFor(async () => expect(await leaderZone(server(0))).toBe('zone3'), 60_000);
+  await until(async () => expect(await leaderZone(server(0))).toBe('zone3'));
   expect(
     await sql(server(0), 'SELECT TENANT_NAME, LOCALITY, PRIMARY_ZONE FROM oceanbase.DBA_OB_TENANTS'),
   ).toEqual([['shop', 'FULL{1}@zone1, FULL{1}@zone2, FULL{1}@zone3', 'zone3;zone1']]);
@@ -132,9 +133,9 @@ test('a server is added, gets a learner that serves weak reads, then a voter, th
   expect((await refusal(sql(fourth, 'SELECT 1 FROM nothing'))).message).toContain(
     'is not led by this server',
   );
-  await vi.waitFor(async () => {
+  await until(async () => {
     expect(await shop(fourth, 'SELECT /*+ READ_CONSISTENCY(WEAK) */ name FROM item')).toEqual([['one']]);
-  }, 20_000);
+  });
   const learner = await refusal(
     sql(fourth, `ALTER SYSTEM SWITCH REPLICA LEADER LS=1001 SERVER='${fourthAddress}' TENANT=shop`),
   );
@@ -207,10 +208,10 @@ test('a change of locality goes on when the leader of the root service is killed
   const again = await obstandby(asked, 'tenant', 'alter', 'shop', '--locality', 'F@zone1,F@zone2,F@zone3');
   expect(again).toMatchObject({ exitCode: 0 });
   expect(await placed(asked)).toEqual(['zone1 FULL', 'zone2 FULL', 'zone3 FULL']);
-  await vi.waitFor(async () => {
+  await until(async () => {
     const leader = await cluster.leaderOf('shop');
     expect(await shop(leader, 'SELECT count(*) FROM item')).toEqual([[2]]);
-  }, 20_000);
+  });
 });
 
 test('a server without a replica sends clients to one that is alive, and knows who leads', async () => {
@@ -222,7 +223,7 @@ test('a server without a replica sends clients to one that is alive, and knows w
   await dead.kill();
   const next = await cluster.leaderOf('shop');
   expect(next).not.toBe(dead);
-  await vi.waitFor(async () => {
+  await until(async () => {
     const told = await elsewhere();
     const alive = cluster.running.map(({ addresses }) => addresses.sqlAddress);
     expect(
@@ -231,7 +232,7 @@ test('a server without a replica sends clients to one that is alive, and knows w
     ).toHaveLength(1);
     const { body } = await obstandby(fourth, 'status', 'shop');
     expect(body).toMatchObject({ placement: { leader: cluster.addressOf(next) } });
-  }, 20_000);
+  });
   await dead.start();
   await dead.serving();
 });
@@ -253,26 +254,23 @@ test('a server that lost its data comes back as a new one, and its replicas are 
   lost.wipe();
   await lost.start();
   await lost.serving();
-  await vi.waitFor(
-    async () => {
-      const info = await obstandby(server(0), 'cluster', 'status');
-      expect(info.body).toMatchObject({ problem: null, nextSteps: [] });
-      const { servers } = info.body as unknown as { servers: { nodeId: string; status: string }[] };
-      expect(servers.map(({ status }) => status)).toEqual(['ACTIVE', 'ACTIVE', 'ACTIVE']);
-      expect(servers.some(({ nodeId }) => nodeId === before)).toBe(false);
-      for (const tenant of [1, 1002])
-        expect(await placed(server(0), tenant)).toEqual(['zone1 FULL', 'zone2 FULL', 'zone3 FULL']);
-    },
-    { timeout: 60_000, interval: 500 },
-  );
+  await until(async () => {
+    const info = await obstandby(server(0), 'cluster', 'status');
+    expect(info.body).toMatchObject({ problem: null, nextSteps: [] });
+    const { servers } = info.body as unknown as { servers: { nodeId: string; status: string }[] };
+    expect(servers.map(({ status }) => status)).toEqual(['ACTIVE', 'ACTIVE', 'ACTIVE']);
+    expect(servers.some(({ nodeId }) => nodeId === before)).toBe(false);
+    for (const tenant of [1, 1002])
+      expect(await placed(server(0), tenant)).toEqual(['zone1 FULL', 'zone2 FULL', 'zone3 FULL']);
+  });
   const rows = "SELECT count(*), sum(IN_SYNC = 'YES') FROM oceanbase.GV$OB_LOG_STAT";
-  await vi.waitFor(async () => expect(await sql(lost, rows)).toEqual([[6, 6]]), 20_000);
+  await until(async () => expect(await sql(lost, rows)).toEqual([[6, 6]]));
 });
 
 test('replicas that a server has lost are told, and the step that is told brings them back', async () => {
   const [asked, lost] = [server(0), server(1)];
   await sql(asked, "ALTER TENANT shop PRIMARY_ZONE='zone1'");
-  await vi.waitFor(async () => expect(await leaderZone(asked)).toBe('zone1'), 20_000);
+  await until(async () => expect(await leaderZone(asked)).toBe('zone1'));
   await lost.kill();
   rmSync(join(lost.dataDirectory, 'tenants', '1002', 'log'), { recursive: true });
   rmSync(join(lost.dataDirectory, 'tenants', '1'), { recursive: true });
@@ -284,14 +282,14 @@ test('replicas that a server has lost are told, and the step that is told brings
     return found;
   };
   const address = cluster.addressOf(lost);
-  const told = await vi.waitFor(async () => {
+  const told = await until(async () => {
     const found = await steps('cluster');
     expect(found).toEqual([
       expect.stringContaining(`sys is missing its replica on ${address}`),
       expect.stringMatching(`shop failed to open on ${address}: the log of tenant shop is missing from .*`),
     ]);
     return found;
-  }, 20_000);
+  });
   // No tenant lacks anything yet: what is lost is what the next failure would take.
   expect(await steps()).toEqual(told);
   for (const step of told) {
@@ -313,12 +311,12 @@ test('a tenant whose servers are all down is shown as that, and waited for', asy
   await holder.kill();
   const down = { name: 'alone', settling: true, placement: { locality: 'FULL{1}@zone3' } };
   // The root service may have been led there.
-  await vi.waitFor(async () => {
+  await until(async () => {
     const all = await obstandby(asked, 'status');
     expect(all.exitCode).toBe(exitCodes.incomplete);
     const told = all.body['tenants'] as readonly { name: string }[];
     expect(told.find(({ name }) => name === 'alone')).toMatchObject(down);
-  }, 20_000);
+  });
   const one = await obstandby(asked, 'status', 'alone');
   expect(one.exitCode).toBe(exitCodes.incomplete);
   expect(one.body).toMatchObject(down);
@@ -342,10 +340,10 @@ test('a restore into the zones that are up returns with a replica in each', asyn
   expect(await obstandby(asked, 'archive', 'start', 'lost')).toMatchObject({ exitCode: 0 });
   expect(await obstandby(asked, 'backup', 'lost')).toMatchObject({ exitCode: 0 });
   await server(2).kill();
-  await vi.waitFor(async () => {
+  await until(async () => {
     const inactive = "SELECT ZONE FROM oceanbase.DBA_OB_SERVERS WHERE STATUS = 'INACTIVE'";
     expect(await sql(asked, inactive)).toContainEqual(['zone3']);
-  }, 30_000);
+  });
 
   const placement = ['--locality', 'F@zone1,F@zone2', '--primary-zone', 'zone2'];
   const restored = await obstandby(asked, 'restore', 'found', '--from', uri, ...placement);

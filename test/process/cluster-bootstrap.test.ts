@@ -1,11 +1,12 @@
 /** Servers that become a cluster, or are refused: what is wrong is said by name, and nothing is changed by it. */
 import { chmodSync, cpSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, expect, test, vi } from 'vitest';
+import { afterEach, expect, test } from 'vitest';
 import { freePort } from '../../src/lab/free-port.ts';
 import { LocalSite } from '../../src/lab/local-site.ts';
 import { obstandby } from '../support/command.ts';
 import { atEnd, endAll, failureOf, startSite, temporaryDirectory } from '../support/lone-site.ts';
+import { until } from '../support/wait.ts';
 
 afterEach(endAll);
 
@@ -177,10 +178,10 @@ test('a data directory of another server, and cluster files that cannot be read,
   expect(await failureOf(two.start())).toMatchObject({ code: 'OBS_CLUSTER_SECRET_FILE' });
   chmodSync(secret, 0o600);
   await Promise.all([one.start(), two.start()]);
-  await vi.waitFor(async () => {
+  await until(async () => {
     const { servers } = await one.api.call('cluster-status', {});
     expect(servers).toHaveLength(2);
-  }, 30_000);
+  });
 });
 
 test('a server of its own takes a secret and then other servers', { tags: 'shard4' }, async () => {

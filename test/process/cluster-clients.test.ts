@@ -24,10 +24,9 @@ import {
   queryAt,
   withCluster,
 } from '../support/test-cluster.ts';
-import { credentials, password, tenant, until } from '../support/two-sites.ts';
+import { credentials, password, tenant } from '../support/two-sites.ts';
+import { deadlineMs, until } from '../support/wait.ts';
 
-const timeout = 300_000;
-const soonMs = 30_000;
 const hourMs = 3_600_000;
 const run = promisify(execFile);
 
@@ -39,7 +38,7 @@ const mysql = async (server: LocalSite, text: string): Promise<string> => {
 
 test.skipIf(!isPresent('mysql command line', ['mysql']))(
   'the mysql command line at a follower is told where the leader is, and may read what is a little old',
-  { tags: 'shard4', timeout },
+  { tags: 'shard4' },
   async () => {
     await withCluster({}, async found => {
       const { cluster } = found;
@@ -70,7 +69,6 @@ test.skipIf(!isPresent('mysql command line', ['mysql']))(
 
 test('two operators who move the leader to two servers at once leave one leader, and nothing is lost', {
   tags: 'shard1',
-  timeout,
 }, async () => {
   await withCluster({}, async found => {
     const { cluster, ledger } = found;
@@ -89,7 +87,7 @@ test('two operators who move the leader to two servers at once leave one leader,
           body: { error: { code: 'OBS_LOCALITY_LEADER_NOT_MOVED' } },
         });
       expect(moved.some(({ exitCode }) => exitCode === 0)).toBe(true);
-      await ledger.nextAcknowledgement(soonMs);
+      await ledger.nextAcknowledgement(deadlineMs);
       const leads = await until(
         'somebody is known to lead',
         async () => [...(await cluster.replicasOf(tenant)).values()].filter(({ role }) => role === 'LEADER'),
@@ -101,7 +99,7 @@ test('two operators who move the leader to two servers at once leave one leader,
   });
 });
 
-test('servers whose clocks are an hour apart agree all the same', { tags: 'shard2', timeout }, async () => {
+test('servers whose clocks are an hour apart agree all the same', { tags: 'shard2' }, async () => {
   await withCluster(
     {
       prepare: servers => {
@@ -118,7 +116,7 @@ test('servers whose clocks are an hour apart agree all the same', { tags: 'shard
         const { log } = await leader.api.call('tenant-show', { name: tenant });
         scns.push(log.endScn);
         await leader.kill();
-        await ledger.nextAcknowledgement(soonMs);
+        await ledger.nextAcknowledgement(deadlineMs);
         await anotherLeader(cluster, leader);
         await leader.start();
       }
@@ -128,9 +126,7 @@ test('servers whose clocks are an hour apart agree all the same', { tags: 'shard
   );
 });
 
-test('a leader whose clock jumps by an hour, forward and back, says so and serves on', {
-  timeout,
-}, async () => {
+test('a leader whose clock jumps by an hour, forward and back, says so and serves on', async () => {
   const prepare = (servers: readonly LocalSite[]): void => {
     for (const server of servers) server.setEnvironment('NODE_OPTIONS', shiftedClock(0, hourMs, 0));
   };
@@ -142,7 +138,7 @@ test('a leader whose clock jumps by an hour, forward and back, says so and serve
     const jump = async (count: number): Promise<number> => {
       process.kill(must(leader.pid, 'a process'), 'SIGUSR2');
       await expect.poll(() => jumpsToldBy(leader)).toHaveLength(count);
-      await ledger.nextAcknowledgement(soonMs);
+      await ledger.nextAcknowledgement(deadlineMs);
       return endScn();
     };
     const before = await endScn();
@@ -150,7 +146,7 @@ test('a leader whose clock jumps by an hour, forward and back, says so and serve
     expect(ahead).toBeGreaterThan(before + hourMs * 1000);
     // The SCN does not follow the clock back.
     const back = await jump(2);
-    await ledger.nextAcknowledgement(soonMs);
+    await ledger.nextAcknowledgement(deadlineMs);
     expect(back).toBeGreaterThan(ahead);
     await expect.poll(endScn).toBeGreaterThan(back);
     await expectNothingLost(found);
@@ -177,7 +173,6 @@ const shiftedClock = (...offsetsMs: number[]): string => {
 
 test('a cluster that is a standby follows one that is a primary, whichever of their servers is killed, and they change roles', {
   tags: 'shard3',
-  timeout,
 }, async () => {
   const directory = mkdtempSync(join(tmpdir(), 'obstandby-clusters-'));
   const a = await LocalCluster.make('rome', directory);
@@ -190,7 +185,7 @@ test('a cluster that is a standby follows one that is a primary, whichever of th
     const source = `SERVICE=${a.peerAddresses} USER=${credentials.user} PASSWORD=${password}`;
     await b.call('standby-create', { name: tenant, source });
     ledger.start(6);
-    await ledger.nextAcknowledgement(soonMs);
+    await ledger.nextAcknowledgement(deadlineMs);
     let [primary, standby] = [a, b];
     for (let round = 0; round < 2; round += 1) {
       await standbyIsWhole(standby);
@@ -199,17 +194,12 @@ test('a cluster that is a standby follows one that is a primary, whichever of th
         await leader.kill();
         await anotherLeader(cluster, leader);
         await leader.start();
-        await ledger.nextAcknowledgement(soonMs);
+        await ledger.nextAcknowledgement(deadlineMs);
       }
       const to = standby;
       // Who leads may not be known yet anywhere: the command says so, and is given again.
-      await until(
-        'the roles are changed',
-        () => to.call('switchover', { name: tenant }),
-        () => true,
-        60_000,
-      );
-      await ledger.nextAcknowledgement(soonMs);
+      await until('the roles are changed', () => to.call('switchover', { name: tenant }));
+      await ledger.nextAcknowledgement(deadlineMs);
       [primary, standby] = [standby, primary];
     }
     await ledger.stop();
@@ -229,13 +219,11 @@ const standbyIsWhole = async (cluster: LocalCluster): Promise<void> => {
     'the standby has its full replicas',
     async () => [...(await cluster.replicasOf(tenant)).values()],
     replicas => replicas.length === 3 && replicas.every(each => each.type === 'FULL' && !each.isImpaired),
-    60_000,
   );
 };
 
 test('a connection to the leader outlives a leader moved away: it is told who leads now', {
   tags: 'shard4',
-  timeout,
 }, async () => {
   await withCluster({}, async found => {
     const { cluster } = found;

@@ -16,10 +16,9 @@ import {
   mountSmallDisk,
 } from '../support/small-disk.ts';
 import { expectNothingLost, othersThan, type TestCluster, withCluster } from '../support/test-cluster.ts';
-import { tenant, until } from '../support/two-sites.ts';
+import { tenant } from '../support/two-sites.ts';
+import { deadlineMs, until } from '../support/wait.ts';
 
-const timeout = 300_000;
-const soonMs = 60_000;
 const mounts = await canMount();
 const fails = mounts && (await canMountFailing());
 const diskBytes = 96 * 1_048_576;
@@ -31,14 +30,14 @@ const settings = {
 
 async function writeMore({ ledger }: TestCluster, rows: number): Promise<void> {
   const wanted = ledger.acknowledged.size + rows;
-  while (ledger.acknowledged.size < wanted) await ledger.nextAcknowledgement(soonMs);
+  while (ledger.acknowledged.size < wanted) await ledger.nextAcknowledgement(deadlineMs);
 }
 
 /** Gives the disturbed server time to need its disk: until it ended, or enough was written without it. */
 async function writeUntilEnded(found: TestCluster, server: LocalSite, rows: number): Promise<void> {
   const wanted = found.ledger.acknowledged.size + rows;
   while (found.ledger.acknowledged.size < wanted && server.isRunning)
-    await found.ledger.nextAcknowledgement(soonMs);
+    await found.ledger.nextAcknowledgement(deadlineMs);
 }
 
 /** It runs, or ended over an error of its disk that it named. */
@@ -61,32 +60,28 @@ async function serverOf(found: TestCluster, role: (typeof roles)[number]): Promi
   return role === 'leader' ? leader : must(othersThan(found.cluster, leader)[0], 'a follower');
 }
 
-test.runIf(mounts).each(casesOf('full'))(
-  'the disk of the %s fills up',
-  { tags: 'sharded', timeout },
-  async role => {
-    await withCluster(
-      {
-        settings,
-        prepare: servers => servers.forEach(({ dataDirectory }) => mountSmallDisk(dataDirectory, diskBytes)),
-      },
-      async found => {
-        const server = await serverOf(found, role);
-        const release = fillDisk(server.dataDirectory);
-        await writeUntilEnded(found, server, 2000);
-        expectOrderly(server);
-        await writeMore(found, 200);
-        release();
-        if (!server.isRunning) await server.start();
-        await expectNothingLost(found);
-      },
-    );
-  },
-);
+test.runIf(mounts).each(casesOf('full'))('the disk of the %s fills up', { tags: 'sharded' }, async role => {
+  await withCluster(
+    {
+      settings,
+      prepare: servers => servers.forEach(({ dataDirectory }) => mountSmallDisk(dataDirectory, diskBytes)),
+    },
+    async found => {
+      const server = await serverOf(found, role);
+      const release = fillDisk(server.dataDirectory);
+      await writeUntilEnded(found, server, 2000);
+      expectOrderly(server);
+      await writeMore(found, 200);
+      release();
+      if (!server.isRunning) await server.start();
+      await expectNothingLost(found);
+    },
+  );
+});
 
 test.runIf(fails).each(casesOf('failing'))(
   'the disk of the %s fails to flush',
-  { tags: 'sharded', timeout },
+  { tags: 'sharded' },
   async role => {
     const disks = new Map<string, ReturnType<typeof mountFailingDisk>>();
     await withCluster(
@@ -117,7 +112,6 @@ test.runIf(fails).each(casesOf('failing'))(
 
 test('a server that lost its data directory under load comes back as a new one, and votes when it has everything', {
   tags: 'shard1',
-  timeout,
 }, async () => {
   await withCluster({}, async found => {
     for (const role of roles) {
@@ -146,6 +140,5 @@ async function wholeAgain({ cluster }: TestCluster): Promise<void> {
           replicas.length === 3 && replicas.every(({ members, isImpaired }) => counts(members) && !isImpaired)
         );
       },
-      120_000,
     );
 }

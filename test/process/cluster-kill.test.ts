@@ -15,21 +15,22 @@ import {
   queryAt,
   withCluster,
 } from '../support/test-cluster.ts';
-import { password, tenant, until } from '../support/two-sites.ts';
+import { password, tenant } from '../support/two-sites.ts';
+import { deadlineMs, until } from '../support/wait.ts';
+import { seededFaults } from '../support/fault-seed.ts';
 
 const kills = Number(process.env['OBSTANDBY_TEST_CLUSTER_KILLS'] ?? 4);
-const timeout = 300_000;
-const soonMs = 30_000;
 
-test('servers killed whatever they are, each at a random moment, lose nothing', { timeout }, async () => {
+test('servers killed whatever they are, each at a random moment, lose nothing', async () => {
   await withCluster({}, async found => {
     const { cluster, ledger } = found;
+    const faults = seededFaults();
     for (let kill = 0; kill < kills; kill += 1) {
       const victim = must(cluster.servers[kill % cluster.servers.length], 'a server');
-      const until = ledger.acknowledged.size + Math.random() * 500;
-      while (ledger.acknowledged.size < until) await ledger.nextAcknowledgement(soonMs);
+      const wanted = ledger.acknowledged.size + faults.between(0, 500);
+      while (ledger.acknowledged.size < wanted) await ledger.nextAcknowledgement(deadlineMs);
       await victim.kill();
-      await ledger.nextAcknowledgement(soonMs);
+      await ledger.nextAcknowledgement(deadlineMs);
       await victim.start();
     }
     await expectNothingLost(found);
@@ -38,7 +39,6 @@ test('servers killed whatever they are, each at a random moment, lose nothing', 
 
 test('without a majority nothing is acknowledged, and clients are told; with it again the cluster goes on', {
   tags: 'shard4',
-  timeout,
 }, async () => {
   await withCluster({}, async found => {
     const { cluster, ledger } = found;
@@ -60,42 +60,40 @@ test('without a majority nothing is acknowledged, and clients are told; with it 
     await expect(queryAt(last, 'SELECT count(*) FROM client_ledger')).rejects.toMatchObject({ errno: 4038 });
     expect(ledger.acknowledged.size).toBe(before);
     await must(killed[0], 'a server').start();
-    await ledger.nextAcknowledgement(soonMs);
+    await ledger.nextAcknowledgement(deadlineMs);
     await must(killed[1], 'a server').start();
     await queryAt(await cluster.leaderOf(tenant), 'DELETE FROM client_ledger WHERE n = 0');
     await expectNothingLost(found);
   });
 });
 
-test('a whole cluster killed at once comes back with everything', { tags: 'shard2', timeout }, async () => {
+test('a whole cluster killed at once comes back with everything', { tags: 'shard2' }, async () => {
   await withCluster({}, async found => {
     const { cluster, ledger } = found;
-    await ledger.nextAcknowledgement(soonMs);
+    await ledger.nextAcknowledgement(deadlineMs);
     await cluster.kill();
     await cluster.start();
-    await ledger.nextAcknowledgement(soonMs);
+    await ledger.nextAcknowledgement(deadlineMs);
     await expectNothingLost(found);
   });
 });
 
-test('a leader that was stopped is replaced, and says nothing of the past when it goes on; a follower catches up', {
-  timeout,
-}, async () => {
+test('a leader that was stopped is replaced, and says nothing of the past when it goes on; a follower catches up', async () => {
   await withCluster({}, async found => {
     const { cluster, ledger } = found;
     for (let round = 0; round < 2; round += 1) {
       const leader = await cluster.leaderOf(tenant);
       leader.pause();
       await anotherLeader(cluster, leader);
-      await ledger.nextAcknowledgement(soonMs);
+      await ledger.nextAcknowledgement(deadlineMs);
       leader.resume();
-      await ledger.nextAcknowledgement(soonMs);
+      await ledger.nextAcknowledgement(deadlineMs);
     }
     // A follower is missed by nobody, and catches up.
     const [follower] = othersThan(cluster, await cluster.leaderOf(tenant));
     follower?.pause();
     const wanted = ledger.acknowledged.size + 500;
-    while (ledger.acknowledged.size < wanted) await ledger.nextAcknowledgement(soonMs);
+    while (ledger.acknowledged.size < wanted) await ledger.nextAcknowledgement(deadlineMs);
     follower?.resume();
     await expectNothingLost(found);
   });
@@ -103,7 +101,6 @@ test('a leader that was stopped is replaced, and says nothing of the past when i
 
 test('a cluster with many tenants listens before it opens them, and opens each for its first request', {
   tags: 'shard2',
-  timeout,
 }, async () => {
   await withCluster({}, async found => {
     const { cluster, ledger } = found;
@@ -115,13 +112,12 @@ test('a cluster with many tenants listens before it opens them, and opens each f
     await cluster.start();
     // This was written least recently, and so is among the last that the background opens.
     await connect(must(cluster.servers[0], 'a server'), 'idle0', { password });
-    await ledger.nextAcknowledgement(soonMs);
+    await ledger.nextAcknowledgement(deadlineMs);
     expect(await cluster.call('tenant-list', {})).toHaveLength(names.length + 1);
     await until(
       'every tenant accepts writes',
       () => cluster.call('tenant-list', {}),
       tenants => tenants.every(info => attention(info) === ''),
-      120_000,
     );
     await expectNothingLost(found);
   });

@@ -15,15 +15,13 @@ import {
   type TestCluster,
   withCluster,
 } from '../support/test-cluster.ts';
-import { tenant, until } from '../support/two-sites.ts';
-
-const timeout = 300_000;
-const soonMs = 60_000;
+import { tenant } from '../support/two-sites.ts';
+import { deadlineMs, until } from '../support/wait.ts';
 
 /** Enough to be sure that the cluster goes on, and to leave the one who is cut off behind. */
 async function writeMore({ ledger }: TestCluster, rows = 300): Promise<void> {
   const wanted = ledger.acknowledged.size + rows;
-  while (ledger.acknowledged.size < wanted) await ledger.nextAcknowledgement(soonMs);
+  while (ledger.acknowledged.size < wanted) await ledger.nextAcknowledgement(deadlineMs);
 }
 
 type Cut = (relays: NodeRelays, server: LocalSite, leader: LocalSite) => void;
@@ -41,7 +39,7 @@ const fromLeader: Cut = (relays, { name }, leader) => {
 
 test.each(inShards('cuts', cuts))(
   'a leader %s is replaced, and nothing is lost',
-  { tags: 'sharded', timeout },
+  { tags: 'sharded' },
   async (_, cut) => {
     await withCluster({}, async found => {
       const { cluster, relays } = found;
@@ -58,7 +56,6 @@ test.each(inShards('cuts', cuts))(
 
 test('a follower cut off, one way or both, from all or from the leader alone, does not stop the others, and catches up', {
   tags: 'shard2',
-  timeout,
 }, async () => {
   await withCluster({}, async found => {
     const { cluster, relays } = found;
@@ -74,7 +71,7 @@ test('a follower cut off, one way or both, from all or from the leader alone, do
   });
 });
 
-test('a leader cut off refuses writes and strong reads, and weak reads go on', { timeout }, async () => {
+test('a leader cut off refuses writes and strong reads, and weak reads go on', async () => {
   await withCluster({}, async found => {
     const { cluster, relays } = found;
     const leader = await cluster.leaderOf(tenant);

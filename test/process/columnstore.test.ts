@@ -12,7 +12,8 @@ import { LocalCluster } from '../../src/lab/local-cluster.ts';
 import { LocalProxy } from '../../src/lab/local-proxy.ts';
 import type { LocalSite } from '../../src/lab/local-site.ts';
 import { obstandby } from '../support/command.ts';
-import { credentials, password, tenant, until } from '../support/two-sites.ts';
+import { credentials, password, tenant } from '../support/two-sites.ts';
+import { until } from '../support/wait.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'obstandby-columnstore-'));
 const locality = 'F@zone1, C@zone2';
@@ -51,7 +52,7 @@ beforeAll(async () => {
   for (const site of [rome, oslo]) {
     // The command fails if it moves the leader that runs it.
     const alter = () => site.call('tenant-alter', { name: 'sys', locality: 'F@zone1' });
-    await until('one replica of sys', alter, () => true, 120_000);
+    await until('one replica of sys', alter);
   }
   await rome.call('tenant-create', { name: tenant, rootPassword: password, locality });
   await query(
@@ -62,7 +63,7 @@ beforeAll(async () => {
   const source = `SERVICE=${rome.peerAddresses} USER=${credentials.user} PASSWORD=${password}`;
   await oslo.call('standby-create', { name: tenant, source, locality });
   await proxy.start([rome, oslo]);
-}, 300_000);
+});
 
 afterAll(async () => {
   await Promise.all([proxy.kill(), rome.kill(), oslo.kill()]);

@@ -3,10 +3,13 @@
  * both sites hold the same database, page by page.
  */
 // @module-tag sharded
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, expect, test } from 'vitest';
 import type { LocalSite } from '../../src/lab/local-site.ts';
 import { shareOf } from '../support/shards.ts';
-import { expectEqualDatabases, infoOf, startTwoSites, type TwoSites, until } from '../support/two-sites.ts';
+import { expectEqualDatabases, infoOf, startTwoSites, type TwoSites } from '../support/two-sites.ts';
+import { deadlineMs, until } from '../support/wait.ts';
+import { seededFaults } from '../support/fault-seed.ts';
 
 const kills = Number(process.env['OBSTANDBY_TEST_KILLS'] ?? shareOf(30));
 const writers = 8;
@@ -18,13 +21,11 @@ afterEach(async () => {
   sites = undefined;
 });
 
-const randomMs = (max: number): Promise<void> =>
-  new Promise(resolve => setTimeout(resolve, Math.random() * max));
-
 async function killManyTimes(victim: LocalSite, onRestart: () => Promise<unknown>): Promise<number[]> {
+  const faults = seededFaults();
   const recoveriesMs: number[] = [];
   for (let kill = 0; kill < kills; kill += 1) {
-    await randomMs(400);
+    await sleep(faults.between(0, 400));
     await victim.kill();
     const startedMs = performance.now();
     await victim.start();
@@ -45,7 +46,7 @@ test('a primary killed at random moments under load loses no acknowledged commit
   sites = await startTwoSites();
   const { a, b, ledger } = sites;
   ledger.start(writers);
-  const recoveriesMs = await killManyTimes(a, () => ledger.nextAcknowledgement(30_000));
+  const recoveriesMs = await killManyTimes(a, () => ledger.nextAcknowledgement(deadlineMs));
   await ledger.stop();
   console.log(`primary: ${summary(recoveriesMs)}, ${ledger.acknowledged.size} acknowledged commits`);
 

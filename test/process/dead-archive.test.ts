@@ -18,7 +18,7 @@ import {
   writeNotes,
 } from '../support/lone-site.ts';
 import { canMountFailing, freezeDisk, mountFailingDisk } from '../support/small-disk.ts';
-import { until } from '../support/two-sites.ts';
+import { until } from '../support/wait.ts';
 
 const tenants = ['orders', 'stock', 'people', 'prices'];
 const diskBytes = 96 * 1_048_576;

@@ -12,7 +12,7 @@ import { isOnPath } from '../../src/lab/minio.ts';
 import { Containers, image } from '../support/containers.ts';
 
 const root = join(import.meta.dirname, '../..');
-const slowly = { interval: 1_000, timeout: 120_000 };
+const slowly = { interval: 1_000 };
 
 function has(...programs: string[]): boolean {
   const missing = programs.filter(program => !isOnPath(program));

@@ -5,17 +5,8 @@
 import { expect, test } from 'vitest';
 import { LocalSite } from '../../src/lab/local-site.ts';
 import { killedBy, restart } from '../support/role-kill.ts';
-import {
-  infoOf,
-  isWritable,
-  query,
-  tenant,
-  type TwoSites,
-  until,
-  withTwoSites,
-} from '../support/two-sites.ts';
-
-const timeout = 120_000;
+import { infoOf, isWritable, query, tenant, type TwoSites, withTwoSites } from '../support/two-sites.ts';
+import { until } from '../support/wait.ts';
 
 async function withThreeSites(
   work: (sites: TwoSites & { readonly c: LocalSite }) => Promise<void>,
@@ -41,7 +32,6 @@ const signal = (site: LocalSite, name: 'SIGSTOP' | 'SIGCONT'): void => {
 
 test('a failover at a site that slept through the last switchover ends with one primary, and an exact certificate', {
   tags: 'shard1',
-  timeout,
 }, async () => {
   await withThreeSites(async ({ a, b, c }) => {
     // Both may open under one epoch: then the greater id stays.
@@ -63,7 +53,6 @@ test('a failover at a site that slept through the last switchover ends with one 
       'the site that was stopped takes the failover',
       // Forced, because the seal may have reached its socket while it was stopped.
       () => late.api.call('failover', { name: tenant, force: true }),
-      () => true,
     );
     await query(next, 'INSERT INTO kept VALUES (2)');
     await query(late, 'INSERT INTO kept VALUES (3)');
@@ -85,7 +74,6 @@ test('a failover at a site that slept through the last switchover ends with one 
 
 test('after a switchover the third site follows the new primary, and is not promoted beside it', {
   tags: 'shard2',
-  timeout,
 }, async () => {
   await withThreeSites(async ({ a, b, c }) => {
     const { siteId: retired } = await a.api.about();
@@ -117,7 +105,6 @@ test('after a switchover the third site follows the new primary, and is not prom
 
 test('a third site is not promoted beside the heir of a primary that died in the switchover', {
   tags: 'shard3',
-  timeout,
 }, async () => {
   await withThreeSites(async ({ a, b, c }) => {
     await a.kill();
@@ -140,7 +127,6 @@ test('a third site is not promoted beside the heir of a primary that died in the
 
 test('a standby of a standby that has lost the primary lags as much, and is not promoted as if it did not', {
   tags: 'shard4',
-  timeout,
 }, async () => {
   await withThreeSites(async ({ a, b, c }) => {
     const lagOf = async (site: LocalSite): Promise<number> =>

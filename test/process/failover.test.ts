@@ -23,14 +23,13 @@ import {
   query,
   tenant,
   type TwoSites,
-  until,
   withTwoSites,
 } from '../support/two-sites.ts';
+import { deadlineMs, until } from '../support/wait.ts';
 
 // A case waits more than it works: two at once use what a small machine has.
 vi.setConfig({ maxConcurrency: 2 });
 
-const timeout = 120_000;
 const writers = 4;
 /** More than the receive buffers of two sockets hold: a stopped standby cannot have all of it. */
 const ballastRows = 48;
@@ -83,12 +82,11 @@ const ballastAt = async (site: LocalSite): Promise<number> =>
 
 test.concurrent('failover is refused while the primary answers, and the standby follows on', {
   tags: 'shard1',
-  timeout,
 }, async () => {
   await withTwoSites({}, async sites => {
     const { a, b, ledger } = sites;
     ledger.start(writers);
-    await ledger.nextAcknowledgement(10_000);
+    await ledger.nextAcknowledgement(deadlineMs);
     const answer = await obstandby(b, 'failover', tenant);
     expect(answer.body.error?.code).toBe('OBS_ROLE_PRIMARY_ALIVE');
     expect(answer.exitCode).toBe(3);
@@ -98,12 +96,11 @@ test.concurrent('failover is refused while the primary answers, and the standby 
 
 test.concurrent('failover is refused when more may be missing than allowed, and done when the bound allows it', {
   tags: 'shard2',
-  timeout,
 }, async () => {
   await withTwoSites({}, async sites => {
     const { a, b, ledger } = sites;
     ledger.start(writers);
-    await ledger.nextAcknowledgement(10_000);
+    await ledger.nextAcknowledgement(deadlineMs);
     await a.kill();
     const refused = await obstandby(b, 'failover', tenant, '--max-lag', '1ms');
     expect(refused.body.error?.code).toBe('OBS_ROLE_LAG_EXCEEDED');
@@ -111,20 +108,18 @@ test.concurrent('failover is refused when more may be missing than allowed, and 
     expect((await infoOf(b)).role).toBe('STANDBY');
     const done = await obstandby(b, 'failover', tenant, '--max-lag', '1h');
     expect(done.exitCode).toBe(0);
-    await ledger.nextAcknowledgement(10_000);
+    await ledger.nextAcknowledgement(deadlineMs);
     await ledger.stop();
     await a.start();
     await expectExactCertificate(sites, { from: a, to: b });
   });
 });
 
-test.concurrent('a forced failover while the primary serves fences it, and certifies what it took meanwhile', {
-  timeout,
-}, async () => {
+test.concurrent('a forced failover while the primary serves fences it, and certifies what it took meanwhile', async () => {
   await withTwoSites({}, async sites => {
     const { a, b, ledger } = sites;
     ledger.start(writers);
-    await ledger.nextAcknowledgement(10_000);
+    await ledger.nextAcknowledgement(deadlineMs);
     const answer = await obstandby(b, 'failover', tenant, '--force');
     expect(answer.exitCode).toBe(0);
     expect(answer.body['certificate']).toMatchObject({ forced: true });
@@ -133,34 +128,28 @@ test.concurrent('a forced failover while the primary serves fences it, and certi
       () => infoOf(a),
       info => info.role === 'STANDBY',
     );
-    await ledger.nextAcknowledgement(10_000);
+    await ledger.nextAcknowledgement(deadlineMs);
     await ledger.stop();
     await expectExactCertificate(sites, { from: a, to: b });
     expect(await isWritable(b)).toBe(true);
   });
 });
 
-test.concurrent('a killed primary with commits that its stopped standby never had is fenced when it returns, and they are counted', {
-  timeout,
-}, async () => {
+test.concurrent('a killed primary with commits that its stopped standby never had is fenced when it returns, and they are counted', async () => {
   await withTwoSites({}, async sites => {
     const { a, b, ledger } = sites;
     await query(a, 'CREATE TABLE ballast (n INTEGER PRIMARY KEY, bytes LONGBLOB)');
     ledger.start(writers);
-    await ledger.nextAcknowledgement(10_000);
+    await ledger.nextAcknowledgement(deadlineMs);
     signal(b, 'SIGSTOP');
-    await ledger.nextAcknowledgement(10_000);
+    await ledger.nextAcknowledgement(deadlineMs);
     for (let n = 0; n < ballastRows; n += 1)
       await query(a, `INSERT INTO ballast VALUES (${n}, randomblob(${ballastBytes}))`);
-    await ledger.nextAcknowledgement(10_000);
+    await ledger.nextAcknowledgement(deadlineMs);
     await a.kill();
     await ledger.stop();
     signal(b, 'SIGCONT');
-    await until(
-      'the standby takes the failover',
-      () => failover(b),
-      () => true,
-    );
+    await until('the standby takes the failover', () => failover(b));
     expect(await isWritable(b)).toBe(true);
     await a.start();
     const certificate = await expectExactCertificate(sites, { from: a, to: b }, ballastAt);
@@ -180,7 +169,6 @@ test.concurrent('a killed primary with commits that its stopped standby never ha
 
 test.concurrent('a restarted primary with an archive waits for a standby that was promoted without it', {
   tags: 'shard3',
-  timeout,
 }, async () => {
   await withTwoSites({}, async sites => {
     const { a, b, directory, ledger } = sites;
@@ -188,10 +176,10 @@ test.concurrent('a restarted primary with an archive waits for a standby that wa
     await a.api.call('archive-dest', { name: tenant, dest });
     await a.api.call('archive-start', { name: tenant });
     ledger.start(writers);
-    await ledger.nextAcknowledgement(10_000);
+    await ledger.nextAcknowledgement(deadlineMs);
     await a.kill();
     await failover(b);
-    await ledger.nextAcknowledgement(20_000);
+    await ledger.nextAcknowledgement(deadlineMs);
     await b.kill();
 
     await a.start();
@@ -217,7 +205,6 @@ test.concurrent('a restarted primary with an archive waits for a standby that wa
 
 test.concurrent('after a change of the password, a restarted primary says how its standby learns the new one', {
   tags: 'shard1',
-  timeout,
 }, async () => {
   await withTwoSites({}, async ({ a, b, sourceTo }) => {
     await until(
@@ -258,7 +245,6 @@ test.concurrent('after a change of the password, a restarted primary says how it
 
 test.concurrent('a primary that comes back as a standby takes the role back, archives again, and hands it on', {
   tags: 'shard2',
-  timeout,
 }, async () => {
   await withTwoSites({}, async sites => {
     const { a, b, directory, ledger } = sites;
@@ -266,7 +252,7 @@ test.concurrent('a primary that comes back as a standby takes the role back, arc
     await a.api.call('archive-dest', { name: tenant, dest });
     await a.api.call('archive-start', { name: tenant });
     ledger.start(writers);
-    await ledger.nextAcknowledgement(10_000);
+    await ledger.nextAcknowledgement(deadlineMs);
     await ledger.stop();
     await expectEqualDatabases(a, b);
     await a.kill();
@@ -281,7 +267,7 @@ test.concurrent('a primary that comes back as a standby takes the role back, arc
     await a.api.call('switchover', { name: tenant });
     expect((await infoOf(a)).writesRefused).toBeNull();
     ledger.start(writers);
-    await ledger.nextAcknowledgement(10_000);
+    await ledger.nextAcknowledgement(deadlineMs);
     await ledger.stop();
     const { endLsn } = (await infoOf(a)).log;
     await until(
@@ -296,15 +282,14 @@ test.concurrent('a primary that comes back as a standby takes the role back, arc
 
 test.concurrent('a primary that was stopped during a forced failover is fenced when it goes on', {
   tags: 'shard3',
-  timeout,
 }, async () => {
   await withTwoSites({}, async sites => {
     const { a, b, ledger } = sites;
     ledger.start(writers);
-    await ledger.nextAcknowledgement(10_000);
+    await ledger.nextAcknowledgement(deadlineMs);
     signal(a, 'SIGSTOP');
     await failover(b, { force: true });
-    await ledger.nextAcknowledgement(20_000);
+    await ledger.nextAcknowledgement(deadlineMs);
     signal(a, 'SIGCONT');
     await until(
       'the old primary is fenced',
@@ -319,20 +304,20 @@ test.concurrent('a primary that was stopped during a forced failover is fenced w
 
 test.concurrent.each(inShards('failover finished', stepsToKillAt('activate')))(
   'a failover killed at step %s is finished by the same command',
-  { tags: 'sharded', timeout },
+  { tags: 'sharded' },
   async step => {
     await withTwoSites(
       { environmentOf: name => (name === 'site-b' ? killVariables(step) : {}) },
       async sites => {
         const { a, b, ledger } = sites;
         ledger.start(writers);
-        await ledger.nextAcknowledgement(10_000);
+        await ledger.nextAcknowledgement(deadlineMs);
         await a.kill();
         await killedBy(b, () => failover(b));
         await restart(b);
         if (!isDecided(step)) expect(await isWritable(b)).toBe(false);
         await failover(b);
-        await ledger.nextAcknowledgement(20_000);
+        await ledger.nextAcknowledgement(deadlineMs);
         await ledger.stop();
         await a.start();
         await expectExactCertificate(sites, { from: a, to: b });
@@ -349,7 +334,7 @@ test.concurrent.each(
   ),
 )(
   'a failover killed at step %s is given up when the primary comes back, also when that is killed too',
-  { tags: 'sharded', timeout },
+  { tags: 'sharded' },
   async step => {
     await withTwoSites(
       { environmentOf: name => (name === 'site-b' ? killVariables(step) : {}) },
@@ -357,7 +342,7 @@ test.concurrent.each(
         const { a, b, ledger } = sites;
         const rollback = (): Promise<unknown> => b.api.call('rollback', { name: tenant });
         ledger.start(writers);
-        await ledger.nextAcknowledgement(10_000);
+        await ledger.nextAcknowledgement(deadlineMs);
         await a.kill();
         await killedBy(b, () => failover(b));
         await restart(b, 'V1');

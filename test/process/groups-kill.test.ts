@@ -7,8 +7,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { LocalSite } from '../../src/lab/local-site.ts';
 import { pairSites, untilFollowing } from '../../src/lab/paired-sites.ts';
-import { until } from './auto-failover/pair.ts';
 import { idsIn, members, orders, payments, Shop, unordered } from './groups/shop.ts';
+import { until } from '../support/wait.ts';
 
 const kills = 20;
 const directory = mkdtempSync(join(tmpdir(), 'obstandby-groups-kill-'));
@@ -23,7 +23,7 @@ beforeAll(async () => {
   await pairSites(sites[0], sites[1], members.length);
   await shop.prepare(at(sites[0]));
   await sites[0].api.call('group-create', { name: 'shop', members });
-}, 300_000);
+});
 
 afterAll(async () => {
   await Promise.all(sites.map(site => site.kill()));

@@ -9,8 +9,9 @@ import { LocalCluster } from '../../src/lab/local-cluster.ts';
 import { LocalObserver } from '../../src/lab/local-observer.ts';
 import { mustSucceed, sitePassword, untilFollowing } from '../../src/lab/paired-sites.ts';
 import { obstandby } from '../support/command.ts';
-import { protect, until } from './auto-failover/pair.ts';
+import { protect } from './auto-failover/pair.ts';
 import { idle, idsIn, members, orders, payments, query, Shop, unordered } from './groups/shop.ts';
+import { until } from '../support/wait.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'obstandby-groups-'));
 const archive = `file://${join(directory, 'archive')}`;
@@ -53,7 +54,7 @@ beforeAll(async () => {
   for (const [index, name] of members.entries())
     await rome.call('tenant-create', { name, rootPassword: sitePassword, primaryZone: `zone${index + 1}` });
   await until('the tables', () => shop.prepare(leadersAt(rome)));
-}, 300_000);
+});
 
 afterAll(async () => {
   await Promise.all([rome, oslo, observer].map(each => each.kill()));

@@ -23,7 +23,7 @@ import { clusterSecret } from '../../src/server/entry.ts';
 import { callInviter } from '../../src/server/invitation-call.ts';
 import { obstandby, runProgram } from '../support/command.ts';
 import { TcpProxy } from '../support/tcp-proxy.ts';
-import { until } from '../support/two-sites.ts';
+import { until } from '../support/wait.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'obstandby-invitations-'));
 
@@ -82,11 +82,7 @@ const plain = new LocalSite('plain', directory);
 const invite = async (kind, invitee, validMs?: number) =>
   (await a.api.call('invitation-create', { kind, invitee, validMs })).invitation;
 const create = (site, name) =>
-  until(
-    `tenant ${name}`,
-    () => site.api.call('tenant-create', { name, ifNotExists: true }),
-    () => true,
-  );
+  until(`tenant ${name}`, () => site.api.call('tenant-create', { name, ifNotExists: true }));
 const refusal = (machine, invitation) =>
   machine.join(invitation).then(
     () => 'joined',
@@ -164,11 +160,7 @@ test('a server joins the cluster, also after it was killed on the way, and takes
   // Each change may move the root service, which interrupts the call.
   for (const change of [{ locality: 'F@zone1,F@zone2' }, { primaryZone: 'zone2' }])
     for (const name of ['shop', 'sys'])
-      await until(
-        `the change of ${name}`,
-        () => a.api.call('tenant-alter', { name, ...change }),
-        () => true,
-      );
+      await until(`the change of ${name}`, () => a.api.call('tenant-alter', { name, ...change }));
   await until(
     'the leaders in zone2',
     () => a.api.call('cluster-status', {}),

@@ -13,11 +13,11 @@ import { LocalCluster } from '../../src/lab/local-cluster.ts';
 import { atEnd, endAll, password, temporaryDirectory, writeNotes } from '../support/lone-site.ts';
 import { RedisServer, redisPassword } from '../support/redis-server.ts';
 import { isPresent } from '../support/requirement.ts';
-import { until } from '../support/two-sites.ts';
+import { until } from '../support/wait.ts';
+import { seededFaults } from '../support/fault-seed.ts';
 
 const lengthMs = Number(process.env['OBSTANDBY_JOBS_SECONDS'] ?? 0) * 1_000;
 const everyMicros = 2_000_000;
-const settleMs = 120_000;
 const tenants = ['orders', 'stock'];
 const backends = isPresent('jobs on BullMQ', ['redis-server']) ? ['embedded', 'bullmq'] : ['embedded'];
 
@@ -65,26 +65,19 @@ test.concurrent.each(backends)(
     const list = () => cluster.call('jobs', {});
     const backups = async () => (await list()).jobs.filter(({ kind }) => kind === 'backup');
     const nextBackups = (after = Date.now() * 1_000) =>
-      until(
-        'a new backup of each tenant',
-        backups,
-        jobs => jobs.every(job => (job.lastSuccessTime ?? 0) > after),
-        settleMs,
+      until('a new backup of each tenant', backups, jobs =>
+        jobs.every(job => (job.lastSuccessTime ?? 0) > after),
       );
     await cluster.call('job-schedule', { kind: 'backup', schedule: { when: '2s' } });
 
+    const faults = seededFaults();
     let rounds = 0;
     for (const end = performance.now() + lengthMs; rounds === 0 || performance.now() < end; rounds += 1) {
       await nextBackups();
       const leader = await cluster.leaderOf('sys');
-      await until(
-        'a running backup',
-        backups,
-        jobs => jobs.some(job => job.activeRun?.state === 'running'),
-        settleMs,
-      );
+      await until('a running backup', backups, jobs => jobs.some(job => job.activeRun?.state === 'running'));
       // At any point of the backup.
-      await sleep(Math.random() * 200);
+      await sleep(faults.between(0, 200));
       await leader.kill();
       await nextBackups();
       await leader.start();
@@ -94,34 +87,23 @@ test.concurrent.each(backends)(
           'Redis is missed',
           list,
           ({ queue }) => queue.problem?.code === 'OBS_JOB_REDIS_UNAVAILABLE',
-          settleMs,
         );
       }
       const write = async () =>
         writeNotes(await cluster.leaderOf('orders'), 'orders', 1, Date.now() % 2 ** 31);
-      await until('a commit', write, () => true, settleMs);
+      await until('a commit', write);
       await redis?.start();
       await sleep(Math.min(15_000, Math.max(0, end - performance.now())));
     }
     await nextBackups();
-    await until(
-      'the schedule is off',
-      () => cluster.call('job-schedule', { kind: 'backup', schedule: { when: 'off' } }),
-      () => true,
+    await until('the schedule is off', () =>
+      cluster.call('job-schedule', { kind: 'backup', schedule: { when: 'off' } }),
     );
-    await until('the last runs end', backups, jobs => jobs.every(job => job.activeRun === null), settleMs);
+    await until('the last runs end', backups, jobs => jobs.every(job => job.activeRun === null));
 
     for (const name of tenants) {
-      const runs = await until(
-        'the history',
-        () => backupRuns(cluster, name),
-        () => true,
-      );
-      const listing = await until(
-        'the listing',
-        () => cluster.call('archive-list', { name }),
-        () => true,
-      );
+      const runs = await until('the history', () => backupRuns(cluster, name));
+      const listing = await until('the listing', () => cluster.call('archive-list', { name }));
       expect(runs.filter(({ state }) => state !== 'succeeded')).toEqual([]);
       // Each run is due at the first occurrence after the previous one was queued.
       const gaps = runs.slice(1).map(({ dueTime }, index) => dueTime - must(runs[index], 'a run').queueTime);

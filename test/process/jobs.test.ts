@@ -7,7 +7,8 @@ import { must } from '../../src/base/assert.ts';
 import type { LocalSite } from '../../src/lab/local-site.ts';
 import { obstandby, runProgram } from '../support/command.ts';
 import { endAll, startSite, temporaryDirectory, writeNotes } from '../support/lone-site.ts';
-import { infoOf, tenant, until, withTwoSites } from '../support/two-sites.ts';
+import { infoOf, tenant, withTwoSites } from '../support/two-sites.ts';
+import { until } from '../support/wait.ts';
 
 afterEach(endAll);
 
@@ -18,7 +19,7 @@ async function run(site: LocalSite, kind: JobKind): Promise<JobRun> {
   const { id } = await site.api.call('job-run', { kind, tenant });
   const show = async () =>
     must((await site.api.call('job-history', { before: id + 1, limit: 1 }))[0], 'the run');
-  return until(`run ${id} ends`, show, ({ endTime }) => endTime !== null, 60_000);
+  return until(`run ${id} ends`, show, ({ endTime }) => endTime !== null);
 }
 
 const metricsOf = async (site: LocalSite): Promise<string> =>

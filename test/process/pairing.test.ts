@@ -6,7 +6,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { LocalSite } from '../../src/lab/local-site.ts';
 import { untilFollowing } from '../../src/lab/paired-sites.ts';
 import { obstandby } from '../support/command.ts';
-import { until } from '../support/two-sites.ts';
+import { until } from '../support/wait.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'obstandby-pairing-'));
 const archive = `file://${directory}/archive`;

@@ -19,7 +19,8 @@ import { ProxyLoad } from '../support/proxy-load.ts';
 import { isPresent } from '../support/requirement.ts';
 import { shareOf } from '../support/shards.ts';
 import { anotherLeader, othersThan } from '../support/test-cluster.ts';
-import { credentials, password, tenant, until } from '../support/two-sites.ts';
+import { credentials, password, tenant } from '../support/two-sites.ts';
+import { until } from '../support/wait.ts';
 
 const rounds = shareOf(20);
 /** An even number, so that the cluster is the primary afterwards. */
@@ -120,12 +121,11 @@ async function restart(server: LocalSite): Promise<void> {
   await server.start();
   // Until sys has a leader again, the restarted server does not know the tenant.
   const show = () => rome.call('tenant-show', { name: tenant });
-  const { endLsn } = (await until(`${tenant} can be shown`, show, () => true)).log;
+  const { endLsn } = (await until(`${tenant} can be shown`, show)).log;
   await until(
     `${server.name} has caught up`,
     async () => (await rome.replicasOf(tenant)).get(server),
     replica => replica !== undefined && !replica.isImpaired && replica.endLsn >= endLsn,
-    120_000,
   );
 }
 
@@ -133,7 +133,7 @@ describe.skipIf(!isPresent('clients of the proxy', ['sysbench']))(
   '16 connections and sysbench',
   { timeout: 900_000 },
   () => {
-    beforeAll(start, 300_000);
+    beforeAll(start);
     afterAll(stop);
 
     test(`see no error in ${switchovers} switchovers`, async () => {

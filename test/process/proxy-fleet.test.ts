@@ -28,7 +28,7 @@ const call = (operation, input = {}) => sites.a.api.call(operation, { fleet, ...
 const cli = async (...words: string[]) => (await obstandby(sites.a, 'proxy', ...words)).body;
 const list = () => sites.a.api.call('proxy-list', {});
 const members = async () => (await list()).fleets[0].proxies;
-const eventually = read => expect.poll(read, { timeout: 120_000, interval: 100 });
+const eventually = read => expect.poll(read, { interval: 100 });
 const fileOptions = (name: string) => [
   '--port',
   '0',

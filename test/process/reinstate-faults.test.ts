@@ -10,7 +10,8 @@ import Database from 'better-sqlite3';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { integers } from '../sim/role/random-run.ts';
 import { planDiskFaults, withDiskFaults } from '../support/disk-faults.ts';
-import { infoOf, isWritable, query, startTwoSites, tenant as name, until } from '../support/two-sites.ts';
+import { infoOf, isWritable, query, startTwoSites, tenant as name } from '../support/two-sites.ts';
+import { until } from '../support/wait.ts';
 
 const seed = Number(process.env['OBS_REINSTATE_SEED'] ?? 1);
 const stride = Number(process.env['OBS_REINSTATE_STRIDE'] ?? 16);
@@ -24,11 +25,7 @@ beforeAll(async () => {
   sites = await startTwoSites({ environmentOf: site => (site === 'site-a' ? withDiskFaults(planPath) : {}) });
   ({ a: old, b: primary } = sites);
   await query(old, 'CREATE TABLE item (v TEXT)');
-  await until(
-    'the table',
-    () => query(primary, 'SELECT v FROM item'),
-    () => true,
-  );
+  await until('the table', () => query(primary, 'SELECT v FROM item'));
   await primary.stop();
   await query(old, "INSERT INTO item VALUES ('lost')");
   await old.kill();
@@ -43,7 +40,7 @@ beforeAll(async () => {
   );
   await old.stop();
   cpSync(old.dataDirectory, diverged, { recursive: true });
-}, 300_000);
+});
 
 afterAll(async () => {
   await sites?.close();
@@ -56,21 +53,13 @@ async function startDiverged() {
   old.wipe();
   cpSync(diverged, old.dataDirectory, { recursive: true });
   await old.start();
-  await until(
-    'the plan',
-    () => old.api.call('reinstate', { name, planOnly: true }),
-    () => true,
-  );
+  await until('the plan', () => old.api.call('reinstate', { name, planOnly: true }));
 }
 
 /** Whatever happened before, the command ends with one standby, the lost row in the saved files, and nothing left over. */
 async function expectReinstated() {
   expect(await isWritable(old)).toBe(false);
-  await until(
-    'reinstate',
-    () => old.api.call('reinstate', { name }),
-    () => true,
-  );
+  await until('reinstate', () => old.api.call('reinstate', { name }));
   await until(
     'a standby',
     () => infoOf(old),
@@ -96,7 +85,7 @@ async function expectReinstated() {
   expect(readdirSync(old.dataDirectory)).not.toContain('scratch-reinstate');
 }
 
-test('without disk space it is refused, and succeeds when there is some', { timeout: 300_000 }, async () => {
+test('without disk space it is refused, and succeeds when there is some', async () => {
   await startDiverged();
   planDiskFaults(planPath, { freeBytes: 100_000_000 });
   await expect(old.api.call('reinstate', { name })).rejects.toMatchObject({ code: 'OBS_REINSTATE_NO_SPACE' });

@@ -13,9 +13,9 @@ import {
   password,
   query,
   tenant,
-  until,
   withTwoSites,
 } from '../support/two-sites.ts';
+import { until } from '../support/wait.ts';
 
 const name = tenant;
 const items = (site: LocalSite) => query(site, 'SELECT id, v FROM item ORDER BY id');
@@ -80,11 +80,7 @@ test('a standby is drilled; after its failover, the old primary and a third stan
       }
       a.setEnvironment('OBSTANDBY_KILL_AT', null);
       await a.start();
-      const outcome = await until(
-        'the leftovers are removed',
-        () => a.api.call('reinstate', { name }),
-        () => true,
-      );
+      const outcome = await until('the leftovers are removed', () => a.api.call('reinstate', { name }));
       expect(outcome).toMatchObject({ lostTransactions: 3, saved: { comparedWith: 'fork', changedRows: 4 } });
       expect(outcome.transferredBytes).toBeLessThan(outcome.databaseBytes / 20);
       expect(await isWritable(a)).toBe(false);
@@ -133,7 +129,7 @@ test.for([true, false])(
         await a.api.call('failover', { name, force: true });
         await query(a, "INSERT INTO item VALUES (2, 'new'), (3, 'new')");
         const copies = () => globSync(`${a.dataDirectory}/tenants/*/fork/*.db`);
-        await expect.poll(copies, { timeout: 30_000 }).toHaveLength(1);
+        await expect.poll(copies).toHaveLength(1);
         await a.api.call('tenant-checkpoint', { name });
         await a.stop();
         if (!isKept) rmSync(copies()[0]);
@@ -149,7 +145,6 @@ test.for([true, false])(
           'the cluster follows with all its replicas',
           () => cluster.call('tenant-show', { name }),
           info => info.standby?.syncStatus === 'NORMAL' && info.placement?.previousLocality === null,
-          90_000,
         );
         await until(
           'three replicas are equal to the primary',

@@ -3,15 +3,8 @@ import { join } from 'node:path';
 import { createConnection } from 'mysql2/promise';
 import { afterEach, expect, test } from 'vitest';
 import type { LocalSite } from '../../src/lab/local-site.ts';
-import {
-  credentials,
-  infoOf,
-  password,
-  startTwoSites,
-  tenant,
-  type TwoSites,
-  until,
-} from '../support/two-sites.ts';
+import { credentials, infoOf, password, startTwoSites, tenant, type TwoSites } from '../support/two-sites.ts';
+import { until } from '../support/wait.ts';
 
 let sites: TwoSites | undefined;
 
@@ -41,9 +34,7 @@ async function allArchived(site: LocalSite, name: string): Promise<void> {
   );
 }
 
-test('a tenant is restored to the end of its archive, and to an SCN in between, beside its running primary', {
-  timeout: 120_000,
-}, async () => {
+test('a tenant is restored to the end of its archive, and to an SCN in between, beside its running primary', async () => {
   sites = await startTwoSites({ withoutStandby: true, settings: { archive: { lagTargetMs: 100 } } });
   const { a, b, directory } = sites;
   const uri = `file://${join(directory, 'archive')}`;
@@ -106,9 +97,7 @@ test('a tenant is restored to the end of its archive, and to an SCN in between, 
   expect(await query(b, 'SELECT max(n) AS n FROM t', 'root@copy-of-copy')).toEqual([{ n: 207 }]);
 });
 
-test('after a purge each time of the window is restored, and one before it is refused', {
-  timeout: 120_000,
-}, async () => {
+test('after a purge each time of the window is restored, and one before it is refused', async () => {
   sites = await startTwoSites({ withoutStandby: true, settings: { archive: { lagTargetMs: 100 } } });
   const { a, b, directory } = sites;
   const uri = `file://${join(directory, 'archive')}`;
@@ -151,9 +140,7 @@ test('after a purge each time of the window is restored, and one before it is re
   expect(await a.api.call('archive-verify', { name: tenant })).toMatchObject({ problems: [] });
 });
 
-test('a restore and a new standby of an archive have applied its log when they return', {
-  timeout: 120_000,
-}, async () => {
+test('a restore and a new standby of an archive have applied its log when they return', async () => {
   sites = await startTwoSites({ withoutStandby: true, settings: { archive: { lagTargetMs: 100 } } });
   const { a, b, directory } = sites;
   const uri = `file://${join(directory, 'archive')}`;

@@ -18,11 +18,11 @@ import {
 } from '../support/role-kill.ts';
 import { inShards } from '../support/shards.ts';
 import { tenant, type TwoSites, withTwoSites } from '../support/two-sites.ts';
+import { deadlineMs } from '../support/wait.ts';
 
 // A case waits more than it works: two at once use what a small machine has.
 vi.setConfig({ maxConcurrency: 2 });
 
-const timeout = 120_000;
 const writers = 4;
 const settings = { archive: { lagTargetMs: 100 } };
 
@@ -44,7 +44,6 @@ const both = (steps: readonly StepId[]) =>
 
 test.concurrent.each(inShards('to-standby', both(stepsToKillAt('to-standby'))))(
   'the half of the primary killed at step $step, then $end',
-  { timeout },
   async ({ step, end }) => {
     await withTwoSites(
       {
@@ -55,7 +54,7 @@ test.concurrent.each(inShards('to-standby', both(stepsToKillAt('to-standby'))))(
       async sites => {
         const { a, b, ledger } = sites;
         ledger.start(writers);
-        await ledger.nextAcknowledgement(10_000);
+        await ledger.nextAcknowledgement(deadlineMs);
         await killedBy(a, () => toStandby(a));
         await restart(a);
         await expectNoTwoPrimaries(sites);
@@ -75,7 +74,6 @@ test.concurrent.each(inShards('to-standby', both(stepsToKillAt('to-standby'))))(
 
 test.concurrent.each(inShards('to-primary', both(stepsToKillAt('to-primary'))))(
   'the half of the standby killed at step $step, then $end',
-  { timeout },
   async ({ step, end }) => {
     await withTwoSites(
       {
@@ -86,7 +84,7 @@ test.concurrent.each(inShards('to-primary', both(stepsToKillAt('to-primary'))))(
       async sites => {
         const { a, b, ledger } = sites;
         ledger.start(writers);
-        await ledger.nextAcknowledgement(10_000);
+        await ledger.nextAcknowledgement(deadlineMs);
         await toStandby(a);
         await killedBy(b, () => toPrimary(b));
         await restart(b);

@@ -20,11 +20,11 @@ import {
 } from '../support/role-kill.ts';
 import { inShards } from '../support/shards.ts';
 import { isWritable, tenant, withTwoSites } from '../support/two-sites.ts';
+import { deadlineMs } from '../support/wait.ts';
 
 // A case waits more than it works: two at once use what a small machine has.
 vi.setConfig({ maxConcurrency: 2 });
 
-const timeout = 120_000;
 const writers = 4;
 
 const resume = (site: LocalSite): Promise<unknown> => site.api.call('resume', { name: tenant });
@@ -61,13 +61,12 @@ test('no row stands at the steps that are not killed at: they are checks, or par
 
 test.concurrent.each(inShards('switchover', cases))(
   'switchover with $site killed at step $step, then $end',
-  { timeout },
   async ({ site, step, end }) => {
     await withTwoSites({ environmentOf: name => (name === site ? killVariables(step) : {}) }, async sites => {
       const { a, b, ledger } = sites;
       const victim = site === 'site-a' ? a : b;
       ledger.start(writers);
-      await ledger.nextAcknowledgement(10_000);
+      await ledger.nextAcknowledgement(deadlineMs);
       await killedBy(victim, () => switchover(b));
       await restart(victim);
       await expectNoTwoPrimaries(sites);
@@ -92,14 +91,13 @@ test.concurrent.each(inShards('switchover', cases))(
 
 test.concurrent.each(inShards('undo', stepsToKillAt('undo')))(
   'a rollback killed at step %s of the standby is continued by the same command',
-  { timeout },
   async step => {
     await withTwoSites(
       { environmentOf: name => (name === 'site-b' ? killVariables('O4') : {}) },
       async sites => {
         const { a, b, ledger } = sites;
         ledger.start(writers);
-        await ledger.nextAcknowledgement(10_000);
+        await ledger.nextAcknowledgement(deadlineMs);
         await killedBy(b, () => switchover(b));
         await restart(b, step);
         await killedBy(b, () => b.api.call('rollback', { name: tenant }));
@@ -117,14 +115,13 @@ test.concurrent.each(inShards('undo', stepsToKillAt('undo')))(
 
 test.concurrent.each(inShards('reopen', stepsToKillAt('reopen')))(
   'a rollback killed at step %s of the primary that opens again is continued by the same command',
-  { timeout },
   async step => {
     await withTwoSites(
       { environmentOf: name => killVariables(name === 'site-b' ? 'O4' : step) },
       async sites => {
         const { a, b, ledger } = sites;
         ledger.start(writers);
-        await ledger.nextAcknowledgement(10_000);
+        await ledger.nextAcknowledgement(deadlineMs);
         await killedBy(b, () => switchover(b));
         await restart(b);
         await killedBy(a, () => b.api.call('rollback', { name: tenant }));
@@ -141,7 +138,6 @@ test.concurrent.each(inShards('reopen', stepsToKillAt('reopen')))(
 
 test.concurrent.each(inShards('bootstrap', stepsToKillAt('bootstrap')))(
   'a tenant whose creation was killed at step %s is created by the same command',
-  { timeout },
   async step => {
     await withTwoSites({ withoutStandby: true }, async ({ b }) => {
       await b.kill();

@@ -7,10 +7,8 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { LocalCluster } from '../../src/lab/local-cluster.ts';
 import { mustSucceed, sitePassword, untilFollowing } from '../../src/lab/paired-sites.ts';
 import { obstandby } from '../support/command.ts';
-import { until } from '../support/two-sites.ts';
+import { until } from '../support/wait.ts';
 
-const waitMs = 120_000;
-const timeout = 300_000;
 const directory = mkdtempSync(join(tmpdir(), 'obstandby-site-clusters-'));
 let cluster, other;
 
@@ -23,7 +21,6 @@ const untilRoles = (site, expected) =>
     all =>
       all.map(info => `${info.role} ${info.switchoverStatus}`).join() ===
       expected.map(role => `${role} NORMAL`).join(),
-    waitMs,
   );
 
 beforeAll(async () => {
@@ -31,30 +28,25 @@ beforeAll(async () => {
   other = await LocalCluster.make('oslo', directory, { servers: 1 });
   await Promise.all([cluster.start(), other.start()]);
   await create(cluster, 'shop-1');
-}, timeout);
+});
 
 afterAll(async () => {
   await Promise.all([cluster, other].flatMap(site => site.servers.map(server => server.kill())));
   rmSync(directory, { recursive: true, force: true });
 });
 
-test('the pairing outlasts the server that led the root service', { timeout }, async () => {
+test('the pairing outlasts the server that led the root service', async () => {
   const root = await cluster.leaderOf('sys');
   const follow = await obstandby(other.servers[0], 'standby', 'follow', '--from-config', root.configFile);
   expect(follow).toMatchObject({ exitCode: 0 });
   await untilFollowing(other.servers[0], 1);
   await root.kill();
-  await until(
-    'a new tenant',
-    () => create(cluster, 'shop-2'),
-    () => true,
-    waitMs,
-  );
+  await until('a new tenant', () => create(cluster, 'shop-2'));
   await untilFollowing(other.servers[0], 2);
   await cluster.start();
 });
 
-test('a scheduled drill runs for every standby', { timeout }, async () => {
+test('a scheduled drill runs for every standby', async () => {
   const [server] = other.servers;
   expect(await obstandby(server, 'jobs', 'schedule', 'drill', '--every', '2s')).toMatchObject({
     exitCode: 0,
@@ -65,12 +57,11 @@ test('a scheduled drill runs for every standby', { timeout }, async () => {
     runs =>
       new Set(runs.filter(run => run.kind === 'drill' && run.state === 'succeeded').map(run => run.tenant))
         .size === 2,
-    waitMs,
   );
   expect(await obstandby(server, 'jobs', 'pause', 'drill')).toMatchObject({ exitCode: 0 });
 });
 
-test('rollback --all undoes a switchover that a crash interrupted', { timeout }, async () => {
+test('rollback --all undoes a switchover that a crash interrupted', async () => {
   await Promise.all(other.servers.map(server => server.stop()));
   for (const server of other.servers) server.setEnvironment('OBSTANDBY_KILL_AT', 'role:O3');
   await other.start();
@@ -84,23 +75,19 @@ test('rollback --all undoes a switchover that a crash interrupted', { timeout },
     'the sealed primary',
     () => cluster.call('tenant-show', { name: 'shop-2' }),
     info => info.role === 'STANDBY',
-    waitMs,
   );
 
   const { body } = await until(
     'rollback --all',
     () => obstandby(other.servers[0], 'rollback', '--all'),
     each => each.exitCode === 0,
-    waitMs,
   );
   expect(body.tenants).toMatchObject([{ detail: 'cancelled before it started' }, { detail: 'rolled back' }]);
   expect((await other.call('site-status', {})).interrupted).toBeNull();
   await Promise.all([untilRoles(cluster, ['PRIMARY', 'PRIMARY']), untilFollowing(other.servers[0], 2)]);
 });
 
-test('after a switchover the cluster follows new tenants, and fails all of them over', {
-  timeout,
-}, async () => {
+test('after a switchover the cluster follows new tenants, and fails all of them over', async () => {
   mustSucceed(await other.call('site-role-change', { kind: 'switchover' }));
   await create(other, 'shop-3');
   await untilFollowing(cluster.servers[0], 3);
@@ -109,7 +96,6 @@ test('after a switchover the cluster follows new tenants, and fails all of them 
     'failover --all',
     () => obstandby(cluster.servers[1], 'failover', '--all'),
     each => each.exitCode === 0,
-    waitMs,
   );
   await untilRoles(cluster, ['PRIMARY', 'PRIMARY', 'PRIMARY']);
 });

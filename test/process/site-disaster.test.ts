@@ -14,13 +14,12 @@ import { LocalCluster } from '../../src/lab/local-cluster.ts';
 import { LocalProxy } from '../../src/lab/local-proxy.ts';
 import { mustSucceed, pairSites, sitePassword, untilFollowing } from '../../src/lab/paired-sites.ts';
 import { obstandby } from '../support/command.ts';
-import { until } from '../support/two-sites.ts';
+import { deadlineMs, until } from '../support/wait.ts';
 
 const runMs = Number(process.env['OBS_SITE_MINUTES'] ?? 0) * 60_000;
 const tenantCount = 20;
 /** Two servers, the proxy and all writers share one machine. */
 const thinkMs = 200;
-const waitMs = 120_000;
 
 const directory = mkdtempSync(join(tmpdir(), 'obstandby-disaster-'));
 const proxy = new LocalProxy(directory, { workers: 1, logLevel: 'error' });
@@ -47,7 +46,7 @@ beforeAll(async () => {
     ledgers.set(name, ledger);
     savedRows.set(name, new Set());
   }
-}, 300_000);
+});
 
 afterAll(async () => {
   await Promise.all([proxy.kill(), ...sites.map(site => site.kill())]);
@@ -56,7 +55,7 @@ afterAll(async () => {
 });
 
 const allWrite = (tenants = names) =>
-  Promise.all(tenants.map(name => ledgers.get(name).nextAcknowledgement(waitMs)));
+  Promise.all(tenants.map(name => ledgers.get(name).nextAcknowledgement(deadlineMs)));
 
 /** `name epoch` of each tenant that accepts writes. */
 const writableAt = async site =>
@@ -75,7 +74,6 @@ const untilPrimary = site =>
     `all tenants at ${site.name}`,
     () => writableAt(site),
     all => all.length === tenantCount,
-    waitMs,
   );
 
 /** A tenant that is writable in one epoch before and after the other site was asked was writable meanwhile. */
@@ -106,7 +104,6 @@ const untilProtected = primary =>
     'maximum protection',
     () => Promise.all(synchronous.map(name => primary.api.call('tenant-show', { name }))),
     all => all.every(({ protection }) => protection?.level === 'maximum-protection'),
-    waitMs,
   );
 
 async function interruptedSwitchover(target) {
@@ -122,7 +119,6 @@ async function interruptedSwitchover(target) {
     'resume --all',
     () => obstandby(target, 'resume', '--all'),
     ({ exitCode }) => exitCode === 0,
-    waitMs,
   );
   await untilPrimary(target);
 }
@@ -146,7 +142,6 @@ async function reinstate(former, primary) {
     'the loss certificates',
     () => Promise.all(names.map(name => primary.api.call('certificate', { name }))),
     all => all.every(({ tenant, lostTransactions }) => synchronous.includes(tenant) || lostTransactions > 0),
-    waitMs,
   );
   const { exitCode, body } = await obstandby(former, 'reinstate', '--all');
   expect({ exitCode, body }).toMatchObject({ exitCode: 0 });

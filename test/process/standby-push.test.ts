@@ -12,6 +12,7 @@ import {
   temporaryDirectory,
   TextEngine,
 } from '../support/peer-sites.ts';
+import { until } from '../support/wait.ts';
 
 afterEach(closeSites);
 
@@ -43,7 +44,7 @@ test('a primary killed right after an acknowledgement has handed the commit to i
     const engine = new TextEngine();
     const puller = pullerInto(log, { network: networkTo(address), archive: null }, engine);
     puller.start();
-    while (puller.status().status !== 'NORMAL') await new Promise(resolve => setTimeout(resolve, 2));
+    await until(() => puller.status().status === 'NORMAL');
 
     child.stdin.write('go\n');
     let acknowledged = 0;
@@ -58,7 +59,7 @@ test('a primary killed right after an acknowledgement has handed the commit to i
     for (let line = await lines.next(); line.done !== true; line = await lines.next())
       acknowledged = Number(line.value);
 
-    while (puller.status().status === 'NORMAL') await new Promise(resolve => setTimeout(resolve, 2));
+    await until(() => puller.status().status !== 'NORMAL');
     await puller.stop();
     await puller.caughtUpTo(log.state().end.lsn, 10_000);
     expect(log.state().end.lsn).toBeGreaterThanOrEqual(acknowledged);

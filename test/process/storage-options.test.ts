@@ -11,9 +11,9 @@ import {
   query,
   tenant,
   type TwoSites,
-  until,
   withTwoSites,
 } from '../support/two-sites.ts';
+import { until } from '../support/wait.ts';
 
 async function createBySql(site: LocalSite, options: string): Promise<void> {
   const sys = await createConnection({ host: '127.0.0.1', port: site.sqlPort, user: 'root@sys' });

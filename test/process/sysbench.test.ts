@@ -7,14 +7,8 @@ import { expect, test } from 'vitest';
 import { sysbench } from '../../src/lab/bench/sysbench.ts';
 import type { LocalSite } from '../../src/lab/local-site.ts';
 import { isPresent } from '../support/requirement.ts';
-import {
-  credentials,
-  expectEqualDatabases,
-  infoOf,
-  password,
-  until,
-  withTwoSites,
-} from '../support/two-sites.ts';
+import { credentials, expectEqualDatabases, infoOf, password, withTwoSites } from '../support/two-sites.ts';
+import { until } from '../support/wait.ts';
 
 const seconds = Number(process.env['OBSTANDBY_TEST_SECONDS'] ?? 5);
 const rows = Number(process.env['OBSTANDBY_TEST_ROWS'] ?? 10_000);

@@ -9,12 +9,12 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { isPresent } from '../support/requirement.ts';
 import { expectOnePrimary } from '../support/role-kill.ts';
 import { anyS3Server, s3ServerPrograms, type S3ServerSettings, stopS3Server } from '../support/s3-server.ts';
-import { infoOf, isWritable, query, tenant, until, withTwoSites } from '../support/two-sites.ts';
+import { infoOf, isWritable, query, tenant, withTwoSites } from '../support/two-sites.ts';
+import { deadlineMs, until } from '../support/wait.ts';
 
 const runs =
   process.env['S3_ENDPOINT'] !== undefined || isPresent('two sites and a real S3 server', s3ServerPrograms);
 const writers = 4;
-const firstWriteMs = 30_000;
 
 describe.runIf(runs)('over a bucket alone', () => {
   let directory: string;
@@ -43,7 +43,7 @@ describe.runIf(runs)('over a bucket alone', () => {
     await withTwoSites(options, async sites => {
       const { a, b, ledger, sourceTo } = sites;
       ledger.start(writers);
-      await ledger.nextAcknowledgement(firstWriteMs);
+      await ledger.nextAcknowledgement(deadlineMs);
       await a.api.call('switchover-to-standby', { name: tenant });
       await b.api.call('switchover-to-primary', { name: tenant });
       await a.api.call('standby-source', { name: tenant, source: sourceTo(b) });

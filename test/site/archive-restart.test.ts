@@ -24,45 +24,39 @@ const destination = (directory: string, binding: StoredArchiveDest['binding']): 
 test.each([
   { who: 'a server that is alone', isAlone: true },
   { who: 'all servers', isAlone: false },
-])(
-  'what a Mandatory archive lacks is there after a restart of $who',
-  { timeout: 60_000 },
-  async ({ isAlone }) => {
-    cluster = await TenantNodes.start({ isAlone, settings: { logDiskBytesMax } });
-    const leader = await cluster.writable();
-    const dest = destination(join(cluster.root, 'gone'), 'Mandatory');
-    await cluster.store.setArchiveDest(cluster.record.id, dest);
-    await leader.userTenant.archive.setDest(dest);
-    await run(leader, 'CREATE TABLE t (id INTEGER PRIMARY KEY, v TEXT)');
-    const isEnough = () => leader.userTenant.log.state().end.lsn > logDiskBytesMax * (recycleAtShare + 0.08);
-    for (let id = 1; !isEnough(); id += 1)
-      await run(leader, `INSERT INTO t VALUES (${id}, '${'x'.repeat(20_000)}')`);
-    await cluster.settled();
-    const begins = () => cluster.running.map(({ userTenant }) => userTenant.log.state().beginLsn);
-    const none = cluster.ids.map(() => 0);
-    expect(begins()).toEqual(none);
+])('what a Mandatory archive lacks is there after a restart of $who', async ({ isAlone }) => {
+  cluster = await TenantNodes.start({ isAlone, settings: { logDiskBytesMax } });
+  const leader = await cluster.writable();
+  const dest = destination(join(cluster.root, 'gone'), 'Mandatory');
+  await cluster.store.setArchiveDest(cluster.record.id, dest);
+  await leader.userTenant.archive.setDest(dest);
+  await run(leader, 'CREATE TABLE t (id INTEGER PRIMARY KEY, v TEXT)');
+  const isEnough = () => leader.userTenant.log.state().end.lsn > logDiskBytesMax * (recycleAtShare + 0.08);
+  for (let id = 1; !isEnough(); id += 1)
+    await run(leader, `INSERT INTO t VALUES (${id}, '${'x'.repeat(20_000)}')`);
+  await cluster.settled();
+  const begins = () => cluster.running.map(({ userTenant }) => userTenant.log.state().beginLsn);
+  const none = cluster.ids.map(() => 0);
+  expect(begins()).toEqual(none);
 
-    await Promise.all(cluster.running.map(node => node.close()));
-    for (const id of cluster.ids) await cluster.startNode(id);
-    const led = await cluster.led();
-    await cluster.until(
-      'a restart check that waits for the archive',
-      () => led.userTenant.role.view().writesRefused?.code === 'OBS_ROLE_FENCE_PENDING',
-    );
-    await cluster.until('engines', () =>
-      cluster.running.every(({ userTenant }) => userTenant.replica.hasEngine),
-    );
-    // Longer than a leader waits before it lets go of what was only guessed at.
-    await new Promise(resolve => setTimeout(resolve, 1_000));
-    for (const { userTenant } of cluster.running) await userTenant.engine.checkpoint();
-    await new Promise(resolve => setTimeout(resolve, 200));
-    expect(begins()).toEqual(none);
-  },
-);
+  await Promise.all(cluster.running.map(node => node.close()));
+  for (const id of cluster.ids) await cluster.startNode(id);
+  const led = await cluster.led();
+  await cluster.until(
+    'a restart check that waits for the archive',
+    () => led.userTenant.role.view().writesRefused?.code === 'OBS_ROLE_FENCE_PENDING',
+  );
+  await cluster.until('engines', () =>
+    cluster.running.every(({ userTenant }) => userTenant.replica.hasEngine),
+  );
+  // Longer than a leader waits before it lets go of what was only guessed at.
+  await new Promise(resolve => setTimeout(resolve, 1_000));
+  for (const { userTenant } of cluster.running) await userTenant.engine.checkpoint();
+  await new Promise(resolve => setTimeout(resolve, 200));
+  expect(begins()).toEqual(none);
+});
 
-test('an Optional archive that goes away stops no writes, however much more is written', {
-  timeout: 60_000,
-}, async () => {
+test('an Optional archive that goes away stops no writes, however much more is written', async () => {
   cluster = await TenantNodes.start({ isAlone: true, settings: { logDiskBytesMax } });
   const leader = await cluster.writable();
   const { archive, engine, log } = leader.userTenant;

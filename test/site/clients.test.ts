@@ -69,9 +69,7 @@ async function connect({ port }: TestFrontEnd): Promise<Connection> {
   return connection;
 }
 
-test('a leader that led before writes by the schema of today, and shows it while it follows', {
-  timeout: 60_000,
-}, async () => {
+test('a leader that led before writes by the schema of today, and shows it while it follows', async () => {
   const { leader, other } = await start();
   const client = await connect(await openListener(leader));
   await client.query('CREATE TABLE t (id INTEGER PRIMARY KEY, v INTEGER DEFAULT 1)');
@@ -116,9 +114,7 @@ test('@@read_only follows the leader, and a follower answers what reads no table
   expect([await roleAt(first), await roleAt(second)]).toEqual(['1111 ON', '0001 OFF']);
 });
 
-test('clients of a replica that is copied anew are told, and connect again', {
-  timeout: 60_000,
-}, async () => {
+test('clients of a replica that is copied anew are told, and connect again', async () => {
   const { leader, other } = await start();
   const listener = await openListener(other);
   const client = await connect(listener);

@@ -40,9 +40,7 @@ async function expectRepaired(damaged: readonly TenantNode[]): Promise<void> {
   expect(new Set(await cluster.digests()).size).toBe(1);
 }
 
-test('a replica damaged while it follows is checked when it gets the lead, is rebuilt, and then can lead', {
-  timeout: 60_000,
-}, async () => {
+test('a replica damaged while it follows is checked when it gets the lead, is rebuilt, and then can lead', async () => {
   const leader = await start();
   const damaged = must(cluster.followersOf(leader)[0], 'a follower');
   flip(damaged);
@@ -51,9 +49,7 @@ test('a replica damaged while it follows is checked when it gets the lead, is re
   await cluster.leadAt(damaged);
 });
 
-test('a damaged leader is no source for a damaged follower: both are rebuilt from the third replica', {
-  timeout: 60_000,
-}, async () => {
+test('a damaged leader is no source for a damaged follower: both are rebuilt from the third replica', async () => {
   const leader = await start();
   const follower = must(cluster.followersOf(leader)[0], 'a follower');
   await follower.close();
@@ -91,7 +87,7 @@ test('a replica without peers refuses statements and snapshots until the operato
   expect(await check(node)).toBe('done');
 });
 
-test('a failover reports that the new primary has a damaged page', { timeout: 60_000 }, async () => {
+test('a failover reports that the new primary has a damaged page', async () => {
   const primary = await start({ site: 'here', count: 1 });
   const there = await TenantNodes.start({ site: 'there', standbyOf: cluster, count: 1 });
   try {

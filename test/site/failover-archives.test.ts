@@ -12,7 +12,6 @@ import { tenantInfo } from '../../src/replica/tenant-info.ts';
 import { makeArchivePlace } from '../support/archive-place.ts';
 import { rows, run, TenantNodes } from '../support/tenant-nodes.ts';
 
-const timeout = 60_000;
 const sites: TenantNodes[] = [];
 
 afterEach(async () => {
@@ -67,14 +66,14 @@ const failOver = async (site: TenantNodes, force: boolean) =>
     verify: false,
   });
 
-test('a standby that follows over the network reads the archive of its primary', { timeout }, async () => {
+test('a standby that follows over the network reads the archive of its primary', async () => {
   const { here, there } = await startPair();
   await loseWithArchivedCommit(here, there);
   await failOver(there, false);
   expect(await rows(await there.writable(), 'SELECT id FROM t')).toEqual([[1]]);
 });
 
-test('a site that became a standby by switchover reads its own archive', { timeout }, async () => {
+test('a site that became a standby by switchover reads its own archive', async () => {
   const { here, there, directory } = await startPair();
   await archiveTo(there, directory);
   const operationId = nodeRandom.uuid();
@@ -85,7 +84,7 @@ test('a site that became a standby by switchover reads its own archive', { timeo
   expect(await rows(await here.writable(), 'SELECT id FROM t')).toEqual([[1]]);
 });
 
-test('a fenced site that is forced takes the archive back from the lost primary', { timeout }, async () => {
+test('a fenced site that is forced takes the archive back from the lost primary', async () => {
   const { here, there, directory } = await startPair();
   await archiveTo(there, directory);
   await (await there.led()).userTenant.pull.stop();
@@ -113,7 +112,7 @@ test('a fenced site that is forced takes the archive back from the lost primary'
   expect(archived?.end).toEqual((await primary.userTenant.log.read(fork.lsn, 1)).end);
 });
 
-test('the seal is found at the end of a log that holds a large transaction', { timeout }, async () => {
+test('the seal is found at the end of a log that holds a large transaction', async () => {
   const { here } = await startPair();
   const primary = await here.writable();
   await run(primary, 'CREATE TABLE big AS SELECT randomblob(5000000) AS bytes');
@@ -126,7 +125,7 @@ test('the seal is found at the end of a log that holds a large transaction', { t
   expect(await finalSeal(primary.userTenant.log)).toMatchObject({ event: 'sealed', operationId: 'seal' });
 });
 
-test('an empty mount point is fenced after a restart, once the archive is back', { timeout }, async () => {
+test('an empty mount point is fenced after a restart, once the archive is back', async () => {
   const { here, there, directory } = await startPair();
   const { pull } = (await there.led()).userTenant;
   await pull.setSource({ service: null, location: `file://${directory}`, delayMs: 0 });
@@ -156,9 +155,7 @@ test('an empty mount point is fenced after a restart, once the archive is back',
   });
 });
 
-test('the archive of an idle primary shows that a standby without contact lacks nothing', {
-  timeout,
-}, async () => {
+test('the archive of an idle primary shows that a standby without contact lacks nothing', async () => {
   const settings = { engine: { keepAliveMs: 50, quiesceAfterMs: 1 } };
   const here = await TenantNodes.start({ site: 'here', count: 1, settings });
   sites.push(here);

@@ -18,7 +18,6 @@ import { PollScheduler } from '../../src/replica/poll-scheduler.ts';
 import { ManualClock } from '../support/manual-clock.ts';
 import { rows, run, type TenantNode, TenantNodes, weakly } from '../support/tenant-nodes.ts';
 
-const timeout = 60_000;
 const hourMs = 3_600_000;
 const clusters: TenantNodes[] = [];
 
@@ -253,7 +252,7 @@ test('polls of one server wait for each other, and not for those of another', as
 const beginOf = ({ userTenant }: TenantNode): number => userTenant.log.state().beginLsn;
 const endOf = ({ userTenant }: TenantNode): number => userTenant.log.state().end.lsn;
 
-test('log that the leader keeps for others is there in every replica', { timeout }, async () => {
+test('log that the leader keeps for others is there in every replica', async () => {
   const logDiskBytesMax = 1_048_576;
   const cluster = await start({ settings: { logDiskBytesMax } });
   const leader = await cluster.writable();
@@ -299,9 +298,7 @@ const shows = (node: TenantNode): Promise<string> =>
     () => 'no table',
   );
 
-test('a delayed standby is delayed in all its replicas, over restarts and changes of leaders', {
-  timeout,
-}, async () => {
+test('a delayed standby is delayed in all its replicas, over restarts and changes of leaders', async () => {
   const { there } = await startDelayed();
   const all = async () => Promise.all(there.running.map(shows));
   expect(await all()).toEqual(['no table', 'no table', 'no table']);
@@ -325,7 +322,7 @@ test('a delayed standby is delayed in all its replicas, over restarts and change
   expect(await all()).toEqual(['3 rows', '3 rows', '3 rows']);
 });
 
-test('a failover of a delayed standby takes back what other replicas have shown', { timeout }, async () => {
+test('a failover of a delayed standby takes back what other replicas have shown', async () => {
   const { here, there, heldBackMs } = await startDelayed();
   const leader = await there.led();
   const [early] = there.followersOf(leader);

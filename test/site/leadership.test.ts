@@ -17,9 +17,7 @@ const startWithTable = async (): Promise<TenantNode> => {
 
 const ids = (found: readonly (readonly unknown[])[]): number[] => found.map(([id]) => Number(id));
 
-test('followers show what the leader committed, and send who needs the newest to it', {
-  timeout: 60_000,
-}, async () => {
+test('followers show what the leader committed, and send who needs the newest to it', async () => {
   const leader = await startWithTable();
   await run(leader, "INSERT INTO t VALUES (1, 'one')");
   await cluster.settled();
@@ -35,9 +33,7 @@ test('followers show what the leader committed, and send who needs the newest to
   expect(new Set(await cluster.digests()).size).toBe(1);
 });
 
-test('a follower that is handed the leadership takes writes in the sessions it had', {
-  timeout: 60_000,
-}, async () => {
+test('a follower that is handed the leadership takes writes in the sessions it had', async () => {
   const leader = await startWithTable();
   await run(leader, "INSERT INTO t VALUES (1, 'one')");
   await cluster.settled();
@@ -57,9 +53,7 @@ test('a follower that is handed the leadership takes writes in the sessions it h
   expect(new Set(await cluster.digests()).size).toBe(1);
 });
 
-test('a leader that is cut off tells its writers that the outcome is unknown, undoes their changes, and takes over what was decided', {
-  timeout: 60_000,
-}, async () => {
+test('a leader that is cut off tells its writers that the outcome is unknown, undoes their changes, and takes over what was decided', async () => {
   const leader = await startWithTable();
   await run(leader, "INSERT INTO t VALUES (1, 'kept')");
   await cluster.settled();
@@ -82,9 +76,7 @@ test('a leader that is cut off tells its writers that the outcome is unknown, un
   expect(new Set(await cluster.digests()).size).toBe(1);
 });
 
-test('a leader whose last change of the schema was undone knows the schema it follows, and leads with', {
-  timeout: 60_000,
-}, async () => {
+test('a leader whose last change of the schema was undone knows the schema it follows, and leads with', async () => {
   const leader = await startWithTable();
   await run(leader, "INSERT INTO t VALUES (1, 'one')");
   await cluster.settled();
@@ -104,9 +96,7 @@ test('a leader whose last change of the schema was undone knows the schema it fo
   expect(new Set(await cluster.digests()).size).toBe(1);
 });
 
-test('a transaction that is open when its leader is cut off commits nothing', {
-  timeout: 60_000,
-}, async () => {
+test('a transaction that is open when its leader is cut off commits nothing', async () => {
   const leader = await startWithTable();
   const session = leader.userTenant.engine.openSession();
   await session.begin('write');
@@ -120,9 +110,7 @@ test('a transaction that is open when its leader is cut off commits nothing', {
   expect(new Set(await cluster.digests()).size).toBe(1);
 });
 
-test('leaders come and go under writes: what was acknowledged is there, what was refused is not, and all replicas are equal', {
-  timeout: 60_000,
-}, async () => {
+test('leaders come and go under writes: what was acknowledged is there, what was refused is not, and all replicas are equal', async () => {
   await startWithTable();
   const acknowledged: number[] = [];
   const unknown: number[] = [];
@@ -175,9 +163,7 @@ test('leaders come and go under writes: what was acknowledged is there, what was
   expect(new Set(await cluster.digests()).size).toBe(1);
 });
 
-test('transfers that follow each other at once leave one leader and equal replicas', {
-  timeout: 60_000,
-}, async () => {
+test('transfers that follow each other at once leave one leader and equal replicas', async () => {
   await startWithTable();
   for (let turn = 0; turn < 12; turn += 1) {
     const leading = cluster.running.find(node => node.leads);
@@ -198,7 +184,7 @@ test('transfers that follow each other at once leave one leader and equal replic
   expect(new Set(await cluster.digests()).size).toBe(1);
 });
 
-test('a replica that was away catches up, whoever leads meanwhile', { timeout: 60_000 }, async () => {
+test('a replica that was away catches up, whoever leads meanwhile', async () => {
   const leader = await startWithTable();
   const away = must(cluster.followersOf(leader)[0], 'a follower');
   await away.close();

@@ -44,9 +44,7 @@ function current(site: TenantNodes, node: TenantNode): Promise<void> {
 const failover = (node: TenantNode, maxLagMs: number, verify: boolean) =>
   node.userTenant.role.command({ kind: 'activate', operationId: 'failover', maxLagMs, force: false, verify });
 
-test('the SCNs follow the clock through a cascade, and the lag grows once the primary is dead', {
-  timeout,
-}, async () => {
+test('the SCNs follow the clock through a cascade, and the lag grows once the primary is dead', async () => {
   const { here, there, primary, standby, quiet } = await startSites();
   const beyond = await startSite({ site: 'beyond', standbyOf: there });
   const last = await beyond.led();
@@ -74,9 +72,7 @@ test('the SCNs follow the clock through a cascade, and the lag grows once the pr
   expect(certificate?.lastContact).toBeGreaterThan(certificate?.cutScn);
 });
 
-test('a recovery target in a quiet period is reached, and a switchover works at rest', {
-  timeout,
-}, async () => {
+test('a recovery target in a quiet period is reached, and a switchover works at rest', async () => {
   const { here, there, primary, standby, quiet } = await startSites();
   await quiet();
   const handlers = new TenantHandlers({ host: standby.host, registry: { get: () => standby.userTenant } });
@@ -93,9 +89,7 @@ test('a recovery target in a quiet period is reached, and a switchover works at 
   await current(here, primary);
 });
 
-test('a delayed standby lags from the commit that it holds back, and its followers learn the closed SCN', {
-  timeout,
-}, async () => {
+test('a delayed standby lags from the commit that it holds back, and its followers learn the closed SCN', async () => {
   const { here, there, primary, standby, quiet } = await startSites({ count: 3, delayMs: 3_600_000 });
   standby.userTenant.replica.apply.setDelay(0);
   await quiet();
@@ -127,9 +121,7 @@ test('a delayed standby lags from the commit that it holds back, and its followe
   expect(infoOf(follower).syncScn).toBeGreaterThanOrEqual(syncScn);
 });
 
-test('an idle protected tenant keeps its level and its lease, and a bounded RPO does not hold its first commit', {
-  timeout,
-}, async () => {
+test('an idle protected tenant keeps its level and its lease, and a bounded RPO does not hold its first commit', async () => {
   const { primary, standby, quiet } = await startSites();
   const { host, userTenant } = primary;
   await quiet();
@@ -151,14 +143,14 @@ test('an idle protected tenant keeps its level and its lease, and a bounded RPO 
   const leaseAt = async () =>
     nodeClock.now() - ((await standby.userTenant.local.observe()).lease?.ageMs ?? Number.POSITIVE_INFINITY);
   const quietAt = nodeClock.now();
-  await expect.poll(leaseAt, { timeout }).toBeGreaterThan(quietAt);
+  await expect.poll(leaseAt).toBeGreaterThan(quietAt);
   expect(userTenant.lead().protectionInfo()).toMatchObject({ level: mode, degraded: [], problem: null });
   await run(primary, 'INSERT INTO t VALUES (2)');
   await standby.userTenant.replica.apply.idle();
   expect(await weakly(standby, 'SELECT id FROM t')).toEqual([[1], [2]]);
 });
 
-test('a standby of an earlier release gets keep-alives, also behind a cascade', { timeout }, async () => {
+test('a standby of an earlier release gets keep-alives, also behind a cascade', async () => {
   const { here, there, primary, standby, quiet } = await startSites();
   await quiet();
   const link = new PeerLink({ host: primary.host, localTenant: 'old', incarnation: null, isUnlisted: true });
@@ -179,9 +171,7 @@ test('a standby of an earlier release gets keep-alives, also behind a cascade', 
   await quiet();
 });
 
-test('a primary that an operator opens passes the SCN of any standby without a write', {
-  timeout,
-}, async () => {
+test('a primary that an operator opens passes the SCN of any standby without a write', async () => {
   const { here, primary, standby } = await startSites();
   await here.until('a known standby', () => primary.host.followers(here.record.incarnation).length > 0);
   await expect.poll(() => here.store.followers(here.record.id)).toHaveLength(1);
@@ -197,7 +187,7 @@ test('a primary that an operator opens passes the SCN of any standby without a w
   expect(userTenant.log.state().end.scn).toBeGreaterThanOrEqual(before);
 });
 
-test('so does an idle primary that was open already, as after standby forget', { timeout }, async () => {
+test('so does an idle primary that was open already, as after standby forget', async () => {
   const { primary, quiet } = await startSites();
   await quiet();
   const { host, userTenant } = primary;
@@ -207,7 +197,7 @@ test('so does an idle primary that was open already, as after standby forget', {
   expect(userTenant.log.state().end.scn).toBeGreaterThanOrEqual(before);
 });
 
-test('a leadership that has ended serves no log to a peer that logged in before', { timeout }, async () => {
+test('a leadership that has ended serves no log to a peer that logged in before', async () => {
   const here = await startSite({ site: 'here' });
   const leader = (await here.writable()).userTenant.lead();
   const source = leader.peerTenant();

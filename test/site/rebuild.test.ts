@@ -49,9 +49,7 @@ async function startWithTable(): Promise<{ leader: TenantNode; away: TenantNode 
   return { leader, away: must(cluster.followersOf(leader)[0], 'a follower') };
 }
 
-test('a replica that has missed too much log is copied anew, follows, and can lead', {
-  timeout: 60_000,
-}, async () => {
+test('a replica that has missed too much log is copied anew, follows, and can lead', async () => {
   const { leader, away } = await startWithTable();
   await away.close();
   const count = await outgrow(leader);
@@ -66,9 +64,7 @@ test('a replica that has missed too much log is copied anew, follows, and can le
   expect(new Set(await cluster.digests()).size).toBe(1);
 });
 
-test('a copy that a checkpoint went through shows nothing before it has the log up to there', {
-  timeout: 60_000,
-}, async () => {
+test('a copy that a checkpoint went through shows nothing before it has the log up to there', async () => {
   const { leader, away } = await startWithTable();
   await away.close();
   await outgrow(leader);
@@ -99,9 +95,7 @@ test('a copy that a checkpoint went through shows nothing before it has the log 
   expect(new Set(await cluster.digests()).size).toBe(1);
 });
 
-test('a rebuild that its node does not survive is begun anew at its next start', {
-  timeout: 60_000,
-}, async () => {
+test('a rebuild that its node does not survive is begun anew at its next start', async () => {
   const { leader, away } = await startWithTable();
   await away.close();
   await outgrow(leader);
@@ -114,9 +108,7 @@ test('a rebuild that its node does not survive is begun anew at its next start',
   expect(new Set(await cluster.digests()).size).toBe(1);
 });
 
-test('a rebuild that all nodes stop in is finished without a leader, while the third stays down', {
-  timeout: 60_000,
-}, async () => {
+test('a rebuild that all nodes stop in is finished without a leader, while the third stays down', async () => {
   const { leader, away } = await startWithTable();
   await away.close();
   const count = await outgrow(leader);
@@ -132,7 +124,7 @@ test('a rebuild that all nodes stop in is finished without a leader, while the t
   expect(await weakly(back, 'SELECT count(*) FROM t')).toEqual([[count + 1]]);
 });
 
-test('a replica that closes does not wait for the rest of its copy', { timeout: 60_000 }, async () => {
+test('a replica that closes does not wait for the rest of its copy', async () => {
   const { leader, away } = await startWithTable();
   await away.close();
   await outgrow(leader);
@@ -159,7 +151,7 @@ test('a replica that closes does not wait for the rest of its copy', { timeout: 
   expect(new Set(await cluster.digests()).size).toBe(1);
 });
 
-test('a copy that is lost on its way is asked for again', { timeout: 60_000 }, async () => {
+test('a copy that is lost on its way is asked for again', async () => {
   const { leader, away } = await startWithTable();
   await away.close();
   await outgrow(leader);
@@ -172,9 +164,7 @@ test('a copy that is lost on its way is asked for again', { timeout: 60_000 }, a
   expect(new Set(await cluster.digests()).size).toBe(1);
 });
 
-test('a rebuild that was begun is finished with another replica when the leader dies: the vote is needed', {
-  timeout: 60_000,
-}, async () => {
+test('a rebuild that was begun is finished with another replica when the leader dies: the vote is needed', async () => {
   const { leader, away } = await startWithTable();
   const stays = must(
     cluster.followersOf(leader).find(node => node !== away),
@@ -200,9 +190,7 @@ function spoil(node: TenantNode, when: Promise<void> = Promise.resolve()): void 
   engine.apply = () => when.then(() => Promise.reject(damage));
 }
 
-test('a replica whose engine cannot apply its log is copied anew, also when it finds out while nobody leads', {
-  timeout: 60_000,
-}, async () => {
+test('a replica whose engine cannot apply its log is copied anew, also when it finds out while nobody leads', async () => {
   const { away } = await startWithTable();
   const failure = Promise.withResolvers<void>();
   const { end } = away.userTenant.log.state();
@@ -220,9 +208,7 @@ test('a replica whose engine cannot apply its log is copied anew, also when it f
   expect(new Set(await cluster.digests()).size).toBe(1);
 });
 
-test('log from before a copy is archived by a leader that was copied, as long as another replica has it', {
-  timeout: 60_000,
-}, async () => {
+test('log from before a copy is archived by a leader that was copied, as long as another replica has it', async () => {
   const { leader, away } = await startWithTable();
   const directory = makeArchivePlace(join(cluster.root, 'archive'));
   const terms = { binding: 'Mandatory', pieceSwitchIntervalMs: 86_400_000, lagTargetMs: null } as const;
@@ -250,9 +236,7 @@ test('log from before a copy is archived by a leader that was copied, as long as
   expect(after.status()).toMatchObject({ state: 'DOING', round: { roundId: 1 } });
 });
 
-test('a copy for which there is no room ends nothing, leaves nothing behind, and is asked for again', {
-  timeout: 60_000,
-}, async () => {
+test('a copy for which there is no room ends nothing, leaves nothing behind, and is asked for again', async () => {
   const { leader, away } = await startWithTable();
   const { databaseFile } = tenantPaths(away.directory, cluster.record.id);
   let isFull = true;
@@ -281,9 +265,7 @@ test('a copy for which there is no room ends nothing, leaves nothing behind, and
   expect(new Set(await cluster.digests()).size).toBe(1);
 });
 
-test('a leader of a standby whose engine cannot apply the log hands over, and is copied anew', {
-  timeout: 60_000,
-}, async () => {
+test('a leader of a standby whose engine cannot apply the log hands over, and is copied anew', async () => {
   cluster = await TenantNodes.start({ site: 'here' });
   await run(await cluster.writable(), 'CREATE TABLE t (id INTEGER PRIMARY KEY, v TEXT)');
   const there = await TenantNodes.start({ site: 'there', standbyOf: cluster });
@@ -301,9 +283,7 @@ test('a leader of a standby whose engine cannot apply the log hands over, and is
   }
 });
 
-test('a replica whose engine fails to lead, though nothing is damaged, leads with another engine', {
-  timeout: 60_000,
-}, async () => {
+test('a replica whose engine fails to lead, though nothing is damaged, leads with another engine', async () => {
   const { leader, away } = await startWithTable();
   const { engine } = away.userTenant;
   const failure = new ObError('OBS_TENANT_APPLY_ORDER', { start: 2, applied: 1 });
@@ -315,9 +295,7 @@ test('a replica whose engine fails to lead, though nothing is damaged, leads wit
   expect(new Set(await cluster.digests()).size).toBe(1);
 });
 
-test('a leader whose engine is just being opened anew when its term ends follows', {
-  timeout: 60_000,
-}, async () => {
+test('a leader whose engine is just being opened anew when its term ends follows', async () => {
   cluster = await TenantNodes.start({ site: 'here' });
   await run(await cluster.writable(), 'CREATE TABLE t (id INTEGER PRIMARY KEY, v TEXT)');
   const there = await TenantNodes.start({ site: 'there', standbyOf: cluster });
@@ -345,9 +323,7 @@ test('a leader whose engine is just being opened anew when its term ends follows
   }
 });
 
-test('a leader of a standby whose engine was opened anew is copied by other sites, and has its role changed by them', {
-  timeout: 60_000,
-}, async () => {
+test('a leader of a standby whose engine was opened anew is copied by other sites, and has its role changed by them', async () => {
   cluster = await TenantNodes.start({ site: 'here', count: 1 });
   const primary = await cluster.writable();
   await run(primary, 'CREATE TABLE t (id INTEGER PRIMARY KEY, v TEXT)');
@@ -387,9 +363,7 @@ test('a leader of a standby whose engine was opened anew is copied by other site
   }
 });
 
-test('a sole replica whose engine cannot apply its log has a role, and is promoted by discarding that log', {
-  timeout: 60_000,
-}, async () => {
+test('a sole replica whose engine cannot apply its log has a role, and is promoted by discarding that log', async () => {
   cluster = await TenantNodes.start({ site: 'here', count: 1 });
   const primary = await cluster.writable();
   await run(primary, 'CREATE TABLE t (id INTEGER PRIMARY KEY, v TEXT)');
@@ -412,9 +386,7 @@ test('a sole replica whose engine cannot apply its log has a role, and is promot
   }
 });
 
-test('a replica whose checkpoint record is damaged is copied anew; its log was whole', {
-  timeout: 60_000,
-}, async () => {
+test('a replica whose checkpoint record is damaged is copied anew; its log was whole', async () => {
   const { leader, away } = await startWithTable();
   await run(leader, "INSERT INTO t VALUES (1, 'one')");
   await cluster.settled();

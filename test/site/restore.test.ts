@@ -189,11 +189,9 @@ async function forked(lost: 'while it was taken' | 'before it began'): Promise<(
 }
 
 const kept = [['kept'], ['kept'], ['kept']];
-const timeout = 60_000;
 
 test.each(['while it was taken', 'before it began'] as const)(
   'a backup with changes that a failover lost is passed over, when they came %s',
-  { timeout },
   async lost => {
     const failover = await forked(lost);
     await failover();
@@ -203,7 +201,6 @@ test.each(['while it was taken', 'before it began'] as const)(
 
 test.each(['before', 'after'] as const)(
   'an old primary that was created again as a standby and takes the role back archives on where it did, begun %s that',
-  { timeout },
   async begun => {
     const here = await start({ site: 'here' });
     const old = await here.writable();
@@ -247,7 +244,7 @@ test.each(['before', 'after'] as const)(
   },
 );
 
-test('a restore ends when a failover cuts off what its backup was taken with', { timeout }, async () => {
+test('a restore ends when a failover cuts off what its backup was taken with', async () => {
   const failover = await forked('while it was taken');
   await expect(restored(failover)).rejects.toMatchObject({ code: 'OBS_ARCHIVE_DIVERGED' });
   expect(await restored()).toEqual(kept);
@@ -274,14 +271,14 @@ async function withSegments(count: number): Promise<string[]> {
 test.each([
   ['altered', 'OBS_ARCHIVE_CORRUPT', (path: string) => truncateSync(path, 100)],
   ['missing', 'OBS_ARCHIVE_OBJECT_MISSING', (path: string) => rmSync(path)],
-])('a restore ends soon where log is %s, and names it', { timeout }, async (_, code, damage) => {
+])('a restore ends soon where log is %s, and names it', async (_, code, damage) => {
   const [last] = (await withSegments(1)) as [string];
   damage(last);
   const message = expect.stringContaining(basename(last)) as unknown;
   await expect(restored()).rejects.toMatchObject({ code, message });
 });
 
-test('a restore goes on for as long as log comes, though a read may fail once', { timeout }, async () => {
+test('a restore goes on for as long as log comes, though a read may fail once', async () => {
   const away = await withSegments(2);
   for (const path of away) renameSync(path, `${path}.away`);
   let lateMs = 0;
@@ -296,7 +293,7 @@ test('a restore goes on for as long as log comes, though a read may fail once', 
   expect(lateMs).toBeGreaterThan(standbyPullMs);
 });
 
-test('a restore outlasts a log write that stalls', { timeout }, async () => {
+test('a restore outlasts a log write that stalls', async () => {
   await withSegments(2);
   let stalls = 0;
   const beforeLogWrite = async () => {
@@ -306,7 +303,7 @@ test('a restore outlasts a log write that stalls', { timeout }, async () => {
   expect(stalls).toBeGreaterThan(0);
 });
 
-test('the last moment before a gap is restored', { timeout }, async () => {
+test('the last moment before a gap is restored', async () => {
   const here = await start({ site: 'here', isAlone: true, settings: { logDiskBytesMax: 1_048_576 } });
   const leader = await here.writable();
   const { archive, engine, log } = leader.userTenant;

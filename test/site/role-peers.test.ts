@@ -1,5 +1,5 @@
 /** What a role manager hears of another site over a real connection. */
-import { afterEach, expect, test, vi } from 'vitest';
+import { afterEach, expect, test } from 'vitest';
 import { addressText } from '../../src/base/address.ts';
 import { ObError } from '../../src/base/errors.ts';
 import { roleEpoch } from '../../src/base/scalars.ts';
@@ -24,6 +24,7 @@ import {
   testTenant,
   verifierOf,
 } from '../support/peer-sites.ts';
+import { until } from '../support/wait.ts';
 
 afterEach(closeSites);
 
@@ -121,7 +122,7 @@ async function manyTenants(wrap = (connection: Connection) => connection) {
   const answers = names.map(name =>
     name === 't9' ? 'OBS_PEER_ACCESS_DENIED' : { name, epoch: name === 't7' ? 2 : 1, body: null },
   );
-  const tunnel = () => vi.waitUntil(() => names.map(name => slot.take(name)).at(-1), { timeout: 20_000 });
+  const tunnel = () => until('a tunnel', () => names.map(name => slot.take(name)).at(-1), Boolean);
   return { accepted, check, checkAll, answers, tunnel };
 }
 
@@ -157,7 +158,7 @@ test('a server that knows no tunnels gets a connection for each login', async ()
   };
   const { checkAll, answers } = await manyTenants(asRelease020);
   expect(await checkAll()).toEqual(answers);
-  await vi.waitUntil(() => refusals > 0, { timeout: 20_000 });
+  await until(() => refusals > 0);
   expect(await checkAll()).toEqual(answers);
 });
 

@@ -45,11 +45,7 @@ async function expectEqual(one: TenantNodes, two: TenantNodes): Promise<void> {
   expect(new Set(digests).size).toBe(1);
 }
 
-const timeout = 60_000;
-
-test('a leader that heard the one before it opens at once; after a restart of all, the other sites are asked', {
-  timeout,
-}, async () => {
+test('a leader that heard the one before it opens at once; after a restart of all, the other sites are asked', async () => {
   const cluster = await start();
   const route = {
     addresses: [{ host: '127.0.0.1', port: 1 }],
@@ -91,7 +87,7 @@ test('a leader that heard the one before it opens at once; after a restart of al
   );
 });
 
-test('a standby follows its source through changes of leaders on both sites', { timeout }, async () => {
+test('a standby follows its source through changes of leaders on both sites', async () => {
   const { here, there } = await startPair();
   for (let turn = 1; turn <= 4; turn += 1) {
     await insert(here, turn);
@@ -113,9 +109,7 @@ test('a standby follows its source through changes of leaders on both sites', { 
   await expectEqual(here, there);
 });
 
-test('a switchover goes to the leaders of both sites, and back, and every replica changes with it', {
-  timeout,
-}, async () => {
+test('a switchover goes to the leaders of both sites, and back, and every replica changes with it', async () => {
   const { here, there } = await startPair();
   await insert(here, 1);
   const operation = (): { kind: 'switchover'; operationId: string; planOnly: false } => ({
@@ -142,9 +136,7 @@ test('a switchover goes to the leaders of both sites, and back, and every replic
   expect(await rows(await here.writable(), 'SELECT id FROM t ORDER BY id')).toEqual([[1], [2], [3], [4]]);
 });
 
-test('a primary whose old source has another password by now finds it after a restart, and follows it again', {
-  timeout,
-}, async () => {
+test('a primary whose old source has another password by now finds it after a restart, and follows it again', async () => {
   const here = await start({ site: 'here', count: 1 });
   await run(await here.writable(), 'CREATE TABLE t (id INTEGER PRIMARY KEY, v TEXT)');
   const there = await start({ site: 'there', count: 1, standbyOf: here });
@@ -175,9 +167,7 @@ test('a primary whose old source has another password by now finds it after a re
   await expectEqual(here, there);
 });
 
-test('a restarted primary is known to a standby that does not show the change of its password yet', {
-  timeout,
-}, async () => {
+test('a restarted primary is known to a standby that does not show the change of its password yet', async () => {
   const here = await start({ site: 'here', count: 1 });
   await run(await here.writable(), 'CREATE TABLE t (id INTEGER PRIMARY KEY, v TEXT)');
   const there = await start({ site: 'there', count: 1, standbyOf: here });
@@ -192,9 +182,7 @@ test('a restarted primary is known to a standby that does not show the change of
   await insert(here, 1);
 });
 
-test('a primary without an archive says so after a failover, and so does whoever takes over from it', {
-  timeout,
-}, async () => {
+test('a primary without an archive says so after a failover, and so does whoever takes over from it', async () => {
   const here = await start({ site: 'here', count: 1 });
   const { userTenant } = await here.writable();
   const location = `file://${makeArchivePlace(join(here.root, 'archive'))}`;
@@ -237,9 +225,7 @@ test('a primary without an archive says so after a failover, and so does whoever
   expect(await infoOf(third)).toMatchObject(unarchived);
 });
 
-test('an old primary that hears of a failover from the archive of both sites follows the new one', {
-  timeout,
-}, async () => {
+test('an old primary that hears of a failover from the archive of both sites follows the new one', async () => {
   const here = await start({ site: 'here', count: 1 });
   // Nothing is in its log that the other site has not.
   const settings = { engine: { keepAliveMs: 3_600_000 } };
@@ -276,9 +262,7 @@ test('an old primary that hears of a failover from the archive of both sites fol
   await expectEqual(here, there);
 });
 
-test('a switchover is refused while the archive that has to take the seal is deferred, and the primary serves on', {
-  timeout,
-}, async () => {
+test('a switchover is refused while the archive that has to take the seal is deferred, and the primary serves on', async () => {
   const here = await start({ count: 1, site: 'here' });
   const primary = await here.writable();
   const archiveTo = (deferred: boolean): Promise<void> =>
@@ -310,9 +294,7 @@ test('a switchover is refused while the archive that has to take the seal is def
   expect(await rows(await there.writable(), 'SELECT id FROM t ORDER BY id')).toEqual([[1], [2]]);
 });
 
-test('a switchover is refused while the archive that has to take the seal takes no writes, and the primary serves on', {
-  timeout,
-}, async () => {
+test('a switchover is refused while the archive that has to take the seal takes no writes, and the primary serves on', async () => {
   const media = new FakeS3();
   media.buckets.add('bucket');
   try {
@@ -342,9 +324,7 @@ test('a switchover is refused while the archive that has to take the seal takes 
     );
     expect(viewOf(primary).row).toMatchObject({ role: 'PRIMARY', switchoverStatus: 'NORMAL' });
     await insert(here, 1);
-    await expect
-      .poll(() => primary.userTenant.archive.status()?.comment, { timeout: 10_000 })
-      .toMatch(/was denied/);
+    await expect.poll(() => primary.userTenant.archive.status()?.comment).toMatch(/was denied/);
     await expect(role.command({ kind: 'resume' })).rejects.toMatchObject(refusal);
     await insert(here, 2);
     media.faultFor = () => undefined;
@@ -358,7 +338,7 @@ test('a switchover is refused while the archive that has to take the seal takes 
   }
 });
 
-test('a failover at the primary is refused, and so is a pull: it goes on leading', { timeout }, async () => {
+test('a failover at the primary is refused, and so is a pull: it goes on leading', async () => {
   const here = await start({ count: 1 });
   const primary = await here.writable();
   await run(primary, 'CREATE TABLE t (id INTEGER PRIMARY KEY, v TEXT)');
@@ -380,9 +360,7 @@ test('a failover at the primary is refused, and so is a pull: it goes on leading
   expect(primary.isWritable).toBe(true);
 });
 
-test('a failover of a standby with several replicas opens with what a majority has, on all of them', {
-  timeout,
-}, async () => {
+test('a failover of a standby with several replicas opens with what a majority has, on all of them', async () => {
   const { here, there } = await startPair();
   await insert(here, 1);
   await there.settled(here);
@@ -396,9 +374,7 @@ test('a failover of a standby with several replicas opens with what a majority h
   for (const node of there.running) expect(node.userTenant.log.state().accessMode).toBe('APPEND');
 });
 
-test('a failover is refused while a primary serves from none of the servers that it had when it was named', {
-  timeout,
-}, async () => {
+test('a failover is refused while a primary serves from none of the servers that it had when it was named', async () => {
   const here = await start({ site: 'here' });
   const first = await here.writable();
   await run(first, 'CREATE TABLE t (id INTEGER PRIMARY KEY, v TEXT)');
@@ -444,7 +420,7 @@ test('a failover is refused while a primary serves from none of the servers that
   expect(tenantInfo(host, userTenant).nextStep).toContain(`--from '${told}' --user root@`);
 });
 
-test('a role change whose leader is lost is resumed by the next leader', { timeout }, async () => {
+test('a role change whose leader is lost is resumed by the next leader', async () => {
   const { here, there } = await startPair();
   await insert(here, 1);
   const leader = await here.led();

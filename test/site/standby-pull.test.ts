@@ -47,9 +47,7 @@ test('a standby that shall lead does not wait for an archive that does not answe
   }
 });
 
-test('a bound before log that is on its way to the disk is refused, and the one before it stays', {
-  timeout: 60_000,
-}, async () => {
+test('a bound before log that is on its way to the disk is refused, and the one before it stays', async () => {
   const here = await TenantNodes.start({ site: 'here', count: 1 });
   const there = await TenantNodes.start({ site: 'there', count: 1, standbyOf: here });
   const disk = Promise.withResolvers<void>();
@@ -80,7 +78,7 @@ test('a bound before log that is on its way to the disk is refused, and the one 
   }
 });
 
-test('a switchover that was rolled back leaves a delayed standby delayed', { timeout: 60_000 }, async () => {
+test('a switchover that was rolled back leaves a delayed standby delayed', async () => {
   const delayMs = 3_600_000;
   const here = await TenantNodes.start({ site: 'here', count: 1 });
   const settings = { catchUpMs: 500 };
@@ -114,9 +112,7 @@ test('a switchover that was rolled back leaves a delayed standby delayed', { tim
   }
 });
 
-test('a standby that was given another source during a failover follows again when that is given up', {
-  timeout: 60_000,
-}, async () => {
+test('a standby that was given another source during a failover follows again when that is given up', async () => {
   const here = await TenantNodes.start({ site: 'here', count: 1 });
   const there = await TenantNodes.start({ site: 'there', count: 1, standbyOf: here });
   try {
@@ -151,7 +147,7 @@ test('a standby that was given another source during a failover follows again wh
   }
 });
 
-test('a standby that stops does not warn of an unfinished role change', { timeout: 60_000 }, async () => {
+test('a standby that stops does not warn of an unfinished role change', async () => {
   const here = await TenantNodes.start({ site: 'here', count: 1 });
   const there = await TenantNodes.start({ site: 'there', count: 1, standbyOf: here });
   const warn = vi.spyOn(silentLogger, 'warn');

@@ -13,7 +13,6 @@ import {
   weakly,
 } from '../support/tenant-nodes.ts';
 
-const timeout = 60_000;
 const clusters: TenantNodes[] = [];
 
 afterEach(async () => {
@@ -46,9 +45,7 @@ async function restart(cluster: TenantNodes, node: TenantNode): Promise<TenantNo
   return started;
 }
 
-test('a replica that missed its promotion refuses strong reads and writes, and answers weak reads', {
-  timeout,
-}, async () => {
+test('a replica that missed its promotion refuses strong reads and writes, and answers weak reads', async () => {
   const { there } = await startPair();
   const leader = await there.led();
   const stale = must(there.followersOf(leader)[0], 'a follower');
@@ -65,7 +62,7 @@ test('a replica that missed its promotion refuses strong reads and writes, and a
   expect(Number((await weakly(stale, 'SELECT n FROM t'))[0]?.[0])).toBe(1);
 });
 
-test('strong reads of a standby never go backwards, whichever replica answers', { timeout }, async () => {
+test('strong reads of a standby never go backwards, whichever replica answers', async () => {
   const { there, writer } = await startPair();
   const seen = [1];
   for (let n = 2; n <= 12; n += 1) {
@@ -81,7 +78,7 @@ test('strong reads of a standby never go backwards, whichever replica answers', 
   await expect(run(follower, 'UPDATE t SET n = 0')).rejects.toMatchObject({ code: 'OBS_TENANT_READ_ONLY' });
 });
 
-test('a standby on one server replays its log before its first strong read', { timeout }, async () => {
+test('a standby on one server replays its log before its first strong read', async () => {
   const { here, there, writer } = await startPair({ isAlone: true });
   for (let n = 2; n <= 50; n += 1) await run(writer, `UPDATE t SET n = ${n}`);
   await there.settled(here);
@@ -91,9 +88,7 @@ test('a standby on one server replays its log before its first strong read', { t
   expect(await read(await there.restart(standby))).toBe(50);
 });
 
-test('every replica of a delayed standby answers strong reads from the delayed state', {
-  timeout,
-}, async () => {
+test('every replica of a delayed standby answers strong reads from the delayed state', async () => {
   const { there, writer } = await startPair({ delayMs: 3_600_000 });
   const { end } = writer.userTenant.log.state();
   await there.until('all of the log', () =>
@@ -108,7 +103,7 @@ test('every replica of a delayed standby answers strong reads from the delayed s
   for (const node of there.running) expect(await tables(node)).toEqual([['t']]);
 });
 
-test('a follower gets its read index from a leader of the last release', { timeout }, async () => {
+test('a follower gets its read index from a leader of the last release', async () => {
   const { there, writer } = await startPair();
   const leader = await there.led();
   const follower = must(there.followersOf(leader)[0], 'a follower');
@@ -121,13 +116,11 @@ test('a follower gets its read index from a leader of the last release', { timeo
     return { keptFrom, delayMs, serves };
   });
   await run(writer, 'UPDATE t SET n = 2');
-  await expect.poll(() => read(leader), { timeout }).toBe(2);
+  await expect.poll(() => read(leader)).toBe(2);
   expect(await read(follower)).toBe(2);
 });
 
-test('with its standby down, a primary stays open through leader changes, and names the cause after a full restart', {
-  timeout,
-}, async () => {
+test('with its standby down, a primary stays open through leader changes, and names the cause after a full restart', async () => {
   const here = await start({ site: 'here' });
   const first = await here.writable();
   await run(first, 'CREATE TABLE t (n INTEGER)');

@@ -14,7 +14,6 @@ import {
   TenantNodes,
 } from '../support/tenant-nodes.ts';
 
-const timeout = 60_000;
 const clusters: TenantNodes[] = [];
 
 afterEach(async () => {
@@ -63,7 +62,7 @@ test.for(
   ['T1', 'S3', 'S4', 'S5', 'S6', 'O4', 'O8'].flatMap(step =>
     Object.entries(losses).map(([how, lose]) => ({ step, how, lose })),
   ),
-)('it ends well when the leader of the old primary $how at $step', { timeout }, async ({ step, lose }) => {
+)('it ends well when the leader of the old primary $how at $step', async ({ step, lose }) => {
   const pair = await startPair();
   const leader = await pair.old.led();
   const lost = Promise.withResolvers<void>();
@@ -76,7 +75,7 @@ test.for(
   await expectSwitched(pair, result);
 });
 
-test('a leadership returns to its primary zone after a switchover, not in it', { timeout }, async () => {
+test('a leadership returns to its primary zone after a switchover, not in it', async () => {
   // The switchover waits for a transaction for longer than a new leader is left in peace.
   const pair = await startPair({ settings: { drainMs: 5_000 } });
   const session = (await pair.old.writable()).userTenant.engine.openSession({});

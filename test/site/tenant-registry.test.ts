@@ -265,9 +265,7 @@ async function startAgain(
 }
 
 const untilOpen = (id: TenantId): Promise<unknown> =>
-  expect
-    .poll(() => registry.replica(id)?.userTenant?.leadership?.local.writable, { timeout: 20_000 })
-    .toBe(true);
+  expect.poll(() => registry.replica(id)?.userTenant?.leadership?.local.writable).toBe(true);
 
 test('a tenant whose database another program had open at the start opens when that has ended', async () => {
   await makeAlone();

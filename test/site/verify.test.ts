@@ -10,7 +10,6 @@ import { heldRangesMax } from '../../src/replica/verify/limits.ts';
 import { checksumsPath } from '../../src/tenant/database-path.ts';
 import { type NodesOptions, run, type TenantNode, TenantNodes } from '../support/tenant-nodes.ts';
 
-const timeout = 60_000;
 const bytesPerSecond = 1_000_000_000;
 const sites: TenantNodes[] = [];
 
@@ -75,7 +74,7 @@ async function flipBit(site: TenantNodes, node: TenantNode, page: number, checks
 
 const followerOf = async (site: TenantNodes) => must(site.followersOf(await site.led())[0], 'a follower');
 
-test('a cascade is equal from either end while writes and checkpoints go on', { timeout }, async () => {
+test('a cascade is equal from either end while writes and checkpoints go on', async () => {
   const a = await startPrimary({ learners: [2] });
   const b = await start({ site: 'b', count: 2, standbyOf: a });
   const c = await start({ site: 'c', isAlone: true, standbyOf: b });
@@ -114,7 +113,7 @@ test('a cascade is equal from either end while writes and checkpoints go on', { 
   expect(await c.store.followers(c.record.id)).toEqual([]);
 });
 
-test('a flipped bit is found in a follower and in a standby, by page', { timeout }, async () => {
+test('a flipped bit is found in a follower and in a standby, by page', async () => {
   const a = await startPrimary();
   const b = await start({ site: 'b', standbyOf: a });
   const [inA, inB] = [await followerOf(a), await followerOf(b)];
@@ -127,14 +126,14 @@ test('a flipped bit is found in a follower and in a standby, by page', { timeout
   });
 });
 
-test('a page that fails its checksum is reported', { timeout }, async () => {
+test('a page that fails its checksum is reported', async () => {
   const a = await startPrimary({ count: 2 });
   const b = await start({ site: 'b', isAlone: true, standbyOf: a });
   await flipBit(b, await b.led(), 40, 'keep');
   expect(outcomes(await verify(b))).toEqual({ ...allEqual(a), 'b node-1': 'checksum 40' });
 });
 
-test('copies that are down, or stop midway, are not compared', { timeout }, async () => {
+test('copies that are down, or stop midway, are not compared', async () => {
   const a = await startPrimary();
   const b = await start({ site: 'b', isAlone: true, standbyOf: a });
   await (await b.led()).close();
@@ -150,9 +149,7 @@ test('copies that are down, or stop midway, are not compared', { timeout }, asyn
   });
 });
 
-test('a delayed standby is compared from its log, and one that stopped pulling is behind', {
-  timeout,
-}, async () => {
+test('a delayed standby is compared from its log, and one that stopped pulling is behind', async () => {
   const a = await startPrimary({ isAlone: true });
   const b = await TenantNodes.start({ site: 'b', isAlone: true, standbyOf: a, delayMs: 3_600_000 });
   sites.push(b);
@@ -167,9 +164,7 @@ test('a delayed standby is compared from its log, and one that stopped pulling i
   expect(outcomes(await verify(b))).toEqual({ 'a node-1': 'no-other-copy', 'b node-1': 'behind' });
 });
 
-test('another site needs the privilege, and can name only known neighbours and bounded ranges', {
-  timeout,
-}, async () => {
+test('another site needs the privilege, and can name only known neighbours and bounded ranges', async () => {
   const a = await startPrimary({ isAlone: true });
   const b = await start({ site: 'b', isAlone: true, standbyOf: a });
   const [primary, standby] = [await a.led(), await b.led()];

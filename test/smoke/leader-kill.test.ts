@@ -2,9 +2,9 @@
 import { test } from 'vitest';
 import { expectNothingLost, withCluster } from '../support/test-cluster.ts';
 import { tenant } from '../support/two-sites.ts';
+import { deadlineMs } from '../support/wait.ts';
 
 const kills = Number(process.env['OBSTANDBY_TEST_CLUSTER_KILLS'] ?? 2);
-const soonMs = 30_000;
 
 test('leaders killed one after the other under load are replaced, and nothing is lost', async () => {
   await withCluster({}, async found => {
@@ -14,7 +14,7 @@ test('leaders killed one after the other under load are replaced, and nothing is
       const leader = await cluster.leaderOf(tenant);
       const killedAtMs = performance.now();
       await leader.kill();
-      await ledger.nextAcknowledgement(soonMs);
+      await ledger.nextAcknowledgement(deadlineMs);
       gapsMs.push(ledger.gapSince(killedAtMs)?.gapMs ?? Number.NaN);
       await leader.start();
     }

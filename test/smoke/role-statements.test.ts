@@ -6,7 +6,8 @@ import { join } from 'node:path';
 import { createConnection, type ResultSetHeader } from 'mysql2/promise';
 import { expect, test } from 'vitest';
 import type { LocalSite } from '../../src/lab/local-site.ts';
-import { credentials, infoOf, query, until, withTwoSites } from '../support/two-sites.ts';
+import { credentials, infoOf, query, withTwoSites } from '../support/two-sites.ts';
+import { until } from '../support/wait.ts';
 
 const sys = { user: 'root@sys', password: '' };
 

@@ -1,5 +1,4 @@
 /** Nodes of a cluster for tests of the transport between them: the real one over loopback sockets, with nothing behind it. */
-import { setTimeout as pause } from 'node:timers/promises';
 import type { NetAddress } from '../../src/base/address.ts';
 import { type NodeId, logStreamId, nodeId, tenantId } from '../../src/base/scalars.ts';
 import { nodeClock } from '../../src/platform/clock.ts';
@@ -8,6 +7,7 @@ import { type Connection, type Net, nodeNet } from '../../src/platform/net.ts';
 import { nodeRandom } from '../../src/platform/random.ts';
 import type { StreamKey } from '../../src/rpc/member-net.ts';
 import { NodeLinks, type NodeLinksOptions } from '../../src/rpc/node-links.ts';
+import { until } from './wait.ts';
 
 export const clusterSecret = 'a secret of nine words that all the servers share';
 
@@ -73,14 +73,6 @@ export async function introduce(...nodes: readonly TestNode[]): Promise<void> {
 
 export const say = (from: TestNode, to: TestNode, text: string): void =>
   from.links.send(to.id, oneKey, [Buffer.from(text)]);
-
-/** Polls: what is waited for comes over sockets. */
-export async function until(condition: () => boolean, meanwhile: () => void = () => {}): Promise<void> {
-  while (!condition()) {
-    meanwhile();
-    await pause(1);
-  }
-}
 
 /** The real network, with every write and connection told. */
 export function watchedNet(

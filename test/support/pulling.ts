@@ -3,6 +3,7 @@ import { roleEpoch } from '../../src/base/scalars.ts';
 import type { LogStream } from '../../src/logstream/log-stream.ts';
 import type { ArchiveSource, StandbyPuller } from '../../src/standby/puller.ts';
 import { append } from './peer-sites.ts';
+import { until } from './wait.ts';
 
 export const texts = (count: number, of = 'row'): string[] =>
   Array.from({ length: count }, (_, i) => `${of} ${i}`);
@@ -11,17 +12,10 @@ export async function appendAll(log: LogStream, all: readonly string[]): Promise
   for (const text of all) await append(log, text);
 }
 
-/** Resolves when the puller's status satisfies the check: looked at after every commit and a short tick between. */
-export async function until(
-  puller: StandbyPuller,
-  check: (status: ReturnType<StandbyPuller['status']>) => boolean,
-) {
-  const giveUpAt = performance.now() + 15_000;
-  while (!check(puller.status())) {
-    if (performance.now() > giveUpAt) throw new Error(`it stays at ${JSON.stringify(puller.status())}`);
-    await new Promise(resolve => setTimeout(resolve, 5));
-  }
-}
+type Status = ReturnType<StandbyPuller['status']>;
+
+export const untilStatus = (puller: StandbyPuller, holds: (status: Status) => boolean): Promise<Status> =>
+  until(String(holds), () => puller.status(), holds);
 
 /** The archive of a log that is still all there. */
 export const archiveOf = (

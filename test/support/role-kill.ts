@@ -8,7 +8,8 @@ import { isObError } from '../../src/base/errors.ts';
 import type { LocalSite } from '../../src/lab/local-site.ts';
 import { resumableSteps } from '../../src/role/operation.ts';
 import { type OperationKind, operationSteps, roleSteps, type StepId } from '../../src/role/steps.ts';
-import { expectEqualDatabases, infoOf, isWritable, tenant, type TwoSites, until } from './two-sites.ts';
+import { expectEqualDatabases, infoOf, isWritable, tenant, type TwoSites } from './two-sites.ts';
+import { deadlineMs, until } from './wait.ts';
 
 const killAt = 'OBSTANDBY_KILL_AT';
 
@@ -33,7 +34,6 @@ export async function killedBy(victim: LocalSite, command: () => Promise<unknown
     `${victim.name} (pid ${pid}) was killed at its step`,
     () => Promise.resolve(victim.endSignal),
     signal => signal === 'SIGKILL',
-    5_000,
   );
 }
 
@@ -72,7 +72,7 @@ export async function expectOnePrimary(
     () => infoOf(primary),
     info => info.role === 'PRIMARY' && info.writesRefused === null,
   );
-  await ledger.nextAcknowledgement(30_000);
+  await ledger.nextAcknowledgement(deadlineMs);
   await ledger.stop();
   const standby = primary === a ? b : a;
   expect(await isWritable(standby), `${standby.name} takes writes`).toBe(false);

@@ -46,11 +46,11 @@ import type { StatementResult } from '../../src/tenant/engine.ts';
 import { WorkerPool } from '../../src/tenant/main/worker-pool.ts';
 import { DirectEngine } from './direct-engine.ts';
 import { verifierOf } from './peer-sites.ts';
+import { deadlineMs } from './wait.ts';
 
 const blockBytes = 65_536;
 /** long enough that a busy machine changes no leader by itself */
 const timing = { leaseMs: 900, renewMs: 150, canvassMs: 20, quiesceAfterMs: 300 };
-const waitMs = 20_000;
 
 type Handler = (from: NodeId, payload: Uint8Array) => void;
 
@@ -396,7 +396,7 @@ export class TenantNodes {
 
   /** The tenant takes writes at that node; a leadership that was handed over may come back, and is handed over again. */
   async leadAt(node: TenantNode): Promise<void> {
-    const deadline = nodeClock.now() + waitMs;
+    const deadline = nodeClock.now() + deadlineMs;
     while (!node.isWritable) {
       const leading = this.running.find(each => each.leads && each !== node);
       await leading?.userTenant.log.transfer(node.id).catch((error: unknown) => {
@@ -441,7 +441,7 @@ export class TenantNodes {
   }
 
   async until(what: string, holds: () => boolean): Promise<void> {
-    const deadline = nodeClock.now() + waitMs;
+    const deadline = nodeClock.now() + deadlineMs;
     while (!holds()) {
       const [fatal] = this.running.flatMap(node => node.fatal);
       if (fatal !== undefined) throw fatal;

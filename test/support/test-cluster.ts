@@ -16,7 +16,8 @@ import type { LocalSite } from '../../src/lab/local-site.ts';
 import { RegisterClients } from './history/register-clients.ts';
 import { endAll } from './lone-site.ts';
 import { NodeRelays } from './node-relays.ts';
-import { credentials, password, retryMs, tenant, timeoutOf, until } from './two-sites.ts';
+import { credentials, password, retryMs, tenant, timeoutOf } from './two-sites.ts';
+import { deadlineMs, until } from './wait.ts';
 
 const probeTimeoutMs = 5000;
 const shownLines = 25;
@@ -72,7 +73,7 @@ export async function withCluster(
     await registers.prepare((await cluster.leaderOf(tenant)).sqlPort);
     ledger.start(writers);
     registers.start(registerClients);
-    await ledger.nextAcknowledgement(30_000);
+    await ledger.nextAcknowledgement(deadlineMs);
     await work({ cluster, relays, ledger, registers, arbitrated });
   } catch (error) {
     for (const server of cluster.servers) console.log(lastLinesOf(server));
@@ -101,7 +102,7 @@ function lastLinesOf({ name, directory }: LocalSite): string {
  */
 export async function expectNothingLost(test: TestCluster): Promise<void> {
   const { cluster, ledger, registers } = test;
-  await ledger.nextAcknowledgement(60_000);
+  await ledger.nextAcknowledgement(deadlineMs);
   await Promise.all([ledger.stop(), registers.stop()]);
   const rows = await ledger.rows();
   expect(ledger.missingFrom(rows), 'acknowledged rows that are not there').toEqual([]);
@@ -118,7 +119,6 @@ export const expectEqualReplicas = async (servers: readonly LocalSite[]): Promis
     'all replicas hold the same database, page by page',
     () => Promise.resolve(servers.map(databaseDigest)),
     digests => new Set(digests).size === 1,
-    60_000,
   );
 };
 
@@ -169,5 +169,4 @@ export const anotherLeader = (cluster: LocalCluster, not: LocalSite): Promise<Lo
     `another server than ${not.name} leads`,
     () => cluster.leaderOf(tenant),
     leader => leader !== not,
-    60_000,
   );

@@ -10,18 +10,18 @@ import { createConnection } from 'mysql2/promise';
 import { Ledger } from '../../src/lab/ledger.ts';
 import { LocalSite } from '../../src/lab/local-site.ts';
 import type { TenantInfo } from '../../src/api/tenant-types.ts';
+import { deadlineMs, until } from './wait.ts';
 
 export const tenant = 'orders';
 export const password = 'test-password';
 export const credentials = { user: `root@${tenant}`, password };
 /** Writers that reconnect faster take the CPU from the server that they are waiting for. */
 export const retryMs = 40;
-const settleMs = 30_000;
 const probeTimeoutMs = 5000;
 
 /** A write that hangs shows that a server takes none. A read may first have to start a reader process. */
 export const timeoutOf = (sql: string): number =>
-  /^\s*(SELECT|SHOW)\b/i.test(sql) ? settleMs : probeTimeoutMs;
+  /^\s*(SELECT|SHOW)\b/i.test(sql) ? deadlineMs : probeTimeoutMs;
 
 type Transport = 'tcp' | 'archive';
 
@@ -135,32 +135,6 @@ export async function isWritable(site: LocalSite): Promise<boolean> {
 
 export const infoOf = (site: LocalSite): Promise<TenantInfo> =>
   site.api.call('tenant-show', { name: tenant });
-
-/** Polls until the predicate holds; rejects with the last answer when it never does. */
-export async function until<Value>(
-  what: string,
-  ask: () => Promise<Value>,
-  holds: (value: Value) => boolean,
-  withinMs = settleMs,
-): Promise<Value> {
-  const deadline = performance.now() + withinMs;
-  let last: unknown;
-  for (;;) {
-    try {
-      const value = await ask();
-      if (holds(value)) return value;
-      last = value;
-    } catch (error) {
-      last = error;
-    }
-    if (performance.now() > deadline) {
-      throw new Error(
-        `never came true within ${withinMs} ms: ${what}; last: ${last instanceof Error ? last.message : JSON.stringify(last)}`,
-      );
-    }
-    await new Promise(resolve => setTimeout(resolve, 20));
-  }
-}
 
 /** The database file of a site's tenant. */
 export function databaseFile(site: LocalSite): string {

@@ -8,8 +8,9 @@ import { LocalObserver } from '../../../src/lab/local-observer.ts';
 import { LocalSite } from '../../../src/lab/local-site.ts';
 import { pairSites, untilFollowing } from '../../../src/lab/paired-sites.ts';
 import { Network } from './network.ts';
-import { protect, stateOf, until, waitMs } from './pair.ts';
+import { protect, stateOf } from './pair.ts';
 import { Writers } from './writers.ts';
+import { deadlineMs, until } from '../../support/wait.ts';
 
 const [directory, ...faults] = process.argv.slice(2);
 const thresholdMs = 5_000;
@@ -55,7 +56,7 @@ await primary.call('auto-failover-enable', {
   ...settings,
 });
 
-const allWriteAt = site => Promise.all(writers.map(each => each.writesAt(site.sql, waitMs)));
+const allWriteAt = site => Promise.all(writers.map(each => each.writesAt(site.sql, deadlineMs)));
 
 /** `P>S` is the link on which the primary site calls the standby site, and `O` the observer. */
 function linkOf(text: string) {
@@ -80,8 +81,8 @@ async function suffer(fault: string): Promise<boolean> {
   if (failsOver) await allWriteAt(standby);
   // Long enough for a wrong failover, and for a primary that wrongly goes on.
   await sleep(failsOver ? thresholdMs / 2 : thresholdMs * 1.5);
-  if (isLeased) for (const each of writers.slice(1)) await each.writesAt(primary.sql, waitMs);
-  if (isLeased && !cut.includes('S>P')) await writers[0].writesAt(primary.sql, waitMs);
+  if (isLeased) for (const each of writers.slice(1)) await each.writesAt(primary.sql, deadlineMs);
+  if (isLeased && !cut.includes('S>P')) await writers[0].writesAt(primary.sql, deadlineMs);
   if (!isLeased) {
     assert.equal((await stateOf(primary)).holdsLease, false);
     const since = performance.now();

@@ -1,29 +1,6 @@
 /** Waits for the states of two sites with automatic failover. A site is anything with `call`. */
-import assert from 'node:assert/strict';
 import { isAutoFailoverReady } from '../../../src/api/auto-failover-types.ts';
-import { holdsWithin } from '../../../src/lab/wait.ts';
-
-export const waitMs = 90_000;
-
-export async function until(
-  what: string,
-  ask: () => Promise<unknown>,
-  holds: (value) => boolean = () => true,
-) {
-  let last;
-  const isMet = async () => {
-    try {
-      last = await ask();
-      return holds(last);
-    } catch (error) {
-      last = error.message;
-      return false;
-    }
-  };
-  if (!(await holdsWithin(waitMs, isMet, 200)))
-    assert.fail(`never came true: ${what}; last: ${JSON.stringify(last)}`);
-  return last;
-}
+import { until } from '../../support/wait.ts';
 
 export const stateOf = async site => (await site.call('site-status', {})).autoFailover;
 

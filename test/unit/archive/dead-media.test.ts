@@ -5,7 +5,7 @@
 import { execFileSync } from 'node:child_process';
 import { closeSync, constants, openSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, expect, onTestFinished, test, vi } from 'vitest';
+import { afterAll, expect, onTestFinished, test } from 'vitest';
 import { deepestMount } from '../../../src/archive/file/mount-point.ts';
 import { FileObjectStore } from '../../../src/archive/file/object-store.ts';
 import { logStreamId } from '../../../src/base/scalars.ts';
@@ -14,6 +14,7 @@ import { nodeClock } from '../../../src/platform/clock.ts';
 import { nodeDisk } from '../../../src/platform/disk.ts';
 import { redo } from '../../support/log-place.ts';
 import { endAll, temporaryDirectory } from '../../support/lone-site.ts';
+import { until } from '../../support/wait.ts';
 
 afterAll(endAll);
 
@@ -21,8 +22,6 @@ const storeOn = (directory: string, requestMs: number): FileObjectStore => {
   const timing = { requestMs, operationMs: requestMs };
   return new FileObjectStore({ directory, create: false, dataDirectory: null, clock: nodeClock, timing });
 };
-
-const patience = { timeout: 20_000 };
 
 /** Objects whose reading does not return, and what lets it from then on. */
 function hang(directory: string, keys: readonly string[]): () => void {
@@ -60,20 +59,20 @@ test('while a mount does not answer one call tries it and others are refused at 
   const mount = temporaryDirectory();
   const patient = storeOn(mount, 20_000);
   // The test before left the media of both silent.
-  await vi.waitFor(() => patient.preflight('begin'), patience);
+  await until(() => patient.preflight('begin'));
   await patient.put('there', new Uint8Array([7]));
   const release = hang(mount, ['hanging']);
   const all = [storeOn(mount, 1_000).get('hanging'), patient.get('hanging'), patient.get('hanging')];
   // One is given up, and those who would have waited longer hear of it.
   for (const call of await Promise.allSettled(all))
     expect(call).toMatchObject({ status: 'rejected', reason: { code: 'OBS_ARCHIVE_UNAVAILABLE' } });
-  const trying = await vi.waitFor(async () => {
+  const trying = await until(async () => {
     const first = patient.get('hanging');
     const second = patient.get('there');
     const refused = await Promise.race([first.catch(() => 'first'), second.catch(() => 'second')]);
     expect(refused).toBe('second');
     return { first };
-  }, patience);
+  });
   release();
   expect(await trying.first).toEqual(new Uint8Array(0));
   expect(await Promise.all([patient.get('there'), patient.get('there')])).toEqual([

@@ -237,7 +237,6 @@ describe('a truncated listing', () => {
       const { store } = await filled(behaviour);
       await expect(store.list('a/')).rejects.toThrow('the store reports more keys');
     },
-    60_000,
   );
 
   test('does not hide a tenant that sorts after a thousand others', async () => {

@@ -14,7 +14,7 @@ test('the relay holds what a client sends, keeps its order and passes on its end
   let echoed = '';
   client.on('data', chunk => (echoed += String(chunk)));
   for (const word of ['one', 'two', 'three']) await new Promise(resolve => client.write(word, resolve));
-  await expect.poll(() => echoed, { timeout: 10_000 }).toBe('onetwothree');
+  await expect.poll(() => echoed).toBe('onetwothree');
   expect(relay.meanDelayMs).toBeGreaterThan(4.9);
   client.end();
   await once(accepted, 'close');

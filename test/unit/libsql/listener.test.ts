@@ -348,7 +348,7 @@ test('an open stream notices that its user was dropped', async () => {
   await root.end();
   const next = async (): Promise<unknown> =>
     (reply = await pipeline([execute('SELECT 1')], reply.baton)).results;
-  await expect.poll(next, { timeout: 30_000 }).toMatchObject([failed('UNAUTHORIZED')]);
+  await expect.poll(next).toMatchObject([failed('UNAUTHORIZED')]);
 });
 
 test('a token runs no MySQL statement', async () => {

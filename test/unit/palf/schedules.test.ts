@@ -134,9 +134,7 @@ const describe = (rig: PalfRig): string =>
     })
     .join('\n');
 
-test(`${schedules} random schedules keep what was committed, and end with a leader`, {
-  timeout: 120_000,
-}, () => {
+test(`${schedules} random schedules keep what was committed, and end with a leader`, () => {
   let commits = 0;
   for (let seed = 1; seed <= schedules; seed++) {
     try {

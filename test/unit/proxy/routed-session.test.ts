@@ -17,6 +17,7 @@ import {
 import { errorNumber, isOk, WireClient } from '../../support/mysql-wire.ts';
 import { rowOf } from '../../support/test-proxy.ts';
 import type { WholeFrontEnd } from '../../support/whole-front-end.ts';
+import { until } from '../../support/wait.ts';
 
 let a: WholeFrontEnd;
 let b: WholeFrontEnd;
@@ -294,7 +295,7 @@ test('a proxy marks the logins of a session that is already open, so that a satu
   };
   const client = await proxy.root();
   proxy.relay.cut();
-  await vi.waitFor(() => client.query('SET @n = 1'), 10_000);
+  await until(() => client.query('SET @n = 1'));
   expect([marks[0], marks.at(-1)]).toEqual(['false', 'true']);
 });
 

@@ -18,6 +18,7 @@ import { errorNumber, isOk, WireClient } from '../../support/mysql-wire.ts';
 import { TcpProxy } from '../../support/tcp-proxy.ts';
 import { rowOf, startTestProxy, tableOf } from '../../support/test-proxy.ts';
 import { startWholeFrontEnd, type WholeFrontEnd } from '../../support/whole-front-end.ts';
+import { until } from '../../support/wait.ts';
 
 const proxyKey = 'the key';
 const certificate = makeCertificate();
@@ -208,7 +209,7 @@ test('a lost transaction gets 1213 at its next statement, even after a ping, and
 
 test('a statement that has committed and then finds no leader is not reported as without effect', async () => {
   const proxy = await start({ holdMs: 100 });
-  const client = await vi.waitFor(() => proxy.root(), { timeout: 60_000 });
+  const client = await until(() => proxy.root());
   await client.query('BEGIN');
   await client.query("INSERT INTO t VALUES ('chained')");
   const drained = server.site.engine.drainWrites('the test says so', 60_000);

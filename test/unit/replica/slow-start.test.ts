@@ -26,6 +26,7 @@ import { UserTenant } from '../../../src/replica/user-tenant.ts';
 import { peerDirectory, sqlDirectory } from '../../../src/server/tenant-access.ts';
 import { SysTables } from '../../../src/sys/sys-tables.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
+import { until } from '../../support/wait.ts';
 
 const firstId = 1_002;
 const newest = 40;
@@ -86,7 +87,7 @@ async function restarted(count = eagerReplicasMax + 1, roles = [], priorityOf = 
   const registry = new TenantRegistry(host);
   onTestFinished(() => registry.closeAll());
   await registry.openAll();
-  const opened = name => vi.waitFor(() => expect(registry.find(name)).toBeDefined(), { timeout: 10_000 });
+  const opened = name => until(() => expect(registry.find(name)).toBeDefined());
   await opened(`t${newest}`);
   return { host, registry, births, hurried, handlers, opened, replicas: new ReplicaSet({ host, registry }) };
 }

@@ -6,8 +6,9 @@ import { nodeCreditBytes, nodePieceBytes } from '../../../src/base/limits.ts';
 import { type Clock, nodeClock } from '../../../src/platform/clock.ts';
 import type { ByteStream } from '../../../src/rpc/byte-stream.ts';
 import { nodeStreamsMax, nodeStreamStillMs } from '../../../src/rpc/limits.ts';
-import { afterwards, introduce, startNode, stopNodes, type TestNode, until } from '../../support/nodes.ts';
+import { afterwards, introduce, startNode, stopNodes, type TestNode } from '../../support/nodes.ts';
 import { TcpProxy } from '../../support/tcp-proxy.ts';
+import { until } from '../../support/wait.ts';
 
 afterEach(stopNodes);
 

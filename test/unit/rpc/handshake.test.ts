@@ -30,9 +30,9 @@ import {
   startNode,
   stopNodes,
   type TestNode,
-  until,
 } from '../../support/nodes.ts';
 import { TcpProxy } from '../../support/tcp-proxy.ts';
+import { repeatUntil, until } from '../../support/wait.ts';
 
 afterEach(stopNodes);
 
@@ -294,7 +294,7 @@ test('an acceptor that cannot prove itself gets no frame and no secret', async (
   const port = bound !== null && typeof bound === 'object' ? bound.port : 0;
   a.links.setNodes([{ id: nodeId('b'), address: { host: '127.0.0.1', port } }]);
   // A dialer that trusted the acceptor at any point would send it one of these messages.
-  await until(
+  await repeatUntil(
     () => connections[0]?.isClosed === true,
     () => a.links.send(nodeId('b'), oneKey, [Buffer.from('for members only')]),
   );
@@ -435,7 +435,7 @@ test('a stranger that says nothing is cut in time, and a flood of them keeps no 
   void silent.closed.then(() => {
     closed += 1;
   });
-  await until(
+  await repeatUntil(
     () => closed === 1,
     () => clock.advance(nodeHandshakeMs / 10),
   );

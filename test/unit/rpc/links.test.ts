@@ -21,10 +21,10 @@ import {
   startNode,
   stopNodes,
   type TestNode,
-  until,
   watchedNet,
 } from '../../support/nodes.ts';
 import { TcpProxy } from '../../support/tcp-proxy.ts';
+import { repeatUntil, until } from '../../support/wait.ts';
 
 afterEach(stopNodes);
 
@@ -299,7 +299,7 @@ test('a connection on which nothing comes is cut and made anew', async () => {
   const turn = (): void => clock.advance(100);
   // Idle for long, but signs of life pass.
   let turns = 0;
-  await until(
+  await repeatUntil(
     () => turns >= 100,
     () => {
       turns += 1;
@@ -309,9 +309,9 @@ test('a connection on which nothing comes is cut and made anew', async () => {
   expect(a.links.connected(b.id) && proxy.accepted === 1).toBe(true);
   proxy.stall();
   say(a, b, 'into the void');
-  await until(() => !a.links.connected(b.id), turn);
+  await repeatUntil(() => !a.links.connected(b.id), turn);
   expect(linkOf(a, b).problem?.code).toBe('OBS_NODE_SILENT');
-  await until(() => a.links.connected(b.id), turn);
+  await repeatUntil(() => a.links.connected(b.id), turn);
   say(a, b, 'again');
   await until(() => b.received.length === 1);
   expect(b.received).toEqual(['a:again']);
@@ -328,10 +328,10 @@ test('a partition in one direction cuts the connection at both ends, and ends wi
   await until(() => a.links.connected(b.id) && b.links.connected(a.id));
   for (const lost of ['to server', 'to client'] as const) {
     proxy.alter = (bytes, direction) => (direction === lost ? Buffer.alloc(0) : bytes);
-    await until(() => !a.links.connected(b.id) && !b.links.connected(a.id), turn);
+    await repeatUntil(() => !a.links.connected(b.id) && !b.links.connected(a.id), turn);
     // Handshakes do not come through either.
     let turns = 0;
-    await until(
+    await repeatUntil(
       () => turns >= 100,
       () => {
         turns += 1;
@@ -340,7 +340,7 @@ test('a partition in one direction cuts the connection at both ends, and ends wi
     );
     expect(a.links.connected(b.id) || b.links.connected(a.id)).toBe(false);
     proxy.alter = bytes => bytes;
-    await until(() => a.links.connected(b.id) && b.links.connected(a.id), turn);
+    await repeatUntil(() => a.links.connected(b.id) && b.links.connected(a.id), turn);
   }
   say(a, b, 'healed');
   say(b, a, 'healed');

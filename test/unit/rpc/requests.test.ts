@@ -8,8 +8,9 @@ import { nodeJsonBytesMax } from '../../../src/base/limits.ts';
 import { nodeId } from '../../../src/base/scalars.ts';
 import { nodeRequestsMax } from '../../../src/rpc/limits.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
-import { afterwards, introduce, startNode, stopNodes, until } from '../../support/nodes.ts';
+import { afterwards, introduce, startNode, stopNodes } from '../../support/nodes.ts';
 import { TcpProxy } from '../../support/tcp-proxy.ts';
+import { until } from '../../support/wait.ts';
 
 afterEach(stopNodes);
 

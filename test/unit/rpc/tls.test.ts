@@ -10,7 +10,8 @@ import { type Connection, nodeNet } from '../../../src/platform/net.ts';
 import { readCertificates } from '../../../src/server/certificates.ts';
 import { parseConfig } from '../../../src/server/config/server-config.ts';
 import { makeCertificate } from '../../support/certificate.ts';
-import { afterwards, introduce, say, startNode, stopNodes, until } from '../../support/nodes.ts';
+import { afterwards, introduce, say, startNode, stopNodes } from '../../support/nodes.ts';
+import { until } from '../../support/wait.ts';
 
 afterEach(stopNodes);
 

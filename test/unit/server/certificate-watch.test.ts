@@ -13,7 +13,8 @@ import { watchCertificates } from '../../../src/server/certificate-watch.ts';
 import { type ListenerCertificate, readListenerCertificate } from '../../../src/server/certificates.ts';
 import { makeCertificate } from '../../support/certificate.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
-import { afterwards, introduce, say, startNode, stopNodes, until } from '../../support/nodes.ts';
+import { afterwards, introduce, say, startNode, stopNodes } from '../../support/nodes.ts';
+import { until } from '../../support/wait.ts';
 
 afterEach(stopNodes);
 

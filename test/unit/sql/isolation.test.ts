@@ -1,8 +1,9 @@
 /** What each isolation level guarantees, and whom it keeps waiting. Real engine, real log, real clients. */
 import type { Connection } from 'mysql2/promise';
-import { beforeEach, expect, test, vi } from 'vitest';
+import { beforeEach, expect, test } from 'vitest';
 import { readSetStatementsMax, upgradableTransactionsMax } from '../../../src/tenant/limits.ts';
 import { rowsOf, useSqlClients } from '../../support/sql-clients.ts';
+import { until } from '../../support/wait.ts';
 
 const { connect, site } = useSqlClients();
 const conflict = { errno: 1213, sqlState: '40001' };
@@ -194,7 +195,7 @@ test('a snapshot is read while later commits wait for their quorum', async () =>
   log.hold();
   const before = log.appended.length;
   const adding = add(other, 1, 1);
-  await vi.waitUntil(() => log.appended.slice(before).some(({ kind }) => kind === 'redo'), 30_000);
+  await until(() => log.appended.slice(before).some(({ kind }) => kind === 'redo'));
   expect(await balance(client, 1)).toBe(100);
   await client.query('COMMIT');
   await log.release();

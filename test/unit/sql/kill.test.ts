@@ -4,6 +4,7 @@ import { afterAll, afterEach, beforeAll, expect, onTestFinished, test, vi } from
 import { StatementLimit } from '../../../src/tenant/isolation/statement-limit.ts';
 import { rootPassword } from '../../support/front-end.ts';
 import { startWholeFrontEnd, type WholeFrontEnd } from '../../support/whole-front-end.ts';
+import { until } from '../../support/wait.ts';
 
 let server: WholeFrontEnd;
 const connections: Connection[] = [];
@@ -39,7 +40,7 @@ const counting = (rows = 4_000_000) =>
 
 /** Resolves when the engine has the statement. */
 const begun = (connection: Connection) =>
-  vi.waitFor(() => {
+  until(() => {
     const row = server.frontEnd.sessions().find(({ connectionId }) => connectionId === connection.threadId);
     expect(row?.command).toBe('Query');
   });
@@ -97,7 +98,7 @@ test.each(['SELECT 1', 'START TRANSACTION'])(
     const endless =
       'WITH RECURSIVE c (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c) SELECT n FROM c WHERE n < 9';
     const written = writer.query(`INSERT INTO t (v) ${endless}`).catch((error: unknown) => error);
-    await vi.waitFor(() => expect(runsLong).toHaveBeenCalled(), 60_000);
+    await until(() => expect(runsLong).toHaveBeenCalled());
     const other = await connect();
     expect(await valuesOf(other)).toEqual([1]);
     await other.query(`KILL QUERY ${writer.threadId}`);

@@ -1,5 +1,5 @@
 /** A standby that pulls from an archive what its network source does not give, into a real log. */
-import { afterEach, expect, test, vi } from 'vitest';
+import { afterEach, expect, test } from 'vitest';
 import { openObjectStore } from '../../../src/archive/store/open.ts';
 import { ArchiveReader } from '../../../src/archive/restore-reader.ts';
 import { logStreamId } from '../../../src/base/scalars.ts';
@@ -19,8 +19,9 @@ import {
   TextEngine,
   testTenant,
 } from '../../support/peer-sites.ts';
-import { appendAll, archiveOf, texts, until } from '../../support/pulling.ts';
+import { appendAll, archiveOf, texts, untilStatus } from '../../support/pulling.ts';
 import { realArchiver } from '../../support/real-archiver.ts';
+import { until } from '../../support/wait.ts';
 
 afterEach(closeSites);
 
@@ -48,7 +49,7 @@ test('recycled log comes from the archive, then the network goes on', async () =
   const log = await openLog({ mode: 'RAW_WRITE', blockBytes: 16_384 });
   const alone = pullerInto(log, { network: networkTo(address), archive: null }, null);
   alone.start();
-  await until(alone, status => status.status === 'SOURCE HAS A GAP');
+  await untilStatus(alone, status => status.status === 'SOURCE HAS A GAP');
   expect(alone.status().lag.transport.bytes).toBe(primary.state().end.lsn);
   await alone.close();
 
@@ -57,7 +58,7 @@ test('recycled log comes from the archive, then the network goes on', async () =
   const puller = pullerInto(log, { network: networkTo(address), archive }, engine);
   puller.start();
   await puller.caughtUpTo(library.state().end.lsn, 10_000);
-  await until(puller, status => status.transport === 'network');
+  await untilStatus(puller, status => status.transport === 'network');
   await append(primary, 'after');
   await puller.caughtUpTo(primary.state().end.lsn, 10_000);
   expect(archive.reads).toBeGreaterThan(0);
@@ -78,14 +79,14 @@ test('a source that is away is replaced by its archive until it is back', async 
     new TextEngine(),
   );
   puller.start();
-  await until(puller, status => status.transport === 'archive');
+  await untilStatus(puller, status => status.transport === 'archive');
   expect(puller.status()).toMatchObject({
     status: 'NORMAL',
     comment: expect.stringContaining('from the archive'),
   });
   await puller.caughtUpTo(primary.state().end.lsn, 10_000);
   await serve(tenant, { address: first.address });
-  await until(puller, status => status.transport === 'network');
+  await untilStatus(puller, status => status.transport === 'network');
   await append(primary, 'again');
   await puller.caughtUpTo(primary.state().end.lsn, 10_000);
 });
@@ -107,7 +108,7 @@ test('an archive that is no source any more is not read, though a read of it wai
     onFatal: error => failures.push(error),
   });
   puller.start();
-  await vi.waitFor(() => expect(archive.reads).toBe(1));
+  await until(() => expect(archive.reads).toBe(1));
   await puller.stop();
   // asks again while the first answer is on its way
   puller.start();

@@ -1,5 +1,5 @@
 /** A standby that pulls over real sockets into a real log: D1, D6, D7, D8, and what it says of itself. */
-import { afterEach, expect, test, vi } from 'vitest';
+import { afterEach, expect, test } from 'vitest';
 import { addressText } from '../../../src/base/address.ts';
 import { ObError } from '../../../src/base/errors.ts';
 import { monoMs, roleEpoch, scn } from '../../../src/base/scalars.ts';
@@ -24,8 +24,9 @@ import {
   TextEngine,
   testTenant,
 } from '../../support/peer-sites.ts';
-import { appendAll, archiveOf, texts, until } from '../../support/pulling.ts';
+import { appendAll, archiveOf, texts, untilStatus } from '../../support/pulling.ts';
 import { TcpProxy } from '../../support/tcp-proxy.ts';
+import { until } from '../../support/wait.ts';
 
 afterEach(closeSites);
 
@@ -66,12 +67,12 @@ test('the primary learns how far each follower is', async () => {
   puller.start();
   await append(primary, 'x');
   const { end } = primary.state();
-  await until(puller, () => {
+  await untilStatus(puller, () => {
     const [follower] = server.followers(incarnation);
     return follower?.ackedLsn === end.lsn && follower.appliedLsn === end.lsn;
   });
   await puller.close();
-  await until(puller, () => server.followers(incarnation)[0]?.connected === false);
+  await untilStatus(puller, () => server.followers(incarnation)[0]?.connected === false);
   expect(server.followers(incarnation)).toMatchObject([{ ackedLsn: end.lsn, appliedScn: end.scn }]);
 });
 
@@ -122,7 +123,7 @@ test('bytes altered on the way never reach the log', async () => {
   const log = await openLog({ mode: 'RAW_WRITE' });
   const puller = pullerInto(log, { network: networkTo(proxy.address), archive: null }, null, {});
   puller.start();
-  await until(puller, () => altered > 0 && puller.status().status !== 'NORMAL');
+  await untilStatus(puller, () => altered > 0 && puller.status().status !== 'NORMAL');
   expect(log.state().end.lsn).toBe(0);
   proxy.alter = bytes => bytes;
   await puller.caughtUpTo(primary.state().end.lsn, 15_000);
@@ -143,7 +144,7 @@ test('what is committed is handed to the socket before anybody who waits for the
   // This turn is the one in which a reply would leave. The source is gone in it: only what it wrote before arrives.
   const stopped = server.stop();
   expect(log.state().end.lsn).toBeLessThan(endLsn);
-  await until(puller, status => status.status === 'CHECK NETWORK');
+  await untilStatus(puller, status => status.status === 'CHECK NETWORK');
   await stopped;
   await puller.stop();
   expect(log.state().end.lsn).toBe(endLsn);
@@ -171,12 +172,12 @@ test('a link that goes silent is noticed without a word from TCP, and made again
     },
   });
   puller.start();
-  await until(puller, status => status.sync.lsn === primary.state().end.lsn);
+  await untilStatus(puller, status => status.sync.lsn === primary.state().end.lsn);
   proxy.stall();
   await append(primary, 'two');
-  await until(puller, () => shown.includes('FETCH LOG TIMEOUT'));
-  await until(puller, status => status.sync.lsn === primary.state().end.lsn);
-  await until(puller, () => server.followers(incarnation)[0]?.connected === true);
+  await untilStatus(puller, () => shown.includes('FETCH LOG TIMEOUT'));
+  await untilStatus(puller, status => status.sync.lsn === primary.state().end.lsn);
+  await untilStatus(puller, () => server.followers(incarnation)[0]?.connected === true);
   expect(proxy.accepted).toBeGreaterThan(1);
 });
 
@@ -202,7 +203,7 @@ test('a site that moves while it is followed is found again at nodes that it had
   expect([...told]).toEqual([nodes]);
   const { address } = await serve(tenant);
   nodes = addressText(address);
-  await vi.waitFor(() => expect(told).toContain(nodes));
+  await until(() => expect(told).toContain(nodes));
   await old.server.stop();
   const again = await source.connect(0, roleEpoch(1));
   atEnd(() => again.close());
@@ -225,12 +226,12 @@ test('a forked source is refused over the network and from an archive, and nothi
   const fork = await serve(testTenant(other));
   const network = pullerInto(log, { network: networkTo(fork.address), archive: null }, null);
   network.start();
-  await until(network, status => status.status === 'STANDBY LOG NOT MATCH');
+  await untilStatus(network, status => status.status === 'STANDBY LOG NOT MATCH');
   await network.close();
 
   const archive = pullerInto(log, { network: null, archive: archiveOf(other) }, null);
   archive.start();
-  await until(archive, status => status.status === 'STANDBY LOG NOT MATCH');
+  await untilStatus(archive, status => status.status === 'STANDBY LOG NOT MATCH');
   expect(log.state().end).toEqual(end);
 });
 
@@ -247,7 +248,7 @@ test('a standby that is ahead of its source says so and takes nothing', async ()
   const { address: elsewhere } = await serve(testTenant(behind));
   const again = pullerInto(log, { network: networkTo(elsewhere), archive: null }, null);
   again.start();
-  await until(again, status => status.status === 'STANDBY LOG NOT MATCH');
+  await untilStatus(again, status => status.status === 'STANDBY LOG NOT MATCH');
   expect(again.status().comment).toContain('only up to 0');
 });
 
@@ -261,7 +262,7 @@ test('a source of an older role epoch is refused and told; a newer epoch is pass
     knownEpoch: roleEpoch(3),
   });
   refused.start();
-  await until(refused, status => status.status === 'STANDBY LOG NOT MATCH');
+  await untilStatus(refused, status => status.status === 'STANDBY LOG NOT MATCH');
   expect(tenant.epochsSeen[0]).toMatchObject({ epoch: 3 });
   expect(log.state().end.lsn).toBe(0);
   await refused.close();
@@ -308,7 +309,7 @@ test('recovery stops at its bound, refuses an earlier one, and goes on when told
     recoveryUntil: bound,
   });
   puller.start();
-  await until(puller, status => status.status === 'RESTORE SUSPEND');
+  await untilStatus(puller, status => status.status === 'RESTORE SUSPEND');
   await puller.caughtUpTo(ends[4]?.lsn ?? log.state().end.lsn, 10_000);
   expect(log.state().end.scn).toBe(bound);
   expect(engine.texts).toEqual(texts(5));
@@ -331,7 +332,7 @@ test('a delayed standby has the log at once and applies it later, or at once whe
   apply.setDelay(3_600_000);
   const puller = pullerInto(log, { network: networkTo(address), archive: null }, null, { apply });
   puller.start();
-  await until(puller, status => status.sync.lsn === primary.state().end.lsn);
+  await untilStatus(puller, status => status.sync.lsn === primary.state().end.lsn);
   expect(engine.texts).toEqual([]);
   expect(puller.status().lag.apply.bytes).toBe(primary.state().end.lsn);
   await expect(puller.caughtUpTo(primary.state().end.lsn, 10)).rejects.toMatchObject({
@@ -356,7 +357,7 @@ test('the last known end of the source is kept, and outlives the source', async 
   const { end } = primary.state();
   await puller.caughtUpTo(end.lsn, 10_000);
   await server.stop();
-  await until(puller, status => status.status === 'CHECK NETWORK');
+  await untilStatus(puller, status => status.status === 'CHECK NETWORK');
   expect(kept.at(-1)).toMatchObject({ lsn: end.lsn, scn: end.scn, epoch: 1 });
   expect(puller.status().lag.datumTime).toBe(kept.at(-1)?.wall);
 });
@@ -371,7 +372,7 @@ test('a bandwidth limit slows the stream down and is shown', async () => {
     bandwidthBytesPerSecond: 16_000_000,
   });
   puller.start();
-  await until(puller, status => status.status === 'STANDBY IN THROTTLING');
+  await untilStatus(puller, status => status.status === 'STANDBY IN THROTTLING');
   await puller.caughtUpTo(primary.state().end.lsn, 15_000);
 });
 
@@ -383,7 +384,7 @@ test('an engine that fails stops the applying, not the log, and is shown', async
   const apply = applyInto(log, () => Promise.reject(new Error('no such page')));
   const puller = pullerInto(log, { network: networkTo(address), archive: null }, null, { apply });
   puller.start();
-  await until(puller, status => status.sync.lsn === primary.state().end.lsn);
+  await untilStatus(puller, status => status.sync.lsn === primary.state().end.lsn);
   expect(puller.status()).toMatchObject({
     status: 'NOT AVAILABLE',
     comment: 'log apply stopped: no such page',
@@ -398,10 +399,10 @@ test('a disk without room is shown, though the log waits for room and the source
   const log = await openLog({ mode: 'RAW_WRITE', disk: place.disk });
   const puller = pullerInto(log, { network: networkTo(address), archive: null }, null);
   puller.start();
-  await until(puller, ({ status }) => status === 'NORMAL');
+  await untilStatus(puller, ({ status }) => status === 'NORMAL');
   place.isFull = true;
   for (let i = 0; i < 4; i += 1) await append(primary, 'row '.repeat(10_000));
-  await until(puller, ({ status }) => status === 'STANDBY LOG DISK IS FULL');
+  await untilStatus(puller, ({ status }) => status === 'STANDBY LOG DISK IS FULL');
   place.isFull = false;
   await puller.caughtUpTo(primary.state().end.lsn, 10_000);
   expect(puller.status().status).toBe('NORMAL');
@@ -416,7 +417,7 @@ test('a site that may not follow gets no log, now or later, and is told why', as
   const log = await openLog({ mode: 'RAW_WRITE' });
   const puller = pullerInto(log, { network: networkTo(address), archive: null }, null);
   puller.start();
-  await until(puller, ({ comment }) => comment.includes('64 current or former standby sites'));
+  await untilStatus(puller, ({ comment }) => comment.includes('64 current or former standby sites'));
   expect(log.state().end.lsn).toBe(0);
   expect(server.followers(incarnation).filter(({ connected }) => connected)).toEqual([]);
   tenant.peerRefusal = null;
@@ -433,7 +434,7 @@ test('a newer connection of the same standby takes the place of the one before',
     null,
   );
   stale.start();
-  await until(stale, status => status.status === 'NORMAL');
+  await untilStatus(stale, status => status.status === 'NORMAL');
   await stale.stop();
   const puller = pullerInto(
     await openLog({ mode: 'RAW_WRITE' }),

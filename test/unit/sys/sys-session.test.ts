@@ -1,9 +1,10 @@
 /** Group commit in the sys tenant, on a real engine and log. */
-import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { afterEach, beforeEach, expect, test } from 'vitest';
 import { ObError } from '../../../src/base/errors.ts';
 import { tenantId } from '../../../src/base/scalars.ts';
 import { SysSession } from '../../../src/sys/sys-session.ts';
 import { outcomeOf, TenantSite } from '../../support/tenant-site.ts';
+import { until } from '../../support/wait.ts';
 
 let site: TenantSite;
 let session: SysSession;
@@ -54,7 +55,7 @@ test('a change that fails is undone alone, and later ones see the earlier ones',
 test('when the leadership ends during the commit, every outcome is unknown, also that of a refusal', async () => {
   site.log.hold();
   const errors = [insert(1), insert(1), insert(2)].map(change => change.catch((error: unknown) => error));
-  await vi.waitFor(() => expect(commits()).toHaveLength(1), { timeout: 10_000 });
+  await until(() => expect(commits()).toHaveLength(1));
   site.log.lose();
   site.engine.leadershipEnded();
   const unknown = expect.objectContaining({ kind: 'unknown' });

@@ -13,7 +13,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import Database from 'better-sqlite3';
-import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { ObError } from '../../../src/base/errors.ts';
 import type { LogChunk } from '../../../src/base/log-access.ts';
 import { databasePath } from '../../../src/tenant/database-path.ts';
@@ -22,6 +22,7 @@ import { CheckpointMeta } from '../../../src/tenant/pages/checkpoint-meta.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import { encodeRedo } from '../../support/plain-redo.ts';
 import { incarnation, outcomeOf, rows, run, TenantSite } from '../../support/tenant-site.ts';
+import { until } from '../../support/wait.ts';
 
 const open: TenantSite[] = [];
 const directories: string[] = [];
@@ -182,7 +183,7 @@ test('a follower says how far its file will go before it copies, and applies not
   expect(await told.promise).toBe(appliedLsn);
   await load(session, 1, 5);
   const following = follower.follow(leader);
-  await vi.waitFor(() => expect(follower.stream.state().end.lsn).toBeGreaterThan(appliedLsn));
+  await until(() => expect(follower.stream.state().end.lsn).toBeGreaterThan(appliedLsn));
   expect(follower.engine.state().appliedLsn).toBe(appliedLsn);
   heard.resolve();
   expect(await checkpoint).toBe(appliedLsn);
@@ -205,7 +206,7 @@ test('an idle leader that is not to quiesce appends keep-alives by itself', asyn
 test('an idle leader takes a checkpoint when its log has grown by keep-alives, so that they can go', async () => {
   const limits = { keepAliveMs: 5, quiesceAfterMs: 0, checkpointIntervalMs: 0, checkpointLogBytes: 500 };
   const idle = await site({ engine: { limits } });
-  await vi.waitFor(() => expect(idle.checkpoints.length).toBeGreaterThan(3), 10_000);
+  await until(() => expect(idle.checkpoints.length).toBeGreaterThan(3));
   const [first, second] = idle.checkpoints.slice(-2);
   expect(Number(second?.lsn) - Number(first?.lsn)).toBeGreaterThanOrEqual(500);
 });
@@ -257,9 +258,7 @@ test('log that does not continue what was applied is refused, damaged log as wel
   expect(await content(follower)).toBe(await content(leader));
 });
 
-test('a follower whose file another program locks for long skips no log: it applies all of it afterwards, or leads with it', {
-  timeout: 60_000,
-}, async () => {
+test('a follower whose file another program locks for long skips no log: it applies all of it afterwards, or leads with it', async () => {
   const follower = await site({ mode: 'follower', directory: directory() });
   await follower.follow(leader);
   const chunks: LogChunk[] = [];
@@ -578,7 +577,7 @@ test('a follower gives its readers back after each time it was read from', async
     await reader.begin('read');
     expect(opened()).toBeGreaterThan(atRest);
     await reader.rollback();
-    await vi.waitFor(() => expect(opened()).toBe(atRest), 5_000);
+    await until(() => expect(opened()).toBe(atRest));
   }
 });
 

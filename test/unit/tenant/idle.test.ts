@@ -18,6 +18,7 @@ import { databasePath } from '../../../src/tenant/database-path.ts';
 import { recoveredDatabasesMax, suspendedScrubMs } from '../../../src/tenant/limits.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import { outcomeOf, rows, run, runOnce, TenantSite } from '../../support/tenant-site.ts';
+import { until } from '../../support/wait.ts';
 
 const limits = { keepAliveMs: 500, quiesceAfterMs: 2_000, closeAfterMs: 3_000 };
 const open: TenantSite[] = [];
@@ -60,15 +61,12 @@ async function tick(times = 1) {
   }
 }
 const suspended = (...sites: TenantSite[]) =>
-  vi.waitFor(
-    async () => {
-      if (!sites.every(({ engine }) => engine.state().isSuspended)) await tick();
-      // The clock waits for a close that is under way. Otherwise the scrub would come due and reopen a slow one each time.
-      await Promise.all(sites.map(({ engine }) => engine.channel.ask('barrier', {})));
-      expect(sites.map(({ engine }) => engine.state().isSuspended)).not.toContain(false);
-    },
-    { timeout: 30_000, interval: 2 },
-  );
+  until(async () => {
+    if (!sites.every(({ engine }) => engine.state().isSuspended)) await tick();
+    // The clock waits for a close that is under way. Otherwise the scrub would come due and reopen a slow one each time.
+    await Promise.all(sites.map(({ engine }) => engine.channel.ask('barrier', {})));
+    expect(sites.map(({ engine }) => engine.state().isSuspended)).not.toContain(false);
+  });
 const keepAlives = () => leader.log.appended.filter(({ kind }) => kind === 'keep-alive').length;
 const values = async (of: TenantSite) => {
   const result = await runOnce(of, 'SELECT a FROM t ORDER BY a');
@@ -228,7 +226,7 @@ test('the scrub finds damage in a suspended database that nobody uses', async ()
   writeSync(fd, 'rot', 5_000);
   closeSync(fd);
   clock.advance(suspendedScrubMs);
-  await vi.waitFor(() => expect(damage).toEqual(['OBS_TENANT_PAGE_DAMAGED']), 30_000);
+  await until(() => expect(damage).toEqual(['OBS_TENANT_PAGE_DAMAGED']));
 });
 
 test('cell expiry reopens a database only if something in it may have expired', async () => {

@@ -6,6 +6,7 @@ import { databasePath } from '../../../src/tenant/database-path.ts';
 import type { EngineSession } from '../../../src/tenant/engine.ts';
 import { readsGatheredMax } from '../../../src/tenant/limits.ts';
 import { outcomeOf, rows, run, TenantSite } from '../../support/tenant-site.ts';
+import { until } from '../../support/wait.ts';
 
 const walBytesMax = 262_144;
 let site: TenantSite;
@@ -31,7 +32,7 @@ async function heldInsert() {
   site.log.hold();
   const before = site.log.appended.length;
   const held = outcomeOf(run(one, 'INSERT INTO t VALUES (3, 3)'));
-  await vi.waitUntil(() => site.log.appended.slice(before).some(({ kind }) => kind === 'redo'), 30_000);
+  await until(() => site.log.appended.slice(before).some(({ kind }) => kind === 'redo'));
   return { held };
 }
 
@@ -151,7 +152,7 @@ test('at the limit of the WAL, a snapshot whose reads still hold moves on, and a
   await rows(outdated, 'SELECT a FROM t WHERE id = 2');
   const before = site.checkpoints.length;
   await run(one, 'UPDATE t SET a = zeroblob(?) WHERE id = 2', walBytesMax);
-  await vi.waitUntil(() => site.checkpoints.length > before, 30_000);
+  await until(() => site.checkpoints.length > before);
   await run(one, 'UPDATE t SET a = 5 WHERE id = 1');
   expect(site.engine.state().walBytes).toBeLessThan(walBytesMax);
   expect(await rows(two, 'SELECT a FROM t WHERE id = 1')).toEqual([[1]]);

@@ -53,7 +53,7 @@ test('blocks, padding and split entries arrive in a standby log byte for byte, w
     await primary.advanceBase(end.lsn);
     // Blocks go in the background.
     await expect
-      .poll(() => end.lsn - primary.state().beginLsn, { timeout: 10_000 })
+      .poll(() => end.lsn - primary.state().beginLsn)
       .toBeLessThanOrEqual(recycleAtShare * diskBytesMax);
     for (;;) {
       const chunk = await reader.read(at, 30_000);

@@ -7,7 +7,6 @@ import { ObError } from '../../../../src/base/errors.ts';
 import { program } from '../../../../src/lab/local-process.ts';
 import { close, listen } from '../../../../src/server/witness/http.ts';
 
-const patient = { timeout: 120_000 };
 const secret = 'c'.repeat(64);
 const enable = ['enable', '--observer', 'obs1:2889'];
 const planned = { kind: 'result', value: { site: 'oslo', others: 'leave', takeovers: [], findings: [] } };
@@ -32,75 +31,71 @@ async function run(reply: object, words: string[], { input = '', variables = {} 
   return { ...ended, requests };
 }
 
-test(
-  'enable sends its options, with the secret from standard input or the environment',
-  patient,
-  async () => {
-    const options = [
-      '--others',
-      'leave',
-      '--threshold',
-      '5s',
-      '--min-interval',
-      '1h',
-      '--reinstate',
-      '--plan',
-      '--json',
-    ];
-    const [piped, inherited] = await Promise.all([
-      run(planned, [...enable, ...options, '--secret-file', '-'], { input: `${secret}\r\n` }),
-      run(planned, [...enable, '--others', 'block', '--observe-only', '--site', 'oslo'], {
-        variables: { OBSTANDBY_OBSERVER_SECRET: secret },
-      }),
-    ]);
-    const common = { observer: 'obs1:2889', secret };
-    expect(piped.requests).toEqual([
-      {
-        ...common,
-        others: 'leave',
-        thresholdMs: 5_000,
-        intervalMs: 3_600_000,
-        reinstates: true,
-        observeOnly: false,
-        site: null,
-        planOnly: true,
-      },
-    ]);
-    expect(JSON.parse(piped.text)).toMatchObject({ ok: true, planOnly: true, ready: false, site: 'oslo' });
-    expect(inherited.requests).toEqual([
-      {
-        ...common,
-        others: 'block',
-        thresholdMs: 30_000,
-        intervalMs: 600_000,
-        reinstates: false,
-        observeOnly: true,
-        site: 'oslo',
-        planOnly: false,
-      },
-    ]);
-  },
-);
+test('enable sends its options, with the secret from standard input or the environment', async () => {
+  const options = [
+    '--others',
+    'leave',
+    '--threshold',
+    '5s',
+    '--min-interval',
+    '1h',
+    '--reinstate',
+    '--plan',
+    '--json',
+  ];
+  const [piped, inherited] = await Promise.all([
+    run(planned, [...enable, ...options, '--secret-file', '-'], { input: `${secret}\r\n` }),
+    run(planned, [...enable, '--others', 'block', '--observe-only', '--site', 'oslo'], {
+      variables: { OBSTANDBY_OBSERVER_SECRET: secret },
+    }),
+  ]);
+  const common = { observer: 'obs1:2889', secret };
+  expect(piped.requests).toEqual([
+    {
+      ...common,
+      others: 'leave',
+      thresholdMs: 5_000,
+      intervalMs: 3_600_000,
+      reinstates: true,
+      observeOnly: false,
+      site: null,
+      planOnly: true,
+    },
+  ]);
+  expect(JSON.parse(piped.text)).toMatchObject({ ok: true, planOnly: true, ready: false, site: 'oslo' });
+  expect(inherited.requests).toEqual([
+    {
+      ...common,
+      others: 'block',
+      thresholdMs: 30_000,
+      intervalMs: 600_000,
+      reinstates: false,
+      observeOnly: true,
+      site: 'oslo',
+      planOnly: false,
+    },
+  ]);
+});
 
 test.each([
   [[], /--others block: .*--others leave: .*--others promote: /s],
   [['--others', 'leave', '--threshold', '1s'], /from 2s to 1h/],
   [['--others', 'leave', '--secret-file', secret], /cannot read the file of --secret-file: ENOENT/],
-])('enable %j is a usage error, and sends nothing', patient, async (words, expected) => {
+])('enable %j is a usage error, and sends nothing', async (words, expected) => {
   const { code, text, requests } = await run(planned, [...enable, ...words]);
   expect({ code, requests }).toEqual({ code: 2, requests: [] });
   expect(text).toMatch(expected);
   expect(text).not.toContain(secret);
 });
 
-test('a server of an earlier release is named as the cause', patient, async () => {
+test('a server of an earlier release is named as the cause', async () => {
   const error = new ObError('OBS_API_NO_SUCH_VERB', { verb: 'auto-failover-disable' });
   const { code, text } = await run({ kind: 'error', error }, ['disable']);
   expect(code).toBe(1);
   expect(text).toMatch(/runs a release without it.*upgrade every server/s);
 });
 
-test('disable ends with 4 if the other site has not confirmed', patient, async () => {
+test('disable ends with 4 if the other site has not confirmed', async () => {
   const value = { wasEnabled: true, site: 'oslo', isPeerDone: false };
   const { code, text, requests } = await run({ kind: 'result', value }, ['disable', '--force']);
   expect({ code, requests }).toEqual({ code: 4, requests: [{ force: true, planOnly: false }] });

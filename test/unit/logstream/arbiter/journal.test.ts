@@ -7,6 +7,7 @@ import { isObError } from '../../../../src/base/errors.ts';
 import { ArbiterJournal } from '../../../../src/logstream/arbiter/arbiter-journal.ts';
 import { arbiterCompactBytesMin } from '../../../../src/logstream/limits.ts';
 import { type Disk, type DiskFile, nodeDisk } from '../../../../src/platform/disk.ts';
+import { until } from '../../../support/wait.ts';
 
 let directory = '';
 let path = '';
@@ -21,10 +22,6 @@ afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
 const open = (disk: Disk = nodeDisk): Promise<ArbiterJournal> =>
   ArbiterJournal.open({ disk, path, waits: null, onFatal: error => fatal.push(error) });
-
-const until = async (isTrue: () => boolean): Promise<void> => {
-  while (!isTrue()) await new Promise(resolve => setImmediate(resolve));
-};
 
 const put = (journal: ArbiterJournal, key: string, value: string | null): Promise<void> =>
   new Promise(resolve => journal.put(key, value, resolve));

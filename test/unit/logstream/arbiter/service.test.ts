@@ -2,6 +2,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { randomUUID } from 'node:crypto';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { NetAddress } from '../../../../src/base/address.ts';
 import { isObError } from '../../../../src/base/errors.ts';
@@ -16,7 +17,8 @@ import { silentLogger } from '../../../../src/platform/logger.ts';
 import { nodeNet } from '../../../../src/platform/net.ts';
 import { nodeRandom } from '../../../../src/platform/random.ts';
 import { clusterNet } from '../../../../src/rpc/cluster-tls.ts';
-import { afterwards, key, startNode, stopNodes, type TestNode, until } from '../../../support/nodes.ts';
+import { afterwards, key, startNode, stopNodes, type TestNode } from '../../../support/nodes.ts';
+import { repeatUntil, until } from '../../../support/wait.ts';
 
 const secrets = {
   rome: 'the secret of rome, which is long enough',
@@ -165,7 +167,7 @@ test('who has not the secret, says no name or an unknown one, or is another clus
   const rome = await server('rome-1', 'rome');
   await adopt(rome, arbiter, 'rome');
   const describe = async (options: object): Promise<string> => {
-    const stranger = await server(`stranger-${Math.random()}`, 'rome', options);
+    const stranger = await server(`stranger-${randomUUID().slice(0, 8)}`, 'rome', options);
     return codeOf(ask(stranger, arbiter, 'arbiter.describe'));
   };
   expect(await describe({ secret: secrets.oslo })).toBe('OBS_NODE_SECRET');
@@ -233,7 +235,7 @@ test('what it promised holds over a restart: a lower proposal gets nothing, and 
   await until(() => rome.links.connected(self));
   const restartedAt = nodeClock.now();
   const two = voter(rome, () => self);
-  await until(
+  await repeatUntil(
     () => two.answers.some(({ kind }) => kind === 'reject'),
     () => two.say(prepare(6)),
   );
@@ -270,7 +272,7 @@ test('a tenant that is gone is forgotten; a cluster that lets its arbiter go get
   const again = await startArbiter(arbiter.address.port);
   expect(again.service.status().clusters[0]).toMatchObject({ clusterId: null, streams: 1 });
   await adopt(rome, again, 'rome');
-  await until(
+  await repeatUntil(
     () => answers.length > 1,
     () => say(prepare(2)),
   );

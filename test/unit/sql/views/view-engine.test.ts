@@ -537,7 +537,7 @@ test('the process ends with a server that is killed, though a query runs', async
   const child = Number(children);
   expect(child).toBeGreaterThan(0);
   // One that ended and is not yet forgotten runs no program.
-  await expect.poll(() => existsSync(`/proc/${child}/exe`), { timeout: 10_000 }).toBe(false);
+  await expect.poll(() => existsSync(`/proc/${child}/exe`)).toBe(false);
 });
 
 test('after it is closed it answers nothing', async () => {

@@ -5,6 +5,7 @@ import { Placement } from '../../../../src/tenant/isolation/placement.ts';
 import { StatementLimit } from '../../../../src/tenant/isolation/statement-limit.ts';
 import { WorkerPool } from '../../../../src/tenant/main/worker-pool.ts';
 import { outcomeOf, rows, run, runOnce, TenantSite } from '../../../support/tenant-site.ts';
+import { until } from '../../../support/wait.ts';
 
 const endless =
   'INSERT INTO t WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c) SELECT n FROM c WHERE n < 0';
@@ -29,7 +30,7 @@ async function twoTenants(secondMode = 'leader') {
 async function startEndless(session, reports: number) {
   const runsLong = vi.spyOn(StatementLimit.prototype, 'runsLong');
   const outcome = outcomeOf(run(session, endless));
-  await vi.waitFor(() => expect(runsLong.mock.calls.length).toBeGreaterThanOrEqual(reports), 60_000);
+  await until(() => expect(runsLong.mock.calls.length).toBeGreaterThanOrEqual(reports));
   runsLong.mockRestore();
   return { outcome };
 }

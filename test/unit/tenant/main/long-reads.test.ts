@@ -8,6 +8,7 @@ import { LongReads } from '../../../../src/tenant/main/long-reads.ts';
 import { foreignHolders } from '../../../../src/tenant/pages/recovery-guard.ts';
 import { takeDescriptors } from '../../../support/descriptors.ts';
 import { outcomeOf, rows, run, TenantSite } from '../../../support/tenant-site.ts';
+import { until } from '../../../support/wait.ts';
 
 let site: TenantSite;
 let one: EngineSession;
@@ -83,7 +84,7 @@ test('who ends the reads of a database waits for those that were given up as wel
   };
   const reading = reads.start('acme', order, 60_000);
   const outcome = outcomeOf(reading.answer);
-  while (foreignHolders(path).length === 0) await new Promise(resolve => setTimeout(resolve, 10));
+  await until(() => foreignHolders(path).length > 0);
   reading.cancel(new ObError('OBS_SQL_INTERRUPTED'));
   await reads.end(path, new ObError('OBS_SQL_INTERRUPTED'));
   expect(foreignHolders(path)).toEqual([]);

@@ -215,7 +215,7 @@ test('a transaction of 60 MB is captured and injected in bounded pieces', () => 
     `${numbers(600)} INSERT INTO big SELECT i, randomblob(100000) FROM n`,
     'UPDATE big SET d = zeroblob(10) || substr(d, 11) WHERE id % 2 = 0',
   ]);
-}, 60_000);
+});
 
 test('a statement that changes nothing leaves no record, and one that rewrites equal bytes an empty one', () => {
   createDatabase(file('leader'));

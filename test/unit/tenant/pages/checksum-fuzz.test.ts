@@ -74,54 +74,50 @@ async function crash(replica: CheckedReplica, catchUp: () => void, below: Below)
   replica.follow();
 }
 
-test.each(seeds)(
-  'seed %i: a crash is never damage, and damage is never missed',
-  { timeout: 120_000 },
-  async seed => {
-    const below: Below = seeded(seed + 1);
-    const pageBytes = 512 << (seed % 8);
-    const scratch = scratchDirectory('checksum-fuzz');
-    const leader = new CheckedReplica(join(scratch.path, 'leader'), [], pageBytes);
-    const follower = new CheckedReplica(join(scratch.path, 'follower'), leader.log, pageBytes);
-    const work = (): void => {
-      for (let count = below(6); count >= 0; count--) {
-        if (below(8) === 0) leader.core.rest();
-        if (below(6) > 0) {
-          leader.write(statement(below, pageBytes));
-          continue;
-        }
-        const kept = leader.core.visibleSequence;
-        leader.run(statement(below, pageBytes));
-        leader.core.capture(1);
-        leader.core.undo(kept);
+test.each(seeds)('seed %i: a crash is never damage, and damage is never missed', async seed => {
+  const below: Below = seeded(seed + 1);
+  const pageBytes = 512 << (seed % 8);
+  const scratch = scratchDirectory('checksum-fuzz');
+  const leader = new CheckedReplica(join(scratch.path, 'leader'), [], pageBytes);
+  const follower = new CheckedReplica(join(scratch.path, 'follower'), leader.log, pageBytes);
+  const work = (): void => {
+    for (let count = below(6); count >= 0; count--) {
+      if (below(8) === 0) leader.core.rest();
+      if (below(6) > 0) {
+        leader.write(statement(below, pageBytes));
+        continue;
       }
-    };
-    await leader.lead();
-    await follower.open();
-    try {
-      if (below(2) === 0) leader.write('PRAGMA auto_vacuum = FULL');
-      leader.write('CREATE TABLE t (id INTEGER PRIMARY KEY, n INT DEFAULT 0, v TEXT)');
-      follower.follow();
-      for (const replica of [leader, follower]) await replica.checkpoint();
-      for (let round = 0; round < 4; round++) {
-        await crash(leader, work, below);
-        leader.core.promote();
-        const workAndFollow = (): void => {
-          work();
-          follower.follow();
-        };
-        await crash(follower, workAndFollow, below);
-      }
-      for (const replica of [leader, follower]) {
-        await replica.checkpoint();
-        expect(await replica.damagedPage()).toBeNull();
-        expect(replica.rows('PRAGMA integrity_check')).toEqual([['ok']]);
-      }
-      expect(fs.readFileSync(follower.file).equals(fs.readFileSync(leader.file))).toBe(true);
-    } finally {
-      await leader.core.close();
-      await follower.core.close();
-      scratch.remove();
+      const kept = leader.core.visibleSequence;
+      leader.run(statement(below, pageBytes));
+      leader.core.capture(1);
+      leader.core.undo(kept);
     }
-  },
-);
+  };
+  await leader.lead();
+  await follower.open();
+  try {
+    if (below(2) === 0) leader.write('PRAGMA auto_vacuum = FULL');
+    leader.write('CREATE TABLE t (id INTEGER PRIMARY KEY, n INT DEFAULT 0, v TEXT)');
+    follower.follow();
+    for (const replica of [leader, follower]) await replica.checkpoint();
+    for (let round = 0; round < 4; round++) {
+      await crash(leader, work, below);
+      leader.core.promote();
+      const workAndFollow = (): void => {
+        work();
+        follower.follow();
+      };
+      await crash(follower, workAndFollow, below);
+    }
+    for (const replica of [leader, follower]) {
+      await replica.checkpoint();
+      expect(await replica.damagedPage()).toBeNull();
+      expect(replica.rows('PRAGMA integrity_check')).toEqual([['ok']]);
+    }
+    expect(fs.readFileSync(follower.file).equals(fs.readFileSync(leader.file))).toBe(true);
+  } finally {
+    await leader.core.close();
+    await follower.core.close();
+    scratch.remove();
+  }
+});

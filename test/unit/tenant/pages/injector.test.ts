@@ -98,7 +98,7 @@ test('a group with more pages than fit in memory is written in pieces and still 
   expect(reader.pragma('integrity_check', { simple: true })).toBe('ok');
   reader.close();
   expectEqualFiles();
-}, 60_000);
+});
 
 test.for([false, true])(
   'thousands of scattered changes give the same file (the database shrinks: %s)',
