@@ -1,10 +1,13 @@
 /** Entry point of the command line. Commands are defined in `commands/` and registered by `every-command.ts`. */
 import { readFileSync } from 'node:fs';
 import { type Command, CommanderError } from 'commander';
+import { shareLookups } from '../server/lookups.ts';
 import { CliCommand } from './cli-command.ts';
 import { exitCodes, usageError } from './exit-codes.ts';
 import { applyValueRules } from './option-values.ts';
 import { createOutput } from './output.ts';
+
+shareLookups();
 
 const { version } = JSON.parse(readFileSync(new URL('../../package.json', import.meta.url), 'utf8')) as {
   version: string;

@@ -2,6 +2,7 @@
 import { connect, type Socket } from 'node:net';
 import type { SslOptions } from 'mysql2';
 import type { NetAddress } from '../base/address.ts';
+import { names } from '../platform/name-cache.ts';
 
 export interface MysqlSocket extends NetAddress {
   readonly stream: Socket;
@@ -10,7 +11,7 @@ export interface MysqlSocket extends NetAddress {
 
 /** Returns options for mysql2. `ssl` is copied, so that each connection uses the certificates that it holds now. */
 export function openMysqlSocket({ host, port }: NetAddress, ssl: SslOptions | undefined): MysqlSocket {
-  const stream = connect({ host, port, noDelay: true, keepAlive: true });
+  const stream = connect({ host, port, noDelay: true, keepAlive: true, lookup: names.lookup });
   if (!ssl) return { host, port, stream };
   // mysql2 passes no IP address to TLS. Node then checks the socket's `_host`, or else "localhost".
   Object.assign(stream, { _host: host });

@@ -1,6 +1,9 @@
 /** One request to a config server. */
+import http, { type IncomingMessage } from 'node:http';
+import https from 'node:https';
 import { z } from 'zod';
 import { isObError, ObError, reviveError } from '../base/errors.ts';
+import { names } from '../platform/name-cache.ts';
 
 const responseBytesMax = 4_194_304;
 const refusalSchema = z.object({
@@ -19,37 +22,48 @@ export interface ConfigServerRequest {
   readonly signal: AbortSignal;
 }
 
+/** Unlike `fetch`, this can use the name cache inside an application too. */
+function post({ url, path, token, body, signal }: ConfigServerRequest): Promise<IncomingMessage> {
+  const target = new URL(url + path);
+  const headers = {
+    'content-type': 'application/json',
+    ...(token === null ? {} : { authorization: `Bearer ${token}` }),
+  };
+  return new Promise((resolve, reject) => {
+    (target.protocol === 'https:' ? https : http)
+      .request(target, { method: 'POST', headers, signal, lookup: names.lookup }, resolve)
+      .on('error', reject)
+      .end(JSON.stringify(body));
+  });
+}
+
 /** Throws the server's error, or OBS_API_UNREACHABLE. */
 export async function askConfigServer<Shape extends z.ZodType>(
-  { url, path, token, body, signal }: ConfigServerRequest,
+  request: ConfigServerRequest,
   shape: Shape,
 ): Promise<z.output<Shape>> {
+  const { url, signal } = request;
   try {
-    const response = await fetch(url + path, {
-      method: 'POST',
-      headers: {
-        'content-type': 'application/json',
-        ...(token === null ? {} : { authorization: `Bearer ${token}` }),
-      },
-      body: JSON.stringify(body),
-      redirect: 'error',
-      signal,
-    });
+    const response = await post(request);
     const chunks: Uint8Array[] = [];
     let bytes = 0;
-    for await (const chunk of (response.body ?? []) as AsyncIterable<Uint8Array>) {
+    for await (const chunk of response as AsyncIterable<Uint8Array>) {
       bytes += chunk.length;
       if (bytes > responseBytesMax) throw new ObError('OBS_API_ANSWER_TOO_LONG', { bytes: responseBytesMax });
       chunks.push(chunk);
     }
     const json: unknown = JSON.parse(Buffer.concat(chunks).toString());
-    if (response.ok) return shape.parse(json);
+    if (response.statusCode === 200) return shape.parse(json);
     throw reviveError(refusalSchema.parse(json).error);
   } catch (error) {
     if (isObError(error)) throw error;
-    const { cause, name } = error as { cause?: { code?: string }; name: string };
+    const { code, name } = (signal.aborted ? signal.reason : error) as { code?: unknown; name: string };
     const isMalformed = error instanceof SyntaxError || error instanceof z.ZodError;
-    const why = isMalformed ? 'the response is not from a config server' : (cause?.code ?? name);
+    const why = isMalformed
+      ? 'the response is not from a config server'
+      : typeof code === 'string'
+        ? code
+        : name;
     throw new ObError('OBS_API_UNREACHABLE', { url, why }, error);
   }
 }

@@ -60,6 +60,7 @@ import {
   reloadableSettings,
   tenantSettings,
 } from './config/live-settings.ts';
+import { keepNames } from './known-names.ts';
 import { Shutdown } from './shutdown.ts';
 import { directoryOwner, SysPasswordWatch } from './sys-password.ts';
 import { SystemdNotifier } from './systemd.ts';
@@ -205,6 +206,7 @@ async function openContext(
   const certificates = readCertificates(config);
   const directory = await openDataDirectory(config.dataDirectory, nodeDisk, nodeRandom, Date.now());
   shutdown.add('data directory', () => directory.release());
+  shutdown.add('known names', await keepNames(directory.path));
   const { sql, libsql, peer, cluster, http } = certificates;
   shutdown.add('certificate watch', watchCertificates([sql, libsql, peer, cluster, http], logger, nodeClock));
   shutdown.add('clock watch', watchClock(logger, nodeClock));

@@ -15,7 +15,8 @@ test('the client library loads nothing of the server, and nothing that Node 20 l
     format: 'esm',
   });
   const imports = Object.values(metafile.inputs).flatMap(input => input.imports.map(({ path }) => path));
-  const allowed = /^(node:|mysql2$|zod$|src\/(api|base|client|mysql)\/|src\/platform\/clock\.ts$)/;
+  const allowed =
+    /^(node:|mysql2$|zod$|src\/(api|base|client|mysql)\/|src\/platform\/(clock|name-cache)\.ts$)/;
   expect(imports.filter(path => !allowed.test(path))).toEqual([]);
   expect(outputFiles[0].text.match(/withResolvers|\.groupBy\(|fromAsync|Promise\.try\(/g)).toBeNull();
 });

@@ -4,6 +4,7 @@ import { proxyParametersSchema } from '../../api/proxy-parameters.ts';
 import type { RouteSource, RouteTable } from '../../api/route-types.ts';
 import { nodeClock } from '../../platform/clock.ts';
 import { nodeLogger } from '../../platform/logger.ts';
+import { shareLookups } from '../../platform/name-lookups.ts';
 import { nodeRandom } from '../../platform/random.ts';
 import { tuneRuntime } from '../../platform/runtime-settings.ts';
 import type { ConnectionSnapshot, HandOver } from '../../proxy/client-connection.ts';
@@ -37,6 +38,7 @@ const reportOf = (worker: ProxyWorker): FromWorker<WorkerReport> => ({
 
 export function runProxyWorker(): void {
   tuneRuntime();
+  shareLookups();
   let table: RouteTable = { sites: [], tenants: [] };
   const listeners = new Set<(table: RouteTable) => void>();
   const routes: RouteSource = {
