@@ -16,10 +16,11 @@ const simulation = { testTimeout: 3_000_000, setupFiles: ['test/support/low-prio
 const cached = {
   env: { NODE_COMPILE_CACHE: join(import.meta.dirname, 'node_modules/.cache/obstandby-test') },
 };
-const servers = { ...cached, globalSetup: ['test/support/compile-cache.ts'] };
+const reportLogs = 'test/support/report-logs.ts';
+const servers = { ...cached, setupFiles: [reportLogs], globalSetup: ['test/support/compile-cache.ts'] };
 const bundledServers = {
   globalSetup: ['test/support/bundle.ts'],
-  setupFiles: ['test/support/use-bundle.ts'],
+  setupFiles: ['test/support/use-bundle.ts', reportLogs],
 };
 
 /**

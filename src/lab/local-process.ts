@@ -1,5 +1,6 @@
 /** A real `obstandby` process on this machine that can be paused, killed and started again: a server, an arbiter or a proxy. */
 import { type ChildProcess, spawn } from 'node:child_process';
+import { channel } from 'node:diagnostics_channel';
 import { once } from 'node:events';
 import { closeSync, openSync } from 'node:fs';
 import { createInterface } from 'node:readline';
@@ -9,6 +10,8 @@ import { ObError, reviveError } from '../base/errors.ts';
 
 export const program = fileURLToPath(new URL('../../bin/obstandby.js', import.meta.url));
 const stopMs = 10_000;
+/** The tests subscribe to this channel to keep the logs of a failed run. */
+const launches = channel('obstandby:lab:launch');
 
 const isAlive = (child: ChildProcess): boolean => child.exitCode === null && child.signalCode === null;
 
@@ -32,6 +35,8 @@ export class LocalProcess {
   readonly name: string;
   /** A command that executes the process in its own place, such as `nsenter`. */
   wrapper: readonly string[] = [];
+  /** The `bin/obstandby.js` that the next start runs, which may be that of another release. */
+  program = program;
   protected readonly logFile: string;
   #child: ChildProcess | undefined;
   #isPaused = false;
@@ -89,7 +94,8 @@ export class LocalProcess {
   /** Starts a command. The result reads its next line of JSON, and rejects if that is an error or the process has ended. */
   protected launch<Line>(words: readonly string[], env = process.env): () => Promise<Line> {
     const log = openSync(this.logFile, 'a', 0o600);
-    const [command, ...parameters] = [...this.wrapper, process.execPath, program, ...words, '--json'];
+    launches.publish({ name: this.name, logFile: this.logFile });
+    const [command, ...parameters] = [...this.wrapper, process.execPath, this.program, ...words, '--json'];
     const child = spawn(command, parameters, {
       stdio: ['ignore', 'pipe', log],
       env: Object.fromEntries(Object.entries(env).filter(isPassedOn)),

@@ -38,7 +38,12 @@ export class LocalProxy extends LocalProcess {
     await this.launch(['proxy', 'init', ...siteFlags, '--port', String(port), '--out', this.#configFile])();
     await this.kill();
     appendFileSync(this.#configFile, stringify(this.#settings));
-    await this.launch(['proxy', 'run', '--config', this.#configFile])();
+    await this.run();
     this.#sqlPort = port;
+  }
+
+  /** Starts the proxy with the configuration that `start` wrote. */
+  async run(): Promise<void> {
+    await this.launch(['proxy', 'run', '--config', this.#configFile])();
   }
 }

@@ -10,6 +10,7 @@ import { mustSucceed, pairSites, untilFollowing } from '../../src/lab/paired-sit
 import { decisionsAt, stateOf, untilReady } from './auto-failover/pair.ts';
 import { Writers } from './auto-failover/writers.ts';
 import { deadlineMs, until } from '../support/wait.ts';
+import { settled } from '../support/settled.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'obstandby-auto-failover-'));
 const observers = ['first', 'second'].map(name => new LocalObserver(name, directory));
@@ -107,6 +108,7 @@ test('the servers restart one at a time while the observer is down, and another 
   const next = await rome.leaderOf('sys');
   await next.stop();
   await next.start();
+  await settled(rome);
   await writesAt(rome);
   expect(await decisionsAt(oslo)).toEqual([]);
 });

@@ -12,6 +12,7 @@ import { LocalCluster } from '../../src/lab/local-cluster.ts';
 import { LocalProxy } from '../../src/lab/local-proxy.ts';
 import { credentials, password, tenant } from '../support/two-sites.ts';
 import { until } from '../support/wait.ts';
+import { settled } from '../support/settled.ts';
 
 const [kills, switchovers] = (process.env['OBSTANDBY_CLIENT_FAULTS'] ?? '3,2').split(',').map(Number);
 
@@ -52,12 +53,7 @@ async function killLeader(): Promise<void> {
   const leader = await rome.leaderOf(tenant);
   await leader.kill();
   await leader.start();
-  const { endLsn } = (await until('a leader', () => rome.call('tenant-show', { name: tenant }))).log;
-  await until(
-    `${leader.name} has caught up`,
-    async () => (await rome.replicasOf(tenant)).get(leader),
-    replica => replica !== undefined && !replica.isImpaired && replica.endLsn >= endLsn,
-  );
+  await settled(rome);
 }
 
 /** An election on a busy machine may interrupt a switchover; the same command resumes it. */

@@ -11,6 +11,7 @@ import { LocalCluster } from '../../src/lab/local-cluster.ts';
 import { LocalSite } from '../../src/lab/local-site.ts';
 import { obstandby } from '../support/command.ts';
 import { until } from '../support/wait.ts';
+import { settled } from '../support/settled.ts';
 
 let directory: string;
 let cluster: LocalCluster;
@@ -235,6 +236,7 @@ test('a server without a replica sends clients to one that is alive, and knows w
   });
   await dead.start();
   await dead.serving();
+  await settled(cluster);
 });
 
 test('a server is removed, and what it held is gone from it', async () => {

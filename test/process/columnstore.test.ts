@@ -14,6 +14,7 @@ import type { LocalSite } from '../../src/lab/local-site.ts';
 import { obstandby } from '../support/command.ts';
 import { credentials, password, tenant } from '../support/two-sites.ts';
 import { until } from '../support/wait.ts';
+import { settled } from '../support/settled.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'obstandby-columnstore-'));
 const locality = 'F@zone1, C@zone2';
@@ -229,13 +230,22 @@ test('after 10,000 random statements with kills and a switchover, both stores ho
   let failed = 0;
   for (const fault of faults) {
     let faulting: Promise<unknown> | undefined;
+    let isFaulty = false;
+    const disturb = async (): Promise<void> => {
+      isFaulty = true;
+      await fault()
+        .then(() => settled(primary, standby))
+        .finally(() => (isFaulty = false));
+    };
     let sent = 0;
     const write = async (): Promise<void> => {
       await using writer = await connect(proxy);
       while (sent < 2_000) {
-        if (++sent === 500) faulting = fault();
+        if (++sent === 500) faulting ??= disturb();
         await writer.query(statements.next().value).catch(async () => {
-          failed += 1;
+          // How many statements a fault rejects depends on the machine's speed, so others replace them.
+          if (isFaulty) sent -= 1;
+          else failed += 1;
           await writer.query('ROLLBACK');
         });
       }
@@ -257,7 +267,7 @@ test('after 10,000 random statements with kills and a switchover, both stores ho
           .toBe(true);
     }
   }
-  console.log(`${failed} statements failed; ${sums.length} sums were read`);
+  console.log(`${failed} statements failed without a fault; ${sums.length} sums were read`);
   expect(failed).toBeLessThan(100);
   expect(new Set(sums)).toEqual(new Set([0]));
   expect(await rowsOf(reader, 'SELECT @@ob_sql_dialect')).toEqual([['duckdb']]);

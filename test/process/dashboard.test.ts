@@ -7,6 +7,7 @@ import { launchBrowser } from '../../src/lab/browser.ts';
 import { isPresent } from '../support/requirement.ts';
 import { startStubbedSite } from '../support/stubbed-site.ts';
 import { isWritable, startTwoSites, tenant } from '../support/two-sites.ts';
+import { settled } from '../support/settled.ts';
 
 describe.runIf(isPresent('the dashboard test', ['chromium']))('the dashboard', () => {
   let sites, browser, page, loginUrl;
@@ -120,6 +121,7 @@ describe.runIf(isPresent('the dashboard test', ['chromium']))('the dashboard', (
     await changeRole('Switchover');
     expect([await isWritable(sites.a), await isWritable(sites.b)]).toEqual([false, true]);
     expect(await probes()).toEqual([503, 200, 200, 503]);
+    await settled(sites.a, sites.b);
     await page.keyboard.press('Escape');
     await shows(/orders\s*Primary/);
     await page.locator('summary', { hasText: 'Switchover' }).click();

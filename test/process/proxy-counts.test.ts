@@ -20,7 +20,7 @@ import { isPresent } from '../support/requirement.ts';
 import { shareOf } from '../support/shards.ts';
 import { anotherLeader, othersThan } from '../support/test-cluster.ts';
 import { credentials, password, tenant } from '../support/two-sites.ts';
-import { until } from '../support/wait.ts';
+import { settled } from '../support/settled.ts';
 
 const rounds = shareOf(20);
 /** An even number, so that the cluster is the primary afterwards. */
@@ -119,14 +119,7 @@ async function restart(server: LocalSite): Promise<void> {
     readFileSync(server.configFile, 'utf8').replace(/(leaseMs"?: ?)\d+/, `$1${palf.leaseMs}`),
   );
   await server.start();
-  // Until sys has a leader again, the restarted server does not know the tenant.
-  const show = () => rome.call('tenant-show', { name: tenant });
-  const { endLsn } = (await until(`${tenant} can be shown`, show)).log;
-  await until(
-    `${server.name} has caught up`,
-    async () => (await rome.replicasOf(tenant)).get(server),
-    replica => replica !== undefined && !replica.isImpaired && replica.endLsn >= endLsn,
-  );
+  await settled(rome);
 }
 
 describe.skipIf(!isPresent('clients of the proxy', ['sysbench']))(

@@ -14,6 +14,7 @@ import { obstandby, runProgram } from '../support/command.ts';
 import { isPresent } from '../support/requirement.ts';
 import { rowOf } from '../support/test-proxy.ts';
 import { credentials, password, query, startTwoSites, type TwoSites, tenant } from '../support/two-sites.ts';
+import { keepOutput } from '../support/process-logs.ts';
 
 vi.setConfig({ testTimeout: 240_000, hookTimeout: 240_000 });
 
@@ -41,7 +42,8 @@ const fileOptions = (name: string) => [
 async function startProxy(name: string, settings = ''): Promise<void> {
   appendFileSync(path(`${name}.yaml`), settings);
   const words = ['bin/obstandby.js', 'proxy', 'run', '--config', path(`${name}.yaml`), '--json'];
-  const child = spawn(process.execPath, words, { stdio: ['ignore', 'pipe', 'ignore'] });
+  const child = spawn(process.execPath, words, { stdio: ['ignore', 'pipe', 'pipe'] });
+  keepOutput(name, child.stderr);
   proxies[name] = { child, exit: once(child, 'exit') };
   const { sqlAddress } = JSON.parse((await once(createInterface(child.stdout), 'line'))[0]);
   proxies[name].port = Number(sqlAddress.split(':')[1]);

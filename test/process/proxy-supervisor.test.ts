@@ -9,6 +9,7 @@ import { createConnection } from 'mysql2/promise';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { runProgram } from '../support/command.ts';
 import { credentials, query, startTwoSites, type TwoSites, tenant } from '../support/two-sites.ts';
+import { keepOutput } from '../support/process-logs.ts';
 
 let sites: TwoSites;
 let file: string;
@@ -17,6 +18,7 @@ let authToken: string;
 
 async function startProxy() {
   const child = spawn(process.execPath, ['bin/obstandby.js', 'proxy', 'run', '--config', file, '--json']);
+  keepOutput('proxy', child.stderr);
   const log = [];
   createInterface(child.stderr).on('line', line =>
     log.push(line.startsWith('{') ? JSON.parse(line) : { line }),

@@ -8,6 +8,7 @@ import { LocalCluster } from '../../src/lab/local-cluster.ts';
 import { mustSucceed, sitePassword, untilFollowing } from '../../src/lab/paired-sites.ts';
 import { obstandby } from '../support/command.ts';
 import { until } from '../support/wait.ts';
+import { settled } from '../support/settled.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'obstandby-site-clusters-'));
 let cluster, other;
@@ -44,6 +45,7 @@ test('the pairing outlasts the server that led the root service', async () => {
   await until('a new tenant', () => create(cluster, 'shop-2'));
   await untilFollowing(other.servers[0], 2);
   await cluster.start();
+  await settled(cluster, other);
 });
 
 test('a scheduled drill runs for every standby', async () => {

@@ -3,6 +3,7 @@ import { test } from 'vitest';
 import { expectNothingLost, withCluster } from '../support/test-cluster.ts';
 import { tenant } from '../support/two-sites.ts';
 import { deadlineMs } from '../support/wait.ts';
+import { settled } from '../support/settled.ts';
 
 const kills = Number(process.env['OBSTANDBY_TEST_CLUSTER_KILLS'] ?? 2);
 
@@ -17,6 +18,7 @@ test('leaders killed one after the other under load are replaced, and nothing is
       await ledger.nextAcknowledgement(deadlineMs);
       gapsMs.push(ledger.gapSince(killedAtMs)?.gapMs ?? Number.NaN);
       await leader.start();
+      await settled(cluster);
     }
     const sorted = gapsMs.toSorted((one, other) => one - other);
     console.log(

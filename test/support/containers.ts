@@ -8,6 +8,7 @@ import { once } from 'node:events';
 import { mkdirSync, readFileSync, symlinkSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { endProcess, program } from '../../src/lab/local-process.ts';
+import { keepOutput } from './process-logs.ts';
 
 const instructions = readFileSync(new URL('../../deploy/Dockerfile', import.meta.url), 'utf8')
   .replaceAll('\\\n', '')
@@ -68,6 +69,7 @@ export class Containers {
       },
     });
     this.#children.push(child);
+    keepOutput(host, child.stderr);
     let output = '';
     for (const stream of [child.stdout, child.stderr]) stream.on('data', bytes => (output += bytes));
     const ended = once(child, 'close').then(([code]) => ({ code, output }));

@@ -3,7 +3,7 @@
  * what they were told. Everything is in a temporary directory and ends with the test, whatever happens.
  */
 import { createHash } from 'node:crypto';
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import Database from 'better-sqlite3';
@@ -20,8 +20,6 @@ import { credentials, password, retryMs, tenant, timeoutOf } from './two-sites.t
 import { deadlineMs, until } from './wait.ts';
 
 const probeTimeoutMs = 5000;
-const shownLines = 25;
-const shownColumns = 400;
 const writers = 6;
 const registerClients = 6;
 
@@ -75,9 +73,6 @@ export async function withCluster(
     registers.start(registerClients);
     await ledger.nextAcknowledgement(deadlineMs);
     await work({ cluster, relays, ledger, registers, arbitrated });
-  } catch (error) {
-    for (const server of cluster.servers) console.log(lastLinesOf(server));
-    throw error;
   } finally {
     relays.heal();
     // Writers first would wait for answers of servers that may hang.
@@ -88,12 +83,6 @@ export async function withCluster(
     await endAll();
     rmSync(directory, { recursive: true, force: true });
   }
-}
-
-/** What a server said last, for whoever reads why a test failed. */
-function lastLinesOf({ name, directory }: LocalSite): string {
-  const lines = readFileSync(join(directory, 'server.log'), 'utf8').trimEnd().split('\n');
-  return [`--- ${name}`, ...lines.slice(-shownLines).map(line => line.slice(0, shownColumns))].join('\n');
 }
 
 /**
