@@ -34,8 +34,9 @@ spec:
   replicas: 3
   # No server is ready before all three have been bootstrapped.
   podManagementPolicy: Parallel
-  # Time for a restarted server to catch up before the next one stops.
-  minReadySeconds: 30
+  # A rolling update ignores the disruption budget, and would stop a second server while one is down. Use restart.sh.
+  updateStrategy:
+    type: OnDelete
   selector:
     matchLabels:
       app.kubernetes.io/name: obstandby
@@ -119,10 +120,12 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
+          # Ready means that this server's replicas vote and have caught up, so that another server may stop.
           readinessProbe:
-            httpGet: { path: /ready, port: http }
-            periodSeconds: 5
-            timeoutSeconds: 5
+            httpGet: { path: /caught-up, port: http }
+            periodSeconds: 10
+            timeoutSeconds: 10
+            failureThreshold: 1
           # No CPU limit: a throttled server misses its leases.
           resources:
             requests: { cpu: "1", memory: 1Gi }
@@ -134,7 +137,8 @@ spec:
             - { name: tmp, mountPath: /tmp }
       volumes:
         - name: secrets
-          secret: { secretName: obstandby }
+          # 288 is mode 0440. YAML versions disagree about octal numbers.
+          secret: { secretName: obstandby, defaultMode: 288 }
         - name: run
           emptyDir: { medium: Memory }
         - name: tmp

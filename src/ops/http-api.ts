@@ -149,7 +149,7 @@ export class HttpApi {
       const what = `there is no ${request.method} ${request.url.slice(0, 200)}`;
       this.#refuse(reply, new ObError('OBS_API_BAD_REQUEST', { what }), 404);
     });
-    addProbes(this.#app, () => this.#backend);
+    addProbes(this.#app, () => this.#backend, this.#options.clock);
     addConfigServerRoutes(this.#app, this.#access, () => this.#backend.configServer);
     addTransferRoutes(this.#app, this.#access, () => this.#backend.transfers);
     addDashboardRoutes(this.#app, this.#access, () => {

@@ -1,9 +1,15 @@
 /**
- * Probes for supervisors and load balancers. They need no token and look only at this server, so they respond while the rest of the
- * cluster does not. An unknown tenant gets the same 503 as any other that is not served here.
+ * Probes for supervisors and load balancers. They need no token. All but `/caught-up` look only at this server, so they
+ * respond while the rest of the cluster does not. An unknown tenant gets the same 503 as any other that is not served here.
  */
 import type { FastifyInstance } from 'fastify';
+import type { ServerOperations } from '../api/operations.ts';
+import type { Clock } from '../platform/clock.ts';
 import type { TenantRegistry } from '../replica/tenant-registry.ts';
+import { replicasBehind } from './caught-up.ts';
+
+/** Anyone may call a probe, so a survey of the cluster serves all callers until this long after its end. */
+const surveyKeepMs = 1_000;
 
 /** `primary`: accepts writes now. `replica`: serves reads only, as a follower or a standby. */
 export type ServingRole = 'primary' | 'replica';
@@ -11,13 +17,14 @@ export type ServingRole = 'primary' | 'replica';
 export interface ProbeBackend {
   /** WAITING: not part of a cluster yet. STARTING: in a cluster, and opening its replicas. */
   readonly state: 'SERVING' | 'WAITING' | 'STARTING';
+  readonly operations: Pick<ServerOperations, 'cluster'>;
   /** how many tenants here did not open */
   readonly tenantsNotOpen: () => number;
   /** null if the tenant is not served here; absent until the server is serving */
   readonly servingRole?: (tenant: string) => ServingRole | null;
 }
 
-export function addProbes(app: FastifyInstance, backend: () => ProbeBackend): void {
+export function addProbes(app: FastifyInstance, backend: () => ProbeBackend, clock: Clock): void {
   app.get('/health', () => {
     const { state, tenantsNotOpen } = backend();
     return { ok: true, state, tenantsNotOpen: tenantsNotOpen() };
@@ -26,6 +33,20 @@ export function addProbes(app: FastifyInstance, backend: () => ProbeBackend): vo
     const { state } = backend();
     const ok = state === 'SERVING';
     return reply.code(ok ? 200 : 503).send({ ok, state });
+  });
+  let survey: Promise<number | null> = Promise.resolve(null);
+  let staleAt = Number.NEGATIVE_INFINITY;
+  app.get('/caught-up', async (_request, reply) => {
+    const { state, operations } = backend();
+    if (state === 'SERVING' && clock.now() >= staleAt) {
+      staleAt = Number.POSITIVE_INFINITY;
+      survey = operations
+        .cluster()
+        .then(cluster => (cluster.problem === null ? replicasBehind(cluster) : null))
+        .finally(() => (staleAt = clock.now() + surveyKeepMs));
+    }
+    const behind = await survey;
+    return reply.code(behind === 0 ? 200 : 503).send({ ok: behind === 0, state, replicasBehind: behind });
   });
   for (const role of ['primary', 'replica'] as const)
     app.route<{ Params: { name: string } }>({

@@ -134,6 +134,7 @@ test.runIf(has('kustomize'))(
     );
     const { metadata, spec: pod } = set.spec.template;
     expect(service.metadata.name).toBe(set.spec.serviceName);
+    expect(set.spec.updateStrategy).toEqual({ type: 'OnDelete' });
     expect(service.spec.selector).toEqual(metadata.labels);
     expect(budget.spec).toEqual({ maxUnavailable: 1, selector: { matchLabels: metadata.labels } });
 
@@ -160,7 +161,9 @@ test.runIf(has('kustomize'))(
     };
     const secret = await succeeds(run(names[0], server, ['obstandby', 'cluster', 'secret', '--tls']));
     for (const [name, text] of Object.entries({ 'cluster-secret': secret, 'sys-password': 'sys-secret' }))
-      writeFileSync(join(containers.volume('secrets'), name), text, { mode: 0o644 });
+      writeFileSync(join(containers.volume('secrets'), name), text, {
+        mode: pod.volumes.find(each => each.secret).secret.defaultMode,
+      });
 
     for (const name of names)
       for (const each of pod.initContainers) await succeeds(run(name, each, each.command));
@@ -182,5 +185,7 @@ test.runIf(has('kustomize'))(
     const api = connectTarget({ data: join(containers.volume(`${names[0]}-data`), 'data') });
     const { tenants } = await api.call('cluster-status', {});
     expect(tenants[0].replicas).toHaveLength(3);
+    const { output } = await run(names[0], server, ['obstandby', 'doctor']).ended;
+    expect(output).toContain('the secrets are private');
   },
 );
