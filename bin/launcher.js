@@ -9,14 +9,19 @@ import { constants } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
-const requiredMajor = 24;
+/** The first release with `tls.setDefaultCACertificates`. */
+const [requiredMajor, requiredMinor] = [24, 5];
+const required = `${requiredMajor}.${requiredMinor}`;
 const usageExitCode = 2;
 
 /** @type {readonly NodeJS.Signals[]} */
 export const forwardedSignals = ['SIGHUP', 'SIGINT', 'SIGQUIT', 'SIGTERM', 'SIGUSR2'];
 
 /** @param {string} version */
-export const isSupported = version => Number.parseInt(version, 10) >= requiredMajor;
+export function isSupported(version) {
+  const [major = 0, minor = 0] = version.split('.').map(Number);
+  return major > requiredMajor || (major === requiredMajor && minor >= requiredMinor);
+}
 
 /**
  * Reports why the command cannot start.
@@ -53,8 +58,8 @@ export function relaunch(parameters) {
 /** @param {string} reason */
 function refuseOldNode(reason) {
   refuse(
-    `obstandby needs Node ${requiredMajor} or newer; this is ${process.version}, and ${reason}.`,
-    `Put Node ${requiredMajor} first in PATH. On Linux with glibc (x64 or arm64), you can instead reinstall obstandby with ` +
+    `obstandby needs Node ${required} or newer; this is ${process.version}, and ${reason}.`,
+    `Put such a Node first in PATH. On Linux with glibc (x64 or arm64), you can instead reinstall obstandby with ` +
       '--include=optional. In a checkout, run "npm ci".',
   );
 }

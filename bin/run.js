@@ -10,6 +10,16 @@ import { refuse } from './launcher.js';
 // The pool reads this when it is first used, which is later than here.
 process.env['UV_THREADPOOL_SIZE'] ??= '16';
 
+const incompleteExitCode = 4;
+
+// A reader such as `head` may leave early. The command still finishes its work and returns its own exit code.
+for (const stream of [process.stdout, process.stderr])
+  stream.on('error', (/** @type {NodeJS.ErrnoException} */ error) => {
+    if (error.code === 'EPIPE' || stream === process.stderr) return;
+    console.error(`Cannot write the output: ${error.message}`);
+    process.once('exit', code => (process.exitCode = code || incompleteExitCode));
+  });
+
 const main = ['../src/cli/main.ts', '../dist/cli/main.js']
   .map(path => new URL(path, import.meta.url))
   .find(url => existsSync(url));

@@ -1,11 +1,16 @@
 # One image for a server, a proxy, an arbiter or an observer. In the root of a checkout:
 #   docker build -f deploy/Dockerfile -t obstandby .
+# For columnstore replicas, add --build-arg DUCKDB=true.
 FROM node:24-bookworm-slim AS build
 WORKDIR /opt/obstandby
 COPY package.json package-lock.json ./
 RUN npm ci --ignore-scripts --no-audit --no-fund
 COPY . .
-RUN npm run build && npm prune --omit=dev --omit=optional --ignore-scripts --no-audit --no-fund && rm -r src
+ARG DUCKDB=false
+RUN npm run build && mkdir kept \
+  && if [ "$DUCKDB" = true ]; then cp -r node_modules/@duckdb node_modules/detect-libc kept; fi \
+  && npm prune --omit=dev --omit=optional --ignore-scripts --no-audit --no-fund \
+  && cp -r kept/. node_modules && rm -r src kept
 
 FROM node:24-bookworm-slim
 COPY --from=build /opt/obstandby /opt/obstandby

@@ -17,6 +17,8 @@ const bars = '▁▂▃▄▅▆▇█';
 export async function watchStatus(connect: () => ApiClient, output: Output): Promise<never> {
   const isScreen = process.stdout.isTTY && !output.json;
   const clear = (): boolean => isScreen && process.stdout.write('\u001b[H\u001b[2J');
+  // The reader of a pipe has left.
+  process.stdout.once('error', () => process.exit());
   let intervalMs: number | null = null;
   for (;;) {
     // Old figures must not stay on the screen as if they were current.

@@ -131,6 +131,9 @@ export const nodeDisk: Disk = {
 const durableFlags = constants.O_RDWR | constants.O_DSYNC;
 const smallReadBytes = 131_072;
 
+/** On macOS, O_DSYNC leaves the bytes in the drive's cache. Node's `fdatasync` flushes that with F_FULLFSYNC. */
+export const needsFlushAfterWrite = (): boolean => process.platform === 'darwin';
+
 /** The system's error code of a failed file operation, or undefined. */
 export const codeOf = (error: unknown): string | undefined =>
   error instanceof Error && 'code' in error && typeof error.code === 'string' ? error.code : undefined;
@@ -171,7 +174,10 @@ class NodeFile implements DiskFile {
   }
 
   writeDurable(position: number, parts: readonly Uint8Array[]): Promise<void> {
-    return writeAll(this.#durable, position, parts);
+    const written = writeAll(this.#durable, position, parts);
+    return needsFlushAfterWrite()
+      ? written.then(() => done(callback => fs.fdatasync(this.#durable, callback)))
+      : written;
   }
 
   async write(position: number, bytes: Uint8Array): Promise<void> {

@@ -183,7 +183,7 @@ function lockDirectory(path: string): DirectoryLock {
   try {
     lock = takeLock(join(path, 'server.lock'));
   } catch (error) {
-    throw unwritable(path, error);
+    throw error instanceof ObError ? error : unwritable(path, error);
   }
   if (lock === null) throw new ObError('OBS_SERVER_DIRECTORY_LOCKED', { path, pid: pidOf(path) });
   return lock;

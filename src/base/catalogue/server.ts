@@ -6,6 +6,10 @@ export const serverErrors = {
     message: 'cannot listen for {door} on {address}: {why}',
     hint: 'Configure another address or port, or stop the process that is using it.',
   },
+  OBS_SERVER_PLATFORM: {
+    message: 'obstandby cannot run on this system ({platform}): {why}',
+    hint: 'Use x64 or arm64 Linux with glibc 2.34 or later (Debian 12, Ubuntu 22.04, RHEL 9), or build the image of deploy/Dockerfile.',
+  },
   OBS_SERVER_STARTING: {
     kind: 'unavailable',
     message: 'the server is starting',

@@ -51,6 +51,7 @@ export function addAdopt(program: CliCommand): void {
         throw usageError(
           `${folder} is not a folder; for one file, use obstandby tenant create --from-sqlite`,
         );
+      (await import('../../server/platform-check.ts')).requireSupportedPlatform();
       const { filesBelow } = await import('../../server/sqlite-folder.ts');
       const { adoptAll } = await import('../adoption.ts');
       const files = filesBelow(folder, options.prefix ?? '', options.exclude ?? []);

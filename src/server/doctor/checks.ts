@@ -16,7 +16,7 @@ import { addressText, parseAddress } from '../../base/address.ts';
 import { isObError } from '../../base/errors.ts';
 import { readClusterSecret } from '../../cluster/cluster-secret.ts';
 import { nodeClock } from '../../platform/clock.ts';
-import { codeOf, nodeDisk } from '../../platform/disk.ts';
+import { codeOf, needsFlushAfterWrite, nodeDisk } from '../../platform/disk.ts';
 import { nodeRandom } from '../../platform/random.ts';
 import { readCertificates } from '../certificates.ts';
 import type { ServerConfig } from '../config/schema.ts';
@@ -168,6 +168,7 @@ async function probeFsync(directory: string): Promise<FsyncProbe> {
     while (times.length < probeWritesMax && totalMs < probeMs) {
       const started = nodeClock.now();
       await file.write(block, 0, block.length, times.length * block.length);
+      if (needsFlushAfterWrite()) await file.datasync();
       const ms = nodeClock.now() - started;
       times.push(ms);
       totalMs += ms;

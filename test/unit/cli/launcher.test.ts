@@ -9,7 +9,8 @@ import { text } from 'node:stream/consumers';
 import { beforeEach, expect, onTestFinished, test } from 'vitest';
 
 const platformPackage = `node-${process.platform}-${process.arch}`;
-const pretendNode20 = `data:text/javascript,Object.defineProperty(process.versions, 'node', { value: '20.0.0' })`;
+const pretendNode = (version: string) =>
+  `data:text/javascript,Object.defineProperty(process.versions, 'node', { value: '${version}' })`;
 const probe = `
   const [mode, ...parameters] = process.argv.slice(2);
   if (mode === 'exit') process.exitCode = Number(parameters[0]);
@@ -38,13 +39,13 @@ function write(path: string, content: string): void {
   writeFileSync(join(root, path), content);
 }
 
-function bundle(name = platformPackage, version = '24.0.0', binary: string | null = process.execPath): void {
+function bundle(name = platformPackage, version = '24.5.0', binary: string | null = process.execPath): void {
   write(`node_modules/${name}/package.json`, JSON.stringify({ version, bin: { node: 'node' } }));
   if (binary !== null) symlinkSync(binary, join(root, 'node_modules', name, 'node'));
 }
 
-function launch(parameters: string[], { old = true, entry = 'obstandby.js' } = {}) {
-  const flags = old ? ['--import', pretendNode20] : [];
+function launch(parameters: string[], { old = '20.0.0', entry = 'obstandby.js' } = {}) {
+  const flags = old ? ['--import', pretendNode(old)] : [];
   const launcher = spawn(process.execPath, [...flags, join(root, 'bin', entry), ...parameters], { env: {} });
   onTestFinished(() => void launcher.kill('SIGKILL'));
   const lines = createInterface({ input: launcher.stdout })[Symbol.asyncIterator]();
@@ -110,15 +111,15 @@ test('a launcher that is killed leaves no child', async () => {
 
 test.each([
   ['is not installed', () => {}, 'no bundled Node is installed'],
-  ['lacks its binary because no install script ran', () => bundle('node', '24.0.0', null), 'no bundled Node'],
+  ['lacks its binary because no install script ran', () => bundle('node', '24.5.0', null), 'no bundled Node'],
   ['is too old', () => bundle(platformPackage, '22.0.0'), 'no bundled Node is installed'],
-  ['is not executable', () => bundle(platformPackage, '24.0.0', join(root, 'package.json')), 'EACCES'],
+  ['is not executable', () => bundle(platformPackage, '24.5.0', join(root, 'package.json')), 'EACCES'],
 ])('an old Node says what to do when the bundled Node %s', async (_, prepare, reason) => {
   prepare();
   const { errors, ended } = launch(['exit', '0']);
   expect(await ended).toBe(2);
   expect(await errors).toMatch(
-    /^obstandby needs Node 24 or newer; this is v.*\n {2}→ Put Node 24 first in PATH/,
+    /^obstandby needs Node 24\.5 or newer; this is v.*\n {2}→ Put such a Node first in PATH/,
   );
   expect(await errors).toContain(reason);
 });
@@ -133,4 +134,25 @@ test('a package without code says how to get it', async () => {
   const { errors, ended } = launch([], { old: false });
   expect(await ended).toBe(2);
   expect(await errors).toContain('npm pack');
+});
+
+test.each([
+  ['24.4.1', true],
+  ['24.5.0', false],
+  ['25.0.0', false],
+])('Node %s needs the bundled Node: %s', async (version, isRelaunched) => {
+  bundle();
+  const { launcher, line } = launch(['exit', '0'], { old: version });
+  expect((await line()).pid !== launcher.pid).toBe(isRelaunched);
+});
+
+test('a command whose reader has left ends quietly, with its own exit code', async () => {
+  write(
+    'dist/cli/main.js',
+    "process.stdin.on('data', text => process.stdout.write(text)); process.exitCode = 4;",
+  );
+  const { launcher, errors, ended } = launch([], { old: false });
+  await once(launcher.stdout.destroy(), 'close');
+  launcher.stdin.end('unread');
+  expect([await ended, await errors]).toEqual([4, '']);
 });
