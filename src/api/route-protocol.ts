@@ -14,12 +14,14 @@ export const linksPerTenantMax = 16;
 
 const text = z.string().min(1).max(300);
 const count = z.int().min(0);
+const urls = z.array(z.url({ protocol: /^https?$/ }).max(300)).max(128);
 
 const siteSchema: z.ZodType<SiteRecord> = z.object({
   id: text,
   clusterName: text,
   revision: z.tuple([count, count]),
-  configServers: z.array(z.url({ protocol: /^https?$/ }).max(300)).max(128),
+  configServers: urls,
+  signed: z.object({ urls, key: text, signature: text }).optional(),
   servers: z
     .array(
       z.object({ id: text, sqlAddress: text.nullable(), zone: text, region: text, stopped: z.boolean() }),

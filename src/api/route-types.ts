@@ -20,6 +20,10 @@ export interface SiteRecord {
   readonly revision: readonly [number, number];
   /** base URLs */
   readonly configServers: readonly string[];
+  /** The same URLs with the site's signature and public key. Absent before release 0.4.0. */
+  readonly signed?:
+    | { readonly urls: readonly string[]; readonly key: string; readonly signature: string }
+    | undefined;
   readonly servers: readonly RouteServer[];
   /** the servers that host the sys tenant; `address` is their cluster address */
   readonly rootService: readonly {

@@ -1,8 +1,9 @@
 /** Builds one route table from what a watcher knows of its configured sites. Pure. */
-import { isNewerRoute } from '../api/route-core.ts';
+import { isNewerRoute, isNewerSite } from '../api/route-core.ts';
 import type { RouteChanges, RouteLink } from '../api/route-protocol.ts';
 import type { RouteTable, SiteRecord, TenantRoute } from '../api/route-types.ts';
 import { addressText, isLocalHost, isWildcardHost, parseAddress } from '../base/address.ts';
+import { isSignedBy } from '../platform/signed-urls.ts';
 
 const hostOf = (url: URL): string => url.hostname.replace(/^\[|\]$/g, '');
 
@@ -26,6 +27,17 @@ export function seenFrom(configuredUrl: string, site: SiteRecord): SiteRecord {
       return { ...server, sqlAddress: addressText({ host, port: address.port }) };
     }),
   };
+}
+
+/** Returns a record that another site has passed on, if it proves that the `known` site has new config servers. */
+export function movedSite(known: SiteRecord | null, heard: SiteRecord): SiteRecord | null {
+  const { id, revision, signed } = heard;
+  if (known?.signed === undefined || signed === undefined || id !== known.id) return null;
+  const { key, urls } = known.signed;
+  const isNew = isNewerSite(heard, known) && signed.urls.some(url => !urls.includes(url));
+  return isNew && isSignedBy(key, revision, signed)
+    ? { ...known, revision, configServers: signed.urls, signed: { ...signed, key } }
+    : null;
 }
 
 /** Keeps the route of an unchanged link the same object. */

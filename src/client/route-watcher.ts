@@ -18,7 +18,7 @@ import { type Clock, sleep, type Timer } from '../platform/clock.ts';
 import type { Logger } from '../platform/logger.ts';
 import { type CachedSite, readRouteCache, writeRouteCache } from './route-cache.ts';
 import { askConfigServer } from './route-request.ts';
-import { routeTableOf, seenFrom } from './route-table-core.ts';
+import { movedSite, routeTableOf, seenFrom } from './route-table-core.ts';
 
 /** How long a config server holds a request, and how much longer the watcher waits for the response. */
 const waitMs = 5_000;
@@ -72,6 +72,8 @@ function newLatch(): Latch {
 
 interface Site extends WatchedSite {
   routes: SiteRoutes;
+  /** Where other sites say that it is now, until it reports that revision itself. */
+  moved?: SiteRecord | undefined;
   /** resolves when a config server has sent everything, or all have failed */
   readonly settled: Latch;
 }
@@ -200,6 +202,7 @@ export class RouteWatcher implements RouteSource {
     };
     this.#tablePause = pauseMs === 0 ? null : this.#options.clock.after(pauseMs, resume);
     for (const listener of this.#listeners) listener(this.#table);
+    for (const { links } of known) this.#noteMoves(links);
     const targets = this.#targets(known);
     for (const [key, { ended }] of this.#watches) {
       if (targets.has(key)) continue;
@@ -218,11 +221,27 @@ export class RouteWatcher implements RouteSource {
     this.#saving ??= this.#save(this.#options.cacheFile);
   }
 
+  /** Returns true if the links show that a configured site has moved. */
+  #noteMoves(links: readonly RouteLink[]): boolean {
+    let hasMoved = false;
+    for (const site of this.#sites) {
+      const own = site.routes.site;
+      if (site.moved && (own?.id !== site.moved.id || !isNewerSite(site.moved, own))) site.moved = undefined;
+      for (const link of links) {
+        const moved = movedSite(site.moved ?? own, link.site);
+        if (moved === null) continue;
+        site.moved = seenFrom(site.urls[0] ?? '', moved);
+        hasMoved = true;
+      }
+    }
+    return hasMoved;
+  }
+
   /** What to watch. A watch starts over when its key changes. */
   #targets(known: readonly RouteChanges[]): Map<string, Target> {
     const targets = new Map<string, Target>();
     for (const [index, site] of this.#sites.entries())
-      for (const url of [...site.urls, ...(site.routes.site?.configServers ?? [])])
+      for (const url of [...site.urls, ...((site.moved ?? site.routes.site)?.configServers ?? [])])
         targets.set(`${index} ${url}`, { site, url, links: null });
     const direct = new Set(known.map(({ catalog }) => catalog?.site.id));
     for (const [index, site] of this.#sites.entries()) {
@@ -260,7 +279,8 @@ export class RouteWatcher implements RouteSource {
       const { version } = routes;
       if (links !== null) followLinks(routes, watch, response);
       watch.cursor = links !== null || this.#receive(site, response) ? response.cursor : null;
-      if (site.routes !== routes || routes.version !== version) this.#changed();
+      if (this.#noteMoves(response.links) || site.routes !== routes || routes.version !== version)
+        this.#changed();
       const pauseMs = response.more ? 0 : Math.floor((tickets?.length ?? 0) * requestMsPerTicket);
       if (pauseMs > 0 && !ended.signal.aborted) await this.#pause(pauseMs);
     }

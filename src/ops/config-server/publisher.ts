@@ -9,6 +9,7 @@ import { type NodeId, sysTenantId } from '../../base/scalars.ts';
 import type { TenantEntry, Topology } from '../../cluster/topology.ts';
 import { type TenantChanges, tenantChanges } from '../../cluster/topology-copy.ts';
 import type { Clock, Timer } from '../../platform/clock.ts';
+import { signUrls } from '../../platform/signed-urls.ts';
 import {
   changeSampleMs,
   changeSampleTenants,
@@ -33,6 +34,8 @@ export interface PublisherOptions {
   readonly clusterName: string;
   /** the scheme of this server's HTTP listener, which is assumed for the other servers too */
   readonly scheme: 'http' | 'https';
+  /** The cluster's secret key. */
+  readonly key: Uint8Array;
   readonly feed: RouteFeed;
   readonly clock: Clock;
   readonly topology: () => Topology | null;
@@ -129,7 +132,8 @@ export class RoutePublisher {
       (status === 'DROPPING' ? removed : added).push(tenantId);
     for (const id of added) this.#listed.add(id);
     for (const id of removed) this.#listed.delete(id);
-    const site = siteRecordOf(topology, clusterName, scheme);
+    const record = siteRecordOf(topology, clusterName, scheme);
+    const site = { ...record, signed: signUrls(this.#options.key, record.revision, record.configServers) };
     if (!feed.merge({ catalogDelta: { site, added, removed, count: this.#listed.size } }))
       feed.merge({ catalog: { site, tenantIds: [...this.#listed] } });
   }

@@ -7,11 +7,12 @@ import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
 import { beforeEach, expect, onTestFinished, test } from 'vitest';
 import { ObError } from '../../../src/base/errors.ts';
-import { routeTableOf, seenFrom } from '../../../src/client/route-table-core.ts';
+import { movedSite, routeTableOf, seenFrom } from '../../../src/client/route-table-core.ts';
 import { RouteWatcher } from '../../../src/client/route-watcher.ts';
 import { RouteFeed } from '../../../src/ops/config-server/route-feed.ts';
 import { nodeClock } from '../../../src/platform/clock.ts';
 import { silentLogger } from '../../../src/platform/logger.ts';
+import { signUrls } from '../../../src/platform/signed-urls.ts';
 import { catalog, link, route, site } from '../../support/route-records.ts';
 
 let cacheFile: string;
@@ -85,6 +86,38 @@ test('a change arrives from any config server, and a stale one cannot undo it', 
   stale.feed.merge({ catalog: catalog('a', [1002], 2), tenants: [route('a', { epoch: 2, term: 9 })] });
   await expect.poll(() => watcher.table().sites[0].revision).toEqual([1, 2]);
   expect(epochs(watcher)).toEqual(['a3']);
+});
+
+const signedSite = (url: string, term: number, secret = 'a') =>
+  site('a', {
+    revision: [term, 1],
+    configServers: [url],
+    signed: signUrls(Buffer.from(secret), [term, 1], [url]),
+  });
+
+test.each(['configured', 'linked'])('a site that has moved is found through a %s one', async kind => {
+  const [old, moved, b] = [await configServer('a'), await configServer('a'), await configServer('b')];
+  const toB = link(1002, route('b'), { site: site('b', { configServers: [b.url] }) });
+  old.feed.merge({ catalog: { site: signedSite(old.url, 2), tenantIds: [1002] }, links: [toB] });
+  const watcher = await watch(kind === 'linked' ? [[old.url]] : [[old.url], [b.url]]);
+  const record = signedSite(moved.url, 3);
+  moved.feed.merge({ catalog: { site: record, tenantIds: [1002] }, tenants: [route('a', { epoch: 7 })] });
+  b.feed.merge({ links: [link(1002, route('a'), { site: record })] });
+  await expect.poll(() => epochs(watcher)).toContain('a7');
+});
+
+test('only the site itself can name its new config servers', () => {
+  const [known, moved] = [signedSite('http://old', 2), signedSite('http://new', 3)];
+  const urls = ['http://other'];
+  expect(movedSite(known, { ...moved, configServers: urls })?.configServers).toEqual(['http://new']);
+  const refused = [
+    signedSite('http://new', 3, 'another key'),
+    signedSite('http://new', 1),
+    { ...signedSite('http://new', 1), revision: [3, 1] },
+    { ...moved, signed: { ...moved.signed, urls } },
+    { ...moved, signed: undefined },
+  ];
+  expect(refused.filter(heard => movedSite(known, heard) !== null)).toEqual([]);
 });
 
 test('a large table is complete at startup, and the cache has all of it', async () => {
