@@ -173,6 +173,8 @@ role:
   drainMs: 5000
   # How long a switchover waits for the standby to catch up. (100 … 3600000; reloadable)
   catchUpMs: 30000
+  # How long an interrupted switchover waits for a command, once both sites respond, before it finishes or rolls back by itself. A promotion that failed after its decision is retried as often. 0 turns both off. (0 … 600000)
+  recoverMs: 5000
   # How long a failover tries to reach the primary. (50 … 60000; reloadable)
   probeMs: 2000
 # Minimum level of the log records written to standard error as JSON lines. (debug | info | warn | error | silent; reloadable)

@@ -40,6 +40,7 @@ export interface TenantSettings {
   readonly archiveLagTargetMs: number;
   readonly drainMs: number;
   readonly catchUpMs: number;
+  readonly recoverMs: number;
   readonly probeMs: number;
   readonly restartFencing: 'strict' | 'off';
 }

@@ -57,7 +57,13 @@ type Command =
   | { readonly kind: 'set-recovery-until'; readonly until: Scn | 'cancel' }
   | { readonly kind: 'protection'; readonly change: ProtectionChange }
   /** Stores the group that a standby was told of. Without `told`, only reads the row, which the root service has changed. */
-  | { readonly kind: 'membership'; readonly told?: GroupDefinition | null; readonly restoredScn?: Scn }
+  | {
+      readonly kind: 'membership';
+      readonly told?: GroupDefinition | null;
+      readonly restoredScn?: Scn;
+      /** No command drives the group's switchover any more. */
+      readonly isGroupIdle?: true;
+    }
   | { readonly kind: 'leave-restore' };
 
 /** These are not role changes, so they may run during one. */

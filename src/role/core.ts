@@ -28,6 +28,7 @@ import {
   type RoleEffect,
   type RoleSettings,
 } from './procedure.ts';
+import { Recovery } from './recovery.ts';
 import { confirmEpoch, noWaiver, unconfirmed, type Waiver } from './restart-check.ts';
 import { type FailoverOverride, fenceOf, holdsWrites, isUnfinished, type RoleRow } from './row.ts';
 import { roleSteps, type StepId, type StepReport } from './steps.ts';
@@ -88,6 +89,8 @@ interface Entrant {
 
 /** The lane's name while a restarted site finishes an opening whose decision was durable. */
 const ownOpening = 'own opening';
+/** The lane's name while the site ends a role change that no command drives any more. */
+const ownRecovery = 'own recovery';
 
 export class RoleCore {
   #row: RoleRow;
@@ -124,6 +127,7 @@ export class RoleCore {
   /** The operation that `#stepStarts` belongs to. */
   #steppedOperation = '';
   readonly #context: RoleContext;
+  readonly #recovery: Recovery;
 
   /** `row` is the stored row at start; until `boot` has been stepped nothing is served. */
   constructor(options: { readonly row: RoleRow; readonly settings: RoleSettings; readonly now: WallMicros }) {
@@ -155,6 +159,7 @@ export class RoleCore {
         return this.#now;
       },
     };
+    this.#recovery = new Recovery(this.#context);
   }
 
   /** Takes one input; the outputs are to be carried out in order. Throws only on a broken invariant. */
@@ -230,6 +235,8 @@ export class RoleCore {
 
   /** A command that repeats an interrupted failover waits for the next round of the restart check, which it relaxes. */
   #command(token: number, command: RoleCommand): void {
+    if (command.group !== undefined)
+      this.#recovery.isGroupIdle = command.kind === 'membership' && command.isGroupIdle === true;
     if (isSetting(command)) {
       this.#start(command.kind, runCommand(this.#context, command), token);
       return;
@@ -300,11 +307,13 @@ export class RoleCore {
   /**
    * Runs one role change at a time. A repeated request joins the running one, and a different one is refused. Requests
    * wait for a restarted site's own work (its restart check, or a promotion that it finishes), unless that work is
-   * blocked on an unresponsive site.
+   * blocked on an unresponsive site. Commands also wait for a recovery. Remote requests do not, because two sites
+   * could then wait for each other.
    */
   #enterLane(entrant: Entrant): void {
     const { name, token, procedure } = entrant;
-    if (this.#isSettling && name !== ownOpening) {
+    const awaitsRecovery = this.#lane?.name === ownRecovery && entrant.command !== undefined;
+    if (awaitsRecovery || (this.#isSettling && name !== ownOpening)) {
       if (this.#queue.length < roleProceduresMax) this.#queue.push(entrant);
       else this.#refuseLane(entrant);
     } else if (this.#lane === null) {
@@ -534,6 +543,7 @@ export class RoleCore {
       this.#startErrand('fence-archive', this.#fenceArchive());
     if (this.#booting) return;
     if (isUnconfirmed(row) && this.#lane === null) this.#startErrand('confirm-failover', this.#confirm());
+    if (this.#lane === null && this.#recovery.isNeeded()) this.#startErrand('recover', this.#recover());
     this.#isSearchDeferred = this.#context.settings.awaitsSource === true;
     if (this.#isSearchDeferred) return;
     // The search runs at every new epoch, and at every start because an address may have changed.
@@ -566,6 +576,12 @@ export class RoleCore {
     if (!isUnconfirmed(this.#row) || this.#lane !== null) return;
     const procedure = runCommand(this.#context, { kind: 'resume' });
     this.#enterLane({ name: 'automatic failover', token: 0, procedure });
+  }
+
+  *#recover(): Procedure<undefined> {
+    const procedure = yield* this.#recovery.plan();
+    if (procedure !== null && this.#lane === null)
+      this.#enterLane({ name: ownRecovery, token: 0, procedure });
   }
 
   *#search(): Procedure<undefined> {

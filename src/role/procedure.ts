@@ -62,6 +62,8 @@ export interface RoleSettings {
   readonly drainMs: number;
   readonly catchUpMs: number;
   readonly fenceRetryMs: number;
+  /** How long an interrupted role change waits for a command before the site ends it. 0 or absent: for ever. */
+  readonly recoverMs?: number;
   readonly restartFencing: 'strict' | 'off';
   /** The source may be dormant, and background requests should not wake it. `source-awake` follows when this ends. */
   readonly awaitsSource?: boolean;

@@ -273,6 +273,8 @@ export interface RoleRow {
   readonly operation: RoleOperation | null;
   readonly step: StepId | null;
   readonly sealed: SealRecord | null;
+  /** The last seal that another site requested, and that site's address. Older rows lack this field. */
+  readonly sealRequest?: { readonly operationId: string; readonly address: string | null };
   readonly opening: OpeningRecord | null;
   /** The latest epochs of this log, oldest first: those opened here and those seen in the followed log. */
   readonly openings: readonly EpochStart[];

@@ -94,7 +94,11 @@ export function* beginSeal(context: RoleContext, order: SealOrder): Procedure<Ro
         throw new ObError('OBS_ROLE_NOT_PRIMARY', { tenant: row.tenant, role: row.role });
       }
     },
-    build: row => ({ ...row, switchoverStatus: 'PREPARE SWITCHING TO STANDBY' }),
+    build: row => ({
+      ...row,
+      switchoverStatus: 'PREPARE SWITCHING TO STANDBY',
+      ...(order.target && { sealRequest: { operationId: order.operationId, address: order.target.address } }),
+    }),
   });
 }
 

@@ -26,6 +26,8 @@ import { deadlineMs } from '../support/wait.ts';
 vi.setConfig({ maxConcurrency: 2 });
 
 const writers = 4;
+/** The command of a case, not the sites themselves, chooses how the switchover ends. */
+const manual = { role: { recoverMs: 0 } };
 
 const resume = (site: LocalSite): Promise<unknown> => site.api.call('resume', { name: tenant });
 
@@ -33,7 +35,7 @@ interface Case {
   readonly site: 'site-a' | 'site-b';
   readonly step: StepId;
   /** the first command after the restart */
-  readonly end: 'switchover' | 'resume' | 'rollback';
+  readonly end: 'switchover' | 'resume' | 'rollback' | 'no command';
 }
 
 const cases: Case[] = [
@@ -43,6 +45,7 @@ const cases: Case[] = [
   // Whichever step the primary dies at, the standby stands at T1: the two commands that go on from there take turns.
   { ...one, end: one.site === 'site-a' && index % 2 === 1 ? ('resume' as const) : ('switchover' as const) },
   { ...one, end: 'rollback' as const },
+  ...(['S5', 'O4', 'O8'].includes(one.step) ? [{ ...one, end: 'no command' as const }] : []),
 ]);
 
 test('no row stands at the steps that are not killed at: they are checks, or part of the change that begins or decides', () => {
@@ -62,7 +65,8 @@ test('no row stands at the steps that are not killed at: they are checks, or par
 test.concurrent.each(inShards('switchover', cases))(
   'switchover with $site killed at step $step, then $end',
   async ({ site, step, end }) => {
-    await withTwoSites({ environmentOf: name => (name === site ? killVariables(step) : {}) }, async sites => {
+    const environmentOf = (name: string): NodeJS.ProcessEnv => (name === site ? killVariables(step) : {});
+    await withTwoSites({ settings: end === 'no command' ? {} : manual, environmentOf }, async sites => {
       const { a, b, ledger } = sites;
       const victim = site === 'site-a' ? a : b;
       ledger.start(writers);
@@ -71,6 +75,7 @@ test.concurrent.each(inShards('switchover', cases))(
       await restart(victim);
       await expectNoTwoPrimaries(sites);
 
+      if (end === 'no command') return expectOnePrimary(sites, b, a);
       if (end === 'switchover') {
         await switchover(b);
       } else if (end === 'resume') {
@@ -93,7 +98,7 @@ test.concurrent.each(inShards('undo', stepsToKillAt('undo')))(
   'a rollback killed at step %s of the standby is continued by the same command',
   async step => {
     await withTwoSites(
-      { environmentOf: name => (name === 'site-b' ? killVariables('O4') : {}) },
+      { settings: manual, environmentOf: name => (name === 'site-b' ? killVariables('O4') : {}) },
       async sites => {
         const { a, b, ledger } = sites;
         ledger.start(writers);
@@ -117,7 +122,7 @@ test.concurrent.each(inShards('reopen', stepsToKillAt('reopen')))(
   'a rollback killed at step %s of the primary that opens again is continued by the same command',
   async step => {
     await withTwoSites(
-      { environmentOf: name => killVariables(name === 'site-b' ? 'O4' : step) },
+      { settings: manual, environmentOf: name => killVariables(name === 'site-b' ? 'O4' : step) },
       async sites => {
         const { a, b, ledger } = sites;
         ledger.start(writers);

@@ -71,6 +71,7 @@ test('rollback --all undoes a switchover that a crash interrupted', async () => 
   await obstandby(other.servers[0], 'switchover', '--all', '--parallel', '1');
   await Promise.all(other.servers.map(server => server.kill()));
   for (const server of other.servers) server.setEnvironment('OBSTANDBY_KILL_AT', null);
+  for (const server of other.servers) server.setEnvironment('OBSTANDBY_ROLE_RECOVER_MS', '0');
   await other.start();
   // The tenant that was written last goes first.
   await until(

@@ -11,6 +11,7 @@ import { type Mutant, tryMutant } from './mutation.ts';
 import { observerMutants } from './observer/mutants.ts';
 import { overloadMutants } from './overload/mutants.ts';
 import { quietMutants } from './quiet/mutants.ts';
+import { stallMutants } from './role/stall-mutants.ts';
 import type { SwarmName } from './simulators.ts';
 import { logMutants } from './sites/mutants.ts';
 import { tenantGroupMutants } from './tenant-groups/mutants.ts';
@@ -25,6 +26,7 @@ export const allMutants = [
   ...inSwarm('overload', overloadMutants),
   ...inSwarm('sites', logMutants),
   ...inSwarm('quiet', quietMutants),
+  ...inSwarm('stalls', stallMutants),
   ...inSwarm('observer', observerMutants),
   ...inSwarm('tenant-groups', tenantGroupMutants),
   ...inSwarm('idle-archives', idleArchiveMutants),

@@ -16,6 +16,7 @@
  * (`clusters/world.ts`), and `planned`: their clean stops and switchovers (`clusters/planned.ts`).
  * `quiet` is the standbys of idle tenants (`quiet/world.ts`), and `idle-archives`
  * their archives (`idle-archives/world.ts`). `crowded` is the group on servers with many other streams (`group/crowd.ts`).
+ * `stalls` is a switchover that must end without another command (`role/stalls.ts`).
  * `observer` is automatic failover between two sites (`observer/world.ts`).
  * `overload` is hundreds of real streams on processors that take time (`overload/world.ts`).
  *

@@ -42,6 +42,7 @@ export const simulators = {
   },
   switchovers: roleChanges(false),
   failovers: roleChanges(true),
+  stalls: async (seed, { trace } = {}) => (await import('./role/stalls.ts')).runStalls(seed, trace),
   overrides: async (seed, { trace } = {}) =>
     (await import('./role/override-run.ts')).runOverrides({ seed, trace }),
   protection: async (seed, { trace } = {}) =>

@@ -52,7 +52,8 @@ async function changeRole<Name extends OperationName>(
     const tenant = input.name;
     const undo = canRollBack === true ? `To undo it: obstandby rollback ${tenant}. ` : '';
     const why = `${error.code}: ${error.message}`;
-    const advice = error.hint;
+    const unaided = ' By default it also finishes or rolls back by itself once both sites respond.';
+    const advice = `${error.hint}${operation === 'switchover' ? unaided : ''}`;
     throw new ObError('OBS_CLI_ROLE_CHANGE_STOPPED', { tenant, step: stoppedAt, why, undo, advice }, error);
   }
 }

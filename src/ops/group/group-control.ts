@@ -1,6 +1,6 @@
 /**
  * The operations on tenant groups, and the driver of `role/group/role-change.ts`. Runs while this server leads the root service,
- * and first completes the decisions that an earlier leader stored.
+ * and ends the role changes that a failed command or an earlier leader left behind.
  */
 import type { GroupOperations, GroupOutcome, GroupRoleChange } from '../../api/group-types.ts';
 import type { InternalCalls, ServerOperations } from '../../api/operations.ts';
@@ -21,6 +21,7 @@ import {
   withoutGroup,
 } from '../../role/group/membership.ts';
 import {
+  abandonSwitchover,
   changeGroup,
   completeDecision,
   type GroupEffect,
@@ -29,12 +30,13 @@ import {
   isDecided,
 } from '../../role/group/role-change.ts';
 import { isPrimaryAtRest } from '../../role/protection/record.ts';
+import { isUndecidedSwitchover } from '../../role/recovery.ts';
 import { holdsWrites, type RoleRow } from '../../role/row.ts';
 import { stepReport } from '../../role/steps.ts';
 import type { GroupTable } from '../../sys/group-table.ts';
 import { Loop } from '../failover/loop.ts';
 import { certificateOf, groupInfo } from './group-info.ts';
-import { recoveryPauseMs, standbyPollMs, standbyWaitMs, storeAttemptsMax } from './limits.ts';
+import { recoveryIdleMs, recoveryPauseMs, standbyPollMs, standbyWaitMs, storeAttemptsMax } from './limits.ts';
 
 export interface GroupControlOptions {
   readonly table: Pick<GroupTable, 'rows' | 'tenant' | 'store'>;
@@ -66,6 +68,7 @@ const refused = (what: string, group: string, why: string, next: string): ObErro
 export class GroupControl {
   readonly #options: GroupControlOptions;
   readonly #recovery: Loop;
+  readonly #running = new Set<GroupOrder>();
   /** Two creations of one name may have no row in common, so the transaction would not notice the other. */
   readonly #creations = new SerialQueue();
 
@@ -98,11 +101,13 @@ export class GroupControl {
     const { name, kind, planOnly } = request;
     if (planOnly && (kind === 'resume' || kind === 'rollback'))
       throw refused(`plan the ${kind} of`, name, 'it has no plan', `see obstandby group show ${name}`);
-    const procedure = changeGroup({ ...request, operationId: random.uuid() });
+    const order = { ...request, operationId: random.uuid() };
+    this.#running.add(order);
     // A decision may be stored although the transaction, or a member, reported an error.
-    const result = await this.#run(name, procedure, progress, request.silent).finally(() =>
-      this.#recovery.wake(),
-    );
+    const result = await this.#run(name, changeGroup(order), progress, request.silent).finally(() => {
+      this.#running.delete(order);
+      this.#recovery.wake();
+    });
     const rows = !planOnly && (kind === 'failover' || kind === 'resume') ? await table.rows(name) : [];
     const certificate = certificateOf(rows.filter(({ opening }) => opening?.kind === 'activate'));
     const members = result.members.map(({ error, ...rest }) => ({
@@ -128,14 +133,23 @@ export class GroupControl {
 
   async #recover(): Promise<number | null> {
     try {
-      const decided = (await this.#options.table.rows(null)).filter(isDecided);
-      const names = new Set(decided.flatMap(({ group }) => group?.name ?? []));
-      await Promise.all([...names].map(name => this.#run(name, completeDecision(name), silent)));
-      return names.size === 0 ? null : recoveryPauseMs;
+      const all = await this.#options.table.rows(null);
+      const unfinished = all.filter(row => isDecided(row) || isUndecidedSwitchover(row));
+      const groups = Map.groupBy(unfinished, ({ group }) => group?.name ?? '');
+      await Promise.all([...groups].map(([name, rows]) => this.#recoverGroup(name, rows)));
+      if (groups.size > 0) return recoveryPauseMs;
+      // A standby may still begin the switchover of a command that has already given up on it.
+      return all.every(holdsWrites) ? null : recoveryIdleMs;
     } catch (error) {
       if (!isSurvivable(error)) throw error;
       return recoveryPauseMs;
     }
+  }
+
+  async #recoverGroup(name: string, rows: readonly RoleRow[]): Promise<void> {
+    if (rows.some(isDecided)) await this.#run(name, completeDecision(name), silent);
+    else if (![...this.#running].some(order => order.name === name))
+      await this.#run(name, abandonSwitchover(name, rows), silent);
   }
 
   async #run<T>(

@@ -5,7 +5,7 @@
  * Must never resume the command for a tenant whose epoch has changed since: that would be an unrequested role change.
  */
 import type { ServerOperations } from '../../api/operations.ts';
-import type { BatchReport, RoleChangeOutcome, SiteRoleChange } from '../../api/site-types.ts';
+import type { BatchReport, RoleChangeOutcome, SiteInfo, SiteRoleChange } from '../../api/site-types.ts';
 import { type ActionResult, runBatch, selectTenants, whyNotFollowing } from '../../api/tenant-batch.ts';
 import type { Progress, SilentSite, StepReport, TenantInfo } from '../../api/tenant-types.ts';
 import { isObError, ObError } from '../../base/errors.ts';
@@ -44,8 +44,19 @@ export class RoleBatch {
     this.#roles = options.operations;
   }
 
-  get isRunning(): boolean {
-    return this.#running !== null;
+  /** What is left of an interrupted command. A tenant's switchover may have ended by itself since. */
+  async interrupted(): Promise<SiteInfo['interrupted']> {
+    const { store, operations } = this.#options;
+    const { journal } = store.state;
+    if (journal === null || this.#running !== null) return null;
+    const { kind } = journal.request;
+    if (kind !== 'switchover') return { kind, tenants: journal.tenants.length };
+    const [all, stored] = await Promise.all([operations.tenants(), store.roles()]);
+    const epochs = new Map(all.map(info => [info.name, (stored.get(info.tenantId) ?? info).roleEpoch]));
+    const left = journal.tenants.filter(({ name, epoch }) => epoch === 0 || epochs.get(name) === epoch);
+    if (left.length > 0) return { kind, tenants: left.length };
+    await store.update(state => (state.journal?.startTime === journal.startTime ? { journal: null } : {}));
+    return null;
   }
 
   /** Throws OBS_SITE_BUSY, OBS_SITE_NO_MATCH. */
@@ -138,9 +149,11 @@ export class RoleBatch {
     }
     // The tenant may have had no leader when the site was listed.
     const now = owed === null ? info : await operations.tenant(info.name);
-    return owed === null || now.roleEpoch !== entry?.epoch
-      ? skipped('nothing to do')
-      : this.#promote(now, owed);
+    if (owed !== null && now.roleEpoch === entry?.epoch) return this.#promote(now, owed);
+    const isOvertaken = entry !== undefined && now.role === 'STANDBY';
+    return skipped(
+      isOvertaken ? 'still a standby: its primary has reopened or changed since' : 'nothing to do',
+    );
   }
 
   /** An override states what the operator knew at the time. The primary may be back at any moment, so it is always probed. */

@@ -118,7 +118,7 @@ export class SiteControl extends Invitations implements SiteOperations {
 
   async site(): Promise<SiteInfo> {
     const autoFailover = await this.#options.ports.autoFailover?.().info();
-    const { pairings, defaultArchive, journal } = this.#options.store.state;
+    const { pairings, defaultArchive } = this.#options.store.state;
     return {
       pairings: pairings.map(({ site, from, pattern, archive }) => ({
         site,
@@ -129,10 +129,7 @@ export class SiteControl extends Invitations implements SiteOperations {
       defaultArchive: withoutKeys(defaultArchive),
       pending: this.#reconciler.pending,
       findings: this.#reconciler.findings,
-      interrupted:
-        journal === null || this.#batch.isRunning
-          ? null
-          : { kind: journal.request.kind, tenants: journal.tenants.length },
+      interrupted: await this.#batch.interrupted(),
       ...(autoFailover && { autoFailover }),
     };
   }

@@ -238,6 +238,7 @@ const roleSettings = (host: TenantHost, replica: TenantReplica, pull: StandbyPul
     return host.settings.catchUpMs;
   },
   fenceRetryMs: 1000,
+  recoverMs: host.settings.recoverMs,
   /** A leader that served a moment ago had passed the restart check. */
   get restartFencing() {
     return replica.wasServedRecently ? 'off' : host.settings.restartFencing;

@@ -13,6 +13,7 @@ import type { CommandResult, RoleCommand } from '../commands.ts';
 import type { Outcome } from '../core.ts';
 import { groupRoundsMax } from '../limits.ts';
 import type { AutomaticOrder } from '../observer/eligibility.ts';
+import { isUndecidedSwitchover } from '../recovery.ts';
 import { type FailoverOverride, holdsWrites, ownOpenings, type RoleRow } from '../row.ts';
 import type { OperationKind, StepReport } from '../steps.ts';
 import type { RowChange } from '../transition.ts';
@@ -96,6 +97,11 @@ export function* changeGroup(order: GroupOrder): GroupProcedure<GroupResult> {
 export function* completeDecision(name: string): GroupProcedure<GroupResult> {
   const rows = (yield { kind: 'load' }) as readonly RoleRow[];
   return resultOf(yield* send(name, rows.filter(isDecided), () => ({ kind: 'complete' })));
+}
+
+/** Lets the members of an undecided switchover roll back by themselves. No command of the group may be running. */
+export function* abandonSwitchover(name: string, rows: readonly RoleRow[]): GroupProcedure<void> {
+  yield* send(name, rows.filter(isUndecidedSwitchover), () => ({ kind: 'membership', isGroupIdle: true }));
 }
 
 function* loadMembers({ name, kind }: GroupOrder): GroupProcedure<readonly RoleRow[]> {

@@ -27,6 +27,7 @@ export const reloadableSettings = ({ log, role }: ServerConfig) => ({
   logDiskBytesMax: log.diskBytesMax,
   drainMs: role.drainMs,
   catchUpMs: role.catchUpMs,
+  recoverMs: role.recoverMs,
   probeMs: role.probeMs,
 });
 

@@ -315,6 +315,13 @@ export const configSchema = z.strictObject({
         'How long a switchover waits for the standby to catch up.',
         true,
       ),
+      recoverMs: whole(
+        0,
+        600_000,
+        5000,
+        'How long an interrupted switchover waits for a command, once both sites respond, before it finishes ' +
+          'or rolls back by itself. A promotion that failed after its decision is retried as often. 0 turns both off.',
+      ),
       probeMs: whole(50, 60_000, 2000, 'How long a failover tries to reach the primary.', true),
     },
     'Role changes.',

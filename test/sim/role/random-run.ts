@@ -62,6 +62,7 @@ export function runRandom(run: RandomRun): string {
     sites: 3,
     transport: pick(['network', 'network', 'both', 'archive', 'one archive']),
     random,
+    recovers: run.seed % 5 === 2,
     check: each => {
       trace?.(each);
       checkAll(each);

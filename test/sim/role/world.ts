@@ -42,6 +42,8 @@ export interface WorldOptions {
   /** 0 ≤ x < 1; without it the oldest effect is always next */
   readonly random?: () => number;
   readonly mutant?: Mutant;
+  /** The sites end interrupted role changes by themselves. */
+  readonly recovers?: boolean;
   readonly check?: (world: World) => void;
 }
 
@@ -123,6 +125,7 @@ export class World {
           drainMs: 10,
           catchUpMs: 10,
           fenceRetryMs: 5_000,
+          recoverMs: options.recovers === true ? 5_000 : 0,
           restartFencing: 'strict',
         },
         mode: index === 0 ? 'APPEND' : 'RAW_WRITE',

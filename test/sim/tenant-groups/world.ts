@@ -45,6 +45,7 @@ export interface GroupWorldOptions {
   readonly members: number;
   readonly transport: Transport;
   readonly random: () => number;
+  readonly recovers?: boolean;
 }
 
 const noLeader = () => ({
@@ -71,7 +72,7 @@ export class GroupWorld {
   #waiting: { commit: Commit; copy: ModelSite; leader: Leader; scn: number; since: number }[] = [];
   #sequence = 0;
 
-  constructor({ members, transport, random }: GroupWorldOptions) {
+  constructor({ members, transport, random, recovers }: GroupWorldOptions) {
     this.#random = random;
     const serversOf = (site: string): Server[] =>
       [0, closedScnMarginMs * 1_000].map((skew, index) => ({
@@ -87,7 +88,7 @@ export class GroupWorld {
     this.#group = { name: 'shop', members: identities };
     this.members = identities.map(
       ({ name: tenant, incarnation }) =>
-        new World({ sites: 2, transport, random, tenant: { tenant, incarnation } }),
+        new World({ sites: 2, transport, random, recovers, tenant: { tenant, incarnation } }),
     );
     for (const copy of this.members.flatMap(({ sites }) => sites)) {
       copy.row = {
@@ -125,7 +126,7 @@ export class GroupWorld {
   /** The next leader of the root service completes what is decided. */
   crashRoot(site: string): void {
     this.runs = this.runs.filter(run => run.site !== site);
-    this.#begin(site, completeDecision('shop'));
+    this.begin(site, completeDecision('shop'));
   }
 
   crash(site: string): void {
@@ -205,7 +206,7 @@ export class GroupWorld {
       ...more,
     };
     for (const world of this.members) world.wake();
-    return this.#begin(site, changeGroup(order));
+    return this.begin(site, changeGroup(order));
   }
 
   /** The transaction in the sys tenant. */
@@ -225,7 +226,7 @@ export class GroupWorld {
     return this.copiesAt(site).find(({ row }) => row.tenant === tenant);
   }
 
-  #begin(site: string, procedure: Generator): Run {
+  begin(site: string, procedure: Generator): Run {
     const run = { site, procedure, next: procedure.next(), calls: null };
     this.runs.push(run);
     return run;

@@ -36,7 +36,7 @@ function site(names, isSilent = false) {
   const batch = new RoleBatch({ store, operations, isSourceSilent, clock });
   const run = async (kind, more = {}) =>
     (await batch.run(siteInputs.roleChange.parse({ kind, ...more }), () => {})).map(({ state }) => state);
-  return { tenants, operations, errors, promote, store, isSourceSilent, clock, run };
+  return { tenants, operations, errors, promote, store, isSourceSilent, clock, run, batch };
 }
 
 const interruption = new ObError('OBS_CLUSTER_OUTCOME_UNKNOWN');
@@ -65,6 +65,17 @@ test.for([
   clock.wall = () => minutes * 60e6;
   await run('resume');
   expect(promote).toHaveBeenLastCalledWith('a', expect.objectContaining({ ...expected, force: false }));
+});
+
+test('a tenant whose switchover ended by itself no longer counts as interrupted', async () => {
+  const { tenants, errors, store, run, batch } = site(['a', 'b']);
+  errors.set('a', interruption).set('b', interruption);
+  await run('switchover');
+  tenants.set('a', { ...tenants.get('a'), role: 'PRIMARY', roleEpoch: 2 });
+  expect(await batch.interrupted()).toEqual({ kind: 'switchover', tenants: 1 });
+  tenants.set('b', { ...tenants.get('b'), roleEpoch: 2 });
+  expect(await batch.interrupted()).toBeNull();
+  expect(store.state.journal).toBeNull();
 });
 
 test('resume names a standby whose epoch was unknown to the command, and does not promote it', async () => {
