@@ -64,6 +64,8 @@ export const topologySchema = z.object({
   clusterId: z.string(),
   /** The server that leads the root service. */
   root: nodeShape,
+  /** The site came straight from release 0.2.0 or earlier, which bound a whole DOUBLE as an integer. */
+  bindsIntegers: z.literal(true).optional(),
   arbitration: arbitrationSettingsSchema.default(noArbitration as z.output<typeof arbitrationSettingsSchema>),
   servers: z.array(serverEntrySchema),
   /** The tenants are ordered by id. */

@@ -24,6 +24,7 @@ import type { TenantAccess, TenantDirectory } from '../sql/directory.ts';
 import { verifierFor } from '../sql/users.ts';
 import type { PeerDirectory } from '../standby/network/peer-tenant.ts';
 import { remoteSysEngine } from '../sys/remote-engine.ts';
+import { inheritedRule } from './inherited-binding.ts';
 import type { TenantComponents } from './wiring/tenants.ts';
 
 type Parts = Pick<
@@ -50,6 +51,10 @@ export function sqlDirectory(parts: Parts): TenantDirectory {
         return replica.engine;
       },
       admit: () => replica.admit(),
+      inheritedWholeDoubles() {
+        const { topology } = parts.control.node;
+        return topology === null ? null : inheritedRule(topology);
+      },
       lacksLease: () => lacksLease(host, replica),
       status: () => replicaStatus(host, replica, more.writable(), epoch()),
       entryScn: () => (replica.hasEngine ? replica.engine.state().readableScn : 0),

@@ -370,7 +370,10 @@ export class ConnectionCommands {
       const from = this.#session.settings.clientCharacterSet;
       const values =
         from === undefined ? decoded.values : convertParameters(decoded.values, decoded.types, from);
-      parameters = withDoubles(values, decoded.types);
+      const { state } = this.#session.parts;
+      if (state.wholeDoubles === null && values.some(Number.isInteger))
+        await this.#session.awaitWholeDoubles(statement.source);
+      parameters = state.wholeDoubles === 'integer' ? values : withDoubles(values, decoded.types);
     } finally {
       this.#prepared.dropLongData(statement);
     }

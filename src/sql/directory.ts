@@ -8,6 +8,7 @@ import type { TenantId } from '../base/scalars.ts';
 import type { ReplicaReport } from '../mysql/proxy-frames.ts';
 import type { TenantEngine } from '../tenant/engine.ts';
 import type { RowsAnswer } from './plan.ts';
+import type { WholeDoubles } from './whole-doubles.ts';
 
 export interface TenantAccess {
   readonly id: TenantId;
@@ -22,6 +23,8 @@ export interface TenantAccess {
   writable(): boolean;
   /** The site has no lease for automatic failover, so a write would be committed but not acknowledged. */
   lacksLease?(): boolean;
+  /** The rule of a tenant that has not stored one. It is null until a server that starts has heard from the root service. */
+  inheritedWholeDoubles?(): WholeDoubles | null;
   /**
    * A statement that must see the newest may run here: undefined at once, or when this replica has opened. Rejects with
    * who leads.

@@ -3,13 +3,16 @@
  *
  * A DOUBLE without a fraction stays a REAL in the SQLite dialect. MySQL writes that value as `1` where SQLite writes `1.0`, and
  * JavaScript drivers send every number as a DOUBLE. So the MySQL dialect keeps the REAL only where it cannot become text: in a
- * result column, and in a column without a type.
+ * result column, and in a column without a type. A tenant may bind integers instead: see `whole-doubles.ts`.
  */
 import type { Cell } from '../base/cell.ts';
 import { ObError } from '../base/errors.ts';
+import { admitPollMs, admitWaitMs } from '../base/limits.ts';
 import { sqliteTokens, tokenName } from '../base/sqlite-script.ts';
+import { type Clock, sleep } from '../platform/clock.ts';
 import type { Parameter } from '../tenant/engine.ts';
 import type { DialectContext, EnginePlan, PlanParameter } from './plan.ts';
+import type { SessionState } from './session-state.ts';
 
 /** `doubles` lists the positions that the client sent as FLOAT or DOUBLE. */
 export type ClientParameters = readonly Cell[] & { readonly doubles?: ReadonlySet<number> };
@@ -44,6 +47,26 @@ export function bindTyped(
     const isDouble = typeof value === 'number' && source.kind === 'client' && doubles.has(source.index);
     return isDouble && keepsReal(position) ? { real: value } : value;
   });
+}
+
+/**
+ * Waits until a server that has just started knows the tenant's rule. Only the SQLite dialect needs it to find rows. A weak read does
+ * not wait, because it must work without the root service. Throws OBS_TENANT_NOT_OPEN.
+ */
+export async function awaitWholeDoubles(state: SessionState, text: string, clock: Clock): Promise<void> {
+  if (state.settings.dialect !== 'sqlite' || state.isWeakRead(text)) return;
+  const { tenant } = state.owner;
+  await tenant.admit();
+  for (
+    const deadline = clock.now() + admitWaitMs;
+    state.wholeDoubles === null;
+    await sleep(clock, admitPollMs)
+  )
+    if (clock.now() >= deadline)
+      throw new ObError('OBS_TENANT_NOT_OPEN', {
+        tenant: tenant.name,
+        state: 'waiting for the root service',
+      });
 }
 
 const known = new WeakMap<EnginePlan, ReadonlySet<number>>();

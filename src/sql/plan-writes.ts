@@ -2,16 +2,18 @@
 import { isTransactionDefault } from './isolation.ts';
 import { dialectVariable } from './native/tenant-dialect.ts';
 import type { Plan } from './plan.ts';
+import { wholeDoublesVariable } from './whole-doubles.ts';
+
+/** Whether the tenant stores the variable's global value. */
+export const isStoredVariable = (name: string): boolean =>
+  name === dialectVariable || name === wholeDoublesVariable || isTransactionDefault(name);
 
 export function mayWrite(plan: Plan): boolean {
   switch (plan.kind) {
     case 'engine':
       return plan.class !== 'select' && plan.class !== 'show' && plan.class !== 'savepoint';
     case 'set':
-      // Only these global values are stored.
-      return plan.assignments.some(
-        ({ scope, name }) => scope === 'global' && (name === dialectVariable || isTransactionDefault(name)),
-      );
+      return plan.assignments.some(({ scope, name }) => scope === 'global' && isStoredVariable(name));
     case 'user':
       return plan.statement.kind !== 'show-grants';
     case 'admin':

@@ -1,6 +1,7 @@
 /** Applies one assignment of SET or PRAGMA to a session: its privilege, its effect on the transaction, and the tenant's stored defaults. */
 import { unreachable } from '../base/assert.ts';
 import { isObError } from '../base/errors.ts';
+import { writeInternally } from './internal-session.ts';
 import { isTransactionDefault, storeTransactionDefault } from './isolation.ts';
 import { dialectVariable, parseDialect, storeTenantDialect } from './native/tenant-dialect.ts';
 import type { Assignment } from './plan.ts';
@@ -8,6 +9,7 @@ import { mustHold } from './privileges.ts';
 import { parseTransactionDefault } from './session-settings.ts';
 import type { SessionState } from './session-state.ts';
 import type { SessionTransaction } from './session-transaction.ts';
+import { parseWholeDoubles, storeWholeDoubles, wholeDoublesVariable } from './whole-doubles.ts';
 
 export async function assign(
   assignment: Assignment,
@@ -29,6 +31,14 @@ export async function assign(
     await transaction.commitOpen();
     await tenant.admit();
     return storeTenantDialect(tenant.engine, dialect);
+  }
+  if (assignment.scope === 'global' && assignment.name === wholeDoublesVariable) {
+    const rule = parseWholeDoubles(assignment.value);
+    await transaction.commitOpen();
+    await tenant.admit();
+    await writeInternally(tenant.engine, session => storeWholeDoubles(session, rule));
+    state.storedWholeDoubles = rule;
+    return;
   }
   if (assignment.scope === 'global' && isTransactionDefault(assignment.name)) {
     const chosen = parseTransactionDefault(assignment);

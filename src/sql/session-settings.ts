@@ -18,6 +18,7 @@ import {
 import { lockWaitSecondsMax, sessionVariableBytesMax, sessionVariablesMax } from './limits.ts';
 import { dialectVariable, parseSessionDialect, type SessionDialect } from './native/tenant-dialect.ts';
 import type { Assignment } from './plan.ts';
+import { parseWholeDoubles, type WholeDoubles, wholeDoublesVariable } from './whole-doubles.ts';
 
 /** What the session must do because of an assignment. */
 type SettingChange =
@@ -55,6 +56,8 @@ export class SessionSettings {
   timeZone: string | undefined;
   autocommit = true;
   dialect: SessionDialect = 'mysql';
+  /** Undefined if the session follows its tenant. */
+  wholeDoubles: WholeDoubles | undefined;
   #readOnlyTransactions = false;
   /** of `PRAGMA query_only`, which also applies inside an open transaction */
   queryOnly = false;
@@ -249,6 +252,9 @@ export class SessionSettings {
       }
       case dialectVariable:
         this.dialect = parseSessionDialect(value);
+        return { kind: 'none' };
+      case wholeDoublesVariable:
+        this.wholeDoubles = parseWholeDoubles(value);
         return { kind: 'none' };
       case 'foreign_key_checks':
         return { kind: 'foreign-keys', on: switchValue(name, value) };

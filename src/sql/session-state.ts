@@ -20,6 +20,7 @@ import type { SessionHost } from './session-host.ts';
 import { SessionSettings } from './session-settings.ts';
 import type { PlannedSchema } from '../tenant/engine.ts';
 import { type TableShapes, tableKey, tableShapesOf } from './table-shapes.ts';
+import { type WholeDoubles, wholeDoublesVariable } from './whole-doubles.ts';
 
 export interface SessionOwner {
   readonly tenant: TenantAccess;
@@ -76,6 +77,8 @@ export class SessionState implements DialectContext {
   /** counts changes of the warnings and the database names */
   version = 0;
   #warnings: readonly Warning[] = [];
+  /** As it was at login, or as this session has stored it since. */
+  storedWholeDoubles: WholeDoubles | undefined;
 
   constructor(
     owner: SessionOwner,
@@ -150,7 +153,25 @@ export class SessionState implements DialectContext {
     return this.#warnings.length;
   }
 
+  /** Judges by the text, for callers that have no plan yet. */
+  isWeakRead(text: string): boolean {
+    const isWeak =
+      this.settings.weakReads || this.owner.purpose === 'replica' || /read_consistency/i.test(text);
+    return isWeak && /^\s*(\/\*\+[^*]*\*\/\s*)?select\b/i.test(text);
+  }
+
+  /** Null if the tenant's rule is not known yet. */
+  get wholeDoubles(): WholeDoubles | null | undefined {
+    return this.settings.wholeDoubles ?? this.#tenantWholeDoubles;
+  }
+
+  get #tenantWholeDoubles(): WholeDoubles | null | undefined {
+    return this.storedWholeDoubles ?? this.owner.tenant.inheritedWholeDoubles?.();
+  }
+
   variable(name: string): Cell | undefined {
+    if (name === wholeDoublesVariable) return this.wholeDoubles;
+    if (name === `global.${wholeDoublesVariable}`) return this.#tenantWholeDoubles;
     if (name === 'sqlite.total_changes') return this.totalChanges;
     if (name === 'pragma.busy_timeout') return this.settings.lockWaitMs ?? this.#limits.lockWaitMs;
     const msMax = this.#limits.statementMsMax;

@@ -33,7 +33,13 @@ import type {
   SchemaQuery,
   SessionRow,
 } from './plan.ts';
-import { bind, bindTyped, type ClientParameters, unconvertedPositions } from './plan-parameters.ts';
+import {
+  awaitWholeDoubles,
+  bind,
+  bindTyped,
+  type ClientParameters,
+  unconvertedPositions,
+} from './plan-parameters.ts';
 import { commitsFirst, mayWrite } from './plan-writes.ts';
 import { type PreparedStatement, PreparedStatements } from './prepared-statements.ts';
 import { mustHold, privilegeOf } from './privileges.ts';
@@ -164,6 +170,10 @@ export class Session {
     const reading = readTransactionDefaults(this.owner.tenant.engine);
     [this.settings.tenantDefaults] = await Promise.all([reading, this.translator.useTenantDialect()]);
     this.settings.useTenantDefaults();
+  }
+
+  awaitWholeDoubles({ text }: StatementText): Promise<void> {
+    return awaitWholeDoubles(this.#state, text, this.#host.clock);
   }
 
   /** Runs one statement. Throws `ObError`; the error is then the session's only warning. */

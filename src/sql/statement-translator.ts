@@ -18,6 +18,7 @@ import { tableKey } from './table-shapes.ts';
 import { decodePlans } from './translation/messages.ts';
 import type { TranslationThreads } from './translation/translation-threads.ts';
 import { withUtf8Bytes } from './utf16-text.ts';
+import { readWholeDoubles } from './whole-doubles.ts';
 
 /** A statement's text as it came: see `textIsBytes` of the dialect's context. */
 export interface StatementText {
@@ -115,11 +116,7 @@ export class StatementTranslator {
         if (plan?.kind !== 'tables') return plans;
         // A replica about to lead may not have the newest schema yet; one that follows says what it has.
         // A weak read waits for no leader.
-        const isWeak =
-          this.#state.settings.weakReads ||
-          this.#state.owner.purpose === 'replica' ||
-          /read_consistency/i.test(source.text);
-        if (!isWeak || !/^\s*select\b/i.test(source.text))
+        if (!this.#state.isWeakRead(source.text))
           await this.#state.owner.tenant.admit()?.catch(() => undefined);
         if (plan.names.length === 0) {
           const { storedName, collation } = await readDatabaseInfo(this.#state.owner.tenant.engine);
@@ -170,7 +167,9 @@ export class StatementTranslator {
   /** Call at login. The dialect is a session variable from then on, so it moves with the session. */
   async useTenantDialect(): Promise<void> {
     if (!this.#state.sys) {
-      const tenant = await readTenantDialect(this.#state.owner.tenant.engine);
+      const { engine } = this.#state.owner.tenant;
+      const [tenant, wholeDoubles] = await Promise.all([readTenantDialect(engine), readWholeDoubles(engine)]);
+      this.#state.storedWholeDoubles = wholeDoubles;
       this.#tenant = tenant;
       this.#state.tenantCollation = tenant.collation;
     }

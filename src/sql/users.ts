@@ -21,6 +21,7 @@ import {
   usersMax,
 } from './limits.ts';
 import { holds, type PrivilegeSet, parsePrivileges, privilegesText } from './privileges.ts';
+import { initializeWholeDoubles } from './whole-doubles.ts';
 
 /** The checks of one password. The hashes of the empty password are empty. */
 export interface Credentials {
@@ -89,6 +90,8 @@ export async function createInitialUsers(
   await inWriteTransaction(session, async () => {
     await run(session, createTable, []);
     if ((await findUser(session, rootUser)) !== undefined) return;
+    // In the same commit, so that no copy of a new tenant can be taken for one of an earlier release.
+    await initializeWholeDoubles(session, 'real');
     await storeUser(session, {
       ...credentials,
       name: rootUser,

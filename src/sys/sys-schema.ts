@@ -77,6 +77,10 @@ export const groupsVersion = 1_001;
  * the sys tenant. Every new leader runs these statements.
  */
 export const sysAdditions: readonly string[] = [
+  // This must come first: a site that has user tenants but lacks `__obs_waiver` has never run release 0.3.0.
+  `INSERT OR IGNORE INTO __obs_parameter SELECT 0, 'binds_integers', 'true'
+    WHERE EXISTS (SELECT 1 FROM __obs_tenant WHERE name <> 'sys')
+    AND NOT EXISTS (SELECT 1 FROM sqlite_schema WHERE name = '__obs_waiver')`,
   `CREATE TABLE IF NOT EXISTS __obs_api_token (
     name TEXT PRIMARY KEY, scope TEXT NOT NULL, hash TEXT NOT NULL, create_time INTEGER NOT NULL) WITHOUT ROWID`,
   `CREATE TABLE IF NOT EXISTS __obs_history (

@@ -75,6 +75,11 @@ describe.each(releases())('release %s', release => {
     const show = (server: string) => retry(() => sites.api(server).call('tenant-show', { name: 'orders' }));
     expect(await show('single')).toMatchObject({ role: 'PRIMARY', roleEpoch: 2 });
     expect(await show('cluster-1')).toMatchObject({ role: 'STANDBY' });
+    const rule = release < '0.3.0' ? 'integer' : 'real';
+    const ruleAt = (server: string, tenant: string) =>
+      sites.query(server, `root@${tenant}`, 'SELECT @@ob_whole_doubles');
+    for (const server of allServers)
+      await retry(async () => expect(await ruleAt(server, 'orders')).toEqual([[rule]]));
     await retry(() => sites.api('cluster-1').call('switchover', { name: 'orders' }));
     expected.orders.push(await append(sites, clusterServers, 'orders', 1001));
     await expectRows(sites, allServers, 'orders', expected.orders);

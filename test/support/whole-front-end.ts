@@ -14,6 +14,7 @@ import { TenantSite } from './tenant-site.ts';
 
 export interface WholeFrontEnd extends TestFrontEnd {
   readonly site: TenantSite;
+  readonly tenant: TenantAccess;
   /** what probes are told; a test may change it */
   readonly report: ReplicaReport;
 }
@@ -54,6 +55,7 @@ export async function startWholeFrontEnd(
   return {
     ...started,
     site,
+    tenant: acme,
     report,
     async stop() {
       await started.stop();

@@ -24,7 +24,8 @@ export type ArbitrationTask = Omit<ArbitrationRecords['tasks'][number], 'tenant'
 export interface StoredParameter {
   /** 0 for a cluster-wide parameter. */
   readonly tenantId: number;
-  readonly name: ParameterName;
+  /** Only an upgrade sets `binds_integers`. */
+  readonly name: ParameterName | 'binds_integers';
   readonly value: string;
 }
 

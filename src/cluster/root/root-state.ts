@@ -359,6 +359,7 @@ export class RootState {
     return {
       clusterId,
       root: self,
+      ...(this.parameters.some(({ name }) => name === 'binds_integers') && { bindsIntegers: true }),
       arbitration: this.#arbitrationSettings(),
       servers: this.servers.map(server => {
         const leaseMs = watch.leaseMs(server.nodeId);

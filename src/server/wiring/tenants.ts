@@ -65,6 +65,7 @@ import { composeRejoin } from './rejoin.ts';
 import type { ServerConfig } from '../config/schema.ts';
 import { firstSysPassword } from '../config/server-config.ts';
 import type { DataDirectory } from '../data-directory.ts';
+import { BindingRecorder } from '../inherited-binding.ts';
 
 export interface TenantComponentsOptions {
   readonly config: ServerConfig;
@@ -100,6 +101,7 @@ export class TenantComponents {
   readonly transfers: Transfers;
   readonly tokens: ApiTokens;
   readonly events: EventLog;
+  readonly #bindings = new BindingRecorder(() => this.registry.userTenants);
   readonly #options: TenantComponentsOptions;
   /** the same key on every server of the cluster */
   readonly box: SecretBox;
@@ -404,7 +406,10 @@ export class TenantComponents {
         cluster.links.setNodes(nodesOf(servers, arbitration));
         await directory.remember(servers, sysNodes, arbitration);
       },
-      onTopology: topology => this.columnstores?.follow(topology),
+      onTopology: topology => {
+        this.columnstores?.follow(topology);
+        this.#bindings.follow(topology).catch(host.onFatal);
+      },
       version,
       leaseMs: config.palf.leaseMs,
       blockBytes: config.log.blockBytes,

@@ -273,3 +273,22 @@ test('the rows of a group change together, and keep earlier releases out until t
   expect(await isRefused()).toBe(false);
   await table.close();
 });
+
+test.each([
+  ['0.2.0', 1],
+  ['0.3.0', 0],
+])(
+  'a site that comes from release %s keeps its binding of numbers at every start',
+  async (release, count) => {
+    const { store, engine } = await openStore();
+    await withTenant(store);
+    const session = new SysSession(engine.engine);
+    if (release === '0.2.0') await session.run('DROP TABLE __obs_waiver');
+    for (let start = 0; start < 2; start++) {
+      await SysTables.open(engine.engine, new SecretBox(key, nodeRandom));
+      expect(await session.query("SELECT 1 FROM __obs_parameter WHERE name = 'binds_integers'")).toHaveLength(
+        count,
+      );
+    }
+  },
+);

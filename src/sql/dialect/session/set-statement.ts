@@ -13,7 +13,7 @@ import type { StatementText } from '../lex/statement-text.ts';
 import { TokenCursor } from '../lex/token-cursor.ts';
 import { userName } from './user-grammar.ts';
 import { VariableRoom } from './variable-room.ts';
-import { isTransactionDefault } from '../../isolation.ts';
+import { isStoredVariable } from '../../plan-writes.ts';
 import { effectiveVariables, readOnlyVariables, splitVariable, systemVariables } from './variables.ts';
 
 /**
@@ -33,9 +33,8 @@ export function planSet(
 
 /** Restoring a variable's default asks for nothing. */
 function isIgnored({ scope, name, value }: Assignment): boolean {
-  if (scope === 'user' || isTransactionDefault(name) || (scope !== 'global' && effectiveVariables.has(name)))
+  if (scope === 'user' || isStoredVariable(name) || (scope !== 'global' && effectiveVariables.has(name)))
     return false;
-  if (name === 'ob_sql_dialect') return false;
   return String(value).toLowerCase() !== String(systemVariables.get(name)).toLowerCase();
 }
 

@@ -1,0 +1,42 @@
+/**
+ * How a tenant binds a DOUBLE parameter without a fraction, which is how JavaScript drivers send an integer. Releases up to 0.2.0
+ * bound an INTEGER, and 0.3.0 a REAL. A TEXT column stores '5' for the one and '5.0' for the other, so the rule must stay with the
+ * data. It is in the hidden table `__obs_whole_doubles`; a tenant of those releases lacks it, and inherits the rule of its site.
+ */
+import type { Cell } from '../base/cell.ts';
+import { ObError } from '../base/errors.ts';
+import type { EngineSession, TenantEngine } from '../tenant/engine.ts';
+import { firstRow, withInternalSession } from './internal-session.ts';
+
+export type WholeDoubles = 'integer' | 'real';
+
+export const wholeDoublesVariable = 'ob_whole_doubles';
+
+/** Throws OBS_SQL_VARIABLE. */
+export function parseWholeDoubles(value: Cell): WholeDoubles {
+  const rule = String(value).toLowerCase();
+  if (rule === 'integer' || rule === 'real') return rule;
+  throw new ObError('OBS_SQL_VARIABLE', { name: wholeDoublesVariable, value: rule.slice(0, 64) });
+}
+
+export const readWholeDoubles = (engine: TenantEngine): Promise<WholeDoubles | undefined> =>
+  withInternalSession(engine, { weak: true }, async session => {
+    const [isStored] = await firstRow(
+      session,
+      "SELECT 1 FROM sqlite_schema WHERE name = '__obs_whole_doubles'",
+    );
+    if (isStored === undefined) return undefined;
+    const [rule] = await firstRow(session, 'SELECT rule FROM __obs_whole_doubles');
+    return rule === 'integer' ? 'integer' : 'real';
+  });
+
+/** Keeps a rule that is already stored. Must run in a write transaction of an internal session. */
+export async function initializeWholeDoubles(session: EngineSession, rule: WholeDoubles): Promise<void> {
+  await firstRow(session, `CREATE TABLE IF NOT EXISTS __obs_whole_doubles AS SELECT '${rule}' AS rule`);
+}
+
+/** Must run in a write transaction of an internal session. */
+export async function storeWholeDoubles(session: EngineSession, rule: WholeDoubles): Promise<void> {
+  await initializeWholeDoubles(session, rule);
+  await firstRow(session, 'UPDATE __obs_whole_doubles SET rule = ?', rule);
+}
