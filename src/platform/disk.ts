@@ -12,6 +12,7 @@
  */
 import * as fs from 'node:fs';
 import { constants } from 'node:fs';
+import { constants as osConstants } from 'node:os';
 import { dirname } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { descriptorRetryMs, writeFragmentsMax } from '../base/limits.ts';
@@ -134,9 +135,18 @@ const smallReadBytes = 131_072;
 /** On macOS, O_DSYNC leaves the bytes in the drive's cache. Node's `fdatasync` flushes that with F_FULLFSYNC. */
 export const needsFlushAfterWrite = (): boolean => process.platform === 'darwin';
 
+/** libuv has no names for these, so Node gives them codes such as "Unknown system error -116". */
+const unnamedCodes: ReadonlyMap<unknown, string> = new Map([
+  [-osConstants.errno.EDQUOT, 'EDQUOT'],
+  [-osConstants.errno.ESTALE, 'ESTALE'],
+]);
+
 /** The system's error code of a failed file operation, or undefined. */
-export const codeOf = (error: unknown): string | undefined =>
-  error instanceof Error && 'code' in error && typeof error.code === 'string' ? error.code : undefined;
+export function codeOf(error: unknown): string | undefined {
+  if (!(error instanceof Error)) return undefined;
+  const { code, errno } = error as NodeJS.ErrnoException;
+  return unnamedCodes.get(errno) ?? (typeof code === 'string' ? code : undefined);
+}
 
 /** Nothing was damaged, and there may be room later. */
 export const isNoRoom = (error: unknown): boolean => ['ENOSPC', 'EDQUOT'].includes(codeOf(error) ?? '');

@@ -5,7 +5,7 @@
 import { realpath } from 'node:fs/promises';
 import { basename, dirname, join, sep } from 'node:path';
 import { ObError } from '../../base/errors.ts';
-import { errnoOf } from './errno.ts';
+import { codeOf } from '../../platform/disk.ts';
 
 /** Throws OBS_ARCHIVE_IN_DATA_DIRECTORY where one lies in the other, whatever links lead there. */
 export async function mustBeApart(directory: string, dataDirectory: string): Promise<void> {
@@ -22,7 +22,7 @@ async function realPlace(path: string): Promise<string> {
   try {
     return await realpath(path);
   } catch (error) {
-    if (errnoOf(error) !== 'ENOENT' || dirname(path) === path) throw error;
+    if (codeOf(error) !== 'ENOENT' || dirname(path) === path) throw error;
     return join(await realPlace(dirname(path)), basename(path));
   }
 }

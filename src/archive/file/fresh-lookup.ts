@@ -9,8 +9,9 @@
  */
 import { open, readdir, rename, rm, statfs, writeFile } from 'node:fs/promises';
 import { dirname, join, relative, sep } from 'node:path';
+import { codeOf } from '../../platform/disk.ts';
 import { nodeRandom } from '../../platform/random.ts';
-import { absent, errnoOf } from './errno.ts';
+import { absent } from './errno.ts';
 
 const listingsMax = 16;
 /** Directory timestamps are coarse: a change this soon after another may leave them as they are. */
@@ -42,7 +43,7 @@ export class FreshLookup {
     // ESTALE: another client replaced or deleted the file after it was opened
     const attempt = (): Promise<T | undefined> =>
       access()
-        .catch((error: unknown) => (errnoOf(error) === 'ESTALE' ? access() : Promise.reject(error)))
+        .catch((error: unknown) => (codeOf(error) === 'ESTALE' ? access() : Promise.reject(error)))
         .catch(absent);
     const found = await attempt();
     if (found !== undefined || (await this.#isLocal())) return found;

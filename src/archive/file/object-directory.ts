@@ -11,12 +11,13 @@
 import { chmod, type FileHandle, link, mkdir, open, readdir, rename, stat, unlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { ObError } from '../../base/errors.ts';
+import { codeOf } from '../../platform/disk.ts';
 import { nodeRandom } from '../../platform/random.ts';
 import { listedKeysMaxDefault, storeObjectBytesMax } from '../limits.ts';
 import { sameBytes } from '../store/object-key.ts';
 import type { StoreAccess } from '../store/location.ts';
 import { mustBeApart } from './apart.ts';
-import { absent, errnoOf } from './errno.ts';
+import { absent } from './errno.ts';
 import { FreshLookup } from './fresh-lookup.ts';
 
 const staging = '.staging';
@@ -253,7 +254,7 @@ const outcomeOfLink = async (linked: Promise<void>): Promise<'created' | 'exists
     await linked;
     return 'created';
   } catch (error) {
-    if (errnoOf(error) === 'EEXIST') return 'exists';
+    if (codeOf(error) === 'EEXIST') return 'exists';
     throw error;
   }
 };

@@ -10,6 +10,7 @@ import { join } from 'node:path';
 import Database from 'better-sqlite3';
 import { ObError } from '../../base/errors.ts';
 import { type DecodedRedo, decodeRedo } from '../../codec/redo.ts';
+import { codeOf, isNoRoom } from '../../platform/disk.ts';
 import type { Connection } from './connection.ts';
 import { DatabaseFiles, fileFailed } from './database-files.ts';
 import { RawRedo } from './raw-redo.ts';
@@ -20,8 +21,6 @@ import { rewindWal } from './wal-rewind.ts';
 /** Releases before this can corrupt a database when a WAL is reset while it is written. */
 const oldestSqlite = [3, 51, 3];
 const scratchPrefix = 'page-self-test-';
-
-const noRoomCodes: ReadonlySet<string> = new Set(['ENOSPC', 'EDQUOT', 'SQLITE_FULL']);
 
 /**
  * Throws OBS_TENANT_PLATFORM, saying what is wrong, if pages cannot be captured and applied in this directory;
@@ -43,7 +42,7 @@ export function provePages(directory: string): void {
     }
   } catch (error) {
     // A full disk says nothing about the platform.
-    if (noRoomCodes.has((error as { code?: string }).code ?? ''))
+    if (isNoRoom(error) || codeOf(error) === 'SQLITE_FULL')
       throw fileFailed('the page self-test', directory, error);
     const detail = error instanceof Error ? error.message : String(error);
     throw new ObError('OBS_TENANT_PLATFORM', { directory, detail }, error);
