@@ -29,6 +29,7 @@ import type { ClosedEndRequests } from './follower-scns.ts';
 import type { PollScheduler } from './poll-scheduler.ts';
 import type { SiteLease } from './site-lease.ts';
 import type { SiteNames } from './site-names.ts';
+import type { SiteSightings } from './site-sightings.ts';
 import type { SourceContacts } from './source-contacts.ts';
 
 /** The running configuration. Read a value when it is needed, since a reload may change it. */
@@ -126,6 +127,7 @@ export interface TenantHost extends ReplicaHost {
   readonly store: SysStore;
   readonly siteNames: SiteNames;
   readonly sourceServers: SourceServers;
+  readonly sightings?: SiteSightings;
   readonly sourceContacts?: SourceContacts;
   /** Absent where automatic failover cannot be enabled. */
   readonly siteLease?: SiteLease;

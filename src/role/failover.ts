@@ -1,7 +1,7 @@
 /**
  * Failover ("activate"): promotes this standby with the log it has, because the primary is lost.
  *
- * Unless that guard is overridden, must never promote while the source is reachable, when the possible loss exceeds the limit, when an
+ * Unless that guard is overridden, must never promote while the primary shows a sign of life, when the possible loss exceeds the limit, when an
  * archive has log that this standby lacks, or when received log could not be applied. If forced, must never be stopped by an
  * archive (W8). The loss is reported exactly: the fork point is recorded with the decision (W4), and the report is completed
  * once the old primary's log can be read.
@@ -23,8 +23,9 @@ import { judgeAutomatic, notEligible } from './observer/promotion.ts';
 import { decide } from './opening.ts';
 import { isOverridden, skips } from './overrides.ts';
 import type { EpochClaim, LocalObservation } from './ports.ts';
-import { isRelay, refuseAlive, refuseReturned, refuseUnknownPrimary } from './primary-probe.ts';
+import { isRelay, type Probe, refuseAlive, refuseReturned, refuseUnknownPrimary } from './primary-probe.ts';
 import { knownPrimary } from './primary-search.ts';
+import { watchArchives } from './primary-watch.ts';
 import { briefError, call, type Procedure, type RoleContext } from './procedure.ts';
 import { afterFailover, beforeFailover, protectionOf } from './protection/record.ts';
 import { judgeProtection, type ProtectionVerdict, verdictAtCut } from './protection/verdict.ts';
@@ -39,7 +40,7 @@ import {
   type SourceContact,
   withCancelled,
 } from './row.ts';
-import { describeSite, describeSource, type Search } from './seal-search.ts';
+import { describeSite, describeSource } from './seal-search.ts';
 import { advance, begin, change, claimLost, current, load, refuseFenced, rowChanged } from './transition.ts';
 
 export interface ActivateOrder {
@@ -133,9 +134,12 @@ function* lostSuccessor(context: RoleContext, { by }: FencedRecord): Procedure<S
  */
 function* checkActivation(context: RoleContext, order: ActivateOrder): Procedure<ActivateFinding> {
   const row = context.row();
-  const { found, addresses } = yield* probe(context, order);
+  const { found, addresses, waitedMs = 0 } = yield* probe(context, order);
   const successor = row.fenced === null ? null : yield* lostSuccessor(context, row.fenced);
-  const survey = yield* surveyArchives(context, order);
+  let survey = yield* surveyArchives(context, order);
+  const watchedMs = skips(order, 'primary') ? 0 : yield* watchArchives(context, survey.readable);
+  // The primary's last write may have reached the archive during the watch.
+  if (watchedMs > 0) survey = yield* surveyArchives(context, order);
   yield* call('local', 'stopPulling');
   if (context.row().epoch !== row.epoch && !order.force) throw rowChanged(context.row());
   const archived = yield* takeArchivedLog(
@@ -150,9 +154,11 @@ function* checkActivation(context: RoleContext, order: ActivateOrder): Procedure
   const local = { ...observed, contact: withArchived(context, observed.contact, archived.end) };
   const { group } = row;
   const judged = group === undefined ? local : asIfApplied(local);
+  // The failover's own wait for signs of life does not count against the operator's limit.
+  const maxLagMs = order.maxLagMs === null ? null : order.maxLagMs + Math.ceil(waitedMs + watchedMs);
   const { loss, protection } =
     order.automatic === undefined
-      ? judgeLoss(context, order, judged, successor)
+      ? judgeLoss(context, { ...order, maxLagMs }, judged, successor)
       : judgeAutomatic(context.row(), order.automatic, judged, context.now());
   const isFinal =
     (order.automatic !== undefined && protection !== undefined) || isSealedHere(context.row(), order, local);
@@ -181,10 +187,7 @@ function isSealedHere({ operation }: RoleRow, order: ActivateOrder, { end }: Loc
   return seal.arbiter === 'network' ? seal.target !== null : !skips(order, 'archive');
 }
 
-function* probe(
-  context: RoleContext,
-  order: ActivateOrder,
-): Procedure<Pick<Search, 'found'> & { readonly addresses: readonly string[] }> {
+function* probe(context: RoleContext, order: ActivateOrder): Procedure<Probe> {
   if (order.automatic === undefined)
     return yield* skips(order, 'primary') ? describeSource(context) : refuseAlive(context);
   const addresses = yield* call('peers', 'sourceAddresses');

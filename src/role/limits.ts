@@ -19,6 +19,16 @@ export const roleSitesMax = 256;
  * previous leader may still be in flight.
  */
 export const leaderAwaitedMs = 15_000;
+/** A sign of life may arrive this long after its sender died. */
+export const signInFlightMs = 1_000;
+/** The longest expected gap between two logins of a paired site, or two of its renewals at the observer. */
+export const siteSignPeriodMs = 7_000;
+/** The longest interval of an archive's writes that a failover waits for, and the time allowed for one write. */
+export const archiveSignMsMax = 30_000;
+export const archiveSignSlackMs = 3_000;
+/** How often a failover looks for signs of life on the network, and in an archive. */
+export const lifeWatchPollMs = 100;
+export const archiveWatchPollMs = 500;
 /** Delay between attempts to fence an archive after a forced failover, in units of `fenceRetryMs`. */
 export const lateFencePauses = 2;
 /** Default length of a synchronous standby's lease. */

@@ -13,6 +13,7 @@ import type { ControlReply, ControlRequest } from './control-ops.ts';
 import type { Revocation } from './observer/site-core.ts';
 import type { HeldLease } from './protection/verdict.ts';
 import type { EpochStart, LogSuffix, RoleRow, SealRecord, SourceContact } from './row.ts';
+import type { Evidence } from './signs-of-life.ts';
 import type { JournalEntry } from './steps.ts';
 
 export interface RoleStore {
@@ -178,6 +179,28 @@ export interface KnownArchives {
   claim(name: string, claim: EpochClaim, cut: LogPosition): Promise<void>;
 }
 
+/** How far a primary has written its archive. Times are monotonic. */
+export interface ArchiveProgress {
+  /** The start of the read. */
+  readonly at: number;
+  /** The SCN up to which the archive is complete. An idle primary advances it too. */
+  readonly scn: Scn;
+  /** Since this time, no tenant of the primary's site was seen to reach a later SCN there. */
+  readonly unchangedSince: number;
+  /** A live primary advances the SCN at least this often. */
+  readonly periodMs: number;
+}
+
+/** The evidence, other than a probe, that the primary at `site` is alive. */
+export interface LifeWitnesses {
+  /** Returns the monotonic time, and the address that the site gave at its last login here. */
+  begin(site: string | null): Promise<{ readonly since: number; readonly announced: string | null }>;
+  /** Without a site, the subscription is the only witness. */
+  evidence(site: string | null): Promise<Evidence>;
+  /** Null if the archive cannot be read. */
+  archiveProgress(name: string): Promise<ArchiveProgress | null>;
+}
+
 /** The site's part in automatic failover. It is called only at a site that is enrolled. */
 export interface SiteLeasePort {
   /** Resolves once the other site can no longer promote this tenant automatically from `epoch`. */
@@ -197,6 +220,7 @@ export interface RolePorts {
   readonly peers: Peers;
   readonly archive: ArchiveFence;
   readonly archives: KnownArchives;
+  readonly life: LifeWitnesses;
   readonly lease: SiteLeasePort;
   readonly timer: Timer;
 }

@@ -11,14 +11,22 @@ import type { SiteDescription } from './control-ops.ts';
 import { possibleHeirs } from './heir-notice.ts';
 import { leaderAwaitedMs } from './limits.ts';
 import { describePrimary, knownPrimary } from './primary-search.ts';
+import { primarySiteOf, watchNetwork } from './primary-watch.ts';
 import { call, type Procedure, type RoleContext } from './procedure.ts';
 import { describeSite, describeSource, type FoundSource, type Search } from './seal-search.ts';
 
+export interface Probe extends Pick<Search, 'found'> {
+  readonly addresses: readonly string[];
+  /** The time spent waiting for signs of life after the probe had failed. */
+  readonly waitedMs?: number;
+}
+
 /**
  * Throws if the source, the known primary or a switchover target responds: OBS_ROLE_PRIMARY_ALIVE, OBS_ROLE_HEIR_ALIVE
- * or OBS_ROLE_PRIMARY_UNCLEAR.
+ * or OBS_ROLE_PRIMARY_UNCLEAR. Throws the first also for any other sign of life on the network.
  */
-export function* refuseAlive(context: RoleContext): ReturnType<typeof describeSource> {
+export function* refuseAlive(context: RoleContext): Procedure<Probe> {
+  const { since, announced } = yield* call('life', 'begin', primarySiteOf(context.row()));
   const source = yield* listen(context, () => describeSource(context));
   yield* refuseServing(context, source.found);
   const primary = yield* listen(context, () => describePrimary(context, source.addresses));
@@ -27,7 +35,14 @@ export function* refuseAlive(context: RoleContext): ReturnType<typeof describeSo
     const { found } = yield* listen(context, () => describeSite(context, address));
     if (found !== null) refuseInheriting(context, found);
   }
-  return source;
+  // A primary that has moved gave its new address in its restart check. An old address may be another site's now.
+  if (announced !== null && ![...source.addresses, knownPrimary(context.row())?.address].includes(announced))
+    yield* refuseServing(context, (yield* describeSite(context, announced)).found);
+  // A site of this epoch that described itself and was let pass has stopped for this site's claim.
+  const hasStopped = [source, primary].some(
+    ({ found }) => (found?.description.epoch ?? 0) >= context.row().epoch,
+  );
+  return hasStopped ? source : { ...source, waitedMs: yield* watchNetwork(context, since, source.addresses) };
 }
 
 /**
@@ -161,7 +176,7 @@ function* refuseServing(context: RoleContext, found: FoundSource | null): Proced
     const head = yield* call('archive', 'head');
     if (head.site === row.site && head.epoch === stopping) return;
   }
-  throw new ObError('OBS_ROLE_PRIMARY_ALIVE', { address: found.address, site, role, epoch });
+  throw new ObError('OBS_ROLE_PRIMARY_ALIVE', { address: found.address, site, role, epoch, evidence: '' });
 }
 
 /**

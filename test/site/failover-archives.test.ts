@@ -1,13 +1,15 @@
 /** Failovers with real logs and archives: the remaining log is read by itself, and an unusable archive is fenced later. */
 import { mkdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, expect, onTestFinished, test } from 'vitest';
+import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import { openObjectStore } from '../../src/archive/store/open.ts';
 import { ArchiveReader } from '../../src/archive/restore-reader.ts';
 import { must } from '../../src/base/assert.ts';
+import { ObError } from '../../src/base/errors.ts';
 import { nodeClock } from '../../src/platform/clock.ts';
 import { nodeRandom } from '../../src/platform/random.ts';
 import { finalSeal } from '../../src/replica/leader/log-suffix.ts';
+import { RolePeers } from '../../src/replica/leader/role-peers.ts';
 import { tenantInfo } from '../../src/replica/tenant-info.ts';
 import { makeArchivePlace } from '../support/archive-place.ts';
 import { rows, run, TenantNodes } from '../support/tenant-nodes.ts';
@@ -174,4 +176,24 @@ test('the archive of an idle primary shows that a standby without contact lacks 
   await primary.close();
   const { certificate } = (await failOver(there, false)).row;
   expect(certificate?.lastContact).toBeGreaterThanOrEqual(closedScn);
+});
+
+test('an idle primary that misses the probe is heard on its subscription, and then in its archive', async () => {
+  const settings = { engine: { keepAliveMs: 50, quiesceAfterMs: 1 } };
+  const here = await TenantNodes.start({ site: 'here', count: 1, settings });
+  sites.push(here);
+  const directory = makeArchivePlace(join(here.root, 'archive'));
+  await archiveTo(here, directory);
+  await writeAndArchive(here, 'CREATE TABLE t (id INTEGER PRIMARY KEY)');
+  const there = await TenantNodes.start({ site: 'there', count: 1, standbyOf: here });
+  sites.push(there);
+  const { pull } = (await there.led()).userTenant;
+  await there.until('a quiet subscription', () => pull.session.connection?.isQuiet === true);
+  const probe = vi.spyOn(RolePeers.prototype, 'control').mockRejectedValue(new ObError('OBS_PEER_TIMEOUT'));
+  onTestFinished(() => probe.mockRestore());
+  const alive = (witnesses: string) => ({ code: 'OBS_ROLE_PRIMARY_ALIVE', details: { witnesses } });
+  await expect(failOver(there, false)).rejects.toMatchObject(alive('subscription'));
+  await pull.setSource({ service: null, location: `file://${directory}`, delayMs: 0 });
+  await expect(failOver(there, false)).rejects.toMatchObject(alive('archive'));
+  await writeAndArchive(here, 'INSERT INTO t VALUES (1)');
 });

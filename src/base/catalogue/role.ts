@@ -165,7 +165,7 @@ export const roleErrors = {
     hint: 'Run obstandby status to see the current role.',
   },
   OBS_ROLE_PRIMARY_ALIVE: {
-    message: 'the source at {address} is still reachable: site {site}, {role}, epoch {epoch}',
+    message: 'the source at {address} is still alive: site {site}, {role}, epoch {epoch}{evidence}',
     hint: 'Use obstandby switchover, which loses no data. To promote this standby anyway, add --force.',
   },
   OBS_ROLE_HEIR_ALIVE: {

@@ -84,6 +84,7 @@ export class EnrolledSite {
     const { core } = this;
     const wasBack = core.isPeerBack;
     const answer = core.serve(renewal, this.#ports.clock.now());
+    this.#ports.sightings?.heard(renewal.site, 'pairing');
     if (answer.outcome === 'granted') this.#noted.delete('refusal');
     // The other site's return ends the pause after a failed pass.
     if (core.isPeerBack && !wasBack) this.#work.wake();
@@ -171,6 +172,8 @@ export class EnrolledSite {
           : parseBody(answerSchema, await this.peer.ask({ kind: 'renew', renewal }, timeoutMs));
       this.#heard[to] = answer;
       core.answered(renewal, sent, answer);
+      if (answer.other !== undefined)
+        this.#ports.sightings?.heard(core.peer.id, 'observer', sent.at - answer.other.silentMs);
       if (to === 'observer' && answer.outcome === 'unknown') core.forgotten();
       if (core.isRevoked) this.#owesReinstatement = core.state.enrolment.reinstates;
       if (this.#mayReinstate && this.#undone === null) this.#work.wake();

@@ -3,6 +3,7 @@ import type { ServerOperations } from '../../api/operations.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/logger.ts';
 import type { Random } from '../../platform/random.ts';
+import type { SiteSightings } from '../../replica/site-sightings.ts';
 import type { NewEvent } from '../events/event-log.ts';
 import type { GroupControl } from '../group/group-control.ts';
 import type { Pairing } from '../site/site-store.ts';
@@ -30,6 +31,7 @@ export interface FailoverPorts {
   readonly listPeer: (user: string) => Promise<readonly string[]>;
   /** Asks every server whether it honours the lease. With `reset`, each drops its own and needs a new one. Throws OBS_FAILOVER_REFUSED. */
   readonly askServers: (reset: boolean) => Promise<void>;
+  readonly sightings?: SiteSightings;
   readonly record: (event: NewEvent) => void;
   readonly clock: Clock;
   readonly random: Random;

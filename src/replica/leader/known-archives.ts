@@ -76,6 +76,10 @@ export class SiteArchives implements KnownArchives {
     });
   }
 
+  completeHead(name: string): ReturnType<ArchiveReader['completeHead']> {
+    return this.#using(name, 'read', inspectTiming, store => this.#reader(store).completeHead());
+  }
+
   copyLog(name: string, until: Scn): Promise<void> {
     const { log, apply, term } = this.#options;
     return this.#using(name, 'read', undefined, async store => {
@@ -109,10 +113,11 @@ export class SiteArchives implements KnownArchives {
     });
   }
 
-  /** Costs requests, and only narrows the lag: it is left out if the primary was just heard, or if it cannot be read. */
+  /** Costs requests, so it is left out if the subscription has just heard the primary, or if it cannot be read. */
   async #closedScn(reader: ArchiveReader, { end }: ArchiveHead): Promise<Pick<ChainHead, 'closedScn'>> {
     const { host, pull } = this.#options;
-    if (host.clock.wall() - (pull.contact().time ?? 0) <= sourceSilenceMicros) return {};
+    const heardAt = pull.lastMessage?.at ?? Number.NEGATIVE_INFINITY;
+    if ((host.clock.now() - heardAt) * 1_000 <= sourceSilenceMicros) return {};
     try {
       const complete = await reader.completeHead();
       return complete.end?.lsn === end?.lsn ? { closedScn: complete.checkpointScn } : {};

@@ -15,10 +15,12 @@ import type { LeaderTerm } from '../leader-term.ts';
 import { userLogStream } from '../replica-log.ts';
 import type { ForkState } from '../rejoin/fork-state.ts';
 import type { SiteLease } from '../site-lease.ts';
+import { SiteSightings } from '../site-sightings.ts';
 import type { TenantReplica } from '../tenant-replica.ts';
 import { SiteArchives } from './known-archives.ts';
 import { MemberReleases } from './member-releases.ts';
 import { PeerLink, routesTo } from './peer-link.ts';
+import { PrimaryWitnesses } from './primary-witnesses.ts';
 import { RetryTimer } from './retry-queue.ts';
 import { RolePeers } from './role-peers.ts';
 import { RoleTarget } from './role-target.ts';
@@ -131,8 +133,10 @@ export class LeaderServices {
       waiveEpoch: epoch => term.race(siteLease().waive({ incarnation, epoch, version: wholeEpoch })),
       confirm: revocation => term.race(siteLease().confirm(revocation)),
     };
+    const sites = host.sightings ?? new SiteSightings(host.clock);
+    const life = new PrimaryWitnesses({ clock: host.clock, sites, pull, peers: this.#peers, archives });
     this.#role = await RoleDriver.start({
-      ports: { store, local, peers: this.#peers, archive, archives, lease, timer },
+      ports: { store, local, peers: this.#peers, archive, archives, life, lease, timer },
       settings: roleSettings(host, replica, pull),
       clock: host.clock,
       onChange: view => {

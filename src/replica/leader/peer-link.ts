@@ -132,8 +132,10 @@ export class PeerLink {
       credential: route.credential,
       incarnation,
       mayWait: () => mayWait === true,
-      onPeer: (peer: { readonly site: string; readonly cluster: string }) =>
-        host.siteNames.learn(peer.site, peer.cluster, route.addresses),
+      onPeer: (peer: { readonly site: string; readonly cluster: string }) => {
+        host.siteNames.learn(peer.site, peer.cluster, route.addresses);
+        host.sightings?.heard(peer.site, 'login');
+      },
     };
   }
 }

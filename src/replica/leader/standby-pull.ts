@@ -15,6 +15,7 @@ import type { LogAccess } from '../../base/log-access.ts';
 import type { Lsn, RoleEpoch, Scn } from '../../base/scalars.ts';
 import type { ObjectStore } from '../../platform/object-store.ts';
 import type { SourceContact } from '../../role/row.ts';
+import type { LastMessage } from '../../role/signs-of-life.ts';
 import { StandbyArchiveSource } from '../../standby/archive-source.ts';
 import type { ClosedEnd } from '../../standby/closed-scn.ts';
 import type { LocalApply } from '../../standby/follower-apply.ts';
@@ -75,6 +76,7 @@ export class StandbyPull implements TenantPull {
   #puller: StandbyPuller | null = null;
   #connection: PeerConnection | null = null;
   #connections = 0;
+  readonly #inherited: LastMessage | null;
   #awaitsSource = false;
   #keepsSourceAwake = false;
   #urgentUntil = Number.NEGATIVE_INFINITY;
@@ -93,6 +95,7 @@ export class StandbyPull implements TenantPull {
     options.apply.setDelay(this.delayMs);
     this.#sourceEnd =
       options.host.sourceContacts?.latest(options.contactKey, options.sourceEnd) ?? options.sourceEnd;
+    this.#inherited = this.#sourceEnd && { at: null, scn: this.#sourceEnd.scn };
     this.#site = options.sourceEnd?.site ?? null;
     this.#storedSite = this.#site;
     this.#archive = options.sourceEnd?.archive ?? null;
@@ -132,6 +135,12 @@ export class StandbyPull implements TenantPull {
       connection: this.#connection?.open === true ? this.#connection : null,
       serial: this.#connections,
     };
+  }
+
+  /** Unlike `contact`, this leaves out what was read from an archive in this leadership. */
+  get lastMessage(): LastMessage | null {
+    if ((this.#source?.service ?? null) === null) return null;
+    return this.#connection?.lastMessage ?? this.#inherited;
   }
 
   /** The pull is waiting for a login, or for a dormant source. Other logins there would fare no better. */

@@ -34,7 +34,7 @@ export const revocationOf = ({ enrolment, generation }: AutomaticOrder): Revocat
   generation,
 });
 
-const openerOf = ({ openings, primary }: RoleRow, epoch: number): string | undefined =>
+export const openerOf = ({ openings, primary }: RoleRow, epoch: number): string | undefined =>
   (openings.find(each => each.epoch === epoch) ?? (primary?.epoch === epoch ? primary : undefined))?.site;
 
 const stays = (why: string): Eligibility => ({ kind: 'stays', why });

@@ -13,6 +13,7 @@ import type { FailoverPorts, PeerLink } from '../../ops/failover/ports.ts';
 import type { SiteControl } from '../../ops/site/site-control.ts';
 import type { TenantHost } from '../../replica/host.ts';
 import { type SiteLease, siteLeaseOps } from '../../replica/site-lease.ts';
+import { sightingsOp } from '../../replica/site-sightings.ts';
 import { waiversPerRenewalMax } from '../../role/limits.ts';
 import { waiverSchema } from '../../role/observer/protocol.ts';
 import { parseBody } from '../../rpc/node-body.ts';
@@ -39,6 +40,7 @@ export interface FailoverComponentsOptions {
 const waiversBody = z.object({ waivers: z.array(waiverSchema).max(waiversPerRenewalMax) });
 const revocationBody = z.object({ enrolment: z.string(), generation: z.int() });
 const enforceBody = z.object({ reset: z.boolean() });
+const siteBody = z.object({ site: z.string() });
 const relayed = z.object({ user: z.string(), request: z.unknown() });
 
 export class FailoverComponents {
@@ -46,7 +48,7 @@ export class FailoverComponents {
   #control: FailoverControl | null = null;
 
   constructor(options: FailoverComponentsOptions) {
-    const { calls, lease } = options;
+    const { calls, lease, host } = options;
     this.#options = options;
     calls.onRequest(siteLeaseOps.renew, async () => ({ grant: await this.control().grantToServer() }));
     calls.onRequest(siteLeaseOps.waive, async body =>
@@ -58,6 +60,7 @@ export class FailoverComponents {
     calls.onRequest(siteLeaseOps.enforce, async body => {
       if (parseBody(enforceBody, body).reset) lease.reset();
     });
+    calls.onRequest(sightingsOp, async body => host.sightings?.report(parseBody(siteBody, body).site));
     calls.onRequest(failoverRootOp, async body => {
       const { user, request } = parseBody(relayed, body);
       return this.control().servePeer(user, request);

@@ -64,7 +64,7 @@ export const failoverRootOp = 'failover.peer';
 const sealedBody = z.object({ sealed: z.string() });
 const relayed = z.object({ op: z.string(), user: z.string(), from: z.string(), request: z.unknown() });
 const storedVerifier = z.object({ id: z.string(), storedKey: z.hex(), serverKey: z.hex() }).nullable();
-const ofUser = z.object({ user: z.string(), request: z.unknown().optional() });
+const ofUser = z.object({ user: z.string(), site: z.string().optional(), request: z.unknown().optional() });
 const timing = { requestMs: storePreflightRequestMs, operationMs: storePreflightMs };
 
 export class SiteComponents {
@@ -90,7 +90,8 @@ export class SiteComponents {
       return { sealed: encryptJson(box, 'site secret', { secret }) };
     });
     calls.onRequest('site.listing', async body => {
-      const { user, request } = parseBody(ofUser, body);
+      const { user, site, request } = parseBody(ofUser, body);
+      if (site !== undefined) host.sightings?.heard(site, 'pairing');
       return this.control().serveListing(user, request);
     });
     calls.onRequest('site.disconnect', async body => {
@@ -227,7 +228,8 @@ export class SiteComponents {
       refusal,
       openSnapshot: () => Promise.reject(refusal()),
       control: (op, request, peer) => {
-        if (op === listOp) return this.#askRoot('site.listing', { user: peer.user, request });
+        if (op === listOp)
+          return this.#askRoot('site.listing', { user: peer.user, site: peer.site, request });
         if (op === failoverOp && isSiteUser(peer.user))
           return this.#askRoot(failoverRootOp, { user: peer.user, request }, peerCommandMs);
         return op === redeemOp || op === proxyOp ? this.#admit(op, request, peer) : Promise.reject(refusal());

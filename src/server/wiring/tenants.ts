@@ -39,6 +39,7 @@ import { LocalProvisioner } from '../../replica/local-provisioner.ts';
 import { copyStreamOp, serveCopy } from '../../replica/rebuild.ts';
 import { ReplicaSet } from '../../replica/replica-set.ts';
 import { SiteLease } from '../../replica/site-lease.ts';
+import { SiteSightings } from '../../replica/site-sightings.ts';
 import { SysTenant, type SysTenantOptions } from '../../replica/sys-tenant.ts';
 import { TenantRegistry } from '../../replica/tenant-registry.ts';
 import type { TenantReplica } from '../../replica/tenant-replica.ts';
@@ -119,18 +120,17 @@ export class TenantComponents {
     this.box = new SecretBox(directory.secretKey, nodeRandom);
     this.proxyKey = proxyKeyOf(cluster?.identity.secret ?? directory.httpToken);
     const calls: NodeCalls = cluster?.links ?? new LoneCalls(self);
-    this.#lease = new SiteLease({
-      ...options.host,
-      askRoot: (op, body, timeoutMs) =>
-        this.control.node.leaders.ask(sysTenantId, 'the root service', op, body, {
-          findMs: Math.min(timeoutMs, sysFindMs),
-          timeoutMs,
-          repeatable: true,
-        }),
-    });
+    const askRoot = (op: string, body: object, timeoutMs: number): Promise<unknown> =>
+      this.control.node.leaders.ask(sysTenantId, 'the root service', op, body, {
+        findMs: Math.min(timeoutMs, sysFindMs),
+        timeoutMs,
+        repeatable: true,
+      });
+    this.#lease = new SiteLease({ ...options.host, askRoot });
     this.host = {
       ...options.host,
       siteLease: this.#lease,
+      sightings: new SiteSightings(options.host.clock, askRoot),
       groups: () => this.groups,
       dataDirectory: config.dataDirectory,
       takeovers: new TaskLimiter(takeoversAtOnceMax),

@@ -98,6 +98,10 @@ export abstract class Link {
     return this.channel.open;
   }
 
+  get heardAt(): number {
+    return this.channel.heardAt;
+  }
+
   send(message: PeerMessage): void {
     this.channel.send(message);
   }

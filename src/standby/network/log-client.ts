@@ -127,16 +127,20 @@ async function logInOn(
   const { clock, address, timeoutMs = peerHandshakeTimeoutMs } = options;
   const inbox = new LoginInbox();
   let peerConnection: PeerConnection | null = null;
-  const channel = new PeerChannel(connection, {
-    onMessage: (message, payload) => {
-      if (peerConnection !== null) peerConnection.channel.received(null, message);
-      else inbox.push(message, payload);
+  const channel = new PeerChannel(
+    connection,
+    {
+      onMessage: (message, payload) => {
+        if (peerConnection !== null) peerConnection.channel.received(null, message);
+        else inbox.push(message, payload);
+      },
+      onClosed: error => {
+        if (peerConnection !== null) peerConnection.channel.lost(null, error);
+        else inbox.fail(error);
+      },
     },
-    onClosed: error => {
-      if (peerConnection !== null) peerConnection.channel.lost(null, error);
-      else inbox.fail(error);
-    },
-  });
+    clock,
+  );
   const timer = clock.after(timeoutMs, () =>
     channel.close(new ObError('OBS_PEER_TIMEOUT', { address: shown(address), what: 'the login', timeoutMs })),
   );

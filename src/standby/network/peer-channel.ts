@@ -14,6 +14,7 @@ import {
   peerPayloadBytesMax,
 } from '../../codec/peer-message.ts';
 import { SealedFrames } from '../../codec/sealed-frames.ts';
+import type { Clock } from '../../platform/clock.ts';
 import type { Connection } from '../../platform/net.ts';
 import type { ChannelKeys } from './handshake.ts';
 
@@ -35,8 +36,9 @@ export class PeerChannel {
   #held = false;
   /** Counts the received bytes, so that the owner's timer can detect silence. */
   #receivedBytes = 0;
+  #heardAt = 0;
 
-  constructor(connection: Connection, events: PeerChannelEvents) {
+  constructor(connection: Connection, events: PeerChannelEvents, clock?: Clock) {
     this.#connection = connection;
     this.#events = events;
     this.#frames = new SealedFrames({
@@ -49,7 +51,10 @@ export class PeerChannel {
       onFrame: (type, payload) => this.#came(type, payload),
       onProblem: what => this.#broken(what),
     });
-    connection.onData(bytes => this.#received(bytes));
+    connection.onData(bytes => {
+      if (clock !== undefined) this.#heardAt = clock.now();
+      this.#received(bytes);
+    });
     connection.onClose(error =>
       this.#closed(
         new ObError('OBS_PEER_CLOSED', {
@@ -82,6 +87,11 @@ export class PeerChannel {
 
   get receivedBytes(): number {
     return this.#receivedBytes;
+  }
+
+  /** When the last bytes arrived, if the channel was given a clock. On a slow link a frame takes seconds. */
+  get heardAt(): number {
+    return this.#heardAt;
   }
 
   /** Bytes the other end has not taken. */

@@ -5,7 +5,7 @@
  */
 import { ObError, reviveError } from '../../base/errors.ts';
 import type { LogPosition, ProposalEra } from '../../base/log-access.ts';
-import type { Lsn, Scn } from '../../base/scalars.ts';
+import { type Lsn, type Scn, scn } from '../../base/scalars.ts';
 import type { PeerDescription, PeerMessage, PeerMessageOf } from '../../codec/peer-message.ts';
 import type { Clock, Timer } from '../../platform/clock.ts';
 import { peerCreditBytes, peerRequestTimeoutMs, peerSilenceMs, peerSnapshotStillMs } from '../limits.ts';
@@ -44,6 +44,7 @@ export class PeerConnection {
   #canQuiesce = false;
   #snapshot: { readonly id: number; readonly download: SnapshotDownload } | null = null;
   #closed: ObError | null = null;
+  #lastMessage: { readonly at: number; readonly scn: Scn } | null = null;
   #onClosed: ((error: ObError) => void) | null = null;
 
   constructor(channel: PeerChannel, clock: Clock, peer: PeerDescription) {
@@ -62,6 +63,12 @@ export class PeerConnection {
   /** The source sends no heartbeats, because the tenant is idle. */
   get isQuiet(): boolean {
     return this.#stream?.isQuiet === true;
+  }
+
+  /** When the subscription last heard from the source, and the closed SCN that it had reported. */
+  get lastMessage(): { readonly at: number; readonly scn: Scn } {
+    this.refresh();
+    return this.#lastMessage ?? { at: this.channel.heardAt, scn: this.#stream?.sourceScn ?? scn(0) };
   }
 
   /** Lets a later subscription move to these links. */
@@ -270,6 +277,8 @@ export class PeerConnection {
   }
 
   #endStream(error: ObError): void {
+    // A shared link outlasts the subscription.
+    this.#lastMessage = this.lastMessage;
     const stream = this.#stream;
     this.#stream = null;
     stream?.end(error);

@@ -7,7 +7,7 @@
  */
 import { isSurvivable, type ObError } from '../../base/errors.ts';
 import type { LogChunk, LogPosition } from '../../base/log-access.ts';
-import type { RoleEpoch, WallMicros } from '../../base/scalars.ts';
+import type { RoleEpoch, Scn, WallMicros } from '../../base/scalars.ts';
 import type { PeerMessageOf } from '../../codec/peer-message.ts';
 import type { Clock } from '../../platform/clock.ts';
 import { type ClosedEnd, laterScn } from '../closed-scn.ts';
@@ -55,6 +55,8 @@ interface Quiet {
 
 export class PullStream {
   readonly id: number;
+  /** The closed SCN that the source last reported. */
+  sourceScn: Scn;
   readonly #events: SubscriptionEvents;
   readonly #channel: SessionChannel;
   readonly #clock: Clock;
@@ -77,6 +79,7 @@ export class PullStream {
   ) {
     this.id = id;
     this.#received = from;
+    this.sourceScn = from.scn;
     this.#events = events;
     this.#channel = channel;
     this.#clock = clock;
@@ -98,6 +101,7 @@ export class PullStream {
   chunk({ chunk, sourceEnd, staleMicros }: PeerMessageOf<'chunk'>): void {
     this.#wake();
     this.#received = chunk.end;
+    this.sourceScn = sourceEnd.scn;
     this.#events.onChunk(chunk, { end: sourceEnd, staleMicros, epoch: null });
     if (this.#shared === null) return;
     this.#sharedBytes += chunk.bytes.length;
@@ -106,6 +110,7 @@ export class PullStream {
 
   heartbeat({ sourceEnd, staleMicros, epoch }: Omit<PeerMessageOf<'heartbeat'>, 'kind'>): void {
     this.#wake();
+    this.sourceScn = sourceEnd.scn;
     this.#events.onHeartbeat({ end: sourceEnd, staleMicros, epoch });
     this.#shareIfIdle(sourceEnd);
   }
@@ -128,6 +133,7 @@ export class PullStream {
     const stated = statementFor(beat, quiet.isRelayed);
     if (stated === null) return;
     const end = { lsn: quiet.end.lsn, scn: laterScn(quiet.end.scn, stated.closedScn) };
+    this.sourceScn = end.scn;
     this.#events.onBeat?.(end, stated.staleMicros, beat.wall);
   }
 

@@ -61,6 +61,11 @@ export class SessionChannel implements StreamOwner {
     return this.#way instanceof LinkStream ? 0 : this.#way.receivedBytes;
   }
 
+  /** When bytes last arrived on the connection that carries the session, or that carried it. */
+  get heardAt(): number {
+    return (this.#way instanceof LinkStream ? this.#way.link : this.#way).heardAt;
+  }
+
   /** No-op when closed. */
   send(message: PeerMessage): void {
     if (this.#move !== null) this.#move.unsent.push(message);

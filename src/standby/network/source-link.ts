@@ -44,25 +44,29 @@ export class SourceLink extends Link {
     const exchange = beginKeyExchange(random, 'client');
     const opened = Promise.withResolvers<SourceLink>();
     let link: SourceLink | null = null;
-    const channel: PeerChannel = new PeerChannel(connection, {
-      onMessage: message => {
-        if (link !== null) {
-          link.message(message);
-          return;
-        }
-        const keys = message.kind === 'link-hello' ? exchange.agree(message.key) : undefined;
-        if (keys === undefined) {
-          const what = message.kind === 'error' ? message.message : 'an invalid response to a link request';
-          channel.close(new ObError('OBS_PEER_PROTOCOL', { address: shown(address), what }));
-          return;
-        }
-        link = new SourceLink(channel, clock, keys.id, isShared);
-        channel.sealWith(keys, 'client');
-        channel.verifyWith(keys, 'server');
-        opened.resolve(link);
+    const channel: PeerChannel = new PeerChannel(
+      connection,
+      {
+        onMessage: message => {
+          if (link !== null) {
+            link.message(message);
+            return;
+          }
+          const keys = message.kind === 'link-hello' ? exchange.agree(message.key) : undefined;
+          if (keys === undefined) {
+            const what = message.kind === 'error' ? message.message : 'an invalid response to a link request';
+            channel.close(new ObError('OBS_PEER_PROTOCOL', { address: shown(address), what }));
+            return;
+          }
+          link = new SourceLink(channel, clock, keys.id, isShared);
+          channel.sealWith(keys, 'client');
+          channel.verifyWith(keys, 'server');
+          opened.resolve(link);
+        },
+        onClosed: error => (link === null ? opened.reject(error) : link.closed(error)),
       },
-      onClosed: error => (link === null ? opened.reject(error) : link.closed(error)),
-    });
+      clock,
+    );
     const timer = clock.after(timeoutMs, () =>
       channel.close(new ObError('OBS_PEER_TIMEOUT', { address: shown(address), what: 'a link', timeoutMs })),
     );

@@ -17,6 +17,7 @@ import type { ChainHead, EpochClaim } from '../../../src/role/ports.ts';
 import type { EpochSign, RoleEffect } from '../../../src/role/procedure.ts';
 import { newPrimaryRow, newStandbyRow, type SealRecord, supersedes } from '../../../src/role/row.ts';
 import { archiveUnavailable, chainName, ModelChain } from './chain.ts';
+import { ModelWitnesses } from './witnesses.ts';
 import { endOf, ModelSite, type ModelEntry, type PendingEffect } from './site.ts';
 
 export interface Acknowledged {
@@ -74,6 +75,7 @@ export class World {
   readonly chain = new ModelChain({ epoch: roleEpoch(1), site: 'A', operationId: null, start: emptyLog });
   /** pairs `a>b` that do not hear each other */
   readonly cut = new Set<string>();
+  readonly witnesses = new ModelWitnesses();
   /** sites that reach their source and get no log from it */
   readonly stalled = new Set<string>();
   /** effects carried out so far, per site */
@@ -238,6 +240,7 @@ export class World {
           const pending = { effectId, effect, waiting, tries: 0 };
           site.pending.push(pending);
           const call = { caller: site, generation: site.generation, pending };
+          if (effect.port === 'life') this.#listen(site, pending);
           if (waiting) this.delegate?.(site, effect, outcome => this.#answer(call, outcome));
           break;
         }
@@ -258,6 +261,12 @@ export class World {
           break;
       }
     }
+  }
+
+  /** The witnesses answer at once, so that a run without slow links keeps its schedule. */
+  #listen(site: ModelSite, pending: PendingEffect): void {
+    const outcome = this.#carryOut(site, pending);
+    if (outcome !== wouldWait) this.#finish(site, pending, outcome);
   }
 
   #answer(call: Call, outcome: Outcome<unknown>): void {
@@ -435,6 +444,7 @@ export class World {
         const [address, request] = effect.parameters;
         const target = this.at(address);
         if (target === undefined || !this.connected(site, target)) throw timedOut;
+        if (this.witnesses.missesProbe(site, target)) throw timedOut;
         const refusal = this.refusals.get(target.name);
         if (refusal !== undefined) throw refusal;
         const leaderless = this.elections.get(target.name) ?? 0;
@@ -500,6 +510,13 @@ export class World {
         this.chain.claim(effect.parameters[1], effect.parameters[2]);
         return undefined;
 
+      case 'life.begin':
+        return this.witnesses.begin();
+      case 'life.evidence':
+        return this.witnesses.evidence(site, effect.parameters[0]);
+      case 'life.archiveProgress':
+        return this.witnesses.archiveProgress();
+
       case 'lease.confirm':
       case 'lease.waiveEpoch':
         throw new Error('only the observer simulation has a site lease');
@@ -511,7 +528,12 @@ export class World {
 
   #chainHead(): ChainHead {
     const { chain } = this;
-    return { ...chain.head(), openings: chain.openings(), log: { begin: lsn(0), end: endOf(chain.log) } };
+    return {
+      ...chain.head(),
+      ...this.witnesses.watermark(),
+      openings: chain.openings(),
+      log: { begin: lsn(0), end: endOf(chain.log) },
+    };
   }
 
   #copyArchived(site: ModelSite, until: number): void {

@@ -1,0 +1,67 @@
+/** The role manager's port to the evidence that a primary is alive. It reports, and decides nothing. */
+import { idleArchiveMsDefault } from '../../archive/limits.ts';
+import { isSurvivable } from '../../base/errors.ts';
+import type { Clock } from '../../platform/clock.ts';
+import { archiveSignMsMax, archiveSignSlackMs } from '../../role/limits.ts';
+import type { ArchiveProgress, LifeWitnesses, Peers } from '../../role/ports.ts';
+import type { Evidence, Sighting } from '../../role/signs-of-life.ts';
+import { peerHandshakeTimeoutMs, peerSilenceMs } from '../../standby/limits.ts';
+import type { SiteSightings } from '../site-sightings.ts';
+import type { SiteArchives } from './known-archives.ts';
+import type { StandbyPull } from './standby-pull.ts';
+
+interface PrimaryWitnessesOptions {
+  readonly clock: Clock;
+  readonly sites: SiteSightings;
+  readonly pull: StandbyPull;
+  readonly peers: Peers;
+  readonly archives: SiteArchives;
+}
+
+export class PrimaryWitnesses implements LifeWitnesses {
+  readonly #options: PrimaryWitnessesOptions;
+
+  constructor(options: PrimaryWitnessesOptions) {
+    this.#options = options;
+  }
+
+  async begin(site: string | null): ReturnType<LifeWitnesses['begin']> {
+    const { clock, peers } = this.#options;
+    const announced = (await peers.followers()).find(each => each.site === site)?.address ?? null;
+    return { since: clock.now(), announced };
+  }
+
+  async evidence(site: string | null): Promise<Evidence> {
+    const { clock, sites, pull } = this.#options;
+    const at = clock.now();
+    const ofSite = site === null ? [] : await sites.of(site);
+    return { at, sightings: [...this.#subscription(), ...ofSite], lastMessage: pull.lastMessage };
+  }
+
+  async archiveProgress(name: string): Promise<ArchiveProgress | null> {
+    const { clock, sites, archives } = this.#options;
+    const at = clock.now();
+    try {
+      const { owner, checkpointScn: scn, quiet } = await archives.completeHead(name);
+      const gapMs = Math.max(idleArchiveMsDefault, ...quiet.map(({ watermark }) => watermark?.renewMs ?? 0));
+      const unchangedSince = sites.archiveUnchangedSince(owner?.siteId ?? '', name, scn);
+      return { at, scn, unchangedSince, periodMs: Math.min(gapMs, archiveSignMsMax) + archiveSignSlackMs };
+    } catch (error) {
+      if (!isSurvivable(error) || error.code === 'OBS_ROLE_STOPPED') throw error;
+      return null;
+    }
+  }
+
+  #subscription(): Sighting[] {
+    const { pull, sites } = this.#options;
+    const { connection, serial } = pull.session;
+    const witness = 'subscription';
+    if (connection !== null) {
+      const { heardAt } = connection.channel;
+      return [{ witness, heardAt, dueAt: heardAt + peerSilenceMs }];
+    }
+    // A server that has just started may not have finished its first login over a slow link.
+    const isConnecting = serial === 0 && pull.awaitsSource;
+    return isConnecting ? [{ witness, heardAt: null, dueAt: sites.startedAt + peerHandshakeTimeoutMs }] : [];
+  }
+}

@@ -1,0 +1,82 @@
+/** When this server last heard from each remote site, as evidence for `role/signs-of-life.ts`. */
+import { z } from 'zod';
+import { isSurvivable } from '../base/errors.ts';
+import type { Scn } from '../base/scalars.ts';
+import type { Clock } from '../platform/clock.ts';
+import { siteSignPeriodMs } from '../role/limits.ts';
+import type { Sighting } from '../role/signs-of-life.ts';
+import { parseBody } from '../rpc/node-body.ts';
+import { siteLeaseCallMs, siteNamesMax } from './limits.ts';
+import type { SiteLeaseOptions } from './site-lease.ts';
+
+/** Asks the root service's server, which is the one that talks to paired sites and to the observer. */
+export const sightingsOp = 'failover.sightings';
+
+const siteWitness = z.enum(['login', 'pairing', 'observer']);
+/** It has ages instead of times, because each server has its own monotonic clock. */
+const reportSchema = z.object({ signs: z.array(z.object({ witness: siteWitness, ageMs: z.number() })) });
+
+type SiteWitness = z.output<typeof siteWitness>;
+type Report = z.output<typeof reportSchema>;
+
+export class SiteSightings {
+  readonly startedAt: number;
+  readonly #clock: Clock;
+  readonly #askRoot: SiteLeaseOptions['askRoot'] | undefined;
+  readonly #sites = new Map<string, Map<SiteWitness, number>>();
+  readonly #archives = new Map<string, { readonly scn: Scn; readonly at: number }>();
+
+  constructor(clock: Clock, askRoot?: SiteLeaseOptions['askRoot']) {
+    this.#clock = clock;
+    this.#askRoot = askRoot;
+    this.startedAt = clock.now();
+  }
+
+  heard(site: string, witness: SiteWitness, at: number = this.#clock.now()): void {
+    keep(this.#sites, site, (this.#sites.get(site) ?? new Map<SiteWitness, number>()).set(witness, at));
+  }
+
+  /**
+   * Notes the SCN of one tenant in a site's archive, and returns since when no later one was seen there. A live
+   * primary passes every earlier SCN of its site, so the tenants of a dead site share one wait.
+   */
+  archiveUnchangedSince(site: string, archive: string, scn: Scn): number {
+    const key = `${site} ${archive}`;
+    const known = this.#archives.get(key);
+    const newest = known !== undefined && known.scn >= scn ? known : { scn, at: this.#clock.now() };
+    keep(this.#archives, key, newest);
+    return newest.at;
+  }
+
+  report(site: string): Report {
+    const now = this.#clock.now();
+    return {
+      signs: [...(this.#sites.get(site) ?? [])].map(([witness, at]) => ({ witness, ageMs: now - at })),
+    };
+  }
+
+  /** What this server and the root service have heard. */
+  async of(site: string): Promise<Sighting[]> {
+    const askedAt = this.#clock.now();
+    const { signs } = this.report(site);
+    try {
+      const reply = await this.#askRoot?.(sightingsOp, { site }, siteLeaseCallMs);
+      if (reply !== undefined) signs.push(...parseBody(reportSchema, reply).signs);
+    } catch (error) {
+      // The root service is electing, or runs an earlier release. In both cases it has no signs to report.
+      if (!isSurvivable(error)) throw error;
+    }
+    return signs.map(({ witness, ageMs }) => {
+      const heardAt = askedAt - ageMs;
+      return { witness, heardAt, dueAt: heardAt + siteSignPeriodMs };
+    });
+  }
+}
+
+/** Sets an entry, and drops the least recently set one beyond the limit. */
+function keep<Value>(map: Map<string, Value>, key: string, value: Value): void {
+  map.delete(key);
+  map.set(key, value);
+  const [oldest = key] = map.keys();
+  if (map.size > siteNamesMax) map.delete(oldest);
+}
