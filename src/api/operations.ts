@@ -186,6 +186,14 @@ export const operations = {
     method: 'startServer',
     route: { runsAt: 'root', arity: 1, repeatable: true },
   }),
+  'cluster-accept-clock': operation({
+    summary: 'Make a server follow its system clock at once, after that clock was corrected by a step.',
+    input: z.strictObject({ server: server.nullable().default(null) }),
+    changes: true,
+    method: 'acceptClock',
+    parameters: body => [body.server],
+    route: { runsAt: 'here' },
+  }),
   'cluster-arbiter-add': operation({
     summary: 'Register an arbiter as the arbitration service of the cluster.',
     ...serverOnly,

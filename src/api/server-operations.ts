@@ -102,6 +102,8 @@ export interface ServerOperations
   removeServer(address: string, progress?: Progress): Promise<void>;
   stopServer(address: string): Promise<void>;
   startServer(address: string): Promise<void>;
+  /** Null names the server that receives the call. */
+  acceptClock(address: string | null): Promise<void>;
   addArbiter(address: string, progress?: Progress): Promise<void>;
   replaceArbiter(old: string, address: string, progress?: Progress): Promise<ArbiterOutcome>;
   removeArbiter(address: string, progress?: Progress): Promise<ArbiterOutcome>;

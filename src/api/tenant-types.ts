@@ -59,6 +59,8 @@ export interface TenantInfo {
   readonly writesRefused: string | null;
   /** present at a primary that is stopped only because its server lacks the site's lease for automatic failover */
   readonly lacksLease?: true;
+  /** Present while the tenant's SCNs are ahead of the clock of the server that reports it. */
+  readonly aheadSeconds?: number;
   readonly nextStep: string | null;
   /** Present until the archive that a forced failover could not use has been fenced. */
   readonly unfencedArchive?: UnfencedArchiveInfo;
@@ -173,3 +175,6 @@ export interface FailoverOutcome {
 }
 
 export type Progress = (report: StepReport) => void;
+
+/** An operation on a group puts the member's name before the step. */
+export const isWarning = ({ step }: StepReport): boolean => /(^| )warning$/.test(step);

@@ -9,6 +9,7 @@
  *     tenant-<incarnation>/round-…/piece-…/stream-…/<start LSN>-<end LSN>.<hash>   segments
  *     tenant-<incarnation>/backup/<start SCN>-<nonce>/{record,piece-…}             base backups
  *     quiet/<incarnation>/<epoch>-<SCN>{.<writer>.<ticket>,=final}   marker of an idle tenant
+ *     clock/<incarnation>/<from>-<to>                  times for which a wrong clock spoiled the SCNs
  *     watermarks/<writer>                              how long the tenants with this writer's tickets stayed idle
  *     watermarks/<writer>.{anchor,notice}-<number>     see `watermark-writer.ts`
  *
@@ -57,6 +58,7 @@ export const tenantPointerKey = (name: string, incarnation: string): string =>
 
 export const holdsData = (key: string): boolean => /^tenant-[^/]+\/(round-|backup\/[^/]+\/piece-)/.test(key);
 
+export const clockSpansPrefix = (incarnation: string): string => `clock/${keyPart(incarnation)}/`;
 export const markersPrefix = 'quiet/';
 export const watermarksPrefix = 'watermarks/';
 

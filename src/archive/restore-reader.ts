@@ -16,6 +16,7 @@ import type { ObjectStore } from '../platform/object-store.ts';
 import { type ArchivedTenant, findTenant, type WantedTenant } from './archive-format.ts';
 import { type ArchiveHead, cutSince, headOf, locate } from './chain/archive-head.ts';
 import type { ChainHead } from './chain/chain-core.ts';
+import { ClockSpans } from './clock-spans.ts';
 import { TenantLayout } from './layout.ts';
 import { archivePollMs, readerRecheckMs } from './limits.ts';
 import { emptyChain, ManifestChain } from './chain/manifest-chain.ts';
@@ -93,6 +94,13 @@ export class ArchiveReader {
         ends.push((own.sealed ?? segments.findLast(({ epoch }) => epoch <= own.epoch)?.end)?.scn ?? scn(0));
       return { ...own, untilScn: scn(Math.min(...ends)) };
     });
+  }
+
+  /** Returns a warning if a wrong clock may make the state at that SCN differ from the state at that time. */
+  async clockWarning(until: Scn | null): Promise<string | null> {
+    if (until === null) return null;
+    const { tenant } = await this.#open();
+    return new ClockSpans(this.#store, this.#clock, tenant.incarnation).warning(this.#head.state, until);
   }
 
   /** Frees the cached segments. */

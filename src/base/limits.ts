@@ -149,5 +149,16 @@ export const arbiterClustersMax = 256;
 export const arbiterStreamsMax = 100_000;
 /** A leader's closed SCN trails its wall clock by this much: the wall clock of a later leader may be so far behind. */
 export const closedScnMarginMs = 250;
+/** A log whose SCN is further ahead of the clock was written under a wrong one. */
+export const scnAheadMsMax = 5_000;
+/** A server follows smaller steps of its system clock at once. */
+export const clockStepMsMin = 1_000;
+/** No step is accepted sooner without confirmation. */
+export const clockHoldMsMin = 60_000;
+/** For this long after a boot or an unconfirmed step, deletions go by the time from before it. */
+export const clockDoubtMs = 600_000;
+export const clockCheckMs = 1_000;
+export const clockSaveMs = 600_000;
+export const clockCorrectionsMax = 16;
 /** Tenants in one group. */
 export const groupMembersMax = 32;

@@ -15,7 +15,7 @@ import type { RestNews } from '../palf/inputs.ts';
 import { Patience } from '../palf/patience.ts';
 import { type GrantorInput, ServerLeaseGrantor, type TicketEnd } from '../palf/server-lease-grantor.ts';
 import { type HolderInput, ServerLeaseHolder, type ServerLeaseTiming } from '../palf/server-lease-holder.ts';
-import type { Clock, Timer } from '../platform/clock.ts';
+import { type Clock, systemWall, type Timer } from '../platform/clock.ts';
 import type { Logger } from '../platform/logger.ts';
 import type { MemberNet, StreamKey } from '../rpc/member-net.ts';
 
@@ -145,7 +145,7 @@ export class ServerLeases {
       this.#epochs += 1;
       this.#grantors.set(from, new ServerLeaseGrantor(`${boot}/${this.#epochs}`, heartbeat));
     }
-    this.#stepGrantor(from, { kind: 'heartbeat', heartbeat, wall: clock.wall() });
+    this.#stepGrantor(from, { kind: 'heartbeat', heartbeat, wall: systemWall(clock) });
     this.#stepGrantor(from, { kind: 'grant' });
   }
 

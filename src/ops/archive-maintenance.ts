@@ -7,6 +7,7 @@ import type { StoreAccess } from '../archive/store/location.ts';
 import { type ArchiveAudit, verifyArchive } from '../archive/verify.ts';
 import { followerHoldMs } from '../base/limits.ts';
 import { lsn, scn } from '../base/scalars.ts';
+import { earliestWall } from '../platform/clock.ts';
 import type { ObjectStore } from '../platform/object-store.ts';
 import type { TenantHost } from '../replica/host.ts';
 import { openHostStore } from '../replica/host-store.ts';
@@ -89,7 +90,7 @@ export async function purgeTenantArchive(
   const { clock, random, siteId } = host;
   // A lagging standby may need the archive for log that was recycled here; while it reads the archive, it only
   // reports its position periodically. Standbys not seen recently are ignored, or they would block purging forever.
-  const heardSince = clock.wall() - followerHoldMs * 1_000;
+  const heardSince = earliestWall(clock) - followerHoldMs * 1_000;
   const behind = host
     .followers(userTenant.record.incarnation)
     .filter(({ connected, ackedTime }) => connected || (ackedTime ?? 0) >= heardSince)
@@ -99,7 +100,7 @@ export async function purgeTenantArchive(
       store,
       tenant: archivedTenant(userTenant),
       siteId,
-      windowStart: scn(Math.max(0, clock.wall() - keepMs * 1_000)),
+      windowStart: scn(Math.max(0, earliestWall(clock) - keepMs * 1_000)),
       neededFrom: behind.length === 0 ? null : lsn(Math.min(...behind)),
       planOnly,
       clock,

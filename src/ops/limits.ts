@@ -53,3 +53,6 @@ export const roleLeaderChangesMax = 3;
 export const protectionReportMs = 5_000;
 export const protectionStartLagMs = 5_000;
 export const protectionEffectMs = 12_000;
+
+/** `status` waits this long for a server to report its condition. */
+export const conditionCallMs = 500;

@@ -52,6 +52,7 @@ import {
 import type { EventLog } from './events/event-log.ts';
 import { LargeResults, resultOf } from './large-results.ts';
 import { acrossLeaderChanges, roleChanges } from './role-retry.ts';
+import type { ServerConditions } from './server-conditions.ts';
 
 /** The tenant operations of this server. */
 export interface LocalOperations extends LeaderOperations, LocalTenants {
@@ -73,6 +74,7 @@ export interface RouterOptions extends ClusterStatusOptions {
   readonly random: Random;
   readonly tokens: ApiTokens;
   readonly events: EventLog;
+  readonly conditions: ServerConditions;
 }
 
 const forwardedRoutes = Object.values(operations).flatMap(({ method, route }): [string, ForwardedRoute][] =>
@@ -286,8 +288,16 @@ export class Router extends Forwarder implements ServerOperations {
   override readonly site = async (): Promise<SiteInfo> => {
     const { problem: why } = this.#options.node;
     if (why !== null) throw new ObError('OBS_CLUSTER_NO_LEADER', { what: 'the root service', why });
-    return (await forward(this.#options, 'site', [])) as SiteInfo;
+    const [info, findings] = await Promise.all([
+      forward(this.#options, 'site', []) as Promise<SiteInfo>,
+      this.#options.conditions.findings(),
+    ]);
+    return { ...info, findings: [...findings, ...info.findings] };
   };
+
+  acceptClock(address: string | null): Promise<void> {
+    return this.#options.conditions.acceptClock(address);
+  }
 
   /** A local replica that failed to open is retried here, not at the leader. */
   async openTenant(name: string): Promise<void> {

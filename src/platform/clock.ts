@@ -1,5 +1,6 @@
 /** The clock port. Only drivers read it; pure cores get `now` as an argument. */
 import { type MonoMs, monoMs, type WallMicros, wallMicros } from '../base/scalars.ts';
+import type { SteadyTime } from '../base/steady-time.ts';
 
 export interface Timer {
   cancel(): void;
@@ -8,13 +9,26 @@ export interface Timer {
 export interface Clock {
   /** monotonic, never goes back; fractions allowed */
   now(): MonoMs;
-  /** The system's wall clock in microseconds, to the millisecond. It jumps as that one does, forth and back. */
+  /** The time of day in microseconds, to the millisecond. It can jump forward and back; see `steady`. */
   wall(): WallMicros;
   /** Runs `callback` once after `delayMs`. A pending timer does not keep the process alive. */
   after(delayMs: number, callback: () => void): Timer;
   /** Runs `callback` when the I/O events that are ready now have been handled. Absent on a simulated clock. */
   readonly afterEvents?: (callback: () => void) => void;
+  /** Present on a server's clock, whose `wall` follows a step of the system clock only once it is accepted. */
+  readonly steady?: {
+    readonly system: Clock;
+    time(): Pick<SteadyTime, 'state' | 'step' | 'earliestMs' | 'doubtfulSpans'>;
+    confirm(): Promise<void>;
+  };
 }
+
+/** The time with every step. Leases use it, because a step may be the only sign of a paused machine. */
+export const systemWall = (clock: Clock): WallMicros => (clock.steady?.system ?? clock).wall();
+
+/** The earliest time that may be the true one. Decisions that cannot be undone, such as deletions, use it. */
+export const earliestWall = (clock: Clock): WallMicros =>
+  clock.steady === undefined ? clock.wall() : wallMicros(clock.steady.time().earliestMs * 1_000);
 
 export const nodeClock: Clock = {
   now: () => monoMs(performance.now()),

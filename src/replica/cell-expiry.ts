@@ -3,7 +3,7 @@
  * database only if a cell may have expired.
  */
 import type { Lsn } from '../base/scalars.ts';
-import type { Clock } from '../platform/clock.ts';
+import { type Clock, earliestWall } from '../platform/clock.ts';
 import { expireCells, listFamilies } from '../tenant/column-families.ts';
 import type { TenantEngine } from '../tenant/engine.ts';
 import type { TenantReplica } from './tenant-replica.ts';
@@ -25,7 +25,7 @@ export async function expireTenantCells(
   try {
     const families = await listFamilies(session, null);
     let cells = 0;
-    for (const family of families) cells += await expireCells(session, family, clock.wall() / 1_000);
+    for (const family of families) cells += await expireCells(session, family, earliestWall(clock) / 1_000);
     if (families.every(({ ttlSeconds }) => ttlSeconds === 0))
       cleaned.set(engine, { lsn: appliedLsn, families: families.length });
     return { families: families.length, cells };

@@ -24,7 +24,7 @@ import {
   wallMicros,
 } from '../base/scalars.ts';
 import type { LogStream } from '../logstream/log-stream.ts';
-import { type Clock, sleep, type Timer } from '../platform/clock.ts';
+import { type Clock, sleep, systemWall, type Timer } from '../platform/clock.ts';
 import type { ApplyBound } from '../role/group/membership.ts';
 import { elapsedMs, type Instant } from '../role/observer/protocol.ts';
 import type { ClosedEnd } from '../standby/closed-scn.ts';
@@ -82,7 +82,7 @@ export type LeaderPolicy = Pick<Guidance, 'keptFrom' | 'delayMs' | 'applyBound' 
 /** A time on both clocks of this node. The monotonic one stops during a suspend, and the wall clock can be set. */
 export type Moment = Instant;
 
-export const momentOf = (clock: Clock): Moment => ({ at: clock.now(), wall: clock.wall() });
+export const momentOf = (clock: Clock): Moment => ({ at: clock.now(), wall: systemWall(clock) });
 
 const before = ({ at, wall }: Moment, ms: number): Moment => ({
   at: (at - ms) as MonoMs,

@@ -194,6 +194,9 @@ export async function createFromArchive(
         course.progress({ step: 'skip a damaged base backup', site: '', state: 'done', detail, ms: 0 });
       },
     });
+    const warning = await reader.clockWarning(until);
+    if (warning !== null)
+      course.progress({ step: 'warning', site: '', state: 'done', detail: warning, ms: 0 });
     const start = backup?.start ?? { lsn: lsn(0), scn: scn(0), checksum: 0 };
     const blockBytes = backup?.blockBytes ?? host.settings.blockBytes;
     log = await openUserLog(

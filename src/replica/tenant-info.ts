@@ -1,7 +1,9 @@
 /** Collects a tenant's status from its components, without blocking, for `status`, the views and the metrics. */
 import type { TenantInfo } from '../api/tenant-types.ts';
 import { locationToRepeat } from '../archive/store/location.ts';
+import { scnAheadMsMax } from '../base/limits.ts';
 import type { LogState } from '../base/log-access.ts';
+import { momentText } from '../base/moment.ts';
 import { lsn, roleEpoch, type Scn, scn, scnUnlimited, wallMicros } from '../base/scalars.ts';
 import { forGroup } from '../role/group/membership.ts';
 import { archiveToFence } from '../role/late-fence.ts';
@@ -62,6 +64,8 @@ function leaderInfo(host: TenantHost, userTenant: UserTenant, leadership: Tenant
     scn(Math.max(last, Math.min(closed, row.recoveryUntilScn)));
   const shownScn = bounded(replica.scns.readable, readableScn);
   const syncScn = bounded(replica.scns.end.scn, state.end.scn);
+  const aheadMs = (syncScn - host.clock.wall()) / 1_000;
+  const isAhead = aheadMs > scnAheadMsMax;
   const step =
     nextStep({
       name: record.name,
@@ -72,7 +76,8 @@ function leaderInfo(host: TenantHost, userTenant: UserTenant, leadership: Tenant
       followers,
     }) ??
     stallStep(row, replica.apply.stalledMember) ??
-    (archive.fault === null ? null : archiveStep(record.name, archive.fault));
+    (archive.fault === null ? null : archiveStep(record.name, archive.fault)) ??
+    (isAhead ? aheadStep(record.name, syncScn) : null);
   return {
     tenantId: record.id,
     name: record.name,
@@ -95,6 +100,7 @@ function leaderInfo(host: TenantHost, userTenant: UserTenant, leadership: Tenant
     ...(row.fenced === null ? {} : { fenced: true }),
     ...(row.group && { group: { name: row.group.name, members: row.group.members.map(({ name }) => name) } }),
     nextStep: step === null ? null : forGroup(step, row),
+    ...(isAhead && { aheadSeconds: aheadMs / 1_000 }),
     ...unfencedArchiveInfo(row),
     settling: row.role === 'PRIMARY' && !isUnfinished(row) && isSettling(leadership),
     log: logInfo(state),
@@ -128,6 +134,12 @@ function leaderInfo(host: TenantHost, userTenant: UserTenant, leadership: Tenant
     })),
   };
 }
+
+const aheadStep = (name: string, until: Scn): string =>
+  `Its SCNs are ahead of this server's clock until ${momentText(until)}, so restores to a time, apply delays and ` +
+  'bounds on lag are unreliable. Correct any wrong clock, at either site. Then wait until that time, or stop its ' +
+  `writers and move the data to a new tenant at the primary: obstandby tenant export ${name} --to ${name}_new.db; ` +
+  `obstandby tenant create ${name}_new --from-sqlite ${name}_new.db (for a MySQL application, add --dialect mysql)`;
 
 const stallStep = ({ group }: RoleRow, member: string | null): string | null =>
   group === undefined || member === null

@@ -16,7 +16,8 @@ import { audited } from '../ops/events/audit.ts';
 import { HttpApi, type HttpApiBackend } from '../ops/http-api.ts';
 import { createMetrics } from '../ops/metrics.ts';
 import { servingRole } from '../ops/probes.ts';
-import { nodeClock } from '../platform/clock.ts';
+import { nodeBootClock } from '../platform/boot-clock.ts';
+import { type Clock, nodeClock } from '../platform/clock.ts';
 import { nodeDisk } from '../platform/disk.ts';
 import { LoadShedder } from '../platform/load-shedder.ts';
 import { nodeLogger, type ProcessLogger } from '../platform/logger.ts';
@@ -40,7 +41,6 @@ import { provePages } from '../tenant/pages/self-test.ts';
 import { WorkerPool } from '../tenant/main/worker-pool.ts';
 import { watchCertificates } from './certificate-watch.ts';
 import { type Certificates, readCertificates } from './certificates.ts';
-import { watchClock } from './clock-watch.ts';
 import { type ClusterIdentity, clusterIdentity } from './cluster-identity.ts';
 import { createConfigServer, withRegistration } from './wiring/config-server.ts';
 import { startMonitoring } from './wiring/monitoring.ts';
@@ -61,6 +61,7 @@ import {
   tenantSettings,
 } from './config/live-settings.ts';
 import { keepNames } from './known-names.ts';
+import { openServerClock } from './server-clock.ts';
 import { Shutdown } from './shutdown.ts';
 import { directoryOwner, SysPasswordWatch } from './sys-password.ts';
 import { SystemdNotifier } from './systemd.ts';
@@ -94,6 +95,8 @@ interface Context {
   readonly config: ServerConfig;
   readonly certificates: Certificates;
   readonly directory: DataDirectory;
+  /** Components that store or compare the time of day use this clock, not the system's. */
+  readonly clock: Clock;
   readonly version: string;
   readonly startedAt: number;
   readonly logger: ProcessLogger;
@@ -209,7 +212,15 @@ async function openContext(
   shutdown.add('known names', await keepNames(directory.path));
   const { sql, libsql, peer, cluster, http } = certificates;
   shutdown.add('certificate watch', watchCertificates([sql, libsql, peer, cluster, http], logger, nodeClock));
-  shutdown.add('clock watch', watchClock(logger, nodeClock));
+  const path = `${directory.path}/clock.json`;
+  const clock = await openServerClock({
+    system: nodeClock,
+    boot: nodeBootClock,
+    disk: nodeDisk,
+    path,
+    logger,
+  });
+  shutdown.add('clock', () => clock.close());
   const onFatal = fatalExit(logger, directory.path, 'fatal error; the server is exiting');
   shutdown.watchSignals();
   // No tenant opens unless redo capture and replay work with this file system and this SQLite.
@@ -219,6 +230,7 @@ async function openContext(
     config,
     certificates,
     directory,
+    clock,
     version,
     startedAt,
     logger,
@@ -240,7 +252,7 @@ async function openLinks(context: Context): Promise<Cluster | null> {
   const { host, port } = config.cluster;
   const links = new NodeLinks({
     net: clusterNet(nodeNet, [identity.secret]),
-    clock: nodeClock,
+    clock: context.clock,
     random: nodeRandom,
     logger,
     self: directory.nodeId,
@@ -311,7 +323,7 @@ function createTenants(context: Context, cluster: Cluster | null): Tenants {
     host: {
       clusterName: config.clusterName,
       advertise: () => siteAddress(parts, peerAddress()),
-      clock: nodeClock,
+      clock: context.clock,
       disk: instruments.disk(nodeDisk),
       observer: instruments,
       net: nodeNet,
@@ -323,7 +335,7 @@ function createTenants(context: Context, cluster: Cluster | null): Tenants {
       siteNames,
       sourceServers: new SourceServers({
         net: nodeNet,
-        clock: nodeClock,
+        clock: context.clock,
         random: nodeRandom,
         tls: peer?.client,
         onFatal,
@@ -380,7 +392,7 @@ async function listenForSites(
     directory: parts.site.withPairedSites(withRegistration(peerDirectory(parts), parts, configServer)),
     // A standby that is further behind reads the archive, so it never stops the primary.
     followerHoldBytesMax: () => Math.floor(host.settings.logDiskBytesMax / 2),
-    clock: nodeClock,
+    clock: context.clock,
     random: nodeRandom,
     logger,
     onFatal,
@@ -405,7 +417,7 @@ async function listenForSql(
   const { sql } = context.certificates;
   const { operations } = parts.control;
   const services = createStatementServices({
-    clock: nodeClock,
+    clock: context.clock,
     viewTimeoutMs,
     server: () => serverRow(context),
   });
@@ -430,7 +442,7 @@ async function listenForSql(
     limits: frontEndLimitsOf(config),
     observer: instruments,
     logger,
-    clock: nodeClock,
+    clock: context.clock,
     random: nodeRandom,
     clusterName: config.clusterName,
     version,
@@ -509,7 +521,7 @@ async function listenForHttp(context: Context, backend: HttpApiBackend): Promise
     ...listener,
     token: directory.httpToken,
     backend,
-    clock: nodeClock,
+    clock: context.clock,
     logger,
     onFatal,
   });

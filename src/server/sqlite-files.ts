@@ -113,12 +113,13 @@ export async function readArchive(
     access: 'read',
   });
   try {
-    await copyArchive(
+    const warning = await copyArchive(
       { store, clock, identity },
       untilScn === undefined ? null : scn(untilScn),
       path,
       (backup, error) => warn(`skipping damaged backup ${backup}: ${error.message}`),
     );
+    if (warning !== null) warn(warning);
   } finally {
     await store.close();
   }

@@ -14,7 +14,7 @@ import { ObError } from '../base/errors.ts';
 import type { LogChunk, LogReader, LogTailReader } from '../base/log-access.ts';
 import { type Lsn, monoMs, type Scn, scn, type WallMicros } from '../base/scalars.ts';
 import { decodeChunk, type Group, isProblem } from '../codec/clog.ts';
-import type { Clock, Timer } from '../platform/clock.ts';
+import { type Clock, earliestWall, type Timer } from '../platform/clock.ts';
 import { nextFollowerApply } from './apply-pace.ts';
 import { cutAt } from './chunk-cut.ts';
 import { closedBefore, laterScn } from './closed-scn.ts';
@@ -110,7 +110,8 @@ export class ApplyLoop {
     if (this.isLimited && this.#running === 0 && this.#options.limit?.isAsOf(asOf) === true) return true;
     const held = this.#heldBack;
     if (held === null || !Number.isFinite(this.#delayMs) || this.#delayMs === 0) return false;
-    return this.#applied.lsn >= held.lsn && held.scn > asOf - this.#delayMs * 1_000;
+    const dueAt = Math.min(asOf, earliestWall(this.#options.clock));
+    return this.#applied.lsn >= held.lsn && held.scn > dueAt - this.#delayMs * 1_000;
   }
 
   /** A reader is waiting: applies what is due without batching it. */
@@ -244,7 +245,7 @@ export class ApplyLoop {
   }
 
   #oldEnough(chunk: LogChunk): LogChunk {
-    const limit = scn(Math.max(0, this.#options.clock.wall() - this.#delayMs * 1_000));
+    const limit = scn(Math.max(0, earliestWall(this.#options.clock) - this.#delayMs * 1_000));
     if (chunk.end.scn <= limit) return chunk;
     const groups = this.#groupsOf(chunk);
     const young = groups.find(group => group.end.scn > limit);

@@ -18,8 +18,9 @@ import { isSqliteError } from './sqlite-errors.ts';
 const createTable = `CREATE TABLE IF NOT EXISTS __obs_request (slot INTEGER PRIMARY KEY, nonce INTEGER NOT NULL,
   sequence INTEGER NOT NULL DEFAULT 0, changes INTEGER, insert_id INTEGER, used_ms INTEGER NOT NULL)`;
 const readSequence = 'SELECT sequence FROM __obs_request WHERE slot = ? AND nonce = ?';
+/** A worker has only the system clock. A step back must not make a slot look old enough to evict. */
 const storeResult =
-  'UPDATE __obs_request SET sequence = ?, changes = ?, insert_id = ?, used_ms = ? WHERE slot = ?';
+  'UPDATE __obs_request SET sequence = ?, changes = ?, insert_id = ?, used_ms = max(used_ms, ?) WHERE slot = ?';
 
 /** In the worker, inside a transaction: runs a write and records it. If the record fails, the transaction is rolled back. */
 export function runOnce(writer: SqlConnection, id: RequestId, write: () => StatementResult): StatementResult {

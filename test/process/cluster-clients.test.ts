@@ -143,8 +143,8 @@ test('a leader whose clock jumps by an hour, forward and back, says so and serve
     };
     const before = await endScn();
     const ahead = await jump(1);
-    expect(ahead).toBeGreaterThan(before + hourMs * 1000);
-    // The SCN does not follow the clock back.
+    expect(ahead).toBeGreaterThan(before);
+    expect(ahead).toBeLessThan(before + hourMs * 1000);
     const back = await jump(2);
     await ledger.nextAcknowledgement(deadlineMs);
     expect(back).toBeGreaterThan(ahead);

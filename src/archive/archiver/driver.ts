@@ -11,6 +11,7 @@ import { type Lsn, lsn, type RoleEpoch, type Scn, scn } from '../../base/scalars
 import type { RoundRecord, SealRecord, SegmentRecord } from '../../codec/manifest.ts';
 import type { Timer } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/logger.ts';
+import { ClockSpans } from '../clock-spans.ts';
 import { ArchiveCore } from './core.ts';
 import { type ArchiveAccess, ensureFormat, repairFormat } from '../archive-format.ts';
 import type {
@@ -95,6 +96,7 @@ export class Archiver {
   readonly #core: ArchiveCore;
   readonly #chain: ManifestChain;
   readonly #shelf: SegmentShelf;
+  readonly #clockSpans: ClockSpans | undefined;
   readonly #nonce: string;
   readonly #runs = new Map<number, { readonly chunk: LogRun; readonly claim: RunClaim }>();
   readonly #budget: RunBudget;
@@ -123,6 +125,8 @@ export class Archiver {
     const layout = new TenantLayout(options.tenant.incarnation);
     this.#chain = new ManifestChain(options.store, layout, options.tenant);
     this.#shelf = new SegmentShelf(options.store, layout, options.tenant);
+    this.#clockSpans =
+      options.clock.steady && new ClockSpans(options.store, options.clock, options.tenant.incarnation);
     this.#core = new ArchiveCore({
       epoch: options.epoch,
       siteId: options.siteId,
@@ -373,6 +377,7 @@ export class Archiver {
     const head = await this.#chain.reload(known);
     // An emptied store needs its format object again. A missing mount also looks empty, and fails here.
     if (head.state.number < (known?.state.number ?? 0)) await ensureFormat(store, tenant);
+    await this.#clockSpans?.record(head.state, this.#options.log.state().end.scn);
     return { kind: 'chainLoaded', head };
   }
 
@@ -423,11 +428,9 @@ export class Archiver {
 
   async #audit(): Promise<number> {
     const { head, backupObjects } = this.#core.view();
-    const { isAsExpected, requests } = await auditArchive(
-      this.#options,
-      must(head, 'a chain'),
-      backupObjects,
-    );
+    const chain = must(head, 'a chain');
+    await this.#clockSpans?.record(chain.state, this.#options.log.state().end.scn);
+    const { isAsExpected, requests } = await auditArchive(this.#options, chain, backupObjects);
     if (!isAsExpected) this.inspect();
     return requests;
   }
@@ -495,6 +498,7 @@ export class Archiver {
       if (await fence.claimMissed(history, { epoch, cut }, known)) return { kind: 'manifestLost' };
       if (cut !== null) records = [{ ...first, cut: await fence.sharedCut(history, cut, known) }, ...rest];
     }
+    await this.#clockSpans?.record(effect.head.state, log.state().end.scn);
     // Creating the next number proves nothing about the ones before it.
     if (!(await this.#chain.holds(effect.head))) return { kind: 'manifestLost' };
     const wall = clock.wall();

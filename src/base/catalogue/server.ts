@@ -33,13 +33,10 @@ export const serverErrors = {
     hint: 'Upgrade obstandby to at least the release that wrote it.',
   },
   OBS_SERVER_CLOCK_JUMPED: {
-    message:
-      'the wall clock jumped {seconds} s {direction}, or the machine was suspended; the server keeps running',
+    message: 'the system clock jumped {seconds} s {direction}; the server keeps its own time',
     hint:
-      'Correct the clock, and configure the time service to slew it rather than step it. Commits are not affected. SCNs ' +
-      'follow the clock forward but never back. Until the clock is correct and has passed the latest SCN, lag in ' +
-      'seconds, failover --max-lag, standby delay, point-in-time restores and archive retention may be off by the same ' +
-      'amount. Meanwhile, judge a standby by its lag in bytes and by when it lost its primary.',
+      'If the system clock is now wrong, correct it. If it is right and obstandby status still reports the jump, run ' +
+      'obstandby cluster accept-clock. Configure the time service to slew the clock rather than step it.',
   },
   OBS_SERVER_NO_SUCH_TENANT: {
     message: "tenant '{tenant}' does not exist",

@@ -3,6 +3,7 @@ import type { TenantPlacement } from '../../api/cluster-types.ts';
 import type { CliCommand } from '../cli-command.ts';
 import { withTarget } from '../command.ts';
 import { placementOf, withPlacement } from '../placement.ts';
+import { restoreWarnings } from '../restore-warnings.ts';
 import { type UntilOptions, untilReport, untilScnOf } from '../times.ts';
 
 export function addBackup(program: CliCommand): void {
@@ -43,10 +44,11 @@ export function addBackup(program: CliCommand): void {
           ...placementOf(options),
           ...(untilScn === undefined ? {} : { untilScn }),
         };
-        await api.call('restore', value, output.progress);
+        const warnings = restoreWarnings(output);
+        await api.call('restore', value, warnings.progress);
         const bound = untilScn === undefined ? undefined : untilReport(untilScn);
         output.result(
-          { ok: true, tenant: name, untilScn, untilTime: bound?.untilTime },
+          { ok: true, tenant: name, untilScn, untilTime: bound?.untilTime, ...warnings.fields() },
           `Tenant ${name} restored as a standby${bound === undefined ? '' : `, up to ${bound.text}`}. To make it writable: obstandby failover ${name}`,
         );
       },

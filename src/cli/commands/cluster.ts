@@ -82,6 +82,7 @@ export function addCluster(program: CliCommand): void {
 
   addArbiterOf(cluster);
   addSet(cluster);
+  addAcceptClock(cluster);
 
   for (const [name, description, done] of [
     [
@@ -109,6 +110,19 @@ export function addCluster(program: CliCommand): void {
         output.result({ ok: true, server }, `Server ${server} ${done}`);
       });
   }
+}
+
+function addAcceptClock(cluster: CliCommand): void {
+  withTarget(cluster.command('accept-clock'))
+    .argument('[host:port]', 'cluster address of the server (default: the server that receives the command)')
+    .description(
+      'Confirm that the system clock of a server is right after a step; SCNs and retention follow it',
+    )
+    .examples('cluster accept-clock --config server-1.yaml')
+    .runOnServer(async ({ api, output }, server: string | undefined) => {
+      await api.call('cluster-accept-clock', { server: server ?? null });
+      output.result({ ok: true, server }, 'The server follows its system clock');
+    });
 }
 
 function addSet(cluster: CliCommand): void {

@@ -10,6 +10,7 @@ import type { CliCommand } from '../cli-command.ts';
 import { type CommandContext, type ServerCommand, withTarget } from '../command.ts';
 import { exitCodes, usageError } from '../exit-codes.ts';
 import { stepText, table } from '../output.ts';
+import { restoreWarnings } from '../restore-warnings.ts';
 import { type UntilOptions, untilReport, untilScnOf } from '../times.ts';
 import { drillMany, reinstateMany } from './rejoin.ts';
 import { type FailoverFlags, guardsOf, withFailoverOptions } from './role.ts';
@@ -161,10 +162,11 @@ export function addGroup(program: CliCommand): void {
       async ({ api, output }, name: string, given: string[], options: UntilOptions & { from?: string }) => {
         const members = given.map(text => restoredMember(text, options.from));
         const request = { name, members, untilScn: untilScnOf(options) ?? null };
-        const { untilScn } = await api.call('group-restore', request, output.progress);
+        const warnings = restoreWarnings(output);
+        const { untilScn } = await api.call('group-restore', request, warnings.progress);
         const { untilTime, text } = untilReport(untilScn);
         output.result(
-          { ok: true, group: name, untilScn, untilTime },
+          { ok: true, group: name, untilScn, untilTime, ...warnings.fields() },
           `Group ${name} restored as a standby, up to ${text}. To make it writable: obstandby group failover ${name}`,
         );
       },

@@ -1,8 +1,13 @@
-/** Driver of `role/group/order.ts` for one server: raises the other servers' floors, and holds the replies that wait for that. */
+/**
+ * Driver of `role/group/order.ts` for one server: raises the other servers' floors, and holds the replies that
+ * wait for that. Each group has its own floor, so that one whose SCNs are ahead takes no other with it.
+ */
 import { z } from 'zod';
 import { isSurvivable } from '../../base/errors.ts';
 import { type NodeId, type Scn, scn } from '../../base/scalars.ts';
 import type { Clock, Timer } from '../../platform/clock.ts';
+import { Periodic } from '../../platform/periodic.ts';
+import type { GroupDefinition } from '../../role/group/membership.ts';
 import { clockWaitMs, ScnOrder } from '../../role/group/order.ts';
 import { parseBody } from '../../rpc/node-body.ts';
 import type { NodeCalls } from '../../rpc/node-calls.ts';
@@ -10,7 +15,7 @@ import type { ReplyHold, ReplyWaiter } from '../../tenant/main/commit-pipeline.t
 import { memberRequestMs } from '../limits.ts';
 
 const floorOp = 'group.floor';
-const floorBody = z.object({ scn: z.int().min(0).transform(scn) });
+const floorBody = z.object({ scn: z.int().min(0).transform(scn), group: z.string().max(64).optional() });
 
 export interface GroupClockOptions {
   readonly clock: Clock;
@@ -26,17 +31,90 @@ interface Waiter {
   readonly release: () => void;
 }
 
+/** A member that this server leads. */
+interface LedMember {
+  /** The SCN of a primary's last entry, and 0 for a standby. */
+  scn(): Scn;
+  /** The member appends keep-alive entries until the returned function is called. */
+  keepAwake(): () => void;
+}
+
 export class GroupClock {
+  readonly #options: GroupClockOptions;
+  readonly #floors = new Map<string, GroupFloor>();
+  /** Servers of release 0.3.0 raise one floor for all groups. */
+  #sharedFloor = scn(0);
+
+  constructor(options: GroupClockOptions) {
+    this.#options = options;
+    options.calls.onRequest(floorOp, async body => {
+      const { scn: floor, group } = parseBody(floorBody, body);
+      if (group !== undefined) return this.#withKey(group).raise(floor);
+      this.#sharedFloor = scn(Math.max(this.#sharedFloor, floor));
+      for (const each of this.#floors.values()) each.raise(floor);
+    });
+  }
+
+  /** The key is not the group's name, which a group of new tenants may take over. */
+  of({ members }: GroupDefinition): GroupFloor {
+    return this.#withKey(members[0]?.incarnation ?? '');
+  }
+
+  #withKey(key: string): GroupFloor {
+    const floor = this.#floors.get(key) ?? new GroupFloor(this.#options, key);
+    this.#floors.set(key, floor);
+    floor.raise(this.#sharedFloor);
+    return floor;
+  }
+}
+
+class GroupFloor {
+  readonly #key: string;
   readonly #options: GroupClockOptions;
   readonly #order = new ScnOrder();
   /** Bounded by the sessions, each of which waits for one reply. */
   readonly #waiters = new Set<Waiter>();
   /** The servers with a request in flight. The next one covers all replies that came meanwhile. */
   readonly #asked = new Set<NodeId>();
+  /** The value ends the member's keep-alive entries, and is null while it appends none for the group. */
+  readonly #members = new Map<LedMember, (() => void) | null>();
+  readonly #pacing: Periodic;
 
-  constructor(options: GroupClockOptions) {
+  constructor(options: GroupClockOptions, key: string) {
     this.#options = options;
-    options.calls.onRequest(floorOp, async body => this.#order.raise(parseBody(floorBody, body).scn));
+    this.#key = key;
+    this.#pacing = new Periodic(options.clock, clockWaitMs, () => this.#pace());
+  }
+
+  raise(to: Scn): void {
+    this.#order.raise(to);
+    if (this.#order.isAheadOf(this.#options.clock.wall())) this.#pacing.start();
+  }
+
+  /** Returns the function that removes the member. */
+  join(member: LedMember): () => void {
+    this.#members.set(member, null);
+    this.raise(member.scn());
+    return () => {
+      this.#members.get(member)?.();
+      this.#members.delete(member);
+    };
+  }
+
+  /**
+   * While the group is ahead of the clock, an idle member would hold back the cut of all. So every member
+   * appends keep-alive entries above the floor, and servers that have restarted learn the floor again.
+   */
+  #pace(): void {
+    const { clock, others } = this.#options;
+    for (const member of this.#members.keys()) this.#order.raise(member.scn());
+    const isAhead = this.#members.size > 0 && this.#order.isAheadOf(clock.wall());
+    for (const [member, release] of this.#members) {
+      if (!isAhead) release?.();
+      this.#members.set(member, isAhead ? (release ?? member.keepAwake()) : null);
+    }
+    if (isAhead) for (const server of others()) this.#ask(server);
+    else this.#pacing.stop();
   }
 
   /** Members append only above this SCN. */
@@ -72,7 +150,7 @@ export class GroupClock {
 
   #pass(at: Scn, release: () => void): void {
     const { clock, others } = this.#options;
-    this.#order.raise(at);
+    this.raise(at);
     const lagging = this.#order.lagging(at, others());
     if (lagging.length === 0) return release();
     const timer = clock.after(clockWaitMs, () => {
@@ -88,7 +166,7 @@ export class GroupClock {
     this.#asked.add(server);
     const { calls, onFatal } = this.#options;
     const { floor } = this;
-    calls.request(server, floorOp, { scn: floor }, { timeoutMs: memberRequestMs }).then(
+    calls.request(server, floorOp, { scn: floor, group: this.#key }, { timeoutMs: memberRequestMs }).then(
       () => {
         this.#asked.delete(server);
         this.#order.confirmed(server, floor);

@@ -49,6 +49,7 @@ export class TenantLeader extends LeaderServices implements Leadership {
   #stance: 'serving' | 'closed' | 'standby' = 'closed';
   #revision = 0;
   #described: { readonly dest: unknown; readonly source: unknown; readonly archive: unknown } | null = null;
+  #leaveGroup: (() => void) | undefined;
   #isStaying = false;
   #loggedRefusal: string | null = null;
 
@@ -237,17 +238,21 @@ export class TenantLeader extends LeaderServices implements Leadership {
     if (JSON.stringify(bound) !== JSON.stringify(this.applyBound)) this.applyBound = bound;
     replica.apply.limit.set(bound ?? null);
     const hold = must(this.#hold, 'the hold of a leader that has started');
+    this.#leaveGroup?.();
     if (group === undefined) {
       log.scnFloor = null;
       replica.replyHold = hold;
       return;
     }
-    const { clock } = must(host.groups, 'the services of groups')();
+    const clock = must(host.groups, 'the services of groups')().clock.of(group);
     log.scnFloor = () => laterScn(clock.floor, group.floorScn);
-    replica.replyHold = clock.before(hold, () => {
+    const shown = (): Scn => {
       const { accessMode, end } = log.state();
       return accessMode === 'APPEND' ? end.scn : scn(0);
-    });
+    };
+    replica.replyHold = clock.before(hold, shown);
+    if (row.role === 'PRIMARY')
+      this.#leaveGroup = clock.join({ scn: shown, keepAwake: () => this.keepAwake.hold() });
   }
 
   /** Logs each cause once, because the restart check repeats every second. */
@@ -294,6 +299,7 @@ export class TenantLeader extends LeaderServices implements Leadership {
     host.routeChanged?.(record.id);
     this.#stay(false);
     this.retries.setPaced(false);
+    this.#leaveGroup?.();
     this.#shipping?.close();
     this.standbyCall.close();
     this.protection.close();

@@ -9,6 +9,7 @@ import { z } from 'zod';
 import { abortable } from '../../base/abortable.ts';
 import { ObError } from '../../base/errors.ts';
 import type { LogPosition } from '../../base/log-access.ts';
+import { earliestWall } from '../../platform/clock.ts';
 import type { DiskFile } from '../../platform/disk.ts';
 import { Periodic } from '../../platform/periodic.ts';
 import { isUnfinished, type RoleRow } from '../../role/row.ts';
@@ -131,7 +132,7 @@ export class ForkState {
   }
 
   #isExpired(name: string): boolean {
-    return this.#host.clock.wall() - Number.parseInt(name, 10) > forkKeepMs * 1_000;
+    return earliestWall(this.#host.clock) - Number.parseInt(name, 10) > forkKeepMs * 1_000;
   }
 
   /** False once the old primary follows this site, or this site is a standby again. */

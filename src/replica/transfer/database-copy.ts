@@ -108,13 +108,13 @@ export const redoFromLog = (
     read: from => log.read(from.lsn, copyRedoBytes),
   });
 
-/** Copies the state at `until`, or at the end of the archive. Throws OBS_ARCHIVE_*. */
+/** Copies the state at `until`, or at the end of the archive. Returns a warning or null. Throws OBS_ARCHIVE_*. */
 export async function copyArchive(
   archive: { readonly store: ObjectStore; readonly clock: Clock; readonly identity: WantedTenant },
   until: Scn | null,
   path: string,
   onDamaged: RestoreBaseOptions['onDamaged'],
-): Promise<void> {
+): Promise<string | null> {
   const { store } = archive;
   const reader = new ArchiveReader(archive);
   const head = await (until === null ? reader.head() : reader.completeHead());
@@ -137,6 +137,7 @@ export async function copyArchive(
       read: from => reader.read(from, transferChunkBytes),
     },
   );
+  return reader.clockWarning(until);
 }
 
 interface Piece {

@@ -26,10 +26,7 @@ export async function openExport(
   until: Scn | null,
 ): Promise<ExportedFile> {
   const { databasePages, pageBytes } = tenant.engine.state();
-  return staging.withExportPath(databasePages * pageBytes, async path => ({
-    warning: until === null ? await catchUp(host, tenant) : null,
-    file: await openCopy(host, tenant, until, path),
-  }));
+  return staging.withExportPath(databasePages * pageBytes, path => openCopy(host, tenant, until, path));
 }
 
 /** Waits until the replica shows every commit from before the call. Returns a warning if it does not in time. */
@@ -57,10 +54,11 @@ async function openCopy(
   tenant: UserTenant,
   until: Scn | null,
   path: string,
-): Promise<FileHandle> {
+): Promise<ExportedFile> {
   try {
-    await (until === null ? copyApplied(tenant, { path }) : copyPast(host, tenant, until, path));
-    return await open(path);
+    const warning = await (until === null ? catchUp(host, tenant) : copyPast(host, tenant, until, path));
+    if (until === null) await copyApplied(tenant, { path });
+    return { warning, file: await open(path) };
   } catch (error) {
     const why = error instanceof ObError ? undefined : codeOf(error);
     throw why === undefined ? error : new ObError('OBS_EXPORT_FAILED', { path, why }, error);
@@ -69,13 +67,18 @@ async function openCopy(
   }
 }
 
-async function copyPast(host: TenantHost, tenant: UserTenant, until: Scn, path: string): Promise<void> {
+async function copyPast(
+  host: TenantHost,
+  tenant: UserTenant,
+  until: Scn,
+  path: string,
+): Promise<string | null> {
   const { name, incarnation } = tenant.record;
   const location = tenant.archive.dest?.location ?? tenant.pull.source?.location ?? null;
   if (location === null) throw new ObError('OBS_ARCHIVE_NOT_CONFIGURED', { tenant: name });
   const store = await openHostStore(host, location, 'read');
   try {
-    await copyArchive(
+    return await copyArchive(
       { store, clock: host.clock, identity: { incarnation } },
       until,
       path,

@@ -4,7 +4,7 @@
  * A commit that began after another was acknowledged has the higher SCN (`order.ts`). So a cut keeps the first whenever it keeps
  * the second, provided that every member has all its acknowledged commits up to the cut. Must never call a cut exact otherwise (Y2).
  */
-import { closedScnMarginMs } from '../../base/limits.ts';
+import { closedScnMarginMs, scnAheadMsMax } from '../../base/limits.ts';
 import { type RoleEpoch, type Scn, scn, scnUnlimited, type WallMicros } from '../../base/scalars.ts';
 import type { LocalObservation } from '../ports.ts';
 import { isSynchronous } from '../protection/record.ts';
@@ -31,6 +31,8 @@ export interface Reach {
   readonly joinedAt?: WallMicros;
   /** It cannot apply log beyond `completeScn`. */
   readonly isStuck: boolean;
+  /** Present if the log ends in the future: the highest SCN that a correct clock could have given. */
+  readonly aheadOf?: Scn;
 }
 
 export interface GroupCut {
@@ -80,6 +82,7 @@ export function reachOf(group: Membership, epoch: number, evidence: ReachEvidenc
     const leftMs = lease.ms * leaseShare - lease.ageMs - closedScnMarginMs;
     return scn(Math.max(closedScn, Math.floor(nowScn + leftMs * 1_000)));
   };
+  const aheadOf = scn(now + scnAheadMsMax * 1_000);
   return {
     shownScn,
     endScn: end.scn,
@@ -89,6 +92,7 @@ export function reachOf(group: Membership, epoch: number, evidence: ReachEvidenc
     isWitness: shownScn > group.copiedScn,
     ...(group.joinedAt && { joinedAt: group.joinedAt }),
     isStuck: local.applyProblem !== null,
+    ...(end.scn > aheadOf && { aheadOf }),
   };
 }
 
@@ -115,6 +119,11 @@ export function chooseCut(group: string, members: readonly MemberReach[], stored
   ];
   return { group, scn: cut, flaw: stored?.flaw ?? (flaws.length === 0 ? null : flaws.join(', but ')) };
 }
+
+/** The member of which the cut would discard commits of any age, because only its SCNs are in the future. */
+export const strandedMember = (cut: GroupCut, members: readonly MemberReach[]): string | undefined =>
+  members.find(({ aheadOf = 0, endScn }) => cut.scn < Math.min(aheadOf, endScn - scnAheadMsMax * 1_000))
+    ?.tenant;
 
 /** Corrects the failover of a member whose log has been truncated at `cutScn`. */
 export function afterGroupCut(row: RoleRow, local: LocalObservation, cutScn: Scn): Partial<RoleOperation> {

@@ -5,7 +5,7 @@
  * Must never report an SCN as passed while some server could still assign one at or below it (Y2).
  */
 import { closedScnMarginMs } from '../../base/limits.ts';
-import { type Scn, scn } from '../../base/scalars.ts';
+import { type Scn, scn, type WallMicros } from '../../base/scalars.ts';
 
 /** After this long, the slowest clock has passed what the fastest one showed. Wall clocks tick in milliseconds. */
 export const clockWaitMs = closedScnMarginMs + 2;
@@ -37,6 +37,11 @@ export class ScnOrder {
   /** Those of the other servers that could still assign this SCN. */
   lagging<Server extends string>(at: Scn, others: readonly Server[]): Server[] {
     return at <= this.#outwaited ? [] : others.filter(server => (this.#confirmed.get(server) ?? 0) < at);
+  }
+
+  /** No correct clock explains the floor, so the closed SCN of an idle member will not reach it soon. */
+  isAheadOf(wall: WallMicros): boolean {
+    return this.#floor > wall + 2 * closedScnMarginMs * 1_000;
   }
 
   isPassed(at: Scn, others: readonly string[]): boolean {

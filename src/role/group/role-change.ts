@@ -17,7 +17,7 @@ import { isUndecidedSwitchover } from '../recovery.ts';
 import { type FailoverOverride, holdsWrites, ownOpenings, type RoleRow } from '../row.ts';
 import type { OperationKind, StepReport } from '../steps.ts';
 import type { RowChange } from '../transition.ts';
-import { chooseCut, type GroupCut, lagOfCut, type MemberReach } from './cut.ts';
+import { chooseCut, type GroupCut, lagOfCut, type MemberReach, strandedMember } from './cut.ts';
 import { forGroup, isMember, missingMembers, refuseAlone } from './membership.ts';
 
 export interface GroupOrder {
@@ -250,10 +250,20 @@ function judgeCut(order: GroupOrder, rows: readonly RoleRow[], reaches: readonly
   // An automatic failover has checked the epoch of every member.
   const openers = new Set(rows.map(row => ownOpenings(row).at(-1)?.site));
   const isMixed = openers.size > 1 && order.automatic === undefined;
-  const flaw = chosen.flaw ?? (isMixed ? 'their logs come from different primaries' : null);
+  const stranded = strandedMember(chosen, reaches);
+  const flaw =
+    chosen.flaw ??
+    (isMixed ? 'their logs come from different primaries' : null) ??
+    (stranded === undefined
+      ? null
+      : `the SCNs of ${stranded} are ahead of the clock, so the cut loses its commits since the clock was wrong`);
   if (flaw === null || order.force || rows.every(({ operation }) => operation?.forced === true))
     return { ...chosen, flaw };
-  const next = `let them catch up, or accept that: obstandby group failover ${order.name} --force`;
+  const remedy =
+    stranded === undefined
+      ? 'let them catch up'
+      : `to keep every commit, run obstandby group drop ${order.name} --force and fail over each member`;
+  const next = `${remedy}, or accept that: obstandby group failover ${order.name} --force`;
   throw refused(order, `its members cannot be cut at one SCN: ${flaw}`, next);
 }
 

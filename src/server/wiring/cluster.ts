@@ -23,6 +23,7 @@ import type { GroupControl } from '../../ops/group/group-control.ts';
 import { JobService, type JobSettings } from '../../ops/jobs/job-service.ts';
 import { RootHandlers } from '../../ops/root-handlers.ts';
 import { type LocalOperations, Router } from '../../ops/router.ts';
+import { ServerConditions } from '../../ops/server-conditions.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { LoadShedder } from '../../platform/load-shedder.ts';
 import type { Logger } from '../../platform/logger.ts';
@@ -97,6 +98,7 @@ export class ClusterComponents {
   readonly operations: Router;
   readonly jobs: JobService;
   readonly fleets: FleetService;
+  readonly #conditions: ServerConditions;
   readonly #options: ClusterComponentsOptions;
 
   constructor(options: ClusterComponentsOptions) {
@@ -104,7 +106,9 @@ export class ClusterComponents {
     this.#options = options;
     this.node = new ClusterNode(options);
     this.fleets = createFleetService({ ...options, leaders: this.node.leaders });
+    this.#conditions = new ServerConditions({ ...options, servers: () => this.node.topology?.servers ?? [] });
     this.operations = new Router({
+      conditions: this.#conditions,
       node: this.node,
       self,
       calls,
@@ -139,9 +143,11 @@ export class ClusterComponents {
     this.operations.reportReplicas();
     this.node.start();
     this.jobs.start();
+    this.#conditions.start();
   }
 
   stop(): void {
+    this.#conditions.stop();
     this.node.stop();
   }
 

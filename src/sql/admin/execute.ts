@@ -7,6 +7,7 @@
 import type { ArbiterOutcome, TenantPlacement } from '../../api/cluster-types.ts';
 import type { ServerOperations } from '../../api/operations.ts';
 import type { LossCertificate, StepReport } from '../../api/tenant-types.ts';
+import { isWarning } from '../../api/tenant-types.ts';
 import { unreachable } from '../../base/assert.ts';
 import { type ErrorCode } from '../../base/catalogue.ts';
 import { isObError, ObError } from '../../base/errors.ts';
@@ -113,8 +114,11 @@ export async function executeAdmin(statement: AdminStatement, context: AdminCont
     }
     case 'restore': {
       const { name, from, until } = statement;
-      await operations.restore({ name, from, ...(until === null ? {} : { untilScn: until }) });
-      return ok(until === null ? '' : untilText(until));
+      const texts = until === null ? [] : [untilText(until)];
+      await operations.restore({ name, from, ...(until === null ? {} : { untilScn: until }) }, report => {
+        if (isWarning(report)) texts.push(`Warning: ${report.detail}`);
+      });
+      return ok(texts.join('. '));
     }
     case 'checkpoint': {
       const done: string[] = [];

@@ -7,12 +7,14 @@ import { ManualClock } from '../../../support/manual-clock.ts';
 
 const turn = (): Promise<void> => new Promise(resolve => setImmediate(resolve));
 
+const groupOf = (name: string) => ({ name, members: [{ name, incarnation: name }] });
+
 /** The first server leads a member. Its requests wait until the test delivers them. */
 function cluster(...names: string[]) {
   const clock = new ManualClock();
   const handlers = new Map();
   const requests = [];
-  const [own, ...others] = names.map(name => {
+  const servers = names.map(name => {
     const calls = {
       onRequest: (_, handler) => handlers.set(name, handler),
       request: (to, _, body) =>
@@ -27,10 +29,11 @@ function cluster(...names: string[]) {
       onFatal: expect.unreachable,
     });
   });
+  const [own, ...others] = servers.map(server => server.of(groupOf('shop')));
   const released = [];
   const reply = (scn: number): void =>
     own.before({ isOpen: true }, () => scn).hold(0, { release: () => released.push(scn) });
-  return { clock, own, others, requests, released, reply };
+  return { clock, servers, handlers, own, others, requests, released, reply };
 }
 
 test('a single server raises its floor and replies at once', () => {
@@ -93,4 +96,34 @@ test('the next hold is asked again when the reply leaves', () => {
   next.isOpen = false;
   clock.advance(clockWaitMs);
   expect(held).toEqual([waiter]);
+});
+
+test('while one member is ahead of the clock, an idle one on another server appends above it', async () => {
+  const { clock, servers, own, others, requests } = cluster('a', 'b');
+  const ahead = clock.wall() + 60_000_000;
+  let holds = 0;
+  const keepAwake = () => {
+    holds += 1;
+    return () => void (holds -= 1);
+  };
+  others[0].join({ scn: () => 1, keepAwake });
+  clock.advance(1_000);
+  expect([holds, requests]).toEqual([0, []]);
+
+  own.join({ scn: () => ahead, keepAwake });
+  clock.advance(clockWaitMs);
+  requests[0].deliver();
+  await turn();
+  clock.advance(clockWaitMs);
+  expect([holds, others[0].floor]).toEqual([2, ahead]);
+  expect(servers.map(server => server.of(groupOf('blog')).floor)).toEqual([0, 0]);
+
+  clock.advance(60_000);
+  expect([holds, clock.dueWithin(60_000)]).toEqual([0, 0]);
+});
+
+test('a server of release 0.3.0 raises the floor of every group', async () => {
+  const { servers, handlers, own } = cluster('a', 'b');
+  await handlers.get('a')({ scn: 7 });
+  expect([own.floor, servers[0].of(groupOf('blog')).floor]).toEqual([7, 7]);
 });

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { scnUnlimited } from '../../../../src/base/scalars.ts';
-import { chooseCut, lagOfCut, reachOf } from '../../../../src/role/group/cut.ts';
+import { chooseCut, lagOfCut, reachOf, strandedMember } from '../../../../src/role/group/cut.ts';
 
 const second = 1_000_000;
 const member = (tenant: string, shownScn: number, closedScn: number, more = {}) => ({
@@ -92,4 +92,12 @@ describe('a member in maximum availability', () => {
       100, 100, 100,
     ]);
   });
+});
+
+test.for([
+  ['is stranded by one that follows the clock', 99 * second, 'a'],
+  ['is not stranded by one that has kept up with it', 900 * second - 1, undefined],
+])('a member whose SCNs are ahead %s', ([, otherScn, stranded]) => {
+  const members = [member('a', 10, 900 * second, { aheadOf: 105 * second }), member('b', 10, otherScn)];
+  expect(strandedMember(chooseCut('shop', members), members)).toBe(stranded);
 });

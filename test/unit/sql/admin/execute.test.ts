@@ -113,7 +113,10 @@ test.each([
   ['ALTER SYSTEM SWITCHOVER TO PRIMARY TENANT = a VERIFY', [['switchoverToPrimary', 'a', { verify: true }]]],
   ['ALTER SYSTEM RESUME SWITCHOVER TENANT = a', [['resume', 'a']]],
   ['ALTER SYSTEM ROLLBACK SWITCHOVER TENANT = a', [['rollback', 'a']]],
-  ["ALTER SYSTEM RESTORE r FROM 'x' UNTIL SCN = 4", [['restore', { name: 'r', from: 'x', untilScn: 4 }]]],
+  [
+    "ALTER SYSTEM RESTORE r FROM 'x' UNTIL SCN = 4",
+    [['restore', { name: 'r', from: 'x', untilScn: 4 }, expect.any(Function)]],
+  ],
 ])('%s asks for the operation', async (text, calls) => {
   expect(await run(text)).toMatchObject({ calls, answer: { kind: 'ok' } });
 });

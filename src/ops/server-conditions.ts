@@ -1,0 +1,104 @@
+/** Collects what is wrong with the machines of a cluster for `status`, and confirms steps of their clocks. */
+import { z } from 'zod';
+import type { SiteFinding } from '../api/site-types.ts';
+import { isObError, ObError } from '../base/errors.ts';
+import { clockCheckMs, rootCallMs } from '../base/limits.ts';
+import { secondsText } from '../base/quantities.ts';
+import type { NodeId } from '../base/scalars.ts';
+import { type HeldStep, othersAgree } from '../base/steady-time.ts';
+import { type Clock, systemWall } from '../platform/clock.ts';
+import { Periodic } from '../platform/periodic.ts';
+import { parseBody } from '../rpc/node-body.ts';
+import type { NodeCalls } from '../rpc/node-calls.ts';
+import { conditionCallMs } from './limits.ts';
+
+const conditionSchema = z.object({
+  wall: z.number(),
+  step: z.object({ ms: z.number(), acceptedInMs: z.number() }).nullable(),
+});
+type Condition = z.output<typeof conditionSchema>;
+
+interface Server {
+  readonly nodeId: NodeId;
+  readonly address: string;
+}
+
+export interface ServerConditionsOptions {
+  readonly self: NodeId;
+  readonly calls: Pick<NodeCalls, 'request' | 'onRequest'>;
+  readonly servers: () => readonly Server[];
+  readonly clock: Clock;
+  readonly onFatal: (error: unknown) => void;
+}
+
+export class ServerConditions {
+  readonly #comparison: Periodic;
+  readonly #options: ServerConditionsOptions;
+
+  constructor(options: ServerConditionsOptions) {
+    const { calls, clock, onFatal } = options;
+    this.#options = options;
+    this.#comparison = new Periodic(clock, clockCheckMs, () => this.#compare(), onFatal);
+    calls.onRequest(
+      'node.condition',
+      async (): Promise<Condition> => ({ wall: clock.wall(), step: clock.steady?.time().step ?? null }),
+    );
+    calls.onRequest('node.accept-clock', async () => clock.steady?.confirm());
+  }
+
+  /** From now on, a step that gives this server the time of the others is accepted at once. */
+  start(): void {
+    if (this.#options.clock.steady !== undefined) this.#comparison.start();
+  }
+
+  stop(): void {
+    this.#comparison.stop();
+  }
+
+  async findings(): Promise<SiteFinding[]> {
+    const servers = this.#options.servers();
+    return (await this.#ask(servers)).flatMap(({ address, step }) => {
+      const name = servers.length > 1 ? ` ${address}` : '';
+      return step === null ? [] : stepFinding(name, step);
+    });
+  }
+
+  /** Confirms the system clock of the server with that address, or of this one. */
+  async acceptClock(address: string | null): Promise<void> {
+    const { self, servers, calls } = this.#options;
+    const node = address === null ? self : servers().find(server => server.address === address)?.nodeId;
+    if (node === undefined) throw new ObError('OBS_CLUSTER_NO_SUCH_SERVER', { address });
+    await calls.request(node, 'node.accept-clock', {}, { timeoutMs: rootCallMs });
+  }
+
+  async #compare(): Promise<void> {
+    const { clock, self, servers } = this.#options;
+    if (!clock.steady?.time().step) return;
+    const others = await this.#ask(servers().filter(({ nodeId }) => nodeId !== self));
+    const timesMs = others.map(({ wall }) => wall / 1_000);
+    if (othersAgree(systemWall(clock) / 1_000, timesMs, servers().length)) await clock.steady.confirm();
+  }
+
+  /** Leaves out the servers that are down or run an earlier release. */
+  async #ask(servers: readonly Server[]): Promise<(Server & Condition)[]> {
+    const { calls } = this.#options;
+    const responses = servers.map(async server => {
+      try {
+        const body = await calls.request(server.nodeId, 'node.condition', {}, { timeoutMs: conditionCallMs });
+        return [{ ...server, ...parseBody(conditionSchema, body) }];
+      } catch (error) {
+        if (isObError(error)) return [];
+        throw error;
+      }
+    });
+    return (await Promise.all(responses)).flat();
+  }
+}
+
+const stepFinding = (name: string, { ms, acceptedInMs }: HeldStep): SiteFinding => ({
+  subject: `server${name}`,
+  problem:
+    `its system clock jumped ${secondsText(Math.abs(ms) / 1_000)} ${ms > 0 ? 'forward' : 'back'}, and the ` +
+    `server keeps its own time for another ${secondsText(acceptedInMs / 1_000)}`,
+  nextStep: `If the system clock is wrong, correct it. If it is right: obstandby cluster accept-clock${name}`,
+});

@@ -1,0 +1,54 @@
+import { expect, test } from 'vitest';
+import { ObError } from '../../../src/base/errors.ts';
+import { ServerConditions } from '../../../src/ops/server-conditions.ts';
+import { MachineClock } from '../../support/machine-clock.ts';
+
+const hourMs = 3_600_000;
+
+/** Three servers whose clocks start with these errors. Those without one are down. */
+async function cluster(...errorsMs: number[]) {
+  const servers = ['a', 'b', 'c'].map(nodeId => ({ nodeId, address: `${nodeId}:1` }));
+  const handlers = new Map();
+  const machines = errorsMs.map(errorMs => Object.assign(new MachineClock(), { errorMs }));
+  const clocks = await Promise.all(machines.map(machine => machine.startServer()));
+  const all = clocks.map((clock, index) => {
+    const self = servers[index].nodeId;
+    const calls = {
+      onRequest: (op, handler) => handlers.set(self + op, handler),
+      request: (to, op) => handlers.get(to + op)?.() ?? Promise.reject(new ObError('OBS_NODE_BAD_REQUEST')),
+    };
+    return new ServerConditions({ self, calls, clock, servers: () => servers, onFatal: expect.unreachable });
+  });
+  for (const each of all) each.start();
+  const pass = () => Promise.all(machines.toReversed().map(machine => machine.pass(1_000)));
+  return { machines, conditions: all.at(-1), pass };
+}
+
+test('a step is reported at every server, until the operator accepts it', async () => {
+  const { machines, conditions, pass } = await cluster(0, 0);
+  machines[0].errorMs = hourMs;
+  await pass();
+  expect(await conditions.findings()).toEqual([
+    {
+      subject: 'server a:1',
+      problem: expect.stringContaining('jumped 60.0 min forward'),
+      nextStep: expect.stringContaining('obstandby cluster accept-clock a:1'),
+    },
+  ]);
+  await expect(conditions.acceptClock('d:1')).rejects.toMatchObject({ code: 'OBS_CLUSTER_NO_SUCH_SERVER' });
+  await conditions.acceptClock('a:1');
+  expect(await conditions.findings()).toEqual([]);
+});
+
+test.for([
+  ['the others have that time', [hourMs, 0, 0], 0],
+  ['one has that time and one is down', [hourMs, 0], 0],
+  ['one disagrees', [hourMs, 0, hourMs], 1],
+  ['all step together', [hourMs, hourMs, hourMs], 3],
+  ['the others are down', [hourMs], 1],
+])('the other servers confirm a step or not: %s', async ([, errorsMs, held]) => {
+  const { machines, conditions, pass } = await cluster(...errorsMs);
+  for (const machine of machines.slice(0, Math.max(1, held))) machine.errorMs = 0;
+  await pass();
+  expect(await conditions.findings()).toHaveLength(held);
+});
