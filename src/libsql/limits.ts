@@ -8,6 +8,9 @@ export const smallBytes = 65_536;
 /** The objects and arrays of a body. Parsing blocks the event loop for each, and the smallest value takes 16 bytes. */
 export const containersMax = (bodyBytes: number): number => 10_000 + bodyBytes / 16;
 export const storedTextsMax = 1_024;
+/** A baton carries its stream's stored SQL up to this size. It must leave room in the request that brings it back. */
+export const batonTextsMax = (bodyBytesMax: number): number => Math.min(8_192, bodyBytesMax / 16);
+export const batonLengthMax = 131_072;
 /** Requests and steps that need no server would otherwise all run in one turn of the event loop. */
 export const stepsPerTurn = 256;
 /** A larger transaction is not offered to the server whole. The other options of that command take less than the second limit. */

@@ -1,6 +1,6 @@
 /**
- * The HTTP listener of libSQL's Hrana protocol, versions 2 and 3 with JSON, for a server or a proxy. It checks the token before it reads
- * a body, and finds a request's stream by its baton. A baton is random, works once, and only with the token that opened the stream.
+ * The HTTP listener of libSQL's Hrana protocol, versions 1 to 3 with JSON, for a server or a proxy. It checks the token before it reads
+ * a body, and finds a request's stream by its baton. An open stream takes only its newest baton; one that is gone is rebuilt from it.
  */
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
@@ -15,6 +15,7 @@ import type { Clock, Timer } from '../platform/clock.ts';
 import type { Logger } from '../platform/logger.ts';
 import type { ServerTls } from '../platform/net.ts';
 import type { Random } from '../platform/random.ts';
+import { decodeBaton, encodeBaton } from './baton.ts';
 import {
   drainMs,
   heldBytesMax,
@@ -24,7 +25,7 @@ import {
   streamsMax,
   transferMs,
 } from './limits.ts';
-import { cursorBody, parseBody, pipelineBody } from './requests.ts';
+import { bodiesByPath, parseBody, type RequestBody, startsWithRollback } from './requests.ts';
 import { type Login, loginOf, SessionPool } from './session-pool.ts';
 import { Failure, failureOf, type SqlPort } from './sql-session.ts';
 import { type Hold, Stream, type StreamHost } from './stream.ts';
@@ -41,7 +42,8 @@ export interface LibsqlListenerOptions extends NetAddress {
 }
 
 /** A first segment names the tenant in place of the token, as a login at the MySQL port does. */
-const route = /^(?:\/([\w-]{1,64}(?:%23[\w.-]{1,64})?))??\/(health|v[23]|v[23]\/pipeline|v3\/cursor)(?:\?|$)/;
+const route =
+  /^(?:\/([\w-]{1,64}(?:%23[\w.-]{1,64})?))??\/(health|v[123]|v1\/(?:execute|batch)|v[23]\/pipeline|v3\/cursor)(?:\?|$)/;
 
 /** Any other failure of a request is 503, or 500 if part of it may have run: load balancers repeat a request after a 503. */
 const statuses: ReadonlyMap<string, number> = new Map<
@@ -56,13 +58,24 @@ const statuses: ReadonlyMap<string, number> = new Map<
   [outcomeUnknown, 500],
 ]);
 
+/** Version 1 reports the failure of a statement as that of the HTTP request. */
+class StatementFailure extends Failure {}
+
+/** The Go client reads a padded blob as NULL. Other programs keep the padding, which strict decoders need. */
+function withBlobsFor({ headers }: IncomingMessage, json: string): string {
+  const isGo =
+    headers['user-agent']?.startsWith('Go-http-client/') === true ||
+    headers['x-libsql-client-version']?.includes('-go-') === true;
+  return isGo ? json.replaceAll(/("type":"blob","base64":"[^"=]*)=*/g, '$1') : json;
+}
+
 export class LibsqlListener implements StreamHost {
   readonly sessions: SessionPool;
   readonly bodyBytesMax: number;
   readonly responseBytesMax: number;
   readonly #options: LibsqlListenerOptions;
   readonly #server: Server;
-  readonly #streams = new Set<Stream>();
+  readonly #streams = new Map<string, Stream>();
   /** The streams that wait for their next request, by baton. */
   readonly #waiting = new Map<string, { readonly stream: Stream; readonly expiry: Timer }>();
   #heldBytes = 0;
@@ -102,7 +115,7 @@ export class LibsqlListener implements StreamHost {
     if (this.#streams.size > 0) await this.#drained.promise;
     timer.cancel();
     for (const { expiry } of this.#waiting.values()) expiry.cancel();
-    for (const stream of this.#streams) stream.close();
+    for (const stream of this.#streams.values()) stream.close();
     this.sessions.close();
     this.#server.close().closeAllConnections();
   }
@@ -125,13 +138,15 @@ export class LibsqlListener implements StreamHost {
       this.hold(bytes);
     };
     try {
-      text = await this.#serve(request, closed, hold);
+      text = withBlobsFor(request, await this.#serve(request, closed, hold));
     } catch (error) {
       if (!isObError(error) && !(error instanceof Failure) && !request.socket.destroyed)
         this.#options.logger.error({ error: String(error) }, 'a libSQL request failed');
       const { code } = failureOf(error);
-      status = statuses.get(code) ?? 503;
-      text = JSON.stringify(failureOf(code === unauthorized ? new ObError('OBS_LIBSQL_TOKEN') : error));
+      const { message } = failureOf(code === unauthorized ? new ObError('OBS_LIBSQL_TOKEN') : error);
+      status = statuses.get(code) ?? (error instanceof StatementFailure ? 400 : 503);
+      // The Go client reads only `error`.
+      text = JSON.stringify({ message, code, error: message });
     }
     // The client reads an error only under exactly this type. The rest of a refused body is discarded.
     response.writeHead(status, { 'content-type': 'application/json' }).end(text);
@@ -149,25 +164,32 @@ export class LibsqlListener implements StreamHost {
       request.headers.upgrade === 'websocket'
     )
       throw new ObError('OBS_LIBSQL_NO_ROUTE');
-    if (request.method === 'GET') return '{}';
+    const schema = bodiesByPath[path];
+    if (schema === undefined) return '{}';
     const token = parseTenantToken(/^Bearer +(.*)$/i.exec(request.headers.authorization ?? '')?.[1] ?? '');
     if (token === undefined) throw new ObError('OBS_LIBSQL_TOKEN');
     const login = loginOf({ ...token, tenant: tenant?.replace('%23', '#') ?? token.tenant });
     await this.sessions.verify(login);
-    const bytes = await this.#read(request, hold);
-    const parsed = path === 'v3/cursor' ? parseBody(cursorBody, bytes) : parseBody(pipelineBody, bytes);
-    const stream = this.#streamFor(parsed.baton ?? null, login);
+    const body = parseBody(schema, await this.#read(request, hold));
+    const stream = this.#streamFor(body, login);
     let baton: string | null = null;
     // A client that has left will never get the next baton.
     void closed.then(() => {
       if (baton === null) this.#close(stream);
     });
-    const results = await ('batch' in parsed
-      ? stream.cursor(parsed.batch, hold)
-      : stream.pipeline(parsed.requests, hold));
+    const [first] = body.requests;
+    if (path.startsWith('v1/') && first !== undefined)
+      return stream.single(first, hold).catch((error: unknown) => {
+        const { message, code } = failureOf(error);
+        throw new StatementFailure({ message, code });
+      });
+    const isCursor = path === 'v3/cursor' && first?.type === 'batch';
+    const results = await (isCursor
+      ? stream.cursor(first.batch, hold)
+      : stream.pipeline(body.requests, hold));
     baton = stream.isClosed ? null : this.#park(stream);
     const head = `{"baton":${JSON.stringify(baton)},"base_url":null`;
-    return 'batch' in parsed ? `${head}}\n${results}` : `${head},"results":${results}}`;
+    return isCursor ? `${head}}\n${results}` : `${head},"results":${results}}`;
   }
 
   async #read(request: IncomingMessage, hold: Hold): Promise<Buffer> {
@@ -184,25 +206,30 @@ export class LibsqlListener implements StreamHost {
     return Buffer.concat(body);
   }
 
-  #streamFor(baton: string | null, login: Login): Stream {
-    if (baton !== null) {
-      const waiting = this.#waiting.get(baton);
-      if (waiting?.stream.login.key !== login.key) throw new ObError('OBS_LIBSQL_STREAM_EXPIRED');
+  #streamFor({ baton = null, requests }: RequestBody, login: Login): Stream {
+    const waiting = this.#waiting.get(baton ?? '');
+    if (baton !== null && waiting?.stream.login.key === login.key) {
       this.#waiting.delete(baton);
       waiting.expiry.cancel();
       return waiting.stream;
     }
+    const saved =
+      baton === null
+        ? { id: this.#options.random.uuid(), texts: [], needsSession: false }
+        : decodeBaton(baton, login);
+    if (this.#streams.has(saved.id) || (saved.needsSession && !startsWithRollback(requests)))
+      throw new ObError('OBS_LIBSQL_STREAM_EXPIRED');
     if (this.#drained !== undefined) throw new ObError('OBS_SQL_SERVER_SHUTDOWN');
     if (this.#streams.size >= streamsMax) throw new ObError('OBS_LIBSQL_FULL', { what: 'another stream' });
-    const stream = new Stream(this, login);
-    this.#streams.add(stream);
+    const stream = new Stream(this, login, saved);
+    this.#streams.set(stream.id, stream);
     return stream;
   }
 
   /** Returns the baton for the stream's next request. */
   #park(stream: Stream): string {
     const { clock, random, streamIdleMs } = this.#options;
-    const baton = Buffer.from(random.bytes(24)).toString('base64url');
+    const baton = encodeBaton(stream.save(), random.uuid(), stream.login);
     const expiry = clock.after(streamIdleMs, () => {
       this.#waiting.delete(baton);
       this.#close(stream);
@@ -213,7 +240,7 @@ export class LibsqlListener implements StreamHost {
 
   #close(stream: Stream): void {
     stream.close();
-    this.#streams.delete(stream);
+    this.#streams.delete(stream.id);
     if (this.#streams.size === 0) this.#drained?.resolve();
   }
 }

@@ -1,6 +1,7 @@
-/** The request bodies of Hrana over HTTP, versions 2 and 3, and the conditions of a batch. */
+/** The request bodies of Hrana over HTTP, versions 1 to 3, and the conditions of a batch. */
 import { z } from 'zod';
 import { ObError } from '../base/errors.ts';
+import { sqliteTokens } from '../base/sqlite-script.ts';
 import { listOf, statementFields } from '../mysql/libsql-command.ts';
 import { conditionDepthMax, containersMax } from './limits.ts';
 
@@ -42,8 +43,42 @@ export type Batch = z.output<typeof batch>;
 export type StreamRequest = z.output<typeof request>;
 
 const baton = z.string().nullish();
-export const pipelineBody = z.object({ baton, requests: listOf(request) });
-export const cursorBody = z.object({ baton, batch });
+
+/** A cursor and version 1 have a single request. */
+export interface RequestBody {
+  readonly baton?: string | null | undefined;
+  readonly requests: readonly StreamRequest[];
+}
+
+const pipelineBody = z.object({ baton, requests: listOf(request) });
+const bodyOf = (only: StreamRequest, given?: string | null): RequestBody => ({
+  baton: given,
+  requests: [only],
+});
+
+export const bodiesByPath: Readonly<Record<string, z.ZodType<RequestBody>>> = {
+  'v1/execute': z.object({ stmt }).transform(body => bodyOf({ type: 'execute', ...body })),
+  'v1/batch': z.object({ batch }).transform(body => bodyOf({ type: 'batch', ...body })),
+  'v2/pipeline': pipelineBody,
+  'v3/pipeline': pipelineBody,
+  'v3/cursor': z.object({ baton, batch }).transform(body => bodyOf({ type: 'batch', ...body }, body.baton)),
+};
+
+/** Undefined for a statement that neither begins nor ends a transaction. */
+export function controlOf(sql: SqlText['sql']): 'begin' | 'commit' | 'rollback' | undefined {
+  const [verb, second, third, fourth] = sqliteTokens(sql ?? '');
+  if (verb?.text === 'begin') return 'begin';
+  if (verb?.text === 'commit' || verb?.text === 'end') return 'commit';
+  return verb?.text === 'rollback' && [second, third, fourth].every(token => token?.text !== 'to')
+    ? 'rollback'
+    : undefined;
+}
+
+export function startsWithRollback([first]: readonly StreamRequest[]): boolean {
+  if (first?.type === 'execute') return controlOf(first.stmt.sql) === 'rollback';
+  if (first?.type === 'batch') return controlOf(first.batch.steps[0]?.stmt.sql) === 'rollback';
+  return (first?.type === 'sequence' || first?.type === 'describe') && controlOf(first.sql) === 'rollback';
+}
 
 /** Counts the `{` and `[` outside strings. */
 function containersIn(json: Buffer): number {

@@ -13,6 +13,7 @@ import {
   type LibsqlFailure,
   type LibsqlOptions,
   libsqlErrorOf,
+  stateMark,
 } from '../mysql/libsql-command.ts';
 import { PacketReader } from '../mysql/packet-reader.ts';
 import { PacketWriter } from '../mysql/packet-writer.ts';
@@ -89,10 +90,18 @@ export class SqlSession {
   async run(
     sql: string,
     options: LibsqlOptions,
-  ): Promise<{ readonly inTransaction: boolean; readonly text: string }> {
+  ): Promise<{ readonly inTransaction: boolean; readonly state: string | null; readonly text: string }> {
     encodeLibsqlCommand(writer.start(0), sql, options);
     const payload = await this.#exchange();
-    return { inTransaction: payload[0] === 1, text: payload.toString('utf8', 1) };
+    const inTransaction = payload[0] === 1;
+    if (payload.toString('utf8', 1, 2) !== stateMark)
+      return { inTransaction, state: null, text: payload.toString('utf8', 1) };
+    const end = payload.includes('\n') ? payload.indexOf('\n') : payload.length;
+    return {
+      inTransaction,
+      state: payload.toString('utf8', 2, end),
+      text: payload.toString('utf8', end + 1),
+    };
   }
 
   /** The server rolls back an open transaction. */

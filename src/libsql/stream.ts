@@ -1,16 +1,25 @@
 /**
  * One Hrana stream: a session, and the SQL texts that its client has stored. Results pass through as the server's JSON.
  *
- * Must never run a statement after the stream's session or transaction was lost: a client sends statements ahead, and they would commit
- * one by one. Such a stream answers each request with the error that broke it, until the client closes it.
+ * Must never run a statement of a transaction that was lost: a client sends statements ahead, and they would commit one by one. They
+ * get the error that broke the stream, until the client ends that transaction. Outside a transaction, a lost session fails only the
+ * rest of the HTTP request. The stream then continues in a new session.
  */
 import { setImmediate } from 'node:timers/promises';
 import { ObError } from '../base/errors.ts';
 import { firstToken, splitInSteps } from '../base/sqlite-script.ts';
 import { type LibsqlOptions, sessionClosed, unauthorized, wholeSeparator } from '../mysql/libsql-command.ts';
 import { wholeTransactionLength } from '../mysql/whole-transaction.ts';
-import { stepsPerTurn, storedTextsMax, wholeBytesMax, wholeOptionsBytes } from './limits.ts';
-import { type Batch, holds, type SqlText, type Statement, type StreamRequest } from './requests.ts';
+import type { SavedStream } from './baton.ts';
+import { batonTextsMax, stepsPerTurn, storedTextsMax, wholeBytesMax, wholeOptionsBytes } from './limits.ts';
+import {
+  type Batch,
+  controlOf,
+  holds,
+  type SqlText,
+  type Statement,
+  type StreamRequest,
+} from './requests.ts';
 import type { Login, SessionPool } from './session-pool.ts';
 import { Failure, failureOf, type SqlSession } from './sql-session.ts';
 
@@ -36,6 +45,7 @@ type Outcome = Result | { readonly type: 'error'; readonly error: string } | nul
 export type Hold = (bytes: number) => void;
 
 const noResult = '[]\n{"affected_row_count":0,"last_insert_rowid":null}';
+const noDescription = '{"params":[],"cols":[],"is_explain":false,"is_readonly":true}';
 
 const resultText = ({ cols, counts, rows }: Result): string =>
   `{"cols":${cols},"rows":[${rows.join()}],${counts.slice(1)}`;
@@ -51,9 +61,10 @@ async function statementsOf(script: string): Promise<readonly string[]> {
 }
 
 export class Stream {
+  readonly id: string;
   readonly login: Login;
   readonly #host: StreamHost;
-  readonly #texts = new Map<number, string>();
+  readonly #texts: Map<number, string>;
   #textBytes = 0;
   #session: SqlSession | undefined;
   /** No statement has succeeded yet, so the session has nothing of this stream. */
@@ -61,6 +72,10 @@ export class Stream {
   #isRunning = false;
   #inTransaction = false;
   #broken: Failure | undefined;
+  /** The stream broke in a transaction that its client has not ended yet. */
+  #hasLostTransaction: boolean;
+  /** The session's state after the last statement. It is null if the server does not report it. */
+  #state: string | null | undefined;
   #isClosed = false;
   /** The bytes that the current response may still take. */
   #room = 0;
@@ -68,9 +83,24 @@ export class Stream {
   #hold: Hold = () => {};
   #steps = 0;
 
-  constructor(host: StreamHost, login: Login) {
+  constructor(host: StreamHost, login: Login, saved: SavedStream) {
     this.#host = host;
     this.login = login;
+    this.id = saved.id;
+    this.#state = saved.state;
+    this.#texts = new Map(saved.texts);
+    for (const text of this.#texts.values()) this.#holdText(text.length);
+    this.#hasLostTransaction = saved.needsSession;
+    if (saved.needsSession) this.#broken = failureOf(new ObError('OBS_LIBSQL_STREAM_EXPIRED'));
+  }
+
+  save(): SavedStream {
+    const texts = this.#textBytes <= batonTextsMax(this.#host.bodyBytesMax) ? [...this.#texts] : [];
+    return { id: this.id, state: this.#state ?? undefined, texts, needsSession: this.#needsSession };
+  }
+
+  get #needsSession(): boolean {
+    return this.#inTransaction || this.#hasLostTransaction || this.#state === null;
   }
 
   get isClosed(): boolean {
@@ -79,7 +109,7 @@ export class Stream {
 
   /** Runs all requests, also after an error. Returns the JSON of their results. Throws if they grow far beyond their limit. */
   async pipeline(requests: readonly StreamRequest[], hold: Hold): Promise<string> {
-    [this.#room, this.#hold] = [this.#host.responseBytesMax, hold];
+    this.#beginResponse(hold);
     const results: string[] = [];
     for (const request of requests) {
       await this.#nextStep();
@@ -94,7 +124,7 @@ export class Stream {
 
   /** Returns the entries of a cursor, one to a line. */
   async cursor(batch: Batch, hold: Hold): Promise<string> {
-    [this.#room, this.#hold] = [this.#host.responseBytesMax, hold];
+    this.#beginResponse(hold);
     const outcomes: Outcome[] = [];
     const last = await this.#batch(batch, outcomes).then(
       () => '',
@@ -107,6 +137,18 @@ export class Stream {
       return `{"type":"step_begin","step":${step},"cols":${outcome.cols}}\n${rows}{"type":"step_end",${outcome.counts.slice(1)}\n`;
     });
     return entries.join('') + last;
+  }
+
+  /** Returns the response of version 1, or throws the request's error. */
+  async single(request: StreamRequest, hold: Hold): Promise<string> {
+    this.#beginResponse(hold);
+    return `{${(await this.#serve(request)).slice(1)}}`;
+  }
+
+  #beginResponse(hold: Hold): void {
+    [this.#room, this.#hold] = [this.#host.responseBytesMax, hold];
+    if (!this.#needsSession && (this.#broken !== undefined || this.#session?.isClosed === true))
+      this.#recover();
   }
 
   /** Rolls back an open transaction, and abandons a running statement. */
@@ -132,10 +174,16 @@ export class Stream {
         const errors = outcomes.map(each => (each?.type === 'error' ? each.error : 'null'));
         return `,"result":{"step_results":[${results.join()}],"step_errors":[${errors.join()}]}`;
       }
-      case 'sequence':
-        for (const sql of await statementsOf(this.#textOf(request)))
-          await this.#run(sql, { want_rows: false });
+      case 'sequence': {
+        const statements = await statementsOf(this.#textOf(request));
+        try {
+          for (const sql of statements) await this.#run(sql, { want_rows: false });
+        } catch (error) {
+          this.#noteFailed(statements);
+          throw error;
+        }
         return '';
+      }
       case 'describe':
         return `,"result":${this.#counted(await this.#run(this.#textOf(request), { describes: true }))}`;
       case 'store_sql':
@@ -187,6 +235,7 @@ export class Stream {
           outcomes.push(...((await this.#executeWhole(steps, outcomes)) ?? [await this.#execute(stmt)]));
         else outcomes.push(null);
       } catch (error) {
+        if (this.#broken !== undefined) this.#noteFailed(steps.map(step => step.stmt.sql));
         if (this.#broken !== undefined || this.#isClosed) throw error;
         outcomes.push({ type: 'error', error: this.#errorText(error) });
       }
@@ -262,19 +311,29 @@ export class Stream {
   }
 
   async #run(sql: string, options: Partial<LibsqlOptions>): Promise<string> {
-    if (this.#broken !== undefined) {
-      if (/^\s*rollback[\s;]*$/i.test(sql) && options.describes !== true) return noResult;
-      throw this.#broken;
+    const broken = this.#broken;
+    if (broken !== undefined) {
+      const control = controlOf(sql);
+      if (control !== undefined && options.describes === true) return noDescription;
+      if (control !== 'rollback' && !(control === 'begin' && this.#hasLostTransaction)) {
+        this.#noteFailed([sql]);
+        throw broken;
+      }
+      this.#recover();
+      if (control === 'rollback') return noResult;
     }
     this.#isRunning = true;
     try {
-      const { inTransaction, text } = await this.#send(sql, {
+      const { inTransaction, state, text } = await this.#send(sql, {
         ...options,
         isFirst: this.#isNew,
+        state: this.#isNew ? (this.#state ?? undefined) : undefined,
+        savesState: true,
         bytesMax: Math.min(this.#room, this.#host.freeBytes),
       });
       this.#inTransaction = inTransaction;
       this.#isNew = false;
+      this.#state = state;
       return text;
     } catch (error) {
       const failure = failureOf(error);
@@ -284,6 +343,13 @@ export class Stream {
       if (isLost || failure.inTransaction === undefined || failure.code === unauthorized)
         this.#break(failure);
       else this.#inTransaction = failure.inTransaction;
+      if (options.describes === true) throw failure;
+      // The loss of the session has done what a ROLLBACK asks for.
+      if (this.#hasLostTransaction && controlOf(sql) === 'rollback') {
+        this.#recover();
+        return noResult;
+      }
+      this.#noteFailed([sql]);
       throw failure;
     } finally {
       this.#isRunning = false;
@@ -308,8 +374,24 @@ export class Stream {
     return session.run(sql, options);
   }
 
+  /** These statements were sent, but have failed or did not run. After a COMMIT the client sends no more of that transaction. */
+  #noteFailed(statements: readonly SqlText['sql'][]): void {
+    if (!this.#hasLostTransaction) return;
+    const last = statements.map(controlOf).findLast(each => each === 'begin' || each === 'commit');
+    if (last === 'commit') this.#hasLostTransaction = false;
+  }
+
+  /** The next statement takes a new session. The previous one is closed. */
+  #recover(): void {
+    this.#broken = undefined;
+    this.#hasLostTransaction = false;
+    this.#session = undefined;
+    this.#isNew = true;
+  }
+
   #break(failure: Failure): void {
     this.#broken ??= failure;
+    this.#hasLostTransaction ||= this.#inTransaction;
     this.#inTransaction = false;
     this.#session?.close(failure.message);
   }

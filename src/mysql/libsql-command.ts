@@ -11,6 +11,8 @@
  *
  * With `whole`, the SQL is the statements of a transaction, joined by `wholeSeparator`. The response has their results with an
  * empty line between them, or is empty if nothing has run. An empty `whole` only asks for the size limit of a command.
+ *
+ * With `savesState`, the response starts with a line of `stateMark` and the session's state. Release 0.3.0 does not send it.
  */
 import { z } from 'zod';
 import { catalogue } from '../base/catalogue.ts';
@@ -20,6 +22,7 @@ import type { PacketWriter } from './packet-writer.ts';
 import { decodeJson } from './proxy-login.ts';
 
 export const libsqlCommand = 0xf3;
+export const stateMark = '#';
 export const wholeSeparator = ';\n';
 
 /** Unlike `z.array`, it stops at the first invalid item. Describing millions of them would block the event loop. */
@@ -59,6 +62,9 @@ const libsqlOptions = z.object({
   whole: listOf(z.object({ ...statementFields, length: z.uint32() })).optional(),
   /** A stream begins, so the session is reset first. */
   isFirst: z.boolean(),
+  /** With `isFirst`, the state of the stream's previous session. */
+  state: z.string().optional(),
+  savesState: z.boolean().optional(),
   /** The limit for the columns and rows of the result. */
   bytesMax: z.number(),
 });

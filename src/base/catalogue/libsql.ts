@@ -16,12 +16,12 @@ export const libsqlErrors = {
     hint: 'List its tokens with obstandby token list --tenant {tenant}.',
   },
   OBS_LIBSQL_NO_ROUTE: {
-    message: 'this port serves only versions 2 and 3 of the libSQL protocol, over HTTP with JSON',
+    message: 'this port serves only versions 1 to 3 of the libSQL protocol, over HTTP with JSON',
     hint: 'Use an http:// or https:// URL in the client, or POST to /v2/pipeline.',
   },
   OBS_LIBSQL_REQUEST: {
     message: 'invalid request: {what}',
-    hint: 'Send a request of the Hrana protocol, version 2 or 3.',
+    hint: 'Send a request of the Hrana protocol, version 1, 2 or 3.',
   },
   OBS_LIBSQL_ARGUMENTS: {
     message: 'the arguments do not match the statement: {what}',
@@ -43,7 +43,7 @@ export const libsqlErrors = {
   },
   OBS_LIBSQL_STREAM_EXPIRED: {
     message: 'the stream has expired, or its baton was already used or belongs to another server',
-    hint: 'Its open transaction was rolled back. Start it again, and pause for less than libsql.streamIdleMs between statements.',
+    hint: 'Its open transaction was rolled back. Send ROLLBACK, start it again, and pause for less than libsql.streamIdleMs between statements.',
   },
   OBS_LIBSQL_SESSION_ENDED: {
     kind: 'unavailable',

@@ -7,6 +7,7 @@ import {
   type LibsqlOptions,
   libsqlOptionsOf,
   libsqlTextOf,
+  stateMark,
   wholeSeparator,
 } from '../../mysql/libsql-command.ts';
 import type { Clock } from '../../platform/clock.ts';
@@ -29,6 +30,7 @@ import {
   transactionStatement,
   withoutHiddenObjects,
 } from './statement-text.ts';
+import { restoreStreamState, saveStreamState } from './stream-state.ts';
 import { isReadOnlyToken } from './tokens.ts';
 
 const noText: NumberedText = { sql: '', names: [], uses: [] };
@@ -52,10 +54,16 @@ export class TokenSession {
     const options = libsqlOptionsOf(payload);
     if (this.#clock.now() - this.#checkedAt >= tokenCheckMs) await this.#checkToken();
     if (options.isFirst) await this.#session.reset();
+    if (options.state !== undefined) await restoreStreamState(this.#session, options.state);
     const { settings } = this.#session;
     if (settings.dialect !== 'sqlite')
       settings.assign({ scope: 'session', name: dialectVariable, value: 'sqlite' });
-    const source = { text: libsqlTextOf(payload).toString(), textIsBytes: false };
+    const lines = await this.#run(libsqlTextOf(payload).toString(), options);
+    return options.savesState === true ? [stateMark + saveStreamState(this.#session), ...lines] : lines;
+  }
+
+  async #run(sql: string, options: LibsqlOptions): Promise<readonly string[]> {
+    const source = { text: sql, textIsBytes: false };
     if (options.whole !== undefined) return this.#executeWhole(source.text, options);
     const [text = '', second] = await this.#session.translator.split(source);
     if (second !== undefined) throw new ObError('OBS_SQL_ONE_STATEMENT');

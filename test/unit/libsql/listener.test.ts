@@ -74,7 +74,7 @@ const rowsOf = async (sql: string): Promise<unknown> =>
 const asRoot = () =>
   createConnection({ host: '127.0.0.1', port: server.port, user: 'root@acme', password: rootPassword });
 
-test('versions 2 and 3 are announced, and Protobuf is not', async () => {
+test('versions 1 to 3 are announced, and Protobuf is not', async () => {
   const paths = [
     '/v2',
     '/v3',
@@ -86,7 +86,7 @@ test('versions 2 and 3 are announced, and Protobuf is not', async () => {
     '/api/v1/tenants',
   ];
   const responses = await Promise.all(paths.map(path => fetch(port.url + path)));
-  expect(responses.map(({ status }) => status)).toEqual([200, 200, 200, 200, 404, 404, 404, 404]);
+  expect(responses.map(({ status }) => status)).toEqual([200, 200, 200, 200, 404, 200, 404, 404]);
 });
 
 test('a whole float keeps its point in the JSON', async () => {
@@ -140,6 +140,87 @@ test('statements that follow a lost transaction do not commit by themselves', as
     ).results,
   ).toMatchObject([lost, lost, lost, ok]);
   expect(await rowsOf('SELECT v FROM t')).toEqual([]);
+});
+
+const interruptions = Object.entries({
+  'a pause': () => clock.advance(5_000),
+  'a restart of the listener': () => stopListening().then(() => listen()),
+  'the loss of its session': () => port.listener.sessions.close(),
+});
+
+test.each(interruptions)(
+  'outside a transaction, a stream keeps its state through %s',
+  async (_, interrupt) => {
+    const sql = 'SELECT last_insert_rowid(), total_changes(), foreign_keys FROM pragma_foreign_keys';
+    const { baton } = await pipeline([
+      execute('PRAGMA foreign_keys = OFF'),
+      execute('INSERT INTO t (rowid) VALUES (7)'),
+      execute('PRAGMA query_only = ON'),
+      { type: 'store_sql', sql_id: 1, sql },
+    ]);
+    await interrupt();
+    expect(await pipeline([], baton, await createToken(server, 'other'))).toMatchObject({ status: 400 });
+    const { results } = await pipeline(
+      [execute('DELETE FROM t'), { type: 'execute', stmt: { sql_id: 1 } }],
+      baton,
+    );
+    expect(results).toMatchObject([
+      failed('SQLITE_READONLY'),
+      { response: { result: { rows: [[7, 1, 0].map(integer)] } } },
+    ]);
+    expect(await pipeline([], baton)).toMatchObject({ status: 400 });
+  },
+);
+
+test.each(interruptions)('in a transaction, a stream needs a ROLLBACK after %s', async (_, interrupt) => {
+  let { baton } = await pipeline([execute('BEGIN'), execute('INSERT INTO t VALUES (1)')]);
+  await interrupt();
+  for (const sql of [
+    'INSERT INTO t VALUES (2)',
+    'ROLLBACK TO a',
+    'INSERT INTO t VALUES (3)',
+    'ROLLBACK',
+    'INSERT INTO t VALUES (4)',
+  ])
+    baton = (await pipeline([execute(sql)], baton)).baton ?? baton;
+  expect(await rowsOf('SELECT v FROM t')).toEqual([[integer(4)]]);
+});
+
+test('a stream continues after the COMMIT of a lost transaction has failed', async () => {
+  const { baton } = await pipeline([execute('BEGIN')]);
+  port.listener.sessions.close();
+  const ended = await pipeline([{ type: 'sequence', sql: 'INSERT INTO t VALUES (1); COMMIT' }], baton);
+  expect(ended.results).toMatchObject([failed('TRANSACTION_ROLLED_BACK')]);
+  await pipeline([execute('INSERT INTO t VALUES (2)')], ended.baton);
+  expect(await rowsOf('SELECT v FROM t')).toEqual([[integer(2)]]);
+});
+
+test('version 1 runs a statement or a batch in a stream of its own', async () => {
+  const stmt = { sql: 'INSERT INTO t VALUES (1)' };
+  const left = await post('/v1/batch', { batch: { steps: [{ stmt: { sql: 'BEGIN' } }, { stmt }] } });
+  expect(await left.json()).toMatchObject({ result: { step_errors: [null, null] } });
+  expect(await (await post('/v1/execute', { stmt })).json()).toMatchObject({
+    result: { affected_row_count: 1 },
+  });
+  const refused = await post('/acme/v1/execute', { stmt });
+  const message = 'UNIQUE constraint failed: t.v';
+  expect([refused.status, await refused.json()]).toEqual([
+    400,
+    { code: 'SQLITE_CONSTRAINT_UNIQUE', message, error: message },
+  ]);
+});
+
+test.each([
+  ['Go-http-client/1.1', 'AA'],
+  ['curl/8', 'AA=='],
+])('%s gets a zero byte as %s', async (agent, base64) => {
+  const value = '{"type":"blob","base64":"AA=="}';
+  const response = await fetch(`${port.url}/v1/execute`, {
+    method: 'POST',
+    headers: { authorization: `Bearer ${token}`, 'user-agent': agent },
+    body: JSON.stringify({ stmt: { sql: `SELECT x'00', '${value}'` } }),
+  });
+  expect(await response.json()).toMatchObject({ result: { rows: [[{ base64 }, { value }]] } });
 });
 
 test('stored SQL belongs to its stream, and arguments must match', async () => {
