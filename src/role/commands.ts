@@ -8,6 +8,7 @@ import { roleEpoch, type Scn, scnUnlimited } from '../base/scalars.ts';
 import { blocksSwitchover, isArchiveFailure } from './archive-failure.ts';
 import { beginActivate, forceActivate, refuseReturnedPrimary, verifyActivation } from './failover.ts';
 import type { Reach } from './group/cut.ts';
+import { reviewGroup } from './group/left-member.ts';
 import { type GroupDefinition, GroupWait, joinGroup, refuseAlone } from './group/membership.ts';
 import { type AutomaticOrder, isUnconfirmed } from './observer/eligibility.ts';
 import { runOperation } from './operation.ts';
@@ -56,7 +57,7 @@ type Command =
   | { readonly kind: 'rollback' }
   | { readonly kind: 'set-recovery-until'; readonly until: Scn | 'cancel' }
   | { readonly kind: 'protection'; readonly change: ProtectionChange }
-  /** Stores the group that a standby was told of. Without `told`, only reads the row, which the root service has changed. */
+  /** Stores the group that a standby was told of. Without `told`, reads the members' rows, which have changed. */
   | {
       readonly kind: 'membership';
       readonly told?: GroupDefinition | null;
@@ -151,7 +152,7 @@ function* carryOut(context: RoleContext, command: RoleCommand): Procedure<Comman
     case 'membership': {
       const { told, restoredScn } = command;
       return {
-        row: told === undefined ? row : yield* joinGroup(context, told, restoredScn),
+        row: told === undefined ? yield* reviewGroup(context) : yield* joinGroup(context, told, restoredScn),
         operationId: null,
         steps: [],
       };

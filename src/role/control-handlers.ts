@@ -35,7 +35,10 @@ type Request<Op extends ControlRequest['op']> = Extract<ControlRequest, { op: Op
 export const needsLane = (request: ControlRequest): boolean =>
   request.op === 'seal' || request.op === 'unseal' || request.op === 'follow';
 
-export function* handleControl(context: RoleContext, request: ControlRequest): Procedure<ControlReply> {
+export function* handleControl(
+  context: RoleContext,
+  request: Exclude<ControlRequest, Request<'sibling-notice'>>,
+): Procedure<ControlReply> {
   switch (request.op) {
     case 'describe':
       return { kind: 'description', description: yield* describe(context) };

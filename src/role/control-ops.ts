@@ -28,6 +28,8 @@ export type ControlRequest =
   | { readonly op: 'vouch'; readonly epoch: RoleEpoch; readonly asked: readonly { readonly site: string }[] }
   /** Announces the target of a switchover that is about to begin. `told` lists the sites that another site notifies. */
   | { readonly op: 'heir-notice'; readonly heir: Heir; readonly told: readonly { readonly site: string }[] }
+  /** Names the other standbys of the recipient's primary. Releases before 0.4.0 refuse it. */
+  | { readonly op: 'sibling-notice'; readonly siblings: readonly Pick<SilentSite, 'site' | 'address'>[] }
   /** Runs the first half of a switchover at the primary, with the caller as its target. */
   | {
       readonly op: 'seal';
@@ -157,6 +159,7 @@ const ops = [
   'describe',
   'vouch',
   'heir-notice',
+  'sibling-notice',
   'seal',
   'grant',
   'confirm',
@@ -215,6 +218,8 @@ function readRequest(op: ControlOp, fields: JsonFields): ControlRequest {
         })),
         told: fields.list('told', roleSitesMax, each => ({ site: each.text('site') })),
       };
+    case 'sibling-notice':
+      return { op, siblings: fields.list('siblings', roleProbesMax, readReachable) };
     case 'seal':
       return {
         op,

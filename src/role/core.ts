@@ -13,12 +13,20 @@ import { handleControl, needsLane } from './control-handlers.ts';
 import type { ControlReply, ControlRequest } from './control-ops.ts';
 import { completeFence, heedEpoch, mustStop, staleEpoch, wroteHistory } from './fence.ts';
 import { asksHeirFirst, type Notice, notifyOldPrimary, owesNotice } from './fence-notice.ts';
+import {
+  awaitGroup,
+  awaitRestartChecks,
+  closeOtherMembers,
+  isLeftOut,
+  isReplacedMember,
+} from './group/left-member.ts';
 import { archiveToFence, fenceArchive } from './late-fence.ts';
 import { roleEffectsMax, roleProceduresMax } from './limits.ts';
 import { lacksLineage, recoverLineage } from './lineage.ts';
 import { isUnconfirmed } from './observer/eligibility.ts';
 import { runOperation } from './operation.ts';
 import { skips } from './overrides.ts';
+import type { Follower } from './ports.ts';
 import { findPrimary, followPrimary, reachPrimary, searches } from './primary-search.ts';
 import {
   call,
@@ -31,6 +39,7 @@ import {
 import { Recovery } from './recovery.ts';
 import { confirmEpoch, noWaiver, unconfirmed, type Waiver } from './restart-check.ts';
 import { type FailoverOverride, fenceOf, holdsWrites, isUnfinished, type RoleRow } from './row.ts';
+import { SiblingNotices } from './sibling-notice.ts';
 import { roleSteps, type StepId, type StepReport } from './steps.ts';
 import { load } from './transition.ts';
 
@@ -47,6 +56,7 @@ export type RoleInput =
   /** An operator confirms that no other primary exists. */
   | { readonly kind: 'open-anyway' }
   | { readonly kind: 'source-awake' }
+  | { readonly kind: 'standby-seen'; readonly standby: Follower }
   | { readonly kind: 'done'; readonly effectId: number; readonly outcome: Outcome<unknown> };
 
 export type RoleOutput =
@@ -68,6 +78,8 @@ export interface RoleView {
   readonly logRefused: ObError | null;
   /** The id of the running role change. */
   readonly running: string | null;
+  /** A restarted primary has neither passed its restart check nor stored a newer epoch. */
+  readonly isChecking: boolean;
 }
 
 interface Running {
@@ -108,6 +120,8 @@ export class RoleCore {
   /** The last epoch whose primary was searched for. */
   #searchedEpoch = 0;
   #isSearchDeferred = false;
+  /** The last epoch in which this replaced member found no other member primary at its site. */
+  #groupClosedEpoch = 0;
   #lane: Running | null = null;
   /** The restarted site is still determining its role. */
   #booting = false;
@@ -128,6 +142,7 @@ export class RoleCore {
   #steppedOperation = '';
   readonly #context: RoleContext;
   readonly #recovery: Recovery;
+  readonly #siblings: SiblingNotices;
 
   /** `row` is the stored row at start; until `boot` has been stepped nothing is served. */
   constructor(options: { readonly row: RoleRow; readonly settings: RoleSettings; readonly now: WallMicros }) {
@@ -160,6 +175,7 @@ export class RoleCore {
       },
     };
     this.#recovery = new Recovery(this.#context);
+    this.#siblings = new SiblingNotices(this.#context);
   }
 
   /** Takes one input; the outputs are to be carried out in order. Throws only on a broken invariant. */
@@ -187,6 +203,10 @@ export class RoleCore {
       case 'source-awake':
         if (this.#isSearchDeferred) this.#startErrands();
         break;
+      case 'standby-seen':
+        this.#siblings.standbySeen(input.standby);
+        this.#startErrands();
+        break;
       case 'done': {
         const running = must(this.#waiting.get(input.effectId), 'procedure that waits for the effect');
         this.#waiting.delete(input.effectId);
@@ -209,6 +229,7 @@ export class RoleCore {
       // A site that does not respond may need this log first, because it can contain a changed password.
       logRefused: forked ?? (this.#silent ? null : this.#unconfirmed),
       running: this.#lane?.name ?? null,
+      isChecking: holdsWrites(this.#row) && this.#context.owesRestartCheck(),
     };
   }
 
@@ -275,6 +296,10 @@ export class RoleCore {
   }
 
   #control(token: number, request: ControlRequest): void {
+    if (request.op === 'sibling-notice') {
+      this.#start(request.op, this.#siblings.store(request.siblings), token);
+      return;
+    }
     const procedure =
       request.op === 'fence-notice' ? this.#answerNotice(request) : handleControl(this.#context, request);
     if (request.op === 'fence-notice') this.#stopFor(request);
@@ -440,7 +465,15 @@ export class RoleCore {
 
   /** Opens a restarted primary for writes once no site can be primary of a newer epoch. */
   *#serve(): Procedure<undefined> {
+    const hasRestarted = this.#context.owesRestartCheck();
     if (!(yield* confirmEpoch(this.#context, refusal => this.#wait(refusal)))) return undefined;
+    if (hasRestarted) yield* awaitRestartChecks(this.#context);
+    return yield* this.#open();
+  }
+
+  /** Opens a primary's engine, once its group allows that. */
+  *#open(): Procedure<undefined> {
+    yield* awaitGroup(this.#context, refusal => this.#wait(refusal));
     for (;;) {
       this.#wait(null);
       const row = this.#row;
@@ -542,6 +575,10 @@ export class RoleCore {
     if (archiveToFence(row) !== null && !isUnfinished(row))
       this.#startErrand('fence-archive', this.#fenceArchive());
     if (this.#booting) return;
+    if (isLeftOut(row)) this.#startErrand('await-group', this.#open());
+    if (row.epoch > this.#groupClosedEpoch && isReplacedMember(row))
+      this.#startErrand('close-members', this.#closeMembers());
+    if (this.#siblings.isDue) this.#startErrand('name-siblings', this.#siblings.send());
     if (isUnconfirmed(row) && this.#lane === null) this.#startErrand('confirm-failover', this.#confirm());
     if (this.#lane === null && this.#recovery.isNeeded()) this.#startErrand('recover', this.#recover());
     this.#isSearchDeferred = this.#context.settings.awaitsSource === true;
@@ -576,6 +613,12 @@ export class RoleCore {
     if (!isUnconfirmed(this.#row) || this.#lane !== null) return;
     const procedure = runCommand(this.#context, { kind: 'resume' });
     this.#enterLane({ name: 'automatic failover', token: 0, procedure });
+  }
+
+  *#closeMembers(): Procedure<undefined> {
+    const { epoch } = this.#row;
+    yield* closeOtherMembers(this.#context);
+    this.#groupClosedEpoch = epoch;
   }
 
   *#recover(): Procedure<undefined> {

@@ -11,7 +11,7 @@ import { isSurvivable, ObError } from '../base/errors.ts';
 import type { CommandResult, RoleCommand } from './commands.ts';
 import { type ControlReply, decodeControlRequest } from './control-ops.ts';
 import { type Outcome, RoleCore, type RoleInput, type RoleOutput, type RoleView } from './core.ts';
-import type { RoleClock, RolePorts } from './ports.ts';
+import type { Follower, RoleClock, RolePorts } from './ports.ts';
 import type { EpochSign, RoleEffect, RoleSettings } from './procedure.ts';
 import type { StepReport } from './steps.ts';
 
@@ -92,6 +92,11 @@ export class RoleDriver {
   /** `RoleSettings.awaitsSource` has become false. */
   sourceAwake(): void {
     this.#step({ kind: 'source-awake' });
+  }
+
+  /** A site has logged in, and is stored as a standby. */
+  standbySeen(standby: Follower): void {
+    this.#step({ kind: 'standby-seen', standby });
   }
 
   /** Skips the restart check at an operator's request. */

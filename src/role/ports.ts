@@ -10,6 +10,7 @@ import type { AccessMode, LogPosition } from '../base/log-access.ts';
 import type { Lsn, RoleEpoch, Scn, WallMicros } from '../base/scalars.ts';
 import type { RoleEntry } from '../codec/role-entry.ts';
 import type { ControlReply, ControlRequest } from './control-ops.ts';
+import type { GroupMember } from './group/membership.ts';
 import type { Revocation } from './observer/site-core.ts';
 import type { HeldLease } from './protection/verdict.ts';
 import type { EpochStart, LogSuffix, RoleRow, SealRecord, SourceContact } from './row.ts';
@@ -109,6 +110,20 @@ export interface Peers {
   expectFollower(follower: Follower): Promise<void>;
   /** Sends one authenticated request. After an error of kind `unavailable` it may still have been executed. */
   control(address: string, request: ControlRequest): Promise<ControlReply>;
+  /** Requests a description without being listed as a standby there, which its restart check would wait for. */
+  probe(address: string): Promise<ControlReply>;
+  /** Whether the tenant is primary at that site, and belongs to no group there. */
+  isPrimaryAlone(address: string): Promise<boolean>;
+}
+
+/** The other members of the tenant's group at this site. */
+export interface Members {
+  /** The stored rows of those that exist. */
+  rows(): Promise<readonly RoleRow[]>;
+  /** True if the member is in its restart check, or does not respond. Never rejects. */
+  isChecking(member: GroupMember): Promise<boolean>;
+  /** Makes the member compare its role with the others', if it responds. */
+  review(member: GroupMember): Promise<void>;
 }
 
 /** The owner of an epoch in an archive's manifest chain. */
@@ -218,6 +233,7 @@ export interface RolePorts {
   readonly store: RoleStore;
   readonly local: LocalTenant;
   readonly peers: Peers;
+  readonly members: Members;
   readonly archive: ArchiveFence;
   readonly archives: KnownArchives;
   readonly life: LifeWitnesses;

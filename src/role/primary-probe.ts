@@ -10,6 +10,7 @@ import type { InspectedArchive } from './archived-log.ts';
 import type { SiteDescription } from './control-ops.ts';
 import { possibleHeirs } from './heir-notice.ts';
 import { leaderAwaitedMs } from './limits.ts';
+import type { ChainHead } from './ports.ts';
 import { describePrimary, knownPrimary } from './primary-search.ts';
 import { primarySiteOf, watchNetwork } from './primary-watch.ts';
 import { call, type Procedure, type RoleContext } from './procedure.ts';
@@ -91,8 +92,8 @@ export function isRelay(found: FoundSource | null): boolean {
 }
 
 /**
- * Throws OBS_ROLE_PRIMARY_UNKNOWN if this standby's own log or epoch shows a primary that `refuseAlive` could not probe.
- * `archives` were readable and have no newer epoch.
+ * Throws OBS_ROLE_PRIMARY_UNKNOWN if this standby's log, epoch or archive shows a primary that `refuseAlive` could not probe,
+ * and OBS_ROLE_HEIR_ALIVE if another standby has become primary. `archives` were readable and have no newer epoch.
  */
 export function* refuseUnknownPrimary(
   context: RoleContext,
@@ -100,10 +101,19 @@ export function* refuseUnknownPrimary(
 ): Procedure<void> {
   const row = context.row();
   const { tenant, epoch, primary } = row;
-  const current = archives.filter(({ head }) => head.epoch >= epoch).map(({ name }) => name);
+  const current = archives.filter(({ head }) => head.epoch >= epoch);
   const configured = yield* call('archive', 'configured');
-  // The claim in the primary's own archive fences that primary, and loses to its successor.
-  if (configured !== null && current.includes(configured)) return;
+  const head = current.find(({ name }) => name === configured)?.head;
+  if (head !== undefined) {
+    // The claim in the primary's own archive fences that primary, and loses to its successor.
+    if (head.site === row.site || !isOnlyClaimed(head)) return;
+    if (![knownPrimary(row), ...possibleHeirs(row)].some(probed => probed?.site === head.site)) {
+      const why = `site ${head.site} took over in epoch ${head.epoch} and has written no log to ${configured}, so that archive would not fence it`;
+      throw new ObError('OBS_ROLE_PRIMARY_UNKNOWN', { tenant, why });
+    }
+  }
+  yield* refuseSiblings(context);
+  if (head !== undefined) return;
   // A restored copy follows no primary, wherever its log ends.
   if (primary === null && (yield* call('peers', 'sourceAddresses')).length === 0) return;
   const heirs = possibleHeirs(row);
@@ -130,6 +140,35 @@ export function* refuseUnknownPrimary(
     throw new ObError('OBS_ROLE_PRIMARY_UNKNOWN', { tenant, why });
   }
   yield* refuseServing(context, (yield* listen(context, () => describeSite(context, address))).found);
+}
+
+/** The log of the archive ends where its newest epoch begins. A sealed site claims for a target without the archive. */
+function isOnlyClaimed({ epoch, openings, log }: ChainHead): boolean {
+  const start = openings.find(each => each.epoch === epoch);
+  return openings.length > 1 && start !== undefined && log !== null && log.end.lsn <= start.cut.lsn;
+}
+
+/** Probes the primary's other standbys. One that does not describe itself is no evidence of a switchover (W15). */
+function* refuseSiblings(context: RoleContext): Procedure<void> {
+  const row = context.row();
+  const probed = [knownPrimary(row), ...possibleHeirs(row)].map(each => each?.site);
+  for (const { address } of row.siblings?.filter(({ site }) => !probed.includes(site)) ?? []) {
+    const found = yield* findDescribed(context, () => describeSibling(address));
+    if (found !== null) refuseInheriting(context, found);
+  }
+}
+
+function* describeSibling(address: string): Procedure<Search> {
+  try {
+    const reply = yield* call('peers', 'probe', address);
+    return {
+      found: reply.kind === 'description' ? { address, description: reply.description } : null,
+      failure: null,
+    };
+  } catch (error) {
+    if (isObError(error)) return { found: null, failure: error };
+    throw error;
+  }
 }
 
 /** A target that cancelled its switchover is an ordinary standby, unless it was primary since or knows a newer one. */

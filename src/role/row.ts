@@ -301,6 +301,8 @@ export interface RoleRow {
   readonly passedOver?: PassedOver | null;
   /** The latest announced switchover targets. Absent until the first notice. */
   readonly heirs?: readonly Heir[];
+  /** The other standbys that the source last named. Absent until the first notice. */
+  readonly siblings?: readonly { readonly site: string; readonly address: string }[];
   /** Absent until a protection mode is set. */
   readonly protection?: ProtectionRecord;
   /** Present while the tenant belongs to a group. */

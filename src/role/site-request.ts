@@ -70,7 +70,7 @@ export function* searchLeader<S extends { readonly failure: ObError | null }>(
 }
 
 /** Returns the length of the pause. */
-function* pauseForElection(context: RoleContext, waitedMs: number): Procedure<number> {
+export function* pauseForElection(context: RoleContext, waitedMs: number): Procedure<number> {
   const pauseMs = Math.min(
     firstPauseMs + waitedMs,
     context.settings.fenceRetryMs,

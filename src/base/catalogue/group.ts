@@ -14,6 +14,12 @@ export const groupErrors = {
     message: 'cannot {what} group {group}: {why}',
     hint: 'Next: {next}',
   },
+  OBS_GROUP_LEFT_OUT: {
+    kind: 'unavailable',
+    message:
+      'tenant {tenant} does not accept writes: group {group} has failed over to another site without it',
+    hint: 'Its data is intact. To use it by itself, dissolve the group at this site: obstandby group drop {group} --force',
+  },
   OBS_GROUP_RELEASE_OLDER: {
     message: 'tenant {tenant} belongs to group {group}, and site {site} runs a release without groups',
     hint: 'Upgrade every server of that site, or run obstandby group drop {group} at the primary.',

@@ -3,6 +3,7 @@ import type { GroupCertificate, GroupInfo } from '../../api/group-types.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import { must } from '../../base/assert.ts';
 import { scn } from '../../base/scalars.ts';
+import { isLeftOut } from '../../role/group/left-member.ts';
 import { isMember, missingMembers } from '../../role/group/membership.ts';
 import { holdsWrites, isUnfinished, type RoleRow } from '../../role/row.ts';
 
@@ -52,6 +53,9 @@ function nextStep(name: string, rows: readonly RoleRow[], missing: readonly stri
   }
   if (rows.some(({ sealed }) => sealed !== null))
     return `It is sealed for a switchover. Finish that at the standby site; or undo it: obstandby group rollback ${name}`;
+  const leftOut = rows.filter(isLeftOut).map(({ tenant }) => tenant);
+  if (leftOut.length > 0)
+    return `It has failed over without ${leftOut.join(', ')}. To accept writes for that here, dissolve it: obstandby group drop ${name} --force`;
   if (rows.some(({ fenced }) => fenced !== null))
     return `Follow the new primary: obstandby group reinstate ${name}`;
   if (isPrimary && !rows.every(holdsWrites))

@@ -1,8 +1,9 @@
-/** Asks the leaders of a group's members how far their logs are complete, and answers that request. */
+/** Asks the leaders of a group's members how far their logs and their restart checks are, and answers that request. */
 import { z } from 'zod';
 import { isSurvivable, ObError } from '../../base/errors.ts';
 import { type Scn, scn, type TenantId } from '../../base/scalars.ts';
 import type { GroupMember } from '../../role/group/membership.ts';
+import type { RoleRow } from '../../role/row.ts';
 import type { LeaderCalls } from '../../rpc/leader-calls.ts';
 import { parseBody, tenantShape } from '../../rpc/node-body.ts';
 import type { NodeCalls } from '../../rpc/node-calls.ts';
@@ -11,15 +12,19 @@ import { memberRequestMs } from '../limits.ts';
 import type { TenantRegistry } from '../tenant-registry.ts';
 
 const progressOp = 'group.progress';
-const request = z.object({ tenantId: tenantShape, incarnation: z.string() });
-const response = z.object({ scn: z.int().min(0).transform(scn) });
+const request = z.object({ tenantId: tenantShape, incarnation: z.string(), reviews: z.boolean().optional() });
+const response = z.object({ scn: z.int().min(0).transform(scn), isChecking: z.boolean().default(false) });
+
+type Progress = z.output<typeof response>;
 
 export interface MemberProgressOptions {
-  readonly host: Pick<TenantHost, 'self' | 'onFatal'>;
+  readonly host: Pick<TenantHost, 'self' | 'store' | 'onFatal'>;
   readonly registry: Pick<TenantRegistry, 'replica' | 'want'>;
   readonly calls: Pick<NodeCalls, 'onRequest'>;
   readonly leaders: Pick<LeaderCalls, 'ask'>;
   readonly idOf: (name: string) => TenantId | undefined;
+  /** Until then, a member without an id may exist. */
+  readonly hasTopology: () => boolean;
 }
 
 export class MemberProgress {
@@ -36,27 +41,55 @@ export class MemberProgress {
   completeScn(member: GroupMember): Promise<Scn> {
     const { incarnation } = member;
     const asked =
-      this.#requests.get(incarnation) ?? this.#ask(member).finally(() => this.#requests.delete(incarnation));
+      this.#requests.get(incarnation) ??
+      this.#ask(member)
+        .then(progress => progress.scn)
+        .finally(() => this.#requests.delete(incarnation));
     this.#requests.set(incarnation, asked);
     return asked;
   }
 
-  async #ask({ name, incarnation }: GroupMember): Promise<Scn> {
-    const { host, leaders, idOf } = this.#options;
+  async isChecking(member: GroupMember): Promise<boolean> {
+    return (await this.#ask(member)).isChecking;
+  }
+
+  async review(member: GroupMember): Promise<void> {
+    await this.#ask(member, true);
+  }
+
+  /** The stored rows of those members that this site has. */
+  async rows(members: readonly GroupMember[]): Promise<RoleRow[]> {
+    const { host, idOf, hasTopology } = this.#options;
+    if (!hasTopology())
+      throw new ObError('OBS_CLUSTER_NO_LEADER', {
+        what: 'the root service',
+        why: 'this server is starting',
+      });
+    const rows: RoleRow[] = [];
+    for (const { name, incarnation } of members) {
+      const id = idOf(name);
+      const row = id === undefined ? null : await host.store.roleStore(id, () => {}).load();
+      if (row?.incarnation === incarnation) rows.push(row);
+    }
+    return rows;
+  }
+
+  async #ask({ name, incarnation }: GroupMember, reviews = false): Promise<Progress> {
+    const { host, leaders, idOf, hasTopology } = this.#options;
     const tenantId = idOf(name);
-    if (tenantId === undefined) return scn(0);
+    if (tenantId === undefined) return { scn: scn(0), isChecking: !hasTopology() };
     try {
       const options = { findMs: 0, timeoutMs: memberRequestMs, repeatable: true };
-      const body = { tenantId, incarnation };
-      return parseBody(response, await leaders.ask(tenantId, name, progressOp, body, options)).scn;
+      const body = { tenantId, incarnation, reviews };
+      return parseBody(response, await leaders.ask(tenantId, name, progressOp, body, options));
     } catch (error) {
       if (!isSurvivable(error)) host.onFatal(error);
-      return scn(0);
+      return { scn: scn(0), isChecking: true };
     }
   }
 
   /** Another member has log that waits, so this one must not stay dormant, here or at its source. */
-  #serve({ tenantId, incarnation }: z.output<typeof request>): z.output<typeof response> {
+  async #serve({ tenantId, incarnation, reviews }: z.output<typeof request>): Promise<Progress> {
     const { host, registry } = this.#options;
     registry.want(tenantId, 'client');
     const tenant = registry.replica(tenantId)?.userTenant;
@@ -66,7 +99,12 @@ export class MemberProgress {
         self: host.self,
         node: null,
       });
-    tenant.lead().pull.hurry();
-    return { scn: tenant.record.incarnation === incarnation ? tenant.replica.scns.end.scn : scn(0) };
+    const { pull, role } = tenant.lead();
+    pull.hurry();
+    if (reviews === true) await role.command({ kind: 'membership' });
+    return {
+      scn: tenant.record.incarnation === incarnation ? tenant.replica.scns.end.scn : scn(0),
+      isChecking: role.view().isChecking,
+    };
   }
 }

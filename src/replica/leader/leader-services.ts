@@ -3,13 +3,15 @@ import { must } from '../../base/assert.ts';
 import { type RoleEpoch, scn } from '../../base/scalars.ts';
 import type { RoleView } from '../../role/core.ts';
 import { RoleDriver } from '../../role/driver.ts';
+import type { GroupMember } from '../../role/group/membership.ts';
 import { wholeEpoch } from '../../role/observer/waivers.ts';
-import type { RoleStore, SiteLeasePort } from '../../role/ports.ts';
+import type { Members, RoleStore, SiteLeasePort } from '../../role/ports.ts';
 import type { RoleSettings } from '../../role/procedure.ts';
 import { protectionOf } from '../../role/protection/record.ts';
 import { isUnfinished, ownOpenings, type RoleRow } from '../../role/row.ts';
 import type { PeerRoute } from '../../sys/peer-route.ts';
 import type { KnownFollower, StoredTenant, TenantStartState } from '../../sys/sys-store.ts';
+import type { MemberProgress } from '../group/member-progress.ts';
 import type { TenantHost } from '../host.ts';
 import type { LeaderTerm } from '../leader-term.ts';
 import { userLogStream } from '../replica-log.ts';
@@ -135,8 +137,16 @@ export class LeaderServices {
     };
     const sites = host.sightings ?? new SiteSightings(host.clock);
     const life = new PrimaryWitnesses({ clock: host.clock, sites, pull, peers: this.#peers, archives });
+    const progress = (): MemberProgress => must(host.groups, 'the services of groups')().progress;
+    const others = (): GroupMember[] =>
+      this.role.view().row.group?.members.filter(({ name }) => name !== record.name) ?? [];
+    const members: Members = {
+      rows: () => term.race(progress().rows(others())),
+      isChecking: member => progress().isChecking(member),
+      review: member => progress().review(member),
+    };
     this.#role = await RoleDriver.start({
-      ports: { store, local, peers: this.#peers, archive, archives, life, lease, timer },
+      ports: { store, local, members, peers: this.#peers, archive, archives, life, lease, timer },
       settings: roleSettings(host, replica, pull),
       clock: host.clock,
       onChange: view => {

@@ -19,6 +19,7 @@ const openOps: ReadonlySet<string> = new Set([
   'describe',
   'vouch',
   'confirm',
+  'sibling-notice',
   'fence-notice',
   'report-suffix',
 ]);
@@ -114,6 +115,7 @@ async function rememberPeer(
   const route = { addresses: addressesOf(address), tenant: localTenant, credential };
   try {
     await host.store.rememberFollower(record.id, { address, site, route });
+    leader.role.standbySeen({ site, address });
   } catch (error) {
     if (!isObError(error)) {
       host.onFatal(error);

@@ -70,15 +70,29 @@ export class RolePeers implements Peers {
     this.#options.checkLogins?.hurry(this);
   }
 
-  /** A request that only makes the site hurry, and does not list this one as its standby. */
+  /** A request that only makes the site hurry. */
   async call(address: string): Promise<void> {
-    await this.#send(this.#options.link.unlisted(), address, { op: 'describe' });
+    await this.probe(address);
+  }
+
+  probe(address: string): Promise<ControlReply> {
+    return this.#send(this.#options.link.unlisted(), address, { op: 'describe' });
+  }
+
+  async isPrimaryAlone(address: string): Promise<boolean> {
+    const { link, routesTo, knownEpoch, connectMs } = this.#options;
+    const { connection } = await link
+      .unlisted()
+      .login(address, await routesTo(address), knownEpoch(), connectMs());
+    connection.close();
+    return connection.peer.role === 'PRIMARY' && connection.peer.group === undefined;
   }
 
   control(address: string, request: ControlRequest): Promise<ControlReply> {
     const { link } = this.#options;
     // A primary that announces a switchover may be retired next, so no restart check there may wait for it.
-    return this.#send(request.op === 'heir-notice' ? link.unlisted() : link, address, request);
+    const isNotice = request.op === 'heir-notice' || request.op === 'sibling-notice';
+    return this.#send(isNotice ? link.unlisted() : link, address, request);
   }
 
   async #send(link: PeerLink, address: string, request: ControlRequest): Promise<ControlReply> {

@@ -4,7 +4,7 @@
  * Must never let a member begin a role change that the group did not order, or decide its own promotion (Y1).
  */
 import { ObError } from '../../base/errors.ts';
-import { type Scn, scn, type WallMicros } from '../../base/scalars.ts';
+import { type RoleEpoch, type Scn, scn, type WallMicros } from '../../base/scalars.ts';
 import { call, type Procedure, type RoleContext } from '../procedure.ts';
 import { holdsWrites, type RoleRow } from '../row.ts';
 import { change, load, type RowChange, rowChanged } from '../transition.ts';
@@ -27,6 +27,8 @@ export interface Membership extends GroupDefinition {
   readonly copiedScn: Scn;
   /** When this standby joined. What the other members had applied by then says nothing about its log. */
   readonly joinedAt?: WallMicros;
+  /** The epoch in which this primary found that its group has failed over without it. */
+  readonly leftOutIn?: RoleEpoch | null;
 }
 
 /** A replica applies log up to `scn`, and beyond that as far as the logs of all `members` are complete at its site. */

@@ -38,7 +38,8 @@ export class GroupComponents implements GroupServices {
     const others = (): NodeId[] => servers().flatMap(({ nodeId }) => (nodeId === host.self ? [] : nodeId));
     this.clock = new GroupClock({ clock: host.clock, calls, others, onFatal: host.onFatal });
     const idOf = (name: string) => node.tenantNamed(name)?.tenantId;
-    this.progress = new MemberProgress({ ...options, leaders: node.leaders, idOf });
+    const hasTopology = (): boolean => node.topology !== null;
+    this.progress = new MemberProgress({ ...options, leaders: node.leaders, idOf, hasTopology });
   }
 
   olderServer(): string | null {

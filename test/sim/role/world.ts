@@ -106,6 +106,8 @@ export class World {
   delegate:
     | ((site: ModelSite, effect: RoleEffect, finish: (outcome: Outcome<unknown>) => void) => void)
     | null = null;
+  /** The worlds of the other members of this tenant's group. */
+  otherMembers: readonly World[] = [];
   #nextWrite = 1;
   #nextOperation = 1;
   #nextToken = 1;
@@ -187,6 +189,13 @@ export class World {
 
   epochSeen(site: ModelSite, sign: EpochSign): void {
     if (site.up) this.#take(site, site.step({ kind: 'epoch-seen', sign }, this.now));
+  }
+
+  /** Reports the login of a standby to its source. */
+  standbySeen({ name, address, restoreSource }: ModelSite): void {
+    const source = must(this.at(restoreSource ?? ''), 'source of a standby');
+    source.followers.add(address);
+    this.#take(source, source.step({ kind: 'standby-seen', standby: { site: name, address } }, this.now));
   }
 
   /** Runs until only sleepers are left, or `eventsMax` events have passed. Returns whether it came to rest. */
@@ -440,8 +449,14 @@ export class World {
       case 'peers.expectFollower':
         site.followers.add(effect.parameters[0].address);
         return undefined;
+      case 'peers.isPrimaryAlone': {
+        const target = this.at(effect.parameters[0]);
+        if (target === undefined || !this.connected(site, target)) throw timedOut;
+        return target.row.role === 'PRIMARY' && target.row.group === undefined;
+      }
+      case 'peers.probe':
       case 'peers.control': {
-        const [address, request] = effect.parameters;
+        const [address, request = { op: 'describe' }] = effect.parameters;
         const target = this.at(address);
         if (target === undefined || !this.connected(site, target)) throw timedOut;
         if (this.witnesses.missesProbe(site, target)) throw timedOut;
@@ -459,6 +474,15 @@ export class World {
         this.#take(target, target.step({ kind: 'control', token, request: decoded }, this.now));
         return wouldWait;
       }
+
+      case 'members.rows':
+        return this.otherMembers.map(other => other.site(site.name).row);
+      case 'members.isChecking': {
+        const other = this.#member(effect.parameters[0].name)?.site(site.name);
+        return other?.row.group !== undefined && (other.core?.view().isChecking ?? true);
+      }
+      case 'members.review':
+        return void this.#member(effect.parameters[0].name)?.command(site.name, { kind: 'membership' });
 
       case 'archive.configured':
         return site.archiveName;
@@ -524,6 +548,10 @@ export class World {
       case 'timer.sleep':
         return undefined;
     }
+  }
+
+  #member(name: string): World | undefined {
+    return this.otherMembers.find(({ options }) => options.tenant?.tenant === name);
   }
 
   #chainHead(): ChainHead {

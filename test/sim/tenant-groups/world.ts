@@ -62,6 +62,8 @@ export class GroupWorld {
   /** Members whose standby no longer starts. */
   readonly lost = new Set<ModelSite>();
   isWriting = true;
+  /** A failover is forced past a running primary, so Y1 does not hold until the sites meet. */
+  passesPrimary = false;
   /** Steps of members and root services so far. */
   steps = 0;
   now = 10_000_000;
@@ -90,6 +92,7 @@ export class GroupWorld {
       ({ name: tenant, incarnation }) =>
         new World({ sites: 2, transport, random, recovers, tenant: { tenant, incarnation } }),
     );
+    for (const world of this.members) world.otherMembers = this.members.filter(other => other !== world);
     for (const copy of this.members.flatMap(({ sites }) => sites)) {
       copy.row = {
         ...copy.row,
@@ -305,7 +308,7 @@ export class GroupWorld {
       this.#apply(copy);
     }
     if (this.runs.length > 0) this.#advance(this.pick(this.runs));
-    checkOneSite(this.members);
+    if (!this.passesPrimary) checkOneSite(this.members);
   }
 
   // --- a member's leader ---

@@ -1,0 +1,52 @@
+/** Mistakes that would leave a second primary after a role change from which one party was absent. */
+import { RoleCore } from '../../../src/role/core.ts';
+import { SiblingNotices } from '../../../src/role/sibling-notice.ts';
+import type { Mutant } from '../mutation.ts';
+import { skip, wrap } from '../patch.ts';
+import { ModelChain } from './chain.ts';
+import { World } from './world.ts';
+
+export const absentMutants: readonly Mutant[] = [
+  {
+    mistake: 'a fenced member does not tell the others',
+    patches: [
+      wrap(
+        World.prototype,
+        it => it.command,
+        (real, site, command) => (command.kind === 'membership' ? 0 : real(site, command)),
+      ),
+    ],
+    caughtBy: /^Y4: /,
+    seed: 1,
+  },
+  {
+    mistake: 'a restarted member opens before the others have checked',
+    patches: [
+      wrap(
+        RoleCore.prototype,
+        it => it.view,
+        real => ({ ...real(), isChecking: false }),
+      ),
+    ],
+    caughtBy: /^Y4: /,
+    seed: 1,
+  },
+  {
+    mistake: 'standbys are not told of each other',
+    patches: [skip(SiblingNotices.prototype, it => it.standbySeen)],
+    caughtBy: /^W15: /,
+    seed: 1,
+  },
+  {
+    mistake: 'an archive is taken to fence a primary that never wrote to it',
+    patches: [
+      wrap(
+        ModelChain.prototype,
+        it => it.openings,
+        real => real().slice(-1),
+      ),
+    ],
+    caughtBy: /^W15: /,
+    seed: 1,
+  },
+];
