@@ -9,10 +9,10 @@ const autoFailoverIntervalDefaultMs = 600_000;
 const enableInput = z.strictObject({
   /** The paired site; null if there is only one. */
   site: z.string().min(1).max(128).nullable().default(null),
-  /** host:port, as both sites reach it */
-  observer: z.string().min(1).max(300),
+  /** host:port, as both sites reach it. Without it and `secret`, the observer that this site invited is used. */
+  observer: z.string().min(1).max(300).optional(),
   /** The content of the observer's `observer.secret`. */
-  secret: z.string().min(1).max(256),
+  secret: z.string().min(1).max(256).optional(),
   others: z.enum(['block', 'leave', 'promote']),
   thresholdMs: z
     .int()

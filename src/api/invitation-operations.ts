@@ -5,12 +5,21 @@ import { invitationInputs } from './invitation-types.ts';
 
 export const invitationOperations = {
   'invitation-create': operation({
-    summary: 'Create an invitation for a standby site, a server or a proxy, and return its text once.',
+    summary:
+      'Create an invitation for a standby site, a server, a proxy or an observer, and return its text once.',
     input: invitationInputs.create,
     changes: true,
     method: 'invite',
     parameters: request => [request],
     route: { runsAt: 'root', arity: 1, repeatable: false },
+  }),
+  'site-rotate-key': operation({
+    summary: 'Replace the TLS key by which invited sites and proxies know this site.',
+    input: z.strictObject({}),
+    changes: true,
+    method: 'rotateKey',
+    parameters: () => [],
+    route: { runsAt: 'root', arity: 0, repeatable: false },
   }),
   'invitation-list': operation({
     summary: 'List the invitations, without their secrets.',

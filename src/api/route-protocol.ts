@@ -1,5 +1,6 @@
 /** The messages of the config server. Unknown fields are ignored, so that a later version can add some. */
 import { z } from 'zod';
+import { pinSchema } from './proxy-access.ts';
 import type { SiteRecord, TenantRoute } from './route-types.ts';
 
 /** POST with a `read` token. */
@@ -21,10 +22,18 @@ const siteSchema: z.ZodType<SiteRecord> = z.object({
   clusterName: text,
   revision: z.tuple([count, count]),
   configServers: urls,
+  pin: pinSchema.optional(),
   signed: z.object({ urls, key: text, signature: text }).optional(),
   servers: z
     .array(
-      z.object({ id: text, sqlAddress: text.nullable(), zone: text, region: text, stopped: z.boolean() }),
+      z.object({
+        id: text,
+        sqlAddress: text.nullable(),
+        peerAddress: text.nullish(),
+        zone: text,
+        region: text,
+        stopped: z.boolean(),
+      }),
     )
     .max(128),
   rootService: z.array(z.object({ server: text, address: text, leader: z.boolean() })).max(64),

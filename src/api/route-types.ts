@@ -6,6 +6,8 @@ interface RouteServer {
   readonly id: string;
   /** host:port for MySQL clients; null until the server has reported it */
   readonly sqlAddress: string | null;
+  /** Absent before release 0.4.0. */
+  readonly peerAddress?: string | null | undefined;
   readonly zone: string;
   readonly region: string;
   /** an operator stopped it, or is deleting it: it should get no new work */
@@ -24,6 +26,11 @@ export interface SiteRecord {
   readonly signed?:
     | { readonly urls: readonly string[]; readonly key: string; readonly signature: string }
     | undefined;
+  /**
+   * A site publishes the pin of its key if its peer ports serve proxies. A watcher keeps it only if it uses those ports, and then
+   * `configServers` and each `sqlAddress` lead there.
+   */
+  readonly pin?: string | undefined;
   readonly servers: readonly RouteServer[];
   /** the servers that host the sys tenant; `address` is their cluster address */
   readonly rootService: readonly {

@@ -56,6 +56,8 @@ interface PairingInfo {
   readonly from: string | null;
   readonly pattern: string;
   readonly archive: string | null;
+  /** After an invitation, the pin of the TLS key that this site requires of the other. */
+  readonly pin?: string;
 }
 
 export interface SiteFinding {
@@ -66,6 +68,8 @@ export interface SiteFinding {
 }
 
 export interface SiteInfo {
+  /** The pin of this site's TLS key. Absent before release 0.4.0. */
+  readonly pin?: string;
   readonly pairings: readonly PairingInfo[];
   readonly defaultArchive: string | null;
   /** tenants that are waiting for their standby or archive to be set up here */
@@ -87,6 +91,7 @@ export interface SiteOperations extends InvitationOperations {
   follow(request: FollowRequest): Promise<{ readonly site: string; readonly tenants: readonly string[] }>;
   /** Ends a pairing at this site and revokes its credential here. No tenant is dropped. */
   unpair(options: { site: string }): Promise<void>;
+  rotateKey(): Promise<{ readonly pin: string }>;
   setDefaultArchive(options: { dest: string | null }): Promise<void>;
   /** A tenant's failure is reported in its outcome, not thrown. */
   changeRoles(request: SiteRoleChange, progress?: Progress): Promise<readonly RoleChangeOutcome[]>;

@@ -2,6 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { type Command, CommanderError } from 'commander';
 import { shareLookups } from '../server/lookups.ts';
+import { extraAuthorities } from '../server/authorities.ts';
 import { CliCommand } from './cli-command.ts';
 import { exitCodes, usageError } from './exit-codes.ts';
 import { applyValueRules } from './option-values.ts';
@@ -12,6 +13,8 @@ shareLookups();
 const { version } = JSON.parse(readFileSync(new URL('../../package.json', import.meta.url), 'utf8')) as {
   version: string;
 };
+
+extraAuthorities();
 
 const program = new CliCommand('obstandby')
   .description('Physical standby replication for SQLite tenants')

@@ -118,7 +118,7 @@ function readToken(path: string): string {
   }
 }
 
-const caFileOf = (options: TargetOptions): string | undefined =>
+export const caFileOf = (options: TargetOptions): string | undefined =>
   options.caFile ?? process.env['OBSTANDBY_CA_FILE'];
 
 /** The user's CA file replaces the default certificates; a local server's file is added to them. */

@@ -57,7 +57,7 @@ const tlsProbeMs = 2_000;
 
 const causeOf = (error: unknown): string | undefined => (error as { cause?: { code?: string } }).cause?.code;
 
-const isUntrusted = (code = ''): boolean => /CERT|^UNABLE_TO_VERIFY|^INVALID_(CA|PURPOSE)$/.test(code);
+export const isUntrusted = (code = ''): boolean => /CERT|^UNABLE_TO_VERIFY|^INVALID_(CA|PURPOSE)$/.test(code);
 const isNotTls = (code = ''): boolean => /^ERR_SSL_(WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG)$/.test(code);
 
 /** A TLS listener hangs up on plain HTTP, which looks like a crash during the request. */

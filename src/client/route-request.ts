@@ -4,8 +4,12 @@ import https from 'node:https';
 import { z } from 'zod';
 import { isObError, ObError, reviveError } from '../base/errors.ts';
 import { names } from '../platform/name-cache.ts';
+import { connectService } from '../platform/pinned-tls.ts';
+import { pinOfUrl } from './pinned-url.ts';
 
 const responseBytesMax = 4_194_304;
+const handshakeMs = 10_000;
+const idleMs = 5_000;
 const refusalSchema = z.object({
   error: z.object({
     code: z.string(),
@@ -22,6 +26,19 @@ export interface ConfigServerRequest {
   readonly signal: AbortSignal;
 }
 
+/** Keeps connections by pin and address, and gives a request only one whose key has been verified. */
+const pinnedAgent = new https.Agent({ keepAlive: true, timeout: idleMs });
+pinnedAgent.createConnection = ({ host, port, servername: pin = '' }: https.RequestOptions, done) => {
+  const settle = (error: Error | null): void => {
+    clearTimeout(timer);
+    done?.(error, socket.off('error', settle));
+  };
+  const address = { host: host ?? '', port: Number(port) };
+  const socket = connectService(address, pin, 'obstandby-routes', () => settle(null)).on('error', settle);
+  const timer = setTimeout(() => socket.destroy(new Error('ETIMEDOUT')), handshakeMs);
+  return undefined;
+};
+
 /** Unlike `fetch`, this can use the name cache inside an application too. */
 function post({ url, path, token, body, signal }: ConfigServerRequest): Promise<IncomingMessage> {
   const target = new URL(url + path);
@@ -29,9 +46,11 @@ function post({ url, path, token, body, signal }: ConfigServerRequest): Promise<
     'content-type': 'application/json',
     ...(token === null ? {} : { authorization: `Bearer ${token}` }),
   };
+  const pin = pinOfUrl(url);
+  const pinned = pin === undefined ? {} : { agent: pinnedAgent, servername: pin, auth: null };
   return new Promise((resolve, reject) => {
     (target.protocol === 'https:' ? https : http)
-      .request(target, { method: 'POST', headers, signal, lookup: names.lookup }, resolve)
+      .request(target, { method: 'POST', headers, signal, lookup: names.lookup, ...pinned }, resolve)
       .on('error', reject)
       .end(JSON.stringify(body));
   });
@@ -57,13 +76,15 @@ export async function askConfigServer<Shape extends z.ZodType>(
     throw reviveError(refusalSchema.parse(json).error);
   } catch (error) {
     if (isObError(error)) throw error;
-    const { code, name } = (signal.aborted ? signal.reason : error) as { code?: unknown; name: string };
+    const { code, name, message } = (signal.aborted ? signal.reason : error) as Error & { code?: unknown };
     const isMalformed = error instanceof SyntaxError || error instanceof z.ZodError;
     const why = isMalformed
       ? 'the response is not from a config server'
       : typeof code === 'string'
         ? code
-        : name;
+        : name === 'Error'
+          ? message
+          : name;
     throw new ObError('OBS_API_UNREACHABLE', { url, why }, error);
   }
 }

@@ -4,22 +4,28 @@ import type { RouteChanges, RouteLink } from '../api/route-protocol.ts';
 import type { RouteTable, SiteRecord, TenantRoute } from '../api/route-types.ts';
 import { addressText, isLocalHost, isWildcardHost, parseAddress } from '../base/address.ts';
 import { isSignedBy } from '../platform/signed-urls.ts';
+import { pinnedUrl, pinOfUrl } from './pinned-url.ts';
 
 const hostOf = (url: URL): string => url.hostname.replace(/^\[|\]$/g, '');
 
 /**
  * The record as seen by a watcher that was given `configuredUrl`. A wildcard host is that URL's host. Learned config servers use TLS if
  * it does, and their loopback addresses count only if it is one too: the token must not go to whatever listens on this machine.
+ * A watcher with a pinned URL uses the peer ports of that site, and of every linked site that publishes a pin.
  */
-export function seenFrom(configuredUrl: string, site: SiteRecord): SiteRecord {
+export function seenFrom(configuredUrl: string, { pin, ...site }: SiteRecord, isLinked = false): SiteRecord {
   const configured = new URL(configuredUrl);
+  const ownPin = pinOfUrl(configuredUrl);
+  const usedPin = ownPin !== undefined && isLinked ? pin : ownPin;
+  if (usedPin !== undefined) return atPeerPorts(site, usedPin);
+  const needsTls = ownPin === undefined && configured.protocol === 'https:';
   const host = hostOf(configured);
   return {
     ...site,
     configServers: site.configServers.flatMap(text => {
       const url = new URL(text);
       if (isWildcardHost(hostOf(url)) || (isLocalHost(hostOf(url)) && !isLocalHost(host))) return [];
-      return [`${configured.protocol === 'https:' ? 'https:' : url.protocol}//${url.host}`];
+      return [`${needsTls ? 'https:' : url.protocol}//${url.host}`];
     }),
     servers: site.servers.map(server => {
       const address = parseAddress(server.sqlAddress ?? '');
@@ -29,14 +35,28 @@ export function seenFrom(configuredUrl: string, site: SiteRecord): SiteRecord {
   };
 }
 
+const atPeerPorts = (site: SiteRecord, pin: string): SiteRecord => ({
+  ...site,
+  pin,
+  configServers: site.servers
+    .flatMap(({ peerAddress }) => (peerAddress ? pinnedUrl(pin, peerAddress) : []))
+    .filter(url => URL.canParse(url)),
+  servers: site.servers.map(server => ({ ...server, sqlAddress: server.peerAddress ?? null })),
+});
+
 /** Returns a record that another site has passed on, if it proves that the `known` site has new config servers. */
 export function movedSite(known: SiteRecord | null, heard: SiteRecord): SiteRecord | null {
   const { id, revision, signed } = heard;
   if (known?.signed === undefined || signed === undefined || id !== known.id) return null;
   const { key, urls } = known.signed;
-  const isNew = isNewerSite(heard, known) && signed.urls.some(url => !urls.includes(url));
+  // Peer addresses are not signed, because the pin authenticates whatever listens there.
+  const isUnknown = ({ peerAddress }: SiteRecord['servers'][number]): boolean =>
+    known.pin !== undefined && !known.servers.some(each => each.peerAddress === peerAddress);
+  if (!isNewerSite(heard, known)) return null;
+  const servers = [...known.servers, ...heard.servers.filter(isUnknown)];
+  const isNew = servers.length > known.servers.length || signed.urls.some(url => !urls.includes(url));
   return isNew && isSignedBy(key, revision, signed)
-    ? { ...known, revision, configServers: signed.urls, signed: { ...signed, key } }
+    ? { ...known, revision, servers, configServers: signed.urls, signed: { ...signed, key } }
     : null;
 }
 
@@ -50,7 +70,7 @@ function textsOf(link: RouteLink): { readonly copy: string; readonly variant: st
   const { site, route } = link;
   const texts = linkTexts.get(link) ?? {
     copy: JSON.stringify([site.id, route.identity, route.name]),
-    variant: JSON.stringify([site.id, site.clusterName, site.servers]),
+    variant: JSON.stringify([site.id, site.clusterName, site.servers, site.pin]),
   };
   linkTexts.set(link, texts);
   return texts;

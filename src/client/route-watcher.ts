@@ -361,7 +361,7 @@ function localised(url: string, response: WatchResponse): WatchResponse {
     ...response,
     catalog: catalog && seen(catalog),
     catalogDelta: catalogDelta && seen(catalogDelta),
-    links: links.map(seen),
+    links: links.map(link => ({ ...link, site: seenFrom(url, link.site, true) })),
   };
 }
 

@@ -68,6 +68,8 @@ export interface Member {
   /** the tenant's name at that site */
   readonly tenant: string;
   readonly address: string;
+  /** Present if `address` is a peer port, which must have this key. */
+  readonly pin?: string;
   readonly zone: string;
   readonly stopped: boolean;
   /** of its copy, as the table has it */
@@ -96,6 +98,7 @@ export function membersOf(table: RouteTable, identity: string, hints: ReadonlyMa
           cluster: site.clusterName,
           tenant,
           address,
+          ...(site.pin !== undefined && { pin: site.pin }),
           zone,
           stopped,
           epoch,

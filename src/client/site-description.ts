@@ -1,6 +1,7 @@
 /** Asks one config server for the name of its site and for all its config servers, so that a proxy depends on none of them. */
 import { watchPath, watchResponseSchema } from '../api/route-protocol.ts';
 import { ObError } from '../base/errors.ts';
+import { isUntrusted } from './api-client.ts';
 import { askConfigServer } from './route-request.ts';
 import { seenFrom } from './route-table-core.ts';
 
@@ -17,7 +18,10 @@ export async function describeSite(
     body: { waitMs: routesWaitMs },
     signal: AbortSignal.timeout(2 * routesWaitMs),
   };
-  const { catalog } = await askConfigServer(request, watchResponseSchema);
+  const { catalog } = await askConfigServer(request, watchResponseSchema).catch((error: ObError) => {
+    const why = String(error.details['why']);
+    throw isUntrusted(why) ? new ObError('OBS_API_TLS', { url, why }, error) : error;
+  });
   if (catalog === null) throw new ObError('OBS_SERVER_STARTING');
   const { id, clusterName, configServers } = seenFrom(url, catalog.site);
   return { id, clusterName, urls: [...new Set([url, ...configServers])] };

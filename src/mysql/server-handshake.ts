@@ -106,7 +106,10 @@ export class ServerHandshake {
 
   /** A new connection. Undefined: the client left. Throws what the client must be told. */
   async connect(connectionId: number): Promise<LoginAttempt | undefined> {
-    const { plugin, proxyKey, random, secureContext, serverVersion } = this.#options;
+    const { plugin, proxyKey, random, serverVersion } = this.#options;
+    // Only the peer port hands over encrypted connections. It must not open to clients what `sql.host` keeps closed.
+    const isPeerPort = this.#channel.encrypted;
+    const secureContext = isPeerPort ? null : this.#options.secureContext;
     const challenge: Challenge = { plugin, bytes: challengeOf(random) };
     const offered = secureContext === null ? serverCapabilities : serverCapabilities | capability.ssl;
     encodeGreeting(this.#writer.start(0), {
@@ -137,6 +140,7 @@ export class ServerHandshake {
       clientName: login.clientName,
     };
     const fromProxy = proxyKey !== undefined && login.plugin === proxyPlugin;
+    if (isPeerPort && !fromProxy) throw badHandshake('only a proxy can log in at the peer port');
     const other = fromProxy ? undefined : pluginToSwitchTo(plugin, login.plugin);
     if (other !== undefined) return this.#switchTo(other, client);
     return { ...client, challenge, scramble: Buffer.from(login.scramble), fromProxy };

@@ -103,11 +103,16 @@ export class ApiTokens {
 
   /** The secret never leaves this server, except in the response. Throws OBS_API_TOKEN_EXISTS, OBS_API_TOKENS_FULL. */
   async create(name: string, scope: TokenScope): Promise<CreatedToken> {
-    const { store, random, clock } = this.#options;
-    const token = `obs_${Buffer.from(random.bytes(32)).toString('base64url')}`;
-    const stored = { name, scope, hash: hashToken(token), createTime: clock.wall() };
+    const token = `obs_${Buffer.from(this.#options.random.bytes(32)).toString('base64url')}`;
+    return { ...(await this.add(name, scope, hashToken(token))), token };
+  }
+
+  /** Accepts the token that has this hash. */
+  async add(name: string, scope: TokenScope, hash: string): Promise<TokenChange> {
+    const { store, clock } = this.#options;
+    const stored = { name, scope, hash, createTime: clock.wall() };
     await store.addApiToken(stored);
-    return { ...infoOf(stored), token, unconfirmed: await this.#refreshAll() };
+    return { ...infoOf(stored), unconfirmed: await this.#refreshAll() };
   }
 
   /** Throws OBS_API_NO_SUCH_TOKEN. */

@@ -8,12 +8,14 @@
  * The listener may start before the server is ready. It then reports that state, and `serve` replaces the backend later.
  */
 import type { Server as HttpsServer } from 'node:https';
+import type { Socket } from 'node:net';
 import { PassThrough } from 'node:stream';
 import fastify, { type FastifyInstance, type FastifyReply } from 'fastify';
 import type { Caller } from '../api/event-types.ts';
 import { fleetOperations } from '../api/fleet-operations.ts';
 import { openApiDocument } from '../api/openapi.ts';
 import { isOperationName, operations, runOperation, type ServerOperations } from '../api/operations.ts';
+import { pairedSitesPath, pairedSitesRequestSchema } from '../api/proxy-access.ts';
 import { AssertionError } from '../base/assert.ts';
 import type { ErrorCode } from '../base/catalogue.ts';
 import { ObError } from '../base/errors.ts';
@@ -41,6 +43,8 @@ export interface HttpApiBackend extends ProbeBackend {
   /** `operations` with audit records; absent until the server is serving */
   readonly operationsFor?: (caller: Caller) => ServerOperations;
   readonly tokens?: Pick<ApiTokens, 'current'>;
+  /** Responds to an invited proxy, given the name and the hash of its token. */
+  readonly pairedSites?: (name: string, hash: string, known: readonly string[]) => Promise<object>;
   /** Prometheus text */
   readonly metrics: () => Promise<string>;
   /** server information for `status`: addresses, version, uptime */
@@ -86,6 +90,7 @@ export class HttpApi {
   readonly #options: HttpApiOptions;
   readonly #app: FastifyInstance;
   readonly #access: HttpAccess;
+  readonly #fromPeerPort = new WeakSet<Socket>();
   #backend: HttpApiBackend;
 
   constructor(options: HttpApiOptions) {
@@ -128,11 +133,29 @@ export class HttpApi {
     return typeof address === 'object' && address !== null ? address.port : port;
   }
 
+  /** Takes a proxy's connection to the peer port. It reaches only the config server. */
+  accept(socket: Socket): void {
+    const { server } = this.#app;
+    if (!server.listening) return void socket.destroy();
+    this.#fromPeerPort.add(socket);
+    server.emit(this.#options.tls === undefined ? 'connection' : 'secureConnection', socket);
+  }
+
   async stop(): Promise<void> {
     await this.#app.close();
   }
 
   #routes(): void {
+    this.#app.addHook('onRequest', (request, reply, done) => {
+      if (!this.#fromPeerPort.has(request.socket) || request.routeOptions.url?.startsWith('/api/v1/routes/'))
+        done();
+      else
+        this.#refuse(
+          reply,
+          new ObError('OBS_API_FORBIDDEN', { why: 'the peer port serves only routes' }),
+          403,
+        );
+    });
     this.#app.setErrorHandler((error, _request, reply) => {
       // The caller disconnected, so there is no response to send. Its operation continues.
       if ((error as { code?: string }).code === 'ERR_STREAM_PREMATURE_CLOSE') return;
@@ -156,6 +179,13 @@ export class HttpApi {
       const { monitor, state } = this.#backend;
       if (monitor !== undefined) return monitor;
       throw new ObError(state === 'WAITING' ? 'OBS_CLUSTER_NOT_BOOTSTRAPPED' : 'OBS_SERVER_STARTING');
+    });
+    this.#app.post(pairedSitesPath, request => {
+      const { name, hash } = this.#access.check(request, 'token').token;
+      const { data } = pairedSitesRequestSchema.safeParse(request.body);
+      if (data === undefined) throw new ObError('OBS_API_BAD_REQUEST', { what: 'known must list pairings' });
+      if (this.#backend.pairedSites === undefined) throw new ObError('OBS_SERVER_STARTING');
+      return this.#backend.pairedSites(name, hash, data.known);
     });
     this.#app.get('/metrics', async (request, reply) => {
       this.#access.check(request, 'token');

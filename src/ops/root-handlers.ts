@@ -31,6 +31,7 @@ import type { CopyRequest, TenantPlace } from '../replica/provisioner.ts';
 import type { GroupControl } from './group/group-control.ts';
 import type { Scheduler } from './jobs/scheduler.ts';
 import { copyPollMs } from './limits.ts';
+import type { SiteControl } from './site/site-control.ts';
 
 export interface RootHandlersOptions {
   readonly clock: Clock;
@@ -39,7 +40,7 @@ export interface RootHandlersOptions {
   readonly pageBytes: number;
   readonly collation?: string | undefined;
   readonly scheduler: () => Scheduler;
-  readonly site: () => SiteOperations;
+  readonly site: () => SiteControl;
   readonly autoFailover: () => AutoFailoverOperations;
   readonly groups: () => Pick<GroupControl, 'refuseLeftMember'>;
 }
@@ -281,12 +282,16 @@ export class RootHandlers implements Omit<RootOperations, keyof FleetOperations 
   readonly setDefaultArchive: SiteOperations['setDefaultArchive'] = (...all) =>
     this.#options.site().setDefaultArchive(...all);
   readonly invite: SiteOperations['invite'] = request => this.#options.site().invite(request);
+  readonly rotateKey: SiteOperations['rotateKey'] = () => this.#options.site().rotateKey();
   readonly invitations: SiteOperations['invitations'] = () => this.#options.site().invitations();
   readonly revokeInvitation: SiteOperations['revokeInvitation'] = id =>
     this.#options.site().revokeInvitation(id);
   readonly changeRoles: SiteOperations['changeRoles'] = (...all) => this.#options.site().changeRoles(...all);
-  readonly enableAutoFailover: AutoFailoverOperations['enableAutoFailover'] = request =>
-    this.#options.autoFailover().enableAutoFailover(request);
+  readonly enableAutoFailover: AutoFailoverOperations['enableAutoFailover'] = request => {
+    const invited = request.observer === undefined ? this.#options.site().invitedObserver : null;
+    const route = invited && { observer: invited.address, secret: invited.secret };
+    return this.#options.autoFailover().enableAutoFailover({ ...request, ...route });
+  };
   readonly disableAutoFailover: AutoFailoverOperations['disableAutoFailover'] = request =>
     this.#options.autoFailover().disableAutoFailover(request);
 

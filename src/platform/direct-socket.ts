@@ -25,7 +25,7 @@ const readMemory = Buffer.allocUnsafeSlow(65_536);
  */
 export function readDirectly(accepted: Socket, listener: (chunk: Buffer) => void): Socket {
   const handle = (accepted as WithHandle)._handle;
-  if (handle === undefined || handle === null) {
+  if (handle === undefined || handle === null || accepted instanceof TLSSocket) {
     onChunk(accepted, listener);
     return accepted;
   }

@@ -13,7 +13,8 @@ import {
 } from 'node:tls';
 import type { NetAddress } from '../base/address.ts';
 import { tlsHandshakeMs, tlsHandshakesMax } from '../base/limits.ts';
-import { type PinnedKey, pinOf } from './pinned-key.ts';
+import type { PinnedKey } from './pinned-key.ts';
+import { currentPin, hasPin, type PeerService, pinnedOptions, wrongKeyText } from './pinned-tls.ts';
 import { onChunk } from './socket-reading.ts';
 
 /** PEM texts. With `authorities` a server takes only clients that they have signed; without, a client trusts the system's. */
@@ -77,11 +78,13 @@ export class TlsRefusal extends Error {
   }
 }
 
-interface ListenOptions {
+export interface ListenOptions {
   readonly connectionsMax: number;
   readonly tls?: ServerTls;
   /** A client that pins one of these keys gets it. Without `tls`, other clients may still connect in plain text. */
   readonly keys?: readonly PinnedKey[];
+  /** These take the TLS connections that ask for them, which do not count towards `connectionsMax`. */
+  readonly services?: Readonly<Record<PeerService, (socket: TLSSocket) => void>>;
 }
 
 export interface Net {
@@ -98,6 +101,7 @@ export interface Net {
 const lingerMs = 5_000;
 /** Up to this a copy of all parts costs less than the stream's bookkeeping of each. */
 const joinedBytesMax = 4_000;
+const serviceConnectionsMax = 8_192;
 
 const isLoopback = (address: string | undefined): boolean =>
   address !== undefined && (address === '::1' || /^(::ffff:)?127\./.test(address));
@@ -172,30 +176,16 @@ class SocketConnection implements Connection {
 const isOfSystem = ({ code = '' }: NodeJS.ErrnoException): boolean =>
   /^E[A-Z0-9]+$/.test(code) && code !== 'EPROTO';
 
-/** The server name, by which a listener selects the key. */
-const pinnedName = (pins: readonly string[]): string => `${pins.join('.')}.invalid`;
-
-export function hasPin(socket: TLSSocket, pins: readonly string[]): boolean {
-  try {
-    const certificate = socket.getPeerX509Certificate();
-    return certificate !== undefined && pins.includes(pinOf(certificate.publicKey));
-  } catch {
-    // The key is of a kind that Node cannot read.
-    return false;
-  }
-}
-
 function connect(address: NetAddress, options: { timeoutMs: number; tls?: ClientTls }): Promise<Connection> {
   return new Promise((resolve, reject) => {
     const { tls } = options;
+    const pins = tls?.pins?.map(currentPin);
     const socket: Socket =
       tls === undefined
         ? connectTcp({ host: address.host, port: address.port })
         : connectTls({
             ...tlsNames(address.host),
-            ...(tls.pins === undefined
-              ? {}
-              : { servername: pinnedName(tls.pins), rejectUnauthorized: false }),
+            ...(pins && pinnedOptions(pins)),
             port: address.port,
             minVersion: 'TLSv1.3',
             ...(tls.authorities === undefined ? {} : { ca: tls.authorities }),
@@ -214,8 +204,7 @@ function connect(address: NetAddress, options: { timeoutMs: number; tls?: Client
     );
     socket.once('error', failed);
     socket.once(tls === undefined ? 'connect' : 'secureConnect', () => {
-      if (tls?.pins !== undefined && !hasPin(socket as TLSSocket, tls.pins))
-        return failed(new Error('it does not have the pinned key, so it is another site or cluster'));
+      if (pins !== undefined && !hasPin(socket as TLSSocket, pins)) return failed(new Error(wrongKeyText));
       clearTimeout(timer);
       const connection = new SocketConnection(socket);
       socket.removeListener('error', failed);
@@ -294,7 +283,11 @@ class FirstBytes {
   }
 }
 
-function tlsServer(tls: ServerTls, keys: readonly PinnedKey[], accepted: (socket: Socket) => void): Server {
+function tlsServer(
+  tls: ServerTls,
+  { keys = [], services }: ListenOptions,
+  accepted: (socket: Socket) => void,
+): Server {
   const context = (own: ServerTls = tls): SecureContextOptions => ({
     cert: own.certificate,
     key: own.key,
@@ -306,6 +299,7 @@ function tlsServer(tls: ServerTls, keys: readonly PinnedKey[], accepted: (socket
     {
       ...context(),
       handshakeTimeout: tlsHandshakeMs,
+      ...(services && { ALPNProtocols: Object.keys(services) }),
       SNICallback: (name, done) => {
         const pinned = keys.find(({ pin }) => name.includes(pin));
         done(null, pinned === undefined || pinned === tls ? undefined : createSecureContext(context(pinned)));
@@ -326,15 +320,27 @@ function listen(
   const { tls, keys = [] } = options;
   const firstBytes = new FirstBytes();
   const strangers = new TlsStrangers(options.connectionsMax);
+  const served = new Set<Socket>();
+  const serve = (socket: TLSSocket): void => {
+    if (served.size >= serviceConnectionsMax) return void socket.destroy();
+    served.add(socket);
+    server.maxConnections += 1;
+    socket.once('close', () => {
+      served.delete(socket);
+      server.maxConnections -= 1;
+    });
+    options.services?.[socket.alpnProtocol as PeerService](socket.setNoDelay(true));
+  };
   const accepted = (socket: Socket): void => {
     strangers.introduced(socket);
-    accept(new SocketConnection(socket));
+    if (socket instanceof TLSSocket && socket.alpnProtocol) serve(socket);
+    else accept(new SocketConnection(socket));
   };
   const own = tls ?? keys[0];
   const secure =
     own === undefined
       ? null
-      : tlsServer(own, keys, accepted).on('connection', socket => strangers.came(socket));
+      : tlsServer(own, options, accepted).on('connection', socket => strangers.came(socket));
   const either = (socket: Socket): void =>
     firstBytes.await(socket, isTls => {
       if (isTls) secure?.emit('connection', socket);
@@ -356,6 +362,7 @@ function listen(
         close: () => {
           firstBytes.close();
           strangers.close();
+          for (const socket of served) socket.destroy();
           return new Promise<void>(done => server.close(() => done()));
         },
       });

@@ -32,6 +32,7 @@ import {
 } from '../mysql/proxy-login.ts';
 import { connectDirectly, writeDirectly } from '../platform/direct-socket.ts';
 import { type ClientTls, tlsNames } from '../platform/net.ts';
+import { connectService } from '../platform/pinned-tls.ts';
 import { onChunk } from '../platform/socket-reading.ts';
 
 export interface LinkOptions {
@@ -140,11 +141,11 @@ export class ServerLink implements FrameSink {
     this.#guarded(() => {
       const address = { ...netAddress(this.member.address), noDelay: true, keepAlive: true };
       const received = (chunk: Buffer): void => this.#received(chunk);
-      this.#watch(
-        options.serverTls === null
-          ? connectDirectly(address, received)
-          : connect(address).on('data', received),
-      );
+      const { pin } = this.member;
+      if (pin !== undefined)
+        this.#watch(connectService(address, pin, 'obstandby-sql', socket => onChunk(socket, received)));
+      else if (options.serverTls === null) this.#watch(connectDirectly(address, received));
+      else this.#watch(connect(address).on('data', received));
     });
     return outcome;
   }
@@ -219,7 +220,7 @@ export class ServerLink implements FrameSink {
       this.send(writer.take());
     };
     const plain = this.#socket;
-    if (serverTls === null || plain === undefined) return sendLogin(1);
+    if (serverTls === null || this.member.pin !== undefined || plain === undefined) return sendLogin(1);
     if (!offersTls) return this.close('the server does not offer TLS');
     encodeSslRequest(writer.start(1));
     this.send(writer.take());

@@ -277,7 +277,9 @@ export class TenantWatch {
     return [primary, ...leaders.values()].map(leader => leader?.member.key).join();
   }
 
-  #hint({ copy }: Member, address: string): void {
+  #hint({ copy, pin }: Member, address: string): void {
+    // A hint names an SQL port, which is not how the proxy reaches a pinned site.
+    if (pin !== undefined) return;
     if (this.members.some(each => each.copy === copy && each.address === address)) return;
     this.#hints.set(copy, address);
     this.#setMembers(membersOf(this.#options.routes.table(), this.identity, this.#hints));

@@ -1,5 +1,6 @@
 /** The CA certificates that this process trusts wherever a connection names none: HTTPS, S3, Redis and the proxy's servers. */
 import { X509Certificate } from 'node:crypto';
+import { existsSync } from 'node:fs';
 import { getCACertificates, setDefaultCACertificates } from 'node:tls';
 import { isObError, ObError } from '../base/errors.ts';
 import type { Renewable } from './certificates.ts';
@@ -19,39 +20,54 @@ export function readAuthorities(path: string, text: string = readSource(path)): 
 export function trustOnly(path: string): Renewable {
   const text = readSource(path);
   setDefaultCACertificates(readAuthorities(path, text));
-  return renewable(path, text, () => []);
+  return renewable([path], text, () => []);
 }
 
-/** Node reads NODE_EXTRA_CA_CERTS only once. Null if the variable is not set. */
+let builtIn: readonly string[] | undefined;
+
+function readBuiltIn(): string[] {
+  const all = getCACertificates('default');
+  // Node appends the extra certificates, and lists no others if it was built to use OpenSSL's store.
+  const own = all.slice(0, all.length - getCACertificates('extra').length);
+  return own.length > 0 ? own : getCACertificates('system');
+}
+
+/**
+ * Adds the CA files that the environment names to the default ones. Node itself reads only NODE_EXTRA_CA_CERTS, and only once.
+ * Returns null if there are none.
+ */
 export function extraAuthorities(): Renewable | null {
-  const path = process.env['NODE_EXTRA_CA_CERTS'];
-  if (!path) return null;
-  let builtIn: readonly string[] | undefined;
-  const readBuiltIn = (): string[] => {
-    const all = getCACertificates('default');
-    // Node appends the extra certificates, and lists no others if it was built to use OpenSSL's store.
-    const own = all.slice(0, all.length - getCACertificates('extra').length);
-    return own.length > 0 ? own : getCACertificates('system');
-  };
-  const others = (): readonly string[] => (builtIn ??= readBuiltIn());
+  const ofNode = process.env['NODE_EXTRA_CA_CERTS'] ?? '';
+  const others = ['OBSTANDBY_CA_FILE', 'SSL_CERT_FILE', 'AWS_CA_BUNDLE'].map(name => process.env[name] ?? '');
+  const paths = [...new Set([ofNode, ...others.filter(path => existsSync(path))])].filter(
+    path => path !== '',
+  );
+  if (paths.length === 0) return null;
+  let loaded = '';
   try {
-    return renewable(path, readSource(path), others);
+    loaded = readSource(ofNode);
   } catch {
-    return renewable(path, '', others);
+    // Node has loaded nothing. The watch reports a file that is unreadable.
   }
+  const authorities = renewable(paths, loaded, () => (builtIn ??= readBuiltIn()));
+  authorities.renew();
+  return authorities;
 }
 
-function renewable(path: string, initial: string, others: () => readonly string[]): Renewable {
+function renewable(paths: readonly string[], initial: string, others: () => readonly string[]): Renewable {
   let loaded = initial;
   return {
     listener: 'CA',
-    paths: [path],
+    paths,
     renew() {
       try {
-        const text = readSource(path);
-        if (text === loaded) return { renewed: false, problems: [] };
-        setDefaultCACertificates([...others(), ...readAuthorities(path, text)]);
-        loaded = text;
+        const texts = paths.map(path => readSource(path));
+        if (texts.join('') === loaded) return { renewed: false, problems: [] };
+        setDefaultCACertificates([
+          ...others(),
+          ...paths.flatMap((path, at) => readAuthorities(path, texts[at])),
+        ]);
+        loaded = texts.join('');
         return { renewed: true, problems: [] };
       } catch (error) {
         if (!isObError(error)) throw error;

@@ -39,6 +39,7 @@ import { LogServer } from '../standby/network/log-server.ts';
 import { ownMachineAddress, siteAddressText } from '../standby/site-address.ts';
 import { provePages } from '../tenant/pages/self-test.ts';
 import { WorkerPool } from '../tenant/main/worker-pool.ts';
+import { advertisedAddresses } from './advertised.ts';
 import { watchCertificates } from './certificate-watch.ts';
 import { type Certificates, readCertificates } from './certificates.ts';
 import { type ClusterIdentity, clusterIdentity } from './cluster-identity.ts';
@@ -105,7 +106,7 @@ interface Context {
   readonly metrics: Registry;
   readonly instruments: Instruments;
   /** Tenants open before some listeners do, so each listener is entered here once it exists. */
-  readonly listeners: { peer?: LogServer; sql?: MysqlFrontEnd };
+  readonly listeners: { peer?: LogServer; sql?: MysqlFrontEnd; http?: HttpApi };
   readonly addresses: Record<keyof ServerAddresses, string | null>;
   isStarting: boolean;
 }
@@ -181,6 +182,9 @@ async function start(
   await parts.control.node.report();
   configServer.publisher.sampleTopology();
   api.serve(backend);
+  context.listeners.http = api;
+  // A server that has just joined must have the site's keys on disk before it reports success.
+  if (joined?.http) await parts.site.keys.refresh();
   await directory.announce({ ...addresses, ...httpAnnouncement(config.http, httpAddress) });
   shutdown.add(
     'configuration watch',
@@ -354,7 +358,10 @@ function createTenants(context: Context, cluster: Cluster | null): Tenants {
       reached: killPoint(process.env['OBSTANDBY_KILL_AT']),
       onFatal,
     },
-    description: () => ({ startTime: startTimeOf(context), ...addresses, peerAddress: peerAddress() }),
+    description: () => ({
+      startTime: startTimeOf(context),
+      ...advertisedAddresses(config, context.certificates, { ...addresses, peerAddress: peerAddress() }),
+    }),
   });
   const configServer = createConfigServer(parts, directory, cluster?.links ?? null, config);
   const operationsFor = (caller: Caller): ServerOperations =>
@@ -370,6 +377,7 @@ async function openTenants({ shutdown, logger }: Context, { parts, configServer 
   configServer.start();
   shutdown.add('API tokens', () => parts.tokens.stop());
   await parts.tokens.start();
+  shutdown.add('TLS keys', parts.site.keys.keepCurrent());
   shutdown.add('events', parts.startEvents());
 }
 
@@ -381,11 +389,20 @@ async function listenForSites(
   const { config, directory, logger, onFatal } = context;
   const { peer } = context.certificates;
   const { host } = parts;
+  const { listeners } = context;
+  parts.site.certificates = context.certificates;
+  await parts.site.keys.load();
   const peers = new LogServer({
     net: nodeNet,
     address: { host: config.peer.host, port: config.peer.port },
     ...(peer === null ? {} : { tls: peer.server }),
-    key: parts.site.key,
+    invited: {
+      keys: parts.site.keys.all,
+      services: {
+        'obstandby-sql': socket => (listeners.sql ? listeners.sql.accept(socket) : socket.destroy()),
+        'obstandby-routes': socket => (listeners.http ? listeners.http.accept(socket) : socket.destroy()),
+      },
+    },
     cluster: config.clusterName,
     site: directory.siteId,
     advertise: () => host.advertise(),
@@ -492,6 +509,7 @@ async function createHttpBackend(
     servingRole: name => servingRole(registry, name),
     state: 'SERVING',
     tokens: parts.tokens,
+    pairedSites: (...request) => parts.site.pairedSites(...request),
     operationsFor,
     operations,
     tenantsNotOpen: () => registry.closed.length,

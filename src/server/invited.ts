@@ -2,19 +2,23 @@
  * The steps of a machine that accepts an invitation. Each can be repeated: the claim, which makes the invitation this machine's,
  * is on disk before the inviting site sees it.
  */
+import { hash } from 'node:crypto';
 import { lookup } from 'node:dns/promises';
 import { networkInterfaces } from 'node:os';
 import { dirname, join } from 'node:path';
 import { stringify } from 'yaml';
 import { z } from 'zod';
+import { type SiteAccess, siteAccessSchema } from '../api/proxy-access.ts';
 import { isLocalHost, isWildcardHost, parseAddress } from '../base/address.ts';
 import { isObError, ObError } from '../base/errors.ts';
+import { pinnedUrl } from '../client/pinned-url.ts';
 import { describeSite } from '../client/site-description.ts';
 import { type Invitation, refusedError } from '../ops/site/invitation-text.ts';
+import { SiteKeys } from '../ops/site/site-keys.ts';
 import { codeOf, nodeDisk } from '../platform/disk.ts';
 import { type Net, nodeNet } from '../platform/net.ts';
-import { derivePinnedKey } from '../platform/pinned-key.ts';
 import { nodeRandom } from '../platform/random.ts';
+import { SecretBox } from '../rpc/secret-box.ts';
 import { readCertificates } from './certificates.ts';
 import type { FirstSettings } from './config/first-config.ts';
 import type { ServerConfig } from './config/schema.ts';
@@ -31,18 +35,16 @@ const clusterAccess = z.object({
   /** what should be the same on all servers */
   settings: z.object({ palf: section, role: section, archive: section, jobs: section, tenant: section }),
 });
-const proxyAccess = z.object({
-  sites: z.array(
-    z.object({
-      id: z.string(),
-      name: z.string(),
-      addresses: z.string(),
-      urls: z.array(z.url()),
-      token: z.string(),
-      key: z.string(),
-    }),
-  ),
-});
+const proxyAccess = z.object({ sites: z.array(siteAccessSchema.extend({ token: z.string() })) });
+
+interface ProxySites {
+  readonly sites: ProxySite[];
+  readonly names: readonly string[];
+  /** The names of the sites that cannot encrypt a proxy's SQL without an edit. */
+  readonly plain: readonly string[];
+  /** Some site is verified by its own certificates, so the proxy needs `servers.tls` and the CA. */
+  readonly usesCertificates: boolean;
+}
 
 export class InvitedMachine {
   /** This machine's address on its last connection to the inviting site. */
@@ -85,22 +87,65 @@ export class InvitedMachine {
   }
 
   /** False if the directory is empty. Throws if it holds a site of its own, or belongs to another cluster. */
-  async isMember({ dataDirectory: path }: ServerConfig): Promise<boolean> {
+  async isMember({ dataDirectory: path, clusterName, cluster }: ServerConfig): Promise<boolean> {
     const hasCluster = (await readText(join(path, 'cluster.json'))) !== undefined;
     if (!hasCluster && (await nodeDisk.list(join(path, 'tenants'))).length === 0) return false;
-    const key = Buffer.from((await readText(join(path, 'secret.key'))) ?? '', 'hex');
-    if (hasCluster && derivePinnedKey(key, 'site').pin === this.#invitation.pin) return true;
+    const secretKey = Buffer.from((await readText(join(path, 'secret.key'))) ?? '', 'hex');
+    if (hasCluster && secretKey.length === 32) {
+      const keys = new SiteKeys({
+        directory: path,
+        secretKey,
+        box: new SecretBox(secretKey, nodeRandom),
+        disk: nodeDisk,
+      });
+      await keys.load();
+      const { pin, site } = this.#invitation;
+      // A server that was killed while it joined may lack the rotated keys. It still has its claim then.
+      const isJoining = site === clusterName && (await readText(`${cluster.secretFile}.claim`)) !== undefined;
+      if (isJoining || keys.all.some(key => key.pin === pin)) return true;
+    }
     throw new ObError('OBS_INVITATION_WRONG_KIND', {
       kind: 'server',
       why: `${path} holds the data of another site`,
     });
   }
 
-  /** The entries of a proxy's `sites`, each checked from this machine, and the names of those sites. */
-  async fetchSites(configFile: string): Promise<{ readonly sites: ProxySite[]; readonly names: string[] }> {
+  /** The entries of a proxy's `sites`, each checked from this machine. */
+  async fetchSites(configFile: string): Promise<ProxySites> {
     const request = { kind: 'proxy', claim: await claimFor(configFile) } as const;
     const { sites } = await callInviter(this.#invitation, request, proxyAccess);
-    return { sites: await Promise.all(sites.map(reachableSite)), names: sites.map(({ name }) => name) };
+    const plain = sites.filter(({ pin, isCertified }) => pin === undefined && isCertified !== true);
+    let usesCertificates = false;
+    const entryOf = async (site: (typeof sites)[number]): Promise<ProxySite> => {
+      const { id, token, key, pin, addresses } = site;
+      // `servers.tls` applies to all sites without a pin, so one plain site rules it out.
+      const isCertified = site.isCertified === true && plain.length === 0;
+      let urls = isCertified || pin === undefined ? await directUrls(site) : [];
+      if (urls.length > 0) usesCertificates ||= isCertified;
+      else if (pin !== undefined) urls = addresses.split(';').map(address => pinnedUrl(pin, address));
+      return {
+        id,
+        urls: await checkedUrls(site, urls, token),
+        token,
+        key,
+        ...(pin !== undefined && { invited: true }),
+      };
+    };
+    const entries = await Promise.all(sites.map(entryOf));
+    const unpinned = plain.length === 0 ? [] : sites.filter(({ pin }) => pin === undefined);
+    return {
+      sites: entries,
+      names: sites.map(({ name }) => name),
+      plain: unpinned.map(({ name }) => name),
+      usesCertificates,
+    };
+  }
+
+  /** Tells the inviting site where the observer listens. Its secret also yields the claim, so the request can be repeated. */
+  async announceObserver(address: string, secretFile: string): Promise<void> {
+    const secret = (await readText(secretFile)) ?? '';
+    const claim = hash('sha256', `obstandby claim ${secret}`);
+    await callInviter(this.#invitation, { kind: 'observer', claim, address, secret }, z.unknown());
   }
 
   async #askAsServer(
@@ -140,6 +185,9 @@ ${stringify(local)}
 # Copied from the inviting server. Keep these the same on all servers.
 ${stringify(settings)}`;
 }
+
+export const observerConfigText = (settings: object): string =>
+  `# obstandby observer configuration. obstandby observer --sample lists every key.\n${stringify(settings)}`;
 
 /** Throws OBS_SERVER_CANNOT_LISTEN. */
 export async function checkPorts({ sql, libsql, peer, http, cluster }: ServerConfig): Promise<void> {
@@ -195,17 +243,20 @@ export async function dropClaim(file: string): Promise<void> {
 }
 
 /** A loopback URL counts only for a site on this machine: the token must not go to whatever listens here. */
-async function reachableSite(site: z.output<typeof proxyAccess>['sites'][number]): Promise<ProxySite> {
-  const { id, name, addresses, token, key } = site;
+async function directUrls({ addresses, urls }: SiteAccess): Promise<string[]> {
   const peerHost = parseAddress(addresses.split(';')[0] ?? '')?.host ?? '';
   const isHere = await isThisMachine(peerHost);
-  const urls = site.urls.filter(url => {
+  return urls.filter(url => {
     const host = new URL(url).hostname.replaceAll(/[[\]]/g, '');
     return !isLocalHost(host) || (isHere && (isLocalHost(peerHost) || !isWildcardHost(host)));
   });
+}
+
+/** Returns all config servers of the site, once one of `urls` has responded. */
+async function checkedUrls(site: SiteAccess, urls: readonly string[], token: string): Promise<string[]> {
   if (urls.length === 0)
     throw new ObError('OBS_INVITATION_LOCAL_ADDRESS', {
-      site: name,
+      site: site.name,
       address: site.urls.join(', '),
       keys: 'http.host and sql.host',
       next: 'repeat the command',
@@ -213,7 +264,7 @@ async function reachableSite(site: z.output<typeof proxyAccess>['sites'][number]
   const described = await Promise.any(urls.map(url => describeSite(url, token))).catch(
     ({ errors }: AggregateError) => Promise.reject(errors[0]),
   );
-  return { id, urls: described.urls, token, key };
+  return described.urls;
 }
 
 async function isThisMachine(host: string): Promise<boolean> {

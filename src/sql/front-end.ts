@@ -120,7 +120,7 @@ export class MysqlFrontEnd implements ConnectionHost {
 
   /** Listens; resolves with the port. Rejects when the address is taken. */
   async start(): Promise<{ readonly port: number }> {
-    const server = createServer({ noDelay: true }, socket => this.#accept(socket));
+    const server = createServer({ noDelay: true }, socket => this.accept(socket));
     this.#server = server;
     await once(server.listen(this.#address.port, this.#address.host), 'listening');
     server.on('error', error => this.logger.error({ error }, 'the MySQL listener failed'));
@@ -223,7 +223,9 @@ export class MysqlFrontEnd implements ConnectionHost {
     this.#onFatal(error);
   }
 
-  #accept(socket: Socket): void {
+  /** Takes a connection of its own listener, or a proxy's connection to the peer port. */
+  accept(socket: Socket): void {
+    if (this.#server === undefined) return void socket.destroy();
     if (this.#connections.size >= this.limits.connectionsMax && !this.#makeRoom()) {
       const error = new ObError('OBS_SQL_TOO_MANY_CONNECTIONS');
       this.observer?.failed(error);

@@ -16,7 +16,7 @@ test('the client library loads nothing of the server, and nothing that Node 20 l
   });
   const imports = Object.values(metafile.inputs).flatMap(input => input.imports.map(({ path }) => path));
   const allowed =
-    /^(node:|mysql2$|zod$|src\/(api|base|client|mysql)\/|src\/platform\/(clock|name-cache|signed-urls)\.ts$)/;
+    /^(node:|mysql2$|zod$|src\/(api|base|client|mysql)\/|src\/platform\/(clock|name-cache|pinned-key|pinned-tls|signed-urls)\.ts$)/;
   expect(imports.filter(path => !allowed.test(path))).toEqual([]);
   expect(outputFiles[0].text.match(/withResolvers|\.groupBy\(|fromAsync|Promise\.try\(/g)).toBeNull();
 });

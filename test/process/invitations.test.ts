@@ -11,14 +11,19 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { createConnection } from 'mysql2/promise';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { parse } from 'yaml';
 import { z } from 'zod';
+import { netAddress } from '../../src/base/address.ts';
 import { connectTarget } from '../../src/cli/target.ts';
+import { askConfigServer } from '../../src/client/route-request.ts';
 import { freePort } from '../../src/lab/free-port.ts';
 import { LocalProcess } from '../../src/lab/local-process.ts';
 import { LocalSite } from '../../src/lab/local-site.ts';
 import { untilFollowing } from '../../src/lab/paired-sites.ts';
 import { invitationText, parseInvitation } from '../../src/ops/site/invitation-text.ts';
+import { connectService } from '../../src/platform/pinned-tls.ts';
 import { clusterSecret } from '../../src/server/entry.ts';
 import { callInviter } from '../../src/server/invitation-call.ts';
 import { obstandby, runProgram } from '../support/command.ts';
@@ -42,7 +47,7 @@ class Machine extends LocalProcess {
   }
 
   /** Resolves with the first line that has `field`. */
-  async join(invitation, field = 'joined') {
+  async join(invitation, field = 'joined', flags = []) {
     this.#environment ??= {
       OBSTANDBY_SQL_PORT: String(await freePort()),
       OBSTANDBY_HTTP_PORT: String(await freePort()),
@@ -52,10 +57,13 @@ class Machine extends LocalProcess {
         OBSTANDBY_PEER_ADVERTISE: advertise,
       }))),
     };
-    const next = this.launch(['join', this.home], {
+    const next = this.launch(['join', this.home, ...flags], {
       ...process.env,
       ...this.#environment,
       OBSTANDBY_INVITATION: invitation,
+      OBSTANDBY_OBSERVER_HTTP_PORT: '0',
+      OBSTANDBY_PROXY_WORKERS: '1',
+      OBSTANDBY_PROXY_DRAIN_MS: '0',
     });
     for (;;) {
       const line = await next();
@@ -70,14 +78,15 @@ async function relayedPeer(settingsOf) {
   const port = await freePort();
   const relay = await new TcpProxy({ host: '127.0.0.1', port }).start();
   relay.alter = bytes => {
-    if (bytes.subarray(0, 3).equals(Buffer.from('OF\x01'))) plainFrames += 1;
+    if (bytes.subarray(0, 3).equals(Buffer.from('OF\x01')) || /Bearer|SELECT/.test(bytes)) plainFrames += 1;
     return bytes;
   };
   relays.push(relay);
   return settingsOf({ port, advertise: `127.0.0.1:${relay.address.port}` });
 }
 
-const [a, a2, b, c] = ['a', 'a2', 'b', 'c'].map(name => new Machine(name));
+const machines = ['a', 'a2', 'b', 'c', 'proxy', 'observer'].map(name => new Machine(name));
+const [a, a2, b, c, proxy, observer] = machines;
 const plain = new LocalSite('plain', directory);
 const invite = async (kind, invitee, validMs?: number) =>
   (await a.api.call('invitation-create', { kind, invitee, validMs })).invitation;
@@ -89,6 +98,20 @@ const refusal = (machine, invitation) =>
     error => error.code,
   );
 let ofB;
+let ofProxy;
+let proxyPort;
+
+async function selectThroughProxy(user) {
+  const client = await createConnection({ host: '127.0.0.1', port: proxyPort, user });
+  const [[row]] = await client.query('SELECT @@read_only AS readOnly').finally(() => client.destroy());
+  return row.readOnly;
+}
+const untilWritable = user =>
+  until(
+    `${user} through the proxy`,
+    () => selectThroughProxy(user).catch(String),
+    readOnly => readOnly === 0,
+  );
 
 beforeAll(async () => {
   mkdirSync(a.home);
@@ -107,7 +130,7 @@ beforeAll(async () => {
   await create(a, 'shop');
 });
 afterAll(async () => {
-  await Promise.all([a, a2, b, c, plain].map(each => each.kill()));
+  await Promise.all([...machines, plain].map(each => each.kill()));
   await Promise.all(relays.map(relay => relay.close()));
   rmSync(directory, { recursive: true, force: true });
 });
@@ -129,6 +152,27 @@ test('a bad invitation gets its own error, and leaves no file', async () => {
   expect(inArgument.output).not.toContain(revoked);
 });
 
+test('a proxy uses the peer port, which opens SQL and HTTP to nothing else', async () => {
+  [ofProxy, proxyPort] = [await invite('proxy', 'app'), await freePort()];
+  await proxy.join(ofProxy, 'ready', ['--port', String(proxyPort)]);
+  await untilWritable('root@shop');
+  const { pin, addresses } = parseInvitation(ofProxy);
+  const [{ urls, token }] = parse(readFileSync(join(proxy.home, 'proxy.yaml'), 'utf8')).sites;
+  expect(urls).toEqual([`https://${pin}@${addresses}`]);
+  const request = {
+    url: urls[0],
+    path: '/api/v1/tenant-list',
+    token,
+    body: {},
+    signal: new AbortController().signal,
+  };
+  await expect(askConfigServer(request, z.unknown())).rejects.toMatchObject({ code: 'OBS_API_FORBIDDEN' });
+  const stream = await new Promise(resolve =>
+    connectService(netAddress(addresses), pin, 'obstandby-sql', resolve),
+  );
+  await expect(createConnection({ stream, user: 'root@shop' })).rejects.toThrow('only a proxy');
+});
+
 test('an empty machine becomes the standby site, and a second cannot use its invitation', async () => {
   ofB = (await obstandby(a, 'invite', 'site', 'b')).body.invitation;
   expect(await b.join(ofB)).toMatchObject({ site: 'a', tenants: ['shop'] });
@@ -143,6 +187,32 @@ test('an empty machine becomes the standby site, and a second cannot use its inv
   expect(events + JSON.stringify(await b.api.call('event-list', {})) + readFileSync(b.logFile)).not.toContain(
     ofB,
   );
+});
+
+test('both sites rotate their keys, and the other site and the proxy take the new ones', async () => {
+  for (const [site, other] of [
+    [a, b],
+    [b, a],
+  ]) {
+    const { pin: old } = await site.api.call('site-status', {});
+    const { pin } = (await obstandby(site, 'invite', 'rotate-key')).body;
+    expect(pin).not.toBe(old);
+    await until(async () => (await other.api.call('site-status', {})).pairings[0].pin === pin);
+    const learned = join(proxy.home, 'proxy.yaml.routes.json.sites');
+    await until(() => existsSync(learned) && readFileSync(learned, 'utf8').includes(pin));
+  }
+  await untilWritable('root@shop');
+});
+
+test('an observer joins, and automatic failover then needs neither its address nor its secret', async () => {
+  const enable = () => obstandby(a, 'auto-failover', 'enable', '--others', 'promote', '--plan');
+  expect((await enable()).exitCode).toBe(2);
+  const [invitation, port] = [await invite('observer', 'obs1'), await freePort()];
+  await observer.join(invitation, 'joined', ['--port', String(port)]);
+  await observer.kill();
+  await observer.join(invitation, 'ready');
+  expect(JSON.stringify((await enable()).body)).toMatch(new RegExp(`^{"ok":true.*127.0.0.1:${port}`));
+  await observer.kill();
 });
 
 test('a server joins the cluster, also after it was killed on the way, and takes over the root service', async () => {
@@ -197,4 +267,11 @@ test('a site with a plain credential pairs with the same port', async () => {
   await plain.api.call('standby-follow', await b.api.call('standby-credential', { site: 'plain' }));
   await untilFollowing(plain, 3);
   expect(plainFrames).toBeGreaterThan(0);
+});
+
+test('without the site that invited it, a restarted proxy serves a new tenant of the site that joined later', async () => {
+  await Promise.all([a, a2, proxy].map(each => each.kill()));
+  await create(b, 'last');
+  await proxy.join(ofProxy, 'ready');
+  await untilWritable('root@last');
 });

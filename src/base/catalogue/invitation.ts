@@ -20,7 +20,7 @@ export const invitationErrors = {
   },
   OBS_INVITATION_WRONG_KIND: {
     message: 'the invitation is for a {kind}, but {why}',
-    hint: 'Run obstandby join in an empty directory, or create another kind: obstandby invite site for a standby site, invite server for a server of the same cluster, invite proxy for a proxy.',
+    hint: 'Run obstandby join in an empty directory, or create another kind: obstandby invite site for a standby site, invite server for a server of the same cluster, invite proxy or invite observer.',
   },
   OBS_INVITATION_REFUSED: {
     message: 'the invitation is not possible: {why}',
@@ -39,5 +39,9 @@ export const invitationErrors = {
     kind: 'unavailable',
     message: 'the proxy is to serve site {site} too, which is invited and has not joined yet',
     hint: 'Run obstandby join there, and then repeat this command. To do without it, run obstandby invite revoke at the inviting site, or obstandby standby unfollow if that invitation was used.',
+  },
+  OBS_SITE_KEY_NOT_ROTATED: {
+    message: 'the site keeps its TLS key: {why}',
+    hint: 'Every server of this site must be up and run release 0.4.0 or later. See obstandby cluster status, and repeat the command.',
   },
 } as const satisfies Record<string, CatalogueRow>;

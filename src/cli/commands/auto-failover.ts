@@ -17,7 +17,7 @@ import { secretVariable } from '../target.ts';
 import { durationMs } from '../times.ts';
 
 interface EnableOptions extends CommonOptions {
-  readonly observer: string;
+  readonly observer?: string;
   readonly secretFile?: string;
   readonly others?: string;
   readonly threshold: string;
@@ -55,7 +55,10 @@ export function addAutoFailover(program: CliCommand): void {
     });
 
   withTarget(parent.command('enable'))
-    .requiredOption('--observer <host:port>', 'address of the observer, as both sites reach it')
+    .option(
+      '--observer <host:port>',
+      'address of the observer, as both sites reach it (default: the one that this site invited)',
+    )
     .option(
       '--secret-file <file>',
       "copy of the observer's observer.secret, or - for standard input (default: $OBSTANDBY_OBSERVER_SECRET)",
@@ -69,7 +72,7 @@ export function addAutoFailover(program: CliCommand): void {
     .option('--plan', 'run the checks and show what would fail over, without changing anything')
     .description('Enable automatic failover in both directions, or change its settings')
     .examples(
-      'auto-failover enable --observer obs1:2889 --secret-file observer.secret --others leave --plan',
+      'auto-failover enable --others leave --plan',
       'auto-failover enable --observer obs1:2889 --secret-file observer.secret --others block --threshold 10s --reinstate',
     )
     .runOnServer(async ({ api, output }, options: EnableOptions) => {
@@ -149,7 +152,9 @@ function thresholdOf({ threshold }: EnableOptions): number {
 }
 
 /** The messages leave out the path, in case it is the secret itself. */
-async function secretOf({ secretFile }: EnableOptions): Promise<string> {
+async function secretOf({ observer, secretFile }: EnableOptions): Promise<string | undefined> {
+  if (observer === undefined && secretFile !== undefined) throw usageError('--secret-file needs --observer');
+  if (observer === undefined) return undefined;
   let text = secretFile === undefined ? secretVariable('OBSTANDBY_OBSERVER_SECRET') : undefined;
   try {
     if (secretFile !== undefined)

@@ -1,4 +1,4 @@
-/** `obstandby invite site|server|proxy|list|revoke`: manages the invitations that `obstandby join` accepts. */
+/** `obstandby invite …`: manages the invitations that `obstandby join` accepts, and the key that they pin. */
 import { timeText } from '../../client/time-text.ts';
 import type { CliCommand } from '../cli-command.ts';
 import { withTarget } from '../command.ts';
@@ -9,10 +9,13 @@ const kinds = [
   ['site', '<name>', 'name of the new site', 'a standby site of all tenants', 'oslo'],
   ['server', '<zone>', 'zone of the new server', 'another server of this cluster', 'zone2'],
   ['proxy', '<name>', 'name of the new proxy', 'a proxy for this site and the sites invited with it', 'app1'],
+  ['observer', '<name>', 'name of the new observer', 'the observer for automatic failover', 'obs1'],
 ] as const;
 
 export function addInvite(program: CliCommand): void {
-  const invite = program.command('invite').description('Invite a standby site, a server or a proxy');
+  const invite = program
+    .command('invite')
+    .description('Invite a standby site, a server, a proxy or an observer');
 
   for (const [kind, argument, meaning, what, example] of kinds)
     withTarget(invite.command(kind))
@@ -48,6 +51,17 @@ export function addInvite(program: CliCommand): void {
         rows.length === 0
           ? 'There are no invitations.'
           : table(['ID', 'KIND', 'FOR', 'STATE', 'EXPIRES'], rows),
+      );
+    });
+
+  withTarget(invite.command('rotate-key'))
+    .description('Replace the TLS key by which invited sites and proxies know this site')
+    .examples('invite rotate-key')
+    .runOnServer(async ({ api, output }) => {
+      const { pin } = await api.call('site-rotate-key', {});
+      output.result(
+        { ok: true, pin },
+        `The new key has the pin ${pin}. Each invited site and proxy stops accepting the old key when it next contacts this site.`,
       );
     });
 

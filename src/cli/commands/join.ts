@@ -1,5 +1,5 @@
 /**
- * `obstandby join`: accepts an invitation, writes a configuration if there is none, and runs the server or proxy. After a crash the
+ * `obstandby join`: accepts an invitation, writes a configuration if there is none, and runs the program. After a crash the
  * same command finishes the work; after success it only starts the program, and does not need the inviting site.
  */
 import { existsSync, readFileSync, rmSync } from 'node:fs';
@@ -7,7 +7,7 @@ import { dirname, join, resolve } from 'node:path';
 import { createInterface } from 'node:readline';
 import { buffer } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { addressText } from '../../base/address.ts';
+import { addressText, isWildcardHost, netAddress } from '../../base/address.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import { countText } from '../../base/quantities.ts';
 import { decodeTextFile } from '../../base/text-file.ts';
@@ -15,13 +15,14 @@ import type { ServerConfig } from '../../server/config/schema.ts';
 import { checkedArchive } from '../../server/config/server-config.ts';
 import { readConfig } from '../../server/entry.ts';
 import type * as invited from '../../server/invited.ts';
+import { readObserverConfig } from '../../server/observer/config.ts';
 import { proxyConfigText } from '../../server/proxy/entry.ts';
 import type { CliCommand } from '../cli-command.ts';
 import { nullOnObError } from '../command.ts';
 import { usageError } from '../exit-codes.ts';
 import type { Output } from '../output.ts';
 import { defaultFiles, findConfig, processEnvironment } from '../program-options.ts';
-import { connectTarget, secretVariable } from '../target.ts';
+import { caFileOf, connectTarget, secretVariable, trustAuthorities } from '../target.ts';
 import { durationMs } from '../times.ts';
 import { portsFrom, writeFirstFiles } from './init.ts';
 import { localSettings, runProxyCommand } from './proxy.ts';
@@ -38,6 +39,7 @@ interface JoinOptions {
   readonly archive?: string;
   readonly keep: string;
   readonly libsql?: boolean;
+  readonly caFile?: string;
 }
 
 interface Joining {
@@ -70,16 +72,23 @@ export function addJoin(program: CliCommand): void {
       '--host <address>',
       "this machine's address (default: the one that leads to the inviting site; for a proxy 127.0.0.1)",
     )
-    .option('--port <port>', 'port for MySQL clients (default: 2881; for a proxy 2883)')
+    .option(
+      '--port <port>',
+      "port for MySQL clients (default: 2881; for a proxy 2883), or an observer's port (2889)",
+    )
     .option('--libsql', 'for a site or a proxy: also serve libSQL clients, on port 2890; for a proxy 2891')
+    .option(
+      '--ca-file <file>',
+      'for a proxy: PEM CA certificates of sites that have their own (default: $OBSTANDBY_CA_FILE)',
+    )
     .option('--data <dir>', 'data directory (default: data, beside the configuration)')
     .option('--archive <uri>', "for a site: its archive once it is primary (default: the inviting site's)")
     .option('--keep <duration>', 'for a site: how far back a tenant can be restored', '14d')
     .option('--json', 'print one line of JSON when ready, and one when joined')
-    .description('Accept an invitation, and run the standby site, server or proxy that it is for')
+    .description('Accept an invitation, and run the standby site, server, proxy or observer that it is for')
     .addHelpText(
       'after',
-      '\n--host, --port, --libsql, --data, --archive and --keep count only while there is no configuration.',
+      '\n--host, --port, --libsql, --ca-file, --data, --archive and --keep count only while there is no configuration.',
     )
     .examples('join', 'join oslo --invitation-file oslo.invitation --port 3881')
     .run(async (output, directory: string | undefined, options: JoinOptions) => {
@@ -93,12 +102,14 @@ export function addJoin(program: CliCommand): void {
       const steps = await import('../../server/invited.ts');
       const text = (await readInvitation(output, options)).replaceAll(/\s/g, '');
       const invitation = steps.parseInvitation(text);
-      const own = invitation.kind === 'proxy' ? 'proxy' : 'server';
+      const own = invitation.kind === 'site' ? 'server' : invitation.kind;
       const found = directory === undefined ? findConfig(options, own) : undefined;
       const path = found === undefined ? join(directory ?? '', defaultFiles[own]) : found;
       const newFile = found === undefined && path !== null && !existsSync(path) ? path : null;
       const machine = new steps.InvitedMachine(invitation);
-      const accept = { site: joinAsSite, server: joinAsServer, proxy: joinAsProxy }[invitation.kind];
+      const accept = { site: joinAsSite, server: joinAsServer, proxy: joinAsProxy, observer: joinAsObserver }[
+        invitation.kind
+      ];
       return accept({ output, options, text, invitation, steps, machine, path, newFile });
     });
 }
@@ -215,15 +226,80 @@ async function joinAsProxy(joining: Joining): Promise<undefined> {
   if (newFile !== null) {
     const { host = '127.0.0.1', port = '2883', libsql } = options;
     const settings = localSettings({ host, port: portsFrom(port).sql, libsql });
-    const { sites, names } = await withRetries(joining, () => machine.fetchSites(newFile));
-    await steps.writePrivate(newFile, proxyConfigText({ name: invitation.invitee, sites, ...settings }));
+    const caFile =
+      options.caFile ?? (process.env['OBSTANDBY_PROXY_SERVERS_TLS_CA_FILE'] || caFileOf({}) || undefined);
+    if (caFile !== undefined) trustAuthorities({ caFile });
+    const { sites, names, plain, usesCertificates } = await withRetries(joining, () =>
+      machine.fetchSites(newFile),
+    );
+    const servers = {
+      ...(usesCertificates && { tls: true }),
+      ...(caFile !== undefined && { tlsCaFile: resolve(caFile) }),
+    };
+    await steps.writePrivate(
+      newFile,
+      proxyConfigText({
+        name: invitation.invitee,
+        sites,
+        ...settings,
+        ...(Object.keys(servers).length > 0 && { servers }),
+      }),
+    );
+    if (plain.length > 0)
+      output.note(
+        `SQL to ${plain.join(', ')} is not encrypted. Upgrade its servers and invite the proxy again, or give them certificates and set servers.tls.`,
+      );
     await steps.dropClaim(newFile);
     output.result(
-      { ok: true, joined: true, sites: names },
+      { ok: true, joined: true, sites: names, unencrypted: plain },
       `Wrote ${newFile} for ${names.join(', ')}. The file contains secrets. Later, obstandby proxy run in its directory starts this proxy too.`,
     );
   } else output.note('The proxy already has a configuration, so the invitation is not used.');
   return runProxyCommand(output, path === null ? {} : { config: path });
+}
+
+async function joinAsObserver(joining: Joining): Promise<number> {
+  const { output, options, invitation, steps, machine, path, newFile } = joining;
+  if (newFile !== null) {
+    const { sql: port } = portsFrom(options.port ?? '2889');
+    await withRetries(joining, () => machine.check());
+    const dataDirectory = options.data === undefined ? 'data' : resolve(options.data);
+    const listen = { host: options.host ?? machine.host, port };
+    await steps.writePrivate(
+      newFile,
+      steps.observerConfigText({ dataDirectory, listen, http: { port: port + 3 } }),
+    );
+  }
+  const config = readObserverConfig(path, processEnvironment);
+  const { startObserver } = await import('../../server/observer/compose.ts');
+  const { announcement, ended, stop } = await startObserver(config).catch((error: unknown) => {
+    if (newFile !== null) rmSync(newFile);
+    throw error;
+  });
+  const { address, httpAddress, secretFile } = announcement;
+  output.result(
+    { ok: true, ready: true, ...announcement },
+    `ready: sites on ${address}, status on ${httpAddress}`,
+  );
+  try {
+    const accepted = join(config.dataDirectory, 'invitation.accepted');
+    if ((await steps.readText(accepted)) !== invitation.id) {
+      const bound = netAddress(address);
+      const host = options.host ?? bound.host;
+      if (isWildcardHost(host))
+        throw usageError('specify with --host the address at which both sites reach the observer');
+      await withRetries(joining, () => machine.announceObserver(addressText({ ...bound, host }), secretFile));
+      await steps.writePrivate(accepted, invitation.id);
+      output.result(
+        { ok: true, joined: true, site: invitation.site },
+        `Joined ${invitation.site}. To use this observer, run there: obstandby auto-failover enable --others leave --plan`,
+      );
+    }
+  } catch (error) {
+    await stop();
+    throw error;
+  }
+  return ended;
 }
 
 /** Files that were just written are removed if their ports are taken, so that the command can be repeated with another `--port`. */

@@ -34,6 +34,8 @@ export interface PublisherOptions {
   readonly clusterName: string;
   /** the scheme of this server's HTTP listener, which is assumed for the other servers too */
   readonly scheme: 'http' | 'https';
+  /** Returns undefined unless every server's peer port serves proxies. */
+  readonly pin?: () => string | undefined;
   /** The cluster's secret key. */
   readonly key: Uint8Array;
   readonly feed: RouteFeed;
@@ -133,7 +135,11 @@ export class RoutePublisher {
     for (const id of added) this.#listed.add(id);
     for (const id of removed) this.#listed.delete(id);
     const record = siteRecordOf(topology, clusterName, scheme);
-    const site = { ...record, signed: signUrls(this.#options.key, record.revision, record.configServers) };
+    const site = {
+      ...record,
+      pin: this.#options.pin?.(),
+      signed: signUrls(this.#options.key, record.revision, record.configServers),
+    };
     if (!feed.merge({ catalogDelta: { site, added, removed, count: this.#listed.size } }))
       feed.merge({ catalog: { site, tenantIds: [...this.#listed] } });
   }

@@ -29,6 +29,7 @@ export function siteRecordOf(topology: Topology, clusterName: string, scheme: 'h
     servers: servers.map(server => ({
       id: server.nodeId,
       sqlAddress: reachable(server.sqlAddress, server),
+      peerAddress: server.peerAddress,
       zone: server.zone,
       region: server.region,
       stopped: server.stopTime !== null || server.status === 'DELETING',

@@ -148,6 +148,10 @@ export class FailoverControl implements AutoFailoverOperations {
   enableAutoFailover(request: EnableAutoFailover): Promise<AutoFailoverInfo> {
     return this.#commands.run(async () => {
       const { observer: address, secret, site: name } = request;
+      if (address === undefined || secret === undefined)
+        throw new ObError('OBS_CLI_USAGE', {
+          what: 'specify --observer with its secret, or first let one join this site with obstandby invite observer',
+        });
       if (parseAddress(address) === undefined)
         throw cannotEnable("the observer's address is malformed", 'give it as HOST:PORT');
       const routes = { observer: { address, secret }, user: this.#userOf(name) };

@@ -9,15 +9,16 @@ import { z } from 'zod';
 import type { InvitationInfo, InvitationOperations, InvitationRequest } from '../../api/invitation-types.ts';
 import type { ServerOperations } from '../../api/operations.ts';
 import { isLocalHost, parseAddress } from '../../base/address.ts';
-import { isObError, ObError } from '../../base/errors.ts';
+import { ObError } from '../../base/errors.ts';
 import { deriveScramKeys, scramIterationsMin, scramVerifierOf } from '../../codec/scram.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/logger.ts';
 import type { Random } from '../../platform/random.ts';
 import { type AuditOptions, auditedCall } from '../events/audit.ts';
-import { isPinned, newCredential, userOf } from './credential.ts';
-import { expiredError, hexDigits, invitationText, invitedUser, refusedError } from './invitation-text.ts';
+import { newCredential } from './credential.ts';
+import { expiredError, hexDigits, invitationText, refusedError } from './invitation-text.ts';
 import { invitationKeepMs, invitationsMax } from './limits.ts';
+import { ProxyAdmission, type ProxyAdmissionPorts } from './proxy-admission.ts';
 import {
   issuedPairing,
   type SiteState,
@@ -26,22 +27,18 @@ import {
   withPairing,
 } from './site-store.ts';
 
-export interface InvitationPorts {
-  /** this site's name, its peer addresses, and the pin of its TLS key */
+export interface InvitationPorts extends ProxyAdmissionPorts {
+  /** this site's name and its peer addresses */
   readonly name: string;
   readonly advertise: () => string | null;
-  readonly pin: string;
-  readonly httpUrls: () => readonly string[];
   /** What a new server needs; null on a standalone server. */
   readonly cluster: {
     readonly secret: string;
     readonly settings: object;
     readonly isEncrypted: boolean;
   } | null;
-  /** Throws while a server of this cluster runs a release without invitations. */
-  readonly mustBeUpgraded: () => void;
-  /** Logs in to a paired site, and returns the unchecked result of its `serveProxyAccess`. */
-  readonly requestProxyAccess: (from: string, secret: string, request: object) => Promise<unknown>;
+  /** Throws while a server of this cluster runs a release without invitations, or without this kind. */
+  readonly mustBeUpgraded: (kind?: InvitationRequest['kind']) => void;
   readonly record: AuditOptions['record'];
 }
 
@@ -62,26 +59,30 @@ const redemption = z.discriminatedUnion('kind', [
   /** A server asks twice: for the cluster secret, and with its address once it listens. */
   z.object({ kind: z.literal('server'), claim, address: z.string().max(255).nullable() }),
   z.object({ kind: z.literal('proxy'), claim }),
+  z.object({ kind: z.literal('observer'), claim, address: z.string().max(255), secret: z.string().max(256) }),
 ]);
 export type Redemption = z.output<typeof redemption>;
-
-const proxyRequest = z.object({ token: z.string().regex(/^proxy-[0-9a-f]{8}$/) });
 
 const stateOf = ({ claim: used, expireTime }: StoredInvitation, now: number): InvitationInfo['state'] =>
   used !== null ? 'used' : now < expireTime ? 'open' : 'expired';
 
 export class Invitations implements InvitationOperations {
+  readonly proxies: ProxyAdmission;
   readonly #options: InvitationsOptions;
 
   constructor(options: InvitationsOptions) {
     this.#options = options;
+    this.proxies = new ProxyAdmission({
+      ...options,
+      audited: (name, caller, run) => this.#audited('invitation-proxy', [name], caller, run),
+    });
   }
 
   async invite({ kind, invitee, validMs }: InvitationRequest): ReturnType<InvitationOperations['invite']> {
     const { store, ports, random, clock } = this.#options;
     const addresses = ports.advertise();
     if (addresses === null) throw new ObError('OBS_SERVER_STARTING');
-    ports.mustBeUpgraded();
+    ports.mustBeUpgraded(kind);
     if (kind === 'server' && ports.cluster === null) throw new ObError('OBS_CLUSTER_OF_ONE');
     if (kind === 'site') this.#mustBeNewSite(store.state, invitee);
     const id = Buffer.from(random.bytes(8)).toString('hex');
@@ -128,8 +129,8 @@ export class Invitations implements InvitationOperations {
 
   /** Undefined if the invitation is unknown or revoked. One that is used or expired can still log in, and is told so. */
   findInvitation(user: string): StoredInvitation | undefined {
-    const { pin } = this.#options.ports;
-    return this.#kept().find(({ id }) => invitedUser({ id, pin }) === user);
+    // The pin in the name may be from before a rotation.
+    return this.#kept().find(({ id }) => user.startsWith(`invite:${id}:`));
   }
 
   /** Serves the holder of an invitation, who has logged in as `user` from the IP address `from`. */
@@ -144,18 +145,6 @@ export class Invitations implements InvitationOperations {
     if (request.kind !== 'check') return audited(() => this.#grant(user, request));
     const refusal = this.#refusal(this.#get(user), null);
     return refusal === null ? {} : audited(() => Promise.reject(refusal));
-  }
-
-  /** Serves a site that was paired by an invitation, and has invited a proxy. */
-  serveProxyAccess(user: string, body: unknown, from: string): Promise<object> {
-    const request = proxyRequest.safeParse(body).data;
-    const pairing = this.#options.store.state.pairings.find(
-      ({ secret }) => secret !== null && userOf(secret) === user,
-    );
-    if (request === undefined || pairing === undefined || !isPinned(pairing.secret))
-      throw new ObError('OBS_PEER_BAD_REQUEST', { what: 'this credential cannot admit a proxy' });
-    const run = (): Promise<object> => this.#proxyAccess(request.token);
-    return this.#audited('invitation-proxy', [request.token], { name: pairing.site, from }, run);
   }
 
   async #grant(user: string, request: Exclude<Redemption, { kind: 'check' }>): Promise<object> {
@@ -178,6 +167,10 @@ export class Invitations implements InvitationOperations {
       return { invitations, pairings: withPairing(state.pairings, issuedPairing(invitee, secret)) };
     });
     if (request.kind === 'proxy') return { sites: await this.#sitesFor(`proxy-${id.slice(0, 8)}`) };
+    if (request.kind === 'observer') {
+      await store.update(() => ({ observer: { address: request.address, secret: request.secret } }));
+      return {};
+    }
     if (request.kind === 'server') {
       if (request.address !== null) await operations.addServer(request.address, invitee, () => {});
       return { secret: ports.cluster?.secret, settings: ports.cluster?.settings };
@@ -196,8 +189,8 @@ export class Invitations implements InvitationOperations {
 
   /** This site, and those that were paired with it by an invitation. */
   async #sitesFor(token: string): Promise<unknown[]> {
-    const { store, ports, clock } = this.#options;
-    const paired = store.state.pairings.filter(({ secret }) => isPinned(secret));
+    const { clock } = this.#options;
+    const paired = this.proxies.pairings;
     const site =
       paired.find(({ from }) => from === null)?.site ??
       this.#kept().find(
@@ -207,21 +200,7 @@ export class Invitations implements InvitationOperations {
           !paired.some(pairing => pairing.site === each.invitee),
       )?.invitee;
     if (site !== undefined) throw new ObError('OBS_INVITATION_SITE_PENDING', { site });
-    return Promise.all([
-      this.#proxyAccess(token),
-      ...paired.map(({ from, secret }) => ports.requestProxyAccess(from ?? '', secret ?? '', { token })),
-    ]);
-  }
-
-  async #proxyAccess(name: string): Promise<object> {
-    const { operations, ports } = this.#options;
-    // The response to an earlier attempt may have been lost.
-    await operations.revokeToken(name).catch((error: unknown) => {
-      if (!isObError(error, 'OBS_API_NO_SUCH_TOKEN')) throw error;
-    });
-    const { token } = await operations.createToken(name, 'read');
-    const { siteId: id, key } = await operations.proxyKey();
-    return { id, name: ports.name, addresses: ports.advertise(), urls: ports.httpUrls(), token, key };
+    return this.proxies.admit(token);
   }
 
   #mustBeNewSite({ pairings }: SiteState, site: string): void {

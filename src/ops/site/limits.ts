@@ -27,3 +27,9 @@ export const invitationsMax = 64;
 export const invitationKeepMs = 604_800_000;
 /** The use of an invitation, which may wait for a new server's first heartbeat. */
 export const invitationCallMs = 45_000;
+/** The invited proxies whose names a site remembers. */
+export const admittedProxiesMax = 4_096;
+/** A site keeps every TLS key, for machines that have missed a rotation. */
+export const rotationsMax = 1_000;
+/** The interval at which a server refreshes its copy of the TLS keys and pins. */
+export const keyPollMs = 5_000;

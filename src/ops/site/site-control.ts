@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import type { AutoFailoverInfo } from '../../api/auto-failover-types.ts';
 import type { ServerOperations } from '../../api/operations.ts';
+import { pinSchema } from '../../api/proxy-access.ts';
 import type {
   FollowRequest,
   RoleChangeOutcome,
@@ -17,16 +18,18 @@ import { ObError } from '../../base/errors.ts';
 import { standbyReturnMs } from '../../cluster/limits.ts';
 import { type Clock, sleep } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/logger.ts';
+import { currentPin } from '../../platform/pinned-tls.ts';
 import type { Random } from '../../platform/random.ts';
 import { parseArchiveDest } from '../../sys/archive-dest.ts';
-import { isCredential, newCredential, userOf } from './credential.ts';
+import { isCredential, isPinned, newCredential, userOf } from './credential.ts';
 import { type Invitation, isInvitation, parseInvitation, refusedError } from './invitation-text.ts';
 import { type InvitationPorts, Invitations } from './invitations.ts';
 import { listingMax, listingPageMax, standbyPollMs } from './limits.ts';
 import type { RemoteTenant } from './reconcile-core.ts';
 import { Reconciler } from './reconciler.ts';
 import { RoleBatch, type RoleBatchOptions } from './role-batch.ts';
-import { issuedPairing, type Pairing, type SiteStore, withPairing } from './site-store.ts';
+import { type KeyState, keyStateOf, rotateKey } from './site-keys.ts';
+import { issuedPairing, type Pairing, type SiteState, type SiteStore, withPairing } from './site-store.ts';
 
 /** Dependencies outside this site's root service. */
 export interface SitePorts extends InvitationPorts {
@@ -34,6 +37,8 @@ export interface SitePorts extends InvitationPorts {
   readonly accept: (invitation: Invitation) => Promise<string>;
   /** Logs in to a paired site, and returns its unchecked response to a listing request. */
   readonly requestListing: (from: string, secret: string, request: object) => Promise<unknown>;
+  /** Throws OBS_SITE_KEY_NOT_ROTATED unless every server of this site has stored the keys. */
+  readonly distributeKeys: (state: KeyState) => Promise<void>;
   readonly listArchive: (location: string) => Promise<readonly RemoteTenant[]>;
   /** Throws unless an archive can be started there. */
   readonly checkArchive: (location: string) => Promise<void>;
@@ -73,6 +78,8 @@ const listingRequest = z.object({
 const listing = z.object({
   site: z.string().max(128),
   archive: word.nullable(),
+  /** Absent before release 0.4.0. */
+  pin: pinSchema.optional(),
   tenants: z.array(
     z.object({ name: tenantName, incarnation: z.string(), role: z.enum(['PRIMARY', 'STANDBY']).nullable() }),
   ),
@@ -103,6 +110,20 @@ export class SiteControl extends Invitations implements SiteOperations {
     return this.#options.store.state.pairings;
   }
 
+  get keyState(): KeyState {
+    return keyStateOf(this.#options.store.state);
+  }
+
+  get invitedObserver(): SiteState['observer'] {
+    return this.#options.store.state.observer;
+  }
+
+  async rotateKey(): Promise<{ pin: string }> {
+    const { store, random, ports } = this.#options;
+    await rotateKey(store, random, ports.distributeKeys);
+    return { pin: ports.pin };
+  }
+
   /** Throws OBS_SITE_NOT_PAIRED unless this user's site can be reached over the network. */
   routeTo(user: string): Pairing & { readonly from: string; readonly secret: string } {
     const pairing = this.#pairingOf(user);
@@ -120,8 +141,10 @@ export class SiteControl extends Invitations implements SiteOperations {
     const autoFailover = await this.#options.ports.autoFailover?.().info();
     const { pairings, defaultArchive } = this.#options.store.state;
     return {
-      pairings: pairings.map(({ site, from, pattern, archive }) => ({
+      pin: this.#options.ports.pin,
+      pairings: pairings.map(({ site, from, pattern, archive, pin, secret }) => ({
         site,
+        ...(pin !== undefined && isPinned(secret) && { pin }),
         from,
         pattern,
         archive: withoutKeys(archive),
@@ -186,7 +209,7 @@ export class SiteControl extends Invitations implements SiteOperations {
     const { kind, site, invitee, pin } = invitation;
     if (kind !== 'site')
       throw new ObError('OBS_INVITATION_WRONG_KIND', { kind, why: 'it was given to a site' });
-    if (pin === ports.pin)
+    if (currentPin(pin) === ports.pin)
       throw refusedError(
         'this site issued it',
         'run obstandby join on the other machine, or in another directory',
@@ -277,7 +300,7 @@ export class SiteControl extends Invitations implements SiteOperations {
     const tenants = all.filter(({ name }) => name > after).slice(0, listingPageMax);
     if (tenants.length < listingPageMax) this.#listings.delete(user);
     else this.#listings.set(user, all);
-    return { site: ports.name, archive: withoutKeys(store.state.defaultArchive), tenants };
+    return { site: ports.name, pin: ports.pin, archive: withoutKeys(store.state.defaultArchive), tenants };
   }
 
   #pairingOf(user: string): Pairing | undefined {
@@ -293,8 +316,12 @@ export class SiteControl extends Invitations implements SiteOperations {
   }
 
   async #observe(pairing: Pairing): Promise<readonly RemoteTenant[]> {
-    const { tenants, archive } = await this.#list(pairing, this.#options.ports.advertise());
-    await this.#amend(pairing, { reportedArchive: archive });
+    const {
+      tenants,
+      archive,
+      pin = pairing.pin,
+    } = await this.#list(pairing, this.#options.ports.advertise());
+    await this.#amend(pairing, { reportedArchive: archive, pin });
     return tenants;
   }
 

@@ -25,6 +25,8 @@ export interface Pairing {
   readonly reportedArchive: string | null;
   /** false at the site that issued the credential */
   readonly isFollower: boolean;
+  /** The pin that the other site last announced for its TLS key. */
+  readonly pin?: string | undefined;
 }
 
 /** The pairing at the site that issues the credential, until the other site has used it. */
@@ -71,6 +73,13 @@ export interface SiteState {
   readonly pairings: readonly Pairing[];
   /** Release 0.2.0 keeps this field without reading it. */
   readonly invitations: readonly StoredInvitation[];
+  /** The token names of the invited proxies. Releases before 0.4.0 keep this field and the next three without reading them. */
+  readonly proxies: readonly string[];
+  /** The observer that last joined by an invitation. */
+  readonly observer: { readonly address: string; readonly secret: string } | null;
+  /** The secrets of the TLS keys after the first, and how many of those keys have been announced. */
+  readonly keySeeds: readonly string[];
+  readonly rotations: number;
   readonly defaultArchive: string | null;
   /** the incarnations whose archive the reconciler has begun to set up */
   readonly archiving: readonly string[];
@@ -85,6 +94,10 @@ type StoredRole = Pick<TenantInfo, 'role' | 'switchoverStatus' | 'roleEpoch'> & 
 const empty: SiteState = {
   pairings: [],
   invitations: [],
+  proxies: [],
+  observer: null,
+  keySeeds: [],
+  rotations: 0,
   defaultArchive: null,
   archiving: [],
   journal: null,

@@ -6,8 +6,8 @@ import type { TLSSocket } from 'node:tls';
 import { parseAddress } from '../../base/address.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import { codeOf } from '../../platform/disk.ts';
-import { hasPin } from '../../platform/net.ts';
 import { derivePinnedKey } from '../../platform/pinned-key.ts';
+import { hasPin } from '../../platform/pinned-tls.ts';
 import type { ObserverLink, ObserverRoute } from '../../ops/failover/observer-link.ts';
 import { answerSchema } from '../../role/observer/protocol.ts';
 

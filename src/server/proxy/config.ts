@@ -28,6 +28,8 @@ const site = z.strictObject({
   key: z
     .string()
     .regex(/^[0-9a-f]{64}$/, 'must be the 64 hexadecimal digits that obstandby proxy init wrote'),
+  /** The site admitted the proxy by an invitation, and reports its later pairings and keys. */
+  invited: z.boolean().optional(),
 });
 
 const proxySchema = z.strictObject({
@@ -77,7 +79,7 @@ const proxySchema = z.strictObject({
     {
       tls: flag(
         false,
-        'Use TLS for all MySQL connections to servers. Config servers use TLS if their URLs say https.',
+        'Use TLS for all MySQL connections to servers. Config servers use TLS if their URLs say https. A site whose URLs have a pin always uses TLS.',
       ),
       tlsCaFile: filePath(
         "PEM CA certificates used to verify servers and config servers. Default: Node's own list.",

@@ -23,7 +23,11 @@ export interface WorkerUpdate {
   /** Present in the first update only. */
   readonly start?: { readonly config: ProxyConfig; readonly version: string };
   /** Present in the first update, and when the fleet changes them. They override `config`. */
-  readonly live?: { readonly parameters: ProxyParameters; readonly sites: readonly SiteKey[] };
+  readonly live?: {
+    readonly parameters: ProxyParameters;
+    readonly sites: readonly SiteKey[];
+    readonly pinSuccessors?: Readonly<Record<string, string>>;
+  };
   /** The supervisor has received SIGHUP. */
   readonly reload?: true;
   readonly routes: TableDelta;

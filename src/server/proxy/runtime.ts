@@ -25,15 +25,19 @@ import { hashToken, isNamedToken } from '../../ops/api-tokens.ts';
 import { nodeClock as clock } from '../../platform/clock.ts';
 import { nodeDisk } from '../../platform/disk.ts';
 import type { Logger } from '../../platform/logger.ts';
+import { Periodic } from '../../platform/periodic.ts';
 import { newCounters } from '../../proxy/settings.ts';
 import { Supervisor } from '../../proxy/supervisor.ts';
 import { TrafficHistory } from '../../proxy/traffic-history.ts';
 import { openFromFleet } from '../fleet-keys.ts';
 import type { ProxyConfig } from './config.ts';
 import { passGate } from './gate.ts';
+import { LearnedSites } from './learned-sites.ts';
 import { tableDelta, type WorkerReport, type WorkerUpdate } from './messages.ts';
 import { type ProxyState, sumCounters, sumReports } from './monitoring.ts';
 import { installedVersions, ownVersion, startOwnWorker } from './versions.ts';
+
+const learnMs = 2_000;
 
 const savedSchema = z.object({
   /** The managing site. */
@@ -52,6 +56,14 @@ export class ProxyRuntime {
   readonly #history = new TrafficHistory(clock);
   readonly #restarts = new SerialQueue();
   readonly #saves = new SerialQueue();
+  readonly #changes = new SerialQueue();
+  readonly #learned: LearnedSites;
+  readonly #learning = new Periodic(clock, learnMs, () =>
+    this.#learned.refresh(
+      site => this.#urlsOf(site),
+      () => this.#changes.run(() => this.#apply(this.#assignment)),
+    ),
+  );
   #assignment: Assignment | null;
   #parameters: ProxyParameters;
   #sites: readonly ClusterAccess[];
@@ -70,6 +82,7 @@ export class ProxyRuntime {
     this.home = must(config.sites[0], 'the first site of a proxy');
     this.#config = config;
     this.#logger = logger;
+    this.#learned = new LearnedSites(config, logger);
     const saved = this.#readSaved();
     this.#assignment = saved?.assignment ?? null;
     this.#selectedVersion = saved?.ownVersion === ownVersion ? saved.version : ownVersion;
@@ -107,6 +120,7 @@ export class ProxyRuntime {
       logger: this.#logger,
     });
     this.#watcher.onChange(table => this.#broadcast(table));
+    this.#learning.start();
   }
 
   /** A proxy starts with its own version, so that a broken installation of another cannot keep it down. Never rejects. */
@@ -117,6 +131,7 @@ export class ProxyRuntime {
 
   async stop(): Promise<void> {
     this.#isStopped = true;
+    this.#learning.stop();
     await this.#supervisor?.stop(this.#parameters.drainMs);
     await this.#watcher.stop();
     await this.#saves.settled;
@@ -133,8 +148,12 @@ export class ProxyRuntime {
   }
 
   homeUrls(): string[] {
-    const site = this.#table.sites.find(({ id }) => id === this.home.id);
-    return [...new Set([...this.home.urls, ...(site?.configServers ?? [])])];
+    return this.#urlsOf(this.home);
+  }
+
+  #urlsOf({ id, urls }: ClusterAccess): string[] {
+    const site = this.#table.sites.find(each => each.id === id);
+    return [...new Set([...urls, ...(site?.configServers ?? [])])];
   }
 
   status(): Omit<ProxyStatus, 'name' | 'address'> {
@@ -149,7 +168,11 @@ export class ProxyRuntime {
     };
   }
 
-  async assign(assignment: Assignment | null): Promise<void> {
+  assign(assignment: Assignment | null): Promise<void> {
+    return this.#changes.run(() => this.#apply(assignment));
+  }
+
+  async #apply(assignment: Assignment | null): Promise<void> {
     const sites = this.#sitesOf(assignment);
     if (!isDeepStrictEqual(sites, this.#sites)) {
       // The old watcher writes the cache a last time, so the new one has the routes of a site that is down.
@@ -209,7 +232,7 @@ export class ProxyRuntime {
       key,
       tokenHash: isNamedToken(token) ? hashToken(token) : undefined,
     }));
-    return { parameters: this.#parameters, sites };
+    return { parameters: this.#parameters, sites, pinSuccessors: this.#learned.successors };
   }
 
   /** Without the retiring workers, whose last reports still count the sessions that they have handed over. */
@@ -233,11 +256,13 @@ export class ProxyRuntime {
   }
 
   #sitesOf(assignment: Assignment | null): readonly ClusterAccess[] {
-    const { sites } = this.#config;
+    const { sites } = this.#learned;
     if (assignment === null) return sites;
     return assignment.clusters.flatMap(({ id, access }) => {
       const given = access === null ? undefined : clusterAccessSchema.safeParse(this.#open(access)).data;
-      return given ?? sites.find(site => site.id === id) ?? [];
+      const own = sites.find(site => site.id === id);
+      // The fleet's URLs may be unencrypted.
+      return own?.invited === true ? own : (given ?? own ?? []);
     });
   }
 

@@ -5,6 +5,7 @@ import type { RouteSource, RouteTable } from '../../api/route-types.ts';
 import { nodeClock } from '../../platform/clock.ts';
 import { nodeLogger } from '../../platform/logger.ts';
 import { shareLookups } from '../../platform/name-lookups.ts';
+import { setPinSuccessors } from '../../platform/pinned-tls.ts';
 import { nodeRandom } from '../../platform/random.ts';
 import { tuneRuntime } from '../../platform/runtime-settings.ts';
 import type { ConnectionSnapshot, HandOver } from '../../proxy/client-connection.ts';
@@ -12,7 +13,7 @@ import type { ProxySettings } from '../../proxy/settings.ts';
 import type { FromWorker, ToWorker } from '../../proxy/supervisor.ts';
 import { tickMs } from '../../proxy/supervisor-core.ts';
 import { type ProxyWorker, startProxyWorker } from '../../proxy/worker.ts';
-import { trustOnly } from '../authorities.ts';
+import { extraAuthorities, trustOnly } from '../authorities.ts';
 import { readListenerCertificate } from '../certificates.ts';
 import { openLinkKey } from '../link-keys.ts';
 import type { ProxyConfig } from './config.ts';
@@ -83,6 +84,7 @@ export function runProxyWorker(): void {
       // Parsing supplies the parameters that an older supervisor does not know.
       Object.assign(settings, proxyParametersSchema.parse(live.parameters));
       keys.setSites(live.sites);
+      setPinSuccessors(live.pinSuccessors ?? {});
     }
     table = applyDelta(table, delta);
     keys.addLinked(table);
@@ -103,7 +105,7 @@ function startWorker(
   const logger = nodeLogger(config.logLevel).child({ pid: process.pid });
   const certificate = readListenerCertificate('sql', config.sql);
   const { tls, tlsCaFile } = config.servers;
-  const authorities = tls && tlsCaFile !== null ? trustOnly(tlsCaFile) : undefined;
+  const authorities = tls && tlsCaFile !== null ? trustOnly(tlsCaFile) : extraAuthorities();
   if (certificate !== null || tls)
     void import('../certificate-watch.ts').then(({ watchCertificates }) =>
       watchCertificates([certificate], logger, nodeClock, authorities),

@@ -4,7 +4,6 @@
  */
 import { z } from 'zod';
 import type { AutoFailoverOperations } from '../../api/auto-failover-types.ts';
-import type { SiteOperations } from '../../api/site-types.ts';
 import { ObError } from '../../base/errors.ts';
 import type { NodeId, TenantId } from '../../base/scalars.ts';
 import type { ArbitrationSettings } from '../../cluster/arbitration.ts';
@@ -23,6 +22,7 @@ import type { GroupControl } from '../../ops/group/group-control.ts';
 import { JobService, type JobSettings } from '../../ops/jobs/job-service.ts';
 import { RootHandlers } from '../../ops/root-handlers.ts';
 import { type LocalOperations, Router } from '../../ops/router.ts';
+import type { SiteControl } from '../../ops/site/site-control.ts';
 import { ServerConditions } from '../../ops/server-conditions.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { LoadShedder } from '../../platform/load-shedder.ts';
@@ -53,7 +53,7 @@ export interface ClusterComponentsOptions {
   readonly works: Provisioner;
   readonly local: LocalOperations;
   readonly jobs: JobSettings;
-  readonly site: () => SiteOperations;
+  readonly site: () => SiteControl;
   readonly autoFailover: () => AutoFailoverOperations;
   readonly groups: () => GroupControl;
   readonly tokens: ApiTokens;

@@ -36,6 +36,7 @@ export function createConfigServer(
     logger,
     onFatal,
     scheme: http.tlsCertFile === null ? 'http' : 'https',
+    pin: () => parts.site.proxyPin(),
     calls: links ?? new LoneCalls(self),
     key: directory.secretKey,
     fleets: parts.control.fleets,

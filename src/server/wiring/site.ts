@@ -6,6 +6,7 @@
 import { createHmac } from 'node:crypto';
 import { z } from 'zod';
 import type { ServerOperations } from '../../api/operations.ts';
+import type { SiteAccess } from '../../api/proxy-access.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import { keyPartText, tenantsPrefix } from '../../archive/layout.ts';
 import { isSurvivable, ObError } from '../../base/errors.ts';
@@ -23,7 +24,6 @@ import { invitationCallMs, listingMax, siteCallMs } from '../../ops/site/limits.
 import type { RemoteTenant } from '../../ops/site/reconcile-core.ts';
 import { SiteControl, type SitePorts } from '../../ops/site/site-control.ts';
 import { SiteStore } from '../../ops/site/site-store.ts';
-import { derivePinnedKey, type PinnedKey } from '../../platform/pinned-key.ts';
 import type { TenantHost } from '../../replica/host.ts';
 import { openHostStore } from '../../replica/host-store.ts';
 import { addressesOf, PeerLink } from '../../replica/leader/peer-link.ts';
@@ -37,8 +37,12 @@ import type { PeerConnection } from '../../standby/network/peer-connection.ts';
 import type { PeerDirectory, PeerIdentity, PeerTenant } from '../../standby/network/peer-tenant.ts';
 import { SysSession } from '../../sys/sys-session.ts';
 import type { TenantEngine } from '../../tenant/engine.ts';
+import { certifies } from '../advertised.ts';
+import type { Certificates } from '../certificates.ts';
 import type { ServerConfig } from '../config/schema.ts';
+import { sealForFleet } from '../fleet-keys.ts';
 import { callInviter, redeemOp } from '../invitation-call.ts';
+import { KeyExchange } from './key-exchange.ts';
 
 export interface SiteComponentsOptions {
   readonly host: TenantHost;
@@ -50,6 +54,8 @@ export interface SiteComponentsOptions {
   readonly config: ServerConfig;
   /** the key of `box`, which is the same on every server of the cluster */
   readonly secretKey: Uint8Array;
+  readonly tokens: SitePorts['tokens'];
+  readonly proxyKey: string;
   readonly clusterSecret: string | null;
   readonly record: (event: NewEvent) => void;
   readonly autoFailover: NonNullable<SitePorts['autoFailover']>;
@@ -65,25 +71,36 @@ const sealedBody = z.object({ sealed: z.string() });
 const relayed = z.object({ op: z.string(), user: z.string(), from: z.string(), request: z.unknown() });
 const storedVerifier = z.object({ id: z.string(), storedKey: z.hex(), serverKey: z.hex() }).nullable();
 const ofUser = z.object({ user: z.string(), site: z.string().optional(), request: z.unknown().optional() });
+const ofProxy = z.object({ name: z.string(), hash: z.string(), known: z.array(z.string()) });
 const timing = { requestMs: storePreflightRequestMs, operationMs: storePreflightMs };
 
 export class SiteComponents {
-  /** The TLS key that invitations pin. */
-  readonly key: PinnedKey;
+  /** The TLS keys that invitations pin. */
+  readonly keys: KeyExchange;
+  /** The composition root sets these before the peer port opens. */
+  certificates: Pick<Certificates, 'sql' | 'http'> = { sql: null, http: null };
   readonly #options: SiteComponentsOptions;
   #control: SiteControl | null = null;
 
   constructor(options: SiteComponentsOptions) {
     const { calls, box, host, registry } = options;
     this.#options = options;
-    this.key = derivePinnedKey(options.secretKey, 'site');
+    this.keys = new KeyExchange({ ...options, stored: () => this.control().keyState });
+    calls.onRequest('site.pairedSites', async body => {
+      const { name, hash, known } = this.#open(ofProxy, body);
+      return this.#seal(await this.control().proxies.pairedSites(name, hash, known));
+    });
     calls.onRequest('site.invitation', async body =>
       this.#seal(this.control().findInvitation(parseBody(ofUser, body).user) ?? null),
     );
     calls.onRequest('site.admit', async body => {
       const { op, user, request, from } = this.#open(relayed, body);
-      const serve = op === redeemOp ? 'redeem' : 'serveProxyAccess';
-      return this.#seal(await this.control()[serve](user, request, from));
+      const control = this.control();
+      return this.#seal(
+        await (op === redeemOp
+          ? control.redeem(user, request, from)
+          : control.proxies.serve(user, request, from)),
+      );
     });
     calls.onRequest('site.secret', async body => {
       const secret = this.control().secretOf(parseBody(ofUser, body).user);
@@ -132,6 +149,24 @@ export class SiteComponents {
     const leader = this.#options.node.leaders.leaderOf(sysTenantId);
     const node = leader === self ? null : leader;
     throw new ObError('OBS_CLUSTER_NOT_LEADER', { what: 'the root service', self, node });
+  }
+
+  /** Undefined unless a proxy can use every peer port: it has no client certificate, and older servers do not serve it. */
+  proxyPin(): string | undefined {
+    const isOpen = this.#options.config.peer.tlsCaFile === null && this.keys.olderServer() === undefined;
+    return isOpen ? this.keys.pin : undefined;
+  }
+
+  /** The response has other sites' proxy keys, so a token alone must not open it. */
+  async pairedSites(name: string, hash: string, known: readonly string[]): Promise<object> {
+    const response = await this.#askRoot(
+      'site.pairedSites',
+      this.#seal({ name, hash, known }),
+      invitationCallMs,
+    );
+    return {
+      sealed: sealForFleet(this.#options.proxyKey, JSON.stringify(this.#open(z.unknown(), response))),
+    };
   }
 
   /** Whether `user` is a site credential that has not been revoked. */
@@ -239,22 +274,43 @@ export class SiteComponents {
     };
   }
 
+  #describeForProxy(): Omit<SiteAccess, 'id' | 'key'> {
+    const { host, node, config } = this.#options;
+    const { sql, http } = this.certificates;
+    const record =
+      node.topology && siteRecordOf(node.topology, host.clusterName, http === null ? 'http' : 'https');
+    const sqlAddress = record?.servers.find(({ id }) => id === host.self)?.sqlAddress ?? null;
+    const isShared =
+      sql?.server.certificate === http?.server.certificate && config.sql.host === config.http.host;
+    return {
+      name: host.clusterName,
+      addresses: host.advertise() ?? '',
+      urls: [...(record?.configServers ?? [])],
+      pin: this.proxyPin(),
+      isCertified: isShared && certifies(sql, sqlAddress),
+    };
+  }
+
   #ports(): SitePorts {
     const { host, calls, node, config, secretKey, clusterSecret, record } = this.#options;
-    const { pin } = this.key;
+    // The leader announces what the sys tenant has, even if its own copy is behind.
+    const pin = (): string => {
+      if (this.#control !== null) this.keys.use(this.#control.keyState);
+      return this.keys.pin;
+    };
     const { palf, role, archive, jobs, tenant } = config;
     return {
       name: host.clusterName,
       advertise: () => host.advertise(),
-      pin,
+      get pin() {
+        return pin();
+      },
       record,
       autoFailover: this.#options.autoFailover,
       changeGroup: this.#options.changeGroup,
-      httpUrls: () =>
-        node.topology === null
-          ? []
-          : siteRecordOf(node.topology, host.clusterName, config.http.tlsCertFile === null ? 'http' : 'https')
-              .configServers,
+      tokens: this.#options.tokens,
+      describeForProxy: () => this.#describeForProxy(),
+      distributeKeys: state => this.keys.distribute(state),
       cluster:
         clusterSecret === null
           ? null
@@ -263,8 +319,11 @@ export class SiteComponents {
               settings: { palf, role, archive, jobs, tenant: { collation: tenant.collation } },
               isEncrypted: clusterSecret.startsWith(tlsSecretPrefix) || config.cluster.tlsCertFile !== null,
             },
-      mustBeUpgraded: () => {
-        const older = node.topology?.servers.find(({ version }) => /^0\.[12]\./.test(version));
+      mustBeUpgraded: kind => {
+        const older =
+          kind === 'observer'
+            ? this.keys.olderServer()
+            : node.topology?.servers.find(({ version }) => /^0\.[12]\./.test(version));
         if (older !== undefined)
           throw refusedError(`server ${older.address} runs release ${older.version}`, 'upgrade it');
       },
@@ -275,7 +334,12 @@ export class SiteComponents {
           .digest('hex');
         const own = { tls: host.peerTls, advertise: host.advertise() };
         return (
-          await callInviter(invitation, { kind: 'site', claim, pin }, z.object({ secret: z.string() }), own)
+          await callInviter(
+            invitation,
+            { kind: 'site', claim, pin: pin() },
+            z.object({ secret: z.string() }),
+            own,
+          )
         ).secret;
       },
       requestListing: (from, secret, request) => askPairedSite(host, from, secret, listOp, request),

@@ -228,6 +228,8 @@ export class TenantComponents {
       calls,
       box: this.box,
       config,
+      tokens: this.tokens,
+      proxyKey: this.proxyKey,
       secretKey: directory.secretKey,
       clusterSecret: cluster?.identity.secret ?? null,
       record: event => this.events.record(event),

@@ -48,6 +48,7 @@ export interface RunningWitness<Announced> {
   };
   /** Resolves with the exit code when the process has stopped. */
   readonly ended: Promise<number>;
+  readonly stop: () => Promise<void>;
 }
 
 const directories = {
@@ -57,7 +58,7 @@ const directories = {
     locked: 'OBS_ARBITER_DIRECTORY_LOCKED',
   },
   observer: {
-    files: ['observer.journal', 'observer.secret'],
+    files: ['observer.journal', 'observer.secret', 'invitation.accepted'],
     foreign: 'OBS_OBSERVER_DIRECTORY_FOREIGN',
     locked: 'OBS_OBSERVER_DIRECTORY_LOCKED',
   },
@@ -104,7 +105,7 @@ export async function startWitness<Announced extends object>(
     );
     logger.info({ ...announcement, ...service.logged }, `the ${program} is ready`);
     new SystemdNotifier(process.env, logger, nodeClock).ready(`Listening on ${announcement.address}`);
-    return { announcement, ended: untilSignal(program, logger, closers) };
+    return { announcement, ended: untilSignal(program, logger, closers), stop: () => closeAll(closers) };
   } catch (error) {
     await closeAll(closers);
     throw error;

@@ -22,8 +22,7 @@ import { pinsOf } from '../../codec/pinned-user.ts';
 import { type ScramVerifier, scramIterationsMin } from '../../codec/scram.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/logger.ts';
-import type { Connection, Listener, Net, ServerTls } from '../../platform/net.ts';
-import type { PinnedKey } from '../../platform/pinned-key.ts';
+import type { Connection, Listener, ListenOptions, Net, ServerTls } from '../../platform/net.ts';
 import type { Random } from '../../platform/random.ts';
 import {
   followerHoldBytesDefault,
@@ -45,8 +44,8 @@ export interface LogServerOptions {
   readonly net: Net;
   readonly address: NetAddress;
   readonly tls?: ServerTls;
-  /** The site's own key, for sites that were paired by an invitation. */
-  readonly key?: PinnedKey;
+  /** The site's own keys and the services for proxies, which invited machines use. */
+  readonly invited?: Pick<ListenOptions, 'keys' | 'services'>;
   readonly cluster: string;
   readonly site: string;
   /** Returns this site's peer address as host:port, or null. */
@@ -98,14 +97,14 @@ export class LogServer {
 
   /** Resolves with the address bound. */
   async start(): Promise<NetAddress> {
-    const { net, address, tls, key } = this.#options;
+    const { net, address, tls, invited } = this.#options;
     const listener = await net.listen(
       address,
       // The extra capacity lets connections beyond the limit receive an error.
       {
         connectionsMax: peerConnectionsMax + peerHandshakesMax,
         ...(tls === undefined ? {} : { tls }),
-        keys: key === undefined ? [] : [key],
+        ...invited,
       },
       connection => this.#accept(connection),
     );

@@ -120,6 +120,27 @@ test('only the site itself can name its new config servers', () => {
   expect(refused.filter(heard => movedSite(known, heard) !== null)).toEqual([]);
 });
 
+test('a watcher with a pin uses only peer ports, also of linked and moved sites, and one without uses none', () => {
+  const [own, linked] = ['a', 'b'].map(digit => digit.repeat(32));
+  const at = (peerAddress, revision) => ({
+    ...signedSite('http://127.0.0.1:2886', revision),
+    pin: linked,
+    servers: [{ id: 's', sqlAddress: '127.0.0.1:2881', peerAddress }],
+  });
+  const url = `https://${own}@old:2882`;
+  const known = seenFrom(url, at('old:2882', 2));
+  expect(known).toMatchObject({ pin: own, configServers: [url], servers: [{ sqlAddress: 'old:2882' }] });
+  expect(seenFrom(url, at(undefined, 2))).toMatchObject({
+    configServers: [],
+    servers: [{ sqlAddress: null }],
+  });
+  expect(seenFrom(url, at('b:2882', 2), true).configServers).toEqual([`https://${linked}@b:2882`]);
+  expect(seenFrom(url, movedSite(known, at('new:2882', 3))).configServers).toContain(
+    `https://${own}@new:2882`,
+  );
+  expect(seenFrom('http://127.0.0.1:2886', at('old:2882', 2), true).pin).toBeUndefined();
+});
+
 test('a large table is complete at startup, and the cache has all of it', async () => {
   const tenants = Array.from({ length: 3_000 }, (_, n) => route('a', { tenantId: n, name: `t${n}` }));
   const server = await configServer('a', tenants);

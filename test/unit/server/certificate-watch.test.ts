@@ -188,3 +188,19 @@ test.each([
   expect(trustedAfter(second.certificate)).toEqual([false, false, true]);
   expect(getCACertificates().length > 1).toBe(isExtra);
 });
+
+test.each(['OBSTANDBY_CA_FILE', 'SSL_CERT_FILE', 'AWS_CA_BUNDLE'])(
+  '%s adds a CA from the start',
+  variable => {
+    const before = getCACertificates();
+    afterwards(() => setDefaultCACertificates(before));
+    const { certificate } = makeCertificate();
+    const path = join(temporaryDirectory(), 'ca.pem');
+    writeFileSync(path, certificate);
+    vi.stubEnv(variable, path);
+    afterwards(() => void vi.unstubAllEnvs());
+    extraAuthorities();
+    expect(getCACertificates()).toContain(certificate);
+    expect(getCACertificates().length).toBeGreaterThan(1);
+  },
+);

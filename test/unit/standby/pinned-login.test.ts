@@ -22,7 +22,7 @@ const [key, otherKey] = ['this site', 'another site'].map(secret => derivePinned
 const userFor = ({ pin }) => `site:${'0'.repeat(16)}:${pin}:${'f'.repeat(32)}`;
 
 /** The site accepts every user. `pins` has those of each connection that was opened to it. */
-async function site(options = { key }) {
+async function site(options = { invited: { keys: [key] } }) {
   const tenant = testTenant(null);
   const directory = { find: () => tenant, verifier: () => verifierOf(password) };
   const { address } = await serve(tenant, { ...options, directory });
@@ -54,7 +54,7 @@ async function site(options = { key }) {
 }
 
 test.each([
-  ['has another key', { key: otherKey }],
+  ['has another key', { invited: { keys: [otherKey] } }],
   ['has no TLS', {}],
 ])('if the site %s, no login without TLS follows', async (_, options) => {
   const { logIn, pins } = await site(options);

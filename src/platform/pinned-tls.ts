@@ -1,0 +1,55 @@
+/**
+ * The client's side of TLS with a pinned key. A stored pin never changes: after a site has rotated its key, this process
+ * replaces the pin with its successor whenever it connects.
+ */
+import { type ConnectionOptions, connect, type TLSSocket } from 'node:tls';
+import type { NetAddress } from '../base/address.ts';
+import { pinOf } from './pinned-key.ts';
+
+/** The ALPN names by which a proxy reaches SQL and the config server at a site's peer port. */
+export type PeerService = 'obstandby-sql' | 'obstandby-routes';
+
+let successors: Readonly<Record<string, string>> = {};
+
+/** Like the default CA certificates, these apply to every later connection of the process. */
+export function setPinSuccessors(byRetiredPin: Readonly<Record<string, string>>): void {
+  successors = byRetiredPin;
+}
+
+export const currentPin = (pin: string): string => successors[pin] ?? pin;
+
+/** A listener selects its key by the server name. The caller must check `hasPin` before it sends anything. */
+export const pinnedOptions = (pins: readonly string[]): ConnectionOptions => ({
+  servername: `${pins.join('.')}.invalid`,
+  rejectUnauthorized: false,
+  minVersion: 'TLSv1.3',
+});
+
+export function hasPin(socket: TLSSocket, pins: readonly string[]): boolean {
+  try {
+    const certificate = socket.getPeerX509Certificate();
+    return certificate !== undefined && pins.includes(pinOf(certificate.publicKey));
+  } catch {
+    // The key is of a kind that Node cannot read.
+    return false;
+  }
+}
+
+export const wrongKeyText = 'it does not have the pinned key, so it is another site or cluster';
+
+/** The socket emits an error, or else `onVerified` is called. It must not be read or written before that. */
+export function connectService(
+  address: NetAddress,
+  pin: string,
+  service: PeerService,
+  onVerified: (socket: TLSSocket) => void,
+): TLSSocket {
+  const pins = [currentPin(pin)];
+  const socket = connect({ ...address, ...pinnedOptions(pins), ALPNProtocols: [service] }, () => {
+    if (!hasPin(socket, pins)) socket.destroy(new Error(wrongKeyText));
+    else if (socket.alpnProtocol !== service)
+      socket.destroy(new Error('its release does not serve proxies at the peer port; upgrade it'));
+    else onVerified(socket);
+  });
+  return socket.setNoDelay(true).setKeepAlive(true);
+}
