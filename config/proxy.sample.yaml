@@ -70,7 +70,7 @@ libsql:
 
 # Connections to the sites.
 servers:
-  # Use TLS for all MySQL connections to servers. Config servers use TLS if their URLs say https. (true | false)
+  # Use TLS for all MySQL connections to servers. Config servers use TLS if their URLs say https. A site whose URLs have a pin always uses TLS. (true | false)
   tls: false
   # PEM CA certificates used to verify servers and config servers. Default: Node's own list.
   tlsCaFile: null

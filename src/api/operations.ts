@@ -43,6 +43,8 @@ const tokenName = z
     /^[A-Za-z0-9][A-Za-z0-9_.@-]{0,63}$/,
     'must be 1 to 64 letters, digits, "_", ".", "@" or "-", and start with a letter or digit',
   );
+/** Without it, a token does not expire. */
+const tokenValidMs = z.int().min(1).max(315_360_000_000, 'must be at most 3650 days').optional();
 const tenantToken = z.strictObject({
   tenant: name,
   name: z
@@ -271,10 +273,14 @@ export const operations = {
   }),
   'token-create': operation({
     summary: 'Create an API token for all servers of the cluster, and return its secret once.',
-    input: z.strictObject({ name: tokenName, scope: z.enum(tokenScopes).default('read') }),
+    input: z.strictObject({
+      name: tokenName,
+      scope: z.enum(tokenScopes).default('read'),
+      validMs: tokenValidMs,
+    }),
     changes: true,
     method: 'createToken',
-    parameters: ({ name, scope }) => [name, scope],
+    parameters: ({ name, scope, validMs }) => [name, scope, validMs],
     route: { runsAt: 'here' },
   }),
   'token-revoke': operation({
@@ -295,10 +301,10 @@ export const operations = {
   }),
   'tenant-token-create': operation({
     summary: 'Create a token with which libSQL clients use one tenant, and return its secret once.',
-    input: tenantToken.extend({ readOnly: z.boolean().default(false) }),
+    input: tenantToken.extend({ readOnly: z.boolean().default(false), validMs: tokenValidMs }),
     changes: true,
     method: 'createTenantToken',
-    parameters: ({ tenant, ...token }) => [tenant, token],
+    parameters: ({ tenant, validMs, ...token }) => [tenant, token, validMs],
     route: { runsAt: 'here' },
   }),
   'tenant-token-revoke': operation({

@@ -114,10 +114,10 @@ export interface ServerOperations
   latestEvents(filter: EventFilter): Promise<readonly ClusterEvent[]>;
 
   tokens(): Promise<readonly TokenInfo[]>;
-  createToken(name: string, scope: TokenScope): Promise<CreatedToken>;
+  createToken(name: string, scope: TokenScope, validMs?: number): Promise<CreatedToken>;
   revokeToken(name: string): Promise<TokenChange>;
   tenantTokens(tenant: string): Promise<readonly TenantTokenInfo[]>;
-  createTenantToken(tenant: string, token: TenantTokenInfo): Promise<CreatedTenantToken>;
+  createTenantToken(tenant: string, token: TenantTokenInfo, validMs?: number): Promise<CreatedTenantToken>;
   revokeTenantToken(tenant: string, name: string): Promise<void>;
   /** A secret: servers trust the client addresses and the relayed logins of its holder. */
   proxyKey(): Promise<{ readonly siteId: string; readonly key: string }>;

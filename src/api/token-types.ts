@@ -9,6 +9,8 @@ export interface TokenInfo {
   readonly scope: TokenScope;
   /** microseconds since 1970 */
   readonly createTime: number;
+  /** In microseconds since 1970. Absent if the token does not expire. */
+  readonly expireTime?: number;
 }
 
 export interface TokenChange extends TokenInfo {
@@ -25,6 +27,8 @@ export interface CreatedToken extends TokenChange {
 export interface TenantTokenInfo {
   readonly name: string;
   readonly readOnly: boolean;
+  /** In microseconds since 1970. Absent if the token does not expire. */
+  readonly expireTime?: number;
 }
 
 export interface CreatedTenantToken extends TenantTokenInfo {

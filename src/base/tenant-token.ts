@@ -16,7 +16,8 @@ export const tenantTokenText = ({ tenant, name, secret }: TenantToken): string =
   `obt.${tenant}.${name}.${secret}`;
 
 export function parseTenantToken(text: string): TenantToken | undefined {
-  const [, tenant, name, secret] = /^obt\.([\w-]{1,64})\.([\w-]{1,64})\.([\w-]{43})$/.exec(text) ?? [];
+  const [, tenant, name, secret] =
+    /^obt\.([\w-]{1,64})\.([\w-]{1,64}(?:~\d{1,16})?)\.([\w-]{43})$/.exec(text) ?? [];
   return tenant === undefined || name === undefined || secret === undefined
     ? undefined
     : { tenant, name, secret };

@@ -10,6 +10,7 @@ import type { NetAddress } from '../base/address.ts';
 import type { ErrorCode } from '../base/catalogue.ts';
 import { isObError, ObError } from '../base/errors.ts';
 import { parseTenantToken } from '../base/tenant-token.ts';
+import { hasExpired } from '../base/token-expiry.ts';
 import { outcomeUnknown, unauthorized } from '../mysql/libsql-command.ts';
 import type { Clock, Timer } from '../platform/clock.ts';
 import type { Logger } from '../platform/logger.ts';
@@ -167,7 +168,8 @@ export class LibsqlListener implements StreamHost {
     const schema = bodiesByPath[path];
     if (schema === undefined) return '{}';
     const token = parseTenantToken(/^Bearer +(.*)$/i.exec(request.headers.authorization ?? '')?.[1] ?? '');
-    if (token === undefined) throw new ObError('OBS_LIBSQL_TOKEN');
+    if (token === undefined || hasExpired(token.name, this.#options.clock.wall()))
+      throw new ObError('OBS_LIBSQL_TOKEN');
     const login = loginOf({ ...token, tenant: tenant?.replace('%23', '#') ?? token.tenant });
     await this.sessions.verify(login);
     const body = parseBody(schema, await this.#read(request, hold));

@@ -16,6 +16,7 @@ import { isFatal, ObError } from '../base/errors.ts';
 import { rootCallMs } from '../base/limits.ts';
 import type { NodeId } from '../base/scalars.ts';
 import { SerialQueue } from '../base/serial-queue.ts';
+import { expiryOf, hasExpired, withExpiry, withoutExpiry } from '../base/token-expiry.ts';
 import { parseJson } from '../codec/json-bytes.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { Disk } from '../platform/disk.ts';
@@ -55,7 +56,12 @@ export const hashToken = (token: string): string => createHash('sha256').update(
 /** False for an `http.token`, which only one server knows. */
 export const isNamedToken = (token: string): boolean => token.startsWith('obs_');
 
-const infoOf = ({ name, scope, createTime }: StoredToken): TokenInfo => ({ name, scope, createTime });
+const infoOf = ({ name, scope, createTime, hash }: StoredToken): TokenInfo => ({
+  name,
+  scope,
+  createTime,
+  ...expiryOf(hash),
+});
 
 export class ApiTokens {
   readonly #options: ApiTokensOptions;
@@ -92,9 +98,12 @@ export class ApiTokens {
     await this.#saves.settled;
   }
 
-  /** Returns this server's copy of the tokens. */
+  /** Returns the tokens that are valid now, from this server's copy. */
   get current(): readonly StoredToken[] {
-    return this.#tokens;
+    const now = this.#options.clock.wall();
+    return this.#tokens
+      .filter(({ hash }) => !hasExpired(hash, now))
+      .map(token => ({ ...token, hash: withoutExpiry(token.hash) }));
   }
 
   async list(): Promise<readonly TokenInfo[]> {
@@ -102,9 +111,9 @@ export class ApiTokens {
   }
 
   /** The secret never leaves this server, except in the response. Throws OBS_API_TOKEN_EXISTS, OBS_API_TOKENS_FULL. */
-  async create(name: string, scope: TokenScope): Promise<CreatedToken> {
+  async create(name: string, scope: TokenScope, expireTime?: number): Promise<CreatedToken> {
     const token = `obs_${Buffer.from(this.#options.random.bytes(32)).toString('base64url')}`;
-    return { ...(await this.add(name, scope, hashToken(token))), token };
+    return { ...(await this.add(name, scope, withExpiry(hashToken(token), expireTime))), token };
   }
 
   /** Accepts the token that has this hash. */

@@ -35,7 +35,9 @@ import { must } from '../base/assert.ts';
 import { isObError, ObError } from '../base/errors.ts';
 import { routedFindMs, routedVerbMs, serverEventsMax, serverEventsReportMax } from '../base/limits.ts';
 import { tenantTokenText } from '../base/tenant-token.ts';
+import { expiryOf, withExpiry } from '../base/token-expiry.ts';
 import { sysTenant } from '../cluster/root/root-state.ts';
+import type { Clock } from '../platform/clock.ts';
 import type { Random } from '../platform/random.ts';
 import { decryptJson, encryptJson } from '../rpc/encrypted-json.ts';
 import { isLedElsewhere } from '../rpc/leader-calls.ts';
@@ -71,6 +73,7 @@ export interface RouterOptions extends ClusterStatusOptions {
   /** Encrypts forwarded calls, because some carry passwords. */
   readonly box: SecretBox;
   readonly proxyKey: string;
+  readonly clock: Clock;
   readonly random: Random;
   readonly tokens: ApiTokens;
   readonly events: EventLog;
@@ -237,18 +240,27 @@ export class Router extends Forwarder implements ServerOperations {
     return this.#options.tokens.list();
   }
 
-  createToken(name: string, scope: TokenScope): Promise<CreatedToken> {
-    return this.#options.tokens.create(name, scope);
+  createToken(name: string, scope: TokenScope, validMs?: number): Promise<CreatedToken> {
+    return this.#options.tokens.create(name, scope, this.#expireTime(validMs));
   }
 
   revokeToken(name: string): Promise<TokenChange> {
     return this.#options.tokens.revoke(name);
   }
 
-  async createTenantToken(tenant: string, info: TenantTokenInfo): Promise<CreatedTenantToken> {
+  async createTenantToken(
+    tenant: string,
+    info: TenantTokenInfo,
+    validMs?: number,
+  ): Promise<CreatedTenantToken> {
     const secret = Buffer.from(this.#options.random.bytes(32)).toString('base64url');
-    await this.#call('storeTenantToken', tenant, info, secret);
-    return { tenant, ...info, token: tenantTokenText({ tenant, name: info.name, secret }) };
+    const name = withExpiry(info.name, this.#expireTime(validMs));
+    await this.#call('storeTenantToken', tenant, { ...info, name }, secret);
+    return { tenant, ...info, ...expiryOf(name), token: tenantTokenText({ tenant, name, secret }) };
+  }
+
+  #expireTime(validMs: number | undefined): number | undefined {
+    return validMs === undefined ? undefined : this.#options.clock.wall() + validMs * 1_000;
   }
 
   async arbitration(): Promise<ArbitrationInfo> {

@@ -7,6 +7,7 @@ import { must } from '../base/assert.ts';
 import { isFatal, isObError, ObError } from '../base/errors.ts';
 import type { MonoMs } from '../base/scalars.ts';
 import { isTokenUser } from '../base/tenant-token.ts';
+import { expiryOf } from '../base/token-expiry.ts';
 import { encodeEarlyError, encodeError, encodeOk } from '../mysql/answers.ts';
 import { characterSetName } from '../mysql/character-sets.ts';
 import { decodeChangeUser } from '../mysql/handshake.ts';
@@ -67,6 +68,8 @@ export class Connection {
   #capabilities = 0;
   #collation: number | undefined;
   #clientName: string | undefined;
+  /** When the token of this session expires. */
+  #expireTime: number | undefined;
   #releaseToken: (() => void) | undefined;
 
   constructor(id: number, socket: Socket, host: ConnectionHost) {
@@ -115,10 +118,15 @@ export class Connection {
 
   /** Closes a connection that has been silent for longer than its limit. */
   closeIfIdle(now: MonoMs): void {
+    if (this.#hasExpired) return this.kill();
     const session = this.#session;
     if (session === undefined || !this.#channel.idle) return;
     if (now - this.#lastActive < session.idleMs) return;
     this.#endWith(new ObError('OBS_SQL_IDLE_TIMEOUT'));
+  }
+
+  get #hasExpired(): boolean {
+    return this.#expireTime !== undefined && this.#host.clock.wall() >= this.#expireTime;
   }
 
   /** Closes the connection between transactions: now if none is open, otherwise after the command that ends it. */
@@ -237,6 +245,8 @@ export class Connection {
     claim?: SessionClaim,
   ): Promise<void> {
     if (this.#channel.closed) return;
+    this.#expireTime = isTokenUser(loggedIn.user) ? expiryOf(loggedIn.user).expireTime : undefined;
+    if (this.#hasExpired) throw new ObError('OBS_LIBSQL_TOKEN');
     this.#host.admit(this, loggedIn.tenant);
     this.#tenant = loggedIn.tenant;
     const proxied = claim === undefined ? {} : { connectionId: claim.connectionId, purpose: claim.purpose };

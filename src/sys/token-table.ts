@@ -6,7 +6,7 @@ import type { SysSession } from './sys-session.ts';
 export interface StoredToken {
   readonly name: string;
   readonly scope: 'read' | 'operate';
-  /** The SHA-256 of the secret, in hex. */
+  /** The SHA-256 of the secret, in hex. It is stored with the suffix of `withExpiry`. */
   readonly hash: string;
   readonly createTime: number;
 }

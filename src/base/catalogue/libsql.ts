@@ -3,7 +3,7 @@ import type { CatalogueRow } from '../error-kind.ts';
 
 export const libsqlErrors = {
   OBS_LIBSQL_TOKEN: {
-    message: 'the token is missing, was revoked, or is not valid for this tenant',
+    message: 'the token is missing, has expired, was revoked, or is not valid for this tenant',
     hint: 'Create one with obstandby token create NAME --tenant TENANT, and send it as Authorization: Bearer TOKEN.',
     mysql: { number: 1045, sqlState: '28000' },
   },

@@ -7,11 +7,16 @@ import { withTarget } from '../command.ts';
 import { exitCodes, usageError } from '../exit-codes.ts';
 import { table } from '../output.ts';
 import { addTenantOptions, forTenants, type TenantOptions } from '../tenant-tokens.ts';
+import { durationMs } from '../times.ts';
 
 interface CreateOptions extends TenantOptions {
   readonly scope: TokenScope;
   readonly readOnly?: boolean;
+  readonly valid?: string;
 }
+
+const expiryText = ({ expireTime }: { readonly expireTime?: number }, before = ''): string =>
+  expireTime === undefined ? '' : before + timeText(expireTime);
 
 export function addToken(program: CliCommand): void {
   const token = program
@@ -30,6 +35,7 @@ export function addToken(program: CliCommand): void {
         .conflicts(['tenant', 'allTenants']),
     )
     .option('--read-only', "a tenant's token cannot write")
+    .option('--valid <time>', 'how long it can be used, such as 90d (default: until it is revoked)')
     .examples(
       'token create prometheus --scope read --config site-a.yaml > prometheus.token',
       'token create app --tenant shop --config site-a.yaml',
@@ -37,14 +43,17 @@ export function addToken(program: CliCommand): void {
     )
     .runOnServer(async ({ api, output }, name: string, options: CreateOptions) => {
       const readOnly = options.readOnly === true;
+      const validity = options.valid === undefined ? {} : { validMs: durationMs(options.valid) };
       const code = await forTenants({ api, output }, options, 'OBS_LIBSQL_TOKEN_EXISTS', async tenant => {
-        const made = await api.call('tenant-token-create', { tenant, name, readOnly });
+        const made = await api.call('tenant-token-create', { tenant, name, readOnly, ...validity });
         return [{ value: made, text: made.token }];
       });
       if (code !== undefined) return code;
       if (readOnly) throw usageError('--read-only needs --tenant or --all-tenants');
-      const created = await api.call('token-create', { name, scope: options.scope });
-      output.note(`Created token '${name}' with scope ${created.scope}. It cannot be shown again.`);
+      const created = await api.call('token-create', { name, scope: options.scope, ...validity });
+      output.note(
+        `Created token '${name}' with scope ${created.scope}${expiryText(created, ', valid until ')}. It cannot be shown again.`,
+      );
       if (created.unconfirmed.length > 0)
         output.note(`Servers that may not accept it yet: ${created.unconfirmed.join(', ')}`);
       output.result({ ok: true, ...created }, created.token);
@@ -58,16 +67,16 @@ export function addToken(program: CliCommand): void {
       const code = await forTenants({ api, output }, options, null, async tenant =>
         (await api.call('tenant-token-list', { tenant })).map(each => ({
           value: { tenant, ...each },
-          text: `${each.name}\t${each.readOnly ? 'read-only' : 'read-write'}`,
+          text: `${each.name}\t${each.readOnly ? 'read-only' : 'read-write'}${expiryText(each, '\t')}`,
         })),
       );
       if (code !== undefined) return code;
       const tokens = await api.call('token-list', {});
-      const rows = tokens.map(({ name, scope, createTime }) => [name, scope, timeText(createTime)]);
+      const rows = tokens.map(each => [each.name, each.scope, timeText(each.createTime), expiryText(each)]);
       const none = 'There are no named tokens. To create one: obstandby token create NAME';
       output.result(
         { ok: true, tokens },
-        rows.length === 0 ? none : table(['NAME', 'SCOPE', 'CREATED'], rows),
+        rows.length === 0 ? none : table(['NAME', 'SCOPE', 'CREATED', 'EXPIRES'], rows),
       );
       return exitCodes.done;
     });

@@ -5,11 +5,12 @@
 import type { TenantTokenInfo } from '../../api/token-types.ts';
 import { ObError } from '../../base/errors.ts';
 import { tokenUserPrefix } from '../../base/tenant-token.ts';
+import { expiryOf, withoutExpiry } from '../../base/token-expiry.ts';
 import type { Random } from '../../platform/random.ts';
-import type { TenantEngine } from '../../tenant/engine.ts';
+import type { EngineSession, TenantEngine } from '../../tenant/engine.ts';
 import { withInternalSession, writeInternally } from '../internal-session.ts';
 import { holds, type PrivilegeSet } from '../privileges.ts';
-import { credentialsOf, findUser, readUser, removeUser, storeUser, usersWithPrefix } from '../users.ts';
+import { credentialsOf, removeUser, storeUser, usersWithPrefix } from '../users.ts';
 
 interface Tenant {
   readonly name: string;
@@ -32,12 +33,19 @@ export function holdToken(engine: TenantEngine, holder: TokenHolder): () => void
 
 export const isReadOnlyToken = (privileges: PrivilegeSet): boolean => !holds(privileges, 'INSERT');
 
+/** Returns the name of the token's user, which may end with an expiry. */
+async function findToken(session: EngineSession, name: string): Promise<string | undefined> {
+  const user = tokenUserPrefix + withoutExpiry(name);
+  return (await usersWithPrefix(session, user)).find(each => withoutExpiry(each.name) === user)?.name;
+}
+
 export const tenantTokens = {
   async list({ engine }: Tenant): Promise<TenantTokenInfo[]> {
     const users = await withInternalSession(engine, {}, session => usersWithPrefix(session, tokenUserPrefix));
     return users.map(({ name, privileges }) => ({
-      name: name.slice(tokenUserPrefix.length),
+      name: withoutExpiry(name.slice(tokenUserPrefix.length)),
       readOnly: isReadOnlyToken(privileges),
+      ...expiryOf(name),
     }));
   },
 
@@ -54,17 +62,16 @@ export const tenantTokens = {
       readOnly ? ['SELECT'] : ['SELECT', 'INSERT', 'UPDATE', 'DELETE', 'DDL'],
     );
     await writeInternally(tenant.engine, async session => {
-      if ((await findUser(session, user)) !== undefined)
-        throw new ObError('OBS_LIBSQL_TOKEN_EXISTS', { tenant: tenant.name, name });
+      if ((await findToken(session, name)) !== undefined)
+        throw new ObError('OBS_LIBSQL_TOKEN_EXISTS', { tenant: tenant.name, name: withoutExpiry(name) });
       await storeUser(session, { ...credentials, name: user, privileges, locked: false });
     });
   },
 
   /** Throws OBS_LIBSQL_NO_SUCH_TOKEN. */
   async revoke({ name: tenant, engine }: Tenant, name: string): Promise<void> {
-    const user = tokenUserPrefix + name;
-    if ((await readUser(engine, user)) === undefined)
-      throw new ObError('OBS_LIBSQL_NO_SUCH_TOKEN', { tenant, name });
+    const user = await withInternalSession(engine, {}, session => findToken(session, name));
+    if (user === undefined) throw new ObError('OBS_LIBSQL_NO_SUCH_TOKEN', { tenant, name });
     const disconnect = (): void => {
       for (const holder of holders.get(engine) ?? []) if (holder.user === user) holder.disconnect();
     };

@@ -2,7 +2,7 @@
 import { connect } from 'node:net';
 import { createClient } from '@libsql/client';
 import { createConnection } from 'mysql2/promise';
-import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from 'vitest';
+import { afterAll, afterEach, beforeAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { heldBytesMax } from '../../../src/libsql/limits.ts';
 import type { LibsqlListenerOptions } from '../../../src/libsql/listener.ts';
 import { tenantTokens } from '../../../src/sql/libsql/tokens.ts';
@@ -420,6 +420,35 @@ test('a revocation ends the transaction that holds the writer, and later request
   token = await createToken(server, 'app', true);
   expect(await tenantTokens.list(acme)).toEqual([{ name: 'app', readOnly: true }]);
   expect(await rowsOf('SELECT v FROM t')).toEqual([]);
+});
+
+test('an expired token loses its transaction, and gets in neither with an edited text nor at the MySQL port', async () => {
+  const [lasting, expireTime] = [token, server.frontEnd.clock.wall() + 3_600e6];
+  token = await createToken(server, `brief~${expireTime}`);
+  await expect(createToken(server, 'brief')).rejects.toMatchObject({ code: 'OBS_LIBSQL_TOKEN_EXISTS' });
+  expect((await pipeline([execute('BEGIN'), execute('INSERT INTO t VALUES (1)')])).results).toMatchObject([
+    ok,
+    ok,
+  ]);
+  const wall = vi.spyOn(server.frontEnd.clock, 'wall').mockReturnValue(expireTime);
+  onTestFinished(() => wall.mockRestore());
+  await expect.poll(async () => (await pipeline([close])).status).toBe(401);
+  await expect
+    .poll(() => server.frontEnd.sessions().filter(({ user }) => user.includes('brief')))
+    .toEqual([]);
+  const login = { user: `__obs_token_brief~${expireTime}@acme`, password: token.slice(-43) };
+  await expect(createConnection({ host: '127.0.0.1', port: server.port, ...login })).rejects.toThrow(
+    'expired',
+  );
+  token = token.replace(/~\d+/, '');
+  expect((await pipeline([close])).status).toBe(401);
+  token = lasting;
+  expect(await rowsOf('SELECT v FROM t')).toEqual([]);
+  expect(await tenantTokens.list({ engine: server.site.engine })).toContainEqual({
+    name: 'brief',
+    readOnly: false,
+    expireTime,
+  });
 });
 
 test('an open stream notices that its user was dropped', async () => {

@@ -143,3 +143,18 @@ test('a name in use, an unknown name and one token too many are refused', async 
   await sys.addApiToken(stored(1));
   await expect(a.create('more', 'read')).rejects.toMatchObject({ code: 'OBS_API_TOKENS_FULL' });
 });
+
+test('a token expires also on a server that is cut off and restarted, and an older release never matches it', async () => {
+  const expireTime = clock.wall() + 1_000_000;
+  const { token } = await (await start('a')).create('ci', 'read', expireTime);
+  expect((await sys.apiTokens())[0].hash).not.toBe(hashToken(token));
+  cutOff.add('a');
+  const tokens = await start('a');
+  expect(tokens.current).toMatchObject([{ hash: hashToken(token) }]);
+  await clock.advance(1_000);
+  expect(tokens.current).toEqual([]);
+  cutOff.clear();
+  expect(await tokens.list()).toMatchObject([{ name: 'ci', expireTime }]);
+  await tokens.revoke('ci');
+  expect(await tokens.list()).toEqual([]);
+});
