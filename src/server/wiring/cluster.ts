@@ -124,7 +124,7 @@ export class ClusterComponents {
       events: options.events,
       box: options.box,
       proxyKey: options.proxyKey,
-      clock: host.clock,
+      clock: options.clock,
       random: options.random,
       clusterId: options.clusterId,
       clusterName: options.clusterName,
