@@ -39,6 +39,10 @@ export interface Declaration {
   readonly fullText?: boolean;
   /** The number of indexed characters of a key part. */
   readonly prefix?: number | undefined;
+  /** The key was created for a foreign key, and gives way to another key that begins with its columns. */
+  readonly implicit?: boolean;
+  /** The table that a constraint is named after. SQLite does not rename constraints with their table. */
+  readonly namedAfter?: string;
 }
 
 export function declarationComment(declaration: Declaration): string {
@@ -180,13 +184,38 @@ export function typeViolationIn(
 
 const enumCheck = /^\("(?:[^"]|"")+" COLLATE BINARY IN (\([^]*\))\)$/;
 
-/** Unnamed constraints get MySQL's names: `table_chk_1`, `table_ibfk_1`. */
-export function freeConstraintName(prefix: string, taken: readonly (string | null)[]): string {
-  const numbers = taken.map(name =>
+/** MySQL's name for an unnamed constraint, such as `table_chk_1`. Its number follows those of `earlier`. */
+export function freeConstraintName(
+  prefix: string,
+  earlier: readonly (string | null)[],
+  taken: readonly (string | null)[] = [],
+): string {
+  const numbers = earlier.map(name =>
     name?.startsWith(prefix) === true ? Number(name.slice(prefix.length)) : 0,
   );
-  return `${prefix}${Math.max(0, ...numbers.filter(Number.isInteger)) + 1}`;
+  let number = Math.max(0, ...numbers.filter(each => Number.isInteger(each) && each < 2 ** 32)) + 1;
+  while (taken.includes(`${prefix}${number}`)) number++;
+  return `${prefix}${number}`;
 }
+
+export const isNamedAfter = (table: string, constraint: string): boolean =>
+  constraint.startsWith(`${table}_chk_`) || constraint.startsWith(`${table}_ibfk_`);
+
+/** As in MySQL, a name that begins like a generated one follows its table through renames. */
+const currentName = (stored: string, table: string, { namedAfter }: Declaration): string =>
+  namedAfter !== undefined && isNamedAfter(namedAfter, stored)
+    ? table + stored.slice(namedAfter.length)
+    : stored;
+
+/** The current names of a table's named constraints, by the names that SQLite has for them. */
+export const constraintNames = (table: string, parts: readonly Part[]): ReadonlyMap<string, string> =>
+  new Map(
+    parts.flatMap(({ tokens, words, declaration }) =>
+      tokens
+        .filter((_, at) => words[at - 1] === 'CONSTRAINT')
+        .map(token => [unquoted(token), currentName(unquoted(token), table, declaration)] as const),
+    ),
+  );
 
 /** Without a declaration, only the text columns record a table's collation: the first that is not explicitly binary shows it. */
 function inheritedCollation(parts: readonly Part[]): string | undefined {
@@ -202,15 +231,17 @@ export function storedTable(table: string, sql: string): StoredTable {
   const columns: [string, StoredColumn][] = [];
   const checks: { name: string; sql: string }[] = [];
   const foreignKeys: { name: string; deferred: boolean }[] = [];
+  const named = constraintNames(table, parts);
   const free = (kind: string, others: readonly { name: string }[]): string =>
     freeConstraintName(
       `${table}_${kind}_`,
       others.map(({ name }) => name),
+      [...named.values()],
     );
   for (const { tokens, words, declaration: declared } of parts) {
     const isColumn = !/^(CONSTRAINT|PRIMARY|UNIQUE|CHECK|FOREIGN)$/.test(words[0] ?? '');
     const nameBefore = (at: number) =>
-      words[at - 2] === 'CONSTRAINT' ? unquoted(tokens[at - 1]) : undefined;
+      words[at - 2] === 'CONSTRAINT' ? named.get(unquoted(tokens[at - 1])) : undefined;
     let { type } = declared;
     words.forEach((word, at) => {
       if (word === (isColumn ? 'REFERENCES' : 'FOREIGN')) {

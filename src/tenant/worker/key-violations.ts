@@ -4,7 +4,7 @@
  */
 import { ObError } from '../../base/errors.ts';
 import { type SqliteToken, sqliteTokens } from '../../base/sqlite-script.ts';
-import { partsOf, storedTable, unquoted } from '../../base/stored-schema.ts';
+import { constraintNames, partsOf, storedTable, unquoted } from '../../base/stored-schema.ts';
 import type { Connection } from '../pages/connection.ts';
 import { isSqliteError } from '../sqlite-errors.ts';
 
@@ -77,6 +77,24 @@ function probe(
 
 const column = (connection: Connection, sql: string, ...values: string[]): string[] =>
   connection.prepare(sql).pluck(true).all(values) as string[];
+
+/** SQLite reports the name that a check had before its table was renamed. */
+function renamedCheckError(
+  connection: Connection,
+  message: string,
+  write: Write | undefined,
+): ObError | undefined {
+  const stored = message.slice(message.indexOf(': ') + 2);
+  const [table = '', sql = ''] = ['name', 'sql'].flatMap(field =>
+    column(
+      connection,
+      `SELECT ${field} FROM sqlite_schema WHERE type = 'table' AND lower(name) = lower(?)`,
+      write?.table ?? '',
+    ),
+  );
+  const constraint = constraintNames(table, partsOf(sql).parts).get(stored) ?? stored;
+  return constraint === stored ? undefined : new ObError('OBS_SQL_CHECK', { constraint });
+}
 
 interface UniqueKey {
   readonly table: string;
@@ -256,11 +274,13 @@ export function withViolatedKey(
 ): unknown {
   if (
     !isSqliteError(error, 'SQLITE_CONSTRAINT') ||
-    !/^(UNIQUE|FOREIGN KEY) constraint failed/.test(error.message)
+    !/^(UNIQUE|FOREIGN KEY|CHECK) constraint failed/.test(error.message)
   )
     return error;
   try {
     const write = parseWrite(sql);
+    if (error.message.startsWith('CHECK'))
+      return renamedCheckError(connection, error.message, write) ?? error;
     if (write === undefined) return duplicateInNewIndex(connection, sql) ?? error;
     const run = (variants: readonly string[]) => probe(connection, bound, mayRepeat() ? variants : []);
     if (error.message.startsWith('FOREIGN')) {

@@ -3,7 +3,7 @@
  * Other changes edit a draft of the table, and consecutive ones share a rebuild.
  */
 import { ObError } from '../../../base/errors.ts';
-import { storedTable } from '../../../base/stored-schema.ts';
+import { constraintNames, partsOf, storedTable } from '../../../base/stored-schema.ts';
 import type { Plan, SchemaQuery, TableShape } from '../../plan.ts';
 import {
   type ColumnDefinition,
@@ -14,27 +14,19 @@ import {
 } from './column-definition.ts';
 import {
   caselessOf,
-  freeKeyName,
   lastGivenId,
   newSequenceSql,
   nextIdOption,
   stampedColumns,
   stampName,
   stampTriggers,
-  type TableDefinition,
   tableConstraint,
+  type TableDefinition,
   tableOptions,
   withCollation,
 } from './create-table.ts';
 import { quoteName, quoteText } from '../print/fragment.ts';
-import {
-  caselessColumns,
-  createKeySql,
-  dropKeySql,
-  type KeyDefinition,
-  renameKeySql,
-  uniqueKeyOn,
-} from './indexes.ts';
+import { addKeySql, dropKeySql, renameKeySql, uniqueKeyOn } from './indexes.ts';
 import { mysqlName } from '../lex/portable-text.ts';
 import { vacuumSql } from './maintenance.ts';
 import { notSupported, type StatementText } from '../lex/statement-text.ts';
@@ -55,6 +47,7 @@ import { existingShape, findKey, loadTableShape, renameTable } from './table-sha
 import { TokenCursor } from '../lex/token-cursor.ts';
 import { markStamps, retranslateTriggers } from './triggers.ts';
 import { retranslateViews } from './views.ts';
+import { constraintsSql } from './generated-names.ts';
 
 /** Returns the table's shape, which must be loaded and exist. Throws TableNeeded, OBS_SQL_NO_SUCH_TABLE. */
 export function shapeOrThrow(shapeOf: ShapeLookup, table: string): TableShape {
@@ -278,7 +271,7 @@ class Alteration {
     const ifExists = cursor.take('if', 'exists');
     const name = cursor.name();
     if (kind === 'index' || kind === 'key') return this.#dropKey(name, ifExists);
-    if (kind !== undefined) return dropConstraint(this.#draft, kind, name);
+    if (kind !== undefined) return dropConstraint(this.#draft, kind, this.#currentName(name));
     cursor.takeOne('restrict', 'cascade');
     if (ifExists && !(this.#pending ?? this.#shape).columns.some(column => sameName(column.name, name)))
       return;
@@ -303,6 +296,22 @@ class Alteration {
     this.#dropped.add(name.toLowerCase());
   }
 
+  /** Up to 0.3.0 a rename kept generated names, so a migration may use the name from before it. */
+  #currentName(name: string): string {
+    if ([...this.#draft.constraints, ...this.#draft.keys].some(other => sameName(other.name, name)))
+      return name;
+    return constraintNames(this.#shape.name, partsOf(this.#shape.sql).parts).get(name) ?? name;
+  }
+
+  /** Up to 0.3.0 no key replaced that of a foreign key, so a migration may drop one that is gone by now. */
+  #mayBeReplaced(key: string): boolean {
+    const { name, sql, foreignKeys } = this.#original;
+    return (
+      foreignKeys.some(({ from }) => sameName(from[0] ?? null, key)) ||
+      storedTable(name, sql).foreignKeys.some(other => sameName(other.name, key))
+    );
+  }
+
   /** SQLite would drop the column, and then reject every write to the table that references it. */
   async #refuseReferenced(column: string): Promise<void> {
     for (const child of this.#shape.referencedBy) {
@@ -318,7 +327,7 @@ class Alteration {
     if (sameName(name, 'primary')) return dropPrimaryKey(this.#draft);
     await this.#rebuild();
     const key = findKey(this.#shape, name);
-    if (key === undefined && ifExists) return;
+    if (key === undefined && (ifExists || this.#mayBeReplaced(name))) return;
     if (key?.index.startsWith('sqlite_autoindex_') === true)
       return dropConstraint(this.#draft, 'constraint', name);
     await this.#inPlace(shape => dropKeySql(shape, name));
@@ -369,15 +378,6 @@ function columnBeforePosition(cursor: TokenCursor): ColumnDefinition {
   return column;
 }
 
-function addKeySql(
-  shape: TableShape,
-  key: KeyDefinition,
-  caseless = caselessColumns(shape),
-): readonly string[] {
-  const name = key.name ?? freeKeyName(key, new Set(shape.keys.map(other => other.name.toLowerCase())));
-  return createKeySql(shape.name, name, key, caseless);
-}
-
 /** Recreates the ON UPDATE triggers for these columns. They name every column, and SQLite drops none that a trigger names. */
 function stampsAnew(
   shape: TableShape,
@@ -400,7 +400,13 @@ function stampsAnew(
 }
 
 function appendColumn(shape: TableShape, written: ColumnDefinition): readonly string[] {
-  const column = withCollation(written, storedTable(shape.name, shape.sql).collation);
+  const stored = storedTable(shape.name, shape.sql);
+  const checks = constraintsSql(
+    shape.name,
+    written.checks,
+    stored.checks.map(({ name }) => name),
+  );
+  const column = withCollation({ ...written, clauses: [...written.clauses, ...checks] }, stored.collation);
   const mustFill = column.notNull && column.defaultSql === null && !isGenerated(column);
   const filled = mustFill
     ? { ...column, defaultSql: zeroOf(column), declared: { ...column.declared, noDefault: true } }
@@ -408,7 +414,9 @@ function appendColumn(shape: TableShape, written: ColumnDefinition): readonly st
   const names = [...shape.columns.map(({ name }) => name), column.name];
   return [
     `ALTER TABLE ${quoteName(shape.name)} ADD COLUMN ${columnSql(filled, false, false)}`,
-    ...(column.unique ? addKeySql(shape, uniqueKeyOn([column.name]), caselessOf([column])) : []),
+    ...(column.unique
+      ? addKeySql(shape, uniqueKeyOn([column.name]), { caseless: caselessOf([column]) })
+      : []),
     ...stampsAnew(shape, names, column.declared.onUpdate === undefined ? [] : [column]),
   ];
 }

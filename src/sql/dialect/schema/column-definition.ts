@@ -33,6 +33,8 @@ export interface ColumnDefinition {
   readonly notNull: boolean;
   readonly defaultSql: string | null;
   readonly collation: string | null;
+  /** The checks that were declared with the column. As in MySQL, they belong to the table. */
+  readonly checks: readonly { readonly name: string | null; readonly sql: string }[];
   /** CHECK, REFERENCES, GENERATED …, as SQLite text that follows the rest */
   readonly clauses: readonly string[];
 }
@@ -275,6 +277,7 @@ export function columnDefinition(cursor: TokenCursor): ColumnDefinition {
     ? { text: '', integer: false, serial: false, choices: [] }
     : columnType(cursor);
   const clauses: string[] = [];
+  const checks: ColumnDefinition['checks'][number][] = [];
   if (type.choices.length > 0)
     clauses.push(`CHECK (${quoteName(name)} COLLATE BINARY IN (${type.choices.map(quoteText).join(', ')}))`);
   const digits = digitsClause(name, type.text);
@@ -311,6 +314,10 @@ export function columnDefinition(cursor: TokenCursor): ColumnDefinition {
       type = { ...type, text: cursor.string() };
       if (!/^[\w ]*(\([\d\s,+-]*\))?$/.test(type.text)) throw cursor.statement.errorAt(cursor.at - 1);
       declared.type = undefined;
+    } else if (cursor.word() === 'constraint' || cursor.word() === 'check') {
+      const given = cursor.take('constraint') && cursor.word() !== 'check' ? cursor.name() : null;
+      cursor.expect('check');
+      checks.push({ name: given, sql: checkClause(cursor) });
     } else if (cursor.word() === 'references') clauses.push(referenceClause(cursor));
     else if (!columnOption(cursor, clauses, type.reported ?? '')) throw cursor.error();
   }
@@ -326,6 +333,7 @@ export function columnDefinition(cursor: TokenCursor): ColumnDefinition {
     defaultSql,
     declared,
     collation,
+    checks,
     clauses,
   };
 }
@@ -353,7 +361,7 @@ export function collationName(written: string): string {
   return collationOf(written) === 'NOCASE' ? 'utf8mb4_general_ci' : 'utf8mb4_bin';
 }
 
-/** Parses CHECK, GENERATED and the options that have no effect. False for any other word. */
+/** Parses GENERATED and the options that have no effect. False for any other word. */
 function columnOption(cursor: TokenCursor, clauses: string[], type: string): boolean {
   if (cursor.take('character', 'set') || cursor.take('charset')) {
     cursor.nameOrString();
@@ -361,11 +369,6 @@ function columnOption(cursor: TokenCursor, clauses: string[], type: string): boo
     return true;
   } else if (cursor.takeOne('column_format', 'storage') !== undefined) {
     cursor.name();
-  } else if (cursor.word() === 'constraint' || cursor.word() === 'check') {
-    const isNamed = cursor.take('constraint') && cursor.word() !== 'check';
-    const named = isNamed ? `CONSTRAINT ${quoteName(cursor.name())} ` : '';
-    cursor.expect('check');
-    clauses.push(named + checkClause(cursor));
   } else if (cursor.word() === 'generated' || cursor.word() === 'as') {
     if (cursor.take('generated')) cursor.expect('always');
     cursor.expect('as');

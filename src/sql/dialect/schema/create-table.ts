@@ -4,7 +4,7 @@
  * CURRENT_TIMESTAMP is implemented with triggers. Table options other than COLLATE, COMMENT and AUTO_INCREMENT are ignored.
  */
 import { weightsOf } from '../../../base/collations.ts';
-import { type Declaration, declarationComment, freeConstraintName } from '../../../base/stored-schema.ts';
+import { type Declaration, declarationComment } from '../../../base/stored-schema.ts';
 import { valueType } from '../../../builtins/values/value-type.ts';
 import type { TableShape } from '../../plan.ts';
 import { shapeOrThrow } from './alter-table.ts';
@@ -20,12 +20,21 @@ import {
   refuseInvalidDefaults,
 } from './column-definition.ts';
 import { quoteName, quoteText } from '../print/fragment.ts';
-import { type CaselessColumns, createKeySql, indexName, type KeyDefinition, uniqueKeyOn } from './indexes.ts';
+import {
+  beginsWith,
+  type CaselessColumns,
+  createKeySql,
+  hasPrefix,
+  indexName,
+  type KeyDefinition,
+  uniqueKeyOn,
+} from './indexes.ts';
 import { definitionAt, mustCreate, nativeStatements } from './native-definitions.ts';
 import { knownShape, type ShapeLookup, TableNeeded } from '../bind/shape-lookup.ts';
 import { notSupported, type StatementText } from '../lex/statement-text.ts';
 import { draftOf } from './table-rebuild.ts';
 import { TokenCursor } from '../lex/token-cursor.ts';
+import { constraintsSql, freeKeyName } from './generated-names.ts';
 
 export interface TableDefinition {
   options: Declaration;
@@ -252,12 +261,17 @@ export function tableDefinition(
       continue;
     }
     const item = tableConstraint(cursor);
-    if (item === null) definition.columns.push(withCollation(columnDefinition(cursor), options.collation));
-    else if (item.kind === 'primary') definition.primaryKey = item.key;
+    if (item === null) {
+      const column = withCollation(columnDefinition(cursor), options.collation);
+      definition.columns.push(column);
+      definition.constraints.push(...column.checks);
+    } else if (item.kind === 'primary') definition.primaryKey = item.key;
     else if (item.kind === 'key') definition.keys.push(item.key);
     else definition.constraints.push(item.constraint);
     cursor.expectEnd();
   }
+  if (definition.primaryKey !== null && hasPrefix(definition.primaryKey))
+    statement.warnOnce('OBS_SQL_DIFFERS', { what: 'a primary key on a prefix compares the whole value' });
   if (definition.columns.length === 0) throw statement.errorAt(to);
   return definition;
 }
@@ -287,7 +301,7 @@ export function tableConstraint(cursor: TokenCursor): TableConstraint | null {
       throw notSupported('SPATIAL keys');
     case 'foreign': {
       const index = cursor.symbol() === '(' ? null : cursor.name();
-      const key = { name: name ?? index, unique: false, columns: keyColumns(cursor) };
+      const key = { name: name ?? index, unique: false, isImplicit: true, columns: keyColumns(cursor) };
       const columns = key.columns.map(column => quoteName(column.name)).join(', ');
       const sql = `FOREIGN KEY (${columns}) ${referenceClause(cursor)}`;
       return { kind: 'constraint', constraint: { name, sql, key } };
@@ -331,6 +345,7 @@ export function tableStatements(
   ifNotExists: boolean,
   definition: TableDefinition,
   strict: boolean,
+  earlierNames: readonly (string | null)[] = [],
 ): readonly string[] {
   const { columns, keys, constraints } = definition;
   const inline = columns.filter(column => column.primaryKey);
@@ -342,43 +357,39 @@ export function tableStatements(
     primary.some(name => name.toLowerCase() === column.name.toLowerCase());
   const rowId = rowIdColumn(columns, primary, generated[0]);
   const lines = columns.map(column => columnSql(column, column === rowId, isPrimary(column)));
-  const allKeys = [...keys];
+  const inlineKeys = columns.flatMap(column =>
+    column.unique && column !== rowId ? uniqueKeyOn([column.name]) : [],
+  );
+  const isReplaced = (key: KeyDefinition): boolean =>
+    key.isImplicit === true && [uniqueKeyOn(primary), ...inlineKeys].some(other => beginsWith(other, key));
+  const allKeys = [...keys.filter(key => !isReplaced(key)), ...inlineKeys];
   const primarySql = definition.primaryKey?.columns.map(column => column.sql) ?? primary.map(quoteName);
   if (primary.length > 0 && rowId === undefined) lines.push(`PRIMARY KEY (${primarySql.join(', ')})`);
   else if (primary.length > 1 || (rowId !== undefined && primary.length === 1 && !isPrimary(rowId)))
     allKeys.unshift({ ...uniqueKeyOn(primary), name: 'primary_key' });
-  for (const column of columns)
-    if (column.unique && column !== rowId) allKeys.push(uniqueKeyOn([column.name]));
   const isDeclared = ({ name }: { name: string }): boolean =>
     columns.some(
       column => column.name.toLowerCase() === name.toLowerCase() && column.declared.type !== undefined,
     );
-  const names = constraints.map(({ name }) => name);
-  for (const { name, sql, key } of constraints) {
-    const given = name ?? freeConstraintName(`${table}_${key === undefined ? 'chk' : 'ibfk'}_`, names);
-    names.push(given);
-    lines.push(`CONSTRAINT ${quoteName(given)} ${sql}`);
-    const indexed = [
-      primary,
-      ...allKeys
-        .filter(other => other.fullText !== true)
-        .map(other => other.columns.map(column => column.name)),
-    ];
-    const serves = (other: readonly string[]) =>
-      key?.columns.every((column, at) => column.name.toLowerCase() === other[at]?.toLowerCase());
+  lines.push(...constraintsSql(table, constraints, earlierNames));
+  for (const key of constraints.flatMap(constraint => constraint.key ?? [])) {
+    const isServed = [uniqueKeyOn(primary), ...allKeys].some(other => beginsWith(other, key));
     // A copy of a table without declarations gets no index that the original lacks.
-    if (key !== undefined && !indexed.some(serves) && key.columns.some(isDeclared)) allKeys.push(key);
+    if (!isServed && key.columns.some(isDeclared)) allKeys.push(key);
   }
   const options =
     Object.keys(definition.options).length === 0 ? '' : `${declarationComment(definition.options)} `;
   const statements = [`${head} (${options}${lines.join(', ')})${strict ? ' STRICT' : ''}`];
+  // Given names are reserved first, and then those of the keys that are declared with their columns.
   const taken = new Set<string>();
+  const ordered = new Set([...allKeys.filter(({ name }) => name !== null), ...inlineKeys, ...allKeys]);
+  const names = new Map([...ordered].map(key => [key, freeKeyName(key, taken, columns)]));
   const caseless = caselessOf(columns);
   // SQLite makes the first index of a primary key itself.
   if (rowId === undefined)
     statements.push(...createKeySql(table, 'PRIMARY', uniqueKeyOn(primary), caseless, ifNotExists).slice(1));
   for (const key of allKeys)
-    statements.push(...createKeySql(table, freeKeyName(key, taken), key, caseless, ifNotExists));
+    statements.push(...createKeySql(table, names.get(key) ?? '', key, caseless, ifNotExists));
   const stamped = columns
     .filter(({ declared }) => declared.onUpdate !== undefined)
     .map(column => column.name);
@@ -403,13 +414,4 @@ function rowIdColumn(
   if (generated !== undefined) return generated;
   const only = primary.length === 1 ? primary[0]?.toLowerCase() : undefined;
   return columns.find(column => column.integer && column.name.toLowerCase() === only);
-}
-
-/** As in MySQL, an unnamed key is named after its first column, with _2, _3 … if that name is taken. */
-export function freeKeyName(key: KeyDefinition, taken: Set<string>): string {
-  const base = key.name ?? key.columns[0]?.name ?? 'key';
-  let name = base;
-  for (let count = 2; taken.has(name.toLowerCase()); count++) name = `${base}_${count}`;
-  taken.add(name.toLowerCase());
-  return name;
 }

@@ -9,7 +9,7 @@ import { fullTextKey, keyRest, rewriteCreateTable, tableOptions } from './create
 import { quoteName, quoteText } from '../print/fragment.ts';
 import { rewriteCreateFullText } from './full-text.ts';
 import { dropSearchSql, fullTextKeys, searchTable } from './full-text-keys.ts';
-import { caselessColumns, createKeySql } from './indexes.ts';
+import { addKeySql } from './indexes.ts';
 import { knownShapes, type ShapeLookup } from '../bind/shape-lookup.ts';
 import { notSupported, type StatementText } from '../lex/statement-text.ts';
 import { renamedShape, renameTable } from './table-shape.ts';
@@ -85,7 +85,7 @@ function createIndex(cursor: TokenCursor, shapeOf: ShapeLookup): readonly string
   // ALGORITHM= and LOCK= do not affect the result.
   const rest = new TokenCursor(cursor.statement, cursor.at, cursor.ahead('algorithm', 'lock').at);
   const definition = kind === 'fulltext' ? fullTextKey(rest, key) : keyRest(rest, kind === 'unique', key);
-  return createKeySql(table, key, definition, caselessColumns(shapeOrThrow(shapeOf, table)), ifNotExists);
+  return addKeySql(shapeOrThrow(shapeOf, table), definition, { ifNotExists });
 }
 
 function drop(

@@ -5,18 +5,21 @@
  */
 import { collated, type Weights } from '../../../base/collations.ts';
 import { ObError } from '../../../base/errors.ts';
-import { partsOf, storedTable } from '../../../base/stored-schema.ts';
-import type { TableShape } from '../../plan.ts';
+import { declarationComment, partsOf, storedTable } from '../../../base/stored-schema.ts';
+import type { TableKey, TableShape } from '../../plan.ts';
 import { quoteName } from '../print/fragment.ts';
 import { createFullTextSql, dropSearchSql, renameSearchSql } from './full-text-keys.ts';
 import { collatedIndexSuffix, prefixIndexSuffix } from './shadow-tables.ts';
 import { findKey } from './table-shape.ts';
 import { notSupported } from '../lex/statement-text.ts';
+import { freeKeyName } from './generated-names.ts';
 
 export interface KeyDefinition {
   readonly name: string | null;
   readonly unique: boolean;
   readonly fullText?: boolean;
+  /** The key exists only because a foreign key needs one. */
+  readonly isImplicit?: boolean;
   readonly columns: readonly { readonly name: string; readonly sql: string }[];
 }
 
@@ -30,6 +33,21 @@ export const uniqueKeyOn = (names: readonly string[]): KeyDefinition => ({
 export const indexName = (table: string, key: string): string => `${table}$${key}`;
 
 const prefixOf = (sql: string): number | undefined => partsOf(`(${sql})`).parts[0]?.declaration.prefix;
+
+export const hasPrefix = (key: KeyDefinition): boolean =>
+  key.columns.some(({ sql }) => prefixOf(sql) !== undefined);
+
+/** Whether `key` can serve every lookup of `other`. */
+export const beginsWith = (key: KeyDefinition, other: KeyDefinition | TableKey): boolean =>
+  key.fullText !== true &&
+  other.columns.every(({ name }, at) => name?.toLowerCase() === key.columns[at]?.name.toLowerCase());
+
+const implicitMark = `${declarationComment({ implicit: true })} `;
+
+export const implicitKeys = ({ keys, attached }: TableShape): readonly TableKey[] =>
+  keys.filter(({ index }) =>
+    attached.some(({ name, sql }) => name === index && partsOf(sql).declaration.implicit === true),
+  );
 
 /** The columns that compare without case, by lower-case name. Those without weights use SQLite's `NOCASE` alone. */
 export type CaselessColumns = ReadonlyMap<string, Weights | undefined>;
@@ -50,7 +68,7 @@ export function createKeySql(
       condition,
     );
   const create = (suffix: string, parts: readonly string[]): string =>
-    `CREATE ${key.unique ? 'UNIQUE ' : ''}INDEX ${condition}${quoteName(indexName(table, name) + suffix)} ON ${quoteName(table)} (${parts.join(', ')})`;
+    `CREATE ${key.unique ? 'UNIQUE ' : ''}INDEX ${condition}${quoteName(indexName(table, name) + suffix)} ON ${quoteName(table)} (${key.isImplicit === true ? implicitMark : ''}${parts.join(', ')})`;
   const parts = (cutsPrefixes: boolean): readonly string[] =>
     key.columns.map(({ name: column, sql }) => {
       const [length, weights] = [
@@ -64,7 +82,7 @@ export function createKeySql(
       return caseless.has(column.toLowerCase()) ? `${value} COLLATE NOCASE` : value;
     });
   const hasWeights = key.columns.some(column => caseless.get(column.name.toLowerCase()) !== undefined);
-  const hasUniquePrefix = key.unique && key.columns.some(({ sql }) => prefixOf(sql) !== undefined);
+  const hasUniquePrefix = key.unique && hasPrefix(key);
   return [
     create(
       '',
@@ -75,7 +93,28 @@ export function createKeySql(
   ];
 }
 
-export const caselessColumns = ({ name, sql }: TableShape): CaselessColumns =>
+/** Adds a key to a table. As in MySQL, it replaces the implicit keys that it can serve, and may take one's name. */
+export function addKeySql(
+  shape: TableShape,
+  key: KeyDefinition,
+  { caseless = caselessColumns(shape), ifNotExists = false } = {},
+): readonly string[] {
+  const isSkipped = ifNotExists && findKey(shape, key.name ?? '') !== undefined;
+  const replaced = isSkipped ? [] : implicitKeys(shape).filter(other => beginsWith(key, other));
+  const taken = shape.keys.filter(other => !replaced.includes(other)).map(({ name }) => name.toLowerCase());
+  return [
+    ...replaced.flatMap(({ name }) => dropKeySql(shape, name)),
+    ...createKeySql(
+      shape.name,
+      key.name ?? freeKeyName(key, new Set(taken), shape.columns),
+      key,
+      caseless,
+      ifNotExists,
+    ),
+  ];
+}
+
+const caselessColumns = ({ name, sql }: TableShape): CaselessColumns =>
   new Map(
     Object.entries(storedTable(name, sql).columns).flatMap(([column, { caseless, weights }]) =>
       caseless ? [[column.toLowerCase(), weights] as const] : [],
@@ -110,7 +149,9 @@ export function renameKeySql(shape: TableShape, from: string, to: string): reado
   const key = findKey(shape, from);
   const renamed = indexesOf(shape, from).map(({ name, sql }) => {
     const index = indexName(shape.name, to) + name.slice(key?.index.length);
-    return sql.replace(/(?<=INDEX )(?:"(?:[^"]|"")+"|\S+)/i, () => quoteName(index));
+    return sql
+      .replace(implicitMark, '')
+      .replace(/(?<=INDEX )(?:"(?:[^"]|"")+"|\S+)/i, () => quoteName(index));
   });
   const search = key?.fullText === true ? renameSearchSql(shape.name, key, shape.name, to) : [];
   return [...dropIndexes(shape, from), ...renamed, ...search];

@@ -2,7 +2,7 @@
 import { ObError } from '../../../base/errors.ts';
 import { type ColumnDefinition, defaultClause } from './column-definition.ts';
 import { isText, type TableDefinition, withCollation } from './create-table.ts';
-import type { KeyDefinition } from './indexes.ts';
+import { beginsWith, type KeyDefinition } from './indexes.ts';
 import { sameName } from './table-rebuild.ts';
 import type { TokenCursor } from '../lex/token-cursor.ts';
 
@@ -24,6 +24,7 @@ export function placeColumn(
   if (cursor.take('first')) at = 0;
   else if (cursor.take('after')) at = positionOf(draft, cursor.name()) + 1;
   draft.columns.splice(at, 0, withCollation(column, draft.options.collation));
+  draft.constraints.push(...column.checks);
 }
 
 export function modifyColumn(draft: TableDefinition, column: ColumnDefinition, cursor: TokenCursor): void {
@@ -78,9 +79,13 @@ export function addPrimaryKey(draft: TableDefinition, key: KeyDefinition): void 
 }
 
 export function addConstraint(draft: TableDefinition, added: TableDefinition['constraints'][number]): void {
-  const { name } = added;
+  const { name, key } = added;
   if (name !== null && draft.constraints.some(other => sameName(other.name, name)))
     throw new ObError('OBS_SQL_CONSTRAINT_EXISTS', { name });
+  const replaced = draft.keys.findIndex(
+    other => other.isImplicit === true && key !== undefined && beginsWith(key, other),
+  );
+  if (key !== undefined && replaced >= 0) draft.keys[replaced] = key;
   draft.constraints.push(added);
 }
 

@@ -4,7 +4,7 @@
  * foreign keys that name it. The caller holds one write transaction with foreign keys off.
  */
 import { ObError } from '../../../base/errors.ts';
-import { partsOf } from '../../../base/stored-schema.ts';
+import { partsOf, storedTable } from '../../../base/stored-schema.ts';
 import { isString, valueType } from '../../../builtins/values/value-type.ts';
 import type { SchemaQuery, TableColumn, TableShape } from '../../plan.ts';
 import {
@@ -25,6 +25,7 @@ import { defaultMode } from '../lex/portable-text.ts';
 import { declaredTable } from '../session/show-create.ts';
 import { notSupported, StatementText } from '../lex/statement-text.ts';
 import { TokenCursor } from '../lex/token-cursor.ts';
+import { implicitKeys } from './indexes.ts';
 
 export const sameName = (a: string | null, b: string): boolean => a?.toLowerCase() === b.toLowerCase();
 
@@ -40,6 +41,11 @@ export function draftOf(shape: TableShape, withForeignKeys = true): TableDefinit
       declared: { ...column.declared, weights, ...(fillsKey === true ? { fillsKey } : {}) },
     };
   });
+  const implicit = implicitKeys(shape);
+  draft.keys = draft.keys.map(key => ({
+    ...key,
+    isImplicit: implicit.some(({ name }) => name === key.name),
+  }));
   return draft;
 }
 
@@ -111,6 +117,8 @@ export async function rebuildTable(
     false,
     draft,
     isStrict,
+    // MySQL reuses the number of a check that the same statement drops, but not that of a foreign key.
+    [...draft.constraints, ...storedTable(shape.name, shape.sql).foreignKeys].map(({ name }) => name),
   );
   if (filled.length === 0) filled.push(['rowid', 'NULL']);
   for (const sql of [
