@@ -53,6 +53,20 @@ export function withDoubles(
   return doubles === undefined ? values : Object.assign(values, { doubles });
 }
 
+/** Marks the values that were sent as DECIMAL: they are decoded as text, which keeps all their digits. */
+export function withDecimals(
+  values: readonly Cell[],
+  types: ParameterTypes,
+): readonly Cell[] & { readonly decimals?: ReadonlySet<number> } {
+  if (!types.some(isDecimal)) return values;
+  return Object.assign(values, {
+    decimals: new Set(types.flatMap((bound, at) => (isDecimal(bound) ? at : []))),
+  });
+}
+
+const isDecimal = (bound: number): boolean =>
+  (bound & 0xff) === type.newDecimal || (bound & 0xff) === type.decimal;
+
 const textTypes = new Set<number>([type.varchar, type.varString, type.string, type.enum, type.set]);
 const sentAsText = new Set<number>([type.decimal, type.newDecimal, type.json]);
 const blobTypes = new Set<number>([

@@ -13,6 +13,7 @@ import type { Dialect, DialectContext, EnginePlan, Plan, PlanAnswer, Privilege }
 import { holds } from './privileges.ts';
 import { proxiedAccess } from './proxy-connection.ts';
 import type { SessionState } from './session-state.ts';
+import { withSelectLimit } from './select-limit.ts';
 
 const procedureText = /^CALL obstandby\.(\w+)\([?, ]*\)$/;
 /** Carries the request id of a COMMIT into its transaction. */
@@ -40,8 +41,8 @@ export function translateStatement(dialect: Dialect, text: string, context: Dial
   if (name !== undefined && Object.hasOwn(procedures, name))
     return [{ kind: 'procedure', name: name as ProcedureName }];
   const clause = [requestIdClause, readBoundClause].find(each => text.endsWith(each));
-  if (clause === undefined) return dialect.translate(text, context);
-  const plans = dialect.translate(text.slice(0, -clause.length), context);
+  if (clause === undefined) return withSelectLimit(dialect.translate(text, context), context);
+  const plans = withSelectLimit(dialect.translate(text.slice(0, -clause.length), context), context);
   const [first] = plans;
   if (first?.kind === 'tables' || first?.kind === 'error') return plans;
   if (

@@ -18,7 +18,12 @@ import {
   encodeResultSet,
   type ResultFrame,
 } from '../mysql/result-set.ts';
-import { convertParameters, decodeParameters, withDoubles } from '../mysql/statement-parameters.ts';
+import {
+  convertParameters,
+  decodeParameters,
+  withDecimals,
+  withDoubles,
+} from '../mysql/statement-parameters.ts';
 import { wholeTransactionLength } from '../mysql/whole-transaction.ts';
 import { capability, command, status } from '../mysql/wire-constants.ts';
 import type { RowStream } from '../tenant/engine.ts';
@@ -30,6 +35,7 @@ import type { EnginePlan, Plan, RowsAnswer } from './plan.ts';
 import type { PreparedStatement, PreparedStatements } from './prepared-statements.ts';
 import type { Session, StatementAnswer } from './session.ts';
 import type { StatementText } from './statement-translator.ts';
+import { areAccepted, kindsOf } from './parameter-kinds.ts';
 
 /** Where responses go: the client's socket, or a proxy's frames. */
 export interface ResponseChannel {
@@ -368,8 +374,10 @@ export class ConnectionCommands {
       const decoded = decodeParameters(reader, statement.parameterCount, statement.types, statement.longData);
       statement.types = decoded.types;
       const from = this.#session.settings.clientCharacterSet;
-      const values =
-        from === undefined ? decoded.values : convertParameters(decoded.values, decoded.types, from);
+      const values = withDecimals(
+        from === undefined ? decoded.values : convertParameters(decoded.values, decoded.types, from),
+        decoded.types,
+      );
       const { state } = this.#session.parts;
       if (state.wholeDoubles === null && values.some(Number.isInteger))
         await this.#session.awaitWholeDoubles(statement.source);
@@ -378,11 +386,10 @@ export class ConnectionCommands {
       this.#prepared.dropLongData(statement);
     }
     const answer =
-      // A kept plan was made for the rows, for UTC, and for the column types of its table.
       statement.plan === null ||
-      this.#session.settings.dialect === 'duckdb' ||
       statement.schemaVersion !== this.#session.schemaVersion ||
-      this.#session.settings.timeZone !== undefined
+      !this.#session.settings.allowsKeptPlans ||
+      !areAccepted(kindsOf(parameters), statement.plan.accepted)
         ? await this.#session.run(statement.source, parameters)
         : await this.#session.runPrepared(statement, statement.plan, parameters);
     if (isStreamed(answer)) {

@@ -67,6 +67,10 @@ export const dialectStatementsMax = 10_000;
 /** Entries in the translation cache, and the longest cached text. Longer statements are translated each time. */
 export const dialectTemplatesMax = 2_048;
 export const dialectTemplateTextMax = 8_192;
+/** The translations that are cached of one text, for other kinds of parameters, settings or tables. */
+export const templateVariantsMax = 4;
+/** A text column's index is searched for this many numbers at most. A longer list reads the whole table. */
+export const searchedNumbersMax = 16;
 /** Texts from this length on are lexed and translated in a thread. A shorter one takes the event loop a few milliseconds. */
 export const largeTextMin = 16_384;
 export const translationThreadsMax = 4;

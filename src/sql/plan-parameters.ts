@@ -14,8 +14,11 @@ import type { Parameter } from '../tenant/engine.ts';
 import type { DialectContext, EnginePlan, PlanParameter } from './plan.ts';
 import type { SessionState } from './session-state.ts';
 
-/** `doubles` lists the positions that the client sent as FLOAT or DOUBLE. */
-export type ClientParameters = readonly Cell[] & { readonly doubles?: ReadonlySet<number> };
+/** `doubles` lists the positions that the client sent as FLOAT or DOUBLE, and `decimals` those of a DECIMAL. */
+export type ClientParameters = readonly Cell[] & {
+  readonly doubles?: ReadonlySet<number>;
+  readonly decimals?: ReadonlySet<number>;
+};
 
 export function bind(wanted: readonly PlanParameter[] | undefined, given: readonly Cell[]): readonly Cell[] {
   if (wanted === undefined) return given;

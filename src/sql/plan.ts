@@ -13,6 +13,7 @@ import type { WallMicros } from '../base/scalars.ts';
 import type { RowStream } from '../tenant/engine.ts';
 import type { AdminStatement } from './admin/statement.ts';
 import type { TranslationThreads } from './translation/translation-threads.ts';
+import type { AcceptedKinds, ParameterKind } from './parameter-kinds.ts';
 
 export type StatementClass =
   | 'select'
@@ -73,6 +74,8 @@ export interface EnginePlan extends Warned {
   readonly resultTypes?: readonly ResultType[];
   /** depends on no value of the session: a prepared statement may keep it until the schema changes */
   readonly stable?: boolean;
+  /** Parameters of other kinds need another translation, even if the plan is stable. */
+  readonly accepted?: AcceptedKinds;
   /** of DDL: it joins the open transaction, as in SQLite */
   readonly transactional?: boolean;
   /** of RELEASE and ROLLBACK TO: the savepoint that must be there */
@@ -329,6 +332,11 @@ export interface DialectContext {
    * as UTF-8, and as blobs where they are not.
    */
   readonly textIsBytes: boolean;
+  /** The kinds of the bound values. The list is empty while a statement is only prepared. */
+  readonly parameterKinds: readonly ParameterKind[];
+  /** The settings `sql_select_limit` and `sql_safe_updates`. */
+  readonly selectLimit?: number | undefined;
+  readonly safeUpdates: boolean;
   /** absent: UTC */
   readonly timeZone?: string | undefined;
   /** of new tables; null: none was chosen. undefined: answer with an empty `tables` plan. */

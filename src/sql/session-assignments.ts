@@ -1,6 +1,6 @@
 /** Applies one assignment of SET or PRAGMA to a session: its privilege, its effect on the transaction, and the tenant's stored defaults. */
 import { unreachable } from '../base/assert.ts';
-import { isObError } from '../base/errors.ts';
+import { isObError, ObError } from '../base/errors.ts';
 import { writeInternally } from './internal-session.ts';
 import { isTransactionDefault, storeTransactionDefault } from './isolation.ts';
 import { dialectVariable, parseDialect, storeTenantDialect } from './native/tenant-dialect.ts';
@@ -46,6 +46,13 @@ export async function assign(
     await tenant.admit();
     await storeTransactionDefault(tenant.engine, chosen);
     state.settings.tenantDefaults = { ...state.settings.tenantDefaults, ...chosen };
+    return;
+  }
+  if (assignment.scope === 'session' && /^(last_insert_id|identity)$/.test(assignment.name)) {
+    const { name, value } = assignment;
+    if (!/^\d{1,18}$/.test(String(value)))
+      throw new ObError('OBS_SQL_VARIABLE', { name, value: String(value).slice(0, 64) });
+    state.lastInsertId = typeof value === 'number' ? value : BigInt(String(value));
     return;
   }
   const change = state.settings.assign(assignment);

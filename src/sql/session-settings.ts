@@ -54,6 +54,8 @@ export class SessionSettings {
   noAutoValueOnZero = false;
   /** undefined: UTC */
   timeZone: string | undefined;
+  selectLimit: number | undefined;
+  safeUpdates = false;
   autocommit = true;
   dialect: SessionDialect = 'mysql';
   /** Undefined if the session follows its tenant. */
@@ -136,6 +138,16 @@ export class SessionSettings {
     if (value === undefined) return;
     for (const part of ['client', 'connection', 'results'])
       this.assign({ scope: 'session', name: `character_set_${part}`, value });
+  }
+
+  /** False while a setting applies that the plan of a prepared statement has not been made for. */
+  get allowsKeptPlans(): boolean {
+    return (
+      this.dialect !== 'duckdb' &&
+      this.timeZone === undefined &&
+      this.selectLimit === undefined &&
+      !this.safeUpdates
+    );
   }
 
   /** A read that takes for ever is ended after this. */
@@ -294,6 +306,15 @@ export class SessionSettings {
         return { kind: 'none' };
       case 'ob_query_timeout':
         this.#timeoutMs = wholeNumber(name, value, 1) / 1000;
+        return { kind: 'none' };
+      case 'sql_select_limit':
+        if (!/^-?\d+$/.test(String(value)))
+          throw new ObError('OBS_SQL_VARIABLE', { name, value: shown(value) });
+        // The default is 2^64 - 1.
+        this.selectLimit = Number(value) > Number.MAX_SAFE_INTEGER ? undefined : Math.max(0, Number(value));
+        return { kind: 'none' };
+      case 'sql_safe_updates':
+        this.safeUpdates = switchValue(name, value);
         return { kind: 'none' };
       case 'max_execution_time':
         this.#executionMs = wholeNumber(name, value, 0);

@@ -21,6 +21,7 @@ import { SessionSettings } from './session-settings.ts';
 import type { PlannedSchema } from '../tenant/engine.ts';
 import { type TableShapes, tableKey, tableShapesOf } from './table-shapes.ts';
 import { type WholeDoubles, wholeDoublesVariable } from './whole-doubles.ts';
+import type { ParameterKind } from './parameter-kinds.ts';
 
 export interface SessionOwner {
   readonly tenant: TenantAccess;
@@ -54,6 +55,7 @@ export class SessionState implements DialectContext {
   readonly #limits: SessionHost['limits'];
   readonly #isInTransaction: () => boolean;
   textIsBytes = false;
+  parameterKinds: readonly ParameterKind[] = [];
   lastInsertId: number | bigint = 0;
   /** -1 after a statement with rows and after an error, as ROW_COUNT() has it */
   rowCount = 0;
@@ -127,6 +129,12 @@ export class SessionState implements DialectContext {
   }
   get timeZone(): string | undefined {
     return this.settings.timeZone;
+  }
+  get selectLimit(): number | undefined {
+    return this.settings.selectLimit;
+  }
+  get safeUpdates(): boolean {
+    return this.settings.safeUpdates;
   }
   get autocommit(): boolean {
     return this.settings.autocommit;

@@ -17,6 +17,7 @@ import type { BeginPlan, EnginePlan } from './plan.ts';
 import { RunningRead, takesWriter } from './running-read.ts';
 import type { SessionHost } from './session-host.ts';
 import type { SessionState } from './session-state.ts';
+import type { SchemaView } from './table-shapes.ts';
 
 /**
  * What a statement that failed had done by then. It may have committed the open transaction, and with AND CHAIN owe the next
@@ -101,9 +102,10 @@ export class SessionTransaction {
     return this.#isDeferred || this.#isUpgradable;
   }
 
-  /** The schema that it sees may differ from the one that other sessions see. */
-  get hasOwnSchema(): boolean {
-    return (this.isReadOnly || this.#isUpgradable || this.changesSchema) && this.engine.inTransaction;
+  get schemaView(): SchemaView {
+    if (!this.engine.inTransaction) return 'current';
+    if (this.changesSchema) return 'uncommitted';
+    return this.isReadOnly || this.#isUpgradable ? 'snapshot' : 'current';
   }
 
   openEngine(pragmas = (): number => 0): EngineSession {
@@ -155,7 +157,8 @@ export class SessionTransaction {
 
   /** An optimistic transaction need not repeat these reads, because any change of the schema ends it. */
   async readSchema(request: StatementRequest): Promise<StatementResult> {
-    if (!this.isOptimistic || this.hasOwnSchema) return this.call(engine => engine.execute(request));
+    if (!this.isOptimistic || this.schemaView !== 'current')
+      return this.call(engine => engine.execute(request));
     const outside = this.openEngine();
     try {
       return await outside.execute(request);

@@ -89,7 +89,7 @@ export class Session {
       host.services,
       this.#state,
       this.#query,
-      () => this.#transaction.hasOwnSchema,
+      () => this.#transaction.schemaView,
     );
     this.#locks = new NamedLocks(owner, host.clock);
     this.#transaction = new SessionTransaction(host, this.#state);
@@ -180,7 +180,7 @@ export class Session {
   run(source: StatementText, parameters: readonly Cell[]): Promise<StatementAnswer> {
     try {
       this.#locks.mustNotBeLost();
-      const plans = this.translator.translate(source);
+      const plans = this.translator.translate(source, parameters);
       const only = plans instanceof Promise || plans.length !== 1 ? undefined : plans[0];
       return only?.kind === 'engine'
         ? this.#runSingle(source, only, parameters)
@@ -256,7 +256,7 @@ export class Session {
     ) {
       this.#state.shapes.clear();
       try {
-        return await this.#runTogether(await this.translator.translate(source, []), parameters);
+        return await this.#runTogether(await this.translator.translate(source, parameters, []), parameters);
       } catch (next) {
         failure = next;
       }

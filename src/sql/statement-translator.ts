@@ -14,11 +14,13 @@ import { NativeDialect } from './native/dialect.ts';
 import { type DialectName, dialectVariable, readTenantDialect } from './native/tenant-dialect.ts';
 import type { Dialect, Plan, SchemaQuery, StatementServices, TableShape } from './plan.ts';
 import type { SessionState } from './session-state.ts';
-import { tableKey } from './table-shapes.ts';
+import { type SchemaView, tableKey } from './table-shapes.ts';
 import { decodePlans } from './translation/messages.ts';
 import type { TranslationThreads } from './translation/translation-threads.ts';
 import { withUtf8Bytes } from './utf16-text.ts';
 import { readWholeDoubles } from './whole-doubles.ts';
+import { kindsOf } from './parameter-kinds.ts';
+import type { ClientParameters } from './plan-parameters.ts';
 
 /** A statement's text as it came: see `textIsBytes` of the dialect's context. */
 export interface StatementText {
@@ -32,7 +34,7 @@ export class StatementTranslator {
   readonly #services: StatementServices;
   readonly #state: SessionState;
   readonly #query: SchemaQuery;
-  readonly #hasOwnSchema: () => boolean;
+  readonly #schemaView: () => SchemaView;
   #tenant: { readonly dialect: DialectName; readonly isUtf16: boolean } = {
     dialect: 'mysql',
     isUtf16: false,
@@ -42,12 +44,12 @@ export class StatementTranslator {
     services: StatementServices,
     state: SessionState,
     query: SchemaQuery,
-    hasOwnSchema: () => boolean,
+    schemaView: () => SchemaView,
   ) {
     this.#services = services;
     this.#state = state;
     this.#query = query;
-    this.#hasOwnSchema = hasOwnSchema;
+    this.#schemaView = schemaView;
   }
 
   /** The schema of the statement that was translated last. */
@@ -80,17 +82,37 @@ export class StatementTranslator {
   /**
    * Plans of one statement, with its tables loaded. Nearly always there is nothing to wait for. With `reads` it
    * bypasses the cache and records its queries of the schema there, so that only a change of its own tables makes it stale.
+   * Without `parameters`, the statement is only prepared.
    */
-  translate(sent: StatementText, reads?: SchemaRead[]): readonly Plan[] | Promise<readonly Plan[]> {
+  translate(
+    sent: StatementText,
+    parameters?: ClientParameters,
+    reads?: SchemaRead[],
+  ): readonly Plan[] | Promise<readonly Plan[]> {
     this.#state.planFor(reads ?? this.#state.shapes.assumedSchemaVersion);
     const source = decoded(sent, this.#state.settings.clientCharacterSet);
     this.#state.textIsBytes = source.textIsBytes;
-    const plans = this.#translateOnce(source);
+    this.#state.parameterKinds = kindsOf(parameters ?? []);
+    const mayGuess = parameters !== undefined && this.#state.plannedFor === undefined;
+    const plans = (mayGuess ? this.#queryForLastSchema(source) : undefined) ?? this.#translateOnce(source);
     if (this.#tenant.isUtf16 && this.#state.settings.dialect === 'mysql')
       return this.#withTables(source, plans, reads).then(all => all.map(withUtf8Bytes));
     return plans instanceof Promise || plans[0]?.kind === 'tables'
       ? this.#withTables(source, plans, reads)
       : plans;
+  }
+
+  /** Spares a replica's query the read of the schema version: the engine refuses a plan for another schema. */
+  #queryForLastSchema({ text }: StatementText): readonly Plan[] | undefined {
+    const state = this.#state;
+    const { lastSchemaVersion } = state.shapes;
+    if (lastSchemaVersion === undefined || text.length >= largeTextMin || !/^select\b/i.test(text))
+      return undefined;
+    state.planFor(lastSchemaVersion);
+    const plans = translateStatement(this.#dialect, text, state);
+    if (plans[0]?.kind === 'engine') return plans;
+    state.planFor(undefined);
+    return undefined;
   }
 
   #translateOnce(source: StatementText): readonly Plan[] | Promise<readonly Plan[]> {
@@ -145,7 +167,7 @@ export class StatementTranslator {
     const { schemaVersion, shapes } = await state.shapes.load(
       names,
       name => this.#services.loadTableShape(this.#query, name),
-      this.#hasOwnSchema(),
+      this.#schemaView(),
       async () => Number((await this.#query('PRAGMA schema_version')).rows[0]?.[0]),
     );
     // The oldest version counts, if the schema changes between two loads.

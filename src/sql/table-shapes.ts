@@ -1,7 +1,7 @@
 /**
  * Caches a tenant's table metadata for the dialect, under SQLite's schema version. On the primary's leader every DDL statement
  * passes through this process and clears the cache, so a translation can use it without asking. Other replicas change by replay,
- * so each translation reads the version first. Nothing is kept across leader terms.
+ * so a translation reads the version first, unless the engine will check it. Nothing is kept across leader terms.
  *
  * The schema can change before a translated statement runs. The engine detects that (`StatementRequest.plannedFor`).
  */
@@ -34,6 +34,9 @@ function shared(shape: TableShape | null): TableShape | null {
   return shape;
 }
 
+/** The schema that a session sees. That of a transaction may be older than the current one, or its own. */
+export type SchemaView = 'current' | 'snapshot' | 'uncommitted';
+
 interface LoadedShapes {
   /** No shape is older than this schema version. */
   readonly schemaVersion: number;
@@ -45,7 +48,7 @@ export class TableShapes {
   readonly #shapes = new Map<string, TableShape | null>();
   /** SQLite's, of `#shapes` */
   #schemaVersion: number | undefined;
-  #leads = false;
+  #isCurrent = false;
   /** of the engine, when these shapes were read */
   #modeChanges = 0;
   #version = 0;
@@ -57,7 +60,13 @@ export class TableShapes {
   /** The schema version that a translation may assume without reading it. */
   get assumedSchemaVersion(): number | undefined {
     this.#heedMode();
-    return this.#leads ? this.#schemaVersion : undefined;
+    return this.#isCurrent ? this.#schemaVersion : undefined;
+  }
+
+  /** The version of the cached shapes, which may be out of date. */
+  get lastSchemaVersion(): number | undefined {
+    this.#heedMode();
+    return this.#schemaVersion;
   }
 
   /** undefined: not known for this schema. */
@@ -87,11 +96,11 @@ export class TableShapes {
     this.#schemaVersion = undefined;
   }
 
-  /** Loads the named tables. What a DDL statement overtook, and what a leader's `snapshot` shows, is used once and not kept. */
+  /** Loads the named tables. What a DDL statement overtook, and what an older or uncommitted schema shows, is used once and not kept. */
   async load(
     names: readonly string[],
     read: (name: string) => Promise<TableShape | null>,
-    snapshot: boolean,
+    view: SchemaView,
     readSchemaVersion: () => Promise<number>,
   ): Promise<LoadedShapes> {
     const { version } = this;
@@ -104,10 +113,14 @@ export class TableShapes {
       shapes.set(tableKey(name), known === undefined ? shared(await read(name)) : known);
     }
     const leads = this.#engine.state().mode === 'leader';
-    const isKept = hasRead && !(leads && snapshot) && (await readSchemaVersion()) === schemaVersion;
+    const assumed = this.assumedSchemaVersion;
+    const isCurrent = leads && (view === 'current' || assumed === schemaVersion);
+    const mayKeep = view !== 'uncommitted' && (isCurrent || assumed === undefined);
+    const isNews = hasRead || isCurrent !== this.#isCurrent;
+    const isKept = mayKeep && isNews && (await readSchemaVersion()) === schemaVersion;
     if (isKept && version === this.version) {
       if (schemaVersion !== this.#schemaVersion || this.#shapes.size >= tableShapesMax) this.#shapes.clear();
-      [this.#schemaVersion, this.#leads] = [schemaVersion, leads];
+      [this.#schemaVersion, this.#isCurrent] = [schemaVersion, isCurrent];
       for (const [key, shape] of shapes) this.#shapes.set(key, shape);
     }
     return { schemaVersion, shapes };

@@ -32,7 +32,7 @@ export async function wholePlans(
   const steps: WholeStep[] = [];
   for (const [index, statement] of statements.entries()) {
     if ((index + 1) % statementsPerTurn === 0) await setImmediate();
-    const translated = translator.translate(statement);
+    const translated = translator.translate(statement, statement.parameters);
     const [plan, other] = translated instanceof Promise ? await translated : translated;
     if (plan === undefined || other !== undefined) return undefined;
     if (index > 0 && index < statements.length - 1) {

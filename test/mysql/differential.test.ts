@@ -5,10 +5,12 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { isOnPath } from '../../src/lab/minio.ts';
 import { asText, type Difference, differencesOf, prepareTables } from '../support/differential/comparison.ts';
 import { listedAs } from '../support/differential/listed.ts';
-import { statementOf } from '../support/differential/statements.ts';
+import { setup, statementOf } from '../support/differential/statements.ts';
 import { MysqlServer } from '../support/mysql-server.ts';
 import { inShards } from '../support/shards.ts';
 import { useSqlClients } from '../support/sql-clients.ts';
+import { DialectSession } from '../support/dialect-session.ts';
+import { differencesBetweenPaths } from '../support/differential/paths.ts';
 
 const runs = isOnPath('mysqld');
 if (!runs) console.warn('SKIPPED: the comparison with MySQL needs mysqld');
@@ -17,6 +19,16 @@ const batchSize = 1_000;
 const firstSeeds = Array.from({ length: 20 }, (_, batch) => batch * batchSize);
 /** A refusal is no silent difference, but the generated statements are ordinary ones. */
 const refusedMax = batchSize / 100;
+
+test.each(inShards('paths', firstSeeds))(
+  'the statements from seed %i have one result on every path',
+  async first => {
+    const session = new DialectSession();
+    for (const statement of setup) await session.run(statement);
+    for (let seed = first; seed < first + batchSize; seed++)
+      expect(await differencesBetweenPaths(session, seed)).toEqual([]);
+  },
+);
 
 describe.runIf(runs)('beside MySQL', () => {
   const { connect } = useSqlClients();

@@ -9,6 +9,7 @@ import type { DialectContext, Plan, PlanParameter, RowsAnswer, TableShape } from
 import { registerFunctions } from '../../src/builtins/functions/registry.ts';
 import { rememberingFunction } from '../../src/tenant/remembered-id.ts';
 import { guardStatement } from '../../src/tenant/statement-guard.ts';
+import { kindsOf } from '../../src/sql/parameter-kinds.ts';
 
 type Mutable<T> = { -readonly [Key in keyof T]: T[Key] };
 
@@ -40,6 +41,8 @@ export class DialectSession {
       pipesAsConcat: false,
       noAutoValueOnZero: false,
       textIsBytes: false,
+      parameterKinds: [],
+      safeUpdates: false,
       defaultCollation: null,
       autocommit: true,
       inTransaction: false,
@@ -57,7 +60,8 @@ export class DialectSession {
   }
 
   /** Plans of one statement, tables it asks for loaded. */
-  async plans(text: string): Promise<readonly Plan[]> {
+  async plans(text: string, parameters: readonly Cell[] = []): Promise<readonly Plan[]> {
+    this.context.parameterKinds = kindsOf(parameters);
     for (;;) {
       const plans = this.dialect.translate(text, this.context);
       const [first] = plans;
@@ -82,7 +86,7 @@ export class DialectSession {
   async run(text: string, parameters: readonly Cell[] = []): Promise<Answered> {
     let answer: Answered = { columns: [], rows: [], changes: 0 };
     let first: Cell | undefined;
-    for (const plan of await this.plans(text)) {
+    for (const plan of await this.plans(text, parameters)) {
       if (plan.kind === 'error') throw plan.error;
       if (plan.kind === 'rows')
         answer = { columns: plan.columns.map(({ name }) => name), rows: plan.rows, changes: 0 };

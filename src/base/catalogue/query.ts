@@ -21,6 +21,11 @@ export const queryErrors = {
     hint: 'Do not rely on the setting.',
     mysql: { number: 1235, sqlState: '42000' },
   },
+  OBS_SQL_UNSAFE_UPDATE: {
+    message: 'sql_safe_updates is on, and this statement has neither a LIMIT nor a condition on a key',
+    hint: 'Compare a key column in WHERE, add a LIMIT, or run SET sql_safe_updates = 0.',
+    mysql: { number: 1175, sqlState: 'HY000' },
+  },
   OBS_SQL_LOCK_NAME: {
     message: "Incorrect user-level lock name '{name}'",
     hint: 'Use a name of 1 to 64 characters.',

@@ -35,7 +35,8 @@ export const asNumber = (value: Value): number => Number.parseFloat(asText(value
 export function leadingNumber(value: Value): number | bigint {
   if (typeof value === 'number' || typeof value === 'bigint') return value;
   const text = asText(value);
-  if (/^\s*[-+]?\d{1,18}\s*$/.test(text)) return BigInt(text);
+  if (/^\s*[-+]?\d{1,19}\s*$/.test(text) && BigInt.asIntN(64, BigInt(text)) === BigInt(text))
+    return BigInt(text);
   if (parseDecimal(text) === null && text.trim() !== '')
     warn('OBS_SQL_TRUNCATED_VALUE', { type: 'DOUBLE', value: text.slice(0, 64) });
   return asNumber(text);

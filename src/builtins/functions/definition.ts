@@ -25,21 +25,29 @@ export const functionPrefix = 'obs_mysql_';
 
 /** A thread runs one statement at a time, so these belong to the running one. */
 let warnings: ObError[] | undefined;
+/** The first warning that strict mode takes for an error. It is kept even if `warnings` is full. */
+let failure: ConstructorParameters<typeof ObError> | undefined;
 let extraChanges = 0;
 
 export function warn(...warning: ConstructorParameters<typeof ObError>): void {
+  if (failingWarnings.has(warning[0])) failure ??= warning;
   warnings ??= [];
   if (warnings.length < statementWarningsMax) warnings.push(new ObError(...warning));
 }
 
 /** As in MySQL's strict mode, a warning about an argument fails a statement that stores a value. */
 export function failOnWarning(): void {
-  const failure = warnings?.find(({ code }) => failingWarnings.has(code));
-  if (failure !== undefined) throw failure;
+  if (failure !== undefined) throw new ObError(...failure);
+}
+
+/** The warnings so far were about a row that is not written, so they fail nothing. */
+export function tolerateWarnings(): void {
+  failure = undefined;
 }
 
 const failingWarnings: ReadonlySet<string> = new Set([
   'OBS_SQL_DIVISION_BY_ZERO',
+  'OBS_SQL_INTEGER_OVERFLOW',
   'OBS_SQL_TRUNCATED_VALUE',
   'OBS_SQL_FUNCTION_VALUE',
 ]);
@@ -59,15 +67,16 @@ export function takeExtraChanges(): number {
 export function takeWarnings(): readonly ObError[] | undefined {
   const taken = warnings;
   warnings = undefined;
+  failure = undefined;
   return taken;
 }
 
 /** Runs statements in the middle of another one, whose warnings are kept. */
 export function withOwnWarnings(work: () => void): void {
-  const outer = warnings;
+  const outer = { warnings, failure };
   try {
     work();
   } finally {
-    warnings = outer;
+    ({ warnings, failure } = outer);
   }
 }

@@ -17,13 +17,38 @@ const posixClasses = new Map([
 ]);
 
 /** A query matches every row against the same pattern. */
-let last = { key: '', expression: /(?:)/ };
+let last = { key: '', ascii: /(?:)/, unicode: /(?:)/ };
 
-function compile(name: string, pattern: Value, flags: string): RegExp {
+function compile(name: string, pattern: Value, flags: string, text: Value): RegExp {
   const key = `${flags}/${asText(pattern)}`;
-  if (last.key !== key) last = { key, expression: expressionOf(name, pattern, flags) };
-  return last.expression;
+  if (last.key !== key) {
+    const ascii = expressionOf(name, pattern, flags);
+    last = { key, ascii, unicode: new RegExp(withUnicodeClasses(ascii.source), ascii.flags) };
+  }
+  return /\P{ASCII}/u.test(asText(text)) ? last.unicode : last.ascii;
 }
+
+const letters = '\\p{L}\\p{M}\\p{Nd}\\p{Pc}';
+const boundary = `(?<=[${letters}])(?![${letters}])|(?<![${letters}])(?=[${letters}])`;
+const unicodeMembers: Readonly<Record<string, string>> = {
+  '\\w': letters,
+  '\\d': '\\p{Nd}',
+  '\\D': '\\P{Nd}',
+};
+const unicodeClasses: Readonly<Record<string, string>> = {
+  ...unicodeMembers,
+  '\\w': `[${letters}]`,
+  '\\W': `[^${letters}]`,
+  '\\b': `(?:${boundary})`,
+  '\\B': `(?!${boundary})`,
+};
+
+/** JavaScript's classes of words and digits contain only ASCII characters, and MySQL's those of all scripts. */
+const withUnicodeClasses = (source: string): string =>
+  source.replaceAll(
+    /\[(?:\\.|[^\\\]])*\]|\\./gs,
+    found => unicodeClasses[found] ?? found.replaceAll(/\\./gs, member => unicodeMembers[member] ?? member),
+  );
 
 function expressionOf(name: string, pattern: Value, flags: string): RegExp {
   const source = asText(pattern)
@@ -71,15 +96,15 @@ function limited<Result>(expression: RegExp, text: Value, match: () => Result): 
 
 export const patternFunctions: ClientFunctions = {
   regexp_like: strict((text, pattern, matchType = '') => {
-    const expression = compile('regexp_like', pattern, flagsOf(matchType));
+    const expression = compile('regexp_like', pattern, flagsOf(matchType), text);
     return BigInt(limited(expression, text, () => expression.test(asText(text))));
   }, 3),
   regexp_substr: strict((text, pattern) => {
-    const expression = compile('regexp_substr', pattern, '');
+    const expression = compile('regexp_substr', pattern, '', text);
     return limited(expression, text, () => expression.exec(asText(text))?.[0] ?? null);
   }),
   regexp_replace: strict((text, pattern, replacement) => {
-    const expression = compile('regexp_replace', pattern, 'g');
+    const expression = compile('regexp_replace', pattern, 'g', text);
     const template = asText(replacement).replaceAll(/\\(.)|\$0/gs, (_, escaped?: string) =>
       escaped === undefined ? '$&' : escaped.replace('$', '$$$$'),
     );

@@ -14,6 +14,7 @@ import { schemaFunctions } from './schema.ts';
 import { serverVersions } from './server-versions.ts';
 import { stringOperations } from './strings.ts';
 import { textSearchFunctions } from './text-search.ts';
+import { conditionFunctions } from '../values/condition-functions.ts';
 
 const tables: readonly FunctionTable[] = [
   clientFunctions,
@@ -21,6 +22,7 @@ const tables: readonly FunctionTable[] = [
   schemaFunctions,
   stringOperations,
   valueFunctions,
+  conditionFunctions,
   decimalFunctions,
   serverVersions,
   collationFunctions,

@@ -34,6 +34,14 @@ const uuidPattern =
 export const stringOperations: FunctionTable = {
   utf8_bytes: strict(value => asBytes(value)),
   utf8_text: strict(value => (value instanceof Uint8Array ? asText(value) : value)),
+  character_count: strict(value => BigInt(characters(value).length)),
+  last_characters: strict((value, count) =>
+    like(value, asInteger(count) > 0 ? characters(value).slice(-asInteger(count)).join('') : ''),
+  ),
+  // A streaming decoder leaves out a character that the cut has split.
+  first_bytes: strict((value, count) =>
+    new TextDecoder().decode(asBytes(value).subarray(0, Number(count)), { stream: true }),
+  ),
   // TRIM of a whole string, where SQLite's removes any of its characters
   trim: strict((value, removed, side) => {
     const [text, part] = [characters(value).join(''), characters(removed).join('')];

@@ -65,7 +65,7 @@ function letterWeights(text: string, weights: Weights): number[] {
   return all;
 }
 
-function weightsOfText(text: string, weights: Weights): number[] {
+export function weightsOfText(text: string, weights: Weights): number[] {
   const all = letterWeights(text, weights);
   if (weights !== 'uca900as') return all;
   all.push(0);

@@ -88,13 +88,15 @@ export const valueFunctions: FunctionTable = {
       return 1n;
     },
   },
+  // These two are volatile so that a constant operand is reported for every row.
   divisor: {
+    volatile: true,
     scalar: value => {
       if (value !== null && Number(leadingNumber(value)) === 0) warn('OBS_SQL_DIVISION_BY_ZERO', {});
       return value;
     },
   },
-  number: { scalar: value => (value === null ? null : leadingNumber(value)) },
+  number: { volatile: true, scalar: value => (value === null ? null : leadingNumber(value)) },
   text: {
     scalar: (value, scale) => {
       if (typeof value !== 'number' && typeof value !== 'bigint') return value;

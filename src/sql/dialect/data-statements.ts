@@ -127,8 +127,13 @@ export function translateData(
   if (tree.kind === 'query') {
     const query = bindQuery(binder, tree.query, scope);
     const steps = [printQuery(printer, query, options.isView === true ? 'view' : 'client')];
-    return { class: 'select', steps, alsoNeeds: [], locking: parser.locks, ids: undefined, query };
+    // The result's columns are described as in the response to PREPARE, whatever is bound.
+    const described = binder.hasBoundValues
+      ? bindQuery(new Binder(statement, { ...binder.options, kindOf: undefined }), tree.query, scope)
+      : query;
+    return { class: 'select', steps, alsoNeeds: [], locking: parser.locks, ids: undefined, query: described };
   }
+  printer.isStrictWrite = !printer.isPortable && options.isLenient !== true && tree.resolution !== 'IGNORE';
   const common = bindWith(binder, tree.with, scope);
   // The engine allows the function that reports an id only in a statement that starts with its verb.
   const { steps, needs, ids } = translateWrite(

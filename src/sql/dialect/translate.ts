@@ -1,6 +1,6 @@
 /**
  * Entry point of the dialect: translates MySQL text into plans. A statement that means the same in both dialects passes
- * through after one scan (`isPlain`). Any other is parsed once, and its template is cached by text. Never throws on client
+ * through after one scan (`plainPlan`). Any other is parsed once, and its template is cached by text. Never throws on client
  * input.
  *
  * Must never pass a literal to SQLite with a different value than MySQL would have read, and never assume the schema of a
@@ -9,17 +9,13 @@
 import { ObError } from '../../base/errors.ts';
 import { parseAdminStatement } from '../admin/grammar.ts';
 import type { AdminStatement } from '../admin/statement.ts';
-import { dialectStatementsMax, dialectTemplatesMax, dialectTemplateTextMax } from '../limits.ts';
-import type {
-  Dialect,
-  DialectContext,
-  EnginePlan,
-  LexicalMode,
-  Plan,
-  PlanParameter,
-  ResultType,
-  TableShape,
-} from '../plan.ts';
+import {
+  dialectStatementsMax,
+  dialectTemplatesMax,
+  dialectTemplateTextMax,
+  templateVariantsMax,
+} from '../limits.ts';
+import type { Dialect, DialectContext, LexicalMode, Plan, PlanParameter, ResultType } from '../plan.ts';
 import { bytesOf } from '../session-settings.ts';
 import { mentionedViews } from '../views/view-names.ts';
 import { planAlterTable } from './schema/alter-table.ts';
@@ -40,8 +36,7 @@ import { planMaintenance } from './schema/maintenance.ts';
 import { definitionAt } from './schema/native-definitions.ts';
 import { hasQuery, reading } from './schema/reading.ts';
 import { checkDatabases } from './session/other-databases.ts';
-import { plainUpdate, readsAsWritten } from './fast/plain-columns.ts';
-import { isPlain } from './fast/plain-statement.ts';
+import { plainPlan } from './fast/plain-statement.ts';
 import { warnOfApproximations, warnOfDroppedOptions } from './schema/schema-warnings.ts';
 import { planSessionQuery } from './session/session-queries.ts';
 import { sessionValue } from './session/session-values.ts';
@@ -52,6 +47,8 @@ import { planTrigger } from './schema/triggers.ts';
 import { parseUserStatement } from './session/user-grammar.ts';
 import { VariableRoom } from './session/variable-room.ts';
 import { planCreateView } from './schema/views.ts';
+import { kindOf, type ParameterKind } from '../parameter-kinds.ts';
+import type { Placeholder } from './parse/tree.ts';
 
 interface KeptTemplate extends Omit<Translation, 'steps' | 'query'> {
   readonly templates: readonly Template[];
@@ -61,8 +58,8 @@ interface KeptTemplate extends Omit<Translation, 'steps' | 'query'> {
   readonly view: boolean;
   readonly weak: boolean;
   readonly warnings: readonly ObError[];
-  /** the shapes it was translated with; a template is used only while they are the ones of the session */
-  readonly shapes: readonly (readonly [string, TableShape | null])[];
+  /** What the translation has read of its session: tables, settings and the kinds of values. All must still hold. */
+  readonly assumptions: readonly Assumption[];
   /** its qualifiers; a template is used only in a session where they all mean the tenant's database */
   readonly databases: readonly string[];
   /** made already, when nothing of it depends on the session */
@@ -73,17 +70,26 @@ interface KeptTemplate extends Omit<Translation, 'steps' | 'query'> {
   used: boolean;
 }
 
-/** A plain UPDATE or DELETE has a condition, which reads. */
-const plainKinds: Readonly<Record<string, Pick<EnginePlan, 'class' | 'alsoNeeds'>>> = {
-  u: { class: 'update', alsoNeeds: reading },
-  d: { class: 'delete', alsoNeeds: reading },
-};
-const plainSelect = { class: 'select' } as const;
+type Assumption = (context: DialectContext) => boolean;
 
-/** One dialect serves all sessions of a process: its templates depend on text and lexical mode alone. */
+// These closures are cached, so they are created where they cannot keep a session in memory.
+const assuming =
+  <Fact>(read: (context: DialectContext) => Fact, fact: Fact): Assumption =>
+  context =>
+    read(context) === fact;
+const readTable = (name: string) => (context: DialectContext) => context.table(name);
+const readSetting = (name: string) => (context: DialectContext) => context.variable(name);
+const readKind =
+  (placeholder: Placeholder) =>
+  (context: DialectContext): ParameterKind | undefined =>
+    placeholder.kind === 'parameter'
+      ? context.parameterKinds[placeholder.index]
+      : kindOf(sessionValue(placeholder.value, context));
+
+/** One dialect serves all sessions of a process. */
 export class MysqlDialect implements Dialect {
   /** by text; oldest first */
-  readonly #templates = new Map<string, KeptTemplate>();
+  readonly #templates = new Map<string, readonly KeptTemplate[]>();
 
   /** Throws OBS_SQL_TOO_MANY_STATEMENTS. Text that cannot be read stays in one piece, for `translate` to refuse. */
   splitStatements(text: string, mode: LexicalMode): readonly string[] {
@@ -133,24 +139,21 @@ export class MysqlDialect implements Dialect {
       context.timeZone === undefined &&
       context.schema !== 'oceanbase' &&
       context.schema !== 'information_schema' &&
-      !isPreparedUpdate(text) &&
-      isPlain(text)
+      !context.safeUpdates
     ) {
-      const kind = plainKinds[text.charAt(0).toLowerCase()] ?? plainSelect;
-      const shapeOf: ShapeLookup = name => context.table(name);
-      if (kind.class === 'update') {
-        const update = plainUpdate(text, shapeOf);
-        if (update !== null) return [{ kind: 'engine', ...kind, sql: update }];
-      } else if (readsAsWritten(text, shapeOf)) return [{ kind: 'engine', ...kind, sql: text, stable: true }];
+      const plan = plainPlan(text, context);
+      if (plan !== null) return [plan];
     }
     const mode = modeOf(context);
-    const kept = this.#templates.get(text);
-    if (
-      inOwnDatabase &&
-      kept?.mode === mode &&
-      kept.databases.every(name => context.isOwnDatabase(name) === true) &&
-      kept.shapes.every(([name, shape]) => context.table(name) === shape)
-    ) {
+    const kept = this.#templates
+      .get(text)
+      ?.find(
+        each =>
+          each.mode === mode &&
+          each.databases.every(name => context.isOwnDatabase(name) === true) &&
+          each.assumptions.every(holds => holds(context)),
+      );
+    if (inOwnDatabase && kept !== undefined) {
       kept.used = true;
       return plansOf(kept, context);
     }
@@ -158,12 +161,13 @@ export class MysqlDialect implements Dialect {
     if (statement.tokens.length === 0) return [{ kind: 'ok' }];
     const sessionQuery = planSessionQuery(statement, context, part => this.translate(part, context));
     if (sessionQuery !== null) return sessionQuery;
-    const used = new Map<string, TableShape | null>();
-    const shapeOf: ShapeLookup = name => {
-      const shape = context.table(name);
-      if (shape !== undefined) used.set(name, shape);
-      return shape;
+    const assumptions = new Map<unknown, Assumption>();
+    const assume = <Fact>(key: unknown, read: (session: DialectContext) => Fact): Fact => {
+      const fact = read(context);
+      assumptions.set(key, assuming(read, fact));
+      return fact;
     };
+    const shapeOf: ShapeLookup = name => assume(`table ${name}`, readTable(name));
     if (!isDataStatement(statement))
       return withWarnings(planOther(statement, shapeOf, context), statement.warnings);
     const views = isQuery(statement) ? mentionedViews(statement, context.schema) : undefined;
@@ -171,8 +175,12 @@ export class MysqlDialect implements Dialect {
     const options =
       views?.kind === 'oceanbase'
         ? {}
-        : { shapeOf, views, collation: connectionCollation(context), fillsOmitted: isLenient(context) };
-    const { steps, query, ...translation } = translateData(statement, options);
+        : { shapeOf, views, collation: connectionCollation(context), isLenient: isLenient(context) };
+    const { steps, query, ...translation } = translateData(statement, {
+      ...options,
+      kindOf: placeholder => assume(placeholder, readKind(placeholder)),
+      setting: name => assume(name, readSetting(name)),
+    });
     const templates = steps.map(step => finish(step, statement.tokens.length));
     const entry: KeptTemplate = {
       ...translation,
@@ -182,7 +190,7 @@ export class MysqlDialect implements Dialect {
       view: views?.kind === 'oceanbase',
       weak: statement.weak,
       warnings: statement.warnings,
-      shapes: [...used],
+      assumptions: [...assumptions.values()],
       databases,
       plans: null,
       mode,
@@ -197,21 +205,18 @@ export class MysqlDialect implements Dialect {
   /** Most texts come once, so a template stays only if it was asked for again before its turn to go. */
   #keep(text: string, kept: KeptTemplate): void {
     if (text.length > dialectTemplateTextMax) return;
+    const others = this.#templates.get(text) ?? [];
     this.#templates.delete(text);
-    this.#templates.set(text, kept);
+    this.#templates.set(text, [kept, ...others].slice(0, templateVariantsMax));
     if (this.#templates.size <= dialectTemplatesMax) return;
-    for (const [oldest, candidate] of this.#templates) {
+    for (const [oldest, variants] of this.#templates) {
       this.#templates.delete(oldest);
-      if (!candidate.used) return;
-      candidate.used = false;
-      this.#templates.set(oldest, candidate);
+      if (!variants.some(({ used }) => used)) return;
+      for (const variant of variants) variant.used = false;
+      this.#templates.set(oldest, variants);
     }
   }
 }
-
-/** It depends on its table and comes again, so a cached template serves it faster than the fast path would. */
-const isPreparedUpdate = (text: string): boolean =>
-  text.charAt(0).toLowerCase() === 'u' && text.includes('?');
 
 /** Text with values written into it seldom comes twice. */
 function mayComeAgain(statement: StatementText): boolean {
@@ -269,7 +274,7 @@ function plansOf(kept: KeptTemplate, context: DialectContext): readonly Plan[] {
       );
     const parameters = isAsGiven ? {} : { parameters: withSessionValues(template, context) };
     if (kept.view) return { kind: 'view', sql, ...parameters };
-    const independent = context.timeZone === undefined && kept.shapes.length === 0 && isFixed(template);
+    const independent = context.timeZone === undefined && kept.assumptions.length === 0 && isFixed(template);
     return {
       kind: 'engine',
       class: kept.class,

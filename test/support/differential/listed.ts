@@ -29,11 +29,11 @@ const listed: Readonly<Record<string, (difference: Difference) => boolean>> = {
     kind === 'values' && sql.includes('CASE ') && withoutZeros(mysql) === withoutZeros(ours),
   'a sum of quotients over a window may differ in its last digit': ({ kind, sql, mysql, ours }) =>
     kind === 'values' && /SUM\(.* \/ .*\) OVER/.test(sql) && differsInLastDigit(mysql, ours),
-  'a condition of a write only converts what is no number or date, and may read the changed table': ({
+  'a write fails only over the rows that it matches, and may read the changed table': ({
     kind,
     sql,
     mysql,
-  }) => kind === 'accepted' && !/^(SELECT|WITH)/.test(sql) && /^(1292|1365|1093) /.test(String(mysql)),
+  }) => kind === 'accepted' && !/^(SELECT|WITH)/.test(sql) && /^(1292|1365|3156|1093) /.test(String(mysql)),
   'an overflow is found in a selected value only': ({ kind, mysql }) =>
     kind === 'accepted' && String(mysql).startsWith('1690 '),
   'the length of a date or time counts characters': ({ kind, mysql, ours }) =>

@@ -6,7 +6,7 @@ export const setup: readonly string[] = [
   `CREATE TABLE t (id INT PRIMARY KEY AUTO_INCREMENT, i INT, k SMALLINT NOT NULL, b BIGINT, n INT UNSIGNED, p DECIMAL(8,2),
     q DECIMAL(7,4) NOT NULL, f DOUBLE, s VARCHAR(12) COLLATE utf8mb4_0900_bin, c CHAR(4) COLLATE utf8mb4_0900_bin NOT NULL,
     ci VARCHAR(12) COLLATE utf8mb4_0900_ai_ci, x TEXT,
-    e ENUM('low', 'mid', 'high'), d DATE, dt DATETIME, df DATETIME(3), tm TIME, j JSON, KEY (k), KEY (ci)) COLLATE utf8mb4_0900_bin`,
+    e ENUM('low', 'mid', 'high'), d DATE, dt DATETIME, df DATETIME(3), tm TIME, j JSON, KEY (k), KEY (s), KEY (ci)) COLLATE utf8mb4_0900_bin`,
   `INSERT INTO t VALUES
     (1, 7, 3, 4000000000, 5, 19.99, 0.0725, 2.5, 'apple', 'ab', 'Émile', 'one two', 'high', '2024-01-31', '2024-01-31 10:05:09',
       '2024-01-31 10:05:09.120', '10:05:09', '{"a": 1, "s": "x", "l": [1, 2], "o": {"k": true}, "z": null}'),
@@ -138,6 +138,30 @@ const choices: Readonly<Record<string, readonly string[]>> = {
     UPDATE t SET i = {exact}, p = {factor} * i WHERE {condition} ¦ UPDATE t SET x = {shown}, df = {moment} WHERE t.id > 1 ¦ UPDATE t SET j = {json} ¦
     DELETE FROM t WHERE {condition} ¦ INSERT INTO u SELECT t.id + 10, {int}, {decimal}, CONCAT('n', t.id), {date} FROM t WHERE {condition} ¦
     UPDATE t JOIN u AS o ON o.id = t.id SET t.b = {int}, o.v = t.q WHERE {condition} ¦ DELETE t, o FROM t JOIN u AS o ON o.t_id = t.id WHERE {condition}`),
+  // The fast path may take these, so they compare every type of column with every kind of value.
+  short: alternatives(`
+    SELECT id FROM t WHERE {tests} ¦ SELECT * FROM t WHERE {tests} ¦ SELECT ID, {column} FROM t WHERE {tests} ¦ SELECT DISTINCT {ordered} FROM t WHERE {tests} ¦
+    SELECT id FROM t WHERE {tests} ORDER BY {ordered} {direction}, id LIMIT 3 ¦ DELETE FROM t WHERE {tests} ¦ DELETE FROM t WHERE {tests} ¦
+    UPDATE t SET {assignment} WHERE {tests} ¦ UPDATE t SET {assignment} WHERE {tests} ¦ INSERT INTO u VALUES (9, {given}, {given}, {given}, {dateText})`),
+  assignment: alternatives(
+    'k = k + 1 ¦ n = n - 4 ¦ p = p + 1 ¦ s = s + 1 ¦ i = {given} ¦ x = {given} ¦ p = {given} ¦ e = {whole} ¦ dt = {dateText}',
+  ),
+  tests: alternatives(
+    '{test} ¦ {test} ¦ {test} ¦ {test} AND {test} ¦ {test} OR {test} ¦ id > 1 AND ({test} OR {test}) ¦ NOT {test}',
+  ),
+  test: alternatives(`
+    {column} {compares} {given} ¦ {column} {compares} {given} ¦ {column} = {given} ¦ {given} {compares} {column} ¦ {column} {compares} {column} ¦
+    {column} BETWEEN {given} AND {given} ¦ {column} NOT BETWEEN {whole} AND {whole} ¦ {column} IN ({given}, {given}) ¦ {column} NOT IN ({given}, {given}) ¦
+    {column} IS NULL ¦ {column} ¦ CASE {column} WHEN {given} THEN 1 WHEN {given} THEN 0 END ¦ {dateColumn} {compares} {dateText} ¦ {dateColumn} {compares} 20240229 ¦
+    tm {compares} {clock} ¦ j {compares} {scalar} ¦ CASE {json} WHEN 'null' THEN 1 WHEN {scalar} THEN 1 END`),
+  column: alternatives('id ¦ i ¦ k ¦ b ¦ n ¦ p ¦ f ¦ s ¦ s ¦ c ¦ ci ¦ x ¦ e'),
+  dateColumn: alternatives('d ¦ dt ¦ df'),
+  ordered: alternatives('i ¦ p ¦ s ¦ c ¦ e ¦ tm ¦ {dateColumn}'),
+  whole: alternatives('0 ¦ 1 ¦ 2 ¦ 3 ¦ 7 ¦ 12 ¦ -12 ¦ 2024'),
+  given: alternatives(
+    "{whole} ¦ {whole} ¦ {whole} ¦ {numeral} ¦ {name} ¦ 3.5 ¦ 1.2e1 ¦ '' ¦ '12 monkeys' ¦ 'ab' ¦ 'low' ¦ '03' ¦ NULL",
+  ),
+  clock: alternatives("0 ¦ 100509 ¦ '10:05:09' ¦ '9:00'"),
   sorted: alternatives("CONCAT({text}) ¦ ({exact} + 0) ¦ {moment} ¦ {time} ¦ {caseless} ¦ t.e ¦ t.j->'$.a'"),
 };
 
@@ -150,7 +174,13 @@ function expand(random: SimRandom, text: string, depth: number): string {
   });
 }
 
+export const isShortSeed = (seed: number): boolean => seed % 2 === 1;
+
 export function statementOf(seed: number): string {
+  const isShort = isShortSeed(seed);
   const random = new SimRandom(seed);
-  return expand(random, '{statement}', random.between(1, 3)).replaceAll(/\s*\n\s*/g, ' ');
+  return expand(random, isShort ? '{short}' : '{statement}', isShort ? 0 : random.between(1, 3)).replaceAll(
+    /\s*\n\s*/g,
+    ' ',
+  );
 }

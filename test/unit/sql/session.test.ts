@@ -342,6 +342,8 @@ test('tables the dialect asks for are loaded once and forgotten at DDL', async (
 test('what a table looked like to an old snapshot is not what the next statement of another session goes by', async () => {
   const reader = open();
   await run(reader, { kind: 'begin', readOnly: true });
+  await run(reader, engineOf('select', 'SELECT * FROM t'));
+  await run(open(), engineOf('ddl', 'ALTER TABLE t ADD COLUMN later'));
   plans = context =>
     context.table('t') === undefined ? [{ kind: 'tables', names: ['t'] }] : [{ kind: 'ok' }];
   const statement = { text: 'x', textIsBytes: false };

@@ -6,7 +6,7 @@ test('a follower reads a table again only when the schema version has changed', 
   const shapes = new TableShapes({ modeChanges: 0, state: () => ({ mode: 'follower' }) });
   const read = vi.fn(async name => ({ name, sql: `version ${read.mock.calls.length}` }));
   const loadAt = async version =>
-    (await shapes.load(['t'], read, false, async () => version)).shapes.get('t');
+    (await shapes.load(['t'], read, 'current', async () => version)).shapes.get('t');
   const first = await loadAt(1);
   expect(await loadAt(1)).toBe(first);
   expect(await loadAt(2)).not.toBe(first);
@@ -20,7 +20,7 @@ test('tenants share the shape of equal tables, and so its translations', async (
     await shapes.load(
       ['t'],
       async name => ({ name, sql }),
-      false,
+      'current',
       async () => 1,
     );
     return shapes.get('t', shapes.assumedSchemaVersion);
@@ -28,4 +28,23 @@ test('tenants share the shape of equal tables, and so its translations', async (
   const first = await loadIn('CREATE TABLE t (a INT)');
   expect(await loadIn('CREATE TABLE t (a INT)')).toBe(first);
   expect(await loadIn('CREATE TABLE t (a TEXT)')).toEqual({ name: 't', sql: 'CREATE TABLE t (a TEXT)' });
+});
+
+test.each([
+  ['snapshot', 1],
+  ['uncommitted', undefined],
+])('a leader does not assume the schema that it has read in a transaction: %s', async (view, kept) => {
+  const shapes = new TableShapes({ modeChanges: 0, state: () => ({ mode: 'leader' }) });
+  const load = (seen, version) =>
+    shapes.load(
+      ['t'],
+      async name => ({ name, sql: `${version}` }),
+      seen,
+      async () => version,
+    );
+  await load(view, 1);
+  expect([shapes.assumedSchemaVersion, shapes.lastSchemaVersion]).toEqual([undefined, kept]);
+  await load('current', 1);
+  await load(view, 2);
+  expect(shapes.assumedSchemaVersion).toBe(1);
 });

@@ -16,6 +16,7 @@ import { columnValue, fieldOf, fieldsNamed, lower, type Scope } from './scope.ts
 import type { ShapeLookup } from './shape-lookup.ts';
 import type { Source, Value } from './typed-tree.ts';
 import {
+  bigint,
   binary,
   boolean,
   type Collation,
@@ -24,10 +25,13 @@ import {
   integer,
   nullType,
   orNull,
+  someNumber,
   type SqlType,
   text,
   unknown,
 } from './types.ts';
+import type { Cell } from '../../../base/cell.ts';
+import type { ParameterKind } from '../../parameter-kinds.ts';
 
 export interface BindOptions {
   /** Without it, no name has a type. */
@@ -36,7 +40,11 @@ export interface BindOptions {
   /** of literals and parameters */
   readonly collation?: Collation | undefined;
   /** sql_mode is not strict, so INSERT may omit a column that has no default */
-  readonly fillsOmitted?: boolean;
+  readonly isLenient?: boolean;
+  /** Returns the kind of the value that is bound, if there is one. */
+  readonly kindOf?: ((placeholder: syntax.Placeholder) => ParameterKind | undefined) | undefined;
+  /** Returns a session variable that the client has set. */
+  readonly setting?: (name: string) => Cell | undefined;
   /** the session's time zone; undefined for UTC */
   readonly zone?: string | undefined;
 }
@@ -63,6 +71,7 @@ export class Binder {
   readonly indexedTables = new Set<TableShape>();
   /** a subquery or an existing row has been read, which a write needs a privilege for */
   reads = false;
+  hasBoundValues = false;
   #height = 0;
 
   constructor(statement: StatementText, options: BindOptions) {
@@ -100,7 +109,7 @@ export class Binder {
         return { ...expression, type: { ...unknown, nullable: false } };
       case 'parameter':
       case 'variable':
-        return { ...expression, type: collation === undefined ? unknown : { ...unknown, collation } };
+        return { ...expression, type: this.#boundType(expression) };
       case 'name':
         return this.#name(expression.path, scope);
       case 'row': {
@@ -143,6 +152,15 @@ export class Binder {
     };
   }
 
+  /** A bound number has the type of a number. As in MySQL, a bound string adapts to the values beside it. */
+  #boundType(placeholder: syntax.Placeholder): SqlType {
+    const { collation, kindOf } = this.options;
+    const holds = kindOf?.(placeholder);
+    this.hasBoundValues ||= holds !== undefined;
+    if (holds === 'integer') return orNull(bigint);
+    return holds === 'double' ? someNumber(0) : { ...unknown, collation, holds };
+  }
+
   #call(call: syntax.Call, around: Scope): Value {
     const [first] = call.args;
     if (call.name === 'values' && first?.kind === 'name') return this.#newValue(first.path, around);
@@ -154,7 +172,12 @@ export class Binder {
     const scope = operation.isAggregate === true ? { ...around, hidingItems: undefined } : around;
     const args = call.args.map(arg => this.value(arg, scope)) as readonly Value[] as Arguments<Value>;
     const clauses = call.clauses && this.#clauses(call.clauses, scope);
-    const type = this.#collated(operation.type(args, clauses), args);
+    const inferred = this.#collated(operation.type(args, clauses), args);
+    const isSigned =
+      call.name === '-' &&
+      inferred.unsigned === true &&
+      /no_unsigned_subtraction/i.test(String(this.options.setting?.('sql_mode')));
+    const type = isSigned ? { ...inferred, unsigned: false, length: inferred.length + 1 } : inferred;
     // Whatever is computed from a TIMESTAMP is in the session's zone already.
     const isLocal = type.kind === 'timestamp' && this.options.zone !== undefined;
     return {

@@ -22,7 +22,7 @@ import {
   type With,
   wordOf,
 } from './typed-tree.ts';
-import { commonType, isNumeric, orNull, unknown } from './types.ts';
+import { commonType, isExact, isNumeric, orNull, unknown } from './types.ts';
 import { notSupported } from '../lex/statement-text.ts';
 
 /** Receives the outputs of a compound's first member, which the others may read if the query is recursive. */
@@ -113,6 +113,12 @@ function bindCompound(
   const isRecursive =
     anchor !== undefined &&
     binder.sources.slice(known).some(({ outputs }) => outputs.list[0]?.type === anchored.list[0]?.type);
+  const gainsDigits = ({ type }: Output, at: number): boolean => {
+    const first = anchored.list[at]?.type ?? unknown;
+    return isExact(first) && (type.kind === 'double' || type.scale > first.scale);
+  };
+  if (isRecursive && members.some(member => member.outputs.list.some(gainsDigits)))
+    binder.statement.warnOnce('OBS_SQL_DIFFERS', { what: 'a recursive query does not round its later rows' });
   const outputs = isRecursive ? anchored : commonOutputs(members.map(member => member.outputs));
   return { kind: 'compound', members, operators: compound.operators, isRecursive, outputs };
 }

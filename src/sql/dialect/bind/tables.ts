@@ -146,14 +146,17 @@ function bindJoin(binder: Binder, join: Extract<syntax.From, { kind: 'join' }>, 
   const fields = [...kept.filter(isCommon), ...[...kept, ...other].filter(field => !isCommon(field))];
   const tables = { from, sources, fields, merged: [...merged, ...other.filter(isCommon)] };
   const common = [...kept, ...other].filter(isCommon);
+  const needsConversion = (field: Field): boolean =>
+    allWeights.some(weights => weights === field.output.type.collation?.name) ||
+    common.some(each => nameOf(each) === nameOf(field) && each.output.type.kind !== field.output.type.kind);
   const isSpelledOut =
-    common.some(({ output }) => allWeights.some(weights => weights === output.type.collation?.name)) &&
+    common.some(needsConversion) &&
     operator !== 'FULL JOIN' &&
     sources.every(({ name, outputs }) => name !== null && outputs.isComplete) &&
     common.length === 2 * names.size &&
     (using === 'natural' || names.size === named.size);
   if (!isSpelledOut) return tables;
-  // SQLite's USING would compare without the collation's weights.
+  // SQLite's USING would compare without the collation's weights, and without MySQL's conversions.
   const columnOf = ({ source, output }: Field): syntax.Expression => ({
     kind: 'name',
     path: [source.name?.text ?? '', output.name].map(text => ({ kind: 'quoted', text })),

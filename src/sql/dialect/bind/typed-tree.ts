@@ -159,7 +159,7 @@ export const isCall = <Named extends string>(
 
 /** SQLite neither knows the type of such a value nor converts another to it. */
 export function isUntyped(value: Value): boolean {
-  if (value.type.kind !== 'unknown') return false;
+  if (value.type.kind !== 'unknown' || value.type.holds !== undefined) return false;
   if (value.kind === 'item') return isUntyped(value.value);
   if (value.kind === 'column') return value.field?.output.isUntyped === true;
   if (value.kind === 'query') return value.query.body.outputs.list[0]?.isUntyped === true;
@@ -169,6 +169,16 @@ export function isUntyped(value: Value): boolean {
 }
 
 export const isPlaceholder = ({ kind }: Value): boolean => kind === 'parameter' || kind === 'variable';
+
+/** The column's positions in the keys of its table that contain it. */
+export function keyPositions(value: Value): readonly number[] {
+  const origin = value.kind === 'column' ? value.field?.output.origin : undefined;
+  if (origin === undefined) return [];
+  const { primaryKey, keys } = origin.shape;
+  return [primaryKey, ...keys.map(key => key.columns.map(({ name }) => name))]
+    .map(names => names.indexOf(origin.typed.column.name))
+    .filter(at => at >= 0);
+}
 
 /** The value of an integer literal. */
 export const constantOf = (value: Value | undefined): number | undefined =>

@@ -4,7 +4,7 @@ import { longestMember, type ValueType } from '../../../builtins/values/value-ty
 import type { TypedColumn } from '../print/column-values.ts';
 
 /**
- * `unknown`: a parameter, a column of an earlier release, or the result of a function of SQLite; it may be any value.
+ * `unknown`: a bound string, a column of an earlier release, or the result of a function of SQLite; it may be any value.
  * `number`: the result of arithmetic on such a value.
  */
 type Kind =
@@ -48,12 +48,15 @@ export interface SqlType {
   readonly unrounded?: boolean;
   /** the result of a condition, which JSON takes for `true` or `false` */
   readonly isBoolean?: boolean;
+  /** What is known of an `unknown` value: the kind of a bound string, or that it is a date in any spelling. */
+  readonly holds?: 'decimal' | 'numeral' | 'text' | 'bytes' | 'date' | undefined;
 }
 
 export const precisionMax = 65;
 const scaleMax = 30;
 
 export const unknown: SqlType = { kind: 'unknown', length: Number.NaN, scale: 0, nullable: true };
+export const someDate: SqlType = { ...unknown, holds: 'date' };
 export const nullType: SqlType = { kind: 'null', length: 0, scale: 0, nullable: true };
 export const double: SqlType = { kind: 'double', length: 23, scale: 0, nullable: false };
 export const json: SqlType = { kind: 'json', length: 2 ** 30 - 1, scale: 0, nullable: true };
@@ -110,6 +113,9 @@ export const isTextual = ({ kind }: SqlType): boolean => kind === 'text' || kind
 export const hasDate = ({ kind }: SqlType): boolean =>
   kind === 'date' || kind === 'datetime' || kind === 'timestamp';
 export const isTemporal = (type: SqlType): boolean => hasDate(type) || type.kind === 'time';
+
+export const holdsNumber = ({ holds }: SqlType): boolean => holds === 'decimal' || holds === 'numeral';
+export const holdsText = ({ holds }: SqlType): boolean => holds === 'text' || holds === 'numeral';
 
 /** The digits of an integer or a DECIMAL. */
 export const precisionOf = ({ length, scale, unsigned }: SqlType): number =>
@@ -189,14 +195,24 @@ function commonOf(types: readonly SqlType[]): SqlType {
   const [first = nullType] = types;
   const all = (kind: Kind): boolean => types.every(type => type.kind === kind);
   if (types.length === 0 || all('json') || all('date')) return first;
-  if (types.every(isNumeric)) return commonNumber(types);
+  const isNumber = (type: SqlType): boolean => isNumeric(type) || type.holds === 'decimal';
+  if (types.some(isNumber) && types.every(type => isNumeric(type) || holdsNumber(type)))
+    return types.some(isNumeric) ? commonNumber(types) : { ...unknown, holds: 'decimal' };
   const scale = largest(types, type => type.scale);
   if (all('time')) return time(scale);
   if (types.every(hasDate)) return { ...datetime(scale), kind: all('timestamp') ? 'timestamp' : 'datetime' };
+  const isDate = (type: SqlType): boolean => hasDate(type) || type.holds === 'date';
+  if (types.some(isDate) && types.every(type => isDate(type) || holdsText(type))) return someDate;
   const collation = commonCollation(types);
+  if (types.every(holdsText))
+    return { ...unknown, collation, holds: types.every(holdsNumber) ? 'numeral' : 'text' };
   // A parameter beside a column that ignores case is a text of its collation.
   const isCollated = ignoresCase(collation) && collation?.origin === 'column';
-  if (!isCollated && types.some(({ kind }) => kind === 'unknown')) return { ...unknown, collation };
+  if (
+    !isCollated &&
+    types.some(({ kind, holds }) => kind === 'unknown' && (holds === undefined || holds === 'bytes'))
+  )
+    return { ...unknown, collation };
   const name =
     types.find(type => /text|blob/.test(type.name ?? ''))?.name ??
     (types.every(type => type.name === first.name) ? first.name : undefined);
@@ -244,7 +260,7 @@ function declaredType(type: ValueType, declaration: string): SqlType {
     case 'decimal':
       return decimal(type.precision, type.scale, type.unsigned);
     case 'float':
-      return { ...double, length: 22 };
+      return { ...double, length: 22, name: name === 'float' ? name : undefined };
     case 'chars':
       return { ...text(type.length), name: type.trims ? 'char' : undefined };
     case 'text':

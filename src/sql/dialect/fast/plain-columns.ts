@@ -1,78 +1,47 @@
-/**
- * The second half of the fast path: whether a plain statement (`plain-statement.ts`) also means the same in SQLite given the
- * types of its columns. A read that compares columns only with small integers or words needs no table. An UPDATE has its
- * one value checked or wrapped for strict mode, without being parsed.
- */
-import { storedValue } from '../../../builtins/values/coercion.ts';
-import { isString } from '../../../builtins/values/value-type.ts';
+/** Lists the columns that the fast path may name, and the values that SQLite compares with each as MySQL does. */
+import type { ParameterKind } from '../../parameter-kinds.ts';
 import type { TableShape } from '../../plan.ts';
-import { storing, strictColumn, typedColumns } from '../print/column-values.ts';
-import { quoteCell, textOf } from '../print/fragment.ts';
-import { knownShape, type ShapeLookup } from '../bind/shape-lookup.ts';
+import { outputsOfTable } from '../bind/scope.ts';
+import { isNumeric } from '../bind/types.ts';
+import { reservedWords, wordSet } from '../parse/parser.ts';
+import { nameSql } from '../print/fragment.ts';
+import { isLenientText } from '../print/lenient-columns.ts';
+import type { Output } from '../bind/typed-tree.ts';
 
-/** arithmetic, calls, lists, parameters, strings, sorting, numbers that may be dates, and comparisons of columns */
-const mayDependOnTypes =
-  /[-+%?('<>]|\w\s*\*\s*(?!from\b)\w|\b(?:order|distinct)\b|\d{8}\b|(?:=|\bbetween\b)\s*[a-z_]/i;
-/** A select list of nothing but columns, of which the engine knows the types. */
-const columnsOnly = /^(?:delete|select\s+(?:\*|(?:distinct\s+)?[a-z_]\w*(?:\s*,\s*[a-z_]\w*)*))\s+from\b/i;
-const comparesSelected = /\b(?:order|distinct)\b/i;
-const sortsByPosition = /\bby\s+(?:\w+(?:\s+\w+)?\s*,\s*)*\d/i;
-const oneTable = /\bfrom\s+(\w+)\s*(?:$|where\b|order\b|limit\b)/i;
-const assignment = /^(update\s+(\w+)\s+set\s+(\w+)\s*=\s*)((?:'[^']*'|[^'])+?)(\s*\bwhere\b[^]*)$/i;
-const literal = /^(?:'[^']*'|\d{1,18})$/;
+/** Without quotes, these words mean something other than a table or a column. */
+const keywords = wordSet(`${reservedWords.join(' ')}
+  binary current_date current_time current_timestamp current_user delayed distinctrow dual false high_priority
+  interval lateral localtime localtimestamp low_priority quick true utc_date utc_time utc_timestamp`);
 
-const convertedKinds = /^(decimal|date|datetime|timestamp|time|enum|set|blob|json)$/;
-const convertedByShape = new WeakMap<TableShape, RegExp | null>();
+const isPlainName = (text: string): boolean =>
+  /^(?!sql_)[a-z]\w*$/i.test(text) &&
+  !keywords.has(text.toLowerCase()) &&
+  nameSql({ kind: 'word', text }) === text;
 
-/** Whether the text names a column that SQLite compares differently, or orders a text column by a number. */
-function namesConvertedColumn(text: string, shape: TableShape): boolean {
-  let names = convertedByShape.get(shape);
-  if (names === undefined) {
-    const converted = [...typedColumns(shape)].flatMap(([name, { type, column }]) => {
-      if (!/^\w+$/.test(name)) return [];
-      if (convertedKinds.test(type.kind) || column.weights !== undefined) return `${name}\\b`;
-      return isString(type) ? `${name}\\s*(?:[<>]=?|\\sbetween)\\s*-?\\d` : [];
-    });
-    names = converted.length === 0 ? null : new RegExp(`\\b(?:${converted.join('|')})`, 'i');
-    convertedByShape.set(shape, names);
-  }
-  return names?.test(text) === true;
+export const anyKind: readonly ParameterKind[] = ['integer', 'double', 'decimal', 'numeral', 'text', 'bytes'];
+
+function comparableKinds(output: Output, isOfView: boolean): readonly ParameterKind[] {
+  const { type } = output;
+  if (isLenientText(output)) return ['numeral', 'text', 'bytes'];
+  // The translation converts nothing for any other column without a declared type.
+  if (type.kind === 'unknown') return anyKind;
+  if (type.kind === 'text')
+    return /^(default|binary|nocase)$/.test(type.collation?.name ?? 'default') ? ['numeral', 'text'] : [];
+  if (!isNumeric(type) || type.name === 'year' || type.name === 'float') return [];
+  // SQLite converts a text to a number only for a stored column.
+  return isOfView ? ['integer', 'double'] : ['integer', 'double', 'decimal', 'numeral'];
 }
 
-/** Whether a plain SELECT or DELETE can run as it is. Throws TableNeeded. */
-export function readsAsWritten(text: string, shapeOf: ShapeLookup): boolean {
-  if (!columnsOnly.test(text)) return false;
-  if (!mayDependOnTypes.test(text)) return true;
-  const found = oneTable.exec(text);
-  if (found === null) return false;
-  const shape = knownShape(found[1] ?? '', shapeOf);
-  if (shape === null) return true;
-  // A column that is only selected is not converted.
-  if (!comparesSelected.test(text)) return !namesConvertedColumn(text.slice(found.index), shape);
-  return !sortsByPosition.test(text) && !namesConvertedColumn(text, shape);
-}
+/** By declared name. A column without any kinds may be selected, but not compared or sorted. */
+export type PlainColumns = ReadonlyMap<string, readonly ParameterKind[]>;
 
-/** Whether a value may use a text column as a number, which strict mode checks. */
-function computesWithText(value: string, shape: TableShape): boolean {
-  const columns = typedColumns(shape);
-  return (value.toLowerCase().match(/[a-z_]\w*/g) ?? []).some(name => {
-    const type = columns.get(name)?.type;
-    return type !== undefined && isString(type);
-  });
-}
+const columnsByShape = new WeakMap<TableShape, PlainColumns>();
 
-/** SQLite's text of a plain UPDATE; null if it needs the full translation. Throws TableNeeded, and the errors of strict mode. */
-export function plainUpdate(text: string, shapeOf: ShapeLookup): string | null {
-  const [, head = '', table, column, value = '', condition = ''] = assignment.exec(text) ?? [];
-  if (table === undefined) return null;
-  const shape = knownShape(table, shapeOf);
-  if (shape === null || namesConvertedColumn(literal.test(value) ? condition : value + condition, shape))
-    return null;
-  const typed = strictColumn(shape, column);
-  if (typed === undefined) return text;
-  if (!literal.test(value))
-    return computesWithText(value, shape) ? null : head + textOf(storing([value], typed)) + condition;
-  const given = value.startsWith("'") ? value.slice(1, -1) : BigInt(value);
-  const stored = storedValue(given, typed.type, typed.column.name);
-  return stored === given ? text : head + quoteCell(stored) + condition;
+export function plainColumns(shape: TableShape): PlainColumns {
+  const known = columnsByShape.get(shape);
+  if (known !== undefined) return known;
+  const named = outputsOfTable(shape).list.filter(({ name }) => isPlainName(shape.name) && isPlainName(name));
+  const columns = new Map(named.map(output => [output.name, comparableKinds(output, shape.view)]));
+  columnsByShape.set(shape, columns);
+  return columns;
 }

@@ -1,220 +1,229 @@
 /**
- * Fast path: detects statements that mean the same in MySQL and SQLite and can pass through unchanged. Anything unrecognized
- * takes the full translation, which must produce the same statement (a test compares the two). The text is untrusted, so the
- * scan is a single pass without backtracking.
+ * Fast path: passes a short statement on one table to SQLite without translating it. It takes only this grammar,
+ * and only where each column's type proves that SQLite compares it with its values as MySQL does.
  *
- * These also take the full translation: an UPDATE or DELETE of all rows, to determine whether it needs SELECT; an UPDATE
- * with several assignments, because later ones may read earlier ones; and a comparison of anything but a column, which may
- * need a CAST.
+ *   SELECT [DISTINCT] columns FROM table [WHERE condition] [ORDER BY columns] [LIMIT count]
+ *   UPDATE table SET column = literal | column ± integer WHERE condition
+ *   DELETE FROM table WHERE condition
+ *
+ * A condition joins comparisons of a column with literals or parameters by AND and OR.
  */
+import { storedValue } from '../../../builtins/values/coercion.ts';
+import { areAccepted, kindOf, type ParameterKind } from '../../parameter-kinds.ts';
+import type { DialectContext, EnginePlan, TableShape } from '../../plan.ts';
+import { knownShape } from '../bind/shape-lookup.ts';
+import { storing, strictColumn } from '../print/column-values.ts';
+import { quoteCell, textOf } from '../print/fragment.ts';
+import { hasSpellings } from '../print/lenient-columns.ts';
+import { reading } from '../schema/reading.ts';
+import { anyKind, type PlainColumns, plainColumns } from './plain-columns.ts';
+import { ObError } from '../../../base/errors.ts';
 
-/** Words that are read differently, or ask for something, wherever they stand. */
-const wordsWithMeaning: ReadonlySet<string> = new Set(
-  [
-    'autoincrement binary collate current_user date default deferrable delayed distinctrow div dual dumpfile escape',
-    'except for force group having high_priority ignore indexed intersect interval into join lateral like localtime localtimestamp lock',
-    'low_priority mod natural notnull of outfile partition quick regexp replace returning rlike rollup select separator',
-    'share skip sounds straight_join time timestamp transaction union use using utc_date utc_time utc_timestamp values',
-    'window with xor sql_big_result sql_buffer_result sql_cache sql_calc_found_rows sql_no_cache sql_small_result',
-  ].flatMap(line => line.split(' ')),
+const plainLengthMax = 4_096;
+
+/** In a pattern, a space stands for any white space that both dialects accept. */
+const pattern = (source: string, flags: string): RegExp =>
+  new RegExp(source.replaceAll(' ', '[ \\t\\r\\n]'), flags);
+/** Matches at the scanner's position, and takes the white space after it. */
+const token = (source: string): RegExp => pattern(`(?:${source}) *`, 'iy');
+
+const integer = String.raw`\d{1,18}\b`;
+const literal = String.raw`-?${integer}|'[^'\\\0]*'`;
+const table = String.raw`(?!dual\b)(\w+)(?: +(?=where\b|order\b|limit\b)| *$)`;
+const selectHead = pattern(String.raw`^select +(distinct +)?(\*|\w+(?: *, *\w+)*) +from +${table}`, 'i');
+const deleteHead = pattern(`^delete +from +${table}`, 'i');
+const updateHead = pattern(
+  String.raw`^(update +(\w+) +set +(\w+) *= *)(${literal}|(\w+) *[-+] *${integer}) +(?=where\b)`,
+  'i',
 );
 
-/** Words before a bracket that are the same in both. */
-const sameCalls: ReadonlySet<string> = new Set(
-  'count sum min max avg coalesce ifnull abs in and or not where between when then else by exists'.split(' '),
-);
+const tokens = {
+  name: token(String.raw`(\w+)`),
+  value: token(String.raw`(${literal}|\?(?!\w))`),
+  comparison: token('<>|[<>!]=|[=<>]'),
+  between: token(String.raw`(?:not +)?between\b`),
+  list: token(String.raw`(?:not +)?in *\(`),
+  nullTest: token(String.raw`is +(?:not +)?null\b`),
+  and: token(String.raw`and\b`),
+  connective: token(String.raw`(?:and|or)\b`),
+  where: token(String.raw`where\b`),
+  order: token(String.raw`order +by\b`),
+  direction: token(String.raw`(?:asc|desc)\b`),
+  limit: token(String.raw`limit\b`),
+  offset: token(String.raw`,|offset\b`),
+  comma: token(','),
+  open: token(String.raw`\(`),
+  close: token(String.raw`\)`),
+};
 
-/** longer texts gain nothing */
-const plainLength = 4_096;
-const integerDigitsMax = 19;
-
-const isLetter = (code: number): boolean => (code >= 97 && code <= 122) || (code >= 65 && code <= 90);
-const isDigit = (code: number): boolean => code >= 48 && code <= 57;
-const isWordPart = (code: number): boolean => isLetter(code) || isDigit(code) || code === 95;
-const isSpace = (code: number): boolean => code === 32 || (code >= 9 && code <= 13);
-
-class Look {
+/** Reads the clauses after the table. Each method returns false for anything that needs the translation. */
+class Scanner {
+  readonly accepted: (readonly ParameterKind[])[] = [];
   readonly #text: string;
-  #at = 0;
-  #hasWhere = false;
-  /** between SET and WHERE */
-  #assigns = false;
-  /** what stood last was a name, which may be a column's */
-  #isName = false;
-  /** since the last FROM, SET or WHERE */
-  #computes = false;
-  #hasValues = false;
-  #comparisons = 0;
+  readonly #columns: PlainColumns;
+  #at: number;
 
-  constructor(text: string) {
-    this.#text = text;
+  constructor(head: RegExpExecArray, shape: TableShape) {
+    this.#text = head.input;
+    this.#at = head[0].length;
+    this.#columns = plainColumns(shape);
   }
 
-  isPlain(): boolean {
-    switch (this.#word()) {
-      case 'select':
-        return this.#rest(true);
-      case 'update':
-        this.#assigns = true;
-        return this.#name() && this.#word() === 'set' && this.#rest(false) && this.#hasWhere;
-      case 'delete':
-        return this.#word() === 'from' && this.#name() && this.#word() === 'where' && this.#rest(false);
-      default:
-        return false;
-    }
+  endsWrite(): boolean {
+    return this.#take(tokens.where) && this.#condition() && this.#at === this.#text.length;
   }
 
-  /** The word here in lower case, past it and the blanks behind it. '' when there is none, or no blank or end behind it. */
-  #word(): string {
-    const from = this.#at;
-    const end = this.#wordEnd();
-    const word = this.#text.slice(from, end).toLowerCase();
-    this.#at = this.#skipSpaces(end);
-    return end === from || (this.#at === end && end < this.#text.length) ? '' : word;
+  endsQuery(): boolean {
+    if (this.#take(tokens.where) && !this.#condition()) return false;
+    if (this.#take(tokens.order) && !this.#sortKeys()) return false;
+    if (this.#take(tokens.limit) && !this.#values(anyKind, tokens.offset)) return false;
+    return this.#at === this.#text.length;
   }
 
-  #name(): boolean {
-    const word = isLetter(this.#text.charCodeAt(this.#at)) ? this.#word() : '';
-    return word !== '' && !wordsWithMeaning.has(word);
+  #condition(): boolean {
+    let depth = 0;
+    do {
+      while (this.#take(tokens.open)) depth++;
+      if (!this.#comparison()) return false;
+      while (depth > 0 && this.#take(tokens.close)) depth--;
+    } while (this.#take(tokens.connective));
+    return depth === 0;
   }
 
-  #wordEnd(): number {
-    let end = this.#at;
-    while (isWordPart(this.#text.charCodeAt(end))) end++;
-    return end;
-  }
-
-  #skipSpaces(from: number): number {
-    let at = from;
-    while (isSpace(this.#text.charCodeAt(at))) at++;
-    return at;
-  }
-
-  /** A string literal in a select list would be named differently, so FROM must come before the first one. */
-  #rest(isSelect: boolean): boolean {
-    const text = this.#text;
-    let stringsAllowed = !isSelect;
-    // SET's own `=` is none
-    if (this.#assigns) this.#comparisons = -1;
-    while (this.#at < text.length) {
-      if (this.#computes && this.#hasValues && this.#comparisons > 0) return false;
-      const code = text.charCodeAt(this.#at);
-      if (isLetter(code)) {
-        const word = this.#plainWord();
-        if (word === null || !this.#heedWord(word)) return false;
-        if (word === 'order' && !isSelect) return false;
-        if (word === 'from') stringsAllowed = true;
-        else if (word === 'where') {
-          this.#hasWhere = true;
-          this.#assigns = false;
-        }
-      } else if (isDigit(code)) {
-        if (!this.#wholeNumber()) return false;
-        this.#isName = false;
-      } else if (code === 39) {
-        if (!stringsAllowed || !this.#string()) return false;
-        this.#value();
-      } else if (isSpace(code)) {
-        this.#at++;
-      } else if (!this.#symbol(code)) {
-        return false;
-      }
-    }
-    return !(this.#computes && this.#hasValues && this.#comparisons > 0);
-  }
-
-  /** Past `=` and its like; false when it compares what is no column. */
   #comparison(): boolean {
-    this.#comparisons++;
-    return this.#isName;
+    const kinds = this.#column();
+    if (kinds === undefined) return false;
+    if (this.#take(tokens.comparison)) return this.#value(kinds);
+    if (this.#take(tokens.between)) return this.#value(kinds) && this.#take(tokens.and) && this.#value(kinds);
+    if (this.#take(tokens.list)) return this.#values(kinds, tokens.comma) && this.#take(tokens.close);
+    return this.#take(tokens.nullTest);
   }
 
-  #heedWord(word: string): boolean {
-    if (word === 'from' || word === 'where') {
-      this.#computes = false;
-      this.#hasValues = false;
-      this.#comparisons = 0;
-    }
-    if ((word === 'in' || word === 'between') && !this.#comparison()) return false;
-    if (word !== 'not') this.#isName = word !== 'end';
+  #sortKeys(): boolean {
+    do {
+      if ((this.#column()?.length ?? 0) === 0) return false;
+      this.#take(tokens.direction);
+    } while (this.#take(tokens.comma));
     return true;
   }
 
-  #value(): void {
-    this.#isName = false;
-    this.#hasValues = true;
+  #values(kinds: readonly ParameterKind[], separator: RegExp): boolean {
+    do if (!this.#value(kinds)) return false;
+    while (this.#take(separator));
+    return true;
   }
 
-  /** The word here, lower case; null when it, or what follows it, is not the same in both. */
-  #plainWord(): string | null {
-    const from = this.#at;
-    const end = this.#wordEnd();
-    const word = this.#text.slice(from, end).toLowerCase();
-    if (wordsWithMeaning.has(word)) return null;
-    const next = this.#text.charCodeAt(this.#skipSpaces(end));
-    // a literal's prefix, a qualified name, or a call
-    if (next === 46 || (next === 39 && this.#text.charCodeAt(end) === 39)) return null;
-    if (next === 40 && !sameCalls.has(word)) return null;
-    const code = this.#text.charCodeAt(end);
-    if (code === 36 || code >= 128) return null;
-    this.#at = end;
-    return word;
-  }
-
-  #wholeNumber(): boolean {
-    const from = this.#at;
-    while (isDigit(this.#text.charCodeAt(this.#at))) this.#at++;
-    if (this.#at - from > integerDigitsMax) return false;
-    const code = this.#text.charCodeAt(this.#at);
-    return !isWordPart(code) && code !== 46 && code !== 36 && !(code >= 128);
-  }
-
-  /** A string that needs no reading and has no neighbour. */
-  #string(): boolean {
-    const close = this.#text.indexOf("'", this.#at + 1);
-    if (close < 0) return false;
-    for (let at = this.#at + 1; at < close; at++) {
-      const code = this.#text.charCodeAt(at);
-      if (code === 92 || code === 0) return false;
+  #value(kinds: readonly ParameterKind[]): boolean {
+    const value = this.#read(tokens.value);
+    if (value === '' || kinds.length === 0) return false;
+    if (value === '?') {
+      this.accepted.push(kinds);
+      return true;
     }
-    // '2024-01-31 10:00:00.000' is compared as a moment
-    if (close - this.#at > 21 && close - this.#at < 28 && this.#text.charCodeAt(this.#at + 20) === 46)
-      return false;
-    this.#at = close + 1;
-    return this.#text.charCodeAt(this.#skipSpaces(close + 1)) !== 39;
+    if (!value.startsWith("'")) return kinds.includes('integer');
+    const text = value.slice(1, -1);
+    return kinds.includes(kindOf(text)) && !hasSpellings(text);
   }
 
-  #symbol(code: number): boolean {
-    const next = this.#text.charCodeAt(this.#at + 1);
-    this.#at++;
-    switch (code) {
-      case 40: // (
-        return true;
-      case 41: // )
-        this.#isName = false;
-        return true;
-      case 42: // *
-      case 43: // +
-        this.#computes = true;
-        return true;
-      case 61: // =
-        return this.#comparison();
-      case 63: // ?
-        this.#value();
-        return true;
-      case 44: // ,
-        return !this.#assigns;
-      case 60: // < but not <=>
-        return this.#comparison() && !(next === 61 && this.#text.charCodeAt(this.#at + 1) === 62);
-      case 62: // >
-        return this.#comparison();
-      case 45: // - but no comment
-        this.#computes = true;
-        return next !== 45;
-      default:
-        return false;
-    }
+  #column(): readonly ParameterKind[] | undefined {
+    const name = this.#read(tokens.name);
+    return this.#columns.get(name) ?? this.#columns.get(name.toLowerCase());
+  }
+
+  #take(wanted: RegExp): boolean {
+    if (this.#at === this.#text.length) return false;
+    wanted.lastIndex = this.#at;
+    const isFound = wanted.test(this.#text);
+    if (isFound) this.#at = wanted.lastIndex;
+    return isFound;
+  }
+
+  /** Returns the token's text, or an empty one if the token is not next. */
+  #read(wanted: RegExp): string {
+    wanted.lastIndex = this.#at;
+    const text = wanted.exec(this.#text)?.[1] ?? '';
+    if (text !== '') this.#at = wanted.lastIndex;
+    return text;
   }
 }
 
-export const isPlain = (text: string): boolean => text.length <= plainLength && new Look(text).isPlain();
+const shapeNamed = (context: DialectContext, name = ''): TableShape | null =>
+  knownShape(name, each => context.table(each));
+
+function plainSelect(text: string, context: DialectContext): EnginePlan | null {
+  const head = selectHead.exec(text);
+  const shape = head && shapeNamed(context, head[3]);
+  if (head === null || shape === null) return null;
+  const [, distinct, list = ''] = head;
+  const columns = plainColumns(shape);
+  // SQLite names a result column as it was declared, and MySQL as it was selected.
+  const isPlain = (name: string): boolean => {
+    const kinds = columns.get(name.trim());
+    return distinct === undefined ? kinds !== undefined || name === '*' : (kinds?.length ?? 0) > 0;
+  };
+  const scanner = new Scanner(head, shape);
+  if (!(isPlain(list) || list.split(',').every(isPlain)) || !scanner.endsQuery()) return null;
+  return { kind: 'engine', class: 'select', sql: text, stable: true, accepted: scanner.accepted };
+}
+
+function plainDelete(text: string, context: DialectContext): EnginePlan | null {
+  const head = deleteHead.exec(text);
+  const shape = head && shapeNamed(context, head[1]);
+  const scanner = head && shape && new Scanner(head, shape);
+  if (scanner?.endsWrite() !== true) return null;
+  return {
+    kind: 'engine',
+    class: 'delete',
+    alsoNeeds: reading,
+    sql: text,
+    stable: true,
+    accepted: scanner.accepted,
+  };
+}
+
+/** The text of an assigned value in strict mode. `operand` is the column that the value adds to, if any. */
+function assignedValue(shape: TableShape, column: string, value: string, operand?: string): string | null {
+  const typed = strictColumn(shape, column);
+  if (operand !== undefined) {
+    if (operand !== column) return null;
+    if (typed === undefined) return plainColumns(shape).get(column) === anyKind ? value : null;
+    return typed.type.kind === 'integer' ? textOf(storing([value], typed)) : null;
+  }
+  const given = value.startsWith("'") ? value.slice(1, -1) : BigInt(value);
+  if (typed === undefined) return hasSpellings(String(given)) ? null : value;
+  try {
+    const stored = storedValue(given, typed.type, typed.column.name);
+    return stored === given ? value : quoteCell(stored);
+  } catch (error) {
+    // An invalid value is an error only if a row matches.
+    if (error instanceof ObError) return null;
+    throw error;
+  }
+}
+
+function plainUpdate(text: string, context: DialectContext): EnginePlan | null {
+  const head = updateHead.exec(text);
+  const shape = head && shapeNamed(context, head[2]);
+  if (head === null || shape === null) return null;
+  const [, start = '', , column = '', value = '', operand] = head;
+  const scanner = new Scanner(head, shape);
+  if (!plainColumns(shape).has(column) || !scanner.endsWrite()) return null;
+  const assigned = assignedValue(shape, column, value, operand);
+  if (assigned === null) return null;
+  const sql = assigned === value ? text : start + assigned + text.slice(start.length + value.length);
+  return {
+    kind: 'engine',
+    class: 'update',
+    alsoNeeds: reading,
+    sql,
+    stable: true,
+    accepted: scanner.accepted,
+  };
+}
+
+/** Null if the statement needs the translation. Throws TableNeeded. */
+export function plainPlan(text: string, context: DialectContext): EnginePlan | null {
+  if (text.length > plainLengthMax) return null;
+  const plan = plainSelect(text, context) ?? plainUpdate(text, context) ?? plainDelete(text, context);
+  return plan !== null && areAccepted(context.parameterKinds, plan.accepted) ? plan : null;
+}

@@ -33,6 +33,7 @@ import {
   named,
   type Operation,
   type Operations,
+  server,
   type TypeRule,
   typesOf,
 } from './operation.ts';
@@ -201,7 +202,12 @@ export const aggregates: Operations = {
       ...stringOf(typesOf(args), 16_384),
       name: args.some(({ type }) => type.kind === 'binary') ? 'longblob' : 'longtext',
     })),
-    groupConcat,
+    (call, printer) => {
+      const bytesMax = Number(printer.binder.options.setting?.('group_concat_max_len'));
+      const whole = groupConcat(call, printer);
+      const isCut = Number.isSafeInteger(bytesMax) && call.type.kind === 'text' && !printer.isPortable;
+      return isCut ? server('first_bytes', whole, String(Math.max(4, bytesMax))) : whole;
+    },
   ),
   json_arrayagg: jsonAggregate('json_group_array', 1, '[]'),
   json_objectagg: jsonAggregate('json_group_object', 2, '{}'),

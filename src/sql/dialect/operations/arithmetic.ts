@@ -1,6 +1,7 @@
 /** Arithmetic and bit operators, and the mathematical functions. The lengths and scales of their results are MySQL's. */
 import {
   divisorFunction,
+  integerFunction,
   roundEvenFunction,
   unsignedFunction,
 } from '../../../builtins/values/value-functions.ts';
@@ -10,6 +11,7 @@ import {
   bigint,
   decimal,
   double,
+  holdsNumber,
   integer,
   isExact,
   orNull,
@@ -33,6 +35,7 @@ import {
   named,
   type Operation,
   type Operations,
+  server,
   strictly,
   type TypeRule,
 } from './operation.ts';
@@ -96,7 +99,7 @@ const remainderType = arithmeticType((a, b) => ({
 }));
 
 function divisor(printer: Printer, value: Value): Fragment {
-  const isChecked = printer.checksOperands && !(value.kind === 'number' && Number(value.text) !== 0);
+  const isChecked = !(value.kind === 'number' && Number(value.text) !== 0) && printer.checks();
   return isChecked ? called(divisorFunction, asNumber(printer, value)) : asNumber(printer, value);
 }
 
@@ -116,9 +119,19 @@ const operator = (
       exactChain(printer, call, false) ?? print(asNumber(printer, call.args[0]), call.args[1], call, printer),
   );
 
+/** SQLite continues in floating point after an overflow, which would choose rows by an inexact value. */
+function inRange(printer: Printer, result: Fragment, { type, syntax }: Call): Fragment {
+  if (!printer.isInCondition || printer.isPortable || type.kind !== 'integer') return result;
+  if (type.unsigned !== true) return precisionOf(type) > 18 ? called(integerFunction, result) : result;
+  return syntax.name === '-' ? server('unsigned_result', result, printer.checks() ? '1' : '0') : result;
+}
+
 const plain = (type: TypeRule, at: number): Operation =>
   operator(type, (left, right, call, printer) =>
-    inFloatingPoint(infix(left, call.syntax.name, asNumber(printer, right), at), call.type),
+    inFloatingPoint(
+      inRange(printer, infix(left, call.syntax.name, asNumber(printer, right), at), call),
+      call.type,
+    ),
   );
 
 /** SQLite's operator drops the fractions of its operands, and its function always returns a floating-point number. */
@@ -215,7 +228,7 @@ const toDigits = (how: 'round' | 'trunc'): Operation =>
       const digits = given === undefined ? ['0'] : asInteger(printer, given);
       // SQLite's functions would convert a BIGINT to a double.
       if (type.kind === 'integer' && constant !== undefined && constant >= 0) return asNumber(printer, value);
-      if (!printer.isPortable && (isExact(type) || scale > 0))
+      if (!printer.isPortable && (isExact(type) || scale > 0 || holdsNumber(value.type)))
         return decimalCall(how.charAt(0), type.scale, [asExact(printer, value), digits]);
       const number = asNumber(printer, value);
       if (!printer.isPortable && type.kind === 'double' && how === 'round')

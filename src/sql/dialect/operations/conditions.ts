@@ -1,5 +1,13 @@
 /** Logical operators, comparisons, and the functions that choose one of their arguments. */
-import { type Call, isPlaceholder, isUntyped, type Query, type Value, wordOf } from '../bind/typed-tree.ts';
+import {
+  type Call,
+  isPlaceholder,
+  isUntyped,
+  printed as printedValue,
+  type Query,
+  type Value,
+  wordOf,
+} from '../bind/typed-tree.ts';
 import {
   bigint,
   boolean,
@@ -11,10 +19,19 @@ import {
   orNull,
   someNumber,
   type SqlType,
+  text as textType,
   unknown,
 } from '../bind/types.ts';
 import { extremeText } from '../print/collations.ts';
-import { asIndexed, comparable, mayBeNumber, type Operands, withTimeRange } from '../print/comparisons.ts';
+import {
+  asIndexed,
+  comparable,
+  comparisonClass,
+  mayBeNumber,
+  type Operands,
+  withNumeralRanges,
+  withTimeRange,
+} from '../print/comparisons.ts';
 import { asNumber, asText, asTruth, asType } from '../print/conversions.ts';
 import {
   bare,
@@ -106,26 +123,49 @@ const comparison = custom(
   condition,
   ({ args: [left, right], syntax: { name }, isCondition }, printer) => {
     const exact = compare(printer, left, name, right);
+    if (isCondition === true && name === '=')
+      return withNumeralRanges(printer, withNumeralRanges(printer, exact, left, [right]), right, [left]);
     if (isCondition !== true || swapped(name) === name) return exact;
     const [low, high] = name.startsWith('<') ? [left, right] : [right, left];
     return withTimeRange(printer, withTimeRange(printer, exact, low, null, high), high, low, null);
   },
 );
 
+/** BETWEEN, CASE and FIELD do not compare documents. They take a document as a number beside numbers, or as its text. */
+function withoutDocuments(printer: Printer, operands: Operands): Operands {
+  if (printer.binder.options.shapeOf === undefined) return operands;
+  const areNumbers = operands.some(({ type }) => isNumeric(type) || type.holds === 'decimal');
+  if (areNumbers && printer.isPortable) return operands;
+  const convert = (value: Value): Value =>
+    areNumbers
+      ? printedValue(asNumber(printer, value), someNumber(0))
+      : printedValue(asText(printer, value), textType(Number.NaN, { name: 'binary', origin: 'column' }));
+  return operands.map(value =>
+    value.type.kind === 'json' ? convert(value) : value,
+  ) as readonly Value[] as Operands;
+}
+
 function between({ args: [value, low, high], isCondition }: Call, printer: Printer): Fragment {
   if (spellingsOf(value, low) ?? spellingsOf(value, high))
     return infix(compare(printer, value, '>=', low), 'AND', compare(printer, value, '<=', high), rank.and);
-  const [tested, ...bounds] = comparable(printer, [value, low, high], false).map(each =>
-    bare(each, rank.order),
-  );
+  const [tested, ...bounds] = comparable(
+    printer,
+    withoutDocuments(printer, asIndexed(printer, [value, low, high])),
+    false,
+  ).map(each => bare(each, rank.order));
   const exact = grouped(rank.equality, sql`${tested ?? []} BETWEEN ${joined(bounds, ' AND ')}`);
   return isCondition === true ? withTimeRange(printer, exact, value, low, high) : exact;
 }
 
-function inList({ args: [value, ...list] }: Call, printer: Printer): Fragment {
+function inList({ args: [value, ...list], isCondition }: Call, printer: Printer): Fragment {
   const spelled = list.flatMap(each => spellingsOf(value, each)?.map(text => ({ ...each, text })) ?? each);
-  const [left = [], ...values] = comparable(printer, [value, ...spelled], true);
-  return within(left, listed(values));
+  const classes = Map.groupBy(spelled, each => comparisonClass(value, each));
+  const tests = (list.length === 0 ? [[]] : [...classes.values()]).map(members => {
+    const [left = [], ...values] = comparable(printer, [value, ...members], true);
+    const exact = within(left, listed(values));
+    return isCondition === true ? withNumeralRanges(printer, exact, value, members) : exact;
+  });
+  return tests.reduce((all, next) => infix(all, 'OR', next, rank.or));
 }
 
 const queryOf = (value: Value): Query | undefined => (value.kind === 'query' ? value.query : undefined);
@@ -190,6 +230,14 @@ const test = (signature: string, keywords: string): Operation => ({
 const resultsOf = (args: readonly Value[], from: number): Value[] =>
   args.filter((_, at) => at === args.length - 1 || (at > from && (at - from) % 2 === 1));
 
+/** The operand of a CASE and its WHEN values, or no operand and a whole comparison for each WHEN. */
+function caseTests(printer: Printer, operand: Value, whens: readonly Value[]): readonly (Fragment | null)[] {
+  const compared = (values: readonly Value[]): readonly Fragment[] =>
+    comparable(printer, withoutDocuments(printer, [operand, ...values]), true);
+  if (new Set(whens.map(when => comparisonClass(operand, when))).size === 1) return compared(whens);
+  return [null, ...whens.map(when => joined(compared([when]), ' = '))];
+}
+
 const caseOf = (from: number): Operation =>
   custom(
     3,
@@ -200,7 +248,7 @@ const caseOf = (from: number): Operation =>
       const [operand, ...tests] =
         from === 0
           ? [null, ...whens.map(when => asTruth(printer, when))]
-          : comparable(printer, [args[0], ...whens], true);
+          : caseTests(printer, args[0], whens);
       const results = resultsOf(args, from).map(result => bare(asType(printer, result, type)));
       const branches = tests.map((when, at) => sql` WHEN ${bare(when ?? [])} THEN ${results[at] ?? []}`);
       const otherwise = args.at(-1)?.kind === 'null' ? [] : sql` ELSE ${results.at(-1) ?? []}`;
@@ -277,7 +325,7 @@ function nullIf({ args: [value, other] }: Call, printer: Printer): Fragment {
 }
 
 function field({ args }: Call, printer: Printer): Fragment {
-  const [value, ...choices] = comparable(printer, args, true);
+  const [value, ...choices] = comparable(printer, withoutDocuments(printer, args), true);
   return sql`CASE ${value ?? []}${choices.map((choice, at) => sql` WHEN ${choice} THEN ${at + 1}`)} ELSE 0 END`;
 }
 

@@ -13,6 +13,7 @@ import {
   isExact,
   isTemporal,
   orNull,
+  someDate,
   someNumber,
   type SqlType,
   text,
@@ -69,7 +70,9 @@ const timed =
   args => {
     const timed = args.slice(0, count);
     return timed.some(arg => arg.type.kind === 'unknown')
-      ? unknown
+      ? hasDate(type(0))
+        ? someDate
+        : unknown
       : orNull(type(Math.max(...timed.map(digitsOf))));
   };
 
@@ -116,8 +119,13 @@ const shiftedType: TypeRule = ([{ type }, count, unit]) => {
       : count.type.kind === 'unknown'
         ? undefined
         : digitsOf(count);
-  if (!isTemporal(type)) return type.kind === 'unknown' ? unknown : orNull({ ...text(29), name: 'char' });
-  if (digits === undefined) return unknown;
+  if (!isTemporal(type))
+    return type.kind === 'unknown'
+      ? type.holds === 'date'
+        ? someDate
+        : unknown
+      : orNull({ ...text(29), name: 'char' });
+  if (digits === undefined) return hasDate(type) ? someDate : unknown;
   const hasClock = units.some(each => /hour|minute|second/.test(each));
   const scale = Math.max(type.scale, digits);
   if (type.kind === 'time')
@@ -137,6 +145,10 @@ const shift = (sign: '+' | '-'): Operation =>
     );
   });
 
+const weekMode = ({ binder }: Printer): Fragment => [
+  String(Number(binder.options.setting?.('default_week_format')) & 7),
+];
+
 function extract(printer: Printer, unit: string, value: Value): Fragment {
   const isOfClock = /^(hour|minute|second|microsecond)/.test(unit) || unit.startsWith('day_');
   const isReadable = !isOfClock || (hasDate(value.type) && /^(hour|minute|second)$/.test(unit));
@@ -146,7 +158,7 @@ function extract(printer: Printer, unit: string, value: Value): Fragment {
       : null;
   return (
     own ??
-    sql`CAST(${unit === 'week' ? server('week', asDate(printer, value)) : server('extract', quoteText(unit), printer.value(value))} AS INTEGER)`
+    sql`CAST(${unit === 'week' ? server('week', asDate(printer, value), weekMode(printer)) : server('extract', quoteText(unit), printer.value(value))} AS INTEGER)`
   );
 }
 
@@ -293,7 +305,9 @@ export const dates: Operations = {
   dayofyear: define('date', number(4), "CAST(strftime('%j', {0}) AS INTEGER)"),
   dayofweek: define('date', number(2), "(CAST(strftime('%w', {0}) AS INTEGER) + 1)"),
   weekday: define('date', number(2), "((CAST(strftime('%w', {0}) AS INTEGER) + 6) % 7)"),
-  week: define('date integer?', number(3)),
+  week: define('date integer?', number(3), (args, _, printer) =>
+    server('week', args[0], args.at(1) ?? weekMode(printer)),
+  ),
   weekofyear: define('date', number(3)),
   yearweek: define('date integer?', number(7)),
   ...named('dayname monthname', define('date', orNull(text(9)))),

@@ -64,15 +64,38 @@ function globOfValue(pattern: Fragment, escape: string): Fragment {
 const matched = (printer: Printer, value: Value): Fragment =>
   value.type.kind === 'binary' ? sql`CAST(${printer.value(value)} AS TEXT)` : asText(printer, value);
 
+/** SQLite's patterns end at a zero byte. `given` is the text of `value`. */
+function withoutZeros(value: Value, given: Fragment): Fragment {
+  const mayHaveZero =
+    value.kind === 'string'
+      ? value.text.includes('\0')
+      : /^(text|binary|bytes)$/.test(value.type.holds ?? value.type.kind);
+  if (!mayHaveZero) return given;
+  const replaced = server('without_zeros', given);
+  return value.kind === 'column' ? sql`iif(instr(${given}, char(0)), ${replaced}, ${given})` : replaced;
+}
+
 function like({ args: [value, pattern, escape], isCondition }: Call, printer: Printer): Fragment {
   const [subject, given, mark] = [matched(printer, value), matched(printer, pattern), printer.value(escape)];
+  // SQLite searches the index of an undeclared or NOCASE column only if the pattern is applied to it directly.
+  const isDirect =
+    printer.isPortable ||
+    (value.kind === 'column' && (value.type.kind === 'unknown' || value.type.collation?.name === 'nocase'));
+  const [whole, wholePattern] = isDirect
+    ? [subject, given]
+    : [withoutZeros(value, subject), withoutZeros(pattern, given)];
   if (heedsCase([value, pattern])) {
     if (escape.kind !== 'string') throw notSupported('a case-sensitive LIKE whose ESCAPE is not a literal');
     const glob =
-      pattern.kind === 'string'
+      pattern.kind === 'string' && wholePattern === given
         ? [quoteText(globOf(pattern.text, escape.text))]
-        : globOfValue(given, escape.text);
-    return infix(subject, 'GLOB', glob, rank.equality);
+        : globOfValue(wholePattern, escape.text);
+    const match = infix(whole, 'GLOB', glob, rank.equality);
+    const [prefix = ''] = globOf(wordOf(pattern), escape.text).split(/[*?[\0]/);
+    if (whole === subject || prefix === '' || pattern.kind !== 'string' || value.kind !== 'column')
+      return match;
+    // The prefix keeps the column's index in use.
+    return infix(infix(subject, 'GLOB', [quoteText(`${prefix}*`)], rank.equality), 'AND', match, rank.and);
   }
   const weights = weightsIn(printer, commonCollation([value.type, pattern.type]));
   if (weights !== undefined) {
@@ -92,7 +115,7 @@ function like({ args: [value, pattern, escape], isCondition }: Call, printer: Pr
     escape.kind !== 'string' ||
     (escape.text !== '' && (pattern.kind !== 'string' || pattern.text.includes(escape.text)));
   return grouped(rank.equality, [
-    bare(infix(subject, 'LIKE', given, rank.equality)),
+    bare(infix(whole, 'LIKE', wholePattern, rank.equality)),
     needsEscape ? sql` ESCAPE ${mark}` : '',
   ]);
 }
@@ -114,6 +137,10 @@ function search({ args: [query, mode, ...columns], isCondition }: Call, printer:
   const source = fields[0]?.source;
   const isOfOneTable = fields.length === columns.length && fields.every(field => field.source === source);
   if (!isOfOneTable || !source?.shape || source.name === null) throw new ObError('OBS_SQL_NO_FULL_TEXT_KEY');
+  if (columns.some(({ type }) => type.collation?.name === 'binary' || type.collation?.name === 'uca900as'))
+    printer.warn('OBS_SQL_DIFFERS', {
+      what: 'a full-text search ignores case and accents in every collation',
+    });
   const names = fields.map(({ output }) => output.name);
   return matchSql(
     source.shape,

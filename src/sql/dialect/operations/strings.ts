@@ -1,5 +1,5 @@
 /** String functions. The length of a result is the most characters that MySQL reckons with. */
-import { constantOf, type Value, wordOf } from '../bind/typed-tree.ts';
+import { constantOf, isPlaceholder, type Value, wordOf } from '../bind/typed-tree.ts';
 import {
   bigint,
   binary,
@@ -14,7 +14,7 @@ import {
   text,
   unknown,
 } from '../bind/types.ts';
-import { chosenCollation, collating, collationOf, nameOfCollation } from '../print/collations.ts';
+import { chosenCollation, collating, collationOf, nameOfCollation, weightsIn } from '../print/collations.ts';
 import { asInteger, asText } from '../print/conversions.ts';
 import { called, type Fragment, infix, joined, quoteText, rank, sql } from '../print/fragment.ts';
 import type { Printer } from '../print/printer.ts';
@@ -33,6 +33,7 @@ import {
   type TypeRule,
   typesOf,
 } from './operation.ts';
+import { functionPrefix } from '../../../builtins/functions/definition.ts';
 
 /** What MySQL assumes where a length depends on a value. */
 const longest = 2 ** 24;
@@ -99,29 +100,51 @@ function hex(value: Value, printer: Printer): Fragment {
 
 /** A search of the first two arguments, which ignores case if their collation does. */
 const searching =
-  (form: (count: number) => string): Form =>
+  (form: (count: number, isPortable: boolean) => string): Exclude<Form, string> =>
   (args, call, printer) => {
     const collation = commonCollation(typesOf(call.args.slice(0, 2)));
     const isCaseless = ignoresCase(collation) && !call.args.some(({ type }) => type.kind === 'binary');
     const lowered = (arg: Fragment): Fragment =>
       (printer.isPortable || collation?.name === 'nocase' ? called : server)('lower', arg);
     return filled(
-      form(args.length),
+      form(args.length, printer.isPortable),
       args.map((arg, at) => (isCaseless && at < 2 ? lowered(arg) : arg)),
     );
   };
 
-const locate = searching(count => {
-  const found = 'instr(substr({1}, {2}), {0})';
+/** SQLite's own function ends at a zero byte, but is much faster than the server's. */
+function ofWholeText(value: Value, given: Fragment, own: Fragment, exact: Fragment): Fragment {
+  if (value.type.kind !== 'text' && value.type.holds !== 'text') return own;
+  if (value.kind === 'string') return value.text.includes('\0') ? exact : own;
+  return value.kind === 'column' ? sql`iif(instr(${given}, char(0)), ${exact}, ${own})` : exact;
+}
+
+const locate = searching((count, isPortable) => {
+  const [rest, length] = isPortable
+    ? ['substr', 'length']
+    : [`${functionPrefix}substring`, `${functionPrefix}character_count`];
+  const found = `instr(${rest}({1}, {2}), {0})`;
   if (count === 2) return 'instr({1}, {0})';
-  return `CASE WHEN ${found} IS NULL THEN NULL WHEN {2} < 1 OR {2} > length({1}) + 1 OR ${found} = 0 THEN 0 ELSE ${found} + {2} - 1 END`;
+  return `CASE WHEN ${found} IS NULL THEN NULL WHEN {2} < 1 OR {2} > ${length}({1}) + 1 OR ${found} = 0 THEN 0 ELSE ${found} + {2} - 1 END`;
 });
 
-const findInSet = searching(() => {
+const findInList = searching(() => {
   const position = "instr(',' || {1} || ',', ',' || {0} || ',')";
   const before = `substr(',' || {1}, 1, ${position} - 1)`;
   return `CASE WHEN {1} = '' AND {0} IS NOT NULL OR ${position} = 0 THEN 0 ELSE 1 + length(${before}) - length(replace(${before}, ',', '')) END`;
 });
+
+const findInSet: Form = (args, call, printer) => {
+  const [wanted, { type }] = call.args;
+  const weights = printer.isPortable ? undefined : weightsIn(printer, commonCollation(typesOf(call.args)));
+  const find = (list: Fragment): Fragment =>
+    weights === undefined
+      ? findInList(args.with(1, list) as readonly Fragment[] as Arguments<Fragment>, call, printer)
+      : server('find_collated', args[0], list, quoteText(weights));
+  if (type.kind !== 'set' || (wanted.kind !== 'string' && !isPlaceholder(wanted))) return find(args[1]);
+  // MySQL returns the position of a constant among all members of the SET.
+  return sql`((${find(args[1])} > 0) * ${find([quoteText(type.members?.join() ?? '')])})`;
+};
 
 /** SQLite trims any of the characters, and MySQL the whole string. A stored definition keeps SQLite's function unless that is known to be wrong. */
 const trimFrom: Form = ([value, removed, side], { args }, printer) => {
@@ -155,14 +178,24 @@ export const strings: Operations = {
     'lower lcase',
     define('text', sameLength, 'lower({0})', ([value]) => server('lower', value)),
   ),
-  left: define('text integer', shortened, 'substr({0}, 1, {1})'),
+  left: define('text integer', shortened, 'substr({0}, 1, {1})', ([value, count], { args }) =>
+    ofWholeText(args[0], value, called('substr', value, '1', count), server('substring', value, '1', count)),
+  ),
   // SQLite reads a position or a length below 1 from the other end.
   right: define('text integer', shortened, 'substr({0}, -{1}, {1})', (args, call) =>
-    filled(countOf(call.args[1], 0) > 0 ? 'substr({0}, -{1}, {1})' : 'substr({0}, -{1}, max({1}, 0))', args),
+    ofWholeText(
+      call.args[0],
+      args[0],
+      filled(
+        countOf(call.args[1], 0) > 0 ? 'substr({0}, -{1}, {1})' : 'substr({0}, -{1}, max({1}, 0))',
+        args,
+      ),
+      server('last_characters', ...args),
+    ),
   ),
   substr: define('text integer integer?', substringType, 'substr({*})', (args, call) =>
     call.args.slice(1).every(arg => countOf(arg, 0) > 0)
-      ? called('substr', ...args)
+      ? ofWholeText(call.args[0], args[0], called('substr', ...args), server('substring', ...args))
       : server('substring', ...args),
   ),
   substring_index: define('text text integer', sameLength),
@@ -221,7 +254,12 @@ export const strings: Operations = {
   format: define('exact integer', ([{ type }]) => ascii(type.length + Math.floor(type.length / 3) + 32)),
 
   ...named('length octet_length', define('text', integer(10), 'octet_length({0})')),
-  ...named('char_length character_length', define('text', integer(10), 'length({0})')),
+  ...named(
+    'char_length character_length',
+    define('text', integer(10), 'length({0})', ([value], { args }) =>
+      ofWholeText(args[0], value, called('length', value), server('character_count', value)),
+    ),
+  ),
   bit_length: define('text', integer(10)),
   locate: define('text text integer?', integer(11), locate),
   instr: define(

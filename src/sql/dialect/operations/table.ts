@@ -1,7 +1,7 @@
 /** The one table of functions and operators, by the names that the parser gives them. */
 import { ObError } from '../../../base/errors.ts';
 import { clientFunctions } from '../../../builtins/functions/client-functions.ts';
-import type { Value } from '../bind/typed-tree.ts';
+import { isPlaceholder, type Value } from '../bind/typed-tree.ts';
 import { unknown } from '../bind/types.ts';
 import type { Call } from '../parse/tree.ts';
 import { asNative, unquoted } from '../print/conversions.ts';
@@ -17,8 +17,15 @@ import { patterns } from './patterns.ts';
 import { sessionFunctions } from './session.ts';
 import { strings } from './strings.ts';
 
-const unquoting = (operation: Operation): Operation => ({
+const onDates = (operation: Operation): Operation => ({
   ...operation,
+  // The fraction digits of a bound DOUBLE are not known, and JavaScript drivers bind every number as one.
+  type(given, clauses) {
+    const args = given.map(arg =>
+      isPlaceholder(arg) && arg.type.kind === 'number' ? { ...arg, type: unknown } : arg,
+    );
+    return operation.type(args as readonly Value[] as Arguments<Value>, clauses);
+  },
   print(call, printer) {
     const args = call.args.map(arg => unquoted(printer, arg)) as readonly Value[] as Arguments<Value>;
     return operation.print({ ...call, args }, printer);
@@ -31,7 +38,7 @@ const table: ReadonlyMap<string, Operation> = new Map(
     arithmetic,
     casts,
     conditions,
-    Object.fromEntries(Object.entries(dates).map(([name, operation]) => [name, unquoting(operation)])),
+    Object.fromEntries(Object.entries(dates).map(([name, operation]) => [name, onDates(operation)])),
     jsonOperations,
     patterns,
     sessionFunctions,

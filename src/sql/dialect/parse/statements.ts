@@ -40,7 +40,7 @@ function parseWrite(parser: Parser, common: With | null): Statement | null {
   if (verb === undefined) return null;
   const resolution = parseResolution(parser);
   if (verb === 'update') return parseUpdate(parser, common, resolution);
-  if (verb === 'delete') return parseDelete(parser, common);
+  if (verb === 'delete') return parseDelete(parser, common, resolution);
   return { verb, ...parseInsert(parser, common, verb === 'replace' ? 'REPLACE' : resolution) };
 }
 
@@ -144,13 +144,13 @@ function parseUpdate(parser: Parser, common: With | null, resolution: Resolution
   return { kind: 'update', with: common, resolution, tables, assignments, from, ...selection };
 }
 
-function parseDelete(parser: Parser, common: With | null): Delete {
+function parseDelete(parser: Parser, common: With | null, resolution: Resolution): Delete {
   const deleting = (targets: readonly Name[], tables: From): Delete => {
     if (targets.length === 0 && tables.kind !== 'table') throw parser.error();
     return {
       kind: 'delete',
       with: common,
-      resolution: null,
+      resolution,
       targets,
       tables,
       ...parseSelection(parser, targets.length > 0),

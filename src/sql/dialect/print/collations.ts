@@ -50,10 +50,7 @@ export const withCollation = (sql: Fragment, value: Value): Fragment =>
 
 /** What the text of `value` is sorted and grouped by. */
 export function collationKey(printer: Printer, sql: Fragment, value: Value): Fragment {
-  const weights =
-    value.type.kind === 'text' && value.type.collation?.origin !== 'connection'
-      ? weightsIn(printer, value.type.collation)
-      : undefined;
+  const weights = value.type.kind === 'text' ? weightsIn(printer, value.type.collation) : undefined;
   return weights === undefined ? withCollation(sql, value) : called(collated('key', weights), sql);
 }
 

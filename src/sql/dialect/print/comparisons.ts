@@ -8,13 +8,45 @@ import { memberNamed } from '../../../builtins/values/coercion.ts';
 import { booleanKey } from '../../../builtins/values/json-order.ts';
 import { comparableDatetime, comparableTime } from '../../../builtins/values/temporal.ts';
 import { momentFunction, timeBoundFunction, timeFunction } from '../../../builtins/values/value-functions.ts';
-import { isCall, isPlaceholder, isUntyped, printed, type Value, wordOf } from '../bind/typed-tree.ts';
-import { commonCollation, hasDate, isNumeric, isTemporal, isTextual, time } from '../bind/types.ts';
-import { comparableTexts, weightsIn } from './collations.ts';
+import {
+  isCall,
+  isPlaceholder,
+  isUntyped,
+  keyPositions,
+  printed,
+  type Value,
+  wordOf,
+} from '../bind/typed-tree.ts';
+import {
+  commonCollation,
+  datetime,
+  hasDate,
+  holdsText,
+  isNumeric,
+  isTemporal,
+  isTextual,
+  someNumber,
+  text as textType,
+  time,
+} from '../bind/types.ts';
+import { comparableTexts } from './collations.ts';
 import { asJsonValue, asNumber, asText, isBoolean, withoutAffinity } from './conversions.ts';
-import { called, type Fragment, infix, listed, quoteBytes, quoteText, rank, sql } from './fragment.ts';
+import {
+  called,
+  type Fragment,
+  infix,
+  joined,
+  listed,
+  quoteBytes,
+  quoteText,
+  rank,
+  sql,
+} from './fragment.ts';
 import { jsonKey } from './keys.ts';
 import type { Printer } from './printer.ts';
+import { numeralRanges, numeralRangesMax } from '../../../builtins/values/condition-functions.ts';
+import { searchedNumbersMax } from '../../limits.ts';
+import { isLenientText } from './lenient-columns.ts';
 
 /** The first is compared with each of the others. */
 export type Operands = readonly [Value, ...Value[]];
@@ -33,7 +65,8 @@ const isLiteral = ({ kind }: Value): boolean => kind === 'string' || kind === 'n
 
 /** Whether a client's value may be a number that was sent as text. */
 export const mayBeNumber = (value: Value): boolean =>
-  isPlaceholder(value) || (value.kind === 'string' && parseDecimal(value.text) !== null);
+  (isPlaceholder(value) && value.type.holds !== 'text') ||
+  (value.kind === 'string' && parseDecimal(value.text) !== null);
 
 /** If an index has one of the operands, it and the others are printed with SQLite's functions: both sides of `LOWER(a) = LOWER(?)` must agree. */
 export function asIndexed(printer: Printer, operands: Operands): Operands {
@@ -51,9 +84,55 @@ export function asIndexed(printer: Printer, operands: Operands): Operands {
   return operands.map((value, index) => indexed[index] ?? alike(value)) as readonly Value[] as Operands;
 }
 
+/** SQLite would turn the numbers into texts, among which '9' is greater than '10'. */
+const withLenientTexts = (operands: Operands): Operands =>
+  operands.map(value =>
+    value.kind === 'column' && isLenientText(value.field?.output)
+      ? { ...value, type: textType(Number.NaN) }
+      : value,
+  ) as readonly Value[] as Operands;
+
+/** Gives a type to the operands that are compared as something other than what SQLite holds. */
+function resolved(printer: Printer, operands: Operands): Operands {
+  if (operands.some(value => isStored(value) && value.type.kind === 'unknown')) return operands;
+  const has = (test: (type: Value['type']) => boolean): boolean => operands.some(({ type }) => test(type));
+  const areTexts = has(type => isTextual(type) || holdsText(type)) && !has(isNumeric);
+  const hasTextColumn = areTexts && operands.some(value => isStored(value) && isTextual(value.type));
+  const hasDates = has(hasDate);
+  const comparesDates = !printer.isPortable && !has(isNumeric);
+  const resolve = (value: Value): Value => {
+    const { holds } = value.type;
+    if (holds === 'decimal' && !hasDates)
+      return printed(withoutAffinity(sql`CAST(${printer.value(value)} AS NUMERIC)`), someNumber(0));
+    if (holds === 'date' && comparesDates)
+      return printed(called(momentFunction, printer.value(value), '26'), datetime(6));
+    // A column's collation prevails over the bytes of a client.
+    if ((holds === 'bytes' && areTexts) || (value.kind === 'bytes' && hasTextColumn))
+      return printed(sql`CAST(${printer.value(value)} AS TEXT)`, textType(Number.NaN));
+    return value;
+  };
+  return operands.map(resolve) as readonly Value[] as Operands;
+}
+
+const isNumber = ({ type }: Value): boolean => isNumeric(type) || type.holds === 'decimal';
+
+/** IN and CASE compare their operand with each value by itself. Values of one class can share its conversion. */
+export function comparisonClass(operand: Value, value: Value): string {
+  if (operand.kind === 'row' && value.kind === 'row')
+    return operand.values.map((each, at) => comparisonClass(each, value.values[at] ?? each)).join();
+  const { kind, holds } = operand.type;
+  if (isNumber(operand) || (kind === 'unknown' && holds === undefined)) return '';
+  if (isNumber(value)) return 'number';
+  return isTemporal(value.type) && !isTemporal(operand.type) ? 'date' : '';
+}
+
 export function comparable(printer: Printer, given: Operands, isEquality: boolean): readonly Fragment[] {
   if (given[0].kind === 'row') return comparableRows(printer, given, given[0].values.length, isEquality);
-  const operands = asIndexed(printer, given);
+  const indexed = asIndexed(printer, given);
+  const operands = resolved(
+    printer,
+    isEquality || !given.some(isNumber) ? indexed : withLenientTexts(indexed),
+  );
   const values = operands.filter(({ kind }) => kind !== 'null');
   const comparison = { printer, operands, values, isEquality };
   const has = (test: (value: Value) => boolean): boolean => values.some(test);
@@ -104,9 +183,14 @@ function asDocuments({ printer, operands }: Comparison): readonly Fragment[] {
 
 /** MySQL reads a constant such as 20240131 as a date where it is compared with a column. */
 const isDateNumber = ({ values }: Comparison, value: Value): boolean =>
-  value.kind === 'number' &&
-  values.some(other => other.kind === 'column' && hasDate(other.type)) &&
-  comparableDatetime(value.text, 10) !== null;
+  isPlaceholder(value)
+    ? values.some(({ type }) => hasDate(type))
+    : value.kind === 'number' &&
+      values.some(other => other.kind === 'column' && hasDate(other.type)) &&
+      comparableDatetime(value.text, 10) !== null;
+
+const nameOf = (value: Value | undefined): string =>
+  value?.kind === 'column' ? (value.field?.output.name ?? '') : '';
 
 /** Every operand gets the length of the column's stored texts, or else of the longest. */
 function asDates({ printer, operands, values }: Comparison): readonly Fragment[] {
@@ -117,7 +201,12 @@ function asDates({ printer, operands, values }: Comparison): readonly Fragment[]
     0,
   );
   return operands.map(value => {
-    if (isLiteral(value)) return [quoteText(comparableDatetime(wordOf(value), length) ?? wordOf(value))];
+    const date = isLiteral(value) ? comparableDatetime(wordOf(value), length) : null;
+    if (date !== null) return [quoteText(date)];
+    if ((isLiteral(value) || isPlaceholder(value)) && !printer.isPortable) {
+      const [column, fails] = [quoteText(nameOf(columns[0])), printer.isStrictWrite ? '1' : '0'];
+      return called(`${functionPrefix}compared_date`, printer.value(value), String(length), column, fails);
+    }
     const isComparable = hasDate(value.type)
       ? value.type.length === length
       : value.kind === 'null' || (isStored(value) && value.type.kind === 'unknown');
@@ -169,31 +258,77 @@ export function withTimeRange(
   );
 }
 
+/** Adds ranges of texts to a condition that equates a text column with numbers, so that its index is searched. */
+export function withNumeralRanges(
+  printer: Printer,
+  condition: Fragment,
+  column: Value,
+  numbers: readonly Value[],
+): Fragment {
+  const isSearchable =
+    column.type.kind === 'text' &&
+    numbers.length > 0 &&
+    numbers.length <= searchedNumbersMax &&
+    numbers.every(value => isNumber(value) && (isLiteral(value) || isPlaceholder(value)));
+  if (!isSearchable || printer.checksOperands || keyPositions(column).length === 0) return condition;
+  const bound = (value: Value, at: number): Fragment =>
+    called(`${functionPrefix}numeral_bound`, printer.value(value), String(at));
+  const ranges = numbers.flatMap(value =>
+    value.kind === 'number'
+      ? numeralRanges(value.text).map(range => range.map((text): Fragment => [quoteText(text)]))
+      : Array.from({ length: numeralRangesMax }, (_, at) => [bound(value, 2 * at), bound(value, 2 * at + 1)]),
+  );
+  // Without the hints, SQLite would prefer one scan to so many ranges.
+  const name = printer.value(column);
+  const terms = ranges.map(
+    ([from = [], to = []]) =>
+      sql`likelihood(${name} >= ${from}, 0.001) AND likelihood(${name} < ${to}, 0.001)`,
+  );
+  return infix(condition, 'AND', sql`(${joined(terms, ' OR ')})`, rank.and);
+}
+
 function asNumbers(comparison: Comparison): readonly Fragment[] {
   const { printer, operands, values, isEquality } = comparison;
   const [column, ...others] = values.filter(value => !isLiteral(value) && !isPlaceholder(value));
-  if (isEquality && column !== undefined && others.length === 0 && isStored(column)) {
-    if (column.type.kind === 'enum') return asTexts(comparison);
-    if (column.type.kind === 'text' && weightsIn(printer, column.type.collation) === undefined) {
-      // SQLite converts the number to text, which keeps the index in use.
-      const name = column.kind === 'column' ? column.field?.output.name : '';
-      printer.warn('OBS_SQL_DIFFERS', { what: `'${name}' is not compared by the leading number of a text` });
-      return operands.map(value => printer.value(value));
-    }
-  }
+  const only = column !== undefined && others.length === 0 && isStored(column) ? column.type : undefined;
+  if (isEquality && only?.kind === 'enum' && !values.some(isPlaceholder)) return asTexts(comparison);
+  if (only?.name === 'float' && values.some(value => value !== column && value.type.kind !== 'integer'))
+    printer.warn('OBS_SQL_DIFFERS', {
+      what: `the FLOAT '${nameOf(column)}' is compared with the digits of a DOUBLE`,
+    });
+  const numbers = numbersOf(comparison);
+  if (only?.name !== 'year' || (isEquality && operands.length > 2)) return numbers;
+  // A constant of one or two digits means a year from 1970 to 2069.
+  return numbers.map((year, at) =>
+    operands[at] === column
+      ? year
+      : sql`iif(${year} + 0 BETWEEN 1 AND 99, (${year} + 30) % 100 + 1970, ${year})`,
+  );
+}
+
+function numbersOf({ printer, operands, values }: Comparison): readonly Fragment[] {
   const areNumbers = !values.some(({ type }) => isTextual(type) || isTemporal(type));
   // SQLite converts a value to the type of a column, but not to that of the columns in an IN list.
   const hasAffinity = (at: number): boolean => at > 0 && isStored(operands[0]);
   return operands.map((value, at) => {
-    const { kind } = value.type;
+    const { kind, holds } = value.type;
     if (kind === 'text' && printer.isPortable && value.kind === 'string')
       return withoutAffinity(sql`CAST(${printer.value(value)} AS NUMERIC)`);
     if (kind === 'text' && printer.isPortable) return sql`CAST(${printer.value(value)} AS NUMERIC)`;
     // A column of an earlier release may be text, so a string is left to its affinity.
-    if (value.kind === 'string' && isStored(operands[0]) && operands[0].type.kind === 'unknown')
+    if (
+      (value.kind === 'string' || isPlaceholder(value)) &&
+      isStored(operands[0]) &&
+      operands[0].type.kind === 'unknown'
+    )
       return printer.value(value);
-    if (kind !== 'unknown' || value.kind === 'column' || value.kind === 'printed' || value.kind === 'row')
-      return asNumber(printer, value);
+    const isOpaque = value.kind === 'column' || value.kind === 'printed' || value.kind === 'row';
+    if (
+      kind !== 'unknown' ||
+      (isOpaque && holds === undefined) ||
+      ((holds === 'text' || holds === 'bytes') && !printer.isPortable)
+    )
+      return printer.with({ isInCondition: true }, () => asNumber(printer, value));
     return isPlaceholder(value) && areNumbers && hasAffinity(at)
       ? printer.value(value)
       : withoutAffinity(sql`CAST(${printer.value(value)} AS NUMERIC)`);
@@ -204,10 +339,6 @@ function asNumbers(comparison: Comparison): readonly Fragment[] {
 function asBytes({ printer, operands, values }: Comparison): readonly Fragment[] {
   const column = values.find(isStored);
   if (column?.type.kind === 'unknown') return operands.map(value => printer.value(value));
-  if (column?.type.kind === 'text' && values.every(value => value === column || value.kind === 'bytes'))
-    return operands.map(value =>
-      value.kind === 'bytes' ? sql`CAST(${printer.value(value)} AS TEXT)` : printer.value(value),
-    );
   return operands.map(value =>
     value.type.kind === 'binary' || value.kind === 'null'
       ? printer.value(value)
@@ -218,26 +349,17 @@ function asBytes({ printer, operands, values }: Comparison): readonly Fragment[]
 /** A literal is spelled as the member of the ENUM that it means. A position that has none equals no text. */
 function memberText(printer: Printer, value: Value, members: readonly string[]): Fragment {
   if (value.kind === 'string') return [quoteText(memberNamed(members, value.text) ?? value.text)];
+  if ((isPlaceholder(value) || value.kind === 'printed') && !printer.isPortable)
+    return called(`${functionPrefix}member_named`, printer.value(value), quoteText(JSON.stringify(members)));
   if (value.kind !== 'number') return printer.value(value);
   const member = members[Number(value.text) - 1];
   return [member === undefined ? "x''" : quoteText(member)];
 }
 
-/** SQLite converts nothing to the type of such a text. It does for a column, which must also keep its index. */
-const isComputedText = (value: Value): boolean =>
-  value.type.kind === 'text' &&
-  value.kind !== 'column' &&
-  !isLiteral(value) &&
-  !isCall(value, 'binary', 'collate');
-
 /** The value that decides, while the statement runs, whether the others are compared as numbers. */
 function decidingValue({ operands: [first], values }: Comparison): Value | undefined {
   const untyped = values.find(isUntyped);
-  if (untyped !== undefined && values.some(mayBeNumber))
-    return untyped === first || values.length <= 3 ? untyped : undefined;
-  return isComputedText(first) || (values.length <= 3 && values.some(isComputedText))
-    ? values.find(isPlaceholder)
-    : undefined;
+  return values.some(mayBeNumber) && (untyped === first || values.length <= 3) ? untyped : undefined;
 }
 
 function asTexts(comparison: Comparison): readonly Fragment[] {
@@ -249,12 +371,12 @@ function asTexts(comparison: Comparison): readonly Fragment[] {
   const compared = comparableTexts(printer, texts, operands, commonCollation(values.map(({ type }) => type)));
   const deciding = decidingValue(comparison);
   if (deciding === undefined) return compared;
-  const isNumber = sql`typeof(${texts[operands.indexOf(deciding)] ?? []}) IN ('integer', 'real')`;
+  const holdsNumber = sql`typeof(${texts[operands.indexOf(deciding)] ?? []}) IN ('integer', 'real')`;
   return operands.map((value, at) => {
     const [text = [], key = []] = [texts[at], compared[at]];
-    const needsCast = value !== deciding && (isPlaceholder(deciding) || mayBeNumber(value));
+    const needsCast = value !== deciding && mayBeNumber(value);
     return needsCast || text !== key
-      ? sql`CASE WHEN ${isNumber} THEN CAST(${text} AS NUMERIC) ELSE ${key} END`
+      ? sql`CASE WHEN ${holdsNumber} THEN CAST(${text} AS NUMERIC) ELSE ${key} END`
       : text;
   });
 }

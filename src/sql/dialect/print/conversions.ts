@@ -9,7 +9,15 @@ import { canonicalDatetime } from '../../../builtins/values/temporal.ts';
 import { numberFunction, roundEvenFunction, textFunction } from '../../../builtins/values/value-functions.ts';
 import { functionPrefix } from '../../../builtins/functions/definition.ts';
 import { isCall, isPlaceholder, printed, type Value } from '../bind/typed-tree.ts';
-import { hasDate, isTemporal, isTextual, type SqlType, text as textType } from '../bind/types.ts';
+import {
+  hasDate,
+  holdsNumber,
+  isNumeric,
+  isTemporal,
+  isTextual,
+  type SqlType,
+  text as textType,
+} from '../bind/types.ts';
 import { decimalCall, decimalText, exactChain, losesDigits } from './decimals.ts';
 import {
   called,
@@ -53,7 +61,7 @@ export const asNumber: Convert = (printer, value) => {
   if (
     value.kind === 'string' &&
     !printer.isPortable &&
-    (!printer.checksOperands || parseDecimal(value.text) !== null)
+    (parseDecimal(value.text) !== null || !printer.checks())
   )
     return numberSql(leadingNumberText(value.text));
   const given = printer.value(value);
@@ -70,20 +78,40 @@ export const asNumber: Convert = (printer, value) => {
     return sql`CAST(replace(replace(${undashed}, ':', ''), ' ', '') AS NUMERIC)`;
   }
   if (printer.isPortable) return given;
-  if (type.kind === 'json') return sql`CAST(${given} ->> '$' AS NUMERIC)`;
-  if (type.kind !== 'text' && type.kind !== 'binary') return given;
-  return printer.checksOperands ? called(numberFunction, given) : sql`CAST(${given} AS REAL)`;
+  if (type.kind === 'json') {
+    // JSON's null counts as 0, but a column that it is stored in gets NULL.
+    if (printer.checksOperands && !printer.isInCondition) return sql`CAST(${given} ->> '$' AS NUMERIC)`;
+    const scalar = sql`ifnull(${given} ->> '$', ${given})`;
+    return printer.checks() ? called(numberFunction, scalar) : sql`CAST(${scalar} AS NUMERIC)`;
+  }
+  const isString =
+    type.kind === 'text' || type.kind === 'binary' || type.holds === 'text' || type.holds === 'bytes';
+  if (!isString) return given;
+  // MySQL does not check the number in a binary string or a TEXT column.
+  const isUnchecked =
+    type.kind === 'binary' || (value.kind === 'column' && type.name?.endsWith('text') === true);
+  if (printer.isInCondition ? !isUnchecked && printer.checks() : printer.checksOperands)
+    return called(numberFunction, given);
+  // A double would not tell integers of more than 15 digits apart.
+  return sql`CAST(${given} AS ${printer.isInCondition || type.kind === 'unknown' ? 'NUMERIC' : 'REAL'})`;
 };
 
 /** A number is rounded, and a text is cut at its point. */
 export const asInteger: Convert = (printer, value) => {
-  const { kind, scale } = value.type;
+  const { kind, scale, holds } = value.type;
   if (printer.isPortable) return asNumber(printer, value);
-  if (kind === 'text' && !printer.checksOperands) return sql`CAST(${printer.value(value)} AS INTEGER)`;
-  if (kind === 'double' || kind === 'json' || isPlaceholder(value))
+  if ((kind === 'text' || holds === 'text') && !printer.checks())
+    return sql`CAST(${printer.value(value)} AS INTEGER)`;
+  if (
+    kind === 'double' ||
+    kind === 'json' ||
+    (isPlaceholder(value) && kind !== 'integer' && holds !== 'decimal')
+  )
     return sql`CAST(${called(roundEvenFunction, asNumber(printer, value), '0')} AS INTEGER)`;
   if (kind === 'text') return sql`CAST(${asNumber(printer, value)} AS INTEGER)`;
-  return scale > 0 ? decimalCall('r', 0, [asExact(printer, value), ['0']]) : asNumber(printer, value);
+  return scale > 0 || holds === 'decimal'
+    ? decimalCall('r', 0, [asExact(printer, value), ['0']])
+    : asNumber(printer, value);
 };
 
 /** With all its digits, for a function that also takes a number as text. */
@@ -99,7 +127,9 @@ export const asExact: Convert = (printer, value) => {
 
 /** SQLite takes a text for the number that it starts with, too. */
 export const asTruth: Convert = (printer, value) =>
-  value.type.kind === 'text' ? printer.value(value) : asNumber(printer, value);
+  value.type.kind === 'text' && !(printer.isInCondition && printer.checks())
+    ? printer.value(value)
+    : asNumber(printer, value);
 
 export const asText: Convert = (printer, value) => {
   const { kind, scale } = value.type;
@@ -183,7 +213,12 @@ function widened(value: Fragment, from: SqlType, scale: number): Fragment {
 /** As a value of `type`, which `commonType` has derived from its own and others. */
 export function asType(printer: Printer, value: Value, type: SqlType): Fragment {
   const from = value.type;
-  if (from.kind === 'null' || from.kind === 'unknown') return printer.value(value);
+  if (holdsNumber(from) && isNumeric(type)) return sql`CAST(${printer.value(value)} AS NUMERIC)`;
+  if (
+    from.kind === 'null' ||
+    (from.kind === 'unknown' && (from.holds === undefined || type.kind !== 'binary'))
+  )
+    return printer.value(value);
   if (type.kind === 'json') return asDocument(printer, value);
   if (type.kind === 'text')
     return isTextual(from) || isTemporal(from)

@@ -1,7 +1,7 @@
 /** Prints exact arithmetic on DECIMAL values, which the server's function computes. One call evaluates a whole chain of operators. */
 import { fixedText, formatDecimal, parseDecimal } from '../../../base/decimal.ts';
 import { decimalFunction } from '../../../builtins/values/decimal-arithmetic.ts';
-import { type Call, isCall, type Value } from '../bind/typed-tree.ts';
+import { type Call, isCall, type Value, wordOf } from '../bind/typed-tree.ts';
 import { asNumeric, isExact } from '../bind/types.ts';
 import { asExact } from './conversions.ts';
 import { called, type Fragment, sql } from './fragment.ts';
@@ -49,6 +49,8 @@ export function exactChain(printer: Printer, value: Value, mayBeText: boolean): 
   if (printer.isPortable || !isDecimalOperation(value)) return null;
   const { scale, kind } = value.type;
   const [left, right] = value.args;
+  // The function itself reports a zero divisor.
+  if ('/%'.includes(value.syntax.name) && Number(wordOf(right)) === 0) printer.checkable++;
   if (value.syntax.name === '/' && kind === 'decimal')
     return decimalCall(
       '/t',

@@ -22,9 +22,7 @@ export function jsonKey(printer: Printer, value: Value): Fragment {
 
 /** Whether equal values of the type may differ in SQLite, whatever their COLLATE clause. */
 export const needsGroupKey = (printer: Printer, { type }: Pick<Value, 'type'>): boolean =>
-  type.kind === 'text' &&
-  weightsIn(printer, type.collation) !== undefined &&
-  type.collation?.origin !== 'connection';
+  type.kind === 'text' && weightsIn(printer, type.collation) !== undefined;
 
 export const needsSortKey = (printer: Printer, value: Value): boolean =>
   needsGroupKey(printer, value) ||

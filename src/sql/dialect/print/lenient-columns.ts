@@ -3,11 +3,17 @@
  * '2024-01-31 10:00:00.000', and such a column may hold the same datetime without the fraction or without the time.
  */
 import type { TableColumn } from '../../plan.ts';
-import { contains, isCall, type Value } from '../bind/typed-tree.ts';
+import { contains, isCall, type Output, type Value } from '../bind/typed-tree.ts';
 import { isNumeric } from '../bind/types.ts';
 import { bare, type Fragment, quoteText, sql } from './fragment.ts';
 
 const wholeSecond = /^(\d{4}-\d\d-\d\d) (\d\d:\d\d:\d\d)\.0{1,6}$/;
+
+/** Whether the column has no MySQL type, but SQLite stores every number in it as text. */
+export const isLenientText = (output: Output | undefined): boolean =>
+  output?.type.kind === 'unknown' && /char|clob|text/i.test(output.origin?.typed.column.declaredType ?? '');
+
+export const hasSpellings = (text: string): boolean => wholeSecond.test(text);
 
 /** All spellings of the literal in sort order, if it is a datetime with a fraction of zeros and `column` is lenient. */
 export function spellingsOf(column: Value, literal: Value): readonly string[] | undefined {

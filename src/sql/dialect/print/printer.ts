@@ -31,6 +31,11 @@ export class Printer {
   isPortable: boolean;
   /** the value goes into a strict column, so a zero divisor or a text that is no number must be reported */
   checksOperands = false;
+  /** Counts the printed operands that `checksOperands` applies to, whether or not it was set. */
+  checkable = 0;
+  /** The value decides which rows are read or written. */
+  isInCondition = false;
+  isStrictWrite = false;
   #stepsLeft: number;
 
   constructor(binder: Binder, isPortable: boolean) {
@@ -47,16 +52,22 @@ export class Printer {
 
   /** Prints with other settings. */
   with<Result>(
-    settings: Partial<Pick<Printer, 'isPortable' | 'checksOperands'>>,
+    settings: Partial<Pick<Printer, 'isPortable' | 'checksOperands' | 'isInCondition'>>,
     print: () => Result,
   ): Result {
-    const { isPortable, checksOperands } = this;
+    const { isPortable, checksOperands, isInCondition } = this;
     Object.assign(this, settings);
     try {
       return print();
     } finally {
-      Object.assign(this, { isPortable, checksOperands });
+      Object.assign(this, { isPortable, checksOperands, isInCondition });
     }
+  }
+
+  /** Call for an operand that may be invalid. Returns whether to print its check. */
+  checks(): boolean {
+    this.checkable++;
+    return this.checksOperands;
   }
 
   warn(...warning: ConstructorParameters<typeof ObError>): void {

@@ -19,7 +19,7 @@ import {
 import { isNumeric } from '../bind/types.ts';
 import type { Limit, SortKey } from '../parse/tree.ts';
 import { withCollation } from './collations.ts';
-import { asNormalJson, asTruth, asType, settled } from './conversions.ts';
+import { asNormalJson, asType, settled } from './conversions.ts';
 import {
   bare,
   called,
@@ -35,6 +35,7 @@ import {
 } from './fragment.ts';
 import { groupKey, needsGroupKey, needsSortKey, sortKeys } from './keys.ts';
 import type { Printer } from './printer.ts';
+import { printCondition } from './filters.ts';
 
 /** Who reads a result. An expression, and INSERT too, needs no names for its columns. */
 export type Reader = 'client' | 'view' | 'compound' | 'table' | 'expression';
@@ -42,15 +43,6 @@ export type Reader = 'client' | 'view' | 'compound' | 'table' | 'expression';
 /** Nothing if there is no content. */
 export const clause = (keyword: string, content: Fragment | null): Fragment =>
   content === null || content.length === 0 ? [] : [` ${keyword} `, bare(content)];
-
-/** For WHERE, ON and HAVING. LIKE and MATCH can use their indexes only where they are conditions by themselves. */
-export function printCondition(printer: Printer, condition: Value | null): Fragment | null {
-  if (condition === null) return null;
-  if (!isCall(condition, 'and'))
-    return asTruth(printer, condition.kind === 'call' ? { ...condition, isCondition: true } : condition);
-  const [left, right] = condition.args;
-  return infix(printCondition(printer, left) ?? [], 'AND', printCondition(printer, right) ?? [], rank.and);
-}
 
 export function printWith(printer: Printer, common: With | null): Fragment {
   if (common === null) return [];
@@ -255,8 +247,9 @@ function printSelect(
   reader: Reader,
 ): Fragment {
   const { from, isGrouped, outputs } = select;
-  const isKeyed = select.distinct && hasGroupKeys(printer, outputs);
-  const values = isKeyed ? resultValues(select.items).map(({ value }) => value) : [];
+  const values = select.distinct ? resultValues(select.items).map(({ value }) => value) : [];
+  const isKeyed =
+    outputs.isComplete && values.some(value => value.kind !== 'string' && needsGroupKey(printer, value));
   const isRegrouped = isKeyed && !isGrouped && !values.some(hasWindow);
   // SQLite has no HAVING without groups.
   const [where, having] = [printCondition(printer, select.where), printCondition(printer, select.having)];

@@ -89,13 +89,15 @@ export async function loadTableShape(query: SchemaQuery, name: string): Promise<
         bytewise = false,
         caseless = false,
         weights,
+        collation = 'utf8mb4_bin',
       } = stored.columns[column.name] ?? {};
       if (mysqlType === undefined || isDeclared !== true) return column;
       return {
         ...column,
         mysqlType,
         fillsKey,
-        bytewise,
+        // A table without a collation gets utf8mb4_bin when it is rebuilt or dumped, so that one is no choice.
+        bytewise: bytewise || (!caseless && collation !== 'utf8mb4_bin'),
         caseless,
         ...(weights === undefined ? {} : { weights }),
         defaultSql: noDefault === true ? null : column.defaultSql,

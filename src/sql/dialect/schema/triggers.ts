@@ -13,7 +13,7 @@ import { stampedColumns, stampName } from './create-table.ts';
 import { quoteName, textOf } from '../print/fragment.ts';
 import { definitionAt, nativeStatements } from './native-definitions.ts';
 import { assigningTable } from './shadow-tables.ts';
-import type { ShapeLookup } from '../bind/shape-lookup.ts';
+import { knownShape, type ShapeLookup } from '../bind/shape-lookup.ts';
 import { defaultMode, mysqlName, portableText } from '../lex/portable-text.ts';
 import { warnOfServerFunction } from './schema-warnings.ts';
 import { notSupported, StatementText } from '../lex/statement-text.ts';
@@ -55,6 +55,9 @@ export function planTrigger(statement: StatementText, shapeOf: ShapeLookup): Alt
   const assigns = steps.flatMap(step => step.assigns?.toLowerCase() ?? []);
   if (assigns.length > 0 && (timing === 'AFTER' || event === 'DELETE'))
     throw refusedInTrigger(`SET NEW ${timing} ${event}`);
+  const actions = knownShape(table, shapeOf)?.foreignKeys.flatMap(key => [key.onDelete, key.onUpdate]) ?? [];
+  if (event !== 'INSERT' && actions.some(action => /CASCADE|SET/.test(action)))
+    statement.warnOnce('OBS_SQL_DIFFERS', { what: "a foreign key's cascade fires triggers" });
   warnOfServerFunction(statement, steps.flatMap(step => [...step.conditions, step.sql]).join(' '));
   const apply = async (query: SchemaQuery): Promise<void> => {
     if ((await storedTriggers(query, name)).length > 0) {

@@ -26,9 +26,20 @@ export function planSet(
 ): { plan: Plan; expressions: readonly string[] } {
   const expressions: string[] = [];
   const plan = parseSet(statement, context, expressions);
-  const ignored = plan.kind === 'set' ? plan.assignments.filter(isIgnored) : [];
-  const warnings = ignored.map(({ name }) => new ObError('OBS_SQL_SETTING_IGNORED', { name }));
+  const ignored = plan.kind === 'set' ? plan.assignments.flatMap(ignoredNames) : [];
+  const warnings = ignored.map(name => new ObError('OBS_SQL_SETTING_IGNORED', { name }));
   return { plan: warnings.length === 0 ? plan : { ...plan, warnings }, expressions };
+}
+
+const ignoredModes =
+  /\b(ALLOW_INVALID_DATES|HIGH_NOT_PRECEDENCE|NO_ZERO_(IN_)?DATE|PAD_CHAR_TO_FULL_LENGTH|TIME_TRUNCATE_FRACTIONAL)\b/g;
+
+function ignoredNames(assignment: Assignment): readonly string[] {
+  const { scope, name, value } = assignment;
+  if (isIgnored(assignment)) return [name];
+  return scope === 'session' && name === 'sql_mode'
+    ? [...new Set(String(value).toUpperCase().match(ignoredModes))]
+    : [];
 }
 
 /** Restoring a variable's default asks for nothing. */

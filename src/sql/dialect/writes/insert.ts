@@ -29,6 +29,7 @@ import {
 } from './stored-values.ts';
 import { upsertClauses } from './upsert.ts';
 import { returningClause, tableSql, type Write } from './write.ts';
+import { declarationOf } from '../../../base/stored-schema.ts';
 
 interface Target {
   readonly printer: Printer;
@@ -80,7 +81,7 @@ function targetOf(printer: Printer, insert: Insert, shape: TableShape | null): T
   // SQLite reports an unknown column, which says more than the missing one would.
   const missing = shape === null || given.has(undefined) ? [] : stored.filter(column => !given.has(column));
   const omitted = missing.flatMap(({ name, defaultSql }) => {
-    const fills = printer.binder.options.fillsOmitted === true && defaultSql === null;
+    const fills = printer.binder.options.isLenient === true && defaultSql === null;
     const filled = destinationOf(printer, shape, name, ignores || fills);
     if (fills && filled.zero !== undefined) printer.warn('OBS_SQL_NO_DEFAULT', { column: name });
     const value = implicitValue(shape, filled);
@@ -193,6 +194,12 @@ export function translateInsert(printer: Printer, given: Insert, scope: Scope, r
   const upsert = upsertClauses(printer, insert, source, scope, reportsIds ? id : undefined);
   const returning = returningClause(printer, insert.returning, source, scope);
   const hasTail = upsert.length + returning.length > 0;
+
+  if (
+    insert.verb === 'replace' &&
+    shape?.attached.some(item => declarationOf(item.sql).trigger?.event === 'DELETE')
+  )
+    printer.warn('OBS_SQL_DIFFERS', { what: 'REPLACE fires no DELETE trigger' });
 
   const needs: Privilege[] = resolution === 'REPLACE' || mayCommandFullText(target) ? ['DELETE'] : [];
   if (insert.onDuplicate.length > 0 || insert.onConflict.some(({ assignments }) => assignments.length > 0))

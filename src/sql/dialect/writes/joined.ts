@@ -12,10 +12,11 @@ import type { Source } from '../bind/typed-tree.ts';
 import type { Assignment, Delete, Update } from '../parse/tree.ts';
 import { called, type Fragment, joined, listed, quoteName, sql } from '../print/fragment.ts';
 import type { Printer } from '../print/printer.ts';
-import { clause, printCondition, printFrom } from '../print/queries.ts';
+import { clause, printFrom } from '../print/queries.ts';
 import { translateAssignments } from './assignments.ts';
 import type { Write } from './write.ts';
 import { notSupported } from '../lex/statement-text.ts';
+import { printCondition } from '../print/filters.ts';
 
 /** What a statement does to one table. */
 interface Change {

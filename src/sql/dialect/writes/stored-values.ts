@@ -1,11 +1,11 @@
 /** What a value of INSERT or UPDATE means in its column: DEFAULT, a zero that generates an id, and conversion to the column's type. */
 import type { Cell } from '../../../base/cell.ts';
 import { storedValue } from '../../../builtins/values/coercion.ts';
-import type { ValueType } from '../../../builtins/values/value-type.ts';
+import { isString, type ValueType } from '../../../builtins/values/value-type.ts';
 import type { TableColumn, TableShape } from '../../plan.ts';
 import type { Scope } from '../bind/scope.ts';
 import type { Value } from '../bind/typed-tree.ts';
-import { isNumeric, isTemporal } from '../bind/types.ts';
+import { isNumeric, isTemporal, unknown } from '../bind/types.ts';
 import type { WrittenValue } from '../parse/tree.ts';
 import {
   inZone,
@@ -65,13 +65,18 @@ export function writtenValue(
 ): Fragment {
   const { typed, column } = destination;
   if (written.kind === 'default') return typed === undefined ? defaultOf(column) : storedDefault(typed);
+  // The column converts whatever is bound, so one translation serves every kind of value.
+  if (written.kind === 'parameter')
+    return convertedValue(printer, { ...written, type: unknown }, destination);
   const literal = typed === undefined || typed.zone !== undefined ? undefined : cellOf(written, typed.type);
   if (literal === undefined || typed === undefined)
     return convertedValue(printer, printer.binder.value(written, scope), destination);
   try {
     return [quoteCell(storedValue(literal, typed.type, typed.column.name))];
   } catch (error) {
-    if (typed.adjusts === true) return storing([quoteCell(literal)], typed);
+    // An assignment fails only if it reaches a row.
+    if (typed.adjusts === true || (scope.assigned !== undefined && !printer.isPortable))
+      return storing([quoteCell(literal)], typed);
     throw error;
   }
 }
@@ -104,6 +109,7 @@ function forType(printer: Printer, value: Value, { kind }: ValueType): Fragment 
 function cellOf(value: WrittenValue, type: ValueType): Cell | undefined {
   switch (value.kind) {
     case 'number':
+      if (isString(type) && /e/i.test(value.text)) return Number(value.text);
       return /^-?\d{1,65}$/.test(value.text) ? BigInt(value.text) : value.text;
     case 'string':
       return value.text;

@@ -8,10 +8,12 @@ import type { Delete, TableName, Update } from '../parse/tree.ts';
 import { type Fragment, quoteName, sql } from '../print/fragment.ts';
 import { sortKeys } from '../print/keys.ts';
 import type { Printer } from '../print/printer.ts';
-import { clause, printCondition, printFrom, printLimit } from '../print/queries.ts';
+import { clause, printFrom, printLimit } from '../print/queries.ts';
 import { assignmentList, type StoredAssignment, translateAssignments } from './assignments.ts';
 import { rowIdKey } from './stored-values.ts';
 import { returningClause, tableSql, type Write } from './write.ts';
+import { printCondition } from '../print/filters.ts';
+import { mustBeSafe } from './safe-updates.ts';
 
 /** The clauses from WHERE on. SQLite takes an ORDER BY only with a LIMIT. */
 function selection(
@@ -22,8 +24,10 @@ function selection(
 ): Fragment {
   const { binder } = printer;
   if (where !== null || order.length > 0) binder.reads = true;
+  const condition = binder.optional(where, scope);
+  if (limit === null) mustBeSafe(binder, condition);
   return [
-    clause('WHERE', printCondition(printer, binder.optional(where, scope))),
+    clause('WHERE', printCondition(printer, condition)),
     returningClause(printer, returning, target, scope),
     clause('ORDER BY', sortKeys(printer, binder.sortKeys(order, scope))),
     order.length > 0 && limit === null ? ' LIMIT -1' : printLimit(printer, bindLimit(binder, limit, scope)),

@@ -6,10 +6,11 @@ import type { ConflictClause, Insert } from '../parse/tree.ts';
 import { type Fragment, sql } from '../print/fragment.ts';
 import { sortKeys } from '../print/keys.ts';
 import { Printer } from '../print/printer.ts';
-import { clause, printCondition } from '../print/queries.ts';
+import { clause } from '../print/queries.ts';
 import { countingChanged } from './affected-rows.ts';
 import { assignmentList, translateAssignments } from './assignments.ts';
 import { foundId, type GeneratedId } from './generated-ids.ts';
+import { printCondition } from '../print/filters.ts';
 
 /** Nothing for a plain INSERT. `id`: the column of which the statement reports the found row's value. */
 export function upsertClauses(

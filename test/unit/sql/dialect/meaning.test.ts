@@ -297,7 +297,7 @@ test('HAVING compares the number that a name stands for', async () => {
 
 test('a column that is compared stays as it is, with its index', async () => {
   const session = await prepared();
-  const text = 'SELECT `a` FROM t WHERE `a` = ? AND t.id BETWEEN ? AND ? AND b IN (?, 5) AND id > a + 1';
+  const text = "SELECT `a` FROM t WHERE `a` = ? AND t.id BETWEEN ? AND ? AND b IN (?, '5') AND id > a + 1";
   expect(await session.translated(text)).toEqual([text.replaceAll('`', '"')]);
   await session.run('CREATE INDEX y ON t ((YEAR(c)))');
   const plan = await session.run('EXPLAIN SELECT id FROM t WHERE YEAR(c) = ?', ['2024']);

@@ -1,6 +1,6 @@
 /** The statements of sysbench's OLTP scripts, as its text mode and its prepared mode send them. */
 import { expect, test } from 'vitest';
-import { isPlain } from '../../../../src/sql/dialect/fast/plain-statement.ts';
+import { plainPlan } from '../../../../src/sql/dialect/fast/plain-statement.ts';
 import { DialectSession } from '../../../support/dialect-session.ts';
 
 const createTable = `CREATE TABLE sbtest1(
@@ -40,8 +40,9 @@ test.each([
   ['SELECT count(k) FROM sbtest1 WHERE k BETWEEN 1 AND 3 OR k BETWEEN 5 AND 6', [[5]]],
 ])('text: %s', async (statement, rows) => {
   const session = await prepared();
-  expect(isPlain(statement)).toBe(true);
   expect((await session.run(statement)).rows).toEqual(rows);
+  // Only an aggregate needs the translation, for the type of its result.
+  expect(plainPlan(statement, session.context) === null).toBe(statement.includes('(k)'));
 });
 
 test.each([
@@ -78,14 +79,18 @@ test.each([
   expect(answer.rows.length + answer.changes).toBeGreaterThan(0);
 });
 
-test.each([
-  ['k', 'k+1', [1]],
-  ['c', '?', [c, 1]],
-])('prepared: an UPDATE of %s is translated once', async (column, value, parameters) => {
+test('prepared: an increment is kept with the prepared statement', async () => {
   const session = await prepared();
-  const update = `UPDATE sbtest1 SET ${column}=${value} WHERE id=?`;
-  expect(await session.plans(update)).toBe(await session.plans(update));
-  expect((await session.run(update, parameters)).changes).toBe(1);
+  const update = 'UPDATE sbtest1 SET k=k+1 WHERE id=?';
+  expect(await session.plans(update)).toMatchObject([{ stable: true }]);
+  expect((await session.run(update, [1])).changes).toBe(1);
+});
+
+test('prepared: an UPDATE to a parameter is translated once, whatever it stores', async () => {
+  const session = await prepared();
+  const update = 'UPDATE sbtest1 SET c=? WHERE id=?';
+  expect(await session.plans(update, [c, 1])).toBe(await session.plans(update, [5, 2]));
+  expect((await session.run(update, [c, 1])).changes).toBe(1);
 });
 
 test('prepared: a SUM, whose type depends on its table, is translated once', async () => {

@@ -1,0 +1,79 @@
+/** The SQL functions that give the operands of a condition their MySQL meaning while the statement runs. */
+import type { Cell } from '../../base/cell.ts';
+import type { Weights } from '../../base/collations.ts';
+import { ObError } from '../../base/errors.ts';
+import { asText, strict } from '../functions/arguments.ts';
+import { failOnWarning, type FunctionTable, tolerateWarnings, warn } from '../functions/definition.ts';
+import { memberNamed } from './coercion.ts';
+import { weightsOfText } from './sort-keys.ts';
+import { comparableDatetime } from './temporal.ts';
+
+const lastCharacter = '\u{10ffff}';
+
+/** Ranges that contain every text whose leading number is `value`: '12', but also ' 012', '12a' and '1.2e1'. */
+export function numeralRanges(value: string): readonly (readonly [string, string])[] {
+  if (Number(value) < 0) return [['', '1']];
+  if (!/^[1-9]\d{0,18}$/.test(value)) return [['', lastCharacter.repeat(2)]];
+  const digits = value.replace(/0+$/, '');
+  const prefixes = Array.from(digits.slice(1), (_, at) => digits.slice(0, at + 1));
+  return [
+    ['', '1'],
+    [digits, `${digits}1`],
+    [`${digits}:`, digits + lastCharacter.repeat(2)],
+    ...prefixes.map(prefix => [`${prefix}.`, `${prefix}/`] as const),
+  ];
+}
+
+/** The most ranges that `numeralRanges` returns. */
+export const numeralRangesMax = 21;
+
+/** A statement asks for all bounds of one value in a row. */
+let last: { readonly value: Cell; readonly bounds: readonly string[] } = { value: null, bounds: [] };
+
+export const conditionFunctions: FunctionTable = {
+  /** Fails a write if its condition holds for a row and has met an invalid value in it. */
+  checked_condition: {
+    volatile: true,
+    scalar: holds => {
+      if (holds === 1n) failOnWarning();
+      else tolerateWarnings();
+      return holds;
+    },
+  },
+  unsigned_result: strict((value, isChecked) => {
+    if (Number(value) >= 0) return value;
+    if (isChecked === 1n) warn('OBS_SQL_INTEGER_OVERFLOW', {});
+    else warn('OBS_SQL_DIFFERS', { what: 'unsigned arithmetic in a condition continues below zero' });
+    return value;
+  }),
+  /** An empty text sorts before every date, and an incomplete date such as '2024-01' is compared as text. */
+  compared_date: strict((value, length, column, fails) => {
+    const text = asText(value);
+    const date = comparableDatetime(text, Number(length));
+    if (date !== null || typeof value === 'number' || typeof value === 'bigint') return date ?? value;
+    const details = { type: 'datetime', value: text.slice(0, 64), column: String(column) };
+    if (fails === 1n && text !== '') throw new ObError('OBS_SQL_INCORRECT_TEMPORAL', details);
+    warn('OBS_SQL_INCORRECT_TEMPORAL', details);
+    return /^\D/.test(text) ? null : text;
+  }),
+  member_named: strict(
+    (value, members) => memberNamed(JSON.parse(String(members)) as string[], asText(value)) ?? value,
+  ),
+  numeral_bound: strict((value, at) => {
+    if (last.value !== value) last = { value, bounds: numeralRanges(asText(value)).flat() };
+    return last.bounds[Number(at)] ?? null;
+  }),
+  /** SQLite's patterns end at a zero byte, so a Unicode noncharacter takes its place. */
+  without_zeros: strict(value => asText(value).replaceAll('\0', '\ufdd1')),
+  find_collated: strict((value, list, weights) => {
+    const key = (text: string): string => weightsOfText(`${text},`, weights as Weights).join();
+    return list === ''
+      ? 0n
+      : BigInt(
+          asText(list)
+            .split(',')
+            .map(key)
+            .indexOf(key(asText(value))) + 1,
+        );
+  }),
+};

@@ -1,0 +1,38 @@
+/**
+ * Prints the conditions of WHERE, ON and HAVING. In strict mode, a write must not choose a row because of a text
+ * that is no number, a division by zero or an overflow: `DELETE … WHERE name = 0` would remove nearly every row.
+ * MySQL fails for any such row that it examines, which depends on its plan. Here the write fails if the row
+ * matches, and has a warning otherwise.
+ */
+import { contains, isCall, type Value } from '../bind/typed-tree.ts';
+import { server } from '../operations/operation.ts';
+import { asTruth } from './conversions.ts';
+import { type Fragment, infix, rank, sql } from './fragment.ts';
+import type { Printer } from './printer.ts';
+
+/** LIKE and MATCH can use their indexes only where they are conditions by themselves. */
+function printTerms(printer: Printer, condition: Value, omits?: (term: Value) => boolean): Fragment {
+  if (isCall(condition, 'and')) {
+    const [left, right] = condition.args;
+    return infix(printTerms(printer, left, omits), 'AND', printTerms(printer, right, omits), rank.and);
+  }
+  if (omits?.(condition) === true) return ['1'];
+  return asTruth(printer, condition.kind === 'call' ? { ...condition, isCondition: true } : condition);
+}
+
+const isUnrepeatable = (term: Value): boolean =>
+  contains(term, value => isCall(value, 'rand', 'random', 'uuid', 'sqlite match'));
+
+export function printCondition(printer: Printer, condition: Value | null): Fragment | null {
+  if (condition === null) return null;
+  const print = (checksOperands: boolean, omits?: (term: Value) => boolean): Fragment =>
+    printer.with({ isInCondition: true, checksOperands }, () => printTerms(printer, condition, omits));
+  const { checkable } = printer;
+  const plain = print(false);
+  const needsCheck = printer.isStrictWrite && printer.checkable > checkable;
+  const checked = needsCheck ? sql`CASE WHEN ${print(true, isUnrepeatable)} THEN 1 ELSE 0 END` : null;
+  // A condition around this one need not check these operands again.
+  printer.checkable = checkable;
+  // The unchecked copy keeps the indexes in use.
+  return checked === null ? plain : infix(server('checked_condition', checked), 'AND', plain, rank.and);
+}
