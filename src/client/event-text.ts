@@ -98,6 +98,8 @@ function autoFailoverText(event: string, field: (key: string) => string): [strin
       return [`No automatic failover from ${site}: ${field('why')}`, note(silence)];
     case 'AUTO_FAILOVER_PROMOTED':
       return [`Automatic promotion of the standbys of ${site}`, outcome];
+    case 'AUTO_FAILOVER_LEASE_REVOKED':
+      return [`The lease of ${site} was revoked for a manual failover`, note(silence)];
     case 'AUTO_FAILOVER_READMITTED':
       return [`${site} is back, and may hold its lease again`, ''];
     case 'AUTO_FAILOVER_REINSTATED':

@@ -5,12 +5,22 @@
  */
 import { z } from 'zod';
 import { coalesced } from '../base/coalesced.ts';
-import { isSurvivable } from '../base/errors.ts';
+import { isObError, isSurvivable } from '../base/errors.ts';
 import type { MonoMs } from '../base/scalars.ts';
 import { type Clock, sleep } from '../platform/clock.ts';
 import { standbyWaitSlackMs, waiversPerRenewalMax } from '../role/limits.ts';
-import type { Waiver } from '../role/observer/protocol.ts';
-import { type PromiseTerms, ServerLease, serverGrantSchema } from '../role/observer/server-lease.ts';
+import {
+  type PeerLease,
+  peerLeaseSchema,
+  type RevokeRequest,
+  type Waiver,
+} from '../role/observer/protocol.ts';
+import {
+  type PromiseTerms,
+  type ServerGrant,
+  ServerLease,
+  serverGrantSchema,
+} from '../role/observer/server-lease.ts';
 import type { Revocation } from '../role/observer/site-core.ts';
 import { parseBody } from '../rpc/node-body.ts';
 import { momentOf } from './leader-poll.ts';
@@ -21,6 +31,7 @@ export const siteLeaseOps = {
   renew: 'failover.lease',
   waive: 'failover.waive',
   confirm: 'failover.confirm',
+  revoke: 'failover.revoke',
   enforce: 'failover.enforce',
 } as const;
 
@@ -37,6 +48,7 @@ export interface LeaseWaiter {
 }
 
 const renewReply = z.object({ grant: serverGrantSchema.nullable() });
+const revokeReply = z.object({ lease: peerLeaseSchema.nullable() });
 const confirmReply = z.object({ isConfirmed: z.boolean() });
 
 export class SiteLease {
@@ -63,6 +75,11 @@ export class SiteLease {
 
   get isHeld(): boolean {
     return !this.#core.isRequired || this.#core.isHeld(momentOf(this.#options.clock));
+  }
+
+  /** Null unless a lease is both required and held. */
+  get held(): ServerGrant | null {
+    return this.isHeld ? this.#core.grant : null;
   }
 
   get interruptions(): number {
@@ -97,6 +114,17 @@ export class SiteLease {
   async confirm(revocation: Revocation): Promise<boolean> {
     const reply = await this.#options.askRoot(siteLeaseOps.confirm, revocation, siteLeaseCallMs);
     return parseBody(confirmReply, reply).isConfirmed;
+  }
+
+  async revoke(request: RevokeRequest): Promise<PeerLease | null> {
+    try {
+      return parseBody(revokeReply, await this.#options.askRoot(siteLeaseOps.revoke, request, waiverCallMs))
+        .lease;
+    } catch (error) {
+      // A root service of an earlier release cannot revoke for a manual failover, and gives no assurance either.
+      if (isObError(error, 'OBS_NODE_BAD_REQUEST')) return null;
+      throw error;
+    }
   }
 
   /** Refuses the replies that wait. Later ones pass for as long as the lease lasts. */

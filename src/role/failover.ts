@@ -19,6 +19,7 @@ import { afterGroupCut, asIfApplied, type Reach, reachOf } from './group/cut.ts'
 import { GroupWait, refuseAlone } from './group/membership.ts';
 import { automaticNote } from './history.ts';
 import { type AutomaticOrder, revocationOf } from './observer/eligibility.ts';
+import { awaitRevocation, checkRevocable } from './observer/manual-failover.ts';
 import { judgeAutomatic, notEligible } from './observer/promotion.ts';
 import { decide } from './opening.ts';
 import { isOverridden, skips } from './overrides.ts';
@@ -140,6 +141,10 @@ function* checkActivation(context: RoleContext, order: ActivateOrder): Procedure
   const watchedMs = skips(order, 'primary') ? 0 : yield* watchArchives(context, survey.readable);
   // The primary's last write may have reached the archive during the watch.
   if (watchedMs > 0) survey = yield* surveyArchives(context, order);
+  const isSourceFound = found !== null && !isRelay(found);
+  const hasPrimary = addresses.length > 0 || knownPrimary(row) !== null;
+  const waits =
+    hasPrimary && !isSourceFound && !skips(order, 'primary') ? yield* checkRevocable(context) : [];
   yield* call('local', 'stopPulling');
   if (context.row().epoch !== row.epoch && !order.force) throw rowChanged(context.row());
   const archived = yield* takeArchivedLog(
@@ -164,14 +169,14 @@ function* checkActivation(context: RoleContext, order: ActivateOrder): Procedure
     (order.automatic !== undefined && protection !== undefined) || isSealedHere(context.row(), order, local);
   const reach = group && reachOf(group, row.epoch, { local, protection, isFinal, now: context.now() });
   const origin = order.automatic === undefined ? [] : [automaticNote];
-  const detail = [...origin, loss, ...archived.notes, ...survey.notes].join('; ');
+  const detail = [...origin, loss, ...archived.notes, ...survey.notes, ...waits].join('; ');
   const address = found?.address ?? addresses[0] ?? null;
   const site = found?.description.site ?? order.automatic?.peer ?? row.operation?.peer?.site ?? 'unknown';
   const source = address === null ? null : { site, address };
   const epoch = order.force ? context.row().epoch : row.epoch;
   return {
     source: successor ?? row.sealed?.target ?? knownPrimary(row) ?? source,
-    isSourceFound: found !== null && !isRelay(found),
+    isSourceFound,
     local,
     protection,
     detail,
@@ -407,6 +412,12 @@ export function* stopTakingLog(context: RoleContext, row: RoleRow): Procedure<Ro
   if (automatic !== undefined && !forced && !(yield* call('lease', 'confirm', automatic))) {
     yield* abandon(context, row);
     throw notEligible(row, 'the other site has returned');
+  }
+  const refusal =
+    automatic === undefined || forced ? yield* awaitRevocation(context, current(row).operation) : null;
+  if (refusal !== null) {
+    yield* abandon(context, row);
+    throw refusal;
   }
   yield* call('local', 'stopPulling');
   const { end, accessMode } = yield* call('local', 'observe');

@@ -44,6 +44,9 @@ export const leaseEndPollMs = 5;
 export const leaseEndSlackMs = 5_000;
 /** A site counts only this share of its lease, in case its clock is slower than a grantor's. */
 export const siteLeaseShare = 0.9;
+/** How often a manual failover asks whether the lease is revoked, and the time that it allows for the revocation. */
+export const revocationPollMs = 250;
+export const revocationSlackMs = 15_000;
 /** Waivers in one renewal of a site's lease, and at one grantor. */
 export const waiversPerRenewalMax = 500;
 export const waiversMax = 200_000;

@@ -11,6 +11,7 @@ import type { Lsn, RoleEpoch, Scn, WallMicros } from '../base/scalars.ts';
 import type { RoleEntry } from '../codec/role-entry.ts';
 import type { ControlReply, ControlRequest } from './control-ops.ts';
 import type { GroupMember } from './group/membership.ts';
+import type { PeerLease, RevokeRequest } from './observer/protocol.ts';
 import type { Revocation } from './observer/site-core.ts';
 import type { HeldLease } from './protection/verdict.ts';
 import type { EpochStart, LogSuffix, RoleRow, SealRecord, SourceContact } from './row.ts';
@@ -222,6 +223,8 @@ export interface SiteLeasePort {
   waiveEpoch(epoch: RoleEpoch): Promise<void>;
   /** Whether promotions under this revocation may still begin. */
   confirm(revocation: Revocation): Promise<boolean>;
+  /** Reports a manual failover that the row records, or plans one. Resolves with the lease that it must wait for. */
+  revoke(request: RevokeRequest): Promise<PeerLease | null>;
 }
 
 interface Timer {

@@ -22,7 +22,7 @@ export function primarySiteOf(row: RoleRow): string | null {
   return site === row.site ? null : site;
 }
 
-function stillAlive(row: RoleRow, address: string, witnesses: readonly Witness[]): ObError {
+export function stillAlive(row: RoleRow, address: string, witnesses: readonly Witness[]): ObError {
   const { tenant, epoch } = row;
   const instead = witnesses.includes('archive')
     ? `To rehearse a recovery, run obstandby drill ${tenant}.`

@@ -5,6 +5,7 @@
  */
 import type { ObError } from '../base/errors.ts';
 import type { WallMicros } from '../base/scalars.ts';
+import type { ServerGrant } from './observer/server-lease.ts';
 import type { RolePorts } from './ports.ts';
 import type { EpochStart, RoleRow } from './row.ts';
 import type { JournalEntry, StepReport } from './steps.ts';
@@ -69,6 +70,8 @@ export interface RoleSettings {
   readonly awaitsSource?: boolean;
   /** The site is enrolled for automatic failover. */
   readonly isEnrolled?: boolean;
+  /** The site's lease, while this server holds it. */
+  readonly heldLease?: Pick<ServerGrant, 'peer' | 'isAssured'> | null;
 }
 
 /** The state that a procedure can read besides its arguments. The core owns it, and a site's procedures share it. */

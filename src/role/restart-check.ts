@@ -10,6 +10,8 @@
  * Two exceptions let a failover outlast a restart. The old primary need not respond until it has acknowledged the failover:
  * the failover was decided without it, and the fence notice settles a conflict when it returns. And an operator who repeats
  * an interrupted failover waives the responses that a new failover would not wait for either.
+ *
+ * With automatic failover, the site's lease stands in for the paired site and for an unreadable archive (X5).
  */
 import { isObError, ObError } from '../base/errors.ts';
 import { controlTextLengthMax } from '../base/limits.ts';
@@ -66,6 +68,8 @@ function* awaitAnswers(
   waiver: () => Waiver,
 ): Procedure<boolean> {
   const { epoch: asked } = context.row();
+  // Once the data is known to be an older copy, the outage of the party that showed it must not open the tenant.
+  let isOlder = false;
   for (;;) {
     const { fenced, epoch } = context.row();
     if (fenced !== null || context.fencing() !== null || epoch !== asked) return false;
@@ -75,9 +79,14 @@ function* awaitAnswers(
       if (archived === 'newer') return false;
       const heard = yield* askFollowers(context, context.row().epoch, []);
       if (heard === 'newer' || (yield* wasTakenBack(context))) return false;
+      isOlder ||= archived?.kind === 'ahead' || heard.some(({ isAhead }) => isAhead === true);
       const waived = waiver();
-      const archive = archived?.kind === 'unreadable' && waived.archive ? null : archived;
-      const sites = heard.filter(doubt => !isWaived(doubt, waived.sites));
+      const sites = heard.filter(
+        doubt => !isWaived(doubt, waived.sites) && (isOlder || !isAssured(context, doubt)),
+      );
+      const skipsArchive =
+        archived?.kind === 'unreadable' && (waived.archive || (!isOlder && (yield* isLeased(context))));
+      const archive = skipsArchive ? null : archived;
       if (archive === null && sites.length === 0) return context.fencing() === null;
       waiting(refusalFor(context, archive, sites));
     } catch (error) {
@@ -102,6 +111,18 @@ function* wasTakenBack(context: RoleContext): Procedure<boolean> {
   const { epoch, site, openings } = found.description;
   yield* heedEpoch(context, { epoch, site, address: found.address, openings, certainty: 'opened' });
   return true;
+}
+
+/** The paired site is away or slow, and the observer has its word that it has promoted nothing. */
+function isAssured({ settings: { heldLease } }: RoleContext, doubt: Doubt): boolean {
+  const isAway = isWaived(doubt, 'unreachable') || doubt.problem?.code === 'OBS_PEER_BROKE_OFF';
+  return isAway && heldLease?.isAssured === true && heldLease.peer === doubt.site;
+}
+
+/** The lease says nothing about a tenant without a standby at the paired site, which is recovered from its archive. */
+function* isLeased({ settings }: RoleContext): Procedure<boolean> {
+  if (settings.isEnrolled !== true) return false;
+  return (yield* call('peers', 'followers')).some(({ site }) => site === settings.heldLease?.peer);
 }
 
 /** A site that responded, and is being promoted or has more log, is never waived. */

@@ -200,3 +200,27 @@ test('a site that has lost both other parties stops, until it is disabled by for
     state => state === undefined,
   );
 });
+
+test('a primary restarts on its lease without the other site, and a manual failover revokes that lease', async () => {
+  const stayed = new Writers(plain);
+  const writeAt = site =>
+    until(`a write at ${site.name}`, async () =>
+      stayed.query(await sqlOf(site, plain), 'INSERT INTO back VALUES (1)'),
+    );
+  await observers[1].start();
+  await until('the enrolment', () => enable(oslo, observers[1], { thresholdMs: 8_000 }));
+  await Promise.all([rome.kill(), oslo.kill()]);
+  await oslo.start();
+  await writeAt(oslo);
+  await rome.start();
+  await until(
+    'the lease',
+    () => stateOf(rome),
+    ({ holdsLease }) => holdsLease,
+  );
+  await oslo.kill();
+  await until('the failover', () => rome.call('failover', { name: plain }));
+  expect(await stateOf(rome)).toMatchObject({ replaced: 'other' });
+  await eventAt(rome, 'AUTO_FAILOVER_LEASE_REVOKED');
+  await writeAt(rome);
+});

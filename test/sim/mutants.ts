@@ -8,7 +8,7 @@ import { repairMutants } from './group/mutants/repair.ts';
 import { replicationMutants } from './group/mutants/replication.ts';
 import { idleArchiveMutants } from './idle-archives/mutants.ts';
 import { type Mutant, tryMutant } from './mutation.ts';
-import { observerMutants } from './observer/mutants.ts';
+import { manualMutants, observerMutants } from './observer/mutants.ts';
 import { overloadMutants } from './overload/mutants.ts';
 import { quietMutants } from './quiet/mutants.ts';
 import { stallMutants } from './role/stall-mutants.ts';
@@ -28,6 +28,7 @@ export const allMutants = [
   ...inSwarm('quiet', quietMutants),
   ...inSwarm('stalls', stallMutants),
   ...inSwarm('observer', observerMutants),
+  ...inSwarm('manual', manualMutants),
   ...inSwarm('tenant-groups', tenantGroupMutants),
   ...inSwarm('idle-archives', idleArchiveMutants),
   // Last, because these simulators leave the process changed.

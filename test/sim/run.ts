@@ -17,7 +17,7 @@
  * `quiet` is the standbys of idle tenants (`quiet/world.ts`), and `idle-archives`
  * their archives (`idle-archives/world.ts`). `crowded` is the group on servers with many other streams (`group/crowd.ts`).
  * `stalls` is a switchover that must end without another command (`role/stalls.ts`).
- * `observer` is automatic failover between two sites (`observer/world.ts`).
+ * `observer` is automatic failover between two sites (`observer/world.ts`), and `manual` an operator's failovers beside it.
  * `overload` is hundreds of real streams on processors that take time (`overload/world.ts`).
  *
  * `--until-failure` stops at the first failing seed; `--jobs 2` shares the seeds among processes.

@@ -14,6 +14,7 @@ export const seedCounts = {
   overrides: { quick: 100, long: 1_000 },
   protection: { quick: 30, long: 300 },
   observer: { quick: 200, long: 2_000 },
+  manual: { quick: 20, long: 200 },
   'tenant-groups': { quick: 20, long: 300 },
   quiet: { quick: 2, long: 20 },
   clusters: { quick: 2, long: 33 },

@@ -48,6 +48,7 @@ export const simulators = {
   protection: async (seed, { trace } = {}) =>
     (await import('./role/protection-run.ts')).runProtection({ seed, trace }),
   observer: async (seed, { trace } = {}) => (await import('./observer/random-run.ts')).runRandom(seed, trace),
+  manual: async (seed, { trace } = {}) => (await import('./observer/manual-run.ts')).runManual(seed, trace),
   'tenant-groups': async seed => (await import('./tenant-groups/runs.ts')).runRandom(seed),
   overload: async (seed, { trace } = {}) =>
     new (await import('./overload/world.ts')).OverloadWorld(seed, trace).run(),

@@ -14,6 +14,11 @@ export const failoverErrors = {
       'tenant {tenant} would acknowledge nothing as primary here, because this site has no lease for automatic failover',
     hint: 'Wait until obstandby status shows the lease. If the observer and the other site are both down, run obstandby auto-failover disable --force first.',
   },
+  OBS_FAILOVER_LEASE_HELD: {
+    message:
+      "tenant {tenant} was not promoted, because the lease of its primary's site cannot be revoked: {why}",
+    hint: 'Bring the observer back and repeat the command. If the observer and that site are both down, run obstandby auto-failover disable --force first.',
+  },
   OBS_FAILOVER_NO_CONSENT: {
     kind: 'unavailable',
     message: 'neither the observer nor the other site has agreed to {what}: {why}',

@@ -11,14 +11,35 @@ import { sleep } from '../../platform/clock.ts';
 import { momentOf } from '../../replica/leader-poll.ts';
 import { siteLeaseRenewMs } from '../../replica/limits.ts';
 import { waiversPerRenewalMax } from '../../role/limits.ts';
-import { type FailoverPlan, pastWaivers, planFailover } from '../../role/observer/eligibility.ts';
-import { type Answer, answerSchema, type Renewal, type Waiver } from '../../role/observer/protocol.ts';
+import {
+  blocksAssurance,
+  type FailoverPlan,
+  pastWaivers,
+  planFailover,
+  replacesManually,
+} from '../../role/observer/eligibility.ts';
+import {
+  type Answer,
+  answerSchema,
+  type PeerLease,
+  type Renewal,
+  type RevokeRequest,
+  type Waiver,
+} from '../../role/observer/protocol.ts';
 import type { ServerGrant } from '../../role/observer/server-lease.ts';
-import { type Grantor, type Revocation, SiteCore } from '../../role/observer/site-core.ts';
+import { type Grantor, needsLease, type Revocation, SiteCore } from '../../role/observer/site-core.ts';
 import { parseBody } from '../../rpc/node-body.ts';
 import type { NewEvent } from '../events/event-log.ts';
 import type { Routes, StoredFailover } from './failover-store.ts';
-import { consentPollMs, consentWaitMs, renewalTimeoutMs, retryMs, retryMsMax } from './limits.ts';
+import {
+  assuranceReviewMs,
+  consentPollMs,
+  consentWaitMs,
+  manualQuietMs,
+  renewalTimeoutMs,
+  retryMs,
+  retryMsMax,
+} from './limits.ts';
 import { Loop, unlessFailed } from './loop.ts';
 import type { ObserverLink } from './observer-link.ts';
 import type { FailoverPorts, PeerLink } from './ports.ts';
@@ -33,6 +54,11 @@ export class EnrolledSite {
   readonly #observer: ObserverLink;
   readonly #renewals: readonly Loop[];
   readonly #work: Loop;
+  readonly #review: Loop;
+  /** When a manual failover last reported itself. */
+  #manualAt = Number.NEGATIVE_INFINITY;
+  /** The version of the assurance in the last renewal that the observer answered. */
+  #deliveredVersion: number | undefined;
   /** The last answer of each grantor, or the error in its place. */
   readonly #heard: Record<Grantor, Answer | ObError | null> = { observer: null, peer: null };
   /** What the last pass over the servers or tenants left undone. */
@@ -56,8 +82,16 @@ export class EnrolledSite {
     );
     this.#work = new Loop(clock, () => this.#doWork(), onFatal);
     if (state.phase === 'off') this.#noted.set('phase', 'DISABLED');
+    this.#review = new Loop(clock, () => this.#keepAssurance(), onFatal);
+    this.#review.wake();
     this.#work.wake();
     this.#renewNow();
+  }
+
+  /** What the observer said about the other site, unless the last renewal there failed. */
+  get observed(): Answer['other'] {
+    const { observer } = this.#heard;
+    return observer instanceof ObError ? undefined : observer?.other;
   }
 
   get view(): SiteView {
@@ -73,11 +107,30 @@ export class EnrolledSite {
   }
 
   grantToServer(): Promise<ServerGrant | null> {
-    return this.#settled(this.core.grantToServer(momentOf(this.#ports.clock)));
+    return this.#settled(this.core.grantToServer(momentOf(this.#ports.clock), this.observed));
   }
 
   confirms(revocation: Revocation): Promise<boolean> {
     return this.#settled(this.core.confirms(revocation));
+  }
+
+  /** Withdraws the assurance for a manual failover. The revocation follows from its role row, in `#consider`. */
+  async revoke({ site, planOnly }: RevokeRequest): Promise<PeerLease | null> {
+    const { core } = this;
+    const { clock } = this.#ports;
+    if (!planOnly && core.state.phase === 'on') {
+      this.#manualAt = clock.now();
+      core.assure(false);
+    }
+    // An observer that does not respond must not stop an override. It is told by the next renewal that reaches it.
+    const isTold = (): boolean => {
+      const { observer } = this.#heard;
+      if (core.state.phase !== 'on' || observer instanceof ObError) return true;
+      return observer !== null && this.#deliveredVersion === core.state.assurance?.version;
+    };
+    if (!isTold()) this.#renewNow();
+    await this.until(isTold);
+    return this.#settled(core.leaseOf(site, this.observed, clock.now()));
   }
 
   serve(renewal: Renewal): Promise<Answer> {
@@ -135,7 +188,7 @@ export class EnrolledSite {
 
   stop(): void {
     this.#isStopped = true;
-    for (const loop of [...this.#renewals, this.#work]) loop.stop();
+    for (const loop of [...this.#renewals, this.#work, this.#review]) loop.stop();
     this.#observer.close();
     this.peer.close();
   }
@@ -171,6 +224,8 @@ export class EnrolledSite {
           ? await this.#observer.renew(renewal, timeoutMs)
           : parseBody(answerSchema, await this.peer.ask({ kind: 'renew', renewal }, timeoutMs));
       this.#heard[to] = answer;
+      if (to === 'observer') this.#deliveredVersion = renewal.assurance?.version;
+      if (to === 'observer' && renewal.ends) core.assure(false);
       core.answered(renewal, sent, answer);
       if (answer.other !== undefined)
         this.#ports.sightings?.heard(core.peer.id, 'observer', sent.at - answer.other.silentMs);
@@ -185,7 +240,24 @@ export class EnrolledSite {
       if (to === 'observer' && this.#isPeerSilent) await this.#noteUnobserved(error);
     }
     this.#noteLease();
-    return siteLeaseRenewMs(thresholdMs);
+    return core.state.phase === 'off' ? assuranceReviewMs : siteLeaseRenewMs(thresholdMs);
+  }
+
+  async #keepAssurance(): Promise<number | null> {
+    if (this.core.state.phase === 'on') await unlessFailed(this.#reviewAssurance());
+    return this.core.state.phase === 'off' ? null : assuranceReviewMs;
+  }
+
+  /** Requires that every server honours the lease, so that a failover that the rows do not show reports itself. */
+  async #reviewAssurance(): Promise<void> {
+    const { core } = this;
+    const { canAssure, store, clock } = this.#ports;
+    if (!needsLease(core.state) || core.state.revocation !== null) return;
+    if (!(await canAssure(core.peer.id))) return core.assure(false);
+    if (core.state.assurance?.isGiven === true) return;
+    const readAt = clock.now();
+    const isBlocked = (await store.rows()).some(row => blocksAssurance(row, core.peer.id));
+    if (!isBlocked && this.#manualAt < readAt) core.assure(true);
   }
 
   async #noteUnobserved({ code, message }: ObError): Promise<void> {
@@ -204,12 +276,18 @@ export class EnrolledSite {
   async #consider({ other }: Answer): Promise<boolean> {
     const { core } = this;
     const { clock } = this.#ports;
-    const plan = this.#isPeerSilent ? await this.plan() : null;
+    const plan = this.#isPeerSilent || core.isManuallyRevoked ? await this.plan() : null;
+    const rows = plan !== null && needsLease(core.state) ? await this.#ports.store.recentRows() : [];
+    const hasManual = rows.some(row => replacesManually(row, core.peer.id));
+    const hasPlan = plan?.isPossible === true && !(hasManual && clock.now() - this.#manualAt < manualQuietMs);
     const silentMs = core.peerSilentMs(clock.now());
-    const decision = await this.#settled(core.consider(plan?.isPossible === true, momentOf(clock)));
+    const decision = await this.#settled(core.consider(hasPlan, momentOf(clock), hasManual));
     if (plan === null || decision === 'ask') return decision === 'ask';
     const evidence = { silentMs, observerSilentMs: other?.silentMs ?? null, ...countsOf(plan) };
-    if (decision === 'revoked') {
+    if (decision === 'revoked' && core.isManuallyRevoked) {
+      this.#record('LEASE_REVOKED', { silentMs });
+      this.#work.wake();
+    } else if (decision === 'revoked') {
       const { enrolment, generation } = core.state;
       const detail = { ...evidence, staying: plan.stay.length, generation };
       this.#record(enrolment.observeOnly ? 'WOULD_FAIL_OVER' : 'DECIDED', detail);
@@ -248,6 +326,7 @@ export class EnrolledSite {
     // From here on, every seal asks for its own waiver.
     const waivers = others === 'promote' ? pastWaivers(await this.#ports.store.rows()) : [];
     while (waivers.length > 0) await this.waive(waivers.splice(0, waiversPerRenewalMax));
+    await this.#reviewAssurance();
     core.enforced();
     this.#renewNow();
     return null;

@@ -16,7 +16,14 @@ import { parseAddress } from '../../base/address.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import { SerialQueue } from '../../base/serial-queue.ts';
 import { type FailoverPlan, planFailover } from '../../role/observer/eligibility.ts';
-import { type Enrolment, enrolmentSchema, renewalSchema, type Waiver } from '../../role/observer/protocol.ts';
+import {
+  type Enrolment,
+  enrolmentSchema,
+  type PeerLease,
+  renewalSchema,
+  type RevokeRequest,
+  type Waiver,
+} from '../../role/observer/protocol.ts';
 import type { ServerGrant } from '../../role/observer/server-lease.ts';
 import { mayEnrol, newSiteState, type Revocation } from '../../role/observer/site-core.ts';
 import { decryptJson, encryptJson } from '../../rpc/encrypted-json.ts';
@@ -110,6 +117,12 @@ export class FailoverControl implements AutoFailoverOperations {
 
   async confirms(revocation: Revocation): Promise<boolean> {
     return (await this.#site?.confirms(revocation)) ?? false;
+  }
+
+  async revoke(request: RevokeRequest): Promise<PeerLease | null> {
+    if (this.#site !== null) return this.#site.revoke(request);
+    await this.#ports.store.mustLead();
+    return null;
   }
 
   // --- commands ---
@@ -208,7 +221,8 @@ export class FailoverControl implements AutoFailoverOperations {
       const isWaiting = info.takeovers.some(
         ({ obstacles }, at) => obstacles.length > (takeovers[at]?.obstacles.length ?? 0),
       );
-      return info.phase === 'on' && !isWaiting && promised(info.takeovers) >= promised(takeovers);
+      const isOn = info.phase === 'on' && this.#site?.observed?.isEnforced === true;
+      return isOn && !isWaiting && promised(info.takeovers) >= promised(takeovers);
     }, reportCallMs / 4);
     return info;
   }

@@ -98,6 +98,11 @@ export class FailoverStore {
     return this.#rows !== null && this.#clock.now() < this.#rows.until ? this.#rows.rows : this.rows();
   }
 
+  async hasFollowerBeyond(sites: readonly [string, string]): Promise<boolean> {
+    const query = 'SELECT 1 FROM __obs_follower WHERE site NOT IN (?, ?) LIMIT 1';
+    return (await this.#session.query(query, ...sites)).length > 0;
+  }
+
   close(): Promise<void> {
     this.#isClosed = true;
     return this.#session.close();

@@ -11,6 +11,10 @@ export const consentPollMs = 20;
 /** The pause before a failed change of the sys tenant, or a failed pass over the tenants, is repeated. The second doubles. */
 export const retryMs = 500;
 export const retryMsMax = 30_000;
+/** How often a site checks whether it can give its assurance. */
+export const assuranceReviewMs = 5_000;
+/** Automatic promotions wait this long after a manual failover, so that they do not collide with `failover --all`. */
+export const manualQuietMs = 3_000;
 export const promotionsParallel = 32;
 export const reinstatementsParallel = 3;
 /** How long the role rows are reused for `status` and for planning: a minimum, and an amount per tenant. */

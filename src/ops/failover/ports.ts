@@ -32,6 +32,8 @@ export interface FailoverPorts {
   /** Asks every server whether it honours the lease. With `reset`, each drops its own and needs a new one. Throws OBS_FAILOVER_REFUSED. */
   readonly askServers: (reset: boolean) => Promise<void>;
   readonly sightings?: SiteSightings;
+  /** Whether every server's release reports manual failovers, and no site other than `peer` follows this one. */
+  readonly canAssure: (peer: string) => Promise<boolean>;
   readonly record: (event: NewEvent) => void;
   readonly clock: Clock;
   readonly random: Random;

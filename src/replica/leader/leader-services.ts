@@ -133,6 +133,7 @@ export class LeaderServices {
     const siteLease = (): SiteLease => must(host.siteLease, 'the lease of an enrolled site');
     const lease: SiteLeasePort = {
       waiveEpoch: epoch => term.race(siteLease().waive({ incarnation, epoch, version: wholeEpoch })),
+      revoke: request => term.race(siteLease().revoke(request)),
       confirm: revocation => term.race(siteLease().confirm(revocation)),
     };
     const sites = host.sightings ?? new SiteSightings(host.clock);
@@ -241,6 +242,9 @@ const roleSettings = (host: TenantHost, replica: TenantReplica, pull: StandbyPul
   },
   get isEnrolled() {
     return host.siteLease?.isRequired === true;
+  },
+  get heldLease() {
+    return host.siteLease?.held ?? null;
   },
   get address() {
     return host.advertise();

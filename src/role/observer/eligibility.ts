@@ -159,3 +159,14 @@ export function blocksReturn(row: RoleRow, peer: string): boolean {
   if (fenced !== null || unfenced === null || certificate === null) return false;
   return certificate.automatic === true || openerOf(row, certificate.oldEpoch) === peer;
 }
+
+/** An operator's failover replaces, or has replaced, a primary at the other site that is not fenced yet. */
+export function replacesManually(row: RoleRow, peer: string): boolean {
+  const { operation, certificate } = row;
+  if (operation?.kind !== 'activate') return blocksReturn(row, peer) && certificate?.automatic !== true;
+  return operation.automatic === undefined && operation.peer !== null && openerOf(row, row.epoch) === peer;
+}
+
+/** As `blocksReturn`, but also for a failover that was forced past this site's own seal or fence. */
+export const blocksAssurance = (row: RoleRow, peer: string): boolean =>
+  blocksReturn(row, peer) || (row.fenced === null && row.unfenced?.site === peer);

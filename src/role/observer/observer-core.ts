@@ -8,6 +8,7 @@
 import type { MonoMs } from '../../base/scalars.ts';
 import {
   type Answer,
+  type Assurance,
   type Changes,
   type Enrolment,
   otherSite,
@@ -39,6 +40,8 @@ export class ObserverCore {
   #saved: ObserverState;
   readonly #waivers: Waivers;
   readonly #grantedAt: Map<string, MonoMs>;
+  /** These are not stored, because a site may have failed over by hand while the observer was down. */
+  readonly #assurances = new Map<string, Assurance>();
 
   constructor(state: ObserverState, waivers: Iterable<Waiver>, now: MonoMs) {
     this.#state = state;
@@ -61,6 +64,9 @@ export class ObserverCore {
     const { site, generation } = renewal;
     const { enrolment, enforcing, revocation } = this.#state;
     if (renewal.enrolment !== enrolment.id || !this.#grantedAt.has(site)) return { outcome: 'unknown' };
+    const version = this.#assurances.get(site)?.version ?? 0;
+    const { assurance = { version, isGiven: false } } = renewal;
+    if (assurance.version >= version) this.#assurances.set(site, assurance);
     if (revocation !== null && revocation.by !== site) return { outcome: 'revoked' };
     if (revocation !== null && generation > revocation.generation) this.#change({ revocation: null });
     const reportedAt = renewal.failedOverAt ?? 0;
@@ -78,10 +84,11 @@ export class ObserverCore {
     const isWaived = this.#waivers.accept(renewal.waivers);
     const waivers = renewal.revokes && revokedIn !== null ? { waivers: this.#waivers.all } : {};
     const { failedOverAt } = this.#state;
+    const assures = this.#assurances.get(other)?.isGiven === true;
     return {
       outcome: 'granted',
       isWaived,
-      other: { silentMs, isEnforced, revokedIn, ...waivers },
+      other: { silentMs, isEnforced, revokedIn, ...waivers, ...(assures && { assures }) },
       ...(failedOverAt === undefined ? {} : { failedOverAt }),
     };
   }

@@ -30,6 +30,13 @@ export type Enrolment = z.output<typeof enrolmentSchema>;
 export const waiverSchema = z.object({ incarnation: id, epoch: whole, version: whole });
 export type Waiver = z.output<typeof waiverSchema>;
 
+/**
+ * A site's word that it has promoted none of the other site's tenants without fencing them, that no third site follows
+ * it, and that it will withdraw this word before a manual failover. A higher version replaces a lower one.
+ */
+const assuranceSchema = z.object({ version: whole, isGiven: z.boolean() });
+export type Assurance = z.output<typeof assuranceSchema>;
+
 export const renewalSchema = z.object({
   enrolment: id,
   site: id,
@@ -44,6 +51,8 @@ export const renewalSchema = z.object({
   waivers: z.array(waiverSchema).max(waiversPerRenewalMax).readonly(),
   /** The observer passes this on, because the other site may get no answer from the sender before it has to take over. */
   failedOverAt: whole.nullable().optional(),
+  /** Absent from a site of an earlier release, whose manual failovers ignore the lease. */
+  assurance: assuranceSchema.optional(),
 });
 export type Renewal = z.output<typeof renewalSchema>;
 
@@ -57,6 +66,8 @@ export const answerSchema = z.object({
     .object({
       silentMs: whole,
       isEnforced: z.boolean(),
+      /** That site's last renewal gave its assurance. */
+      assures: z.boolean().optional(),
       /** The sender's generation for which that site's lease is revoked. */
       revokedIn: whole.nullable(),
       /** All waivers, in response to `revokes` once the lease is revoked. */
@@ -67,6 +78,18 @@ export const answerSchema = z.object({
   failedOverAt: whole.nullable().optional(),
 });
 export type Answer = z.output<typeof answerSchema>;
+
+/** A manual failover's request to its root service. `site` is the one whose lease it waits for, if any. */
+export const revokeRequestSchema = z.object({ site: z.string().nullable(), planOnly: z.boolean() });
+export type RevokeRequest = z.output<typeof revokeRequestSchema>;
+
+/** The other site's lease while it is not revoked. `obstacle` says why waiting for `leftMs` would not be enough. */
+export const peerLeaseSchema = z.object({
+  leftMs: whole,
+  thresholdMs: whole,
+  obstacle: z.string().nullable(),
+});
+export type PeerLease = z.output<typeof peerLeaseSchema>;
 
 /** What a core has changed. Its driver must store this before it acts on any result that the core has returned. */
 export interface Changes<State> {

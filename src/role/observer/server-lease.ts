@@ -14,6 +14,8 @@ export const serverGrantSchema = z.object({
   /** What was left of the site's lease. */
   ms: z.number(),
   isRevoked: z.boolean(),
+  /** The observer has passed on the other site's assurance. */
+  isAssured: z.boolean().optional(),
 });
 export type ServerGrant = z.output<typeof serverGrantSchema>;
 

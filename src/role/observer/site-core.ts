@@ -10,11 +10,13 @@ import type { MonoMs } from '../../base/scalars.ts';
 import { siteLeaseShare, waiversPerRenewalMax } from '../limits.ts';
 import {
   type Answer,
+  type Assurance,
   type Changes,
   type Enrolment,
   elapsedMs,
   type Instant,
   otherSite,
+  type PeerLease,
   type Renewal,
   type Waiver,
 } from './protocol.ts';
@@ -30,6 +32,9 @@ export interface SiteState {
   readonly generation: number;
   /** Of the other site's lease. `closing`: that site is back, so no further promotion may begin. */
   readonly revocation: 'promoting' | 'closing' | null;
+  /** The revocation was made for an operator's failover, and allows no automatic promotion. */
+  readonly isManual?: boolean;
+  readonly assurance?: Assurance;
   /** Wall time in microseconds. */
   readonly failedOverAt: number | null;
 }
@@ -100,6 +105,12 @@ export class SiteCore {
     return this.#isPeerBack;
   }
 
+  /** An automatic failover may still follow under this revocation. */
+  get isManuallyRevoked(): boolean {
+    const { phase, revocation, isManual } = this.#state;
+    return phase === 'on' && revocation === 'promoting' && isManual === true;
+  }
+
   takeChanges(): Changes<SiteState> {
     const state = this.#state === this.#saved ? null : this.#state;
     this.#saved = this.#state;
@@ -113,17 +124,23 @@ export class SiteCore {
     if (this.#state.phase === 'starting') this.#change({ phase: 'on' });
   }
 
-  /** Null once the enrolment has ended. */
+  assure(isGiven: boolean): void {
+    const { version = 0, isGiven: was = false } = this.#state.assurance ?? {};
+    if (isGiven !== was) this.#change({ assurance: { version: version + 1, isGiven } });
+  }
+
+  /** Null once the enrolment has ended, and the observer no longer relies on this site's assurance. */
   renewal(to: Grantor): Renewal | null {
-    const { enrolment, phase, generation, failedOverAt } = this.#state;
-    if (phase === 'off') return null;
+    const { enrolment, phase, generation, failedOverAt, assurance } = this.#state;
+    if (phase === 'off' && (to === 'peer' || assurance?.isGiven !== true)) return null;
     return {
       enrolment: enrolment.id,
       site: this.#self,
       generation,
       isEnforced: phase === 'on',
       revokes: to === 'observer' && this.#wantsRevocation,
-      ends: phase === 'ending',
+      ends: phase === 'ending' || phase === 'off',
+      ...(phase === 'on' && assurance !== undefined && { assurance }),
       waivers: [...this.#pending].slice(0, waiversPerRenewalMax),
       failedOverAt,
     };
@@ -158,12 +175,20 @@ export class SiteCore {
     return this.#leasedAt === null ? 0 : Math.max(0, leaseMs - elapsedMs(this.#leasedAt, now));
   }
 
-  /** Null if the servers need no lease. */
-  grantToServer(now: Instant): ServerGrant | null {
+  /** Null if the servers need no lease. `other` is from the observer's answer to the last renewal. */
+  grantToServer(now: Instant, other?: Answer['other']): ServerGrant | null {
     if (!needsLease(this.#state)) return null;
     const { id: enrolment, thresholdMs } = this.#state.enrolment;
     const ms = Math.floor(this.remainingMs(now));
-    return { enrolment, peer: this.peer.id, thresholdMs, ms, isRevoked: this.#isRevoked };
+    const isAssured = other?.assures === true && this.#state.phase === 'on';
+    return {
+      enrolment,
+      peer: this.peer.id,
+      thresholdMs,
+      ms,
+      isRevoked: this.#isRevoked,
+      ...(isAssured && { isAssured }),
+    };
   }
 
   /** The next renewals carry the waiver, until a grantor has stored it or `withdraw` is called. */
@@ -220,21 +245,41 @@ export class SiteCore {
     return Math.max(0, enrolment.intervalMs - Math.abs(wall - failedOverAt) / 1_000);
   }
 
-  /** The lease that this site granted has run out, and nothing but the observer and the tenants prevents a revocation. */
+  /**
+   * What a manual failover of a primary at `site` must wait for. Null if that site's lease is revoked, or none is in
+   * force. `other` is from the observer's answer to the last renewal.
+   */
+  leaseOf(site: string | null, other: Answer['other'], now: MonoMs): PeerLease | null {
+    const { phase, revocation, enrolment } = this.#state;
+    if (site !== this.peer.id || phase !== 'on' || enrolment.observeOnly) return null;
+    if (revocation === 'promoting' || other?.isEnforced === false) return null;
+    const { thresholdMs } = enrolment;
+    const silentMs = Math.min(this.peerSilentMs(now), other?.silentMs ?? thresholdMs);
+    const isBlocked = other === undefined && revocation === null;
+    const obstacle = isBlocked ? 'the observer does not respond, or does not know these sites' : null;
+    return { leftMs: Math.max(0, thresholdMs - silentMs), thresholdMs, obstacle };
+  }
+
+  /** The lease that this site granted has run out, and nothing but the observer prevents a revocation. */
   mayRevoke(now: Instant): boolean {
     const { phase, revocation, enrolment } = this.#state;
     const isSilent = this.peerSilentMs(now.at) >= enrolment.thresholdMs;
-    return phase === 'on' && revocation === null && isSilent && this.cooldownMs(now) === 0;
+    return phase === 'on' && revocation === null && isSilent;
   }
 
   /**
    * Call after each answer of the observer. `hasPlan`: with the waivers known now, the tenants allow a failover. `ask`: send the
-   * observer a renewal at once.
+   * observer a renewal at once. `hasManual`: an operator's failover replaces a primary of the other site.
    */
-  consider(hasPlan: boolean, now: Instant): 'revoked' | 'abandoned' | 'ask' | 'wait' {
+  consider(hasPlan: boolean, now: Instant, hasManual = false): 'revoked' | 'abandoned' | 'ask' | 'wait' {
+    const isAutomatic = hasPlan && this.cooldownMs(now) === 0;
+    if (isAutomatic && this.isManuallyRevoked && !this.#isPeerBack) {
+      this.#change({ isManual: false, failedOverAt: now.wall });
+      return 'revoked';
+    }
     const approval = this.#approval;
     const wanted = this.#wantsRevocation;
-    this.#wantsRevocation = hasPlan && this.mayRevoke(now);
+    this.#wantsRevocation = (isAutomatic || hasManual) && this.mayRevoke(now);
     if (this.#wantsRevocation && approval?.isComplete !== true) return wanted ? 'wait' : 'ask';
     if (approval === null) return 'wait';
     this.#approval = null;
@@ -244,15 +289,19 @@ export class SiteCore {
     }
     this.#wantsRevocation = false;
     this.#isPeerBack = false;
-    this.#change({ revocation: 'promoting', failedOverAt: now.wall });
+    this.#change({
+      revocation: 'promoting',
+      isManual: !isAutomatic,
+      ...(isAutomatic && { failedOverAt: now.wall }),
+    });
     return 'revoked';
   }
 
-  /** Whether a promotion may proceed. A revocation outlasts its enrolment if the other site was disabled by force. */
+  /** Whether an automatic promotion may proceed. A revocation outlasts its enrolment if the other site was disabled by force. */
   confirms({ enrolment, generation }: Revocation): boolean {
     const state = this.#state;
     const isCurrent = enrolment === state.enrolment.id && generation === state.generation;
-    return isCurrent && state.revocation === 'promoting' && needsLease(state);
+    return isCurrent && state.revocation === 'promoting' && state.isManual !== true && needsLease(state);
   }
 
   /** Call before the tenants get their turn. If the other site is lost again before its readmission, promotions continue. */

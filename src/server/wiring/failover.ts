@@ -15,7 +15,7 @@ import type { TenantHost } from '../../replica/host.ts';
 import { type SiteLease, siteLeaseOps } from '../../replica/site-lease.ts';
 import { sightingsOp } from '../../replica/site-sightings.ts';
 import { waiversPerRenewalMax } from '../../role/limits.ts';
-import { waiverSchema } from '../../role/observer/protocol.ts';
+import { revokeRequestSchema, waiverSchema } from '../../role/observer/protocol.ts';
 import { parseBody } from '../../rpc/node-body.ts';
 import type { NodeCalls } from '../../rpc/node-calls.ts';
 import type { SecretBox } from '../../rpc/secret-box.ts';
@@ -57,6 +57,9 @@ export class FailoverComponents {
     calls.onRequest(siteLeaseOps.confirm, async body => ({
       isConfirmed: await this.control().confirms(parseBody(revocationBody, body)),
     }));
+    calls.onRequest(siteLeaseOps.revoke, async body => ({
+      lease: await this.control().revoke(parseBody(revokeRequestSchema, body)),
+    }));
     calls.onRequest(siteLeaseOps.enforce, async body => {
       if (parseBody(enforceBody, body).reset) lease.reset();
     });
@@ -83,6 +86,7 @@ export class FailoverComponents {
       connectObserver,
       connectPeer: user => this.#connectPeer(user),
       listPeer: user => site().incarnationsAt(user),
+      canAssure: async peer => this.#isUpgraded && !(await store.hasFollowerBeyond([host.siteId, peer])),
       askServers: reset => this.#askServers(reset),
     }).catch(async (error: unknown) => {
       await store.close();
@@ -110,6 +114,11 @@ export class FailoverComponents {
       self,
       node: leader === self ? null : leader,
     });
+  }
+
+  /** Before release 0.4.0, a server did not report its manual failovers to the root service. */
+  get #isUpgraded(): boolean {
+    return this.#options.node.topology?.servers.every(({ version }) => !/^0\.[123]\./.test(version)) === true;
   }
 
   async #askServers(reset: boolean): Promise<void> {

@@ -47,6 +47,17 @@ test(`${seedCounts.observer.long} runs keep X1 to X4, and reach every outcome`, 
       .toBeGreaterThanOrEqual((least * seedCounts.observer.long) / 1_000);
 });
 
+test('manual failovers and restarts keep X1 and X5', async () => {
+  const counts = await runSeedRange('manual', longSeeds('manual'));
+  for (const outcome of [
+    'manual failovers',
+    'revocations for a manual failover',
+    'restarts on the lease',
+    'restarts that wait',
+  ])
+    expect.soft(counts[outcome], outcome).toBeGreaterThan(5);
+});
+
 const modes = ['maximum-protection', 'maximum-availability', 'bounded-rpo', 'maximum-performance'] as const;
 
 test.for(inShards('observer crashes', modes))(

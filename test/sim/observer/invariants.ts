@@ -12,7 +12,7 @@ import type { ObserverWorld } from './world.ts';
 interface Opening {
   readonly site: string;
   readonly epoch: number;
-  readonly isAutomatic: boolean;
+  readonly isFailover: boolean;
   readonly time: number;
 }
 
@@ -47,7 +47,7 @@ export class Invariants {
     const history = this.#historyOf(tenant);
     // A statement from before a switchover is in the next primary's log, so its reply may leave late.
     const newer = history.openings.find(
-      each => each.site !== site && each.epoch >= epoch && (each.isAutomatic || each.time < beganAt),
+      each => each.site !== site && each.epoch >= epoch && (each.isFailover || each.time < beganAt),
     );
     if (newer !== undefined) {
       const what = id === null ? 'a strong read' : `write ${id}`;
@@ -89,18 +89,19 @@ export class Invariants {
     }
     const { opening, certificate } = row;
     if (opening === null || opening.epoch === before.opening?.epoch) return;
-    const isAutomatic = opening.kind === 'activate';
+    const isFailover = opening.kind === 'activate';
     const rival = history.openings.find(each => each.epoch >= opening.epoch);
     if (rival !== undefined)
       this.#broken(
         `X1: ${name} opened epoch ${opening.epoch} of ${tenant.name} after ${rival.site} opened epoch ${rival.epoch}`,
       );
-    history.openings.push({ site: name, epoch: opening.epoch, isAutomatic, time: sim.now });
-    if (isAutomatic && certificate !== null) this.#promoted(tenant, model, certificate);
+    history.openings.push({ site: name, epoch: opening.epoch, isFailover, time: sim.now });
+    if (isFailover && certificate?.automatic === true) this.#promoted(tenant, model, certificate);
+    else if (isFailover) sim.count('manual failovers');
     else sim.count(opening.kind === 'reopen' ? 'rollbacks' : `switchovers to ${name}`);
   }
 
-  #revoked(site: Site, { enrolment }: SiteState): void {
+  #revoked(site: Site, { enrolment, isManual }: SiteState): void {
     const world = this.#world;
     const { sim } = world;
     const lost = world.peerOf(site);
@@ -115,6 +116,7 @@ export class Invariants {
     const silentMs = sim.now - (this.#grantedAt.get(`${enrolment.id} ${lost.name}`) ?? 0);
     if (silentMs < enrolment.thresholdMs)
       this.#broken(`X4: ${site.name} replaced ${lost.name} ${Math.round(silentMs)} ms after a grant`);
+    if (isManual === true) return sim.count('revocations for a manual failover');
     const sinceMs = sim.now - (this.#revokedAt.get(enrolment.id) ?? Number.NEGATIVE_INFINITY);
     const skewMs = (sim.now + sim.stepMsMax) * 0.1 + sim.stepMsMax * 4;
     if (!world.hasJumped && sinceMs + skewMs < enrolment.intervalMs)

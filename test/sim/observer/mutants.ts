@@ -194,7 +194,7 @@ export const observerMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: /^X2/,
-    seed: 66,
+    seed: 97,
   },
   {
     mistake: "a failover ignores the observer's waivers",
@@ -288,5 +288,82 @@ export const observerMutants: readonly Mutant[] = [
     ],
     caughtBy: /^X4.*after the last failover/,
     seed: 155,
+  },
+];
+
+export const manualMutants: readonly Mutant[] = [
+  {
+    mistake: 'a manual failover does not wait for the lease',
+    patches: [
+      wrap(
+        SiteCore.prototype,
+        it => it.leaseOf,
+        () => null,
+      ),
+    ],
+    caughtBy: /^X1.*acknowledged/,
+    seed: 1,
+  },
+  {
+    mistake: 'no lease is revoked for a manual failover',
+    patches: [
+      wrap(
+        SiteCore.prototype,
+        it => it.consider,
+        (real, hasPlan, now) => real(hasPlan, now, false),
+      ),
+    ],
+    caughtBy: /^X3.*shop does not fail over/,
+    seed: 1,
+  },
+  {
+    mistake: 'a manual failover prevents the automatic one of the other tenants',
+    patches: [
+      misreport(
+        SiteCore.prototype,
+        it => it.isManuallyRevoked,
+        () => false,
+      ),
+    ],
+    caughtBy: /^X3.*mail does not fail over/,
+    seed: 1,
+  },
+  {
+    mistake: 'an override leaves the assurance in place',
+    patches: [
+      wrap(
+        SiteCore.prototype,
+        it => it.assure,
+        real => real(true),
+      ),
+    ],
+    caughtBy: /^X1.*acknowledged/,
+    seed: 2,
+  },
+  {
+    mistake: 'a site that is disabled by force does not tell the observer',
+    patches: [
+      wrap(
+        SiteCore.prototype,
+        it => it.renewal,
+        function (real, to) {
+          return this.state.phase === 'off' ? null : real(to);
+        },
+      ),
+    ],
+    caughtBy: /^X1.*acknowledged/,
+    seed: 62,
+  },
+  {
+    mistake: 'the lease alone opens a restarted primary',
+    patches: [
+      wrap(
+        SiteCore.prototype,
+        it => it.grantToServer,
+        (real, now, other) => real(now, other && { ...other, assures: true }),
+      ),
+    ],
+    caughtBy: /^X5.*without an assurance/,
+    seed: 123,
   },
 ];

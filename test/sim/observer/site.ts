@@ -10,7 +10,7 @@ import { controlCallMs, rowsValidMs } from '../../../src/ops/failover/limits.ts'
 import type { FailoverPorts } from '../../../src/ops/failover/ports.ts';
 import type { Logger } from '../../../src/platform/logger.ts';
 import { SiteLease, siteLeaseOps } from '../../../src/replica/site-lease.ts';
-import type { Answer, Renewal, Waiver } from '../../../src/role/observer/protocol.ts';
+import type { Answer, Renewal, RevokeRequest, Waiver } from '../../../src/role/observer/protocol.ts';
 import type { Revocation } from '../../../src/role/observer/site-core.ts';
 import type { RoleRow } from '../../../src/role/row.ts';
 import { Journal, Machine, notLeader, Process } from './machines.ts';
@@ -38,6 +38,8 @@ export class Site {
   stored: StoredFailover | null = null;
   waivers: Waiver[] = [];
   root: Root | null = null;
+  /** Otherwise the site is like one with a server of an earlier release. */
+  canAssure = false;
   #deposed: Root | null = null;
   readonly #world: ObserverWorld;
 
@@ -99,6 +101,8 @@ export class Site {
     const askRoot = (op: string, body: object, timeoutMs: number): Promise<unknown> =>
       this.ask<unknown>(process, timeoutMs, control => {
         if (op === siteLeaseOps.renew) return control.grantToServer().then(grant => ({ grant }));
+        if (op === siteLeaseOps.revoke)
+          return control.revoke(body as RevokeRequest).then(lease => ({ lease }));
         if (op === siteLeaseOps.confirm)
           return control.confirms(body as Revocation).then(isConfirmed => {
             if (!isConfirmed) sim.count('promotions that were not confirmed');
@@ -151,6 +155,7 @@ export class Site {
       }),
       listPeer: () =>
         peer.ask(process, 1_000, () => Promise.resolve(peer.#rows().map(({ incarnation }) => incarnation))),
+      canAssure: () => Promise.resolve(this.canAssure),
       askServers: async reset => {
         const enforce = ({ process: to, lease }: Server): Promise<void> =>
           network.call(process, to, controlCallMs / 5, () =>

@@ -63,6 +63,7 @@ export class Tenant {
       model.isPaused = () => server()?.process.runs === false;
       Object.defineProperties(model.settings, {
         isEnrolled: { get: () => server()?.lease.isRequired === true },
+        heldLease: { get: () => server()?.lease.held ?? null },
         fenceRetryMs: { value: 700 },
       });
     }
@@ -88,7 +89,7 @@ export class Tenant {
     this.kick();
   }
 
-  /** The new leader reads the sys tenant, and starts a moment later. Half of them skip the restart check. */
+  /** The new leader reads the sys tenant, and starts a moment later. Some skip the restart check. */
   lead(site: Site, server: Server): void {
     const { sim } = this.#world;
     const { name } = site;
@@ -101,7 +102,9 @@ export class Tenant {
       this.#starting.delete(name);
       if (isLeaseNeeded) server.lease.require();
       const model = this.roles.site(name);
-      Object.assign(model.settings, { restartFencing: sim.chance(0.5) ? 'off' : 'strict' });
+      Object.assign(model.settings, {
+        restartFencing: sim.chance(this.#world.uncheckedStarts) ? 'off' : 'strict',
+      });
       this.leaders.set(name, new Leader(this.#world, this, model, server));
       sim.trace?.(`${server.process.machine.name} leads ${this.name}`);
       this.roles.start(name);
@@ -215,6 +218,7 @@ export class Tenant {
     const { roles } = this;
     this.#isKicked = false;
     roles.now = wallMicros(this.#wall);
+    roles.witnesses.now = sim.now;
     const performed = roles.sites.map(({ name }) => roles.performed.get(name));
     if (roles.event()) this.kick();
     this.#trace?.(roles);
@@ -248,6 +252,7 @@ export class Tenant {
     };
     if (effect.kind === 'timer.sleep') process.clock.after(effect.parameters[0], succeeded);
     else if (effect.kind === 'lease.confirm') lease.confirm(effect.parameters[0]).then(succeeded, failed);
+    else if (effect.kind === 'lease.revoke') lease.revoke(effect.parameters[0]).then(succeeded, failed);
     else if (effect.kind === 'lease.waiveEpoch')
       lease
         .waive({ incarnation: this.name, epoch: effect.parameters[0], version: wholeEpoch })

@@ -34,6 +34,8 @@ export class ObserverWorld {
   /** The weather for orders to promote. */
   orders = calm;
   isStormy = false;
+  /** The share of new leaders that skip the restart check, as after a change of leader in a running site. */
+  uncheckedStarts = 0.5;
   /** Wall clocks have jumped. */
   hasJumped = false;
   /** Links `from>to` that are cut for one tenant only, as `name from>to`. */
@@ -158,9 +160,9 @@ export class ObserverWorld {
     this.#command(site, control => control.enableAutoFailover(request));
   }
 
-  disable(site: Site): void {
+  disable(site: Site, force = false): void {
     this.sim.trace?.(`disable at ${site.name}`);
-    this.#command(site, control => control.disableAutoFailover({ force: false, planOnly: false }));
+    this.#command(site, control => control.disableAutoFailover({ force, planOnly: false }));
   }
 
   /** Commits wait for the other site of the pair, unless `standby` names one. */

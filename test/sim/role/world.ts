@@ -542,6 +542,7 @@ export class World {
         return this.witnesses.archiveProgress();
 
       case 'lease.confirm':
+      case 'lease.revoke':
       case 'lease.waiveEpoch':
         throw new Error('only the observer simulation has a site lease');
 

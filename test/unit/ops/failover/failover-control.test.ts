@@ -19,6 +19,8 @@ const standby = {
   operation: null,
   fenced: null,
   sealed: null,
+  unfenced: null,
+  certificate: null,
 };
 
 /** Runs oslo. `answers` has what the observer and rome respond. */
@@ -43,6 +45,7 @@ async function oslo({ state = {}, settings = {}, answers = {}, rows = [] }) {
     },
     operations: { activateStandby: vi.fn(async () => {}), reinstate: vi.fn(async () => {}) },
     leads: () => true,
+    canAssure: async () => false,
     connectObserver: () => ({ renew: answerOf('observer'), close: () => {} }),
     connectPeer: () => ({ ask: answerOf('peer'), close: () => {} }),
     record: vi.fn(),
