@@ -11,6 +11,7 @@ import { type Mutant, tryMutant } from './mutation.ts';
 import { manualMutants, observerMutants } from './observer/mutants.ts';
 import { overloadMutants } from './overload/mutants.ts';
 import { quietMutants } from './quiet/mutants.ts';
+import { absentMutants } from './role/absent-mutants.ts';
 import { stallMutants } from './role/stall-mutants.ts';
 import type { SwarmName } from './simulators.ts';
 import { logMutants } from './sites/mutants.ts';
@@ -27,6 +28,7 @@ export const allMutants = [
   ...inSwarm('sites', logMutants),
   ...inSwarm('quiet', quietMutants),
   ...inSwarm('stalls', stallMutants),
+  ...inSwarm('absent', absentMutants),
   ...inSwarm('observer', observerMutants),
   ...inSwarm('manual', manualMutants),
   ...inSwarm('tenant-groups', tenantGroupMutants),

@@ -11,6 +11,7 @@ export const seedCounts = {
   switchovers: { quick: 30, long: 300 },
   failovers: { quick: 30, long: 300 },
   stalls: { quick: 100, long: 0 },
+  absent: { quick: 30, long: 0 },
   overrides: { quick: 100, long: 1_000 },
   protection: { quick: 30, long: 300 },
   observer: { quick: 200, long: 2_000 },

@@ -43,6 +43,7 @@ export const simulators = {
   switchovers: roleChanges(false),
   failovers: roleChanges(true),
   stalls: async (seed, { trace } = {}) => (await import('./role/stalls.ts')).runStalls(seed, trace),
+  absent: async seed => (await import('./role/absent.ts')).runAbsent(seed),
   overrides: async (seed, { trace } = {}) =>
     (await import('./role/override-run.ts')).runOverrides({ seed, trace }),
   protection: async (seed, { trace } = {}) =>
