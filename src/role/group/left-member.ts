@@ -1,5 +1,5 @@
 /**
- * Closes a member that a forced failover left out (Y4). The new primary site has no copy of it and cannot
+ * Closes a member that a forced failover left out (Y5). The new primary site has no copy of it and cannot
  * fence it. The other members at its own site are fenced, over the network or through their archives, and it
  * closes on that evidence.
  *

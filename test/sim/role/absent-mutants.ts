@@ -16,8 +16,8 @@ export const absentMutants: readonly Mutant[] = [
         (real, site, command) => (command.kind === 'membership' ? 0 : real(site, command)),
       ),
     ],
-    caughtBy: /^Y4: /,
-    seed: 1,
+    caughtBy: /^Y5: /,
+    seed: 2,
   },
   {
     mistake: 'a restarted member opens before the others have checked',
@@ -28,14 +28,14 @@ export const absentMutants: readonly Mutant[] = [
         real => ({ ...real(), isChecking: false }),
       ),
     ],
-    caughtBy: /^Y4: /,
-    seed: 1,
+    caughtBy: /^Y5: /,
+    seed: 4,
   },
   {
     mistake: 'standbys are not told of each other',
     patches: [skip(SiblingNotices.prototype, it => it.standbySeen)],
     caughtBy: /^W15: /,
-    seed: 1,
+    seed: 7,
   },
   {
     mistake: 'an archive is taken to fence a primary that never wrote to it',
@@ -47,6 +47,6 @@ export const absentMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: /^W15: /,
-    seed: 1,
+    seed: 5,
   },
 ];

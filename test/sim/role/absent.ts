@@ -1,5 +1,5 @@
 /**
- * Role changes from which one party was absent: a member that a forced failover of its group left out (Y4), and
+ * Role changes from which one party was absent: a member that a forced failover of its group left out (Y5), and
  * a standby that missed a switchover (W15).
  */
 import { withoutGroup } from '../../../src/role/group/membership.ts';
@@ -32,7 +32,7 @@ function leaveOut(random: () => number): Counts {
     }
   };
   const mustBeClosed = (): void => {
-    if (left.writable) throw new InvariantBroken('Y4: a member that was left out accepts writes');
+    if (left.writable) throw new InvariantBroken('Y5: a member that was left out accepts writes');
   };
 
   world.settle(world.pick([20, 80]));
@@ -60,7 +60,7 @@ function leaveOut(random: () => number): Counts {
   for (const copy of world.copiesAt(asks ? 'B' : 'A'))
     copy.row = { ...withoutGroup(copy.row), revision: copy.row.revision + 1 };
   run();
-  if (!left.writable) throw new InvariantBroken('Y4: a member stays closed without its group');
+  if (!left.writable) throw new InvariantBroken('Y5: a member stays closed without its group');
   return { [asks ? 'dropped at the new site' : 'dropped at the old site']: 1 };
 }
 
