@@ -12,10 +12,10 @@ const variablesPassedOn = ['LD_LIBRARY_PATH', 'SQLITE_TMPDIR', 'TMPDIR', 'TZ'];
  * `module`: './worker-process', without its extension; `beside`: the caller's `import.meta.url`. The module must end when its
  * channel is cut ('disconnect'): whoever started it may be killed without a word. Messages are structured clones.
  */
-export function startProcess(module: string, beside: string): ChildProcess {
+export function startProcess(module: string, beside: string, more: NodeJS.ProcessEnv = {}): ChildProcess {
   const variables = Object.entries(process.env).filter(([name]) => variablesPassedOn.includes(name));
   const child = fork(fileURLToPath(moduleBeside(module, beside)), [], {
-    env: Object.fromEntries(variables),
+    env: { ...Object.fromEntries(variables), ...more },
     serialization: 'advanced',
     execArgv: [],
     // Not this process's own standard error: whoever inherits it makes it blocking again, for both.

@@ -23,6 +23,18 @@ export function trustOnly(path: string): Renewable {
   return renewable([path], text, () => []);
 }
 
+const fileVariables = ['NODE_EXTRA_CA_CERTS', 'OBSTANDBY_CA_FILE', 'SSL_CERT_FILE', 'AWS_CA_BUNDLE'];
+
+/** The environment with which a child process trusts the same certificates. */
+export function authorityVariables(): NodeJS.ProcessEnv {
+  const names = [...fileVariables, 'SSL_CERT_DIR', 'NODE_USE_SYSTEM_CA'];
+  const options = [...process.execArgv, process.env['NODE_OPTIONS']].join(' ');
+  return {
+    ...Object.fromEntries(names.map(name => [name, process.env[name]])),
+    NODE_OPTIONS: options.match(/--use-(system|openssl)-ca/g)?.join(' '),
+  };
+}
+
 let builtIn: readonly string[] | undefined;
 
 function readBuiltIn(): string[] {
@@ -38,10 +50,10 @@ function readBuiltIn(): string[] {
  */
 export function extraAuthorities(): Renewable | null {
   const ofNode = process.env['NODE_EXTRA_CA_CERTS'] ?? '';
-  const others = ['OBSTANDBY_CA_FILE', 'SSL_CERT_FILE', 'AWS_CA_BUNDLE'].map(name => process.env[name] ?? '');
-  const paths = [...new Set([ofNode, ...others.filter(path => existsSync(path))])].filter(
-    path => path !== '',
-  );
+  const named = [...new Set(fileVariables.flatMap(name => process.env[name] || []))];
+  // A variable that is left over must not disable the others.
+  const present = named.filter(path => existsSync(path));
+  const paths = present.length > 0 ? present : named;
   if (paths.length === 0) return null;
   let loaded = '';
   try {

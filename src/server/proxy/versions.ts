@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { proxyVersionsMax } from '../../api/fleet-protocol.ts';
 import { startProcess } from '../../platform/process.ts';
+import { authorityVariables } from '../authorities.ts';
 
 /** Below a version's directory: the result of `npm install --prefix`, an unpacked package, or a checkout. */
 const entryPoints = [
@@ -17,7 +18,8 @@ export const { version: ownVersion } = JSON.parse(
   readFileSync(new URL('../../../package.json', import.meta.url), 'utf8'),
 ) as { version: string };
 
-export const startOwnWorker = (): ChildProcess => startProcess('../proxy-process', import.meta.url);
+export const startOwnWorker = (): ChildProcess =>
+  startProcess('../proxy-process', import.meta.url, authorityVariables());
 
 /** How to start a worker of each version. A requested version is only ever looked up here, never used as a path. */
 export function installedVersions(directory: string | null): Map<string, () => ChildProcess> {
@@ -26,7 +28,9 @@ export function installedVersions(directory: string | null): Map<string, () => C
   for (const name of namesIn(directory)) {
     const entry = entryPoints.map(path => join(directory, name, path)).find(path => existsSync(path));
     if (entry !== undefined && !versions.has(name) && versions.size < proxyVersionsMax)
-      versions.set(name, () => startProcess('./proxy-process', pathToFileURL(entry).href));
+      versions.set(name, () =>
+        startProcess('./proxy-process', pathToFileURL(entry).href, authorityVariables()),
+      );
   }
   return versions;
 }

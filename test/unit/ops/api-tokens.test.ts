@@ -151,7 +151,7 @@ test('a token expires also on a server that is cut off and restarted, and an old
   cutOff.add('a');
   const tokens = await start('a');
   expect(tokens.current).toMatchObject([{ hash: hashToken(token) }]);
-  await clock.advance(1_000);
+  clock.advance(1_000);
   expect(tokens.current).toEqual([]);
   cutOff.clear();
   expect(await tokens.list()).toMatchObject([{ name: 'ci', expireTime }]);
