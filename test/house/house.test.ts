@@ -25,6 +25,7 @@ const longFiles: Readonly<Record<string, string>> = {
   'src/logstream/log-stream.ts': 'implements the whole log port',
   'src/archive/archiver/core.ts': 'one state machine',
   'src/standby/puller-core.ts': 'one state machine',
+  'src/role/core.ts': 'one state machine',
   'src/sql/session.ts': 'statement execution and transaction state depend on each other',
 };
 
