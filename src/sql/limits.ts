@@ -69,6 +69,8 @@ export const dialectTemplatesMax = 2_048;
 export const dialectTemplateTextMax = 8_192;
 /** The translations that are cached of one text, for other kinds of parameters, settings or tables. */
 export const templateVariantsMax = 4;
+/** With more parameters, a condition is not printed twice, which could exceed `parametersMax`. */
+export const repeatedParametersMax = 8_000;
 /** A text column's index is searched for this many numbers at most. A longer list reads the whole table. */
 export const searchedNumbersMax = 16;
 /** Texts from this length on are lexed and translated in a thread. A shorter one takes the event loop a few milliseconds. */

@@ -52,7 +52,10 @@ export const conditionFunctions: FunctionTable = {
     const date = comparableDatetime(text, Number(length));
     if (date !== null || typeof value === 'number' || typeof value === 'bigint') return date ?? value;
     const details = { type: 'datetime', value: text.slice(0, 64), column: String(column) };
-    if (fails === 1n && text !== '') throw new ObError('OBS_SQL_INCORRECT_TEMPORAL', details);
+    // MySQL accepts more spellings, such as '1-01-01' and '2024-01-31 10:00:00 UTC'.
+    const beginsWithDate = comparableDatetime(text.replace(/^\d-/, '000$&').slice(0, 10), 10) !== null;
+    if (fails === 1n && text !== '' && !beginsWithDate)
+      throw new ObError('OBS_SQL_INCORRECT_TEMPORAL', details);
     warn('OBS_SQL_INCORRECT_TEMPORAL', details);
     return /^\D/.test(text) ? null : text;
   }),

@@ -25,7 +25,7 @@ interface Path {
 function bound(
   sql: string,
   binds: (literal: string, before: string) => boolean,
-  placeholder = (_: number) => '?',
+  placeholder: (at: number) => string = () => '?',
 ): Path {
   const parameters: Cell[] = [];
   const text = sql.replaceAll(literals, (found, literal: string | undefined, at: number) =>

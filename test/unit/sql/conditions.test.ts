@@ -102,6 +102,27 @@ test('unlike in MySQL, an invalid value in a row that is not written is only a w
   expect(result).toMatchObject({ affectedRows: 1, warningStatus: 3 });
 });
 
+test.each([
+  ['IFNULL(s, 0) > 5', [], 3],
+  ['dt > ?', ['2024-01-31 05:00:00 UTC'], 1],
+  ["dt > '1-01-01'", [], 2],
+])('a write WHERE %s succeeds', async (condition, values, affectedRows) => {
+  await client.query('BEGIN');
+  expect((await client.execute(`DELETE FROM t WHERE ${condition}`, values))[0]).toMatchObject({
+    affectedRows,
+  });
+});
+
+test('a checked condition may have more than half of the parameters that SQLite allows', async () => {
+  const values = Array.from({ length: 17_000 }, (_, at) => at + 1);
+  await client.query('BEGIN');
+  const [result] = await client.execute(
+    `DELETE FROM t WHERE ci IN (${values.map(() => '?').join()})`,
+    values,
+  );
+  expect(result).toMatchObject({ affectedRows: 2 });
+});
+
 test('IGNORE and a sql_mode that is not strict write such rows', async () => {
   await client.query('BEGIN');
   expect((await client.query('DELETE IGNORE FROM t WHERE s = 0'))[0]).toMatchObject({ affectedRows: 2 });

@@ -87,9 +87,11 @@ export const asNumber: Convert = (printer, value) => {
   const isString =
     type.kind === 'text' || type.kind === 'binary' || type.holds === 'text' || type.holds === 'bytes';
   if (!isString) return given;
-  // MySQL does not check the number in a binary string or a TEXT column.
+  // MySQL does not check the number in a binary string, a TEXT column or the result of COALESCE.
   const isUnchecked =
-    type.kind === 'binary' || (value.kind === 'column' && type.name?.endsWith('text') === true);
+    type.kind === 'binary' ||
+    isCall(value, 'coalesce', 'ifnull', 'nvl') ||
+    (value.kind === 'column' && type.name?.endsWith('text') === true);
   if (printer.isInCondition ? !isUnchecked && printer.checks() : printer.checksOperands)
     return called(numberFunction, given);
   // A double would not tell integers of more than 15 digits apart.

@@ -9,6 +9,7 @@ import { server } from '../operations/operation.ts';
 import { asTruth } from './conversions.ts';
 import { type Fragment, infix, rank, sql } from './fragment.ts';
 import type { Printer } from './printer.ts';
+import { repeatedParametersMax } from '../../limits.ts';
 
 /** LIKE and MATCH can use their indexes only where they are conditions by themselves. */
 function printTerms(printer: Printer, condition: Value, omits?: (term: Value) => boolean): Fragment {
@@ -30,9 +31,14 @@ export function printCondition(printer: Printer, condition: Value | null): Fragm
   const { checkable } = printer;
   const plain = print(false);
   const needsCheck = printer.isStrictWrite && printer.checkable > checkable;
-  const checked = needsCheck ? sql`CASE WHEN ${print(true, isUnrepeatable)} THEN 1 ELSE 0 END` : null;
+  const repeats = printer.binder.statement.parameterCount <= repeatedParametersMax;
+  const checked = needsCheck
+    ? sql`CASE WHEN ${print(true, repeats ? isUnrepeatable : undefined)} THEN 1 ELSE 0 END`
+    : null;
   // A condition around this one need not check these operands again.
   printer.checkable = checkable;
+  if (checked === null) return plain;
+  const check = server('checked_condition', checked);
   // The unchecked copy keeps the indexes in use.
-  return checked === null ? plain : infix(server('checked_condition', checked), 'AND', plain, rank.and);
+  return repeats ? infix(check, 'AND', plain, rank.and) : check;
 }
