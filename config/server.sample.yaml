@@ -60,6 +60,8 @@ peer:
   port: 2882
   # host:port that remote sites connect to, if different. Required if host is 0.0.0.0 or :: and cluster.secretFile is not set.
   advertise: null
+  # host:port of another site. If this machine no longer has the IP address in host, the server listens on the address that leads there instead.
+  routeTo: null
   # PEM certificate. If set, all connections between sites use TLS.
   tlsCertFile: null
   # PEM private key of the certificate.

@@ -4,6 +4,7 @@
  */
 import { countText } from '../base/quantities.ts';
 import { type AutoFailoverInfo, isAutoFailoverReady, type Takeover } from './auto-failover-types.ts';
+import { ofSubject, type Problem, problemText } from './problem.ts';
 import type { TenantInfo } from './tenant-types.ts';
 
 /** `replaced`: the other site has taken over from this one. `failed-over`: this one has taken over, and the other is not readmitted. */
@@ -44,7 +45,7 @@ export const stayingCount = (takeovers: readonly Takeover[]): number =>
   takeovers.flatMap(({ staying }) => staying).reduce((sum, { count }) => sum + count, 0);
 
 export function summarizeAutoFailover(info: AutoFailoverInfo): AutoFailoverSummary {
-  const { site, observer, thresholdMs, takeovers, findings, failedOverAt, observeOnly } = info;
+  const { site, observer, thresholdMs, takeovers, uncovered, failedOverAt, observeOnly } = info;
   const state = autoFailoverState(info);
   // The state is also `not-possible` if one direction is, or while the silence of the other site nears the threshold.
   const possible = info.phase === 'on' ? takeovers.filter(({ obstacles }) => obstacles.length === 0) : [];
@@ -55,7 +56,9 @@ export function summarizeAutoFailover(info: AutoFailoverInfo): AutoFailoverSumma
     'not-possible':
       possible.length === 0
         ? 'No automatic failover could happen now.'
-        : `An automatic failover could happen only ${directions}.`,
+        : uncovered === undefined
+          ? `An automatic failover could happen only ${directions}.`
+          : 'An automatic failover could not help every tenant now.',
     'failed-over': `This site has taken over from ${site} by an automatic failover.`,
     'no-lease': 'This site has no lease: its primaries acknowledge no writes.',
     replaced: `This site was replaced by ${site}: its primaries acknowledge no writes.`,
@@ -64,16 +67,26 @@ export function summarizeAutoFailover(info: AutoFailoverInfo): AutoFailoverSumma
   const details = [
     ...(isSiteStopped(state)
       ? []
-      : takeovers.flatMap(each => takeoverTexts(each, state, possible.includes(each)))),
+      : takeovers.flatMap(each =>
+          takeoverTexts(each, state, uncovered === undefined && possible.includes(each)),
+        )),
     ...(failedOverAt === null
       ? []
       : [`${last} at ${new Date(failedOverAt / 1_000).toISOString().slice(0, 19).replace('T', ' ')} UTC.`]),
     `Observer ${observer}${info.reachesObserver ? '' : ' (not reached)'}, threshold ${thresholdMs / 1_000} s.`,
   ];
-  const steps = [...findings, ...takeovers.flatMap(({ obstacles }) => obstacles)].map(
-    ({ subject, problem, nextStep }) => `${subject}: ${problem}. ${nextStep}`,
-  );
-  return { state, headline, staying: stayingCount(takeovers), details, steps: [...new Set(steps)] };
+  return {
+    state,
+    headline,
+    staying: stayingCount(takeovers),
+    details,
+    steps: failoverProblems(info).map(problemText),
+  };
+}
+
+export function failoverProblems({ findings, takeovers }: AutoFailoverInfo): Problem[] {
+  const all = [...findings, ...takeovers.flatMap(({ obstacles }) => obstacles)].map(ofSubject);
+  return [...new Map(all.map(each => [problemText(each), each])).values()];
 }
 
 /** Null unless primaries are stopped for want of the lease. The tenants show that even while the root service is unreachable. */

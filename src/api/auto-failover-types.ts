@@ -71,6 +71,8 @@ export interface AutoFailoverInfo
   readonly takeovers: readonly Takeover[];
   /** What needs attention apart from the obstacles of `takeovers`. */
   readonly findings: readonly SiteFinding[];
+  /** The copies of tenants that are closed or have stopped applying, if any. The last finding is about them. */
+  readonly uncovered?: number;
 }
 
 /** An automatic failover could happen now, whichever site with primaries were lost. Observe-only mode would record it. */

@@ -33,10 +33,7 @@ export function lagsOf(info: TenantInfo): Lags {
 }
 
 /** What a failover would lose. A group is cut at its slowest member, which the others show as an apply lag that keeps growing. */
-export const failoverLag = (
-  { group }: TenantInfo,
-  { flush, apply }: Pick<Lags, 'flush' | 'apply'>,
-): Lag | null =>
+const failoverLag = ({ group }: TenantInfo, { flush, apply }: Pick<Lags, 'flush' | 'apply'>): Lag | null =>
   group !== undefined && apply !== null && apply.seconds > atRiskWarningSeconds ? apply : flush;
 
 const least = (lags: readonly (Lag | null)[]): Lag | null =>

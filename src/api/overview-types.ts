@@ -1,6 +1,7 @@
 /** What the dashboard and `status --watch` show: how well each tenant of a site is protected. Times are milliseconds since 1970. */
 import type { AutoFailoverSummary } from './auto-failover-summary.ts';
 import type { ReplicaInfo } from './cluster-types.ts';
+import type { Finding } from './findings.ts';
 import type { ProxyReport } from './route-protocol.ts';
 import type { Question, SiteSurvival, Survival } from './survival-types.ts';
 import type { TenantInfo } from './tenant-types.ts';
@@ -83,6 +84,8 @@ export interface Overview {
   readonly survival: SiteSurvival | null;
   /** absent unless it is enabled and the root service has responded */
   readonly autoFailover?: AutoFailoverSummary;
+  /** The most urgent ones. Absent before release 0.4.0. */
+  readonly findings?: readonly Finding[];
   /** what to do, most urgent first */
   readonly nextSteps: readonly string[];
   readonly servers: readonly ServerSummary[];

@@ -1,6 +1,4 @@
-/** What needs an operator in a site as a whole, as `status` and the dashboard both report it. */
-import { countText } from '../base/quantities.ts';
-import type { SiteInfo } from './site-types.ts';
+/** The primaries that have no copy elsewhere. */
 import type { TenantInfo } from './tenant-types.ts';
 
 export const isUnprotected = ({ role, roleEpoch, followers, archive }: TenantInfo): boolean =>
@@ -11,12 +9,3 @@ export const isUnprotected = ({ role, roleEpoch, followers, archive }: TenantInf
 
 export const unprotectedText = (names: readonly string[]): string =>
   `Unprotected (no connected standby and no archive): ${names.join(', ')}`;
-
-export const siteSteps = ({ interrupted, findings }: SiteInfo): string[] => [
-  ...(interrupted === null
-    ? []
-    : [
-        `A ${interrupted.kind} of ${countText(interrupted.tenants, 'tenant')} is unfinished. Finish it: obstandby resume --all; or cancel the rest: obstandby rollback --all`,
-      ]),
-  ...findings.map(({ subject, problem, nextStep }) => `${subject}: ${problem}. ${nextStep}`),
-];

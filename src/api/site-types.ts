@@ -3,6 +3,7 @@ import { z } from 'zod';
 import type { FailoverOverride } from '../role/row.ts';
 import type { AutoFailoverInfo } from './auto-failover-types.ts';
 import type { InvitationOperations } from './invitation-types.ts';
+import type { UnreadyTenant } from './readiness.ts';
 import { batchParallelDefault, batchParallelMax, type TenantOutcome } from './tenant-batch.ts';
 import type { LossCertificate, Progress, StepReport } from './tenant-types.ts';
 
@@ -75,6 +76,8 @@ export interface SiteInfo {
   /** tenants that are waiting for their standby or archive to be set up here */
   readonly pending: readonly string[];
   readonly findings: readonly SiteFinding[];
+  /** As of the last comparison with the paired sites. Absent before release 0.4.0. */
+  readonly unready?: readonly UnreadyTenant[];
   /** a role change of many tenants that was interrupted */
   readonly interrupted: { readonly kind: SiteRoleChange['kind']; readonly tenants: number } | null;
   /** Absent unless automatic failover is enabled. */

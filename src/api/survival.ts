@@ -6,7 +6,9 @@ import { sysTenantId, type TenantId } from '../base/scalars.ts';
 import { failureOf, serverOf } from './cluster-lookup.ts';
 import type { ClusterInfo, ReplicaInfo } from './cluster-types.ts';
 import type { JobInfo, JobList } from './job-types.ts';
-import { atRiskWarningSeconds, failoverLag, lagsOf } from './lags.ts';
+import { atRiskWarningSeconds, lagsOf } from './lags.ts';
+import type { Lag } from './overview-types.ts';
+import { type Obstacle, obstacleOf, seeTenant, type UnreadyTenant } from './readiness.ts';
 import {
   type Answer,
   type Question,
@@ -31,7 +33,12 @@ const unknown = (reason: string, fix: string): Answer => ({ verdict: 'unknown', 
 const seeCluster = 'See why with obstandby cluster status.';
 
 /** Returns the function that answers for one tenant of the cluster. */
-export function survivalIn(cluster: ClusterInfo, jobs: JobReport): (info: TenantInfo) => Survival {
+export function survivalIn(
+  cluster: ClusterInfo,
+  jobs: JobReport,
+  unready: readonly UnreadyTenant[] = [],
+): (info: TenantInfo) => Survival {
+  const obstacles = Map.groupBy(unready, ({ tenant }) => tenant);
   const replicas = Map.groupBy(cluster.replicas, ({ tenantId }) => tenantId);
   const problems = Map.groupBy(jobs?.jobs ?? [], ({ tenant }) => tenant);
   const quorumOf = (id: TenantId, name: string): Answer =>
@@ -47,7 +54,10 @@ export function survivalIn(cluster: ClusterInfo, jobs: JobReport): (info: Tenant
           : unknown('The tenant is dormant.', 'Wait for it with obstandby status --wait 5m.');
       return { server: answer, site: answer, mistake: answer };
     }
-    const site = info.role === 'PRIMARY' ? siteAnswerAtPrimary(info) : siteAnswerAtStandby(info);
+    const site =
+      info.role === 'PRIMARY'
+        ? siteAnswerAtPrimary(info, obstacles.get(name) ?? [])
+        : siteAnswerAtStandby(info);
     const times = jobs?.restoreTestTimes;
     return {
       server: serverAnswer(info, quorumOf(tenantId, name), sys, site),
@@ -111,7 +121,17 @@ function quorumAnswer(cluster: ClusterInfo, name: string, reported: readonly Rep
   );
 }
 
-function serverAnswer({ role }: TenantInfo, own: Answer, sys: Answer, site: Answer): Answer {
+function serverAnswer(
+  { name, role, writesRefused }: TenantInfo,
+  own: Answer,
+  sys: Answer,
+  site: Answer,
+): Answer {
+  if (own.verdict === 'yes' && role === 'PRIMARY' && writesRefused !== null)
+    return partly(
+      'The other replicas keep the data, but the tenant takes no writes.',
+      `See why with obstandby status ${name}.`,
+    );
   // A new leader reads its role from the sys tenant.
   if (own.verdict === 'yes')
     return sys.verdict === 'yes'
@@ -134,20 +154,47 @@ const isArchiving = (archive: TenantInfo['archive']): archive is NonNullable<Ten
 
 const lagging = `lags by more than ${atRiskWarningSeconds} s`;
 
-function siteAnswerAtPrimary(info: TenantInfo): Answer {
-  const { name, followers, archive } = info;
-  const connected = followers.filter(follower => follower.connected);
-  const { archive: archived, ...lags } = lagsOf({ ...info, followers: connected });
-  const lag = failoverLag(info, lags);
-  const seeStandby = `See why with obstandby status ${name} at the standby site.`;
-  if (lag !== null)
-    return {
-      ...(lag.seconds > atRiskWarningSeconds
-        ? partly(`The standby ${lagging}.`, seeStandby)
-        : yes('A standby at another site is in sync, and ready for a failover.')),
-      lossSeconds: lag.seconds,
-    };
-  if (connected.length > 0) return unknown("The standby's position is not known.", seeStandby);
+function obstacleAnswer({ kind, problem }: Obstacle, fix: string): Answer {
+  if (kind === 'held') return partly(`A failover would discard log at the standby: ${problem}.`, fix);
+  if (kind === 'refused') return partly('A failover at the standby would need an override.', fix);
+  return kind === 'stopped'
+    ? no('The standby has stopped applying log.', fix)
+    : unknown('The standby is not open.', fix);
+}
+
+function followerAnswer(
+  info: TenantInfo,
+  follower: TenantInfo['followers'][number],
+  unready: readonly UnreadyTenant[],
+): Answer {
+  const obstacle = unready.find(({ remote }) => remote?.id === follower.site);
+  const { flush, apply } = lagsOf({ ...info, followers: [follower] });
+  const see = `See why with obstandby status ${info.name} at the standby site.`;
+  const lag = appliedLag(flush, apply);
+  if (lag === null) return unknown("The standby's position is not known.", see);
+  const { seconds: lossSeconds } = lag;
+  if (obstacle !== undefined) return { ...obstacleAnswer(obstacle, seeTenant(obstacle)), lossSeconds };
+  return lossSeconds > atRiskWarningSeconds
+    ? { ...partly(`The standby ${lagging}.`, see), lossSeconds }
+    : { ...yes('A standby at another site is in sync, and ready for a failover.'), lossSeconds };
+}
+
+/** A failover applies a short backlog first. A long one may be log that the standby does not apply at all. */
+const appliedLag = (flush: Lag | null, apply: Lag | null): Lag | null =>
+  apply !== null && apply.seconds > atRiskWarningSeconds ? apply : flush;
+
+const rank = ({ verdict }: { verdict: Verdict }): number => verdicts.indexOf(verdict);
+
+function siteAnswerAtPrimary(info: TenantInfo, unready: readonly UnreadyTenant[]): Answer {
+  const { name, followers, archive, switchoverStatus } = info;
+  if (switchoverStatus !== 'NORMAL')
+    return unknown('A role change is unfinished.', `See why with obstandby status ${name}.`);
+  const [best] = followers
+    .filter(({ connected }) => connected)
+    .map(follower => followerAnswer(info, follower, unready))
+    .sort((one, other) => rank(other) - rank(one) || (one.lossSeconds ?? 0) - (other.lossSeconds ?? 0));
+  if (best !== undefined) return best;
+  const archived = lagsOf(info).archive;
   const [state, fix] =
     followers.length === 0
       ? ['No standby is connected', 'Add a standby site: obstandby invite site NAME']
@@ -162,16 +209,20 @@ function siteAnswerAtPrimary(info: TenantInfo): Answer {
 
 function siteAnswerAtStandby(info: TenantInfo): Answer {
   const { name, standby, fenced } = info;
-  const lag = failoverLag(info, lagsOf(info));
+  const { flush, apply } = lagsOf(info);
+  const lag = appliedLag(flush, apply);
+  const obstacle = obstacleOf(info);
   const see = `See why with obstandby status ${name}.`;
   if (standby === null) return unknown('A role change is unfinished.', see);
   if (fenced === true || standby.source === null) return no('This copy follows no primary.', see);
+  if (obstacle?.kind === 'stopped') return obstacleAnswer(obstacle, see);
   if (standby.syncStatus !== 'NORMAL')
     return no(
       'No log arrives from the primary, so this may be the only copy.',
       `${see} If the primary site is lost, start with obstandby failover --all --plan.`,
     );
   if (lag === null) return unknown('The lag of this standby is not known.', see);
+  if (obstacle !== null) return { ...obstacleAnswer(obstacle, see), lossSeconds: lag.seconds };
   // A standby that has fallen back on the archive stays NORMAL while its primary is down.
   if (standby.transport === 'archive' && standby.source.startsWith('SERVICE='))
     return {
@@ -212,6 +263,11 @@ function mistakeAnswer(info: TenantInfo, jobs: readonly JobInfo[] | null): Answe
   const from = archive.restorableFromScn ?? archive.lastBackupTime ?? null;
   if (from === null) return unknown('No restorable time is known yet.', backup);
   const figures = { restorableFrom: from === 0 ? createTime : from, lossSeconds: lag.seconds };
+  if (info.aheadSeconds !== undefined)
+    return partly(
+      'Its SCNs are ahead of the clock, so a restore to a time gives older data.',
+      `See the way out with obstandby status ${name}.`,
+    );
   if (jobs === null)
     return { ...unknown('The results of the restore tests are not available.', seeCluster), ...figures };
   const check = jobs.find(({ kind, failed }) => failed && ['restore-test', 'archive-verify'].includes(kind));
@@ -253,7 +309,6 @@ function siteAnswer(tenants: readonly Judged[], question: Question): SiteAnswer 
     if (values.includes(undefined)) return {};
     return { [key]: values.includes(null) ? null : pick(...(values as number[])) };
   };
-  const rank = ({ verdict }: { verdict: Verdict }): number => verdicts.indexOf(verdict);
   return {
     verdict: verdicts.find(verdict => counts[verdict] > 0) ?? 'unknown',
     counts,

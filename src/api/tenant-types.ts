@@ -16,6 +16,7 @@ import type { StepReport } from '../role/steps.ts';
 import type { StandbyLag, SyncStatus } from '../standby/sync-status.ts';
 import type { ArbitrationState } from './parameters.ts';
 import type { ProtectionInfo } from './protection-types.ts';
+import type { Obstacle } from './readiness.ts';
 
 export type { RoleChange } from '../role/history.ts';
 export type { LossCertificate } from '../role/row.ts';
@@ -92,6 +93,8 @@ export interface TenantInfo {
     readonly syncStatus: SyncStatus;
     readonly comment: string;
     readonly lag: StandbyLag;
+    /** Present while it could not take over by a plain failover, even if the primary were lost. */
+    readonly obstacle?: Obstacle;
   } | null;
   readonly archive: {
     readonly dest: string;

@@ -39,6 +39,8 @@ export interface AboutServer {
   readonly siteId: string;
   /** the names of known remote sites, by site id */
   readonly siteNames: Readonly<Record<string, string>>;
+  /** The tenants for which a proxy sees two writable sites. Absent before release 0.4.0. */
+  readonly twoPrimaries?: readonly string[];
   readonly version: string;
   readonly pid: number;
   readonly uptimeSeconds: number;

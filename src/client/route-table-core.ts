@@ -1,9 +1,8 @@
 /** Builds one route table from what a watcher knows of its configured sites. Pure. */
-import { isNewerRoute, isNewerSite } from '../api/route-core.ts';
+import { isNewerRoute } from '../api/route-core.ts';
 import type { RouteChanges, RouteLink } from '../api/route-protocol.ts';
 import type { RouteTable, SiteRecord, TenantRoute } from '../api/route-types.ts';
 import { addressText, isLocalHost, isWildcardHost, parseAddress } from '../base/address.ts';
-import { isSignedBy } from '../platform/signed-urls.ts';
 import { pinnedUrl, pinOfUrl } from './pinned-url.ts';
 
 const hostOf = (url: URL): string => url.hostname.replace(/^\[|\]$/g, '');
@@ -43,22 +42,6 @@ const atPeerPorts = (site: SiteRecord, pin: string): SiteRecord => ({
     .filter(url => URL.canParse(url)),
   servers: site.servers.map(server => ({ ...server, sqlAddress: server.peerAddress ?? null })),
 });
-
-/** Returns a record that another site has passed on, if it proves that the `known` site has new config servers. */
-export function movedSite(known: SiteRecord | null, heard: SiteRecord): SiteRecord | null {
-  const { id, revision, signed } = heard;
-  if (known?.signed === undefined || signed === undefined || id !== known.id) return null;
-  const { key, urls } = known.signed;
-  // Peer addresses are not signed, because the pin authenticates whatever listens there.
-  const isUnknown = ({ peerAddress }: SiteRecord['servers'][number]): boolean =>
-    known.pin !== undefined && !known.servers.some(each => each.peerAddress === peerAddress);
-  if (!isNewerSite(heard, known)) return null;
-  const servers = [...known.servers, ...heard.servers.filter(isUnknown)];
-  const isNew = servers.length > known.servers.length || signed.urls.some(url => !urls.includes(url));
-  return isNew && isSignedBy(key, revision, signed)
-    ? { ...known, revision, servers, configServers: signed.urls, signed: { ...signed, key } }
-    : null;
-}
 
 /** Keeps the route of an unchanged link the same object. */
 const indirectRoutes = new WeakMap<RouteLink, TenantRoute>();

@@ -16,9 +16,10 @@ import { backoffMs } from '../base/backoff.ts';
 import { isObError, type ObError } from '../base/errors.ts';
 import { type Clock, sleep, type Timer } from '../platform/clock.ts';
 import type { Logger } from '../platform/logger.ts';
+import { movedSite } from './moved-site.ts';
 import { type CachedSite, readRouteCache, writeRouteCache } from './route-cache.ts';
 import { askConfigServer } from './route-request.ts';
-import { movedSite, routeTableOf, seenFrom } from './route-table-core.ts';
+import { routeTableOf, seenFrom } from './route-table-core.ts';
 
 /** How long a config server holds a request, and how much longer the watcher waits for the response. */
 const waitMs = 5_000;

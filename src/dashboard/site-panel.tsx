@@ -2,18 +2,16 @@
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import type { Overview } from '../api/overview-types.ts';
-import { siteSteps } from '../api/site-attention.ts';
 import type { BatchReport, SiteRoleChange } from '../api/site-types.ts';
 import { outcomeSummary, type TenantOutcome } from '../api/tenant-batch.ts';
 import { countText } from '../base/quantities.ts';
 import { Confirmation, Modal } from './dialog.tsx';
 import { FailoverGuards, guardsOf, noGuards } from './failover-guards.tsx';
 import { api, useLoaded } from './live.ts';
-import { Advice, AdviceList, ErrorNotice, Named, Pending, sentence } from './widgets.tsx';
+import { Advice, ErrorNotice, Named, Pending, sentence } from './widgets.tsx';
 
 type Kind = SiteRoleChange['kind'];
 
-const stepsMax = 5;
 const outcomesMax = 200;
 
 const effects: Readonly<Record<Kind, string>> = {
@@ -40,12 +38,7 @@ export function SitePanel({ overview }: { overview: Overview }): JSX.Element | n
     ...(site?.defaultArchive ? [`Default archive: ${site.defaultArchive}`] : []),
     ...(site?.pending.length ? [`Being set up: ${countText(site.pending.length, 'tenant')}`] : []),
   ];
-  const steps = site === null ? [] : siteSteps(site);
-  const warnings = [
-    ...steps.slice(0, stepsMax),
-    ...(steps.length > stepsMax ? [`${steps.length - stepsMax} more: obstandby status`] : []),
-  ];
-  if (kind === null && offered.length + lines.length + warnings.length === 0) return null;
+  if (kind === null && offered.length + lines.length === 0) return null;
   return (
     <section class="card">
       <div class="title">
@@ -68,11 +61,6 @@ export function SitePanel({ overview }: { overview: Overview }): JSX.Element | n
           {line}
         </p>
       ))}
-      {warnings.length > 0 && (
-        <div class="notice warning">
-          <AdviceList texts={warnings} />
-        </div>
-      )}
       {kind !== null && <Dialog kind={kind} site={overview.site} onClose={() => setKind(null)} />}
     </section>
   );

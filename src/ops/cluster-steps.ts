@@ -1,48 +1,59 @@
 /** Derives the actions that an operator must take for the servers and replicas of a cluster. Pure. */
 import { addressOf, failureOf, serverOf } from '../api/cluster-lookup.ts';
 import type { ClusterInfo, ReplicaInfo } from '../api/cluster-types.ts';
+import { type Problem, problemText } from '../api/problem.ts';
 import { localityText, localityWithout, parseLocality } from '../cluster/locality.ts';
 
 /** One line for each required action or change in progress. */
-export function nextSteps(cluster: ClusterInfo): string[] {
-  const steps: string[] = [];
+export const nextSteps = (cluster: ClusterInfo): string[] => clusterProblems(cluster).map(problemText);
+
+export function clusterProblems(cluster: ClusterInfo): Problem[] {
+  const steps: Problem[] = [];
+  const add = (problem: string, nextStep: string | null = null): void =>
+    void steps.push({ problem, nextStep });
   if (cluster.problem !== null)
-    steps.push(`The root service is unreachable, so this status may be stale: ${cluster.problem}`);
+    add(`The root service is unreachable, so this status may be stale: ${cluster.problem}`);
   for (const { nodeId, address, status, stopTime } of cluster.servers) {
     // A server that responded is up, even if the root service has not noticed yet.
     if (status === 'INACTIVE' && cluster.silent.includes(nodeId))
-      steps.push(
-        `Server ${address} is unreachable. Start it; if its disk was lost, use an empty data directory and its replicas will be rebuilt. To remove it instead: obstandby cluster remove-server ${address}`,
+      add(
+        `Server ${address} is unreachable`,
+        `Start it; if its disk was lost, use an empty data directory and its replicas will be rebuilt. To remove it instead: obstandby cluster remove-server ${address}`,
       );
     if (status === 'DELETING')
-      steps.push(`Server ${address} is being removed. To see the progress: obstandby tenant jobs`);
+      add(`Server ${address} is being removed`, 'To see the progress: obstandby tenant jobs');
     else if (stopTime !== null)
-      steps.push(
-        `Server ${address} is stopped and hosts no leaders. To return it to service: obstandby cluster start-server ${address}`,
+      add(
+        `Server ${address} is stopped and hosts no leaders`,
+        `To return it to service: obstandby cluster start-server ${address}`,
       );
   }
   const leases = cluster.servers.filter(({ leaseMs }) => (leaseMs ?? null) !== null);
   if (new Set(leases.map(({ leaseMs }) => leaseMs)).size > 1)
-    steps.push(
-      `palf.leaseMs differs between servers (${leases.map(({ address, leaseMs }) => `${address}: ${leaseMs}`).join(', ')}). Set the same value in every configuration and restart the servers one at a time.`,
+    add(
+      `palf.leaseMs differs between servers (${leases.map(({ address, leaseMs }) => `${address}: ${leaseMs}`).join(', ')})`,
+      'Set the same value in every configuration and restart the servers one at a time.',
     );
   const dormant = cluster.replicas.filter(replica => replica.dormant === true).length;
   if (dormant > 0)
-    steps.push(
-      `Dormant replicas: ${dormant}. Each starts on its first request, or in its turn. Wait for them before you stop a server.`,
+    add(
+      `Dormant replicas: ${dormant}`,
+      'Each starts on its first request, or in its turn. Wait for them before you stop a server.',
     );
   const reported = Map.groupBy(cluster.replicas, ({ tenantId }) => tenantId);
   for (const tenant of cluster.tenants) {
     const { tenantId, name, previousLocality, locality, replicas } = tenant;
     if (previousLocality !== null)
-      steps.push(
-        `${name} is changing locality from ${previousLocality} to ${locality}; see obstandby tenant jobs. To cancel: obstandby tenant alter ${name} --locality '${previousLocality}'`,
+      add(
+        `${name} is changing locality from ${previousLocality} to ${locality}; see obstandby tenant jobs`,
+        `To cancel: obstandby tenant alter ${name} --locality '${previousLocality}'`,
       );
     const present = reported.get(tenantId) ?? [];
     const degraded = present.find(({ role }) => role === 'LEADER')?.degraded ?? [];
     if (degraded.length > 0)
-      steps.push(
-        `${name} is running without ${degraded.map(nodeId => addressOf(cluster, nodeId)).join(', ')} (degraded). Bring the server back and its replica is upgraded automatically. Until then, new commits are stored only on the remaining replicas.`,
+      add(
+        `${name} is running without ${degraded.map(nodeId => addressOf(cluster, nodeId)).join(', ')} (degraded)`,
+        'Bring the server back and its replica is upgraded automatically. Until then, new commits are stored only on the remaining replicas.',
       );
     steps.push(...lostSteps(cluster, tenant, present), ...columnstoreSteps(cluster, name, present));
     if (present.some(({ role }) => role === 'LEADER')) continue;
@@ -53,22 +64,23 @@ export function nextSteps(cluster: ClusterInfo): string[] {
     const start =
       down.length === 0 ? '' : `start ${down.map(nodeId => addressOf(cluster, nodeId)).join(', ')}; `;
     if (gone.length * 2 >= full.length)
-      steps.push(`${name} has no leader: ${start}a majority of its full replicas must be running`);
+      add(`${name} has no leader: ${start}a majority of its full replicas must be running`);
     else if (!present.some(replica => replica.dormant === true))
-      steps.push(`${name} has no leader: an election is in progress`);
+      add(`${name} has no leader: an election is in progress`);
   }
   return steps;
 }
 
-function columnstoreSteps(cluster: ClusterInfo, name: string, present: readonly ReplicaInfo[]): string[] {
-  return present.flatMap(({ nodeId, columnstore }) => {
+function columnstoreSteps(cluster: ClusterInfo, name: string, present: readonly ReplicaInfo[]): Problem[] {
+  return present.flatMap(({ nodeId, columnstore }): Problem[] => {
     if (columnstore === undefined) return [];
     const store = `the columnstore on ${addressOf(cluster, nodeId)}`;
-    if (columnstore.problem !== null) return [`${name} cannot use ${store}: ${columnstore.problem}`];
-    return columnstore.unavailable.map(
-      ({ table, why }) =>
-        `${name}: table ${JSON.stringify(table)} is unavailable in ${store}: ${why}. Correct that on the primary.`,
-    );
+    if (columnstore.problem !== null)
+      return [{ problem: `${name} cannot use ${store}: ${columnstore.problem}`, nextStep: null }];
+    return columnstore.unavailable.map(({ table, why }) => ({
+      problem: `${name}: table ${JSON.stringify(table)} is unavailable in ${store}: ${why}`,
+      nextStep: 'Correct that on the primary.',
+    }));
   });
 }
 
@@ -77,7 +89,7 @@ function lostSteps(
   cluster: ClusterInfo,
   tenant: ClusterInfo['tenants'][number],
   present: readonly ReplicaInfo[],
-): string[] {
+): Problem[] {
   const { name, status, previousLocality, replicas } = tenant;
   const isLed = present.some(({ role }) => role === 'LEADER');
   // During a change, a root service task creates or removes the replicas.
@@ -95,14 +107,27 @@ function lostSteps(
       return isMoving || cluster.silent.includes(nodeId)
         ? []
         : [
-            `${name} is missing its replica on ${address}. Unless that server has just started, check its log for the cause${rebuild}`,
+            {
+              problem: `${name} is missing its replica on ${address}`,
+              nextStep: `Unless that server has just started, check its log for the cause${rebuild}`,
+            },
           ];
     if (replica.damage !== undefined)
-      return [`${name} is damaged on ${address}: ${replica.damage.message}. ${replica.damage.hint}`];
+      return [
+        {
+          problem: `${name} is damaged on ${address}: ${replica.damage.message}`,
+          nextStep: replica.damage.hint,
+        },
+      ];
     const failure = failureOf(replica);
     if (failure === null) return [];
     const { message, hint } = failure;
-    return [`${name} failed to open on ${address}: ${message}. ${hint.replace(/\.$/, '')}${rebuild}`];
+    return [
+      {
+        problem: `${name} failed to open on ${address}: ${message}`,
+        nextStep: `${hint.replace(/\.$/, '')}${rebuild}`,
+      },
+    ];
   });
 }
 

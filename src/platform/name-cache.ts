@@ -50,8 +50,8 @@ export class NameCache {
   readonly lookup: LookupFunction = (host, { family = 0, hints = 0, all }, callback) => {
     this.addresses({ host, family, hints }).then(
       found =>
-        all === true ? callback(null, found) : callback(null, found[0]?.address ?? '', found[0]?.family),
-      (error: Error) => callback(error, []),
+        process.nextTick(callback, null, ...(all === true ? [found] : [found[0]?.address, found[0]?.family])),
+      (error: unknown) => process.nextTick(callback, error),
     );
   };
 

@@ -1,4 +1,5 @@
 /** Collects a tenant's status from its components, without blocking, for `status`, the views and the metrics. */
+import type { Obstacle } from '../api/readiness.ts';
 import type { TenantInfo } from '../api/tenant-types.ts';
 import { locationToRepeat } from '../archive/store/location.ts';
 import { scnAheadMsMax } from '../base/limits.ts';
@@ -58,6 +59,7 @@ function leaderInfo(host: TenantHost, userTenant: UserTenant, leadership: Tenant
   } = replica.hasEngine ? replica.engine.state() : {};
   const status = pull.status();
   const isStandby = row.role !== 'PRIMARY';
+  const obstacle = isStandby ? failoverObstacle(host, userTenant, leadership) : null;
   const followers = host.followers(record.incarnation);
   // A closed SCN may be past a recovery target that was set later.
   const bounded = (closed: Scn, last: Scn): Scn =>
@@ -117,6 +119,7 @@ function leaderInfo(host: TenantHost, userTenant: UserTenant, leadership: Tenant
               pull.source === null ? 'no log restore source is set' : (status?.comment ?? 'not pulling'),
             // A fenced tenant's lag from its last time as a standby says nothing about the current primary.
             lag: row.fenced === null ? (status?.lag ?? unknownLag) : unknownLag,
+            ...(obstacle && { obstacle }),
           }
         : null,
     archive: archiveInfo(leadership),
@@ -140,6 +143,21 @@ const aheadStep = (name: string, until: Scn): string =>
   'bounds on lag are unreliable. Correct any wrong clock, at either site. Then wait until that time, or stop its ' +
   `writers and move the data to a new tenant at the primary: obstandby tenant export ${name} --to ${name}_new.db; ` +
   `obstandby tenant create ${name}_new --from-sqlite ${name}_new.db (for a MySQL application, add --dialect mysql)`;
+
+/** Follows the checks of a failover that do not depend on the primary. */
+function failoverObstacle(host: TenantHost, { replica }: UserTenant, leader: TenantLeader): Obstacle | null {
+  const { local, pull, archive } = leader;
+  const { problem: failure, stalledMember } = replica.apply;
+  const problem = local.applyProblem();
+  // A new standby with a delay has nothing to open yet, which is no fault.
+  if (problem !== null && (failure ?? replica.damage) !== null) return { kind: 'stopped', problem };
+  if (stalledMember !== null && pull.problem() === null)
+    return { kind: 'stopped', problem: `member ${stalledMember} of its group is missing or receives no log` };
+  const location = pull.source?.location ?? (archive.dest?.enabled === true ? archive.dest.location : null);
+  // A standby that is reading its archive notices a failure by itself.
+  const error = location === null || !pull.source?.service ? null : host.archiveProbes?.errorOf(location);
+  return error ? { kind: 'refused', problem: error.message } : null;
+}
 
 const stallStep = ({ group }: RoleRow, member: string | null): string | null =>
   group === undefined || member === null

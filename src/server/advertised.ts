@@ -1,9 +1,12 @@
-/** The addresses that a server with certificates publishes to proxies and clients, which verify the name that they dial. */
+/** The addresses that a server publishes to other sites, and to proxies and clients, which may verify the name. */
 import { X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
 import { addressText, isLocalHost, isWildcardHost, parseAddress } from '../base/address.ts';
+import { ownMachineAddress, siteAddressText } from '../standby/site-address.ts';
 import type { Certificates, ListenerCertificate } from './certificates.ts';
+import type { ClusterIdentity } from './cluster-identity.ts';
 import type { ServerConfig } from './config/schema.ts';
+import type { TenantComponents } from './wiring/tenants.ts';
 
 type Addresses = Readonly<Record<'sqlAddress' | 'peerAddress' | 'httpAddress', string | null>>;
 
@@ -34,4 +37,24 @@ export function advertisedAddresses(
     ...(certificates.http !== null && { httpAddress: http.advertise }),
     ...(isSameHost && needsName && { sqlAddress: addressText({ host: name.host, port: own.port }) }),
   };
+}
+
+/**
+ * Lists the servers that other sites can connect to, or only this one while the topology is unknown. Loopback addresses are
+ * listed only if there are no others.
+ */
+export function siteAddress(parts: TenantComponents, own: string | null): string | null {
+  const others = parts.control.node.topology?.servers ?? [];
+  const texts = others.map(({ nodeId, peerAddress }) => (nodeId === parts.host.self ? own : peerAddress));
+  const known = (texts.includes(own) ? texts : [own, ...texts]).filter(text => text !== null);
+  const addresses = known.flatMap(text => parseAddress(text) ?? []);
+  const elsewhere = addresses.filter(address => ownMachineAddress(addressText(address)) === undefined);
+  return addresses.length === 0 ? own : siteAddressText(elsewhere.length === 0 ? addresses : elsewhere);
+}
+
+/** A listener on all interfaces is advertised under the host name that the other servers know. */
+export function reachable(host: string, cluster: { readonly identity: ClusterIdentity } | null): string {
+  const isEverywhere = host === '0.0.0.0' || host === '::';
+  const known = isEverywhere ? parseAddress(cluster?.identity.address ?? '') : undefined;
+  return known?.host ?? host;
 }

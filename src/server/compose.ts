@@ -9,7 +9,7 @@ import { readFileSync } from 'node:fs';
 import { Registry } from 'prom-client';
 import type { Caller } from '../api/event-types.ts';
 import type { ServerOperations } from '../api/operations.ts';
-import { addressText, parseAddress } from '../base/address.ts';
+import { addressText } from '../base/address.ts';
 import { must } from '../base/assert.ts';
 import { runsOlderRelease } from '../cluster/topology.ts';
 import { audited } from '../ops/events/audit.ts';
@@ -25,6 +25,9 @@ import { nodeNet } from '../platform/net.ts';
 import { nodeRandom } from '../platform/random.ts';
 import { tuneRuntime } from '../platform/runtime-settings.ts';
 import { flushArchives } from '../replica/final-flush.ts';
+import { twoPrimariesOf } from '../ops/config-server/proxy-list.ts';
+import { ArchiveProbes } from '../replica/archive-probes.ts';
+import { openHostStore } from '../replica/host-store.ts';
 import { SiteNames } from '../replica/site-names.ts';
 import { clusterNet } from '../rpc/cluster-tls.ts';
 import { NodeLinks } from '../rpc/node-links.ts';
@@ -36,10 +39,9 @@ import type { ServerRow } from '../sql/views/view-types.ts';
 import { SourceServers } from '../standby/network/source-servers.ts';
 import { refreshFollowerScns } from '../replica/follower-scns.ts';
 import { LogServer } from '../standby/network/log-server.ts';
-import { ownMachineAddress, siteAddressText } from '../standby/site-address.ts';
 import { provePages } from '../tenant/pages/self-test.ts';
 import { WorkerPool } from '../tenant/main/worker-pool.ts';
-import { advertisedAddresses } from './advertised.ts';
+import { advertisedAddresses, reachable, siteAddress } from './advertised.ts';
 import { watchCertificates } from './certificate-watch.ts';
 import { type Certificates, readCertificates } from './certificates.ts';
 import { type ClusterIdentity, clusterIdentity } from './cluster-identity.ts';
@@ -63,6 +65,7 @@ import {
 } from './config/live-settings.ts';
 import { keepNames } from './known-names.ts';
 import { openServerClock } from './server-clock.ts';
+import { withOwnAddress } from './own-address.ts';
 import { Shutdown } from './shutdown.ts';
 import { directoryOwner, SysPasswordWatch } from './sys-password.ts';
 import { SystemdNotifier } from './systemd.ts';
@@ -160,8 +163,14 @@ async function start(
   logger: ProcessLogger,
   shutdown: Shutdown,
 ): Promise<RunningServer | null> {
-  const context = await openContext(options.config, logger, shutdown);
-  const { config, directory } = context;
+  const config = await withOwnAddress(options.config);
+  if (config !== options.config)
+    logger.warn(
+      { host: config.peer.host },
+      'peer.host is no address of this machine; following peer.routeTo',
+    );
+  const context = await openContext(config, logger, shutdown);
+  const { directory } = context;
   const cluster = await openLinks(context);
   const joined = cluster === null ? null : await join(context, cluster, options.onWaiting);
   if (cluster !== null && joined === null) {
@@ -188,7 +197,7 @@ async function start(
   await directory.announce({ ...addresses, ...httpAnnouncement(config.http, httpAddress) });
   shutdown.add(
     'configuration watch',
-    watchConfig(options.configPath, config, logger, next => {
+    watchConfig(options.configPath, options.config, logger, next => {
       context.listeners.sql?.changeLimits(reloadableLimits(next));
       Object.assign(parts.host.settings, reloadableSettings(next));
       context.listeners.peer?.holdLess();
@@ -337,6 +346,11 @@ function createTenants(context: Context, cluster: Cluster | null): Tenants {
       pool,
       load,
       siteNames,
+      archiveProbes: new ArchiveProbes({
+        check: async location => (await openHostStore(parts.host, location, 'read')).close(),
+        clock: nodeClock,
+        onFatal,
+      }),
       sourceServers: new SourceServers({
         net: nodeNet,
         clock: context.clock,
@@ -523,6 +537,7 @@ async function createHttpBackend(
       clusterName: config.clusterName,
       siteId: directory.siteId,
       siteNames: siteNames.all(),
+      twoPrimaries: twoPrimariesOf(configServer.proxies.list()),
       version,
       pid: process.pid,
       nodeId: directory.nodeId,
@@ -546,26 +561,6 @@ async function listenForHttp(context: Context, backend: HttpApiBackend): Promise
   const httpAddress = addressText({ host: config.http.host, port: await api.start() });
   context.shutdown.add('API listener', () => api.stop());
   return { api, httpAddress };
-}
-
-/**
- * Lists the servers that other sites can connect to, or only this one while the topology is unknown. Loopback addresses are
- * listed only if there are no others.
- */
-function siteAddress(parts: TenantComponents, own: string | null): string | null {
-  const others = parts.control.node.topology?.servers ?? [];
-  const texts = others.map(({ nodeId, peerAddress }) => (nodeId === parts.host.self ? own : peerAddress));
-  const known = (texts.includes(own) ? texts : [own, ...texts]).filter(text => text !== null);
-  const addresses = known.flatMap(text => parseAddress(text) ?? []);
-  const elsewhere = addresses.filter(address => ownMachineAddress(addressText(address)) === undefined);
-  return addresses.length === 0 ? own : siteAddressText(elsewhere.length === 0 ? addresses : elsewhere);
-}
-
-/** A listener on all interfaces is advertised under the host name that the other servers know. */
-function reachable(host: string, cluster: Cluster | null): string {
-  const isEverywhere = host === '0.0.0.0' || host === '::';
-  const known = isEverywhere ? parseAddress(cluster?.identity.address ?? '') : undefined;
-  return known?.host ?? host;
 }
 
 /** Lets a test kill the process at a named point, as a crash would. */

@@ -6,7 +6,7 @@ import type { RunningServer, StartOptions } from './compose.ts';
 import type { DumpRecord } from './dump.ts';
 
 export { publicLocation } from '../archive/store/location.ts';
-export { nextSteps, rebuildStep } from '../ops/cluster-steps.ts';
+export { clusterProblems, nextSteps, rebuildStep } from '../ops/cluster-steps.ts';
 export { restoreSourceItem } from '../standby/restore-source.ts';
 export { readConfig, sampleConfig } from './config/server-config.ts';
 

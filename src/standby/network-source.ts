@@ -21,7 +21,7 @@ export interface NetworkSourceOptions extends Omit<LeaderConnectOptions, 'knownE
   /** The nodes that the site reported earlier, if any. */
   readonly told?: readonly NetAddress[];
   /** Called whenever the site reports its nodes and the primary's archive location. */
-  readonly onTold?: (nodes: readonly NetAddress[], archive: string | null) => void;
+  readonly onTold?: (nodes: readonly NetAddress[], archive: string | null, site: string) => void;
   readonly onConnected?: ((connection: PeerConnection) => void) | undefined;
 }
 
@@ -52,9 +52,9 @@ export class PeerNetworkSource implements NetworkSource {
     return connection;
   }
 
-  #learn({ address, archive }: PeerDescription): void {
+  #learn({ address, archive, site }: PeerDescription): void {
     this.#told = parseSiteAddress(address ?? '') ?? [];
-    this.#options.onTold?.(this.#told, archive ?? null);
+    this.#options.onTold?.(this.#told, archive ?? null, site);
   }
 
   /** A quiet source is not asked: it wakes when its description changes, and sends it before each quiet period. */

@@ -69,6 +69,8 @@ export interface StoredSourceEnd extends SourceEnd {
 export interface SourceSite {
   readonly source: string;
   readonly nodes: string;
+  /** The site's id. Rows of releases before 0.4.0 lack it. */
+  readonly id?: string;
 }
 
 /** What a tenant needs to open. */

@@ -54,7 +54,7 @@ export function portsFrom(text: string): FirstSettings['ports'] {
 /** Returns the paths of the configuration and of the password, and the archive's location. */
 export function writeFirstFiles(
   directory: string,
-  options: InitOptions,
+  options: InitOptions & Pick<FirstSettings, 'routeTo'>,
 ): { readonly files: readonly [string, string]; readonly location: string | null } {
   const { name, data, archive = null, keep, host } = options;
   const ports = portsFrom(options.port);
@@ -72,6 +72,7 @@ export function writeFirstFiles(
     keep,
     libsql: options.libsql === true,
     host,
+    routeTo: options.routeTo,
     ports,
   });
   const parsed = parseConfig(text, resolve(directory));

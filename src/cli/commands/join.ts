@@ -147,6 +147,7 @@ async function joinAsSite(joining: Joining): Promise<number> {
     const own = {
       name: invitation.invitee,
       host: options.host ?? machine.host,
+      routeTo: options.host === undefined ? invitation.addresses.split(';')[0] : undefined,
       port: options.port ?? '2881',
     };
     written = writeFirstFiles(dirname(newFile), { ...options, ...own }).files;

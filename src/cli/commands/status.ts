@@ -1,13 +1,12 @@
 /** `obstandby status`: shows each tenant's role, standbys and lag, what it survives, and the required actions. */
 
-import { isSiteStopped, summarizeAutoFailover } from '../../api/auto-failover-summary.ts';
 import type { ClusterInfo } from '../../api/cluster-types.ts';
-import { jobSteps } from '../../api/job-attention.ts';
-import { isUnprotected, siteSteps, unprotectedText } from '../../api/site-attention.ts';
+import { assessSite, type Finding, needsAction, newFinding } from '../../api/findings.ts';
+import { problemText } from '../../api/problem.ts';
+import { isUnprotected, unprotectedText } from '../../api/site-attention.ts';
 import type { SiteInfo } from '../../api/site-types.ts';
 import { type JobReport, siteSurvival, survivalIn } from '../../api/survival.ts';
 import { questions, questionText, type SiteSurvival, type Survival } from '../../api/survival-types.ts';
-import { attention } from '../../api/tenant-attention.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import { must } from '../../base/assert.ts';
 import { bytesText } from '../../base/quantities.ts';
@@ -15,7 +14,7 @@ import type { ApiClient } from '../../client/api-client.ts';
 import { protectionText } from '../../client/protection-text.ts';
 import { answerText, figureTexts } from '../../client/survival-text.ts';
 import { timeText } from '../../client/time-text.ts';
-import { nextSteps } from '../../server/entry.ts';
+import { clusterProblems } from '../../server/entry.ts';
 import { autoFailoverAlarm, autoFailoverLines } from '../auto-failover-lines.ts';
 import type { CliCommand } from '../cli-command.ts';
 import { columnstoreLines, serversText } from '../cluster-text.ts';
@@ -54,54 +53,72 @@ export function addStatus(program: CliCommand): void {
         const server = await api.about();
         output.nameSites(server);
         if (server.state === 'WAITING') {
-          output.result({ server, tenants: [], nextSteps: [waitingStep] }, waitingText(server));
+          output.result(
+            { server, tenants: [], findings: [waitingFinding], nextSteps: [waitingStep] },
+            waitingText(server),
+          );
           return exitCodes.incomplete;
         }
         const waitMs = options.wait === undefined ? 0 : durationMs(options.wait);
-        if (tenant !== undefined) {
-          const show = async () => [await api.call('tenant-show', { name: tenant })];
-          const info = must((await settledTenants(show, waitMs))[0], 'the tenant that was shown');
-          const [cluster, jobs] = await Promise.all([api.call('cluster-status', {}), jobReport(api, tenant)]);
-          const shown = { ...info, survival: survivalIn(cluster, jobs)(info) };
-          const steps = jobs === null ? [] : jobSteps(jobs);
-          output.result({ ...shown, nextSteps: steps }, [detailText(shown, cluster), ...steps].join('\n'));
-          return attention(info) === '' && steps.length === 0 ? exitCodes.done : exitCodes.incomplete;
-        }
-        const infos = await settledTenants(() => api.call('tenant-list', {}), waitMs);
-        const cluster = await api.call('cluster-status', {});
-        const [site, jobs] = await Promise.all([siteInfo(api), jobReport(api, null)]);
-        const survivalOf = survivalIn(cluster, jobs);
+        const read = async (): Promise<readonly TenantInfo[]> =>
+          tenant === undefined
+            ? api.call('tenant-list', {})
+            : [await api.call('tenant-show', { name: tenant })];
+        const infos = await settledTenants(read, waitMs);
+        const [cluster, site, jobs] = await Promise.all([
+          api.call('cluster-status', {}),
+          siteInfo(api),
+          jobReport(api, tenant ?? null),
+        ]);
+        const { siteNames, twoPrimaries = [] } = waitMs === 0 ? server : await api.about();
+        const facts = { tenants: infos, clusterProblems: clusterProblems(cluster), site, jobs };
+        const { findings, autoFailover } = assessSite({ ...facts, siteNames, twoPrimaries });
+        const survivalOf = survivalIn(cluster, jobs, site?.unready);
         const tenants = infos.map(info => ({ ...info, survival: survivalOf(info) }));
+        if (tenant !== undefined) {
+          const shown = must(tenants[0], 'the tenant that was shown');
+          const own = findings.filter(
+            each => each.tenant === shown.name || (each.area === 'job' && each.tenant === null),
+          );
+          const nextSteps = siteSteps(own);
+          output.result(
+            { ...shown, findings: own, nextSteps },
+            [detailText(shown, cluster, own), ...nextSteps].join('\n'),
+          );
+          return exitCodeOf(own);
+        }
         const survival = siteSurvival(tenants);
-        const autoFailover = site?.autoFailover && summarizeAutoFailover(site.autoFailover);
-        const steps = [
-          ...(autoFailover?.steps ?? []),
-          ...nextSteps(cluster),
-          ...(jobs === null ? [] : jobSteps(jobs)),
-          ...(site === null ? [] : siteSteps(site)),
-        ];
         const unprotected = tenants.filter(isUnprotected).map(({ name }) => name);
-        const isStopped = isSiteStopped(autoFailover?.state);
-        const advised = tenants.filter(({ role }) => !isStopped || role !== 'PRIMARY');
+        const stopped = autoFailoverAlarm(autoFailover, tenants);
+        // The first finding is then the one that is printed above the table.
+        const nextSteps = siteSteps(stopped.length > 0 ? findings.slice(1) : findings);
         const lines = [
           ...autoFailoverLines(autoFailover),
           ...siteLines(site, unprotected),
-          ...steps,
-          ...tenantSteps(advised),
+          ...nextSteps,
+          ...tenantSteps(tenants, findings),
         ];
         output.result(
-          { server, tenants, cluster, site, unprotected, survival, autoFailover, nextSteps: steps },
-          [
-            ...autoFailoverAlarm(autoFailover, tenants),
-            overviewText(server, tenants, cluster, survival, lines),
-          ].join('\n'),
+          { server, tenants, cluster, site, unprotected, survival, autoFailover, findings, nextSteps },
+          [...stopped, overviewText(server, tenants, cluster, { survival, findings }, lines)].join('\n'),
         );
-        // Cluster problems count even if every tenant is available: one more failure could stop them.
-        const isWhole = steps.length === 0 && tenants.every(info => attention(info) === '');
-        return isWhole ? exitCodes.done : exitCodes.incomplete;
+        return exitCodeOf(findings);
       },
     );
 }
+
+const exitCodeOf = (findings: readonly Finding[]): number =>
+  findings.some(needsAction) ? exitCodes.incomplete : exitCodes.done;
+
+const siteSteps = (findings: readonly Finding[]): string[] =>
+  findings
+    .filter(({ area }) => area !== 'tenant')
+    .map(
+      each => `${each.area === 'job' && each.tenant !== null ? `${each.tenant}: ` : ''}${problemText(each)}`,
+    );
+
+const byTenant = (findings: readonly Finding[]): ReadonlyMap<string | null, Finding> =>
+  new Map(findings.filter(({ area }) => area === 'tenant').map(each => [each.tenant, each]));
 
 /** The rest of the status matters more: it is shown even if the scheduler is unreachable, or is of a release without jobs. */
 const jobReport = (api: ApiClient, tenant: string | null): Promise<JobReport> =>
@@ -122,19 +139,25 @@ const siteLines = (site: SiteInfo | null, unprotected: readonly string[]): strin
 ];
 
 /** For a replica that failed to open or is damaged, the cluster's steps give more detail. A missing lease is reported once. */
-const tenantSteps = (tenants: readonly TenantInfo[]): string[] =>
-  tenants.flatMap(({ name, nextStep, failure, damage, lacksLease }) =>
-    nextStep === null || failure !== null || damage !== undefined || lacksLease ? [] : `${name}: ${nextStep}`,
-  );
+function tenantSteps(tenants: readonly TenantInfo[], findings: readonly Finding[]): string[] {
+  const found = byTenant(findings);
+  return tenants.flatMap(({ name, nextStep, failure, damage, lacksLease }) => {
+    const finding = found.get(name);
+    if (!finding?.nextStep || failure !== null || damage !== undefined || lacksLease) return [];
+    // The three answers already give the general advice.
+    return needsAction(finding) || nextStep !== null ? `${name}: ${finding.nextStep}` : [];
+  });
+}
 
 function overviewText(
   server: { clusterName: string; sqlAddress: string; pid: number; sysPasswordSet?: boolean | null },
   tenants: readonly JudgedTenant[],
   cluster: ClusterInfo,
-  survival: SiteSurvival | null,
+  { survival, findings }: { survival: SiteSurvival | null; findings: readonly Finding[] },
   steps: readonly string[],
 ): string {
   const isShared = cluster.servers.length > 1;
+  const urgent = byTenant(findings.filter(needsAction));
   const rows = tenants.map(info => [
     info.name,
     info.role,
@@ -144,7 +167,7 @@ function overviewText(
     lagText(info),
     ...(isShared ? [info.placement?.leader ?? '-'] : []),
     survivalCell(info.survival),
-    attention(info),
+    urgent.get(info.name)?.problem ?? '',
   ]);
   const columns = [
     'TENANT',
@@ -179,10 +202,15 @@ const sysPasswordWarning =
 const waitingStep =
   'To form a new cluster, run obstandby cluster bootstrap --servers HOST:PORT,… on one of its servers. To join an existing cluster, run obstandby cluster add-server HOST:PORT on one of its members.';
 
+const waitingFinding = newFinding('critical', 'cluster', {
+  problem: 'This server belongs to no cluster',
+  nextStep: waitingStep,
+});
+
 const waitingText = ({ clusterName, pid }: { clusterName: string; pid: number }): string =>
   `${clusterName}: waiting to join a cluster, pid ${pid}\n${waitingStep}`;
 
-function detailText(info: JudgedTenant, cluster: ClusterInfo): string {
+function detailText(info: JudgedTenant, cluster: ClusterInfo, findings: readonly Finding[]): string {
   const lines: [string, string][] = [
     ['tenant', `${info.name} (id ${info.tenantId}, incarnation ${info.incarnation})`],
     ['role', `${info.role}, ${info.switchoverStatus}, epoch ${info.roleEpoch}`],
@@ -230,9 +258,10 @@ function detailText(info: JudgedTenant, cluster: ClusterInfo): string {
     const texts = [answerText(answer), ...figureTexts(answer, info.name)];
     lines.push(['survives', `${questionText[question]}: ${answer.verdict}. ${texts.join(' ')}`]);
   }
-  const what = attention(info);
-  if (what !== '') lines.push(['ATTENTION', what]);
-  if (info.nextStep !== null) lines.push(['NEXT', info.nextStep]);
+  const urgent = byTenant(findings.filter(needsAction)).get(info.name);
+  const nextStep = info.nextStep ?? urgent?.nextStep;
+  if (urgent !== undefined) lines.push(['ATTENTION', urgent.problem]);
+  if (nextStep) lines.push(['NEXT', nextStep]);
   const width = Math.max(...lines.map(([name]) => name.length));
   return lines.map(([name, text]) => `${name.padEnd(width)}  ${text}`).join('\n');
 }

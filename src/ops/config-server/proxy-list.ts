@@ -4,6 +4,10 @@ import type { ProxyReport } from '../../api/route-protocol.ts';
 import type { Clock } from '../../platform/clock.ts';
 import { proxiesMax, proxyForgetMs, proxySilenceMs } from './limits.ts';
 
+/** The tenants for which a proxy that still reports sees two writable sites. */
+export const twoPrimariesOf = (proxies: readonly ProxySummary[]): string[] =>
+  proxies.flatMap(({ isSilent, twoPrimaries }) => (isSilent ? [] : twoPrimaries));
+
 export class ProxyList {
   readonly #clock: Clock;
   /** by name; the longest silent first */

@@ -3,6 +3,7 @@
  * interval grows with the number of tenants, so the cost of watching stays bounded. If a sample fails, nothing is published and
  * viewers see their data go stale.
  */
+import { setTimeout as delay } from 'node:timers/promises';
 import { lagsOf } from '../../api/lags.ts';
 import type { ServerOperations } from '../../api/operations.ts';
 import type { HistoryRange, Overview, SiteLoad, TenantDetail } from '../../api/overview-types.ts';
@@ -52,7 +53,7 @@ export class Monitor {
   readonly #watchers = new Set<(overview: Overview) => void>();
   #latest: Sample | null = null;
   #sampling: Promise<Sample> | null = null;
-  #root: (Pick<SiteStatus, 'jobs' | 'autoFailover'> & { readonly at: number }) | null = null;
+  #root: (Pick<SiteStatus, 'jobs' | 'site'> & { readonly at: number }) | null = null;
   #isAskingRoot = false;
   #saving: Promise<void> | null = null;
   #savedAt: number;
@@ -155,17 +156,20 @@ export class Monitor {
   async #collect(): Promise<Sample> {
     const { operations, siteNames, proxies, registered, history, clock } = this.#options;
     const started = clock.now();
-    void this.#askRoot();
+    const asked = this.#askRoot();
     const [tenants, cluster] = await Promise.all([operations.tenants(), operations.cluster()]);
     const intervalMs = Math.max(watchedSampleMs, tenants.length * watchedSampleMsPerTenant);
-    const root = this.#root !== null && started - this.#root.at < 3 * intervalMs ? this.#root : null;
+    const isRootKnown = (): boolean => this.#root !== null && started - this.#root.at < 3 * intervalMs;
+    // A stream gets the root service's findings with its next sample, but a single request has no next one.
+    if (!isRootKnown() && this.#watchers.size === 0) await Promise.race([asked, delay(watchedSampleMs)]);
+    const root = isRootKnown() ? this.#root : null;
     const time = this.#record(
       tenants.map(info => ({ tenantId: info.tenantId, name: info.name, lags: lagsOf(info) })),
     );
     const status = {
       time,
       jobs: root?.jobs ?? null,
-      autoFailover: root?.autoFailover,
+      site: root?.site ?? null,
       tenants,
       cluster,
       registered: registered(),
@@ -178,7 +182,7 @@ export class Monitor {
     return this.#latest;
   }
 
-  /** No sample waits for this: the root service may be unreachable just when the lag matters most. */
+  /** No sample waits long for this: the root service may be unreachable just when the lag matters most. */
   async #askRoot(): Promise<void> {
     if (this.#isAskingRoot) return;
     this.#isAskingRoot = true;
@@ -187,7 +191,7 @@ export class Monitor {
       operations.jobs({ tenant: null, problemsOnly: true }).catch(() => null),
       operations.site().catch(() => null),
     ]);
-    this.#root = { jobs, autoFailover: site?.autoFailover, at: clock.now() };
+    this.#root = { jobs, site, at: clock.now() };
     // With many tenants, the next sample would be long in coming.
     const isAwaited = jobs !== null && this.#sampling === null && this.#latest?.status.jobs === null;
     if (isAwaited && this.#watchers.size > 0) this.#schedule(0);

@@ -1,8 +1,6 @@
 /** Builds the dashboard's views of a site from the status of its tenants and its cluster. Pure. */
-import { isSiteStopped, leaseAlarm, summarizeAutoFailover } from '../../api/auto-failover-summary.ts';
-import type { AutoFailoverInfo } from '../../api/auto-failover-types.ts';
 import type { ClusterInfo, ReplicaInfo } from '../../api/cluster-types.ts';
-import { jobSteps } from '../../api/job-attention.ts';
+import { assessSite, type Finding, healthOf } from '../../api/findings.ts';
 import { atRiskWarningSeconds, lagsOf } from '../../api/lags.ts';
 import type {
   Health,
@@ -13,7 +11,9 @@ import type {
   TenantSelection,
   TenantSummary,
 } from '../../api/overview-types.ts';
+import { problemText } from '../../api/problem.ts';
 import type { RouteLink } from '../../api/route-protocol.ts';
+import type { SiteInfo } from '../../api/site-types.ts';
 import { type JobReport, siteSurvival, survivalIn } from '../../api/survival.ts';
 import {
   questions,
@@ -24,7 +24,8 @@ import {
 } from '../../api/survival-types.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import { sysTenantId } from '../../base/scalars.ts';
-import { nextSteps } from '../cluster-steps.ts';
+import { clusterProblems } from '../cluster-steps.ts';
+import { twoPrimariesOf } from '../config-server/proxy-list.ts';
 import { overviewStepsMax } from '../limits.ts';
 import { summarize } from './protection.ts';
 
@@ -32,7 +33,7 @@ export interface SiteStatus {
   /** milliseconds since 1970 */
   readonly time: number;
   readonly jobs: JobReport;
-  readonly autoFailover: AutoFailoverInfo | undefined;
+  readonly site: SiteInfo | null;
   readonly tenants: readonly TenantInfo[];
   readonly cluster: ClusterInfo;
   /** what the tenants' copies at other sites have registered */
@@ -42,16 +43,7 @@ export interface SiteStatus {
 }
 
 export function overviewOf(
-  {
-    time,
-    jobs,
-    autoFailover: failoverInfo,
-    tenants,
-    cluster,
-    registered,
-    siteNames: heard,
-    proxies,
-  }: SiteStatus,
+  { time, jobs, site, tenants, cluster, registered, siteNames: heard, proxies }: SiteStatus,
   trendOf: (tenant: TenantInfo) => TenantSummary['trend'],
 ): Omit<Overview, 'time' | 'intervalMs'> {
   // A server that leads no tenant has not heard from the other sites itself.
@@ -59,41 +51,48 @@ export function overviewOf(
     ...Object.fromEntries(registered.map(({ site }) => [site.id, site.clusterName])),
     ...heard,
   };
-  const jobsOf = Map.groupBy(jobs?.jobs ?? [], ({ tenant }) => tenant);
-  const survivalOf = survivalIn(cluster, jobs);
+  const { findings, autoFailover } = assessSite({
+    tenants,
+    jobs,
+    site,
+    siteNames,
+    clusterProblems: clusterProblems(cluster),
+    twoPrimaries: twoPrimariesOf(proxies),
+  });
+  const alarms = findings.filter(({ area }) => area === 'alarm');
+  const others = findings.filter(({ area }) => area !== 'alarm');
+  const findingsOf = Map.groupBy(findings, ({ tenant }) => tenant);
+  const survivalOf = survivalIn(cluster, jobs, site?.unready);
   const summaries = tenants
     .map(info =>
       summarize(info, {
         time,
         trend: trendOf(info),
         survival: survivalOf(info),
-        jobs: jobsOf.get(info.name) ?? [],
+        findings: findingsOf.get(info.name) ?? [],
       }),
     )
     .sort(worstFirst);
-  const clusterSteps = [...nextSteps(cluster), ...(jobs === null ? [] : jobSteps({ ...jobs, jobs: [] }))];
   const worst = summaries[0]?.health ?? 'ok';
   const survival = siteSurvival(summaries);
-  const autoFailover = failoverInfo && summarizeAutoFailover(failoverInfo);
-  const { state, headline: failoverHeadline, steps: failoverSteps = [] } = autoFailover ?? {};
-  const urgent = leaseAlarm(autoFailover, tenants) ?? twoPrimariesAlarm(proxies);
-  const alarm = urgent ?? lostSourceAlarm(tenants, siteNames);
-  const siteSteps = [...failoverSteps, ...clusterSteps];
+  const { state, headline: failoverHeadline } = autoFailover ?? {};
+  const siteSteps = others.filter(({ tenant }) => tenant === null).map(problemText);
   // A takeover explains the tenants' problems, so it comes before them.
   const isFailoverFirst = state === 'failed-over' || (state === 'not-possible' && worst === 'ok');
-  const advised = isSiteStopped(state) ? summaries.filter(({ role }) => role !== 'PRIMARY') : summaries;
+  const headline = isFailoverFirst ? failoverHeadline : undefined;
   const withRole = (role: TenantInfo['role']): number => summaries.filter(each => each.role === role).length;
   return {
     site: cluster.clusterName,
     siteNames,
-    health: alarm !== null ? 'critical' : worst === 'ok' && siteSteps.length > 0 ? 'warning' : worst,
-    headline:
-      (urgent === null && isFailoverFirst ? failoverHeadline : alarm?.headline) ??
-      headlineOf(summaries, survival, siteSteps.length > 0),
+    health: healthOf(findings),
+    headline: alarms[0]
+      ? `${alarms[0].problem}.`
+      : (headline ?? headlineOf(summaries, survival, siteSteps.length > 0)),
     survival,
     ...(autoFailover && { autoFailover }),
+    findings: findings.slice(0, overviewStepsMax),
     nextSteps: [
-      ...new Set([...(alarm === null ? [] : [alarm.step]), ...siteSteps, ...tenantSteps(advised)]),
+      ...new Set([...alarms.flatMap(({ nextStep }) => nextStep ?? []), ...siteSteps, ...tenantSteps(others)]),
     ].slice(0, overviewStepsMax),
     servers: serversOf(cluster, summaries),
     proxies,
@@ -103,47 +102,18 @@ export function overviewOf(
       standbys: withRole('STANDBY'),
       matching: summaries.length,
     },
-    remoteSites: remoteSitesOf(tenants, siteNames).map(site => ({
-      ...site,
-      servers: remoteServersOf(site.name, registered),
+    remoteSites: remoteSitesOf(tenants, siteNames).map(remote => ({
+      ...remote,
+      servers: remoteServersOf(remote.name, registered),
     })),
     tenants: summaries,
   };
 }
 
-/** A problem of the site as a whole, which matters more than that of any one tenant. */
-interface Alarm {
-  readonly headline: string;
-  readonly step: string;
-}
-
-function twoPrimariesAlarm(proxies: Overview['proxies']): Alarm | null {
-  const [name] = proxies.flatMap(({ isSilent, twoPrimaries }) => (isSilent ? [] : twoPrimaries));
-  if (name === undefined) return null;
-  return {
-    headline: `A proxy sees two sites that claim to be primary for ${name}.`,
-    step: `Run obstandby status ${name} at both sites.`,
-  };
-}
-
-function lostSourceAlarm(tenants: readonly TenantInfo[], siteNames: Overview['siteNames']): Alarm | null {
-  const links = tenants.flatMap(({ standby }) =>
-    standby?.source?.startsWith('SERVICE=') === true ? { ...standby, ...sourceLink(standby, siteNames) } : [],
-  );
-  const lost = [...Map.groupBy(links, ({ name }) => name)].find(
-    ([, group]) => group.length > 1 && group.every(({ syncStatus }) => syncStatus === 'CHECK NETWORK'),
-  );
-  if (lost === undefined) return null;
-  const [name, { length }] = lost;
-  return {
-    headline: `This site cannot reach ${name}, which it follows for ${length} tenants.`,
-    step: 'If that site is lost, see what a failover would lose: obstandby failover --all --plan',
-  };
-}
-
 /** A step that differs only by the tenant's name is listed once. */
-function tenantSteps(tenants: readonly TenantSummary[]): string[] {
-  const alike = Map.groupBy(tenants, ({ name, nextStep }) =>
+function tenantSteps(findings: readonly Finding[]): string[] {
+  const ofTenants = findings.filter(({ tenant }) => tenant !== null);
+  const alike = Map.groupBy(ofTenants, ({ tenant: name, nextStep }) =>
     nextStep
       ?.split(/([^\w-])/)
       .filter(word => word !== name)
@@ -151,7 +121,7 @@ function tenantSteps(tenants: readonly TenantSummary[]): string[] {
   );
   return [...alike.values()].flatMap(([first, ...others]) =>
     first?.nextStep
-      ? `${first.name}${others.length > 0 ? ` and ${others.length} more` : ''}: ${first.nextStep}`
+      ? `${first.tenant}${others.length > 0 ? ` and ${others.length} more` : ''}: ${first.nextStep}`
       : [],
   );
 }
@@ -191,7 +161,7 @@ const worstFirst = (one: TenantSummary, other: TenantSummary): number =>
 function headlineOf(
   tenants: readonly TenantSummary[],
   survival: SiteSurvival | null,
-  hasClusterSteps: boolean,
+  hasSiteSteps: boolean,
 ): string {
   const [worst] = tenants;
   if (worst === undefined || survival === null) return 'This site has no tenants yet.';
@@ -200,7 +170,7 @@ function headlineOf(
   if (troubled > 1)
     return `${troubled} of ${tenants.length} tenants need attention, first ${worst.name}: ${worst.problem}.`;
   const subject = tenants.length === 1 ? `${worst.name} is` : `All ${tenants.length} tenants are`;
-  if (hasClusterSteps) return `${subject} running, but the cluster needs attention.`;
+  if (hasSiteSteps) return `${subject} running, but the site needs attention.`;
   const list = (type: Intl.ListFormatType, wanted: readonly Verdict[]): string =>
     new Intl.ListFormat('en-GB', { type }).format(
       questions.filter(each => wanted.includes(survival[each].verdict)).map(each => questionText[each]),

@@ -11,6 +11,9 @@ export const reconcileParallel = 3;
 /** The pause after a tenant's setup has failed doubles from `reconcileMs` up to this. */
 export const reconcileRetryMsMax = 60_000;
 export const pairingsMax = 16;
+/** The old addresses that are kept for each paired site, and how often the servers are sent them. */
+export const formerAddressesMax = 64;
+export const movesMs = 2_000;
 /** Tenants in one response to a paired site, and in all of its responses. */
 export const listingPageMax = 2_000;
 export const listingMax = 100_000;

@@ -3,6 +3,7 @@
  *
  * Must never drop a tenant or replace one, and never copy a tenant whose name exists here.
  */
+import { type Obstacle, type UnreadyTenant, unreadyAmong } from '../../api/readiness.ts';
 import type { SiteFinding } from '../../api/site-types.ts';
 import { matchesGlob } from '../../api/tenant-batch.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
@@ -15,6 +16,9 @@ export interface RemoteTenant {
   readonly incarnation: string;
   /** null if unknown: the tenant is in an archive, has no leader, or is being created or dropped */
   readonly role: 'PRIMARY' | 'STANDBY' | null;
+  readonly obstacle?: Obstacle | undefined;
+  /** The id and the name of the site that reports the obstacle. */
+  readonly at?: { readonly id: string; readonly site: string };
 }
 
 export interface Observation {
@@ -42,6 +46,20 @@ export function planOf({ state, local, remote }: Observation): Plan {
     tasks: [...plans.flatMap(({ tasks }) => tasks), ...archiveTasks(state, local)],
     findings: plans.flatMap(({ findings }) => findings),
   };
+}
+
+/** The obstacles of this site's tenants, and of their copies at the paired sites. */
+export function unreadyOf({ local, remote }: Omit<Observation, 'state'>): UnreadyTenant[] {
+  const copies = Map.groupBy(local, ({ incarnation }) => incarnation);
+  const elsewhere = [...remote.values()].flat().flatMap(({ name: tenant, incarnation, obstacle, at }) => {
+    if (obstacle === undefined || at === undefined) return [];
+    return (copies.get(incarnation) ?? []).map(({ name }) => ({
+      tenant: name,
+      ...obstacle,
+      remote: { ...at, tenant },
+    }));
+  });
+  return [...unreadyAmong(local), ...elsewhere];
 }
 
 function pairingPlan(pairing: Pairing, listed: readonly RemoteTenant[], local: readonly TenantInfo[]): Plan {

@@ -1,12 +1,21 @@
 /** Drives `reconcile-core.ts` on the root service's leader: observes both sites at intervals, and runs the tasks. */
 import type { ServerOperations } from '../../api/operations.ts';
+import type { UnreadyTenant } from '../../api/readiness.ts';
 import type { SiteFinding } from '../../api/site-types.ts';
 import { isSurvivable, type ObError } from '../../base/errors.ts';
 import { wallMicros } from '../../base/scalars.ts';
+import { isSilence } from '../../base/silence.ts';
 import type { Clock, Timer } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/logger.ts';
 import { reconcileMs, reconcileMsPerTenant } from './limits.ts';
-import { hasDestination, planOf, type RemoteTenant, type Task, TaskQueue } from './reconcile-core.ts';
+import {
+  hasDestination,
+  planOf,
+  type RemoteTenant,
+  type Task,
+  TaskQueue,
+  unreadyOf,
+} from './reconcile-core.ts';
 import type { Pairing, SiteStore } from './site-store.ts';
 
 export interface ReconcilerOptions {
@@ -18,7 +27,11 @@ export interface ReconcilerOptions {
   readonly onFatal: (error: unknown) => void;
 }
 
+const ifMoved =
+  'If both sites have new addresses, pair them again: obstandby standby follow --from HOST:PORT --credential-file FILE';
+
 export class Reconciler {
+  unready: readonly UnreadyTenant[] = [];
   readonly #options: ReconcilerOptions;
   readonly #queue = new TaskQueue();
   #findings: readonly SiteFinding[] = [];
@@ -43,6 +56,7 @@ export class Reconciler {
   restart(): void {
     this.#revision += 1;
     this.#findings = [];
+    this.unready = [];
     this.#queue.plan([]);
     this.#schedule(0);
   }
@@ -73,7 +87,8 @@ export class Reconciler {
             remote.set(pairing.site, await list(pairing));
           } catch (error) {
             if (!isSurvivable(error)) throw error;
-            failures.push(findingOf(pairing.site, 'its tenants cannot be listed', error));
+            const finding = findingOf(pairing.site, 'its tenants cannot be listed', error);
+            failures.push(isSilence(error) ? { ...finding, nextStep: `${error.hint} ${ifMoved}` } : finding);
           }
         }),
       );
@@ -86,6 +101,7 @@ export class Reconciler {
       const stillBusy = new Set(this.#queue.pending);
       this.#queue.plan(tasks.filter(({ name }) => !busy.has(name) || stillBusy.has(name)));
       this.#findings = [...failures, ...findings];
+      this.unready = unreadyOf({ local, remote });
       this.#startTasks();
     } catch (error) {
       if (!isSurvivable(error)) throw error;

@@ -3,6 +3,7 @@ import { z } from 'zod';
 import type { AutoFailoverInfo } from '../../api/auto-failover-types.ts';
 import type { ServerOperations } from '../../api/operations.ts';
 import { pinSchema } from '../../api/proxy-access.ts';
+import { obstacleKinds, obstacleOf, type UnreadyTenant, withReadiness } from '../../api/readiness.ts';
 import type {
   FollowRequest,
   RoleChangeOutcome,
@@ -14,7 +15,7 @@ import { batchParallelDefault, runBatch, selectTenants } from '../../api/tenant-
 import type { Progress, TenantInfo } from '../../api/tenant-types.ts';
 import { publicLocation } from '../../archive/store/location.ts';
 import { parseAddress } from '../../base/address.ts';
-import { ObError } from '../../base/errors.ts';
+import { isSurvivable, ObError } from '../../base/errors.ts';
 import { standbyReturnMs } from '../../cluster/limits.ts';
 import { type Clock, sleep } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/logger.ts';
@@ -29,7 +30,14 @@ import type { RemoteTenant } from './reconcile-core.ts';
 import { Reconciler } from './reconciler.ts';
 import { RoleBatch, type RoleBatchOptions } from './role-batch.ts';
 import { type KeyState, keyStateOf, rotateKey } from './site-keys.ts';
-import { issuedPairing, type Pairing, type SiteState, type SiteStore, withPairing } from './site-store.ts';
+import {
+  issuedPairing,
+  movedTo,
+  type Pairing,
+  type SiteState,
+  type SiteStore,
+  withPairing,
+} from './site-store.ts';
 
 /** Dependencies outside this site's root service. */
 export interface SitePorts extends InvitationPorts {
@@ -46,6 +54,8 @@ export interface SitePorts extends InvitationPorts {
   readonly changeGroup: RoleBatchOptions['changeGroup'];
   /** Ends the replication connections of this user on every server that responds. */
   readonly disconnect: (user: string) => Promise<void>;
+  /** Tells the servers where the paired sites are. */
+  readonly publishMoves: () => void;
   readonly autoFailover?: () => {
     info(): Promise<AutoFailoverInfo | undefined>;
     mustNotUse(user: string): void;
@@ -53,6 +63,7 @@ export interface SitePorts extends InvitationPorts {
 }
 
 export interface SiteControlOptions {
+  readonly siteId: string;
   readonly store: SiteStore;
   readonly ports: SitePorts;
   readonly operations: ServerOperations;
@@ -75,13 +86,27 @@ const listingRequest = z.object({
   pattern: z.string().max(128),
   after: z.string(),
 });
+/** A full page of tenants with obstacles must fit one message. */
+const problemLengthMax = 100;
+/** An obstacle of a kind that a later release adds is ignored. */
+const listedObstacle = z
+  .object({ kind: z.enum(obstacleKinds), problem: z.string().max(problemLengthMax) })
+  .optional()
+  .catch(undefined);
 const listing = z.object({
+  /** Absent before release 0.4.0. */
+  id: z.string().max(128).optional(),
   site: z.string().max(128),
   archive: word.nullable(),
   /** Absent before release 0.4.0. */
   pin: pinSchema.optional(),
   tenants: z.array(
-    z.object({ name: tenantName, incarnation: z.string(), role: z.enum(['PRIMARY', 'STANDBY']).nullable() }),
+    z.object({
+      name: tenantName,
+      incarnation: z.string(),
+      role: z.enum(['PRIMARY', 'STANDBY']).nullable(),
+      obstacle: listedObstacle,
+    }),
   ),
 });
 type Listing = z.output<typeof listing>;
@@ -92,6 +117,8 @@ export class SiteControl extends Invitations implements SiteOperations {
   readonly #batch: RoleBatch;
   /** by user, while a paired site reads one page after another: collecting the tenants is the expensive part */
   readonly #listings = new Map<string, readonly RemoteTenant[]>();
+  /** The addresses that each followed site last sent, by its name. */
+  readonly #announced = new Map<string, string>();
 
   constructor(options: SiteControlOptions) {
     super(options);
@@ -104,6 +131,10 @@ export class SiteControl extends Invitations implements SiteOperations {
 
   stop(): void {
     this.#reconciler.stop();
+  }
+
+  get unready(): readonly UnreadyTenant[] {
+    return this.#reconciler.unready;
   }
 
   get pairings(): readonly Pairing[] {
@@ -153,7 +184,8 @@ export class SiteControl extends Invitations implements SiteOperations {
       pending: this.#reconciler.pending,
       findings: this.#reconciler.findings,
       interrupted: await this.#batch.interrupted(),
-      ...(autoFailover && { autoFailover }),
+      unready: this.unready,
+      ...(autoFailover && { autoFailover: withReadiness(autoFailover, this.unready) }),
     };
   }
 
@@ -196,6 +228,8 @@ export class SiteControl extends Invitations implements SiteOperations {
     await store.update(({ pairings }) => ({
       pairings: withPairing(pairings, { ...draft, site, reportedArchive, isFollower: true }),
     }));
+    this.#announced.delete(site);
+    ports.publishMoves();
     this.#reconciler.restart();
     return {
       site,
@@ -293,14 +327,24 @@ export class SiteControl extends Invitations implements SiteOperations {
       });
     const { from, pattern, after } = request.data;
     if (!pairing.isFollower && from !== null && (from !== pairing.from || pattern !== pairing.pattern)) {
-      await this.#amend(pairing, { from, pattern });
+      await this.#amend(pairing, { ...movedTo(pairing, from), pattern });
+      ports.publishMoves();
       this.#reconciler.restart();
+    } else if (pairing.isFollower && from !== null && from !== this.#announced.get(pairing.site)) {
+      this.#announced.set(pairing.site, from);
+      if (isNewAddress(pairing, from)) this.#reconciler.restart();
     }
     const all = (after === '' ? undefined : this.#listings.get(user)) ?? listed(await operations.tenants());
     const tenants = all.filter(({ name }) => name > after).slice(0, listingPageMax);
     if (tenants.length < listingPageMax) this.#listings.delete(user);
     else this.#listings.set(user, all);
-    return { site: ports.name, pin: ports.pin, archive: withoutKeys(store.state.defaultArchive), tenants };
+    return {
+      id: this.#options.siteId,
+      site: ports.name,
+      pin: ports.pin,
+      archive: withoutKeys(store.state.defaultArchive),
+      tenants,
+    };
   }
 
   #pairingOf(user: string): Pairing | undefined {
@@ -309,20 +353,39 @@ export class SiteControl extends Invitations implements SiteOperations {
     );
   }
 
-  #amend({ site }: Pairing, change: Partial<Pairing>): Promise<void> {
+  /** Changes nothing if the pairing has got other addresses meanwhile. */
+  #amend({ site, from }: Pairing, change: Partial<Pairing>): Promise<void> {
     return this.#options.store.update(({ pairings }) => ({
-      pairings: pairings.map(each => (each.site === site ? { ...each, ...change } : each)),
+      pairings: pairings.map(each =>
+        each.site === site && each.from === from ? { ...each, ...change } : each,
+      ),
     }));
   }
 
+  /** An announced address replaces the one that the operator gave only if that fails, and the new one works. */
   async #observe(pairing: Pairing): Promise<readonly RemoteTenant[]> {
-    const {
-      tenants,
-      archive,
-      pin = pairing.pin,
-    } = await this.#list(pairing, this.#options.ports.advertise());
-    await this.#amend(pairing, { reportedArchive: archive, pin });
-    return tenants;
+    const { ports, logger } = this.#options;
+    const announced = this.#announced.get(pairing.site);
+    const listAt = async (place: Pick<Pairing, 'from' | 'advertised'>): Promise<readonly RemoteTenant[]> => {
+      const {
+        id = '',
+        site,
+        tenants,
+        archive,
+        pin = pairing.pin,
+      } = await this.#list({ ...pairing, ...place }, ports.advertise());
+      await this.#amend(pairing, { ...place, reportedArchive: archive, pin });
+      return tenants.map(each => (each.obstacle ? { ...each, at: { id, site } } : each));
+    };
+    try {
+      return await listAt({ from: pairing.from, advertised: pairing.advertised ?? announced });
+    } catch (error) {
+      if (!isSurvivable(error) || announced === undefined || !isNewAddress(pairing, announced)) throw error;
+      const tenants = await listAt(movedTo(pairing, announced));
+      logger.info({ site: pairing.site, from: pairing.from, to: announced }, 'a paired site has moved');
+      ports.publishMoves();
+      return tenants;
+    }
   }
 
   async #list(
@@ -350,13 +413,19 @@ export class SiteControl extends Invitations implements SiteOperations {
   }
 }
 
+const isNewAddress = ({ from, advertised }: Pairing, announced: string): boolean =>
+  announced !== from && announced !== advertised;
+
 /** Ordered by name. */
 const listed = (tenants: readonly TenantInfo[]): RemoteTenant[] =>
   tenants
     .toSorted((one, two) => (one.name < two.name ? -1 : 1))
-    .map(({ name, incarnation, role, roleEpoch, status }) => {
+    .map(info => {
+      const { name, incarnation, role, roleEpoch, status } = info;
+      const found = obstacleOf(info);
+      const obstacle = found && { ...found, problem: found.problem.slice(0, problemLengthMax) };
       const isKnown = status === 'NORMAL' && roleEpoch > 0 && (role === 'PRIMARY' || role === 'STANDBY');
-      return { name, incarnation, role: isKnown ? role : null };
+      return { name, incarnation, role: isKnown ? role : null, ...(obstacle && { obstacle }) };
     });
 
 const withoutKeys = (location: string | null): string | null =>

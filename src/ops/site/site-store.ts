@@ -5,13 +5,14 @@
 import type { InvitationInfo } from '../../api/invitation-types.ts';
 import type { SiteRoleChange } from '../../api/site-types.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
+import { splitAddresses } from '../../base/address.ts';
 import { ObError } from '../../base/errors.ts';
 import { roleEpoch, type WallMicros } from '../../base/scalars.ts';
 import { SerialQueue } from '../../base/serial-queue.ts';
 import { decryptJson, encryptJson } from '../../rpc/encrypted-json.ts';
 import type { SecretBox } from '../../rpc/secret-box.ts';
 import type { SysSession } from '../../sys/sys-session.ts';
-import { pairingsMax } from './limits.ts';
+import { formerAddressesMax, pairingsMax } from './limits.ts';
 
 export interface Pairing {
   readonly site: string;
@@ -19,6 +20,10 @@ export interface Pairing {
   readonly secret: string | null;
   /** the other site's peer addresses */
   readonly from: string | null;
+  /** What it advertised when it was first reached at `from`. Behind a name or a tunnel, the two differ. */
+  readonly advertised?: string | undefined;
+  /** Addresses that it has left, newest first. Tenants may still have them stored. */
+  readonly former?: readonly string[];
   readonly pattern: string;
   readonly archive: string | null;
   /** the other site's default archive, without keys */
@@ -40,6 +45,19 @@ export const issuedPairing = (site: string, secret: string): Pairing => ({
   isFollower: false,
 });
 
+/** The fields of a pairing whose site is now reached at `from`. */
+export function movedTo(
+  pairing: Pairing,
+  from: string | null,
+): Pick<Pairing, 'from' | 'advertised' | 'former'> {
+  const { advertised, former = [] } = pairing;
+  if (from === pairing.from) return { from, advertised, former };
+  const current = splitAddresses(from ?? '');
+  const known = new Set([pairing.from, advertised, ...former].flatMap(text => splitAddresses(text ?? '')));
+  const left = [...known].filter(address => !current.includes(address));
+  return { from, advertised: undefined, former: left.slice(0, formerAddressesMax) };
+}
+
 /** Replaces the pairing with the same site or credential. */
 export function withPairing(pairings: readonly Pairing[], pairing: Pairing): Pairing[] {
   const others = pairings.filter(
@@ -47,7 +65,8 @@ export function withPairing(pairings: readonly Pairing[], pairing: Pairing): Pai
   );
   if (others.length >= pairingsMax)
     throw new ObError('OBS_SITE_PAIRING_INVALID', { why: `a site can have at most ${pairingsMax} pairings` });
-  return [...others, pairing];
+  const before = pairings.find(({ secret }) => secret !== null && secret === pairing.secret);
+  return [...others, { ...pairing, ...(before && movedTo(before, pairing.from)) }];
 }
 
 export interface StoredInvitation extends Omit<InvitationInfo, 'state'> {

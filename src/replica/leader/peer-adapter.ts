@@ -102,7 +102,7 @@ export function peerAdapter(leader: TenantLeader, options: TenantLeaderOptions):
 
 async function rememberPeer(
   leader: TenantLeader,
-  { host, record }: TenantLeaderOptions,
+  { host, record, replica }: TenantLeaderOptions,
   peer: PeerIdentity,
   credential: PeerRoute['credential'],
 ): Promise<void> {
@@ -115,6 +115,12 @@ async function rememberPeer(
   const route = { addresses: addressesOf(address), tenant: localTenant, credential };
   try {
     await host.store.rememberFollower(record.id, { address, site, route });
+    // A primary that restarts at another address announces it by its restart check.
+    const { pull } = leader;
+    if (!pull.hasMoved(site, address) || !replica.hasEngine) return;
+    const isTrusted =
+      peer.user === leader.route?.credential.user || (await host.mayChangeRoles(replica.engine, peer.user));
+    if (isTrusted && pull.hasMoved(site, address)) await pull.addSourceNodes(address);
     leader.role.standbySeen({ site, address });
   } catch (error) {
     if (!isObError(error)) {

@@ -46,8 +46,10 @@ export class PeerLink {
   }
 
   /** One login at the node of the route that leads the tenant. Throws OBS_PEER_*. */
-  connect(route: PeerRoute, knownEpoch: RoleEpoch, timeoutMs?: number): Promise<PeerConnection> {
+  connect(stored: PeerRoute, knownEpoch: RoleEpoch, timeoutMs?: number): Promise<PeerConnection> {
     const { host, localTenant, isShort = false } = this.#options;
+    // The pairing's own logins establish where its site is.
+    const route = stored.tenant === 'sys' ? stored : (host.siteMoves?.current(stored) ?? stored);
     return connectLeader({
       ...this.#identity(route),
       addresses: route.addresses,

@@ -82,7 +82,7 @@ export class RoleTarget implements LocalTenant {
       replayableScn: readableScn,
       currentScn: this.#pull.closed(this.#replica.apply.applied).scn,
       closedScn: this.#pull.closed(end).scn,
-      applyProblem: this.#applyProblem(),
+      applyProblem: this.applyProblem(),
       pullProblem: this.#replica.damage?.message ?? this.#pull.problem(),
       writable: this.writable,
       contact: this.#pull.contact(),
@@ -91,7 +91,7 @@ export class RoleTarget implements LocalTenant {
     });
   }
 
-  #applyProblem(): string | null {
+  applyProblem(): string | null {
     const problem = this.#replica.damage ?? this.#replica.apply.problem;
     if (problem === null && this.#isBeforeCreation)
       return "its delay holds back the tenant's creation, so it has no complete database; shorten the delay with standby source";

@@ -13,6 +13,7 @@ import { publicLocation } from '../../archive/store/location.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import type { LogAccess } from '../../base/log-access.ts';
 import type { Lsn, RoleEpoch, Scn } from '../../base/scalars.ts';
+import { SerialQueue } from '../../base/serial-queue.ts';
 import type { ObjectStore } from '../../platform/object-store.ts';
 import type { SourceContact } from '../../role/row.ts';
 import type { LastMessage } from '../../role/signs-of-life.ts';
@@ -28,14 +29,14 @@ import {
   StandbyPuller,
   type StandbyStatus,
 } from '../../standby/puller.ts';
-import { parseSiteAddress, siteAddressText } from '../../standby/site-address.ts';
+import { isSameSite, joinAddresses, parseSiteAddress, siteAddressText } from '../../standby/site-address.ts';
 import { pullUrgentMs } from '../../standby/limits.ts';
 import { type SourceEnd, staleSince } from '../../standby/sync-status.ts';
 import type { PeerRoute } from '../../sys/peer-route.ts';
 import type { SourceSite, StoredRestoreSource, StoredSourceEnd } from '../../sys/sys-store.ts';
 import type { TenantHost } from '../host.ts';
 import { destinationsOf, openHostStore } from '../host-store.ts';
-import type { PeerLink } from './peer-link.ts';
+import { addressesOf, type PeerLink } from './peer-link.ts';
 import type { TenantPull } from './role-target.ts';
 
 /** A connected source's end is stored only this often, because hundreds of standbys share the sys tenant's log. */
@@ -73,6 +74,7 @@ export class StandbyPull implements TenantPull {
   readonly #options: StandbyPullOptions;
   #source: StoredRestoreSource | null;
   #sourceEnd: SourceEnd | null;
+  readonly #sourceChanges = new SerialQueue();
   #puller: StandbyPuller | null = null;
   #connection: PeerConnection | null = null;
   #connections = 0;
@@ -239,8 +241,49 @@ export class StandbyPull implements TenantPull {
 
   /** Stores a new source and pulls from it, if this tenant pulls. */
   async setSource(source: StoredRestoreSource | null): Promise<void> {
+    await this.#sourceChanges.run(() => this.#storeSource(source));
+    await this.#reconnect();
+  }
+
+  /** True if this is the source's site, and none of the addresses that it now advertises is known. */
+  hasMoved(site: string, address: string): boolean {
+    const known = parseSiteAddress(this.sourceNodes ?? '');
+    return (
+      site === this.#site?.id && known !== undefined && !isSameSite(known, parseSiteAddress(address) ?? known)
+    );
+  }
+
+  /** Adds addresses that the source has announced. The others stay, since nothing has shown that these work. */
+  async addSourceNodes(address: string): Promise<void> {
+    if (this.#site === null) return;
+    const nodes = siteAddressText(joinAddresses(addressesOf(address), addressesOf(this.#site.nodes)));
+    this.#site = { ...this.#site, nodes: nodes ?? address };
+    if (this.#sourceEnd !== null) this.#keepSourceEnd(this.#sourceEnd);
+    await this.#reconnect();
+  }
+
+  /** Stores the new addresses of a paired source. After a failure, the next connection attempt repeats this. */
+  async followMove(): Promise<void> {
+    const service = this.#source?.service ?? null;
+    if (service === null) return;
+    const current = this.#options.host.siteMoves?.current(service) ?? service;
+    if (current === service) return;
+    try {
+      await this.#sourceChanges.run(async () => {
+        if (this.#source?.service === service) await this.#storeSource({ ...this.#source, service: current });
+      });
+      if (this.#source?.service === current) await this.#reconnect();
+    } catch (error) {
+      if (!isObError(error)) throw error;
+    }
+  }
+
+  async #storeSource(source: StoredRestoreSource | null): Promise<void> {
     await this.#options.storeSource(source);
     this.#source = source;
+  }
+
+  async #reconnect(): Promise<void> {
     this.#endWait();
     this.#options.apply.setDelay(this.delayMs);
     await this.#puller?.setSources(this.#openSources());
@@ -305,6 +348,7 @@ export class StandbyPull implements TenantPull {
       name: source.name,
       addresses: source.addresses,
       connect: async (address, knownEpoch) => {
+        this.followMove().catch(this.#options.host.onFatal);
         this.#awaitsSource = true;
         let isDormant = false;
         try {
@@ -330,14 +374,14 @@ export class StandbyPull implements TenantPull {
           connection.keepAwake(this.#keepsSourceAwake);
           this.#options.onConnected?.(connection);
         },
-        onTold: (told, archive) => {
+        onTold: (told, archive, id) => {
           const nodes = siteAddressText(told);
           // A connection to the previous source may still be open.
           if (service !== this.#source?.service) return;
           this.#archive = archive;
-          if (nodes === this.sourceNodes) return;
+          if (nodes === this.sourceNodes && id === this.#site?.id) return;
           const source = siteAddressText(service.addresses);
-          this.#site = nodes === null || source === null ? null : { source, nodes };
+          this.#site = nodes === null || source === null ? null : { source, nodes, id };
         },
       },
       () => this.#isUrgent,

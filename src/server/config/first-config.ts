@@ -10,6 +10,8 @@ export interface FirstSettings {
   readonly libsql: boolean;
   /** The address at which other machines reach this one. */
   readonly host: string;
+  /** The site for which `host` was chosen, unless the operator chose it. */
+  readonly routeTo?: string | undefined;
   readonly ports: Readonly<Record<'sql' | 'libsql' | 'peer' | 'cluster' | 'http', number>>;
 }
 
@@ -17,6 +19,10 @@ const scalar = (text: string): string => stringify(text, { lineWidth: 0, blockQu
 
 export function firstConfigText(settings: FirstSettings): string {
   const { clusterName, dataDirectory, sysPasswordFile, archive, keep, libsql, host, ports } = settings;
+  const route =
+    settings.routeTo === undefined
+      ? ''
+      : `\n  # If this machine loses that address, the server uses the one that leads to this site.\n  routeTo: ${scalar(settings.routeTo)}`;
   return `# obstandby server configuration. obstandby server --sample lists every key.
 # Paths are relative to this file. A variable such as OBSTANDBY_SQL_PORT overrides its key.
 
@@ -42,7 +48,7 @@ http:
 # Standby sites.
 peer:
   host: ${scalar(host)}
-  port: ${ports.peer}
+  port: ${ports.peer}${route}
 # The other servers of this site, if you add any.
 cluster:
   host: ${scalar(host)}

@@ -106,6 +106,10 @@ export const configSchema = z.strictObject({
         'host:port that remote sites connect to, if different. Required if host is ' +
           '0.0.0.0 or :: and cluster.secretFile is not set.',
       ),
+      routeTo: address(
+        'host:port of another site. If this machine no longer has the IP address in host, the server ' +
+          'listens on the address that leads there instead.',
+      ),
       tlsCertFile: filePath('PEM certificate. If set, all connections between sites use TLS.'),
       tlsKeyFile: filePath('PEM private key of the certificate.'),
       tlsCaFile: filePath(

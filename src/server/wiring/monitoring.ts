@@ -2,6 +2,7 @@
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import type { Registry } from 'prom-client';
+import { withReadiness } from '../../api/readiness.ts';
 import { addColumnstoreMetrics } from '../../ops/columnstore-metrics.ts';
 import { readHistory, writeHistory } from '../../ops/dashboard/history-file.ts';
 import { LoadMeter } from '../../ops/dashboard/load.ts';
@@ -33,7 +34,10 @@ export async function startMonitoring(options: MonitoringOptions): Promise<Monit
   addJobMetrics(metrics, jobs);
   addColumnstoreMetrics(metrics, () => parts.columnstores?.infos() ?? []);
   addFailoverMetrics(metrics, {
-    info: () => parts.failover.recentInfo(),
+    info: () => {
+      const info = parts.failover.recentInfo();
+      return info && withReadiness(info, parts.site.unready);
+    },
     holdsLease: () => siteLease?.isHeld !== false,
   });
   addServerMetrics(metrics, {

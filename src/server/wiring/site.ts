@@ -4,11 +4,13 @@
  * the sys tenant's log and pages are never served.
  */
 import { createHmac } from 'node:crypto';
+import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
 import type { ServerOperations } from '../../api/operations.ts';
 import type { SiteAccess } from '../../api/proxy-access.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import { keyPartText, tenantsPrefix } from '../../archive/layout.ts';
+import { netAddress, splitAddresses } from '../../base/address.ts';
 import { isSurvivable, ObError } from '../../base/errors.ts';
 import { rootCallMs, storePreflightMs, storePreflightRequestMs } from '../../base/limits.ts';
 import { type NodeId, roleEpoch, sysTenantId } from '../../base/scalars.ts';
@@ -20,10 +22,11 @@ import type { NewEvent } from '../../ops/events/event-log.ts';
 import { peerCommandMs } from '../../ops/failover/limits.ts';
 import { isSiteUser, SiteVerifiers, userOf } from '../../ops/site/credential.ts';
 import { isInvitedUser, refusedError } from '../../ops/site/invitation-text.ts';
-import { invitationCallMs, listingMax, siteCallMs } from '../../ops/site/limits.ts';
+import { invitationCallMs, listingMax, movesMs, siteCallMs } from '../../ops/site/limits.ts';
 import type { RemoteTenant } from '../../ops/site/reconcile-core.ts';
 import { SiteControl, type SitePorts } from '../../ops/site/site-control.ts';
 import { SiteStore } from '../../ops/site/site-store.ts';
+import { Periodic } from '../../platform/periodic.ts';
 import type { TenantHost } from '../../replica/host.ts';
 import { openHostStore } from '../../replica/host-store.ts';
 import { addressesOf, PeerLink } from '../../replica/leader/peer-link.ts';
@@ -72,6 +75,10 @@ const relayed = z.object({ op: z.string(), user: z.string(), from: z.string(), r
 const storedVerifier = z.object({ id: z.string(), storedKey: z.hex(), serverKey: z.hex() }).nullable();
 const ofUser = z.object({ user: z.string(), site: z.string().optional(), request: z.unknown().optional() });
 const ofProxy = z.object({ name: z.string(), hash: z.string(), known: z.array(z.string()) });
+const addressList = z.array(z.string().transform(netAddress));
+const movesBody = z.object({
+  moves: z.array(z.object({ user: z.string(), current: addressList, former: addressList })),
+});
 const timing = { requestMs: storePreflightRequestMs, operationMs: storePreflightMs };
 
 export class SiteComponents {
@@ -80,11 +87,14 @@ export class SiteComponents {
   /** The composition root sets these before the peer port opens. */
   certificates: Pick<Certificates, 'sql' | 'http'> = { sql: null, http: null };
   readonly #options: SiteComponentsOptions;
+  /** Repeats the addresses of moved sites, for servers that have restarted. */
+  readonly #moves: Periodic;
   #control: SiteControl | null = null;
 
   constructor(options: SiteComponentsOptions) {
     const { calls, box, host, registry } = options;
     this.#options = options;
+    this.#moves = new Periodic(host.clock, movesMs, () => this.#publishMoves());
     this.keys = new KeyExchange({ ...options, stored: () => this.control().keyState });
     calls.onRequest('site.pairedSites', async body => {
       const { name, hash, known } = this.#open(ofProxy, body);
@@ -111,6 +121,13 @@ export class SiteComponents {
       if (site !== undefined) host.sightings?.heard(site, 'pairing');
       return this.control().serveListing(user, request);
     });
+    calls.onRequest('site.moves', async body => {
+      const { moves } = parseBody(movesBody, body);
+      if (host.siteMoves === undefined || isDeepStrictEqual(moves, host.siteMoves.known)) return {};
+      host.siteMoves.known = moves;
+      for (const { leadership } of registry.userTenants) leadership?.pull.followMove().catch(host.onFatal);
+      return {};
+    });
     calls.onRequest('site.disconnect', async body => {
       const { user } = parseBody(ofUser, body);
       for (const { record } of registry.userTenants)
@@ -130,7 +147,9 @@ export class SiteComponents {
     });
     const control = new SiteControl({ ...host, store, operations, ports: this.#ports() });
     this.#control = control;
+    this.#publishMoves();
     return () => {
+      this.#moves.stop();
       this.#control = null;
       control.stop();
       return store.close();
@@ -169,6 +188,11 @@ export class SiteComponents {
     };
   }
 
+  /** Empty unless this server leads the root service. */
+  get unready(): SiteControl['unready'] {
+    return this.#control?.unready ?? [];
+  }
+
   /** Whether `user` is a site credential that has not been revoked. */
   async isPaired(user: string): Promise<boolean> {
     return (await this.#secretOf(user)) !== null;
@@ -187,6 +211,25 @@ export class SiteComponents {
         return name === 'sys' ? undefined : directory.verifier(name, user, loopback);
       },
     };
+  }
+
+  #publishMoves(): void {
+    const moves = (this.#control?.pairings ?? []).flatMap(({ secret, from, former = [] }) =>
+      secret === null || from === null || former.length === 0
+        ? []
+        : { user: userOf(secret), current: splitAddresses(from), former },
+    );
+    if (moves.length === 0) return;
+    void this.#tellServers('site.moves', { moves });
+    this.#moves.start();
+  }
+
+  async #tellServers(op: string, body: object): Promise<void> {
+    const { host, node, calls } = this.#options;
+    const servers: NodeId[] = node.topology?.servers.map(({ nodeId }) => nodeId) ?? [host.self];
+    await Promise.allSettled(
+      servers.map(server => calls.request(server, op, body, { timeoutMs: rootCallMs })),
+    );
   }
 
   async #secretOf(user: string): Promise<string | null> {
@@ -292,7 +335,7 @@ export class SiteComponents {
   }
 
   #ports(): SitePorts {
-    const { host, calls, node, config, secretKey, clusterSecret, record } = this.#options;
+    const { host, node, config, secretKey, clusterSecret, record } = this.#options;
     // The leader announces what the sys tenant has, even if its own copy is behind.
     const pin = (): string => {
       if (this.#control !== null) this.keys.use(this.#control.keyState);
@@ -347,14 +390,8 @@ export class SiteComponents {
       listArchive: location => listArchive(host, location),
       checkArchive: async location => (await openHostStore(host, location, 'begin', timing)).close(),
       isSourceSilent: tenant => isSourceSilent(host, tenant),
-      disconnect: async user => {
-        const servers: NodeId[] = node.topology?.servers.map(({ nodeId }) => nodeId) ?? [host.self];
-        await Promise.allSettled(
-          servers.map(server =>
-            calls.request(server, 'site.disconnect', { user }, { timeoutMs: rootCallMs }),
-          ),
-        );
-      },
+      disconnect: user => this.#tellServers('site.disconnect', { user }),
+      publishMoves: () => this.#publishMoves(),
     };
   }
 }

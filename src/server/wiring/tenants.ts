@@ -53,6 +53,7 @@ import { storeTenantCollation } from '../../sql/database-statements.ts';
 import { tenantTokens } from '../../sql/libsql/tokens.ts';
 import { createInitialUsers, readUser } from '../../sql/users.ts';
 import { LoginLimiter } from '../../standby/network/login-limiter.ts';
+import { SiteMoves } from '../../standby/site-moves.ts';
 import { serveSysRead, sysReadOp } from '../../sys/remote-engine.ts';
 import { serveSysCall } from '../../sys/sys-calls.ts';
 import { SysClient } from '../../sys/sys-client.ts';
@@ -137,6 +138,7 @@ export class TenantComponents {
       returns: new TaskLimiter(returnsAtOnceMax),
       forkCopies: new TaskLimiter(1),
       checkLogins: new LoginLimiter(),
+      siteMoves: new SiteMoves(),
       roleRetries: new RetryQueue(options.host.clock),
       settings,
       self,

@@ -13,7 +13,7 @@ const overview = (tenants, differences = {}, jobs = null, proxies = [], autoFail
     {
       time: 100_000,
       jobs,
-      autoFailover,
+      site: { findings: [], interrupted: null, autoFailover },
       proxies,
       registered: [],
       tenants: tenants.map(tenantInfo),
@@ -188,6 +188,19 @@ test('a server that has not heard from a site names it by what that site registe
   const tenants = [tenantInfo({ followers: [follower(0, 0)] })];
   const status = { time: 0, jobs: null, proxies: [], siteNames: {}, cluster, registered, tenants };
   expect(overviewOf(status, () => []).remoteSites).toMatchObject([{ name: 'oslo' }]);
+});
+
+test.each([
+  { interrupted: { kind: 'switchover', tenants: 2 }, findings: [] },
+  { interrupted: null, findings: [{ subject: 'oslo', problem: 'it is silent', nextStep: 'Start it.' }] },
+])('a problem of the whole site is in the headline and the steps: %o', site => {
+  const tenants = [tenantInfo({ followers: [follower(0, 0)] })];
+  const status = { time: 0, jobs: null, proxies: [], siteNames: {}, cluster, registered: [], tenants, site };
+  expect(overviewOf(status, () => [])).toMatchObject({
+    health: 'warning',
+    headline: 't1 is running, but the site needs attention.',
+    nextSteps: [expect.stringMatching(/resume --all|Start it/)],
+  });
 });
 
 test('a selection shortens the list of tenants, and nothing else', () => {
