@@ -40,7 +40,8 @@ async function loseSite({ deployment, primary, standby, site }: Scene): Promise<
     const { tenant, writers } = history;
     const takeover = status.site?.autoFailover?.takeovers.find(({ to }) => to === standby.name);
     const isAutomatic =
-      tenant === 'sync' && status.autoFailover?.state === 'ready' && takeover?.synchronous > 0;
+      status.autoFailover?.state === 'ready' &&
+      takeover?.staying.every(each => !each.tenants.includes(tenant));
     if (!isAutomatic)
       await deployment.mustRun(standby, tenant === 'busy' ? 'group failover pair' : `failover ${tenant}`);
     await writers.writesAt('proxy', deadlineMs);

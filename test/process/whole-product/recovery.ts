@@ -15,7 +15,7 @@ const remedy = new RegExp(
 
 const stepsOf = (status): string[] =>
   status.error === undefined
-    ? [...status.nextSteps, ...status.tenants.flatMap(({ nextStep }) => nextStep ?? [])]
+    ? [...status.nextSteps, ...(status.findings ?? status.tenants).flatMap(({ nextStep }) => nextStep ?? [])]
     : [status.error.message];
 
 const tenantIn = (status, name: string) => status.tenants?.find(tenant => tenant.name === name);
@@ -32,7 +32,10 @@ async function followStatus(deployment: Deployment) {
       statuses.filter(status => tenantIn(status, name)?.role === 'PRIMARY').length === 1;
     if (statuses.every(({ code }) => code === 0) && tenants.every(hasOnePrimary)) return statuses;
     if (performance.now() > deadline) {
-      const printed = statuses.map(status => status.findings ?? stepsOf(status));
+      const printed = statuses.map(status => [
+        status.findings?.map(({ problem }) => problem),
+        stepsOf(status),
+      ]);
       assert.fail(`no way forward: ${JSON.stringify(printed, null, 1)}`);
     }
     const advised = new Map<string, [Site, string]>();
